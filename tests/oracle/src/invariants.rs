@@ -67,19 +67,20 @@ pub struct Summary {
     pub unknown: usize,
     /// Leases that clients got as an answer.
     pub grants: usize,
-    /// Those that joined a run of shared leases or permits.
+    /// Grants of shared leases or permits that joined other holders of the resource.
     pub joined: usize,
-    /// Those of several resources.
+    /// Grants of several resources in one lease.
     pub several: usize,
-    /// Those that came from a transfer.
+    /// Grants that came from a transfer.
     pub transfers: usize,
     /// Calls that made a closure.
     pub closures: usize,
-    /// Waiters that could be followed from the queue to their grant.
+    /// Waiters that were seen in a queue and later granted, so that their order could be checked.
     pub followed: usize,
-    /// The longest time from the expiry of a lease to the answer of the next waiter, in ms: L1.
+    /// The longest time from the expiry of a lease to the next waiter's grant, in ms. L1 (a dead holder's lock is passed on in
+    /// time) bounds it.
     pub hand_over_ms: u64,
-    /// Resources whose histories were searched for a linear order.
+    /// Resources whose calls were searched for a linearizable order.
     pub searched: usize,
     /// Resources for which the search gave up.
     pub given_up: usize,
@@ -100,7 +101,7 @@ impl fmt::Display for Summary {
     }
 }
 
-/// Checks all rules. The seed chooses the samples for the search.
+/// Checks all rules, and searches a sample of the resources for a linearizable order. The seed chooses the sample.
 #[must_use]
 pub fn check_history(calls: &[RecordedCall], seed: u64) -> (Summary, Vec<Breach>) {
     let facts = HistoryFacts::read(calls);
@@ -111,7 +112,8 @@ pub fn check_history(calls: &[RecordedCall], seed: u64) -> (Summary, Vec<Breach>
     (summary, breaches)
 }
 
-/// Checks all rules that use the positions of the answers, without the search, so that no call stays undecided.
+/// Checks all rules that use the log positions of the answers. It skips the linearizability search, which may give up without a
+/// result.
 #[must_use]
 pub fn check_in_order(calls: &[RecordedCall]) -> (Summary, Vec<Breach>) {
     let facts = HistoryFacts::read(calls);
@@ -135,7 +137,7 @@ fn summary(calls: &[RecordedCall], facts: &HistoryFacts<'_>) -> Summary {
     }
 }
 
-/// The breaches of all rules but the search.
+/// The breaches of all rules except linearizability.
 fn breaches(facts: &HistoryFacts<'_>) -> Vec<Breach> {
     let checks = [
         facts::unreadable,

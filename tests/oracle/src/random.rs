@@ -2,12 +2,12 @@
 //!
 //! With real processes a seed repeats only the workload and the faults, and not the scheduling.
 
-/// xorshift64*, ours, so that no update of a dependency changes what a seed means.
+/// An xorshift64* generator. It is implemented here, so that no update of a dependency changes what a seed means.
 #[derive(Clone, Debug)]
 pub struct Random(u64);
 
 impl Random {
-    /// The random numbers of one user of a seed; each user number has its own sequence.
+    /// A generator for a seed. Each value of `user`, such as a client's number, gives a separate sequence.
     pub fn new(seed: u64, user: u64) -> Self {
         let mixed = seed.wrapping_mul(0x9E37_79B9_7F4A_7C15) ^ user.wrapping_mul(0xD1B5_4A32_D192_ED03);
         let mut random = Self(mixed | 1);

@@ -115,7 +115,7 @@ impl BatchResult {
         self.counts.seeds
     }
 
-    /// Prints the total, and returns whether all properties held and the batch was large enough.
+    /// Prints the total, and returns whether all properties held and the batch reached the minimum coverage `least`.
     pub(crate) fn is_well(&self, least: &RunMinimums) -> bool {
         println!("{}", self.counts);
         println!("took             {} s", self.took.as_secs());
@@ -133,6 +133,6 @@ impl BatchResult {
 /// How long the machine has run.
 pub(crate) fn uptime() -> Duration {
     let shown = rustix::time::clock_gettime(rustix::time::ClockId::Monotonic);
-    // Neither is negative.
+    // Neither the seconds nor the nanoseconds are negative.
     Duration::new(shown.tv_sec.unsigned_abs(), u32::try_from(shown.tv_nsec).unwrap_or(0))
 }

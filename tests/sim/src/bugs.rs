@@ -36,9 +36,9 @@ pub struct InjectedBug {
     pub name: &'static str,
     /// A description of the bug.
     pub what: &'static str,
-    /// The properties that it breaks. One of them has to find it.
+    /// The properties that the bug breaks. The check of at least one of them must fail.
     pub breaks: &'static [&'static str],
-    /// Changes the plan so that the bug can show.
+    /// Changes the parameters of a run so that the bug has a visible effect.
     aim: fn(&mut Plan),
     /// Injects it on the thread of a run.
     begin: fn(),
@@ -58,7 +58,7 @@ pub(crate) fn is(name: &str) -> bool {
 
 /// Injects a bug in the run of this thread.
 pub(crate) fn begin(name: &str) {
-    // The lock table's bugs affect the whole program, so there is one at a time.
+    // A bug in the lock table is set for the whole process, so the previous one is removed first.
     #[cfg(kunci_inject)]
     kunci_core::injected::inject(kunci_core::injected::Bug::None);
     if let Some(bug) = named(name) {
@@ -67,17 +67,17 @@ pub(crate) fn begin(name: &str) {
     }
 }
 
-/// What is added to the rate error of a program's clocks, in millionths.
+/// The injected rate error of a client program's clocks, in millionths. It is added to their usual error.
 pub(crate) fn program_rate_ppm() -> i32 {
     if is("client_clock_too_slow") { -500_000 } else { 0 }
 }
 
-/// Whether a disk skips its sync of this number.
+/// Whether the injected bug makes a disk skip its `number`-th sync.
 pub(crate) fn skips_sync(number: u64) -> bool {
     is("disk_acknowledges_before_durable") && !number.is_multiple_of(4)
 }
 
-/// Causes the faults that a bug needs to show, if the seed's own faults don't come soon enough.
+/// Causes the power cuts that some bugs need to have an effect, since the seed's own faults may not come soon enough.
 pub(crate) async fn provoke(sim: Simulation) {
     let times = match INJECTED.get() {
         "disk_acknowledges_before_durable" => 1,
@@ -102,7 +102,7 @@ pub(crate) fn node_rate_ppm() -> i32 {
     if is("cluster_clock_too_fast") { 200_000 } else { 0 }
 }
 
-/// The retry window that the policy gets.
+/// The retry window to set in the cluster's policy: the planned one, unless the injected bug shortens it.
 pub(crate) fn retry_window_ms(planned_ms: u64) -> u64 {
     if is("retry_window_too_short") { planned_ms / 2 } else { planned_ms }
 }

@@ -21,23 +21,23 @@ struct ThreadClocks {
 }
 
 thread_local! {
-    // It has no destructor, so any code of the thread can read it until the end.
+    // This has no destructor, so it can be read even while the thread shuts down.
     static SHOWN: Cell<Option<ThreadClocks>> = const { Cell::new(None) };
 }
 
-/// Makes this thread's clocks those of a run.
+/// Switches this thread to simulated clocks.
 pub(crate) fn begin() {
     SHOWN.set(Some(ThreadClocks { passed: Duration::ZERO, wall_at_first: WALL_AT_FIRST }));
 }
 
-/// Sets them to the runtime's time, which began at `began`.
+/// Sets this thread's simulated clocks to the time that has passed in the tokio runtime since `began`.
 pub(crate) fn show(began: Instant) {
     if let Some(shown) = SHOWN.get() {
         SHOWN.set(Some(ThreadClocks { passed: began.elapsed(), ..shown }));
     }
 }
 
-/// Whether this thread's clocks are a run's.
+/// Whether this thread's clocks are simulated.
 pub(crate) fn is_simulated() -> bool {
     SHOWN.get().is_some()
 }
@@ -75,7 +75,7 @@ fn shown(id: libc::clockid_t) -> Option<Duration> {
 mod system {
     use libc::{c_int, clockid_t, time_t, timespec};
 
-    /// The system's clocks; on a thread that simulates, its run's.
+    /// Reads a clock: the simulated one on a simulation thread, and the system's on any other.
     ///
     /// # Safety
     /// As for libc's: a `timespec` at `time` may be written.

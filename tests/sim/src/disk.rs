@@ -82,7 +82,7 @@ pub struct DiskCounts {
     pub full_writes: u64,
     /// Files whose unsynced end was cut in the middle or has zeros after a crash.
     pub torn_files: u64,
-    /// Further files of the log that were begun.
+    /// Log files that were begun after the first one.
     pub log_files_begun: u64,
     /// Files of the log that were removed because nothing in them was needed any more.
     pub log_files_purged: u64,
@@ -216,8 +216,8 @@ impl Disk {
         self.state().misdirect_write()
     }
 
-    /// Whether a file of that part is still damaged. A log that ends in zeros doesn't count: a node takes it for one that
-    /// has lost its end, starts, and abstains until it has those entries again.
+    /// Whether a file of that part is still damaged. A log that ends in zeros doesn't count: the node assumes that the last
+    /// entries were lost, starts, and abstains from elections until it has them again.
     pub fn has_damage(&self, part: DataPart) -> bool {
         self.state().has_damage(part)
     }

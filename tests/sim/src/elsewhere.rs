@@ -6,7 +6,7 @@ use std::process::Command;
 /// The argument that makes a process change its environment before it runs its seed.
 pub(crate) const ARGUMENT: &str = "--elsewhere";
 
-/// The environment variables of that machine.
+/// The environment variables of the pretended other machine.
 const ENVIRONMENT: [(&str, &str); 6] = [
     ("HOME", "/nowhere"),
     ("HOSTNAME", "elsewhere"),
@@ -16,12 +16,12 @@ const ENVIRONMENT: [(&str, &str); 6] = [
     ("USER", "nobody"),
 ];
 
-/// Prepares a command to run as if on that machine.
+/// Prepares a command to run as if on another machine.
 pub(crate) fn begin(command: &mut Command) {
     command.env_clear().envs(ENVIRONMENT).current_dir("/").arg(ARGUMENT);
 }
 
-/// Changes this process's environment. Without the privilege for it, the host keeps its name.
+/// Makes this process look as if it ran on another machine. The host name changes only if the process has the privilege.
 pub(crate) fn go() {
     system::use_one_core();
     system::change_host_name();

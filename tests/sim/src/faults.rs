@@ -36,7 +36,7 @@ pub struct FaultKind {
     pub name: &'static str,
     /// How often it is chosen, relative to the others.
     pub weight: u64,
-    /// Causes the fault, and undoes it later. False if nothing could be faulted.
+    /// Causes the fault, and undoes it later. Returns false if the fault found nothing to affect.
     strike: fn(Simulation, Seeded) -> BoxFuture<'static, bool>,
 }
 
@@ -147,7 +147,7 @@ pub const ALL: &[FaultKind] = &[
     },
 ];
 
-/// A time daemon slews the clocks of a program. The load causes the faults of programs, in `workload/holders/fate.rs`.
+/// A time daemon slews the clocks of a client program. `workload/holders/fate.rs` causes the faults of client programs.
 pub(crate) const PROGRAM_SLEW: &str = "program_slew";
 /// A hypervisor pauses the machine of a program.
 pub(crate) const PROGRAM_FREEZE: &str = "program_freeze";
@@ -210,6 +210,6 @@ fn pick(random: &mut Seeded) -> &'static FaultKind {
 /// Waits for a random time between two values in milliseconds, or until the faults are over.
 async fn last(sim: &Simulation, random: &mut Seeded, from_ms: u64, to_ms: u64) {
     let time = Duration::from_millis(random.between(from_ms, to_ms));
-    // Either ends it.
+    // The result doesn't matter: the timeout and the end of the faults both end the wait.
     drop(timeout(time, sim.storm_over()).await);
 }

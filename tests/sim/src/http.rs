@@ -81,8 +81,8 @@ pub async fn events(
     Ok(())
 }
 
-/// Adds the header with the access token. A client without one pretends that a member has checked it, as an attacker would who
-/// has read the hash of an access token in a backup.
+/// Adds the header with the access token. Without a token, it forges the header by which a cluster member vouches for a caller,
+/// as an attacker could after reading a token's hash in a backup.
 pub(crate) fn with_token(request: request::Builder, token: Option<&str>) -> request::Builder {
     match token {
         Some(token) => request.header(AUTHORIZATION, format!("Bearer {token}")),
@@ -110,7 +110,7 @@ async fn send(
     Ok((sender.send_request(request).await.map_err(io::Error::other)?, connection))
 }
 
-/// Ends a connection with its call.
+/// Aborts the task of a connection when the call that owns it is dropped.
 struct EndsWith(tokio::task::AbortHandle);
 
 impl Drop for EndsWith {

@@ -7,7 +7,7 @@ use std::process::{Command, ExitStatus};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-/// Shows all of them.
+/// Prints all bugs that can be injected.
 pub(crate) fn list() -> bool {
     for bug in bugs::all() {
         println!("{:<34} {}: breaks {}", bug.name, bug.what, bug.breaks.join(" or "));
@@ -76,6 +76,6 @@ pub(crate) fn check_one(name: &str) -> bool {
 /// The processor time that this program has used so far.
 fn cpu() -> Duration {
     let spent = rustix::time::clock_gettime(rustix::time::ClockId::ProcessCPUTime);
-    // Neither is negative.
+    // Neither the seconds nor the nanoseconds are negative.
     Duration::new(spent.tv_sec.unsigned_abs(), u32::try_from(spent.tv_nsec).unwrap_or(0))
 }

@@ -1,8 +1,8 @@
 //! The properties that must hold, one file for each.
 //!
-//! Each property has the name of its file. The oracle checks the history that clients saw. Here its results are compared with
-//! the committed history, which only a simulator sees. No case stays undecided, because the answers have positions and are
-//! replayed in that order without a search.
+//! Each property has the name of its file. The oracle checks the history that clients saw. Here its results are compared with the
+//! committed history, which only a simulator sees. Every check reaches a verdict, because answers are replayed in the order of
+//! their log positions, with no search that could give up.
 //!
 //! The checks of running nodes (`s1_one_state`, `s1_one_history`, `l4_serves`, `l4_heals`, `node_lives`) are in
 //! `simulation/observations.rs` and `simulation/processes.rs`, those at the moment when a node applies an entry in
@@ -56,7 +56,7 @@ use key_states::KeyStates;
 use kunci_oracle::{Breach, RecordedCall, check_in_order};
 use std::ops::Range;
 
-/// The record of a load, which the properties are checked against.
+/// Everything that the clients of a run (its load) recorded. The properties are checked against it.
 pub(crate) struct LoadRecord {
     /// Every call of the HTTP clients.
     pub(crate) calls: Vec<RecordedCall>,
@@ -103,7 +103,8 @@ impl Evidence<'_> {
         of_rule.map(|breach| Violation { text: breach.text.clone(), calls: breach.calls.clone() }).collect()
     }
 
-    /// The revision of all entries that a node had applied before a moment of simulated time; `None` after a gap.
+    /// The revision reached by the entries that any node had applied before a moment of simulated time; `None` if the recorded
+    /// events have a gap before that revision.
     fn revision_before(&self, at_us: u64) -> Option<u64> {
         let revision = self.watched.revision_before(at_us)?.unwrap_or(self.committed.last);
         self.committed.is_whole(0, revision).then_some(revision)
@@ -148,7 +149,7 @@ const ALL: [Property; 27] = [
     ("key_watches", key_watches::check),
 ];
 
-/// Those of a load on a priority cluster. Its other properties are checked in `invariants/priority.rs` and `trials.rs`.
+/// The properties of a load on a priority cluster. Its other properties are checked in `invariants/priority.rs` and `trials.rs`.
 const OF_PRIORITY: [Property; 6] = [
     ("p1_tokens_once", priority::tokens_once),
     ("p3_fence", s9_fence::check),

@@ -21,7 +21,7 @@ use minimums::RunMinimums;
 use std::ops::Range;
 use std::process::ExitCode;
 
-/// With the system's allocator a tenth of a run's time goes into allocating.
+/// The system's allocator would take a tenth of a run's time.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
@@ -67,7 +67,7 @@ struct Arguments {
     elsewhere: bool,
 }
 
-/// One bug often breaks a run in many places.
+/// The most violations that are printed for one run. One bug often causes many.
 const BROKEN_SHOWN_MAX: usize = 8;
 
 fn range(text: &str) -> Result<Range<u64>, String> {
@@ -136,7 +136,7 @@ fn soak(hours: f64, cli: &Arguments) -> bool {
         eprintln!("error: draw a seed to begin with: {error}");
         return false;
     }
-    // Short enough to be typed.
+    // Keep the seeds short enough to type.
     let from = u64::from_le_bytes(bits) % 1_000_000_000_000;
     println!("seeds from {from} on, for {hours} simulated hours");
     let is_enough = |counts: &SimulationCounts| counts.time.as_secs_f64() >= hours * 3_600.0;

@@ -28,13 +28,13 @@ pub(crate) struct RunMinimums {
     faults_a_seed_least: u64,
     /// Simulated hours.
     hours_least: f64,
-    /// Checked operations of clients for each simulated second outside of lulls.
+    /// Checked operations of clients for each simulated second, not counting lulls, in which most clients are idle.
     operations_least: u64,
     /// The percentage of the runs with a quorum that began with five members or more.
     fives_least: u64,
     /// How often each rare path was taken: a purge, a full queue, an abandoned grant, and so on.
     paths_least: u64,
-    /// How often nodes began a further file of their logs, removed one after a purge, and installed another's snapshot.
+    /// How often nodes began a new log file, removed an old one, and installed another node's snapshot.
     log_steps_least: u64,
     /// How often each kind of lock was used over each protocol.
     kinds_least: u64,

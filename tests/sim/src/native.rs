@@ -15,7 +15,7 @@ use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
 pub async fn ask(from: CallFrom<'_>, address: &str, request: Request) -> io::Result<Outcome> {
     let mut stream = from.host.connect(address).await?;
     let mut lines = Vec::new();
-    // It has no tag, so its answer can't be taken for the request's.
+    // The hello has no tag, so its answer can't be mistaken for the request's.
     if let Some(token) = from.token {
         let hello = Hello { version: VERSION, token: Some(Secret::new(token)) };
         Line { request: Request::Hello(hello), tag: None }.write(&mut lines);

@@ -146,8 +146,8 @@ impl Network {
         self.shared.with(|state| state.break_all(from, to, random));
     }
 
-    /// Ends every cut and refusal, and gives every route its usual quality. What a slow connection has in flight stays late, and
-    /// holds up what is sent behind it until [`Self::last_arrival`].
+    /// Ends every cut and refusal, and gives every route its usual quality. Data that a slowed connection has in flight still
+    /// arrives late, and delays later data on that connection until [`Self::last_arrival`].
     pub fn mend_all(&self) {
         self.shared.with(NetworkState::mend_all);
     }
@@ -172,7 +172,7 @@ impl Network {
         self.shared.with(|state| state.slow_one(host, by, random))
     }
 
-    /// The requests of a client on a native connection that has ended, to be sent again.
+    /// The requests that a client sent on a random native connection that has ended. A fault replays them as duplicates.
     pub fn recorded(&self, random: &mut Seeded) -> Option<bytes::Bytes> {
         self.shared.with(|state| state.recordings.pick(random))
     }

@@ -42,7 +42,7 @@ pub struct Machine {
     pub may_end: bool,
     /// The release of its last process.
     pub version: NodeVersion,
-    /// Whether its next process may be of the release before the upgrade.
+    /// Whether its next process may run the old release, from before the upgrade.
     pub may_go_back: bool,
 }
 
@@ -65,7 +65,7 @@ impl NodeProcess {
 
     /// Asks it to stop in good order.
     pub fn ask_to_stop(&self) {
-        // A second request stops the node at once.
+        // This is SIGTERM. If it is sent a second time, the node stops at once.
         let _ = self.signals.try_send(TERM);
     }
 
@@ -81,7 +81,7 @@ pub fn member(name: &str) -> Member {
     Member { peer: address(PEER), address: address(CLIENTS), zone: None, priority: 100, ..Member::default() }
 }
 
-/// The machines of a priority cluster are those that its run begins with.
+/// A node's replication settings: quorum, or priority with the machines that the run begins with as its fixed peers.
 fn agreement(plan: &Plan) -> AgreementSettings {
     let peers: Vec<String> = (1..=plan.nodes).map(|number| member(&format!("n{number}")).peer).collect();
     match (plan.priority, peers.join(",").parse()) {

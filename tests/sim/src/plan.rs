@@ -10,7 +10,7 @@ use std::time::Duration;
 
 /// One of this many runs requires access.
 const ACCESS_ONE_OF: u64 = 4;
-/// One of this many runs has clients of the Redis and etcd protocols. They make it a quarter slower.
+/// One of this many runs has clients of the Redis and etcd protocols. They make a run a quarter slower.
 const KEYS_ONE_OF: u64 = 8;
 
 /// The nodes of one of this many runs are upgraded to the next release.
@@ -19,9 +19,9 @@ const UPGRADES_ONE_OF: u64 = 3;
 const PRIORITY_ONE_OF: u64 = 8;
 /// One of this many runs is long, unless it has keys or requires access. It shares no divisor with the numbers above.
 const LONG_ONE_OF: u64 = 17;
-/// One of this many runs has a large table. That makes it about eight times slower.
+/// One of this many runs has thousands of leases in its lock table. That makes a run about eight times slower.
 const LARGE_ONE_OF: u64 = 101;
-/// One of this many runs has little room for its state, unless it has keys or requires access.
+/// One of this many runs has a low limit on the size of the cluster's state, unless it has keys or requires access.
 const SMALL_STATE_ONE_OF: u64 = 13;
 
 /// The parameters of a run.
@@ -47,9 +47,9 @@ pub struct Plan {
     pub quality: RouteQuality,
     /// How long faults occur.
     pub storm: Duration,
-    /// How long the faults and most clients rest in the middle of that time; zero but in a long run.
+    /// How long the faults and most clients pause in the middle of `storm`; zero except in a long run.
     pub lull: Duration,
-    /// How many locks one more program holds; 0 but in a run with a large table.
+    /// How many locks an extra client holds to make the lock table large; 0 in most runs.
     pub table_leases: u64,
     /// The bounds and timeouts of the nodes, and the first policy.
     pub constants: Constants,
@@ -61,7 +61,7 @@ pub struct Plan {
     pub has_keys: bool,
     /// Whether the nodes are upgraded to the next release while the faults occur.
     pub upgrades: bool,
-    /// How many of a hundred jobs of the HTTP clients are about the resources that are used with all kinds of locks.
+    /// The percentage of the HTTP clients' jobs on resources that are used with all kinds of locks, not only exclusive ones.
     pub mixed_percent: u64,
     /// The bug that is injected in it; empty for none.
     pub bug: &'static str,
@@ -72,28 +72,28 @@ pub struct Plan {
 /// The parameters of a priority cluster.
 #[derive(Clone, Copy, Debug)]
 pub struct PriorityPlan {
-    /// How long an earlier node must have been in sync before it gets the lead; `None` for never.
+    /// How long a node of higher priority must have been in sync before it takes over as leader; `None` for never.
     pub preempt_after: Option<Duration>,
     /// How long an entry may wait for the disk.
     pub flush_every: Duration,
-    /// What is tried when all other faults are over.
+    /// The test that runs when all other faults are over.
     pub trial: PriorityTrial,
 }
 
 /// A test of one promise of a priority cluster, in a run without other faults.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PriorityTrial {
-    /// P5: the leader is stopped while its followers lag.
+    /// P5 (a hand-over loses nothing): the leader is stopped while its followers lag.
     HandOver,
-    /// P2 and P6: leaders die until one node is left.
+    /// P2 (a new leader's tokens are larger) and P6 (the last node serves): leaders die until one node is left.
     LastNode,
-    /// P7: both sides of a partition grant, and then meet.
+    /// P7 (one leader after a partition): both sides of a partition grant locks, and then the partition heals.
     Partition,
-    /// P1: a node that is alone loses power just after it has taken the lead.
+    /// P1 (no token is granted twice): an isolated node loses power just after it has become leader.
     PowerLoss,
     /// P1: a node that has led alone loses its data.
     Emptied,
-    /// P7: all other nodes start again while a follower is frozen, so that it misses the end of its connections.
+    /// P7: all other nodes restart while a follower is frozen, so that it doesn't see its connections close.
     UnseenRestart,
 }
 
@@ -118,11 +118,11 @@ impl Plan {
         if seed % LONG_ONE_OF == 7 && is_plain {
             // Longer than the product's retry window, and sometimes longer than its idle timeout.
             let lull = Duration::from_secs(random.between(130, 660));
-            // Heartbeats are most of what a lull costs.
+            // Heartbeats take most of the processor time of a lull, so they are made rare.
             let heartbeat = Duration::from_millis(200);
             Self { lull, heartbeat, election: heartbeat * 4, ..plan }
         } else if seed % LARGE_ONE_OF == 8 {
-            // One entry ends at most 4,096 leases.
+            // Some runs exceed 4,096 leases, the most that one log entry can end.
             let table_leases = random.between(2_000, 6_000);
             Self { table_leases, constants: plan.constants.clone().with_usual_queues(), ..plan }
         } else if seed % SMALL_STATE_ONE_OF == 9 && is_plain {
@@ -147,7 +147,7 @@ impl Plan {
         };
         Self {
             nodes: *random.pick(&[2, 2, 2, 3, 3, 3, 3, 4, 4, 5, 5, 8]).unwrap_or(&2),
-            // The checks of access count on every acknowledged change of it.
+            // A priority cluster may lose an acknowledged change of the access rules, which the access checks don't allow for.
             requires_access: false,
             has_keys: random.below(4) == 0,
             priority: Some(priority),
@@ -213,7 +213,7 @@ impl Plan {
             fault_every: Duration::from_millis(random.between(240, 600)),
             // It has its own random sequence, so that it changes no other draw.
             requires_access: Seeded::of(seed, "access").below(ACCESS_ONE_OF) == 0,
-            // Every range of seeds has its share, also that of `--meta`.
+            // Not random, so that every range of seeds has runs with keys, also the range that `--meta` checks.
             has_keys: seed % KEYS_ONE_OF == 1,
             upgrades: seed.is_multiple_of(UPGRADES_ONE_OF),
             mixed_percent: random.between(30, 70),

@@ -67,7 +67,7 @@ impl Seeded {
         self.below(1_000_000) < u64::from(ppm)
     }
 
-    /// Fills all of it.
+    /// Fills `bytes` with random bits.
     pub fn fill(&mut self, bytes: &mut [u8]) {
         for chunk in bytes.chunks_mut(8) {
             let bits = self.bits().to_le_bytes();
@@ -92,7 +92,7 @@ pub fn seeded_host(seed: u64, process: &str) -> Host {
 }
 
 thread_local! {
-    // It has no destructor, so any code of the thread can use it until the end.
+    // This has no destructor, so it can be used even while the thread shuts down.
     static SOURCE: Cell<Option<Seeded>> = const { Cell::new(None) };
 }
 
@@ -101,7 +101,7 @@ pub(crate) fn follow(seed: u64) {
     SOURCE.set(Some(Seeded::of(seed, "system")));
 }
 
-/// Fills it from the thread's seed, if there is one.
+/// Fills `bytes` from the thread's seed. Returns false if the thread has none.
 fn fill(bytes: &mut [u8]) -> bool {
     let Some(mut source) = SOURCE.get() else { return false };
     source.fill(bytes);
@@ -148,7 +148,7 @@ pub fn check() -> Result<(), String> {
 mod system {
     use libc::{c_uint, c_void, size_t, ssize_t};
 
-    /// The system's random bits; on a thread that simulates, its seed's.
+    /// Draws random bytes: from the seed on a simulation thread, and from the system on any other.
     ///
     /// # Safety
     /// As for libc's: `length` bytes at `buffer` may be written.
@@ -166,7 +166,7 @@ mod system {
         }
         // SAFETY: the same arguments go to the system call that libc's function makes.
         let drawn = unsafe { libc::syscall(libc::SYS_getrandom, buffer, length, flags) };
-        // On every system that has it, both are as wide as a pointer.
+        // On every system with `getrandom`, `c_long` and `ssize_t` are both as wide as a pointer.
         ssize_t::try_from(drawn).unwrap_or(-1)
     }
 }

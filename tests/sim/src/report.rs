@@ -21,7 +21,7 @@ pub enum KindUse {
     Shared,
     /// Permits were granted.
     Permits,
-    /// One of those joined other holders.
+    /// A shared lease or permits were granted while others held the resource.
     Joined,
     /// Several locks were granted at once.
     Several,
@@ -29,7 +29,7 @@ pub enum KindUse {
     Transfer,
     /// A lease was released, and asked to stay closed.
     StayClosed,
-    /// A try was refused under a closure.
+    /// An acquire without a wait was refused because an operator had closed the resource.
     MetClosure,
 }
 
@@ -46,12 +46,12 @@ impl KindUse {
     ];
 }
 
-/// A use of keys, as its client saw it.
+/// A use of Redis or etcd keys, as its client saw it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum KeyUse {
-    /// `SET NX` took a name that only keys hold.
+    /// `SET NX` locked a name that only Redis and etcd clients use.
     RedisLock,
-    /// It took a name that leases hold too.
+    /// `SET NX` locked a name that HTTP and native clients use too.
     RedisBesideLeases,
     /// A script extended or released its key.
     ScriptInTime,
@@ -59,11 +59,11 @@ pub enum KeyUse {
     ScriptTooLate,
     /// `GET` showed a lease.
     LeaseSeen,
-    /// A transaction of etcd took a name that only keys hold.
+    /// An etcd transaction locked a name that only Redis and etcd clients use.
     EtcdKey,
-    /// It took a name that leases hold too.
+    /// An etcd transaction locked a name that HTTP and native clients use too.
     EtcdBesideLeases,
-    /// A client's key was the only one in the queue.
+    /// An etcd client got a mutex at once, because no older key was in its queue.
     QueueAtOnce,
     /// A client got the lock after it had watched the older keys end.
     QueueAfterWait,
@@ -99,7 +99,7 @@ impl KeyUse {
 /// Something that the product seldom does with its own constants, or in a short run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum RarePath {
-    /// A file of the log was begun behind another one.
+    /// A new log file was begun after the first one.
     LogFileBegun,
     /// A file of the log was removed after a purge.
     LogFilePurged,
@@ -109,13 +109,13 @@ pub enum RarePath {
     Merge,
     /// A command was refused because too many waited to be proposed.
     FullQueue,
-    /// The consensus library put an entry off, and it was tried again.
+    /// The consensus library deferred a proposed entry, and the leader proposed it again.
     PutOffWrite,
     /// An entry had left the log's cache, and was read from its file.
     EntryFromDisk,
     /// A node compared the digest of its state with another member's.
     DigestCompared,
-    /// A request began again after its retry window.
+    /// A request was retried after its retry window, and was treated as new.
     WindowOver,
     /// An HTTP call was refused by a limit of the policy.
     LimitReached,
@@ -125,7 +125,7 @@ pub enum RarePath {
     AbandonedGrant,
     /// A lease was granted to the program that makes the table large.
     LeaseOfLargeTable,
-    /// A program was seen to believe in a lock that another one held, because all its clocks had stood still.
+    /// A client believed that it held a lock that another one held, because its machine had been frozen with all its clocks.
     BeliefAfterFreeze,
     /// The protected store refused a write.
     FencedWrite,
@@ -161,7 +161,7 @@ pub enum SentOver {
     Native,
 }
 
-/// The counts.
+/// The counts of one run, or their sums over many.
 #[derive(Clone, Debug, Default)]
 pub struct SimulationCounts {
     /// Simulation runs.
@@ -170,11 +170,11 @@ pub struct SimulationCounts {
     pub seeds_of_five: u64,
     /// Those with a priority cluster.
     pub seeds_by_priority: u64,
-    /// For how long programs there believed in locks that don't go together.
+    /// For how long clients of priority clusters believed that they held conflicting locks.
     pub overlap: Duration,
     /// Simulated time.
     pub time: Duration,
-    /// The part of it in the lulls of long runs.
+    /// The part of `time` in lulls: pauses of long runs in which the faults and most clients rest.
     pub lulls: Duration,
     /// The part of it in which nodes of two releases ran.
     pub mixed_releases: Duration,

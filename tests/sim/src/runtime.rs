@@ -1,5 +1,5 @@
 //! Builds the tokio runtime of a simulation run, whose own random choices follow the seed. Examples are the first branch of a
-//! `select!`, and the first waiter of a watch to wake.
+//! `select!`, and which receiver of a `watch` channel wakes first.
 //!
 //! Tokio seeds that generator from a counter of the whole program, and lets it be set only with `--cfg tokio_unstable`. `cargo
 //! xtask sim` builds with this flag. Without it the simulator works too, but a seed isn't reproducible.

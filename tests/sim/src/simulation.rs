@@ -29,9 +29,9 @@ use tokio_util::sync::CancellationToken;
 pub use observations::Observations;
 pub use processes::{ClaimedMachine, Death};
 
-/// How long a whole run may take, without its lull. After this time, some fault didn't undo itself.
+/// How long a whole run may take, not counting its lull (a planned idle time). If it takes longer, some fault never ended.
 const ENDS_WITHIN: Duration = Duration::from_secs(15 * 60);
-/// How long the load may take to end after the last fault.
+/// How long the clients may take to finish after the last fault.
 const WELL_WITHIN: Duration = Duration::from_secs(150);
 /// How long the first members may take to become a cluster.
 const FORMED_WITHIN: Duration = Duration::from_secs(60);
@@ -53,7 +53,7 @@ struct SimulationState {
     broken: Mutex<Vec<BrokenProperty>>,
     observed: Mutex<Observations>,
     watched: Mutex<ApplyRecord>,
-    /// Whether the lull of a long run lasts.
+    /// Whether the run is in its lull.
     is_lull: watch::Sender<bool>,
     /// Cancelled when no more faults begin.
     storm_over: CancellationToken,
@@ -127,7 +127,7 @@ impl Simulation {
         if plan.priority.is_some() {
             crate::invariants::priority::check_heals(self).await;
         }
-        // The load watches `is_calm`, and ends by itself once everything has been well for a while.
+        // The clients watch `is_calm`, and stop by themselves once the cluster has been healthy for a while.
         match timeout(WELL_WITHIN, working).await {
             Ok(Ok(())) => {}
             Ok(Err(_)) => self.broken("simulator", || "the load panicked".to_owned()),
@@ -260,7 +260,7 @@ impl Simulation {
         lock(&self.inner.observed)
     }
 
-    /// Locks out other changes of the members and other losses of a member's data, so that a quorum keeps every answer.
+    /// Locks out other changes of the members and other losses of a member's data, so that acknowledged data stays on a quorum.
     pub async fn changing(&self) -> tokio::sync::MutexGuard<'_, ()> {
         self.inner.changing.lock().await
     }

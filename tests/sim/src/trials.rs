@@ -1,4 +1,5 @@
-//! The last test of a run with a priority cluster. It checks one guarantee over HTTP, under only the faults that it is about.
+//! The trial: the last test of a run with a priority cluster. It checks one guarantee over HTTP, and causes only the faults that
+//! this guarantee is about.
 
 use crate::disk::Loss;
 use crate::http::{self, CallFrom, HttpAnswer};
@@ -62,7 +63,7 @@ pub(crate) async fn run(sim: &Simulation, trial: PriorityTrial) {
 
 impl TrialClient<'_> {
     async fn hand_over(&mut self) -> Option<()> {
-        // Entries and standings have connections of their own, and with this jitter either may come first.
+        // Log entries and the leader's status messages use separate connections, and with this jitter either may come first.
         self.set_routes(RouteQuality {
             delay: Duration::from_millis(5),
             jitter: Duration::from_millis(100),
@@ -99,7 +100,7 @@ impl TrialClient<'_> {
                 return Some(());
             }
             let began = Instant::now();
-            // Then its last grant never reaches its successor.
+            // Sometimes the leader is cut off first, so that its successor never learns of its last grant.
             if self.random.below(2) == 0 {
                 self.cut(std::slice::from_ref(&leader));
             }
@@ -162,7 +163,7 @@ impl TrialClient<'_> {
         };
         timeout(AT_LENGTH, invited).await.ok()?;
         self.cut(&alone);
-        // It serves only if it has got a state in that instant.
+        // The emptied node serves only if it received the cluster's state just before the cut.
         if let Some(early) = self.grant(&alone, None, WITHIN * 2).await {
             self.expect_larger(&before, &early);
         }
@@ -178,13 +179,14 @@ impl TrialClient<'_> {
         let (_, node) = self.sim.running().into_iter().find(|(name, _)| *name == frozen[0])?;
         node.process.freeze();
         self.cut(&frozen);
-        // The old leader's last frames wait for the route, and make its connection look alive when they arrive.
+        // The old leader's last messages are held up by the cut. When they arrive, they make its dead connection look alive.
         sleep(WITHIN).await;
         for name in self.sim.names().iter().filter(|name| !frozen.contains(name)) {
             self.sim.kill(name, Death::Process);
             self.sim.start(name, Founding::WhenAsked);
         }
-        // Keepalives end the dead connection 5 s after the cut or the death, which must not be in time for P7.
+        // TCP keepalives end the dead connection 5 s after the cut or the death. Heal early enough that they can't help to meet
+        // P7 (all nodes follow one leader within 3 s).
         sleep(Duration::from_secs(1)).await;
         self.sim.network().mend_all();
         node.process.resume();
@@ -192,7 +194,7 @@ impl TrialClient<'_> {
         Some(())
     }
 
-    /// The load has changed the limits at will.
+    /// Restores the default policy, since the run's clients have changed its limits at random.
     async fn reset_policy(&self) -> Option<()> {
         let set = |replica: kunci_replica::Replica| async move {
             let replaces = replica.local_view(|table| table.view().policy_revision()).value;
@@ -256,7 +258,7 @@ impl TrialClient<'_> {
         self.grant(alone, None, AT_LENGTH).await
     }
 
-    /// Waits until one of these nodes leads and grants the resource, or one that was never used.
+    /// Waits until one of these nodes leads and grants `resource`, or a new resource if that is `None`.
     async fn grant(
         &mut self,
         names: &[String],

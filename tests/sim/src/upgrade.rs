@@ -1,4 +1,5 @@
-//! An upgrade while the faults occur: nodes go to the next release and back, then all go on, and the feature level is raised.
+//! Simulates an upgrade during the faults: nodes switch between the old and the next release, then all move to the next one, and
+//! the cluster's feature level is raised.
 //!
 //! The next release is this code with a feature level that has no commands yet. So a run shows that releases and levels are kept
 //! track of, and that no node meets a level that it doesn't know: that node would end, and break `node_lives`. It can't show
@@ -38,13 +39,13 @@ pub(crate) async fn run(sim: &Simulation) {
         return;
     }
     let count = tokio::spawn(count_mixed_time(sim.clone()));
-    // Until then the faults restart nodes, with either release.
+    // During this time the faults restart nodes, with either release.
     sleep(sim.plan().storm * 2 / 3 + sim.plan().lull).await;
     for name in sim.names() {
         sim.with_machine(&name, |machine| machine.may_go_back = false);
     }
     while let Some(name) = sim.names().into_iter().find(|name| level_of(sim, name) == Some(FEATURE_LEVEL)) {
-        // An operator who asks too early must be refused.
+        // Some node still runs the old release, so this request to raise the feature level must be refused.
         raise(sim).await;
         if let Some(claimed) = sim.claim_named(&name) {
             sim.stop(&claimed.name).await;

@@ -42,7 +42,7 @@ pub(crate) const LOCK_DELAY_MS_MAX: u64 = 600;
 const CALLERS: u64 = 5;
 /// The number of programs with the product's own client.
 const HOLDERS: u64 = 3;
-/// The interval at which all beliefs are checked.
+/// The interval at which clients are asked which locks they believe they hold, to check that these don't conflict.
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 /// How long clients may take to finish their work.
 const FINISH_WITHIN: Duration = Duration::from_secs(60);
@@ -106,8 +106,8 @@ async fn call(sim: Simulation, number: u64, history: History, finish: Finish) {
     .await;
 }
 
-/// Runs `work` in one process after another, which are paused and killed until the faults are over. It gets the host and the
-/// number of each.
+/// Runs `work` in a client process that is paused, killed and restarted until the faults are over. `work` gets the host and the
+/// number of the process.
 async fn restart_until_calm<F>(sim: &Simulation, name: &str, work: impl Fn(HostNetwork, u64) -> F)
 where
     F: Future<Output = ()> + Send + 'static,
@@ -152,7 +152,8 @@ async fn look(shared: HolderContext) {
     }
 }
 
-/// Checks the holders' current beliefs, and keeps those that keys may contradict. Returns whether some overlap.
+/// Checks which locks the clients believe they hold, and returns whether some conflict. In a run with Redis and etcd clients, it
+/// also records the beliefs, to compare them later with those clients' locks.
 fn check_beliefs(shared: &HolderContext) -> bool {
     let beliefs = shared.beliefs.ask();
     let overlaps = invariants::beliefs::check(&shared.sim, &beliefs);

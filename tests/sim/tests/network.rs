@@ -145,7 +145,8 @@ async fn an_old_connections_bytes_may_come_after_a_newer_ones() {
     assert_eq!(pair.far.read(&mut read).await.unwrap(), 0);
 }
 
-/// The checks must not blame a node for this silence.
+/// A slowed connection stays silent after its route is repaired, until its late data arrives. The simulator's checks must not
+/// blame a node for that.
 #[tokio::test(start_paused = true)]
 async fn a_late_reset_keeps_a_mended_connection_silent_until_the_last_arrival() {
     let mut pair = Pair::connected(CLIENTS).await;
@@ -182,7 +183,7 @@ async fn a_connection_may_break_in_the_middle_of_a_message() {
     assert!(broken_in_the_middle);
 }
 
-/// Seed 772000001818: the reset was lost in the cut, and later bytes followed half of a message.
+/// If a connection breaks while its route is cut, the reset is lost. Later bytes must not then follow half of a message.
 #[tokio::test(start_paused = true)]
 async fn a_break_during_a_cut_leaves_no_gap_in_the_bytes() {
     for seed in 0..40 {

@@ -71,13 +71,13 @@ fn the_storage_contract_of_the_consensus_library_holds_on_a_simulated_disk() {
     runtime.unwrap().block_on(Suite::test_all(builder)).unwrap();
 }
 
-/// The acknowledged data of a seed's node, and the data that it wrote.
+/// What a test has written to a node's stores, and which of it was acknowledged.
 #[derive(Default)]
 struct WrittenData {
     vote: u64,
-    /// By index: the text that was acknowledged, unless it was taken back since.
+    /// The acknowledged text of each entry by index, without entries whose removal was requested since.
     acknowledged: BTreeMap<u64, String>,
-    /// The end of the log as it was asked for.
+    /// The last index of the log, according to the operations so far.
     last: u64,
     purged: u64,
     snapshot: u64,
@@ -96,7 +96,7 @@ impl WrittenData {
             }
             1 if self.last > self.purged + 2 => {
                 let kept = self.last - 1;
-                // From now on the entry may be there or not.
+                // Once the truncation is requested, a crash may or may not leave the entry.
                 self.acknowledged.remove(&self.last);
                 log.truncate_after(Some(LogId::new_term_index(1, kept))).await.ok()?;
                 self.last = kept;
@@ -143,13 +143,13 @@ impl WrittenData {
             assert_eq!(found.get(index), Some(text), "seed {seed}: entry {index} is gone");
         }
         self.last = log.last().unwrap().map_or(0, |id| id.index);
-        // A reader of the log may rely on its content from now on.
+        // A node may rely on whatever it has read from the log, so all of it counts as acknowledged from now on.
         self.acknowledged = found;
     }
 }
 
-/// Defends S4: a node opens after any crash at any time, and has all its acknowledged data. This includes data that it found
-/// after only its process had died, and relied on since.
+/// Defends S4 (nothing acknowledged is lost): a node opens after any crash at any time, and has all its acknowledged data. This
+/// includes data that it found after only its process had died, and relied on since.
 #[tokio::test(start_paused = true)]
 async fn what_was_acknowledged_outlives_any_crash_and_no_crash_is_taken_for_damage() {
     let mut torn = 0;
@@ -246,7 +246,7 @@ async fn a_misdirected_write_is_found_once_another_write_follows() {
         assert!(disk.has_damage(DataPart::Log), "{write}");
         assert!(open(&disk).await.is_err(), "{write}");
     }
-    // Other seeds aim at a snapshot, or at a file without older data.
+    // With the other seeds, the write lands on a snapshot or finds no older data to land on.
     assert!(misdirected >= 25, "{misdirected}");
 }
 
@@ -328,7 +328,7 @@ async fn replica(disk: &Disk) -> Replica {
     replica
 }
 
-/// S4, with everything of a replica above its stores.
+/// Defends S4 for a whole replica, not only its stores.
 #[tokio::test(start_paused = true)]
 async fn a_replica_keeps_what_it_granted_over_crashes_of_its_machine() {
     let disk = Disk::new(Seeded::new(3));
@@ -347,7 +347,7 @@ async fn a_replica_keeps_what_it_granted_over_crashes_of_its_machine() {
     assert!(disk.files().iter().any(|(path, _)| path.starts_with("/data/snapshots")), "no snapshot was made");
 }
 
-/// A simulated process needs no parameter for its disk, and its tasks have the same.
+/// Code in a simulated process, and in its tasks, uses the disk of its host without being passed it.
 #[tokio::test(start_paused = true)]
 async fn a_process_keeps_its_data_on_the_disk_of_its_host() {
     let disk = Disk::new(Seeded::new(3));

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-/// What the bearer of each access token may do, by the name that the history has for the token. The cluster knows no other.
+/// The rights of each access token, by the token's name in the history. A token that isn't listed is unknown to the cluster.
 pub type TokenRights = BTreeMap<String, Vec<PrefixRight>>;
 
 /// A right for all resources whose names begin with a prefix.
@@ -17,7 +17,7 @@ pub struct PrefixRight {
 /// A change of the rules that was made.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RulesChange {
-    /// When it was asked for, on the one clock of the history.
+    /// When the change was asked for, in µs on the clock that all clients of the test share.
     pub began_us: u64,
     /// When it was answered, on the same clock.
     pub ended_us: u64,
@@ -30,7 +30,7 @@ pub struct RulesChange {
 /// A call, or an event that a stream delivered, with what the rules did with it. Calls that no rule decided aren't recorded.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AccessCall {
-    /// When the call or the stream began, on the one clock of the history.
+    /// When the call or the stream began, in µs on the clock that all clients of the test share.
     pub began_us: u64,
     /// When its answer came, on the same clock.
     pub ended_us: u64,
@@ -54,7 +54,7 @@ pub enum RulesVerdict {
         /// The lease in the response.
         lease: Option<String>,
     },
-    /// The client proved no caller.
+    /// The call had no valid access token.
     Unauthenticated,
     /// Its caller may not do that.
     Forbidden,

@@ -4,7 +4,7 @@ use super::operation::Operation;
 use serde::{Serialize, Serializer};
 use serde_json::Value;
 
-/// A place in the log's order, by which histories are checked: the index of the entry, and the place in it.
+/// A position in the replicated log: the index of an entry, and the place within it. The checks sort answers by it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Position {
     /// The index in the log.
@@ -38,9 +38,9 @@ impl Serialize for Position {
 pub struct RecordedAnswer {
     /// The HTTP status; for the native protocol, the status that the same answer has in HTTP.
     pub status: u16,
-    /// `Kunci-Position`.
+    /// The `Kunci-Position` header: the answer's position in the log.
     pub position: Option<Position>,
-    /// `Kunci-Leader`.
+    /// The `Kunci-Leader` header.
     pub leader: Option<String>,
     /// The body, in the form that HTTP has.
     pub body: Value,
@@ -74,7 +74,7 @@ pub struct RecordedCall {
     pub client: u64,
     /// The node that was asked, from 1.
     pub node: usize,
-    /// When it began, on the one clock of the history.
+    /// When the call began, in µs on the clock that all clients of the test share.
     pub began_us: u64,
     /// When it ended, on the same clock.
     pub ended_us: u64,

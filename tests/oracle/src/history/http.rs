@@ -4,7 +4,8 @@ use super::operation::{AskedMode, AskedScope, Operation};
 use serde_json::{Value, json};
 
 impl Operation {
-    /// The method, path and body that ask for it. Of the characters that a path must encode, names may have only `/`.
+    /// The method, path and body of the HTTP request for this operation. Only `/` is percent-encoded, so names must have no other
+    /// character that a path must encode.
     pub fn as_http(&self) -> (&'static str, String, Option<Value>) {
         let of = |resource: &str, verb: &str| format!("/locks/{}{verb}", encoded(resource));
         match self {

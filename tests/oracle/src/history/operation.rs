@@ -7,7 +7,7 @@ use serde_json::Value;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub enum AskedMode {
-    /// Alone.
+    /// The only lease on the resource.
     #[default]
     Exclusive,
     /// Beside other shared leases.
@@ -35,7 +35,7 @@ impl AskedMode {
         })
     }
 
-    /// Whether one of the two is refused while the other holds or waits: `other_mode`.
+    /// Whether an acquire in one of the two modes is refused with `other_mode` while a client holds or waits in the other.
     pub fn clashes_with(self, other: Self) -> bool {
         match (self, other) {
             (Self::Exclusive, _) | (_, Self::Exclusive) => false,
@@ -45,13 +45,13 @@ impl AskedMode {
     }
 }
 
-/// The resources that a closure is asked for.
+/// The resources that a closure covers. A closure is an operator's block on new grants.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub enum AskedScope {
     /// One resource.
     Resource(String),
-    /// All resources whose names begin so.
+    /// All resources whose names begin with this prefix.
     Prefix(String),
 }
 
@@ -85,7 +85,7 @@ pub enum Operation {
     Renew { resource: String, lease: String },
     /// Release a lease. Its resources stay closed until `close_ms` after its grant.
     Release { resource: String, lease: String, close_ms: u64 },
-    /// Transfer a lease to the owner `to`. That owner and `request` are the identity of the new lease's request.
+    /// Transfer a lease to the owner `to`. The new lease counts as that owner's request with the id `request`.
     Transfer { resource: String, lease: String, to: String, request: String, ttl_ms: u64 },
     /// Cancel a waiting request.
     Cancel { resource: String, owner: String, request: String },

@@ -38,7 +38,7 @@ pub struct ParsedRefusal {
 #[derive(Clone, Debug, PartialEq)]
 #[expect(missing_docs, reason = "the fields are named after those of the HTTP API")]
 pub enum ParsedAnswer {
-    /// The caller holds it, or the recipient of a transfer does. `epoch` is what a fence is shown.
+    /// The caller, or the recipient of a transfer, holds the lock. `epoch` is the number that the holder shows to a fence.
     Granted { token: u64, epoch: u64, lease: String, remaining_ms: u64, repeated: bool },
     /// The caller is in the queue.
     Queued { place: u64 },
@@ -64,7 +64,7 @@ pub enum ParsedAnswer {
     Refused(ParsedRefusal),
 }
 
-/// The codes of errors that the log decided. Only these have a place in its order.
+/// The codes of errors that follow from the replicated state. Only these errors have a position in the log's order.
 const DECIDED: [&str; 13] = [
     "held",
     "lock_delay",
@@ -84,8 +84,7 @@ const DECIDED: [&str; 13] = [
 impl ParsedAnswer {
     /// Reads an answer to `op`.
     ///
-    /// # Errors
-    /// Says what is missing. An answer that can't be parsed is a breach too.
+    /// # Errors Says what is missing. An answer that can't be parsed counts as a failed check too.
     pub fn read(op: &Operation, answer: &RecordedAnswer) -> Result<Self, String> {
         let body = &answer.body;
         let missing = |what: &str| format!("status {} without {what}: {body}", answer.status);
@@ -136,8 +135,8 @@ impl ParsedAnswer {
         }
     }
 
-    /// Whether the log decided the answer, so that its position is its place in the log's order. The position of other
-    /// answers only tells how far the node was.
+    /// Whether the answer follows from the replicated state, so that its position orders it among the other answers. The position
+    /// of any other answer only tells how much of the log the node had applied.
     pub fn is_decided(&self) -> bool {
         match self {
             Self::Refused(refused) => DECIDED.contains(&refused.code.as_str()),

@@ -1,14 +1,15 @@
-//! A resource under a closure gives no new grant, and only such a resource is refused as closed.
+//! Checks closures, an operator's blocks on new grants: a closed resource is never granted, and only a closed resource is refused
+//! with `closed`.
 
 use super::Breach;
 use super::facts::{Fact, HistoryFacts};
 use super::lifetime::at_least_us;
 use crate::history::{AskedScope, Operation, ParsedAnswer, Position, RecordedCall};
 
-/// A call that asks for a closure, and all that ask for its end.
+/// A call that makes a closure, and all calls that open it again.
 struct ClosureCalls<'a> {
     close: &'a RecordedCall,
-    /// When its time can be over, on the clock of the history.
+    /// The earliest time at which the closure can expire, on the clock of the history.
     until_us: u64,
     scope: &'a AskedScope,
     opens: Vec<&'a RecordedCall>,
@@ -49,15 +50,15 @@ impl<'a> ClosureCalls<'a> {
         Some(Self { close, until_us, scope, opens: calls.iter().filter(|call| call.op == open).collect() })
     }
 
-    /// Whether it began before a token was granted, and can't have ended when that grant was answered.
+    /// Whether the closure began before `token` was granted, and can't have ended when that grant was answered.
     fn forbids(&self, token: u64, grant: &RecordedCall) -> bool {
         done_at(self.close).is_some_and(|(_, revision)| revision < token)
             && grant.ended_us < self.until_us
             && !self.opens.iter().any(|open| open.may_precede(grant))
     }
 
-    /// A call without an answer may take effect at any later time, also after an open. And the cluster's clock may stand
-    /// still, so no client knows that a closure's time is over.
+    /// Whether the closure may have been in force for an answer. A close without an answer may take effect at any later time,
+    /// also after an open. Expiry is ignored: the cluster's clock may stand still, so no client knows that a closure has expired.
     fn may_be_in_force(&self, fact: &Fact<'_>) -> bool {
         let Some((closed_at, _)) = done_at(self.close) else { return self.close.may_precede(fact.call) };
         let mut opened = self.opens.iter().copied().filter_map(done_at);

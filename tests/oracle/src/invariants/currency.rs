@@ -1,7 +1,8 @@
-//! The current leases of each resource, followed in the log's order.
+//! Tracks which leases of each resource are current, by going through its facts (the answers about it) in the log's order.
 //!
-//! This is the rule behind S1, S3 and S8: once a lease has ended, or a newer one was the only or the oldest one, no later answer
-//! may show it as current. The operation decides which guarantee an answer breaks.
+//! Once a lease has ended, or a newer one was the only or the oldest one, no later answer may show it as current. An answer that
+//! does breaks S1 (one holder), S3 (only a current lease is renewed or released) or S8 (no stale reads), depending on its
+//! operation.
 
 use super::facts::{Fact, HistoryFacts};
 use super::leases::GrantedLease;
@@ -15,7 +16,7 @@ pub(super) struct Contradiction<'a> {
     pub(super) text: String,
 }
 
-/// All of them.
+/// Finds all contradictions in a history.
 pub(super) fn contradictions<'a>(facts: &HistoryFacts<'a>) -> Vec<Contradiction<'a>> {
     facts.by_resource().flat_map(|(_, of_one)| walk(facts, &of_one)).collect()
 }
@@ -37,7 +38,7 @@ pub(super) fn with_current_leases<'f, 'a>(
     })
 }
 
-/// The leases of one resource, as far as the walk has come.
+/// What the facts read so far say about the leases of one resource.
 #[derive(Default)]
 struct Walk<'a> {
     newest: u64,
@@ -87,7 +88,7 @@ impl<'a> Walk<'a> {
     fn oldest_by(&self, facts: &HistoryFacts<'_>, fact: &Fact<'_>) -> Option<u64> {
         match &fact.parsed {
             ParsedAnswer::Status { held: None, .. } => Some(self.newest + 1),
-            // They name the oldest lease.
+            // A status and a `held` error name the resource's oldest lease.
             ParsedAnswer::Status { .. } | ParsedAnswer::Refused(_) => facts.current(fact),
             _ => {
                 let lease = facts.lease(facts.current(fact)?)?;
@@ -97,7 +98,7 @@ impl<'a> Walk<'a> {
     }
 }
 
-/// The lease that has ended by this fact.
+/// The token of the lease that this fact shows to have ended.
 pub(super) fn ended_by(facts: &HistoryFacts<'_>, fact: &Fact<'_>) -> Option<u64> {
     let meant = facts.lease_meant(&fact.call.op).map(|lease| lease.token);
     match &fact.parsed {

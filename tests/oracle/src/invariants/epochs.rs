@@ -1,4 +1,5 @@
-//! The fence epoch of a lease is the token of the first lease of the unbroken run of holders that it joined.
+//! Checks fence epochs. A run is an unbroken series of overlapping leases on a resource, and the fence epoch of each is the token
+//! of the run's first lease.
 //!
 //! Clients don't see every lease, so they can't know where each run begins. But leases that are current together are of one
 //! run, and a run has no exclusive lease in it.
@@ -18,7 +19,7 @@ pub(super) fn check(facts: &HistoryFacts<'_>) -> Vec<Breach> {
             let ParsedAnswer::Granted { token, epoch, .. } = fact.parsed else { continue };
             let Some(lease) = facts.lease(token) else { continue };
             granted.insert(token, lease);
-            // The lease itself is among them: a repeated grant has the epoch of the first.
+            // The range includes the granted lease itself, so a repeated grant must have the same epoch as the first answer.
             let of_run = granted.range(epoch.min(token)..=token).rev().take(2).map(|(_, other)| *other);
             if let Some(other) = of_run.chain(current).find(|other| !is_of_run(other, epoch, token)) {
                 let text = format!(

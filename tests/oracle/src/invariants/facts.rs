@@ -8,7 +8,7 @@ use super::leases::{GrantedLease, GrantedLeases};
 use crate::history::{AskedMode, Operation, ParsedAnswer, Position, RecordedCall};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// One decided answer about one resource. One about a lease is a fact of all resources of that lease.
+/// One answer about one resource, with its position in the log. An answer about a lease is a fact for each of its resources.
 #[derive(Clone, Debug)]
 pub(super) struct Fact<'a> {
     pub(super) at: Position,
@@ -18,7 +18,7 @@ pub(super) struct Fact<'a> {
     pub(super) parsed: ParsedAnswer,
 }
 
-/// All of them.
+/// All facts of a history, with its calls and the leases that were granted.
 pub(super) struct HistoryFacts<'a> {
     calls: &'a [RecordedCall],
     facts: Vec<Fact<'a>>,
@@ -38,7 +38,7 @@ impl<'a> HistoryFacts<'a> {
         };
         let touched: BTreeSet<&str> = calls.iter().flat_map(|call| call.op.resources()).collect();
         calls.iter().for_each(|call| facts.take(call, &touched));
-        // Within a step, the end of a lease comes before the grants that follow from it.
+        // At the same log position, the end of a lease comes before the grants that follow from it.
         facts.facts.sort_by_key(|fact| (fact.at, rank(&fact.parsed), fact.call.number));
         facts.leases = GrantedLeases::read(calls, &facts.facts);
         facts.index();
@@ -70,7 +70,7 @@ impl<'a> HistoryFacts<'a> {
                 }
             }
             (Operation::Acquire { resource, .. }, parsed @ ParsedAnswer::Refused(_)) => {
-                // The error of several locks is about the one that is in the way.
+                // A refused acquire of several locks is a fact about the resource that blocked it.
                 add(answer.body["resource"].as_str().unwrap_or(resource), parsed);
             }
             (op, parsed) => add(op.resource().unwrap_or_default(), parsed),
@@ -90,7 +90,8 @@ impl<'a> HistoryFacts<'a> {
         }
     }
 
-    /// The resources that were more than one exclusive lock: asked for in a mode or with others, transferred or closed.
+    /// The resources that weren't only used as a plain exclusive lock: they were asked for as shared, with permits or together
+    /// with others, or were transferred or closed.
     pub(super) fn mixed(&self) -> BTreeSet<&str> {
         let mut mixed = BTreeSet::new();
         for call in self.calls {
@@ -114,7 +115,7 @@ impl<'a> HistoryFacts<'a> {
         self.calls
     }
 
-    /// In the log's order.
+    /// All facts, in the log's order.
     pub(super) fn iter(&self) -> impl Iterator<Item = &Fact<'a>> {
         self.facts.iter()
     }
@@ -143,7 +144,7 @@ impl<'a> HistoryFacts<'a> {
         requests
     }
 
-    /// By token.
+    /// All granted leases, in order of token.
     pub(super) fn leases(&self) -> impl Iterator<Item = &GrantedLease<'a>> {
         self.leases.by_token.values()
     }
@@ -157,7 +158,7 @@ impl<'a> HistoryFacts<'a> {
         self.leases.meant(op)
     }
 
-    /// The token that is current at a fact's place, according to the fact.
+    /// The token of the lease that a fact shows as current at its log position.
     pub(super) fn current(&self, fact: &Fact<'_>) -> Option<u64> {
         match &fact.parsed {
             ParsedAnswer::Granted { token, .. } => Some(*token),

@@ -57,7 +57,7 @@ fn body(call: &mut RecordedCall) -> Option<(&mut Value, &mut Option<Position>)> 
     }
 }
 
-/// The answer of a first grant.
+/// The body and position of a call's answer, if it is the grant of an acquire and not a repeated one.
 fn grant(call: &mut RecordedCall) -> Option<(&mut Value, &mut Option<Position>)> {
     let acquires = matches!(call.op, Operation::Acquire { .. });
     body(call).filter(|(body, _)| acquires && body["acquired"] == true && body["repeated"] != true)
@@ -90,7 +90,7 @@ fn earlier_place(mut calls: Vec<RecordedCall>, at: usize) -> Option<Vec<Recorded
     Some(calls)
 }
 
-/// An answer with a holder: a status, or the error of a try-once.
+/// The body of an answer that names a holder: a status, or the error of an acquire that doesn't wait.
 fn status(call: &mut RecordedCall) -> Option<&mut Value> {
     let looks = matches!(call.op, Operation::Status { .. });
     body(call).map(|(body, _)| body).filter(|body| (looks && body["held"] == true) || body["code"] == "held")
@@ -120,7 +120,7 @@ fn other_holder(mut calls: Vec<RecordedCall>, at: usize) -> Option<Vec<RecordedC
 fn lost_release(mut calls: Vec<RecordedCall>, at: usize) -> Option<Vec<RecordedCall>> {
     let Operation::Release { lease, resource, .. } = &calls[at].op else { return None };
     let (lease, is_contended) = (lease.clone(), resource.starts_with("work/"));
-    // Nobody need wait for the release of a shared lease, or of permits.
+    // Removing the release of a shared lease or of permits proves nothing: the next grant may not have needed it.
     let has_mode =
         |answer: &RecordedAnswer| answer.body["leaseId"] == lease && !answer.body["mode"].is_null();
     if !is_contended

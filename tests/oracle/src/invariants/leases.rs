@@ -16,7 +16,7 @@ pub(super) struct GrantedLease<'a> {
     pub(super) ttl_ms: u64,
     /// How long its resources stay closed when it expires.
     pub(super) delay_ms: u64,
-    /// When it was first asked for, which is before its grant; after a transfer, when the first lease was.
+    /// When the lease was first asked for, which is before its grant. A lease from a transfer keeps the time of the old lease.
     pub(super) asked_us: u64,
     pub(super) is_from_transfer: bool,
     /// Every call that asked to release it.
@@ -25,7 +25,7 @@ pub(super) struct GrantedLease<'a> {
     pub(super) transfers: Vec<&'a RecordedCall>,
 }
 
-/// All of them.
+/// All leases that clients were granted.
 #[derive(Default)]
 pub(super) struct GrantedLeases<'a> {
     pub(super) by_token: BTreeMap<u64, GrantedLease<'a>>,
@@ -33,7 +33,7 @@ pub(super) struct GrantedLeases<'a> {
 }
 
 impl<'a> GrantedLeases<'a> {
-    /// The facts are in the log's order, so a lease is known before the one that its transfer makes.
+    /// Collects the leases. `facts` are the answers in the log's order, so a transferred lease is read before its successor.
     pub(super) fn read(calls: &'a [RecordedCall], facts: &[Fact<'a>]) -> Self {
         let mut first_calls = BTreeMap::new();
         for call in calls.iter().filter(|call| matches!(call.op, Operation::Acquire { .. })) {

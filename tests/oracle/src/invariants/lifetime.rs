@@ -11,16 +11,16 @@ use crate::history::{Operation, ParsedAnswer, Position, RecordedCall};
 /// Parts of a million that the cluster's clock may be fast.
 const RATE_ERROR_PPM: u64 = 500;
 
-/// The time until which the lease can't expire, by the answers before a position, on the clock of the history.
+/// The time until which the lease can't expire, on the clock of the history. Only answers before the position `before` count.
 pub(super) fn guaranteed_until_us(
     facts: &HistoryFacts<'_>,
     lease: &GrantedLease<'_>,
     before: Position,
 ) -> Option<u64> {
-    // A lease with no time left is due: the entry that ends it may have been proposed before this answer.
+    // An answer with no time left proves nothing: the entry that ends the lease may have been proposed before it.
     let reported = reported_remaining(facts, lease, before).filter(|(_, remaining_ms)| *remaining_ms > 0);
     let until = reported.map(|(call, remaining_ms)| {
-        // The lease of a waiter begins at its grant, after the call began. So this is early, which is safe.
+        // A waiter's lease begins at its grant, after the call began. So this bound is too early, which is safe.
         call.began_us + at_least_us(remaining_ms)
     });
     until.max()

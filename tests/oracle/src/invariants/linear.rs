@@ -1,9 +1,9 @@
 //! Linearizability: a search for an order of all calls on a resource in which a single lock would have given these
 //! answers, by stateright's tester, over samples.
 //!
-//! It doesn't use positions, so it also tests the other checks. A call without an answer may have taken effect at any
-//! later time, or never. The model has no time: a lease without an acknowledged release may expire at any moment.
-//! It is one exclusive lock, so resources that were more than that aren't searched.
+//! The search doesn't use the log positions of answers, so it is independent of the other checks, which do. A call without an
+//! answer may have taken effect at any later time, or never. The model has no time: a lease without an acknowledged release may
+//! expire at any moment. The model is one exclusive lock, so resources that were used in any other way aren't searched.
 
 use super::Breach;
 use super::facts::HistoryFacts;
@@ -31,7 +31,7 @@ pub(super) struct Search {
     pub(super) given_up: usize,
 }
 
-/// Takes a sample of the resources.
+/// Searches a sample of the resources for a linearizable order. The seed chooses the sample.
 pub(super) fn search(facts: &HistoryFacts<'_>, seed: u64) -> Search {
     let mut by_resource: BTreeMap<&str, Vec<&RecordedCall>> = BTreeMap::new();
     for call in facts.calls() {
@@ -121,7 +121,7 @@ enum LockAnswer {
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Holder {
     Nobody,
-    /// A grant whose answer was lost.
+    /// An unknown holder: the lock was granted, but the answer was lost.
     Somebody,
     Token(u64),
 }

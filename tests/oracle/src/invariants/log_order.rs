@@ -45,7 +45,8 @@ fn may_follow(before: &Fact<'_>, after: &Fact<'_>) -> bool {
     before.at < after.at || (both_read && before.at == after.at)
 }
 
-/// An open that finds no closure may be answered by a read, and so may a try that finds something in its way.
+/// Whether a node may have given this answer without writing a log entry. Besides reads, that is true of opening a closure that
+/// doesn't exist, and of a refused acquire that doesn't wait.
 fn is_read(fact: &Fact<'_>) -> bool {
     match (&fact.call.op, &fact.parsed) {
         (Operation::Acquire { wait_ms: 0, .. }, ParsedAnswer::Refused(refused)) => {
@@ -55,13 +56,13 @@ fn is_read(fact: &Fact<'_>) -> bool {
     }
 }
 
-/// A request that waited too long in its node before it was proposed is timed out by the node, and has no place in the
-/// log's order.
+/// Whether the answer's position orders it. That of a `timed_out` error may not: a node itself times out a request that waited
+/// too long to be proposed.
 fn has_place(fact: &Fact<'_>) -> bool {
     !matches!(&fact.parsed, ParsedAnswer::Refused(refused) if refused.code == "timed_out")
 }
 
-/// The revision counts events: it never goes back.
+/// The revision is a count of events, so it must never decrease along the log.
 fn revisions(facts: &HistoryFacts<'_>) -> Vec<Breach> {
     let mut breaches = Vec::new();
     let mut last: Option<&Fact<'_>> = None;

@@ -1,13 +1,14 @@
 //! Checks that every answer has a reason in the calls before it.
 //!
-//! Overlapping leases, growing tokens and the like are left to the checks of S1 to S8.
+//! Overlapping leases, growing tokens and the like are left to the files of the single guarantees, `s1_one_holder.rs` to
+//! `s8_reads.rs`.
 
 use super::Breach;
 use super::facts::{Fact, HistoryFacts};
 use crate::history::{Operation, ParsedAnswer, ParsedRefusal, RecordedCall};
 use std::collections::BTreeMap;
 
-/// A node times out a try-once that it couldn't propose for this long.
+/// A node times out an acquire without a wait if it couldn't propose the acquire for this long.
 const TRY_TOO_LATE_US: u64 = 2_000_000;
 
 pub(super) fn check(facts: &HistoryFacts<'_>) -> Vec<Breach> {
@@ -61,8 +62,8 @@ fn refusal(
     of_request: &[&RecordedCall],
 ) -> Option<String> {
     match refused.code.as_str() {
-        // The wait of the first call counts, also in a retry. In these workloads all calls of a request have the same
-        // wait.
+        // An acquire that waits is queued instead of getting these errors. A retry keeps the wait of its first call, and in these
+        // workloads all calls of a request have the same wait.
         code @ ("held" | "closed" | "waiters_ahead") if wait_ms(&fact.call.op) > Some(0) => {
             Some(format!("{code}, though it would wait"))
         }
@@ -96,7 +97,7 @@ fn refusal(
     }
 }
 
-/// A lease ends by time, or as its holder asked.
+/// Why a `lease_ended` error isn't allowed, if it isn't: a lease may only expire, or end as its holder asked.
 fn lease_ended(
     facts: &HistoryFacts<'_>,
     fact: &Fact<'_>,
@@ -125,7 +126,7 @@ fn may_cause(facts: &HistoryFacts<'_>, op: &Operation, code: &str, fact: &Fact<'
         ("lock_delay", Operation::Release { resource: named, close_ms: 1.., .. }) => {
             match facts.lease_meant(op) {
                 Some(lease) => lease.resources.contains(&resource),
-                // Its grant isn't in the history, but some call has asked for all of its resources.
+                // The released lease's grant isn't in the history, so look for a call that asked for both resources together.
                 None => facts.calls().iter().any(|call| {
                     [named, resource].iter().all(|wanted| call.op.resources().any(|own| own == *wanted))
                 }),
@@ -141,7 +142,7 @@ fn may_cause(facts: &HistoryFacts<'_>, op: &Operation, code: &str, fact: &Fact<'
     }
 }
 
-/// No wait ends before its time.
+/// Why a `timed_out` error isn't allowed, if it isn't: no request may time out before its wait is over.
 fn timed_out(fact: &Fact<'_>, of_request: &[&RecordedCall]) -> Option<String> {
     let first_us = of_request.iter().map(|call| call.began_us).min()?;
     let waited_us = fact.call.ended_us.saturating_sub(first_us);
@@ -250,7 +251,7 @@ mod tests {
         }
     }
 
-    /// The simulator's seed 920523402093.
+    /// No answer shows the grant of the released lease, but an acquire asked for `r` and `s` together, so both may stay closed.
     #[test]
     fn a_release_of_a_lease_whose_grant_is_unknown_explains_a_lock_delay_of_what_was_asked_with_it() {
         for (resource, breaches) in [("r", 0), ("s", 0), ("t", 1)] {

@@ -11,8 +11,8 @@ use std::collections::BTreeMap;
 /// How long a wait or a stream may outlive its right, in ms of cluster time.
 const OUTLIVES_MS: u64 = 1_000;
 
-/// Checks S10. The changes are in the order in which they were made, and the first was made before any call; `cluster_ms`
-/// gives the cluster time of a revision.
+/// Checks S10. `changes` are the changes of the access rules in order, and the first was made before any call. `cluster_ms` gives
+/// the cluster time of a revision.
 #[must_use]
 pub fn check_access(
     changes: &[RulesChange],
@@ -24,7 +24,7 @@ pub fn check_access(
     wrong.chain(leases_given_to_others(calls)).collect()
 }
 
-/// Whether some rules that were in force then decide so.
+/// Whether any rules that may have been in force during the call give the verdict that it got.
 fn is_explained(
     changes: &[RulesChange],
     call: &AccessCall,
@@ -37,7 +37,8 @@ fn is_explained(
     possible.iter().any(|change| decides_so(&change.rules, call))
 }
 
-/// How many changes were so old at the time of the delivered event that the rules before them can't have allowed it.
+/// How many changes of the rules were made more than `OUTLIVES_MS` before the event that the call delivered. The rules that they
+/// replaced can't justify that event.
 fn over_for_long(
     changes: &[RulesChange],
     call: &AccessCall,
@@ -46,7 +47,7 @@ fn over_for_long(
     let RulesVerdict::Allowed { revision: Some(event), .. } = call.verdict else { return 0 };
     let Some(event_ms) = cluster_ms(event) else { return 0 };
     let is_long_ago = |change: &RulesChange| {
-        // A change is stamped when it is proposed, and may come into force seconds later.
+        // A change gets its cluster time when it is proposed, but may take effect seconds later. So real time is checked too.
         call.ended_us > change.ended_us + OUTLIVES_MS * 1_000
             && change.revision < event
             && cluster_ms(change.revision).is_some_and(|made_ms| event_ms > made_ms + OUTLIVES_MS)
@@ -88,8 +89,8 @@ mod tests {
     use super::*;
     use crate::history::PrefixRight;
 
-    /// A caller that may read `a/` from 0, loses that between 100 and 110, and has it again between 5,000 and 5,010 ms. Of a
-    /// revision its cluster time is a hundred times as much.
+    /// Rules for a caller that may read `a/` at first, loses that right between 100 and 110 ms, and regains it between 5,000 and
+    /// 5,010 ms. In these tests, revision n has the cluster time n × 100 ms.
     fn changes() -> [RulesChange; 3] {
         let rules = |rights| TokenRights::from([("caller".to_owned(), rights)]);
         let may_read = vec![PrefixRight { right: "read", prefix: "a/".to_owned() }];
@@ -156,7 +157,7 @@ mod tests {
         assert_eq!(found(&call(50, 6_000, delivered(95))), 0);
     }
 
-    /// The change waited for a quorum, so the next entry's time is more than a second after its own.
+    /// The change of the rules waited for a quorum, so the next entry's cluster time is more than a second after the change's.
     #[test]
     fn the_second_counts_from_when_a_change_came_into_force() {
         assert_eq!(found(&call(105, 150, delivered(31))), 0);

@@ -13,7 +13,8 @@ pub(super) fn check(facts: &HistoryFacts<'_>) -> Vec<Breach> {
     breaches.chain(misfits(facts)).collect()
 }
 
-/// Shared leases and permits that don't fit the leases beside them. A lease beside an exclusive one is a contradiction.
+/// Grants of shared leases or permits that conflict with the resource's other leases. `contradictions` finds conflicts with an
+/// exclusive lease.
 fn misfits(facts: &HistoryFacts<'_>) -> impl Iterator<Item = Breach> {
     let all = facts.by_resource().flat_map(|(_, of_one)| with_current_leases(facts, of_one));
     all.filter_map(|(fact, mut others)| {

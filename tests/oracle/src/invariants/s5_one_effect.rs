@@ -54,7 +54,7 @@ fn what<'f, 'a>(fact: &'f Fact<'a>) -> Option<RequestProgress<'f, 'a>> {
     }
 }
 
-/// Whether a request is queued or refused as if it were new, although the log knows it.
+/// Whether a request is queued or refused as if it were new, although an earlier call of it reached the log.
 fn is_as_if_new(fact: &Fact<'_>) -> bool {
     let acquires = matches!(fact.call.op, Operation::Acquire { .. } | Operation::Transfer { .. });
     match &fact.parsed {

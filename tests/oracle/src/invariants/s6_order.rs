@@ -1,4 +1,4 @@
-//! S6: attached waiters are served in the order of the queue; nobody barges.
+//! S6: attached waiters, whose clients are connected, are served in the order of the queue, and no request overtakes them.
 //!
 //! Clients see the queue when they read it. A waiter whose only call was open from before that read until its grant was attached
 //! all the time. So no request behind it, and no later one, may be granted in between. A waiter with an earlier call that broke
@@ -14,7 +14,7 @@ pub(super) fn check(facts: &HistoryFacts<'_>) -> Vec<Breach> {
     facts.by_resource().flat_map(|(_, of_one)| of_resource(&of_one, &acquires)).collect()
 }
 
-/// How many waiters could be followed from a read of the queue to their grant; each of these is a check.
+/// How many waiters were seen in a read of the queue and later granted. The order is checked for each of them.
 pub(super) fn followed_count(facts: &HistoryFacts<'_>) -> usize {
     let acquires = Acquires::of(facts.calls());
     facts.by_resource().map(|(_, of_one)| followed(&of_one, &acquires).len()).sum()
@@ -45,7 +45,7 @@ impl<'a> Acquires<'a> {
     }
 }
 
-/// Whether the call's answer was there before `by_us` and left no attached waiter behind.
+/// Whether the call was answered before `by_us` with a known outcome, so that it left no attached waiter in the queue.
 fn is_answered_before(call: &RecordedCall, by_us: u64) -> bool {
     call.ended_us < by_us && call.answer().is_some_and(|answer| answer.body["applied"] != "unknown")
 }
@@ -156,8 +156,8 @@ mod tests {
         assert_eq!(check(&HistoryFacts::read(&script.calls())), []);
     }
 
-    /// A client gave a call up and asked again with the same request id. The queue shows it attached by its first call;
-    /// the second one reaches the log only after others were served.
+    /// A client gave up a call and retried with the same request id. The queue shows the waiter as attached because of the first
+    /// call; the retry reaches the log only after others were served.
     #[test]
     fn a_waiter_whose_first_call_broke_off_may_be_passed_over_until_its_second_one_is_there() {
         let mut script = Script::new();

@@ -1,5 +1,6 @@
-//! S7: what a lease holds isn't granted to anybody else before the lease was released, or its full TTL has passed since
-//! its last acknowledged renewal, and then its lock-delay. After a release it stays closed for as long as that asked.
+//! S7: a lease's resources aren't granted to anybody else until it is released, or until its TTL since the last acknowledged
+//! renewal and then its lock-delay have passed. If a release asks to keep them closed for a time, they aren't granted in that
+//! time.
 
 use super::Breach;
 use super::facts::{Fact, HistoryFacts};
@@ -36,21 +37,21 @@ pub(super) fn check(facts: &HistoryFacts<'_>) -> Vec<Breach> {
     breaches
 }
 
-/// The time until which a lease, or the delay that it leaves, certainly lasts, however it may have ended before a fact.
+/// The time until which a lease, or the delay after it, certainly blocks its resources, whichever way it ended before `fact`.
 fn holds_until_us(facts: &HistoryFacts<'_>, lease: &GrantedLease<'_>, fact: &Fact<'_>) -> u64 {
-    // The lease may have been granted in the same step.
+    // Include answers at the fact's own log position: the lease may have been granted there.
     let next = Position { place: fact.at.place.saturating_add(1), ..fact.at };
     let mut until_us =
         guaranteed_until_us(facts, lease, next).map_or(0, |until_us| until_us + at_least_us(lease.delay_ms));
     let mut answers = lease.releases.iter().filter_map(|release| release.answer());
     if answers.any(|answer| answer.body["released"] == true) {
-        // It didn't expire.
+        // The lease was released, so it didn't expire.
         until_us = until_us.max(closed_until_us(lease, lease.releases.iter().copied()));
     }
     until_us.min(closed_until_us(lease, possible_ends(lease, fact.call)))
 }
 
-/// The earliest end of the delay that one of these releases or transfers leaves.
+/// The earliest time at which the lease's resources can be granted again after one of these releases or transfers.
 fn closed_until_us<'a>(lease: &GrantedLease<'_>, ends: impl Iterator<Item = &'a RecordedCall>) -> u64 {
     let until = ends.map(|end| match end.op {
         Operation::Release { close_ms: close_ms @ 1.., .. } => lease.asked_us + at_least_us(close_ms),
@@ -84,8 +85,8 @@ mod tests {
         assert_eq!(check(&HistoryFacts::read(&script.calls())).len(), 1);
     }
 
-    /// The entry that ended the lease was in flight during a read, and its lock-delay counts from that entry's time:
-    /// the simulator's seed 101 called it too early.
+    /// A read shows a lease with no time left while the entry that ends it is in flight. The lock-delay counts from that entry's
+    /// time, so the next grant isn't too early.
     #[test]
     fn a_look_at_a_lease_that_is_due_says_nothing_about_its_lock_delay() {
         let mut script = Script::new();

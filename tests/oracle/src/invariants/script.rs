@@ -16,7 +16,7 @@ pub(super) struct Script {
     calls: Vec<RecordedCall>,
     began_ms: u64,
     ended_ms: u64,
-    /// The largest token so far: what reads give as the revision.
+    /// The largest token so far. Scripted reads report it as their revision.
     revision: u64,
 }
 
@@ -35,12 +35,12 @@ impl Script {
         self
     }
 
-    /// A first grant; its revision is its token.
+    /// Adds a grant that isn't a repeated answer. Its revision is its token, and `at` is its log position.
     pub(super) fn grant(&mut self, resource: &str, owner: &str, token: u64, at: (u64, u32)) {
         self.add(acquire(resource, owner, token, 0), granted(token, token, false), at);
     }
 
-    /// A first grant of a lease with a lock-delay, in ms.
+    /// As `grant`, with a lock-delay in ms.
     pub(super) fn grant_with_delay(
         &mut self,
         resource: &str,
@@ -55,7 +55,7 @@ impl Script {
         self.add(op, granted(token, token, false), at);
     }
 
-    /// A first grant in a mode, to the owner `a`.
+    /// As `grant`, in the given mode and to the owner `a`.
     pub(super) fn grant_in(
         &mut self,
         resource: &str,
@@ -82,7 +82,7 @@ impl Script {
         self.add(op, granted(token, token + 1, false), at);
     }
 
-    /// A try-once that is refused.
+    /// A refused acquire that doesn't wait.
     pub(super) fn try_refused(&mut self, resource: &str, mode: AskedMode, code: &str, at: (u64, u32)) {
         let body = json!({ "code": code, "applied": "no", "revision": self.revision });
         self.add(try_in(resource, mode, 0), (409, body), at);
@@ -123,7 +123,7 @@ impl Script {
         self.add(acquire(resource, owner, token, 60_000), granted(token, token, false), at);
     }
 
-    /// The answer to a repeated acquire of the request that got `of`.
+    /// A retry of the acquire that was granted the token `of`. Its answer has the token `reported`.
     pub(super) fn grant_again(
         &mut self,
         resource: &str,
@@ -161,7 +161,7 @@ impl Script {
         self.add(renew, (409, body), at);
     }
 
-    /// An acquire of the request that got `token` elsewhere, refused.
+    /// A refused acquire whose request id is made from `owner` and `token`, like that of the grant of this token.
     pub(super) fn acquire_refused(
         &mut self,
         resource: &str,

@@ -1,6 +1,7 @@
-//! L1: the time from the expiry of a lease to the next waiter's grant, measured and reported.
+//! Measures the time from the expiry of a lease to the next waiter's grant, for L1: a dead holder's lock is passed on in time.
 //!
-//! Only where a resource is one exclusive lock: elsewhere the next waiter may have more to wait for than that lease.
+//! Only resources that are used as a plain exclusive lock count: on others, the next waiter may have more to wait for than that
+//! lease.
 
 use super::facts::{Fact, HistoryFacts};
 use super::lifetime::over_by_us;
@@ -25,7 +26,7 @@ pub fn hand_overs(calls: &[RecordedCall]) -> Vec<HandOver> {
     of_facts(&HistoryFacts::read(calls))
 }
 
-/// As [`hand_overs`], for facts.
+/// As [`hand_overs`], for a history that is already parsed and sorted.
 pub(super) fn of_facts(facts: &HistoryFacts<'_>) -> Vec<HandOver> {
     let mut found = Vec::new();
     let mixed = facts.mixed();

@@ -1,4 +1,4 @@
-//! Bugs in what callers may do, in runs that require access.
+//! Injected bugs in access control, for runs that have it turned on.
 
 use super::InjectedBug;
 use crate::plan::Plan;
@@ -57,7 +57,7 @@ fn require_access(plan: &mut Plan) {
     plan.requires_access = true;
 }
 
-/// The number of decisions by the same rights.
+/// How many access checks `AccessCached` makes with its cached rules before it reads the current ones.
 const DECISIONS: u32 = 100;
 
 #[derive(Default)]

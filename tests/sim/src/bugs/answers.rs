@@ -1,4 +1,4 @@
-//! Bugs in answers that a node gives without asking the others.
+//! Injected bugs that make a node answer by itself, without a quorum.
 
 use super::{InjectedBug, as_drawn};
 use kunci_core::LockTable;
@@ -81,7 +81,7 @@ impl Injected for RenewalAlone {
     }
 }
 
-/// Leases that last longer than this many milliseconds.
+/// `LongLeasesNotRenewed` ignores the renewals of leases with a TTL above this, in ms.
 const LONG_MS: u64 = 5_000;
 
 struct LongLeasesNotRenewed;
@@ -111,7 +111,7 @@ impl Injected for ReleaseAlone {
     }
 }
 
-/// The number of reads that get the same state.
+/// How many reads `StaleRead` answers from one copy of the lock table before it takes a new copy.
 const READS: u32 = 6;
 
 #[derive(Default)]

@@ -1,5 +1,6 @@
-//! Bugs in keys, sessions and the Redis and etcd protocols. The table's own invariants are off while one of the table's is
-//! injected, so a property has to find it.
+//! Injected bugs in keys, sessions and the Redis and etcd protocols.
+//!
+//! The lock table's own assertions are off while a bug is injected into it, so one of the simulator's checks has to find the bug.
 
 use super::InjectedBug;
 use crate::plan::Plan;
@@ -64,7 +65,8 @@ fn with_keys(plan: &mut Plan) {
     plan.fault_every = Duration::from_secs(3);
 }
 
-/// Each transaction that was proposed, with its outcome by the leader's table at that time.
+/// A bug that answers a transaction with the results it had when it was proposed, not when it was committed. It keeps each
+/// proposed transaction with that early outcome.
 #[derive(Default)]
 struct RangeBeforeCommit(RefCell<Vec<(Command, TransactionOutcome)>>);
 

@@ -1,4 +1,6 @@
-//! Bugs in the kinds of locks. The table's own invariants are off while one is injected, so a property has to find it.
+//! Injected bugs in the kinds of locks.
+//!
+//! The lock table's own assertions are off while one is injected, so one of the simulator's checks has to find the bug.
 
 use super::InjectedBug;
 use crate::plan::Plan;
@@ -64,7 +66,7 @@ pub(super) static ALL: &[InjectedBug] = &[
     },
 ];
 
-/// These bugs need clients that meet, and no fault.
+/// Makes all jobs of the HTTP clients contend for resources with all kinds of locks, and faults rare: these bugs need none.
 fn all_mixed(plan: &mut Plan) {
     plan.mixed_percent = 100;
     plan.fault_every = Duration::from_secs(3);

@@ -1,4 +1,4 @@
-//! Bugs in how an entry is applied.
+//! Injected bugs in how a node applies a log entry.
 
 use super::{InjectedBug, as_drawn};
 use kunci_core::LockTable;
@@ -75,7 +75,7 @@ pub(super) static ALL: &[InjectedBug] = &[
     },
 ];
 
-/// Applies other commands than those of the entry.
+/// A bug whose function changes the commands of an entry before they are applied.
 struct Commands(fn(&LockTable, &mut Entry));
 
 impl Injected for Commands {
@@ -86,7 +86,7 @@ impl Injected for Commands {
     }
 }
 
-/// Changes the answers of an entry.
+/// A bug whose function changes the answers of an applied entry.
 struct Answers(fn(&mut AppliedEntry));
 
 impl Injected for Answers {

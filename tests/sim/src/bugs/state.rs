@@ -10,7 +10,7 @@ use kunci_replica::injected::{Injected, inject};
 use std::rc::Rc;
 use std::time::Duration;
 
-/// By how much the token falls back.
+/// How far the revision, and with it the next token, falls back in the bug `token_falls_back_after_restore`.
 const BACK: u64 = 40;
 
 pub(super) static ALL: &[InjectedBug] = &[
@@ -80,7 +80,7 @@ pub(super) static ALL: &[InjectedBug] = &[
     },
 ];
 
-/// Nodes that were down need a snapshot.
+/// Makes snapshots and faults frequent and keeps no old entries, so that a node that was down must install a snapshot.
 fn many_snapshots(plan: &mut Plan) {
     plan.snapshot_every_bytes = 1 << 10;
     plan.entries_kept = 0;

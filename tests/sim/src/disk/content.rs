@@ -23,9 +23,9 @@ pub(super) struct Content {
     marked_clean_to: usize,
     /// The length of the file, if it is more than its bytes: zeros follow them.
     padded_to: usize,
-    /// The same on the disk.
+    /// The value of `padded_to` that has reached the disk.
     synced_padded_to: usize,
-    /// The content on the disk, after a cut or an overwrite that isn't synced yet.
+    /// The content that is still on the disk, while a truncation or an overwrite isn't synced yet.
     before_cut: Option<Vec<u8>>,
     /// Where the last write began.
     last_write: usize,
@@ -33,11 +33,11 @@ pub(super) struct Content {
     is_torn: bool,
     /// Counts changes and removals of existing bytes.
     rewrites: u64,
-    /// The places of the writes whose bytes are all still there.
+    /// The byte ranges of the writes whose bytes are all still there.
     writes: Vec<Range<usize>>,
     /// The first byte that was damaged.
     damaged_at: Option<usize>,
-    /// Its rewrites and its length when the record of durable entries had all of it.
+    /// The file's `rewrites` and length when `durable.rs` last recorded all its log entries. It skips the file while they match.
     #[cfg(kunci_inject)]
     pub(super) noted: Option<(u64, usize)>,
 }
@@ -70,7 +70,7 @@ impl Content {
         self.padded_to = length;
     }
 
-    /// A new handle appends behind the padding.
+    /// Turns the padding into ordinary zero bytes, so that a newly opened handle appends after it.
     pub(super) fn keep_padding(&mut self) {
         self.bytes.resize(self.length(), 0);
     }
@@ -127,9 +127,10 @@ impl Content {
         self.forget_writes();
     }
 
-    /// The first `length` bytes have reached the disk, and so has every cut.
+    /// Records that the first `length` bytes, and every truncation, have reached the disk.
     pub(super) fn sync(&mut self, length: usize) {
-        // What lies behind a gap is of no use after a crash, so it doesn't count as synced either.
+        // A failed sync may have left bytes that are never written. Data after them is useless after a crash, so it doesn't count
+        // as synced.
         if self.marked_clean_to <= self.synced {
             self.synced = self.synced.max(length.min(self.bytes.len()));
         }
@@ -188,7 +189,7 @@ impl Content {
             Loss::All => from,
             Loss::Nothing => end,
             Loss::Some => from + random.index(end - from + 1),
-            // In the middle of the last write, if that has a middle.
+            // Keep the data up to a point inside the last write, if that write is long enough to be split.
             Loss::Torn => {
                 let first = self.last_write.max(from);
                 (first + 1 + random.index((end - first).saturating_sub(1).max(1)))
@@ -253,7 +254,7 @@ impl Content {
         bit
     }
 
-    /// Damages bytes on the disk. That counts as no rewrite: the old bytes were there when they were synced.
+    /// Damages bytes on the disk. This doesn't count in `rewrites`, because the old bytes were durable when they were synced.
     pub(super) fn overwrite(&mut self, at: usize, bytes: &[u8]) {
         let old = &mut self.bytes[at..at + bytes.len()];
         let first = old.iter().zip(bytes).position(|(old, new)| old != new).map(|first| at + first);
@@ -269,13 +270,13 @@ impl Content {
         self.bytes.ends_with(&[0; ZEROS_MIN])
     }
 
-    /// The place of the last write that is on the disk as a whole.
+    /// The byte range of the last write that is completely on the disk.
     pub(super) fn last_synced_write(&self) -> Option<Range<usize>> {
         self.writes.iter().rev().find(|write| write.end <= self.synced && !write.is_empty()).cloned()
     }
 
-    /// A place before `end` for a misdirected write: a sector, or an earlier write as long as it, whose records it replaces by
-    /// whole records.
+    /// Picks the offset, before `end`, at which a misdirected write of `length` bytes lands: the start of a sector, or of an
+    /// earlier write of the same length, so that whole records replace whole records.
     pub(super) fn place_for(&self, length: usize, end: usize, random: &mut Seeded) -> Option<usize> {
         let alike: Vec<_> =
             self.writes.iter().filter(|write| write.len() == length && write.end <= end).collect();

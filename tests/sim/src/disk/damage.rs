@@ -46,7 +46,7 @@ impl SimDiskState {
 
     /// The files of a part that can be damaged, by name.
     fn sound_files(&mut self, part: DataPart) -> Vec<(PathBuf, Arc<Mutex<Content>>)> {
-        // What is damaged next was on the disk.
+        // Record the durable entries before any is damaged: they did reach the disk.
         #[cfg(kunci_inject)]
         self.note_log();
         // An unfinished new identity is simply overwritten, so damage to it doesn't matter.

@@ -17,7 +17,7 @@ pub(crate) type Voters = Vec<BTreeSet<NodeId>>;
 /// All log entries that were ever on one disk.
 #[derive(Default)]
 pub(crate) struct Durable {
-    /// By the bytes of their paths, which compare much faster than paths.
+    /// How far each log file was read. The keys are `OsString`s, which compare much faster than paths.
     files: BTreeMap<OsString, Read>,
     /// The terms of the entries of each index.
     entries: BTreeMap<LogIndex, BTreeSet<RaftTerm>>,
@@ -30,7 +30,7 @@ struct Read {
     file: Arc<Mutex<Content>>,
     rewrites: u64,
     bytes: usize,
-    /// Entries that were read and aren't on the disk yet, by where they end: term and index.
+    /// Entries that were read but aren't synced yet: the offset of each one's end, its term and its index.
     written: VecDeque<(usize, RaftTerm, LogIndex)>,
 }
 
@@ -79,7 +79,7 @@ impl Durable {
         self.entries.get(&index).is_some_and(|terms| terms.contains(&term))
     }
 
-    /// Every membership that was written behind an index.
+    /// Every membership that was written at a log index greater than `index`.
     pub(crate) fn memberships_after(&self, index: LogIndex) -> impl Iterator<Item = &Voters> {
         self.memberships.range(index.next()..).flat_map(|(_, all)| all)
     }

@@ -22,7 +22,7 @@ enum NameChange {
     Gone(PathBuf),
 }
 
-/// The names of a disk. The root, and the directory above a data directory, are always there.
+/// The paths of a disk's files and directories. The root, and the directory above a data directory, always exist.
 #[derive(Default)]
 pub(super) struct FolderTree {
     seen: BTreeMap<PathBuf, FolderEntry>,
@@ -105,7 +105,7 @@ impl FolderTree {
         })
     }
 
-    /// Whether a crash leaves this file its name.
+    /// Whether this file would still be at `path` after a crash.
     #[cfg(kunci_inject)]
     pub(super) fn is_on_disk(&self, path: &Path, file: &Arc<Mutex<Content>>) -> bool {
         matches!(self.on_disk.get(path), Some(FolderEntry::File(named)) if Arc::ptr_eq(named, file))

@@ -87,7 +87,7 @@ impl Mount {
         Ok(())
     }
 
-    /// Fails as often as the disk's reads do.
+    /// Begins a read, which fails at the disk's current rate of read errors.
     fn begin_read(&self, part: DataPart) -> io::Result<()> {
         let state = &mut *self.state()?;
         if state.failing_reads_ppm > 0 && state.random.hits_ppm(state.failing_reads_ppm) {
@@ -173,7 +173,7 @@ impl Files for Mount {
 
     fn remove(&self, path: &Path) -> io::Result<()> {
         let mut state = self.state()?;
-        // An unfinished file is the newest one.
+        // Only removing the oldest of several log files is a purge. An unfinished file that is removed is the newest.
         let mut log_files = state.log_files();
         let is_purged = log_files.next().is_some_and(|oldest| oldest == path) && log_files.next().is_some();
         drop(log_files);
@@ -240,7 +240,7 @@ impl OpenFile for MountedFile {
         let mut state = self.mount.state()?;
         let free = state.room.map_or(u64::MAX, |room| room.saturating_sub(state.names.bytes()));
         let mut content = content::lock(&self.content);
-        // The padding is in a block that the file has already.
+        // The padding is already allocated to the file, so overwriting it needs no free space.
         let padding = content.length() - content.bytes().len();
         let fits = usize::try_from(free).unwrap_or(usize::MAX).max(padding).min(bytes.len());
         content.append(&bytes[..fits]);

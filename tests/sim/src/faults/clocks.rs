@@ -58,7 +58,7 @@ pub(super) async fn wall_step(sim: Simulation, mut random: Seeded) -> bool {
     let seconds = i64::try_from(random.below(2 * most)).unwrap_or(0) - i64::try_from(most).unwrap_or(0);
     let mut nodes = sim.running();
     if random.below(2) == 0 {
-        // Libraries read this one.
+        // Also step the thread's wall clock, which libraries read directly.
         step_wall_clock(seconds);
     } else {
         nodes = random.pick(&nodes).cloned().into_iter().collect();

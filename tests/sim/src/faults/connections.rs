@@ -5,7 +5,7 @@ use crate::randomness::Seeded;
 use crate::simulation::Simulation;
 use std::time::Duration;
 
-/// It breaks in the middle of a message, in both directions.
+/// A connection breaks in the middle of a message, in both directions.
 pub(super) async fn reset(sim: Simulation, mut random: Seeded) -> bool {
     let Some(host) = random.pick(&sim.network().hosts()).cloned() else { return false };
     let broken = sim.network().break_one(&host, &mut random);
@@ -15,7 +15,7 @@ pub(super) async fn reset(sim: Simulation, mut random: Seeded) -> bool {
     broken.is_some()
 }
 
-/// Its data arrives late: even after the data of newer connections, if both ends close it meanwhile.
+/// A connection's data arrives late: even after the data of newer connections, if both ends close it meanwhile.
 pub(super) async fn late(sim: Simulation, mut random: Seeded) -> bool {
     let Some(host) = random.pick(&sim.network().hosts()).cloned() else { return false };
     let by = Duration::from_millis(random.between(300, 8_000));
@@ -26,8 +26,8 @@ pub(super) async fn late(sim: Simulation, mut random: Seeded) -> bool {
     slow.is_some()
 }
 
-/// A living node refuses new connections, as behind a firewall that rejects, and mostly its open ones are reset. Its own
-/// connections go on. To those that it refuses, its process looks dead. Every guarantee holds, however wrong they are about that.
+/// A running node refuses new connections, as behind a firewall that rejects them, and usually its incoming ones are reset. Its
+/// outgoing connections still work. The refused hosts wrongly take its process for dead, and every guarantee must still hold.
 pub(super) async fn refuse(sim: Simulation, mut random: Seeded) -> bool {
     let leader = sim.leader().filter(|_| random.below(2) == 0).map(|(name, ..)| name);
     let Some(name) = leader.or_else(|| random.pick(&sim.names()).cloned()) else { return false };

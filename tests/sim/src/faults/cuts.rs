@@ -42,7 +42,7 @@ pub(super) async fn pair(sim: Simulation, mut random: Seeded) -> bool {
     cut_for_a_while(&sim, both(&one, &other).into(), &mut random).await
 }
 
-/// The nodes fall into two groups, and clients with them.
+/// All hosts, nodes and clients alike, are split into two groups that can't reach each other.
 pub(super) async fn split(sim: Simulation, mut random: Seeded) -> bool {
     let hosts = sim.network().hosts();
     let (left, right): (Vec<String>, Vec<String>) = hosts.into_iter().partition(|_| random.below(2) == 0);

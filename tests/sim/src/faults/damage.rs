@@ -41,7 +41,7 @@ pub(super) async fn flip_while_running(sim: Simulation, random: Seeded) -> bool 
     while_running(sim, random, 1, flip_any).await
 }
 
-/// Bits flip on the disks of as many running nodes as a quorum can do without, and at least of two.
+/// Bits flip on the disks of several running nodes: as many as the cluster can lose and keep a quorum, and at least two.
 pub(super) async fn flip_on_several(sim: Simulation, random: Seeded) -> bool {
     let minority = sim.names().len().saturating_sub(1) / 2;
     minority >= 2 && sim.plan().priority.is_none() && while_running(sim, random, minority, flip_any).await
@@ -96,7 +96,7 @@ impl DamagedNode {
         Some(Self { claimed, id, disk })
     }
 
-    /// Notes the damage, if there is any.
+    /// If `done` describes some damage, traces it and allows the node's process to end. Returns whether there was damage.
     fn damage(&self, sim: &Simulation, done: Option<String>) -> bool {
         let Some(what) = done else { return false };
         sim.trace().tell(&self.claimed.name, || what);

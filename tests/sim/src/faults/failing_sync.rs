@@ -1,4 +1,4 @@
-//! A sync fails: the node must stop at its first one, and start again from what the disk has.
+//! Makes a disk's syncs fail. The node must stop at the first failure, and start again from what the disk has.
 
 use super::last;
 use crate::randomness::Seeded;

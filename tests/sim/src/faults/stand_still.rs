@@ -19,7 +19,7 @@ pub(super) async fn pause(sim: Simulation, mut random: Seeded) -> bool {
     true
 }
 
-/// A machine is suspended. Afterwards its clocks differ by that time.
+/// A machine is suspended. Only its boot clock and its wall clock count that time.
 pub(super) async fn suspend(sim: Simulation, mut random: Seeded) -> bool {
     let Some(claimed) = sim.claim(&mut random) else { return false };
     let Some((_, node)) = sim.running().into_iter().find(|(name, _)| *name == claimed.name) else {
@@ -33,8 +33,8 @@ pub(super) async fn suspend(sim: Simulation, mut random: Seeded) -> bool {
     true
 }
 
-/// A hypervisor pauses a machine. None of its clocks counts that time, and its system answers nobody. Every guarantee holds,
-/// because no node concludes from its clock that it still leads.
+/// A hypervisor pauses a machine. None of its clocks counts that time, and its operating system answers no packets. Every
+/// guarantee holds, because no node concludes from its clock that it still leads.
 pub(super) async fn freeze(sim: Simulation, mut random: Seeded) -> bool {
     let leader = sim.leader().filter(|_| random.below(2) == 0).and_then(|(name, ..)| sim.claim_named(&name));
     let Some(claimed) = leader.or_else(|| sim.claim(&mut random)) else { return false };

@@ -39,7 +39,7 @@ pub(crate) struct ApplyRecord {
     ends_ms: BTreeMap<u64, u64>,
     /// When the entry of each index was first applied, in µs of simulated time.
     applied_us: BTreeMap<LogIndex, u64>,
-    /// The times at which entries were first applied: the simulation's time in µs, and the cluster time in ms.
+    /// For each entry, when it was first applied: the simulation's time in µs, and the cluster time just before the entry in ms.
     times: Vec<(u64, u64)>,
     /// The revision before each of those entries.
     revisions: Vec<u64>,
@@ -65,12 +65,12 @@ impl ApplyRecord {
     /// The latest possible cluster time at a moment of simulated time.
     pub(super) fn cluster_ms_at_most(&self, at_us: u64) -> Option<u64> {
         let after = self.times.partition_point(|(seen_us, _)| *seen_us < at_us);
-        // Each was seen before its entry took effect, and the next one shows that entry's own time.
+        // Each element has the cluster time before its entry, so the entry's own time is in the next element.
         self.times.get(after + 1).map(|(_, ms)| *ms)
     }
 
-    /// The revision of all entries that were applied before a moment of simulated time. The outer `None` says that nothing was
-    /// observed; the inner one that no entry followed.
+    /// The revision reached by all entries that were applied before a moment of simulated time. The outer `None` says that
+    /// nothing was observed; the inner one that no entry followed.
     pub(super) fn revision_before(&self, at_us: u64) -> Option<Option<u64>> {
         let next = self.times.partition_point(|(seen_us, _)| *seen_us < at_us);
         (!self.times.is_empty()).then(|| self.revisions.get(next).copied())
@@ -81,7 +81,7 @@ impl ApplyRecord {
         self.times.last().map_or(0, |(_, ms)| *ms)
     }
 
-    /// The last time until `ms` that a leader took over, in cluster time.
+    /// The cluster time of the last change of leader at or before `ms`.
     pub(super) fn last_take_over_ms(&self, ms: u64) -> Option<u64> {
         let after = self.take_overs_ms.partition_point(|at_ms| *at_ms <= ms);
         self.take_overs_ms.get(after.checked_sub(1)?).copied()
@@ -164,7 +164,7 @@ impl ApplyRecord {
             self.take_overs = table.take_overs();
             self.take_overs_ms.push(now_ms);
         }
-        // Nobody waits for the locks of a large table.
+        // Skip the thousands of locks of `workload/large_table.rs`: nobody waits for them, so no check needs their expiry.
         for resource in table.held().into_iter().filter(|name| !name.as_str().starts_with(LARGE_TABLE)) {
             for grant in table.leases(&resource) {
                 self.ends_ms.insert(grant.token.get(), now_ms + grant.remaining_ms);

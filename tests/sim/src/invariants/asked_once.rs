@@ -1,6 +1,6 @@
-//! Waiters that were attached for their whole time in the queue.
+//! Finds the waiters that were attached (their client was connected) for their whole time in the queue.
 //!
-//! If a request had only one call, and the log answered it, the waiter was attached all the time. A call is matched with its
+//! That is true if a request had only one call, and that call got a grant or a time-out from the log. A call is matched with its
 //! events by their owner, so only owners that made a single request count.
 
 use super::Evidence;
@@ -26,7 +26,7 @@ pub(super) fn by_request<'a>(case: &'a Evidence<'_>) -> BTreeMap<&'a Option<Requ
             }
             _ => return None,
         };
-        // A time-out that a node decided has the revision of an event that isn't its own.
+        // If a node timed the request out by itself, the answer has the revision of an unrelated event. Such calls are skipped.
         let left = case.committed.at(revision)??;
         (left.owner == *owner && left.change != ResourceChange::Queued).then_some((&left.request, call))
     });

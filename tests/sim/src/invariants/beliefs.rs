@@ -1,16 +1,15 @@
-//! The leases that clients believe they hold fit together and have one fence epoch: only one client believes in an
-//! exclusive lock. A client that has lost its lease never believes in it again.
+//! Checks the leases that clients believe they hold: they are compatible and have one fence epoch, so only one client believes in
+//! an exclusive lock. A client that has lost its lease never believes in it again.
 //!
-//! A client stops first, then the server hands over. This holds while all clocks keep to the stated rate error, as they do in a
-//! run, whatever a time daemon does to them. A program whose machine was frozen can't know for how long. It may believe for that
-//! much too long, and no longer; meanwhile only the fence protects (`s9_fence`).
+//! A client stops believing before the server grants its lock to another. This needs clock rates within the tolerated error, as
+//! in every run; a time daemon's corrections don't matter. A client whose machine was frozen can't know for how long, so it may
+//! believe too long by that time at most. Meanwhile only the fence protects the data (`s9_fence`).
 
 use crate::report::RarePath;
 use crate::simulation::Simulation;
 use crate::workload::Belief;
 
-/// Compares the beliefs of all holders at one moment. Returns whether some don't go together, which only a priority cluster
-/// allows.
+/// Compares the beliefs of all holders at one moment. Returns whether some conflict, which only a priority cluster allows.
 pub(crate) fn check(sim: &Simulation, seen: &[Belief]) -> bool {
     for one in seen.iter().filter(|one| one.believes && one.had_lost) {
         sim.broken("one_believes", || {

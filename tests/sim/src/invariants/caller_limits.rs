@@ -27,7 +27,7 @@ pub(super) fn check(case: &Evidence<'_>) -> Vec<Violation> {
     let transfers = case.committed.iter().filter(
         |(_, happened)| matches!(&happened.change, ResourceChange::Transferred { to, .. } if to.as_str() == LIMITED),
     );
-    // The grant follows the end of the old lease.
+    // A transfer's grant has the revision after the one that ends the old lease.
     let filled = transfers.filter_map(|(revision, _)| {
         let count = *counts.get(&(revision + 1)).filter(|_| is_known(revision + 1))?;
         (count > LEASES_MAX.div_ceil(2)).then(|| {

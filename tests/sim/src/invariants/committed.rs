@@ -15,7 +15,7 @@ use std::collections::BTreeMap;
 pub(super) struct CommittedEvent {
     pub(super) resource: String,
     pub(super) owner: String,
-    /// A key has none.
+    /// The request that the event is about; `None` for an event of a Redis or etcd key.
     pub(super) request: Option<RequestKey>,
     /// The value and the session of a key.
     pub(super) key: Option<(String, Option<u64>)>,
@@ -126,7 +126,8 @@ impl CommittedHistory {
         before.filter(is_of_it).map(|happened| happened.at_ms).next().filter(|_| self.is_whole(token, next))
     }
 
-    /// Whether no revision is missing between two. There were no clients before the first observed one.
+    /// Whether the record has every revision from `from` to `to`. Revisions before the first recorded one are ignored, since no
+    /// clients ran yet.
     pub(super) fn is_whole(&self, from: u64, to: u64) -> bool {
         let Some(from) = self.by_revision.keys().next().map(|first| from.max(*first)) else { return false };
         let next_gap = self.gaps.get(self.gaps.partition_point(|gap| *gap < from));

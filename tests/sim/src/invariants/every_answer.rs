@@ -1,4 +1,4 @@
-//! Every answer can be read, and fits the requests before it.
+//! Every answer can be parsed, and the calls before it explain it.
 
 use super::{Evidence, Violation};
 

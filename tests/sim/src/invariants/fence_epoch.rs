@@ -1,5 +1,5 @@
-//! The fence epoch of a grant is that of the resource's other leases, and its own token if there are none. Clients see
-//! some of the leases; the committed history has all.
+//! The fence epoch of a grant is that of the resource's other leases, or the grant's own token if there are none. Clients see
+//! only some of the leases; the committed history has all.
 
 use super::replayed::wrong_grants;
 use super::{Evidence, Violation};

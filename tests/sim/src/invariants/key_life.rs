@@ -1,13 +1,15 @@
-//! S7 for keys: a key lasts as long as the response to its client said, unless that client ends it, and not much longer.
+//! S7 (a lease lasts its full time) for Redis and etcd keys: a key lasts as long as the response to its client said, unless that
+//! client ends it, and not much longer.
 //!
-//! A key of a session lasts as long as the session. Clients know a latest end only without faults, because the cluster's
-//! clock stands still without a leader. During faults it is checked by the cluster's clock, for keys with a life of their
-//! own; `key_sessions` has the others.
+//! A key of a session lasts as long as the session. Clients know when a key must be gone only while there are no faults, because
+//! the cluster's clock stands still without a leader. During faults, keys with their own TTL are checked by the cluster's clock;
+//! `key_sessions` checks the keys of sessions.
 
 use super::{Evidence, Violation, seconds};
 use crate::workload::{KeyHold, NameSet, SeenKey};
 
-/// How long after a key is due a read may begin that still shows it: the rate error and a tick of the leader's clock.
+/// How long after a key's expiry a read may begin and still show it. This allows for the rate error and a tick of the leader's
+/// clock.
 const SHOWN_LATER_US: u64 = 100_000;
 
 pub(super) fn check(case: &Evidence<'_>) -> Vec<Violation> {
@@ -44,7 +46,7 @@ fn ended_early(case: &Evidence<'_>, hold: &KeyHold) -> Option<String> {
     Some(format!("{} is sure of {:?} until {:.3} s, and {how}", hold.who, hold.key, seconds(until_us)))
 }
 
-/// Reads without a fault that show a key after it was due.
+/// Reads in the time without faults that show a key after it should have expired.
 fn shown_late(case: &Evidence<'_>) -> Vec<String> {
     let (keys, Some(well)) = (&case.gathered.keys, &case.gathered.well) else { return Vec::new() };
     let reads = keys.sightings.iter().filter(|seen| seen.during_us.end < well.end);
@@ -59,14 +61,15 @@ fn shown_late(case: &Evidence<'_>) -> Vec<String> {
     late.collect()
 }
 
-/// A whole entry that came after a key was due, and left it there. Its last put was at `put`, its next change at `next`.
+/// Reports a key that survived a whole log entry after it should have expired. `put` is the revision of its last put, and `next`
+/// that of its next change.
 fn kept_late(case: &Evidence<'_>, key: &SeenKey, put: u64, next: Option<u64>) -> Option<String> {
     let ttl_ms = case.gathered.keys.life_of(key).filter(|_| key.session.is_none())?.ttl_ms;
     let (committed, put_ms) = (case.committed, case.committed.time_ms(put)?);
     let next_ms = next.and_then(|next| committed.time_ms(next)).unwrap_or(u64::MAX);
     let between = (put..next.unwrap_or(committed.last)).map_while(|revision| committed.time_ms(revision));
     let late_ms = between.take_while(|at_ms| *at_ms < next_ms).find(|at_ms| {
-        // A new leader gives it at most its whole life again.
+        // A new leader extends a key by at most its full TTL.
         *at_ms > put_ms.max(case.watched.last_take_over_ms(*at_ms).unwrap_or(0)) + ttl_ms
     })?;
     Some(format!(

@@ -1,5 +1,5 @@
-//! S1 across protocols: while a Redis or etcd client can be sure of its lock, no client of any protocol is granted the same
-//! lock, and the other way round.
+//! S1 (one holder) across protocols: while a Redis or etcd client can be sure of its lock, no client of any protocol is granted
+//! the same lock, and the other way round.
 //!
 //! Only the responses to clients count here. `s1_one_holder` checks keys and leases in the committed history.
 
@@ -7,14 +7,14 @@ use super::{Evidence, Violation, seconds};
 use kunci_oracle::{Operation, ParsedAnswer, RecordedCall};
 use std::collections::BTreeMap;
 
-/// A client's claim to a lock.
+/// A time in which a client certainly held a lock.
 struct Tenure<'a> {
     who: String,
     is_key: bool,
     token: Option<u64>,
-    /// It had begun by then.
+    /// When the client received the grant.
     answered_us: u64,
-    /// It didn't end before.
+    /// The earliest time at which the client can have lost the lock.
     sure_until_us: u64,
     call: Option<&'a RecordedCall>,
 }
@@ -60,7 +60,7 @@ fn of_lease<'a>(case: &Evidence<'_>, call: &'a RecordedCall) -> Option<Tenure<'a
     let ends = case.calls().iter().filter(|end| {
         matches!(&end.op, Operation::Release { lease, .. } | Operation::Transfer { lease, .. } if *lease == id)
     });
-    // A thousandth is more than the rate error of the cluster's clock.
+    // 999 µs for each ms: a margin of a thousandth covers the rate error of the cluster's clock.
     let due_us = call.began_us + remaining_ms.saturating_sub(1) * 999;
     Some(Tenure {
         who: format!("client {}", call.client),
@@ -73,7 +73,7 @@ fn of_lease<'a>(case: &Evidence<'_>, call: &'a RecordedCall) -> Option<Tenure<'a
 }
 
 fn overlap(lock: &str, first: &Tenure<'_>, next: &Tenure<'_>) -> Option<Violation> {
-    // Without tokens, the next one must have been there at a moment of the first one's time.
+    // Tokens tell which grant came first. Without them, `next` must have been granted later, and still held when its answer came.
     let follows = match first.token.zip(next.token) {
         Some((first, next)) => first <= next,
         None => first.answered_us <= next.answered_us && next.answered_us <= next.sure_until_us,

@@ -1,5 +1,5 @@
-//! S8 for keys: what an answer says of a name or a prefix was true at a moment of its call, and at the revision that it
-//! names. That includes the compares of scripts, and the ranges within a transaction.
+//! S8 (no stale reads) for Redis and etcd keys: what an answer says of a name or a prefix was true at a moment of its call, and
+//! at the revision that it names. That includes the compares of scripts, and the ranges within a transaction.
 
 use super::{Evidence, Violation};
 use crate::workload::{KeyClaim, RangePick, SeenKey, Sighting};

@@ -1,5 +1,5 @@
-//! A session and its keys end together: once a client was notified that its session is over, no key of it is left, and a session
-//! whose key time has ended is never extended. No session is over before its time.
+//! An etcd session and its keys end together. Once a client was told that its session is over, no key of it is left. No session
+//! ends early, and no key expires while its session lasts.
 //!
 //! This holds during faults too. `key_life` checks that the keys of a session last as long as it does.
 

@@ -1,5 +1,6 @@
-//! S2 across protocols: keys and leases get their tokens from one counter. No two have the same token, and a request that begins
-//! after a token was received gets a larger one, on any name. `s2_tokens` checks the tokens that the protected store got.
+//! S2 (tokens grow) across protocols: keys and leases get their tokens from one counter. No two have the same token, and a
+//! request that begins after a token was received gets a larger one, on any name. `s2_tokens` checks the tokens that the
+//! protected store got.
 
 use super::{Evidence, Violation, seconds};
 use kunci_oracle::{ParsedAnswer, RecordedCall};

@@ -6,7 +6,7 @@
 use super::{Evidence, Violation};
 use crate::workload::WatchRecord;
 
-/// How long a change may take to reach a client, with data that has to be sent again.
+/// How long a change may take to reach a client, including the retransmission of lost data.
 const REPORTED_WITHIN_US: u64 = 2_400_000;
 
 pub(super) fn check(case: &Evidence<'_>) -> Vec<Violation> {

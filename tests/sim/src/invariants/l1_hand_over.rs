@@ -7,12 +7,12 @@
 use super::{Evidence, Violation};
 use kunci_oracle::{HandOver, ParsedAnswer, RecordedCall, hand_overs};
 
-/// The bound of L1, in ms of a leader's time.
+/// L1 allows this many ms of cluster time from the end of a lease and its lock-delay to the next waiter's grant.
 const WITHIN_MS: u64 = 250;
-/// On a network that loses data, nothing is committed while a message is sent again, twice at most in practice (seed
-/// 506273292368).
+/// Extra time on a network that loses data: nothing is committed while a lost message is retransmitted, in practice at most
+/// twice.
 const SENT_AGAIN_MS: u64 = 600;
-/// The additional time that a client may see: the commit, and data that has to be sent again.
+/// Extra time until the client sees its grant: for the commit, and for the retransmission of lost data.
 const SEEN_LATER_MS: u64 = 650;
 
 pub(super) fn check(case: &Evidence<'_>) -> Vec<Violation> {
@@ -26,7 +26,7 @@ pub(super) fn check(case: &Evidence<'_>) -> Vec<Violation> {
             continue;
         }
         if !case.committed.grant_follows(hand_over.token, hand_over.next) {
-            // Another client held it in between, and its answer was lost.
+            // Another client held the lock in between, but the answer to that client was lost.
             continue;
         }
         let late = late_by_cluster_ms(case, &hand_over).filter(|late| *late > within_ms);
@@ -45,9 +45,9 @@ pub(super) fn check(case: &Evidence<'_>) -> Vec<Violation> {
     found
 }
 
-/// The time in the log from the end of the lease and its lock-delay to the next grant, if the next holder was in the
-/// queue. A client knows the end of a lease less exactly, so a later request may look as if it had waited: seed 166 had
-/// one that came 2 s after the lease had ended, but 6 ms before its certain end.
+/// The cluster time from the end of the lease and its lock-delay to the next grant; `None` unless the next holder was in the
+/// queue. The committed history decides that: clients know the end of a lease only roughly, so to them a request that came after
+/// the end may look as if it had waited.
 fn late_by_cluster_ms(case: &Evidence<'_>, hand_over: &HandOver) -> Option<u64> {
     let end_ms = case.watched.end_ms(hand_over.token)? + hand_over.closed_ms;
     let queued_ms = case.committed.queued_ms(hand_over.token, hand_over.next)?;

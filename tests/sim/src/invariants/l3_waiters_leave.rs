@@ -1,8 +1,8 @@
 //! L3: a waiter whose client is gone leaves the queue within the waiter grace.
 //!
-//! A client is gone when its last call for a request ends. If its connection is cut, its node notices this later. The
-//! check uses cluster time, which stands still without a leader. Each takeover counts all waiters as attached again for
-//! a while.
+//! A client is gone when its last call for a request ends. If its connection is cut, its node notices this later. The check uses
+//! cluster time, which stands still without a leader. Each new leader treats all waiters as attached (connected) again for a
+//! while.
 
 use super::policy::Policies;
 use super::{Evidence, Violation, asked_once};
@@ -16,7 +16,7 @@ const PRESENCE_MS: u64 = 2_000;
 const CLOSED_MS: u64 = 1_000;
 /// The same for a cut route, where nothing reports the end.
 const SILENT_MS: u64 = 20_000;
-/// How long data may take to be sent again after a cut has ended.
+/// How long TCP may take to retransmit data after a cut route works again.
 const MENDED_MS: u64 = 3_000;
 /// The time for a commit and the next tick of the clock.
 const SLACK_MS: u64 = 1_500;
@@ -25,7 +25,7 @@ const SLACK_MS: u64 = 1_500;
 struct QueueStay<'a> {
     owner: &'a str,
     resource: &'a str,
-    /// Revision, and cluster time.
+    /// The revision and the cluster time at which the waiter joined the queue.
     joined: (u64, u64),
     left: Option<(u64, u64)>,
 }

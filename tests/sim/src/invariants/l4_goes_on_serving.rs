@@ -1,9 +1,9 @@
-//! L4, second half: without faults, the cluster goes on serving. `simulation/observations.rs` checks that it begins to serve
-//! again after faults.
+//! Part of L4 (the cluster serves while a quorum is up): without faults, it never stops serving. `simulation/observations.rs`
+//! checks that it begins to serve again after faults.
 
 use super::{Evidence, Violation};
 
-/// The longest time without a decided answer. With five clients at work, a longer one can't be chance.
+/// The longest allowed time without an answer that a leader decided. Five clients are at work, so a longer gap can't be chance.
 const GAP_MAX_US: u64 = 4_000_000;
 
 pub(super) fn check(case: &Evidence<'_>) -> Vec<Violation> {

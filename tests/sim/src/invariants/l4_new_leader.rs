@@ -9,7 +9,7 @@ use std::time::Duration;
 
 /// The heartbeat interval that L4 assumes.
 const HEARTBEAT: Duration = Duration::from_millis(50);
-/// The limit of L4 with that heartbeat, plus one more election.
+/// The 1 s that L4 allows with that heartbeat, plus the time of one more election.
 const WITHIN: Duration = Duration::from_millis(1_000 + 600);
 
 /// How long a new leader may take in this run.

@@ -1,8 +1,9 @@
-//! No lost wake-up: after each entry of the log, no attached waiter is left that could be granted.
+//! No lost wake-up: after each entry of the log, no attached waiter (one whose client is connected) is left that could be
+//! granted.
 //!
 //! Events don't tell who is attached. But a waiter whose only call was answered was attached all the time. If it could be
-//! granted, and so could each waiter before it, then one of them should have been, whichever of the others are attached.
-//! This also finds whatever holds a resource without an event that says so: a leaked permit, or a delay without an end.
+//! granted, and so could each waiter before it, then one of them should have been, whichever of the others are attached. This
+//! also finds a resource that stays blocked although no event says so, as by a leaked permit or a delay that never ends.
 
 use super::committed::CommittedEvent;
 use super::policy::Policies;
@@ -35,7 +36,8 @@ pub(super) fn check(case: &Evidence<'_>) -> Vec<Violation> {
     found
 }
 
-/// Whether nothing can be in a waiter's way, but for those before it in the queue that it joined by this event.
+/// Whether a waiter could certainly be granted, apart from the waiters ahead of it on `waiter.resource`. In the queues of its
+/// other resources it must be first.
 fn could_be_granted(locks: &ReplayedLocks<'_>, waiter: &CommittedEvent, holders_max: u64) -> bool {
     locks.resources.iter().all(|(name, resource)| {
         resource.place_of(waiter).is_none_or(|place| {

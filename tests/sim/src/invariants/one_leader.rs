@@ -3,7 +3,7 @@
 use crate::simulation::Simulation;
 use kunci_types::{NodeId, RaftTerm};
 
-/// A node leads in a term.
+/// Records that a node leads in a term, and checks that no other node did.
 pub(super) fn check(sim: &Simulation, term: RaftTerm, node_id: NodeId) {
     let before = *sim.watched().leaders.entry(term).or_insert(node_id);
     if before != node_id {

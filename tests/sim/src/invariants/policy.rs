@@ -12,7 +12,7 @@ use kunci_oracle::{Operation, ParsedAnswer, RecordedCall};
 use serde_json::Value;
 use std::collections::BTreeMap;
 
-/// The longest waiter grace that the load asks for, in ms, and that of a policy that nobody has changed.
+/// The default waiter grace in ms, which is also the longest that any client of a run sets.
 const WAITER_GRACE_MS: u64 = 10_000;
 
 /// Every policy that a client read, by the revision at which it was set.
@@ -22,7 +22,7 @@ pub(super) struct Policies<'a> {
     changes: Vec<u64>,
 }
 
-/// The limits of one policy that the load runs into.
+/// The limits of one policy that the clients of a run can reach.
 #[derive(Clone, Copy)]
 struct Limits {
     ttl_ms: (u64, u64),
@@ -65,13 +65,13 @@ impl<'a> Policies<'a> {
         Self { shown, changes: case.committed.policy_changes().collect() }
     }
 
-    /// The revision of the policy that was in force at one.
+    /// The revision at which the policy in force at `revision` was set.
     fn since(&self, revision: u64) -> u64 {
         let after = self.changes.partition_point(|change| *change <= revision);
         after.checked_sub(1).and_then(|last| self.changes.get(last).copied()).unwrap_or(0)
     }
 
-    /// Whether the policies in force from one revision to another are known. A gap may hide a change.
+    /// Whether the policies in force from one revision to another are known. A gap in the recorded events may hide a change.
     pub(super) fn are_known(&self, committed: &CommittedHistory, from: u64, to: u64) -> bool {
         committed.is_whole(self.since(from).max(1), to)
     }
@@ -89,7 +89,7 @@ impl<'a> Policies<'a> {
         known.unwrap_or(WAITER_GRACE_MS)
     }
 
-    /// How many may hold a resource at a revision; if no client read that policy, the one that every policy allows.
+    /// How many leases a resource may have at a revision. If no client read that policy, this is 1, which every policy allows.
     pub(super) fn holders_max(&self, revision: u64) -> u64 {
         self.limits(self.since(revision)).map_or(1, |limits| limits.holders)
     }
@@ -186,7 +186,7 @@ fn wrongly_decided(case: &Evidence<'_>, policies: &Policies<'_>) -> Vec<Violatio
         if refused && limits.iter().all(|limits| limits.allow(&call.op)) {
             return Some(Violation::new("refused as out of policy, and every policy allowed it", &[call]));
         }
-        // A request that waited too long in its node was never decided.
+        // A node may time out a request before it is proposed, and then no policy decided it.
         if !refused && !is_timed_out && !limits.iter().any(|limits| limits.allow(&call.op)) {
             return Some(Violation::new("taken, though no policy allowed it", &[call]));
         }

@@ -1,7 +1,11 @@
-//! The promises of a priority cluster that hold in any run. `trials.rs` has those that need faults of their own.
+//! Checks the promises of a priority cluster that hold in any run. `trials.rs` checks those that need specific faults.
 //!
-//! P1: no token is granted twice. P2: a leader's tokens are larger than any that its predecessor could have granted. P4: S1,
-//! S3, S5 and S6 hold within each block of tokens, between merges. P7: there is one leader 3 s after the last fault.
+//! P1: no token is granted twice. P2: a leader's tokens are larger than any that its predecessor could have granted. P4: within
+//! each life, S1 (one holder), S3 (only the lease id renews or releases), S5 (one grant per request) and S6 (queue order) hold.
+//! P7: there is one leader 3 s after the last fault.
+//!
+//! A block is a range of tokens that belongs to one node. In a merge, a leader takes over the holders of another that served at
+//! the same time. A life is a stretch of entries within one block, up to the next merge.
 
 use super::{Evidence, Violation};
 use crate::simulation::Simulation;
@@ -11,13 +15,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
-/// The time bound of P6 and P7.
+/// The time within which a surviving node must serve (P6), and all nodes must follow one leader after a partition (P7).
 pub(crate) const WITHIN: Duration = Duration::from_secs(3);
 /// The size of a block of tokens, as a power of two.
 const BLOCK_BITS: u32 = 30;
 /// The rules of the oracle that P4 names.
 const RULES_OF_ONE_LIFE: [&str; 4] = ["S1", "S3", "S5", "S6"];
-/// How long a waiter may stay after its client has gone: the longest waiter grace of any policy here, and a takeover's 2 s.
+/// How long a waiter may stay after its client has gone: the longest waiter grace of any policy in a run, plus the 2 s for which
+/// a new leader treats all waiters as connected.
 const WAITERS_LEAVE_WITHIN: Duration = Duration::from_secs(12);
 
 /// What was seen of the entries of all leaders.
@@ -25,7 +30,7 @@ const WAITERS_LEAVE_WITHIN: Duration = Duration::from_secs(12);
 pub(super) struct Lineages {
     /// The indexes of the entries that are merges.
     merges: BTreeSet<u64>,
-    /// The entry before each, and the revision and cluster time after that.
+    /// For each entry's index: the index of the entry before it, and the revision and cluster time after that earlier entry.
     #[cfg(kunci_inject)]
     before: BTreeMap<u64, (u64, u64, u64)>,
     /// The last block that each node has begun, also before it lost its data.
@@ -92,7 +97,7 @@ fn granted_lease(call: &RecordedCall) -> Option<(u64, String)> {
     }
 }
 
-/// P4. To the oracle, a call that was answered in another life is one without an answer.
+/// Checks P4 for each life. The oracle gets the calls that were answered in another life as calls without an answer.
 pub(super) fn one_life(case: &Evidence<'_>) -> Vec<Violation> {
     let life_of = |call: &RecordedCall| {
         let index = call.answer()?.position?.index;
@@ -109,7 +114,7 @@ pub(super) fn one_life(case: &Evidence<'_>) -> Vec<Violation> {
     for (life, end_us) in ends_us.into_iter().filter(|(life, _)| life.is_some()) {
         let mut leases = BTreeSet::new();
         let seen_from_life = |call: &RecordedCall| {
-            // The oracle takes the terms of a transferred lease from the request for the first one.
+            // Hide a transfer if the old lease's grant is hidden: the oracle takes the mode and resources from that grant.
             let has_terms = !matches!(&call.op, Operation::Transfer { lease, .. } if !leases.contains(lease));
             if life_of(call) == life && has_terms {
                 leases.extend(granted_lease(call).map(|(_, lease)| lease));

@@ -9,8 +9,8 @@ use crate::simulation::Simulation;
 use kunci_client::{Ending, Loss};
 use std::time::Duration;
 
-/// A client that was served for this long without a gap must have renewed: the time of an election, and of tries at
-/// some nodes that don't answer.
+/// If the cluster answered a program's status reads for this long without a gap, its client must have renewed. This allows for an
+/// election, and for attempts at some nodes that don't answer.
 pub(crate) const SERVED_FOR: Duration = Duration::from_secs(6);
 
 /// The facts about a lost lock.
@@ -19,7 +19,7 @@ pub(crate) struct LostLock<'a> {
     pub(crate) resource: &'a str,
     pub(crate) token: u64,
     pub(crate) loss: Loss,
-    /// Its holder has run, and nothing has been at fault, from its grant on.
+    /// Whether this is a long lease that was granted after all faults had ended.
     pub(crate) was_well: bool,
     /// Its machine was frozen since it asked for the lock.
     pub(crate) was_frozen: bool,
@@ -40,7 +40,7 @@ pub(crate) fn check(sim: &Simulation, lost: &LostLock<'_>) {
         }
         "before its own deadline".to_owned()
     } else if *loss == Loss::HoldLimit {
-        // A policy of this run limited the hold.
+        // The policy's limit on how long a lease may be held ended it, which is correct.
         return;
     } else if *was_well {
         "though nothing was at fault".to_owned()

@@ -33,11 +33,11 @@ pub(super) struct ReplayedResource<'a> {
     pub(super) is_in_transfer: bool,
     /// The mode and end of each delay that a release has left.
     stays_closed: Vec<(AskedMode, u64)>,
-    /// The mode and latest end of each lock-delay that there may be. Events don't tell them.
+    /// The mode and latest possible end of each lock-delay that may be running. Events don't show a lease's lock-delay.
     lock_delays: Vec<(AskedMode, u64)>,
 }
 
-/// The grant of one resource, and what it met.
+/// The grant of one resource, with the state just before it.
 pub(super) struct ReplayedGrant<'r, 'a> {
     pub(super) event: &'a CommittedEvent,
     pub(super) token: u64,
@@ -67,7 +67,7 @@ pub(super) fn replay<'a>(committed: &'a CommittedHistory, mut before: impl FnMut
     }
 }
 
-/// The grants of which `fault` says what is wrong with them.
+/// Calls `fault` for each committed grant, and returns a violation for each that it describes as wrong.
 pub(super) fn wrong_grants(
     case: &Evidence<'_>,
     fault: impl Fn(&ReplayedGrant<'_, '_>) -> Option<String>,
@@ -117,7 +117,7 @@ impl<'a> ReplayedResource<'a> {
 
     fn take(&mut self, event: &'a CommittedEvent) {
         self.is_in_transfer = matches!(event.change, ResourceChange::Transferred { .. });
-        // Whatever happens to a waiter ends its wait.
+        // Any later event of a queued request removes it from the queue.
         self.queue.retain(|queued| queued.request != event.request);
         match event.change {
             ResourceChange::Queued => self.queue.push(event),
@@ -130,7 +130,7 @@ impl<'a> ReplayedResource<'a> {
             }
             ResourceChange::Expired { token } | ResourceChange::Forced { token, .. } => {
                 self.leases.remove(&token.get());
-                // A key leaves no delay.
+                // A Redis or etcd key has no request, and leaves no lock-delay.
                 let delay = event.request.is_some().then_some((event.mode, event.at_ms + LOCK_DELAY_MS_MAX));
                 self.lock_delays.extend(delay);
             }

@@ -1,4 +1,5 @@
-//! S5 ends with the retry window: a request that has ended begins again only when the window is over, by cluster time.
+//! S5 (a request is granted at most once) holds within the retry window: the cluster may treat an ended request as new only when
+//! that window is over, by cluster time.
 //!
 //! This is checked in the committed history, so for the requests of all protocols. The oracle knows no cluster time and expects
 //! every request to be remembered, so it doesn't get the answers that may come from beyond the window.
@@ -27,7 +28,7 @@ pub(super) fn check(case: &Evidence<'_>) -> Vec<Violation> {
     violations.collect()
 }
 
-/// All of them.
+/// Finds all requests that began again after they had ended.
 pub(super) fn new_beginnings(committed: &CommittedHistory) -> Vec<NewBeginning> {
     let (mut ended_ms, mut found) = (BTreeMap::new(), Vec::new());
     for (revision, event) in committed.iter() {
@@ -51,10 +52,10 @@ pub(super) fn new_beginnings(committed: &CommittedHistory) -> Vec<NewBeginning> 
     found
 }
 
-/// The calls in the form that the oracle can check. An answer counts as unknown if it came a whole window after an earlier call
-/// of its request began, or if it doesn't know a lease that was asked for so long before.
+/// The calls in the form that the oracle can check. An answer is replaced by an unknown outcome if it came a whole retry window
+/// after an earlier call of its request began, or if it says `unknown_lease` of a lease that was asked for that long before.
 pub(super) fn within_window(calls: &[RecordedCall], window_ms: u64) -> Vec<RecordedCall> {
-    // A thousandth is more than the rate error of the cluster's clock.
+    // 999 µs for each ms: a margin of a thousandth covers the rate error of the cluster's clock.
     let window_us = window_ms * 999;
     let mut requests_us = BTreeMap::new();
     for call in calls {
@@ -80,7 +81,7 @@ pub(super) fn within_window(calls: &[RecordedCall], window_ms: u64) -> Vec<Recor
     let mut checked = calls.to_vec();
     let mut leases = BTreeSet::new();
     for (call, checked) in calls.iter().zip(&mut checked) {
-        // The oracle takes the terms of a transferred lease from the request for the first one.
+        // Hide a transfer if the old lease's grant is hidden: the oracle takes the mode and resources from that grant.
         let has_terms =
             !matches!(&call.op, Operation::Transfer { lease, .. } if !leases.contains(lease.as_str()));
         if has_terms && !is_beyond(call) {

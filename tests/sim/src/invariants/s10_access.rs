@@ -1,6 +1,7 @@
-//! S10: the rules in force decide every call, and nothing is delivered to a caller without the right. The oracle has the rule.
+//! S10: the rules in force decide every call, and nothing is delivered to a caller without the right. The oracle checks this.
 //!
-//! Here it gets the cluster time of each event, by which a wait or a stream must end within a second.
+//! This file gives the oracle the cluster time of each event, because a wait or a stream must end within a second of cluster time
+//! after it loses its right.
 
 use super::{Evidence, Violation};
 use kunci_oracle::check_access;

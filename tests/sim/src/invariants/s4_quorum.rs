@@ -12,10 +12,12 @@ use kunci_types::LogIndex;
 #[cfg(kunci_inject)]
 use kunci_types::{NodeId, RaftTerm};
 
-/// Called when an entry is applied for the first time. The quorum comes from the membership before it, or from a later
-/// one that is only written yet, because a leader uses the newest membership in its log as soon as it has proposed it.
-/// The simulator can't see when a leader proposes the end of a joint change. But after a committed joint membership, a
-/// majority of the new voters is enough to keep an entry, because no node can lead without their majority.
+/// Checks that a quorum has an entry on disk when it is first applied.
+///
+/// The quorum may be of the membership before the entry, or of a later one that is written but not yet committed, because a
+/// leader uses the newest membership in its log. The simulator can't see when a leader proposes the end of a joint membership.
+/// But once a joint membership is committed, a majority of the new voters is enough to keep an entry, because no node can lead
+/// without them.
 #[cfg(kunci_inject)]
 pub(super) fn check_at_acknowledgement(sim: &Simulation, term: RaftTerm, index: LogIndex) {
     let (disks, before) = {
@@ -99,8 +101,8 @@ fn missing(case: &Evidence<'_>, call: &RecordedCall) -> Option<Violation> {
     }
 }
 
-/// Whether the step that ends at a revision released the resource; `None` for a gap. Such a step has a release for each
-/// resource of the lease, and then the grants of the hand-off.
+/// Whether the command whose last event has this revision released the resource; `None` if events are missing. Such a command has
+/// a release event for each resource of the lease, and then the grants to waiters.
 fn is_released(case: &Evidence<'_>, resource: &str, revision: u64) -> Option<bool> {
     let mut lease = None;
     for revision in (1..=revision).rev() {

@@ -1,6 +1,6 @@
-//! S6: attached waiters are served in the order in which their requests were committed, whatever their modes, and nobody
-//! barges. This is checked in the queues that clients read, and in the committed history: no grant but that of a transfer
-//! passes over a waiter that was attached all the time.
+//! S6: attached waiters, whose clients are connected, are served in the order in which their requests were committed, whatever
+//! their modes, and no request overtakes them. This is checked in the queues that clients read, and in the committed history: no
+//! grant but that of a transfer passes over a waiter that was attached all the time.
 
 use super::replayed::wrong_grants;
 use super::{Evidence, Violation, asked_once};
@@ -10,7 +10,7 @@ pub(super) fn check(case: &Evidence<'_>) -> Vec<Violation> {
     let mut found = case.breaches_of("S6");
     found.extend(wrong_grants(case, |grant| {
         let queue = &grant.resource.queue;
-        // A request that isn't in the queue passes all waiters, unless it joined in a gap.
+        // A granted request that isn't in the queue overtakes all waiters, unless the event of its joining wasn't recorded.
         let is_newcomer = !grant.resource.is_in_transfer && !grant.locks.is_after_gap;
         let place = grant.resource.place_of(grant.event).or(is_newcomer.then_some(queue.len()))?;
         let passed = queue.iter().take(place).find(|queued| attached.contains_key(&queued.request))?;

@@ -1,6 +1,6 @@
-//! S7: what a lease holds isn't granted to anybody else before the lease was over. The oracle checks this. It is valid in every
-//! run, because all clocks keep to the stated rate error. That a resource stays closed after a release is checked in the
-//! committed history too.
+//! S7: a lease's resources aren't granted to anybody else before the lease was over. The oracle checks this. The check is valid
+//! in every run, because all clock rates stay within the tolerated error. That a resource stays closed after a release is checked
+//! in the committed history too.
 
 use super::replayed::wrong_grants;
 use super::{Evidence, Violation};

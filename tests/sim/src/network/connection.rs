@@ -10,7 +10,7 @@ use tokio::time::Instant;
 
 /// The most unread bytes in one direction; then the sender must wait.
 pub(super) const WINDOW_BYTES: usize = 64 << 10;
-/// The most bytes of a connection that are kept to be sent again.
+/// The most bytes that are recorded of what a caller sends. A fault replays them on a new connection, as duplicate requests.
 const SAID_BYTES_MAX: usize = 16 << 10;
 
 /// One end of a connection: the connecting host's, or the accepting one's.
@@ -58,7 +58,7 @@ pub(super) struct SegmentInFlight {
 /// One end.
 pub(super) struct ConnectionEnd {
     pub(super) host: Host,
-    /// The process of the host, by number.
+    /// Which of the host's successive processes owns this end.
     pub(super) incarnation: u64,
     /// Data in flight to this end.
     pub(super) flight: VecDeque<SegmentInFlight>,
@@ -124,7 +124,7 @@ impl ConnectionEnd {
         (self.reader, self.writer, self.watcher) = (None, None, None);
     }
 
-    /// Whether this end can have no more events.
+    /// Whether nothing more can happen at this end.
     pub(super) fn is_over(&self) -> bool {
         self.is_dropped && self.flight.is_empty()
     }
@@ -153,17 +153,17 @@ impl ConnectionEnd {
     }
 }
 
-/// Two ends, and the caller's data.
+/// A connection: its two ends, and a record of what the connecting host sent.
 pub(super) struct SimConnection {
     pub(super) phase: ConnectionPhase,
     pub(super) port: u16,
     pub(super) caller: ConnectionEnd,
     pub(super) called: ConnectionEnd,
-    /// An additional delay.
+    /// The delay that a fault adds to all data of this connection.
     pub(super) slow_by: Duration,
-    /// Whether the request to connect, or its answer, waits for a cut route.
+    /// Whether the request to connect, or its answer, waits until a cut route works again.
     pub(super) is_held_up: bool,
-    /// The caller's data from the beginning, as far as it is kept.
+    /// The first bytes that the caller sent, up to `SAID_BYTES_MAX`.
     pub(super) said: BytesMut,
 }
 
@@ -182,7 +182,7 @@ impl SimConnection {
         }
     }
 
-    /// Keeps the caller's data up to a limit.
+    /// Records bytes that the caller sends, up to `SAID_BYTES_MAX`.
     pub(super) fn remember(&mut self, bytes: &[u8]) {
         let room = SAID_BYTES_MAX.saturating_sub(self.said.len());
         self.said.extend_from_slice(bytes.get(..room.min(bytes.len())).unwrap_or_default());

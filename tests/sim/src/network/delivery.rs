@@ -8,7 +8,7 @@ use tokio::time::Instant;
 
 /// The most connections that wait to be accepted. Further requests get no answer.
 const BACKLOG_MAX: usize = 128;
-/// When a request to connect is sent again that a full listener didn't answer.
+/// How long a host waits before it repeats a request to connect that got no answer because the backlog was full.
 const ASK_AGAIN_AFTER: Duration = Duration::from_secs(1);
 
 impl NetworkState {
@@ -92,7 +92,7 @@ impl NetworkState {
         let (from, to) = (connection.end(side.other()).host, connection.end(side).host);
         connection.end_mut(side).is_scheduled = false;
         if !self.is_open(from, to) {
-            // The data is sent again, and arrives when the route is open again.
+            // The data stays in flight, as TCP would retransmit it, and arrives when the route is open again.
             return;
         }
         let mut is_unknown = false;

@@ -155,7 +155,8 @@ impl NetworkState {
         for side in [Side::Caller, Side::Called] {
             let Some(connection) = self.connections.get(&key) else { return };
             if !self.is_open(connection.end(side.other()).host, connection.end(side).host) {
-                // The reset is lost, so later data may still arrive. It must not follow a gap.
+                // The route is cut, so the reset is lost and later data may still arrive. Drop nothing, or the stream would have
+                // a gap.
                 self.watch_silence(key, side);
                 continue;
             }

@@ -10,9 +10,9 @@ pub(super) type Host = usize;
 /// Two hosts, from and to.
 pub(super) type Route = (Host, Host);
 
-/// When lost data is first sent again. Each further time takes twice as long.
+/// The time until lost data is first retransmitted. Each further retransmission waits twice as long.
 const AGAIN_AFTER: Duration = Duration::from_millis(200);
-/// The longest time from one repetition to the next.
+/// The longest time between two retransmissions.
 const AGAIN_AFTER_MAX: Duration = Duration::from_secs(3);
 
 /// The quality of a route.

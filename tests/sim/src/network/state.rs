@@ -108,7 +108,7 @@ impl NetworkState {
 
     pub(super) fn schedule(&mut self, at: Instant, due: NetworkEvent) {
         if self.next_due().is_none_or(|next| at < next) {
-            // The delivery task would sleep for too long.
+            // Wake the delivery task, or it would sleep past this event.
             self.woken.extend(self.mover.clone());
         }
         self.due_count += 1;

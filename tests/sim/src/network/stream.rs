@@ -94,7 +94,7 @@ impl AsyncWrite for SimStream {
 }
 
 impl From<SimStream> for Stream {
-    /// The hosts of a run have no addresses of their own, so a few connections share each one.
+    /// Gives the stream a made-up peer address. Simulated hosts have no IP addresses, so connections take one of 250 in turn.
     fn from(stream: SimStream) -> Self {
         let last = u8::try_from(stream.key % 250).unwrap_or_default();
         Self::simulated(stream, Some(SocketAddr::from(([10, 0, 0, last], 1))))

@@ -40,7 +40,7 @@ pub struct Constants {
     pub state_bytes_max: u64,
 }
 
-/// Those of the product.
+/// The product's own values.
 impl Default for Constants {
     fn default() -> Self {
         let (replica, policy) = (ReplicaConfig::new("", Member::default()), Policy::default());
@@ -61,7 +61,7 @@ impl Default for Constants {
 }
 
 impl Constants {
-    /// Draws each by itself.
+    /// Draws each constant independently from the seed.
     pub(super) fn drawn(seed: u64) -> Self {
         let random = &mut Seeded::of(seed, "constants");
         let (usual, ms) = (Self::default(), Duration::from_millis);
@@ -95,7 +95,8 @@ impl Constants {
         }
     }
 
-    /// The same with the product's queues, for a run with thousands of leases: the renewals of one program fill a small one.
+    /// These constants with the product's own queue and batch limits, for a run with thousands of leases, whose renewals would
+    /// fill a small queue.
     pub(super) fn with_usual_queues(self) -> Self {
         let usual = Self::default();
         Self {
@@ -106,13 +107,14 @@ impl Constants {
         }
     }
 
-    /// The same with a state that is full most of the time, and gets room again as its outcomes are forgotten.
+    /// These constants with a limit on the state's size that is reached most of the time. The shortest retry window lets the
+    /// cluster forget ended requests soon, which frees room again.
     pub(super) fn with_small_state(self, state_bytes_max: u64) -> Self {
         Self { state_bytes_max, retry_window_ms: RETRY_WINDOW_MS_MIN, ..self }
     }
 }
 
-/// One of the small values in two runs of five.
+/// Picks one of `small` in two runs of five, and otherwise `usual`.
 fn small_or<T: Copy>(random: &mut Seeded, small: &[T], usual: T) -> T {
     random.pick(small).copied().filter(|_| random.below(5) < 2).unwrap_or(usual)
 }

@@ -9,7 +9,7 @@ use std::fmt;
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
 
-/// From one try to the next.
+/// The pause before a request is repeated, or a condition is checked again.
 const AGAIN_AFTER: Duration = Duration::from_millis(200);
 /// How long an operator waits for an answer.
 const ASKED_WITHIN: Duration = Duration::from_secs(15);
@@ -17,7 +17,7 @@ const ASKED_WITHIN: Duration = Duration::from_secs(15);
 /// The result of a request for a new member.
 enum Admission {
     TakenIn,
-    /// The new node's id was given up meanwhile, so its data has to be removed.
+    /// The new node's id was removed from the cluster meanwhile, so the node has to start again without its data.
     MustBeEmptied,
 }
 
@@ -50,7 +50,8 @@ impl Simulation {
 
     /// Waits until a node of a priority cluster has a state on its disk. It joins by itself.
     pub async fn has_state(&self, name: &str) {
-        // In the node's process: a leader reads its clock for this, and the simulation's clock would stop its cluster time.
+        // Read inside the node's process: a leader reads its clock for this, and reading the simulation's clock instead would
+        // stop its cluster time.
         let snapshot_bytes = || {
             let node = self.with_machine(name, |machine| machine.process.clone()).flatten()?;
             let replica = node.replica()?;
@@ -66,9 +67,9 @@ impl Simulation {
         self.with_machine(name, |machine| machine.process.clone()).flatten()?.replica()
     }
 
-    /// Whether a node's data may be lost now. A quorum of one or two can't do without a member. A node of a priority cluster that
-    /// has lost its data learns the blocks of tokens from one other node, and P1 doesn't hold if that one has missed an earlier
-    /// loss.
+    /// Whether a fault may erase a node's data now. A quorum cluster of one or two needs every member. A priority cluster may
+    /// lose only one disk in a run: an emptied node learns the used tokens from one other node, and if that node has missed an
+    /// earlier loss, P1 (no token is granted twice) doesn't hold.
     pub fn may_lose_data(&self) -> bool {
         match self.plan().priority {
             Some(_) => self.machines().values().all(|machine| machine.disk.wipes() == 0),
@@ -117,15 +118,15 @@ impl Simulation {
         self.start(name, Founding::WhenAsked);
     }
 
-    /// Removes a member. Asks again until a leader says that it is done: a deposed leader's list may lack a member that it
-    /// never heard of (seeds 506273292387 and 601860437913).
+    /// Removes a member. Asks again until a leader says that it is done. The list of members can't tell that, because a deposed
+    /// leader's list may lack a member that it never heard of.
     pub async fn expel(&self, id: NodeId) {
         let remove = |replica: Replica| async move { replica.remove_member(id, Removal::Safe).await };
         while self.ask_leader(remove).await.is_none() {}
     }
 
-    /// Whether the leader says that this machine's node votes, and that the change is over. A new node can lead before that,
-    /// while the old voters are still needed (seed 949417847446).
+    /// Whether the leader says that this machine's node votes, and that the membership change is over. A new node can lead before
+    /// that, while the old voters are still needed.
     fn votes(&self, name: &str) -> bool {
         let Some(id) = self.replica(name).map(|replica| replica.node_id()) else { return false };
         let votes = |member: &MemberStatus| member.role != NodeRole::Learner && member.pending.is_none();
@@ -135,8 +136,8 @@ impl Simulation {
     /// The members, as the leader sees them; `None` without a leader.
     pub fn members(&self) -> Option<Vec<MemberStatus>> {
         let (_, node, replica) = self.leader()?;
-        // Read by the node's own clock. After a suspend, everything that it knows about the others would be outdated by the
-        // simulation's clock.
+        // Read by the node's own clock. After a suspend the simulation's clock is ahead, and by it all that the node knows about
+        // the others would look outdated.
         Some(node.process.enter(|| replica.status()).members)
     }
 

@@ -23,7 +23,7 @@ pub struct Observations {
     states: BTreeMap<LogIndex, (u128, String)>,
     /// All events, by revision.
     events: BTreeMap<u64, Event>,
-    /// How often each process has taken the rare paths that it counts itself, by its machine and number.
+    /// Each process's own counts of rare code paths, by the name of its machine and its number there.
     paths: BTreeMap<(String, u64), Vec<(RarePath, u64)>>,
 }
 

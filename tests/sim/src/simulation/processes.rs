@@ -81,7 +81,7 @@ impl Simulation {
             machines.keys().filter_map(|name| name.get(1..)?.parse::<u64>().ok()).max().unwrap_or(0) + 1;
         let name = format!("n{number}");
         let disk = Disk::new(self.random(&format!("disk of {name}")));
-        // A process's random bits follow from its name and number. With the same ones it would draw the same lease ids again.
+        // A process's random bits follow from its name and number. So the numbering continues, or lease ids would repeat.
         let starts = lock(&self.inner.starts_of_removed).remove(&name).unwrap_or(0);
         machines.insert(name.clone(), Machine { starts, ..Machine::new(&name, disk) });
         name

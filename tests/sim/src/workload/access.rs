@@ -19,11 +19,11 @@ use tokio::task::JoinSet;
 const CALLERS: [&str; 3] = ["orders", "reports", "stock"];
 /// The prefix of the resources that they share.
 const SHARED: &str = "shared/";
-/// The caller with a limit of leases, which is also the owner of its requests.
+/// The caller that has a limit on its number of leases. This name is also the owner in its requests.
 pub(crate) const LIMITED: &str = "limited";
-/// That limit.
+/// The most leases that the `LIMITED` caller may have.
 pub(crate) const LEASES_MAX: u64 = 2;
-/// The caller of all other clients in the run. It may do everything.
+/// The caller that all other clients of the run authenticate as. It may do everything.
 const OTHERS: &str = "others";
 
 /// The access token of a caller.

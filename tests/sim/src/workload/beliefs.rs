@@ -23,8 +23,8 @@ pub(crate) struct Belief {
     pub(crate) token: u64,
     /// Whether the client says that it holds the lock.
     pub(crate) believes: bool,
-    /// Whether it would say so too if its clocks had gone on while its machine was frozen. Only such a belief is promised to be
-    /// true.
+    /// Whether the client would also say so had its clocks kept running while its machine was frozen. Only such a belief is
+    /// guaranteed to be true.
     pub(crate) is_promised: bool,
     /// Whether the client has said before that the lock is lost.
     pub(crate) had_lost: bool,

@@ -40,7 +40,7 @@ impl HttpConnection {
         let stream = kunci_process::timeout(CONNECT_WITHIN, from.host.connect(&host)).await;
         let stream = stream.map_err(|_| io::Error::from(io::ErrorKind::TimedOut))??;
         let (sender, connection) = handshake(TokioIo::new(stream)).await.map_err(io::Error::other)?;
-        // Its errors show in the calls.
+        // The connection's errors are ignored here, because its calls fail with them too.
         let driver = kunci_process::spawn(async move { drop(connection.await) });
         Ok(Self { sender, driver, host, token: from.token.map(str::to_owned) })
     }
@@ -50,7 +50,7 @@ impl HttpConnection {
         !self.sender.is_closed()
     }
 
-    /// One call. An error leaves it unknown whether the call was taken.
+    /// Makes one call. After an error it is unknown whether the call took effect.
     pub(super) async fn ask(&mut self, asked: &HttpRequest) -> Result<RecordedAnswer, String> {
         let bytes = asked.body.as_ref().map(|body| Bytes::from(body.to_string())).unwrap_or_default();
         let request = Request::builder().method(asked.method).uri(&asked.path).header("host", &self.host);

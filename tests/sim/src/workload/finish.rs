@@ -1,4 +1,5 @@
-//! Ends the load: first a time without faults, then the last test (`finish/trial.rs`), and then no new work begins.
+//! Ends the work of the clients (the load): first a time without faults, then a last test that kills the leader
+//! (`finish/trial.rs`), and then no new work begins.
 
 mod trial;
 
@@ -16,7 +17,7 @@ const SETTLES_WITHIN: Duration = Duration::from_secs(3);
 /// How long everything has to be well before the load ends.
 const WELL_FOR: Duration = Duration::from_secs(9);
 
-/// A write in flight.
+/// A client's write to the protected store that is still in flight.
 type Arrival = std::pin::Pin<Box<dyn Future<Output = ()> + Send>>;
 
 /// The time without faults.
@@ -26,7 +27,7 @@ struct FaultFreePeriod {
     until: Option<Instant>,
 }
 
-/// A clone is another handle to the same.
+/// Tells clients when to stop, and delivers their writes in flight. A clone is a handle to the same state.
 #[derive(Clone)]
 pub(super) struct Finish {
     finished: CancellationToken,
@@ -35,7 +36,8 @@ pub(super) struct Finish {
 }
 
 impl Finish {
-    /// Begins to watch the cluster. Writes in flight run outside of every process.
+    /// Begins to watch the cluster. Also starts the task that delivers writes in flight, outside of all client processes, so that
+    /// a client's death doesn't stop them.
     pub(super) fn watch(sim: &Simulation) -> Self {
         let (arrivals, mut arriving) = mpsc::unbounded_channel::<Arrival>();
         tokio::spawn(async move {
@@ -53,7 +55,8 @@ impl Finish {
         while !is_whole(&sim) {
             sleep(Duration::from_millis(50)).await;
         }
-        // A slow connection is silent until its late data has arrived, and no node is to blame for that.
+        // A slowed connection is silent until its late data has arrived. That is no node's fault, so the time without faults
+        // begins only afterwards.
         let settled = Instant::now() + SETTLES_WITHIN;
         sleep_until(sim.network().last_arrival().map_or(settled, |late| late.max(settled))).await;
         self.well().since = Some(Instant::now());
@@ -77,7 +80,7 @@ impl Finish {
         self.finished.cancelled().await;
     }
 
-    /// Whether everything is well, or was until the last test killed the leader.
+    /// Whether the time without faults has begun. This stays true after the last test has killed the leader.
     pub(super) fn is_well(&self) -> bool {
         self.well().since.is_some()
     }

@@ -29,11 +29,12 @@ use tokio::time::sleep;
 pub(super) const SHORT_HOLDS: &str = "held/";
 /// The owner of transferred leases, whichever program adopts them.
 const HEIR: &str = "heir";
-/// Contended resources for long holds, which are exclusive.
+/// The number of contended resources for long holds, which are exclusive.
 const RESOURCES: u64 = 2;
 /// A lease of this TTL outlives any election, with time for a client to find the new leader.
 const SURVIVES: Duration = Duration::from_secs(9);
-/// Some of these locks are held for longer than the TTL, in steps of up to half of it.
+/// The fewest and most steps of some long holds. A step is a write and a pause of up to half the TTL, so a hold may outlast its
+/// TTL.
 const STEPS_OF_LONG: (u64, u64) = (2, 7);
 /// The largest rate error of a program's clock, in millionths, as docs/guarantees.md states it.
 const RATE_PPM: u64 = 500;
@@ -66,7 +67,7 @@ impl HolderContext {
     }
 }
 
-/// What a program knows about a lock beyond what the lock tells.
+/// The parameters of an acquire, which the program needs while it holds the lock.
 struct HoldTerms {
     owner: String,
     mode: AskedMode,
@@ -187,7 +188,7 @@ impl Holder {
     }
 
     async fn hold(&mut self, client: &Client) {
-        // A lease that survives an election is never lost while its holder is served.
+        // A long lease outlasts any election, so it must never be lost while the cluster answers its holder.
         let is_long = self.random.below(if self.shared.finish.is_well() { 3 } else { 6 }) == 0;
         let ttl_ms =
             if is_long { self.random.between(9_000, 12_000) } else { self.random.between(1_000, 3_000) };

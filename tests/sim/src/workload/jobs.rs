@@ -18,13 +18,14 @@ use std::time::Duration;
 const TRIES: u32 = 40;
 /// How many of a hundred jobs lose an answer on purpose.
 const LOST_ANSWERS: u64 = 10;
-/// How many of a hundred requests share their owner with others of their client.
+/// The percentage of requests that use their client's common owner name instead of a unique one.
 const SHARED_OWNERS: u64 = 15;
-/// How often the limits change before a hundred jobs of one client, in runs where they change.
+/// The percentage of jobs before which a client changes the policy, if that client changes it at all.
 const POLICY_CHANGES: u64 = 4;
-/// Resources change after this time, so that the history of each stays short.
+/// The clients move to new resource names after this time, so that the history of each resource stays short.
 const EPOCH: Duration = Duration::from_secs(15);
-/// Contended resources at a time that are only ever one exclusive lock. The oracle times their hand-overs.
+/// The number of contended resources, at any time, that are only used as plain exclusive locks. The oracle measures how fast they
+/// pass to the next waiter.
 pub(super) const HOT: u64 = 2;
 
 /// One client and its random choices.
@@ -50,7 +51,7 @@ struct HeldLease {
     ttl_ms: u64,
 }
 
-/// The prefix of the contended resources that are only ever one exclusive lock, at this time.
+/// The current prefix of the contended resources that are only used as plain exclusive locks.
 pub(super) fn plain_prefix(sim: &Simulation) -> String {
     format!("hot/{}-", epoch(sim))
 }
@@ -118,7 +119,7 @@ impl Worker {
         self.caller.settle(op, tries).await.map(|(parsed, _)| parsed)
     }
 
-    /// One job, and the time until the next.
+    /// Runs one random job, and pauses before the next.
     pub(super) async fn job(&mut self) {
         self.sim.rest().await;
         if self.percent(25) {
@@ -139,8 +140,8 @@ impl Worker {
         self.pause(0, 550).await;
     }
 
-    /// The queues that clients read name owners, not requests. So most requests have an owner of their own, by which
-    /// they can be followed. With the others, an owner asks again while it still waits or holds.
+    /// The owner for the next request. A read of a queue shows owners, not requests, so most requests get a unique owner by which
+    /// the checks can identify them. The rest share one, to test an owner that asks again while it still waits or holds.
     fn owner(&mut self) -> String {
         self.requests += 1;
         if self.percent(SHARED_OWNERS) {
@@ -174,7 +175,7 @@ impl Worker {
         self.hold_as(&wanted, wait_ms).await;
     }
 
-    /// On a resource that nobody else asks for.
+    /// Holds a lock on a resource that nobody else asks for.
     async fn hold_alone(&mut self) {
         let resource = format!("own/{}-{}", self.number, self.random.below(3));
         self.hold_as(&WantedLocks::exclusive(resource), 0).await;
@@ -213,7 +214,7 @@ impl Worker {
             }
         }
         if self.percent(10) {
-            // Long after its end the same request is asked for again.
+            // Retry the same request long after its lease has ended.
             self.pause(0, 2_000).await;
             self.caller.turn();
             drop(self.settle(op, 3).await);
@@ -225,7 +226,7 @@ impl Worker {
         for _ in 0..self.random.between(1, 6) {
             kunci_process::sleep(Duration::from_millis(mine.ttl_ms / 3)).await;
             let renew = Operation::Renew { resource: mine.resource.clone(), lease: mine.lease.clone() };
-            // There is time to ask several nodes before the lease ends.
+            // Each attempt is short, so that several nodes can be asked before the lease ends.
             let within = Duration::from_millis(mine.ttl_ms / 4);
             match self.caller.settle_within(&renew, 6, within).await {
                 Some((ParsedAnswer::Renewed { .. }, _)) | None => {}
@@ -282,7 +283,7 @@ impl Worker {
 
     /// Queues, hangs up, and cancels; a grant that came first is given back.
     async fn give_up_waiting(&mut self) {
-        // Some would have waited for long.
+        // Some requests ask for a long wait, although the client hangs up early.
         let most_ms = if self.percent(60) { 90_000 } else { 6_000 };
         let (wanted, wait_ms) = (self.hot(), self.random.between(500, most_ms));
         let op = self.acquire(&wanted, wait_ms);

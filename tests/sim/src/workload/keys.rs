@@ -31,11 +31,11 @@ use tokio::task::JoinSet;
 const REDIS_CLIENTS: u64 = 2;
 /// The number of etcd clients that lock.
 const ETCD_CLIENTS: u64 = 3;
-/// The prefix of the names that only keys hold.
+/// The prefix of the names that only Redis and etcd clients lock.
 const KEYS_ONLY: &str = "keys/";
 /// The name of the lock whose clients queue with a key each.
 const QUEUE: &str = "queue/0";
-/// Clients begin their jobs at multiples of this time, so that some ask within one commit.
+/// Clients begin their jobs at multiples of this time, so that some requests arrive during the same commit.
 const BEAT_US: u64 = 400_000;
 /// How long a client waits for a connection.
 const CONNECT_WITHIN: Duration = Duration::from_millis(500);
@@ -66,7 +66,7 @@ where
     .await;
 }
 
-/// One life of a client, and its random choices.
+/// One process of a Redis or etcd client, from its start to its death, and its random choices.
 struct KeyClient {
     link: KeyLink,
     random: Seeded,
@@ -116,7 +116,7 @@ impl KeyLink {
         stream.map_err(|_| io::Error::from(io::ErrorKind::TimedOut))?
     }
 
-    /// Records what a call that has just ended says of some names.
+    /// Records what a call that has just ended says about the state of some keys.
     fn saw(&self, began_us: u64, names: NameSet, claim: KeyClaim, revision: Option<u64>) {
         let (who, during_us) = (self.name.clone(), began_us..self.now_us());
         self.tell(|| format!("sees {claim:?} of {names:?} at revision {revision:?}"));

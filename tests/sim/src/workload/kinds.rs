@@ -8,8 +8,8 @@ use crate::report::{KindUse, SentOver};
 use crate::simulation::Simulation;
 use kunci_oracle::AskedMode;
 
-/// The longest time for which anything is closed, in ms. It is below the longest TTL, so that clients wait no longer for
-/// it than for a dead holder: `l4_goes_on_serving` needs that.
+/// The longest time for which a client closes a resource against new grants, in ms. It is below the longest TTL, so that clients
+/// wait no longer for it than for a dead holder: `l4_goes_on_serving` needs that.
 pub(super) const CLOSED_MS_MAX: u64 = 1_500;
 /// The permits of resource 1.
 const PERMITS: u64 = 3;
@@ -27,18 +27,18 @@ impl WantedLocks {
         Self { resource, also: Vec::new(), mode: AskedMode::Exclusive }
     }
 
-    /// Any kind, in the group of a prefix.
+    /// Draws a request of any kind, for the group of resources with this prefix.
     pub(super) fn drawn(prefix: &str, random: &mut Seeded) -> Self {
         let permits = |count, of| AskedMode::Permits { count, of };
         let (first, also, mode): (u64, &[u64], _) = match random.below(100) {
             0..32 => (0, &[], AskedMode::Shared),
             32..48 => (1, &[], permits(1, PERMITS)),
             48..60 => (1, &[], permits(random.between(2, PERMITS), PERMITS)),
-            // Another kind or number than the others ask for.
+            // A mode or a total of permits that clashes with what other requests ask for.
             60..64 => (random.below(2), &[], permits(1, PERMITS + 1)),
             64..76 => (0, &[], AskedMode::Exclusive),
             76..84 => (random.between(1, 2), &[], AskedMode::Exclusive),
-            // Taken one by one, these orders would deadlock.
+            // These requests would deadlock if their locks were taken one by one.
             84..89 => (0, &[1], AskedMode::Exclusive),
             89..93 => (1, &[2], AskedMode::Exclusive),
             93..97 => (2, &[0], AskedMode::Exclusive),
@@ -48,7 +48,7 @@ impl WantedLocks {
         Self { resource: name(&first), also: also.iter().map(name).collect(), mode }
     }
 
-    /// Counts their grant.
+    /// Counts a grant of these locks in the run's statistics.
     pub(super) fn count(&self, sim: &Simulation, over: SentOver, (token, epoch): (u64, u64)) {
         let kind = match self.mode {
             AskedMode::Exclusive if self.also.is_empty() => return,

@@ -14,12 +14,12 @@ use tokio::time::sleep;
 /// The prefix of its resources.
 pub(crate) const PREFIX: &str = "table/";
 const NAME: &str = "t1";
-/// It is within every policy that the other clients set, but for the lowest ones.
+/// The TTL of its leases. All but the strictest policies that other clients set allow it.
 const TTL: Duration = Duration::from_secs(12);
 /// The most acquires that are under way at a time.
 const ASKED_AT_ONCE: usize = 1_024;
 
-/// Fills the table, and kills the program in the second half of the faults.
+/// Acquires the locks, and kills the program in the second half of the time with faults.
 pub(super) async fn live(shared: HolderContext) {
     let (sim, plan) = (shared.sim.clone(), shared.sim.plan().clone());
     let host = sim.network().attach_host(NAME);

@@ -47,7 +47,7 @@ pub(super) async fn work(sim: Simulation, number: u64, history: History, finish:
     }
 }
 
-/// Returns whether the policy has the run's constants.
+/// Sets the cluster's policy to the run's constants. Returns whether it has them now.
 async fn set_policy(caller: &mut RecordingClient, constants: &Constants) -> bool {
     let Some((ParsedAnswer::Policy { since, limits }, _)) = caller.settle(&Operation::Policy, TRIES).await
     else {

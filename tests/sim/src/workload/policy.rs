@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 /// The waiter grace of a policy that nobody has changed, in ms.
 const WAITER_GRACE_MS: u64 = 10_000;
 
-/// Reads the policy and changes it, once. Now and then against a policy that was replaced before.
+/// Reads the policy and changes it. Now and then the change names an outdated revision, or a second change follows.
 pub(super) async fn change(caller: &mut RecordingClient, random: &mut Seeded) {
     let Some((ParsedAnswer::Policy { since, .. }, _)) = caller.settle(&Operation::Policy, 5).await else {
         return;
@@ -19,14 +19,14 @@ pub(super) async fn change(caller: &mut RecordingClient, random: &mut Seeded) {
     let change = Operation::ChangePolicy { replaces, policy: drawn(random) };
     let RecordedOutcome::Answer(_) = caller.once_within(&change, ANSWER_WITHIN).await else { return };
     if random.below(3) == 0 {
-        // If another change came first, this one is refused.
+        // This second change names the same revision, so it is refused if any change has taken effect since.
         caller.turn();
         let again = Operation::ChangePolicy { replaces: since, policy: drawn(random) };
         drop(caller.once_within(&again, ANSWER_WITHIN).await);
     }
 }
 
-/// A random limit, lower or at its default.
+/// A policy in which one random limit is tightened or at its default.
 fn drawn(random: &mut Seeded) -> Value {
     let is_low = random.below(2) == 0;
     let limit = |low: u64, usual: u64| if is_low { low } else { usual };
@@ -45,7 +45,7 @@ fn drawn(random: &mut Seeded) -> Value {
         4 => json!({ "lockDelayMsMax": limit(random.between(50, 600), 60_000) }),
         5 => json!({ "waitersPerResourceMax": limit(random.between(1, 3), 1_024) }),
         6 => json!({ "holdersPerResourceMax": limit(random.between(1, 2), 1_024) }),
-        // Mostly short, so that it ends before the run does.
+        // Mostly a short waiter grace, so that it ends before the run does.
         7 => json!({ "waiterGraceMs": random.between(1_000, 3_000) }),
         _ => json!({ "waiterGraceMs": limit(random.between(1_000, 3_000), WAITER_GRACE_MS) }),
     }

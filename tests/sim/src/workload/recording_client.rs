@@ -131,7 +131,7 @@ impl RecordingClient {
             outcome.unwrap_or_else(|_| RecordedOutcome::Unknown(format!("no answer in {within:?}")));
         match &outcome {
             RecordedOutcome::Answer(answer) if answer.status < 500 => {}
-            // Its connection is good; the node isn't, for now.
+            // The node can't serve now. Skip it for a while, but keep the connection, which works.
             RecordedOutcome::Answer(_) => self.leave_out(),
             RecordedOutcome::NotSent(_) | RecordedOutcome::Unknown(_) => {
                 self.connections.remove(&self.at);
@@ -159,7 +159,7 @@ impl RecordingClient {
         }
     }
 
-    /// Asks until the log has decided, with the same request id and at the next node each time, for at most `tries`.
+    /// Repeats a call until its answer is final, at most `tries` times, with the same request id and at the next node each time.
     pub(super) async fn settle(
         &mut self,
         op: &Operation,

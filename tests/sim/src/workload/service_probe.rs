@@ -60,7 +60,7 @@ impl ServiceProbe {
         let token = access::token(&sim);
         let from = CallFrom { host: &host, token: token.as_deref() };
         for turn in 0_usize.. {
-            // A program whose endpoints were all replaced by other machines isn't served (seed 676269493201).
+            // Skip endpoints whose machines have left the run. A program with none left isn't served.
             let there = sim.addresses();
             endpoints.retain(|endpoint| there.contains(endpoint));
             let Some(address) = endpoints.get(turn % endpoints.len().max(1)) else { return };

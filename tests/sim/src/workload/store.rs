@@ -10,7 +10,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 pub(crate) struct SentWrite {
     /// The resource that it changes.
     pub(crate) resource: String,
-    /// The name that the writer holds, for the journal only. In etcd's queue each holder has a key of its own.
+    /// The name of the lock or key that the writer holds, for the journal only. In an etcd mutex each holder has its own key.
     pub(crate) held_name: String,
     /// The fencing token.
     pub(crate) token: u64,

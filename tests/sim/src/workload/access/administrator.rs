@@ -47,7 +47,7 @@ impl Administrator {
         this
     }
 
-    /// Takes something away from one caller at a time, and gives it back after a while.
+    /// Takes access away from one caller at a time, in part or in full, and gives it back after a while.
     pub(super) async fn work(mut self, finish: Finish) {
         while !finish.is_finished() {
             self.pause(300, 2_500).await;
@@ -91,7 +91,7 @@ impl Administrator {
     async fn change(&mut self, changes: Vec<AccessChange>, rules: TokenRights) {
         let began_us = now_us(&self.sim);
         self.sim.trace().tell("administrator", || format!("changes the rules to {rules:?}"));
-        // It names the revision that it replaces, so that a late repetition changes nothing.
+        // The change names the revision that it replaces, so that a late duplicate of it changes nothing.
         let change = ChangeAccess { replaces: Some(self.revision), changes };
         self.revision = loop {
             let command = Command::ChangeAccess(change.clone());

@@ -12,7 +12,7 @@ use std::time::Duration;
 
 /// An access token that the cluster doesn't know.
 const UNKNOWN: &str = "unknown";
-/// All callers use the same owner and request id for this long.
+/// How long all callers share one owner and request id in `hold_with_common_id`, before they move on to a new id.
 const COMMON_FOR: Duration = Duration::from_secs(4);
 
 struct CallerWork {
@@ -86,7 +86,7 @@ impl CallerWork {
         let wait_ms = if self.random.below(2) == 0 { self.random.between(200, 5_000) } else { 0 };
         let content = CallContent::Acquire { owner: self.sender.name, request, ttl_ms, wait_ms };
         let Some(lease) = self.send(SentCall { shown, scope: scope.clone(), content }).await else { return };
-        // The others expire, perhaps after the caller has lost its right.
+        // Half of the leases are released or transferred. The rest expire, perhaps after the caller has lost its right.
         if self.random.below(2) == 0 {
             self.pause(0, 800).await;
             let content = match self.random.below(3) {
@@ -97,7 +97,7 @@ impl CallerWork {
         }
     }
 
-    /// Sends the same request as other callers: for each of them it is a request of its own.
+    /// Sends an acquire with the same owner and request id as other callers. The cluster must treat each caller's as separate.
     async fn hold_with_common_id(&mut self) {
         let number = self.sender.sim.began().elapsed().as_secs() / COMMON_FOR.as_secs();
         let (scope, request) = (format!("{SHARED}common-{number}"), format!("common-{number}"));

@@ -145,7 +145,7 @@ pub(super) fn verdict_of(code: Code) -> Option<RulesVerdict> {
         Code::Forbidden => Some(RulesVerdict::Forbidden),
         // The node couldn't decide.
         code if code.status() >= 500 => None,
-        // The locks refused it, after the rules had allowed it.
+        // Any other error came after the access rules had allowed the call.
         _ => Some(RulesVerdict::Allowed { revision: None, lease: None }),
     }
 }

@@ -16,12 +16,13 @@ use tokio::time::{Instant, sleep, timeout};
 const ASK_EVERY: Duration = Duration::from_millis(20);
 /// How long one answer may take.
 const ANSWER_WITHIN: Duration = Duration::from_millis(500);
-/// The requests stop after this many times the allowed time.
+/// The test stops asking after this multiple of the time that a new leader may take.
 const GIVE_UP_AFTER: u32 = 4;
 /// How long the old leader stays down, so that the others serve for a while.
 const DEAD_FOR: Duration = Duration::from_millis(1_500);
 
-/// Kills the leader, checks the time without service, and starts it again. A quorum of one or two isn't promised to serve then.
+/// Kills the leader, checks the time without service, and starts it again. A quorum cluster of one or two nodes isn't promised to
+/// serve meanwhile.
 pub(super) async fn kill_the_leader(sim: &Simulation) {
     if sim.plan().priority.is_none() && sim.names().len() < 3 {
         return;

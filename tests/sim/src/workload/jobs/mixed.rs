@@ -15,7 +15,7 @@ impl Worker {
         self.lose_answer(&op).await;
         let Some(ParsedAnswer::Granted { lease, .. }) = self.settle(&op, TRIES).await else { return old };
         self.count(KindUse::Transfer);
-        // The former holder calls once more.
+        // The former holder makes one more call with its old lease id.
         let (resource, old_id) = (old.resource.clone(), old.lease.clone());
         let late = match self.random.below(4) {
             0 => Operation::Renew { resource, lease: old_id },
@@ -38,7 +38,7 @@ impl Worker {
         }
     }
 
-    /// Closes resources of the HTTP clients or of the programs, and opens them or leaves that to time.
+    /// Closes some resources that other clients use against new grants, and then opens them or lets the closure expire.
     pub(super) async fn close(&mut self) {
         let scope = match self.random.below(5) {
             0 => AskedScope::Resource(self.hot().resource),

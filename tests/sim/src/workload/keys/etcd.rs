@@ -21,7 +21,7 @@ const NOT_NOW: [&str; 2] = ["8", "14"];
 pub(super) enum EtcdFailure {
     /// Its session is over.
     SessionOver,
-    /// Something that shows as no key is in the way of its put.
+    /// The put was refused because of something that isn't visible as a key: a delay, a closure or a waiter.
     Blocked,
     /// It may take effect at any later time, or never.
     Unknown,
@@ -170,7 +170,7 @@ impl EtcdCalls {
             self.link.nonsense(&answer);
             return Err(EtcdFailure::Unknown);
         };
-        // Clients take the answer's revision for the key's.
+        // Real etcd clients use the answer's revision as the key's token, so this one does too.
         let revision = revision(answer.header.as_ref());
         key.token = Some(revision);
         Ok((answer.succeeded.then_some(key), self.saw(began_us, (names, pick), read, revision)))
@@ -207,8 +207,8 @@ impl EtcdCalls {
         self.ask::<wire::HeaderResponse>("/v3lockpb.Lock/Unlock", &request).await.map(drop)
     }
 
-    /// Watches from a revision, or from now on for 0, until `changed` has had enough or `patience` is over. `changed`
-    /// gets the revision of each change, and the key after it.
+    /// Watches from a revision, or from now on for 0, until `changed` breaks or `patience` is over. `changed` gets the revision
+    /// of each change, and the key after it.
     pub(super) async fn watch(
         &self,
         (names, from): (&NameSet, u64),
@@ -286,7 +286,7 @@ fn created_at(name: &str, revision: u64) -> wire::TxnCompare {
 fn range(names: &NameSet, pick: RangePick) -> wire::RangeRequest {
     let (key, range_end) = match names {
         NameSet::One(name) => (name.clone(), String::new()),
-        // Each prefix ends with a slash, and the next character is the zero.
+        // Each prefix ends with `/`, and `0` is the next character in ASCII, so it ends the range.
         NameSet::Prefix(prefix) => (prefix.clone(), format!("{}0", prefix.trim_end_matches('/'))),
     };
     let all = wire::RangeRequest { key: key.into(), range_end: range_end.into(), ..Default::default() };

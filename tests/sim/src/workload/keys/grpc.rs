@@ -93,7 +93,7 @@ impl GrpcChannel {
         let (node, began_us) = (self.state().random.bits(), self.link.now_us());
         let stream = self.link.connect(node).await.map_err(broken)?;
         let (sender, connection) = handshake(InProcess, TokioIo::new(stream)).await.map_err(broken)?;
-        // Its errors show in the calls.
+        // The connection's errors are ignored here, because its calls fail with them too.
         kunci_process::spawn(connection);
         let mut state = self.state();
         (state.sender, state.worked_us) = (Some(sender.clone()), began_us);

@@ -135,7 +135,7 @@ impl SessionJobs<'_> {
         let key = self.key(format!("{QUEUE}/{:x}", self.session.id), String::new());
         let (created, oldest) = self.calls.create_and_read(key, (&queue, RangePick::Oldest)).await?;
         let Some(key @ SeenKey { token: Some(token), .. }) = created else {
-            // A priority cluster may forget that the key was deleted.
+            // A priority cluster may lose the deletion of this client's earlier key, so only there may the key still exist.
             if self.client.link.sim().plan().priority.is_none() {
                 self.client.link.nonsense("that it still has a key in the queue");
             }
@@ -159,7 +159,8 @@ impl SessionJobs<'_> {
         Ok(self.holds(QUEUE, key, asked_us, KeyUse::QueueAfterWait))
     }
 
-    /// `v3lock`, on the same queue. Its answer has no token, so the client reads its key.
+    /// Locks through etcd's `v3lock` service, in the same queue as `queue_up`. The answer has no token, so the client reads its
+    /// key.
     async fn ask_the_service(&self, asked_us: u64) -> EtcdResult<(usize, SeenKey)> {
         let name = self.calls.lock(QUEUE, self.session).await?;
         let (hold, _) =

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-/// The stated rate error of the cluster's clock, in millionths.
+/// The largest rate error of the cluster's clock that kunci tolerates, in millionths.
 const RATE_PPM: u64 = 500;
 
 /// The record of all clients of keys; empty in a run without them.
@@ -21,7 +21,7 @@ pub(crate) struct KeyRecord {
     pub(crate) watches: Vec<WatchRecord>,
     /// Calls that got no answer in time: the client, when its connection last worked, and when it gave up.
     pub(crate) silences: Vec<(String, Range<u64>)>,
-    /// The leases that programs with the product's own client believed in, each with the time of the look.
+    /// The leases that programs with the product's own client believed they held, each with the time at which they were asked.
     pub(crate) beliefs: Vec<(u64, Belief)>,
 }
 
@@ -41,7 +41,7 @@ pub(crate) struct PromisedLife {
     pub(crate) ttl_ms: u64,
     /// When it was first asked for.
     pub(crate) asked_us: u64,
-    /// Time can't end it before this.
+    /// The key or session can't expire before this time.
     pub(crate) sure_until_us: u64,
     /// The most remaining time that an answer reported.
     pub(crate) left_ms_max: u64,
@@ -49,9 +49,9 @@ pub(crate) struct PromisedLife {
     pub(crate) ending_us: u64,
     /// When its client first learned that the session is over.
     pub(crate) notified_over_us: Option<u64>,
-    /// The last answer to a call that began or extended it.
+    /// When the last answer came to a call that began or extended it.
     extended_us: u64,
-    /// The calls that may yet extend it.
+    /// The number of unanswered calls, which may yet extend it.
     unanswered: u32,
 }
 
@@ -105,7 +105,7 @@ pub(crate) enum KeyClaim {
     Keys(RangePick, Vec<SeenKey>),
     /// No key has this value.
     Lacks(String),
-    /// There is a key.
+    /// The name has a key, whose value is unknown.
     Taken,
 }
 
@@ -169,7 +169,7 @@ impl KeyRecord {
         }
     }
 
-    /// The time until which nothing can have ended a hold. A later extension shows that it lasted all the time.
+    /// The time until which a hold certainly lasted. A successful extension proves that the key existed until then.
     pub(crate) fn sure_until_us(&self, hold: &KeyHold) -> u64 {
         let life = self.lives.get(&hold.life);
         life.map_or(0, |life| life.sure_until_us.min(life.ending_us).min(hold.ending_us))
@@ -182,14 +182,15 @@ impl KeyRecord {
 }
 
 impl PromisedLife {
-    /// Notes a remaining time. It counts from before the call, and cluster time has whole milliseconds.
+    /// Records a remaining time that an answer reported. It is counted from the start of the call, with a margin because cluster
+    /// time has whole milliseconds.
     pub(super) fn lasts(&mut self, began_us: u64, left_ms: u64) {
         let left_us = left_ms.saturating_sub(1) * 1_000;
         self.sure_until_us = self.sure_until_us.max(began_us + left_us - left_us * RATE_PPM / 1_000_000);
         self.left_ms_max = self.left_ms_max.max(left_ms);
     }
 
-    /// When it is due at the latest, if the cluster's clock runs; `None` while a call may yet extend it.
+    /// The latest time at which it expires, if the cluster's clock runs; `None` while a call may yet extend it.
     pub(crate) fn due_by_us(&self) -> Option<u64> {
         (self.unanswered == 0).then_some(self.extended_us + self.ttl_ms * 1_000)
     }

@@ -62,7 +62,7 @@ impl RedisWorker {
         Ok((stream, began_us))
     }
 
-    /// Sends a pipeline to the current node. `None` leaves its outcome unknown; the next one goes to any node.
+    /// Sends a pipeline to the current node. After `None` its outcome is unknown, and the next pipeline goes to a random node.
     async fn ask(&mut self, commands: &[&[&str]]) -> Option<Vec<RespAnswer>> {
         let mut worked_us = self.client.link.now_us();
         let asking = async {
@@ -133,7 +133,8 @@ impl RedisWorker {
             RespAnswer::Ok => {}
             RespAnswer::Nil => {
                 link.record().lives.remove(&life);
-                // Elsewhere a delay, a closure or a waiter may be in the way, and none of them shows.
+                // Only for these names does a refusal prove that a key exists. Others may be blocked by a delay, a closure or a
+                // waiter.
                 if name.starts_with(KEYS_ONLY) {
                     link.saw(began_us, NameSet::One(name), KeyClaim::Taken, None);
                 }
@@ -215,7 +216,7 @@ impl RedisWorker {
         }
     }
 
-    /// The remaining time is that of the client's own key if the name still has it afterwards.
+    /// Reads and records the remaining time of the client's key. It counts only if a `GET` afterwards still shows that key.
     async fn read_life(&mut self, OwnKey { key, .. }: &OwnKey) {
         let began_us = self.client.link.now_us();
         let answers = self.ask(&[&["PTTL", &key.name], &["GET", &key.name]]).await;

@@ -22,7 +22,7 @@ impl RespStream {
         Self(BufReader::new(stream))
     }
 
-    /// Sends commands in one pipeline, and reads their answers. After an error it is unknown whether they were taken.
+    /// Sends commands in one pipeline, and reads their answers. After an error it is unknown whether they took effect.
     pub(super) async fn ask(&mut self, commands: &[&[&str]]) -> io::Result<Vec<RespAnswer>> {
         let mut bytes = String::new();
         for command in commands {
