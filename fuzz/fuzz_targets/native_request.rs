@@ -11,7 +11,7 @@ fuzz_target!(|bytes: &[u8]| {
             line.write(&mut text);
             let text = text.strip_suffix(b"\n").expect("a line ends");
             assert!(!text.contains(&b'\n'));
-            // A secret may be longer once it is coded.
+            // A secret may become longer when it is encoded, so the written line may exceed the limit.
             if text.len() <= LINE_BYTES_MAX {
                 assert_eq!(Line::parse(text), Ok(line));
             }

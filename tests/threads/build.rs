@@ -1,4 +1,5 @@
-//! Copies source files of the product into the tests at each build, and injects the races into the copies.
+//! Copies source files of the product into the tests at each build, and injects deliberate race conditions (`races.rs`) into the
+//! copies.
 //!
 //! Each line keeps its number, so a panic names the product's line. The code behaves as before unless a test turns a race on.
 
@@ -91,7 +92,7 @@ fn flattened(line: &str, directory: &str) -> String {
     }
 }
 
-/// A race whose place is gone is left out. Its test fails then, and all other tests still run.
+/// Inserts the races into a file. A race whose insertion point is gone is left out: its test fails, and all others still run.
 fn with_races(name: &str, mut text: String) -> String {
     for race in races::ALL.iter().filter(|race| race.file == name) {
         if text.matches(race.before).count() != 1 {

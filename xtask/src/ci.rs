@@ -7,7 +7,8 @@ use std::fs;
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
-/// These take seconds, and a failure ends the run. A later failure doesn't, so that one run shows all that is wrong.
+/// These steps take seconds, and a failure of one ends the run. A failure of a later step doesn't, so that one run shows all that
+/// is wrong.
 const FIRST: [&str; 3] = ["cargo xtask fmt --check", "cargo xtask tidy", "cargo xtask layers"];
 
 /// What every commit has to pass.
@@ -81,7 +82,7 @@ pub(crate) fn run_steps(repo: &Repo, first: &[&str], steps: &[impl AsRef<str>]) 
 #[expect(clippy::disallowed_methods, reason = "CI's own time; no product code runs here")]
 fn run_step(repo: &Repo, command: &str) -> EndedStep {
     println!("==> {command}");
-    // The table is advice: a system without `/proc` shows zeros in it.
+    // The times are only informative: a system without `/proc` shows zeros.
     let used = || processor_time_of_children().unwrap_or_default();
     let (started, used_before) = (Instant::now(), used());
     let mut shell = Command::new("sh");
@@ -107,7 +108,7 @@ fn close(outcomes: &[EndedStep]) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// What the programs used that this one has waited for: `cutime` and `cstime` of proc_pid_stat(5).
+/// The processor time of the child processes that have been waited for: `cutime` and `cstime` of proc_pid_stat(5).
 fn processor_time_of_children() -> anyhow::Result<Duration> {
     let stat = fs::read_to_string("/proc/self/stat")?;
     let (_, after_name) = stat.rsplit_once(") ").context("no name")?;

@@ -33,7 +33,7 @@ pub(crate) fn build(source: &Path, target: &Path) -> anyhow::Result<PathBuf> {
     let renamed = renamed_folders(source, target)?;
     let maps = || renamed.iter().map(|(folder, name)| format!("{}={name}", folder.display()));
     let for_rust: Vec<_> = maps().map(|map| format!("--remap-path-prefix={map}")).collect();
-    // GCC 12 passes only the second on to the assembler.
+    // Both flags are needed: GCC 12 passes only `-fdebug-prefix-map` on to the assembler.
     let for_c: Vec<_> =
         maps().map(|map| format!("-ffile-prefix-map={map} -fdebug-prefix-map={map}")).collect();
     let mut cargo = Command::new("cargo");

@@ -15,7 +15,7 @@ pub(crate) fn run(repo: &Repo) -> anyhow::Result<()> {
     let mut command = run::cargo_command(repo);
     command.env("RUSTDOCFLAGS", "-D warnings");
     command.args(["doc", "--workspace", "--no-deps", "--locked", "--document-private-items"]);
-    // With examples among the targets and this feature, all dependencies are as clippy has checked them already.
+    // These targets and this feature give the dependencies the same features as in the clippy step, so none is checked again.
     command.args(["--lib", "--bins", "--examples", "--features", "kunci-cli/otlp"]);
     run::shown(command)?;
 

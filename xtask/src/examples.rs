@@ -18,7 +18,7 @@ pub(crate) fn run(repo: &Repo) -> anyhow::Result<()> {
     }
     let own = std::env::var_os("PATH").unwrap_or_default();
     let built = repo.target().join("debug");
-    // The form in which it is shipped.
+    // Run `kunci` as it is shipped, with its symbols in a separate file.
     let split = repo.target().join("examples");
     dist::split(&built.join("kunci"), &split)?;
     let folders = [split, built.join("examples")].into_iter().chain(std::env::split_paths(&own));
@@ -34,7 +34,7 @@ pub(crate) fn run(repo: &Repo) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Their paths from the root, sorted.
+/// The scripts' paths from the root of the repository, sorted.
 fn scripts(repo: &Repo) -> anyhow::Result<Vec<PathBuf>> {
     let files = repo.text_files()?.into_iter().map(|file| file.path);
     let is_example = |path: &String| {

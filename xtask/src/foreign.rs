@@ -4,7 +4,7 @@ use crate::repo::Repo;
 use crate::{programs, run, sim};
 use std::process::{Command, Stdio};
 
-/// With one of these no `kunci` is started.
+/// With any of these arguments the harness starts no `kunci`.
 const WITHOUT_KUNCI: [&str; 4] = ["--originals", "--install-only", "--help", "-h"];
 
 const PROGRAMS: [&str; 11] = [

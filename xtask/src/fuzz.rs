@@ -25,7 +25,7 @@ pub(crate) fn run(repo: &Repo, seconds: Option<u32>) -> anyhow::Result<()> {
         let fuzzed = Target { name: name.clone(), program: programs.join(name) };
         fuzz(&folder, &target, &fuzzed, seconds.unwrap_or(SECONDS))
     };
-    // A target uses one processor, so each still has a whole one for its time.
+    // A target uses one processor, so running one target for each processor slows none of them.
     let processors = std::thread::available_parallelism().map_or(1, usize::from);
     targets(&folder)?.chunks(processors).try_for_each(|names| {
         std::thread::scope(|scope| {
@@ -38,7 +38,7 @@ pub(crate) fn run(repo: &Repo, seconds: Option<u32>) -> anyhow::Result<()> {
 /// The command that builds the targets.
 fn building(repo: &Repo) -> anyhow::Result<Command> {
     let mut command = run::cargo_command(repo);
-    // With `--target` the flags leave build scripts alone, which have no fuzzer to count for.
+    // With `--target` the coverage flags don't apply to build scripts, which aren't linked with the fuzzer.
     command.args(["build", "--release", "--locked", "--target", &host(repo)?]);
     command.current_dir(repo.root().join("fuzz"));
     command.env("RUSTFLAGS", FLAGS).env("CARGO_TARGET_DIR", repo.target().join("fuzz"));
@@ -58,7 +58,7 @@ fn fuzz(folder: &Path, target: &Path, fuzzed: &Target, seconds: u32) -> anyhow::
     }
     let mut command = Command::new(&fuzzed.program);
     command.arg(format!("-max_total_time={seconds}"));
-    // An input that takes seconds is a fault too, and so is one that takes memory.
+    // An input that takes seconds or too much memory counts as a failure too.
     command.args(["-max_len=5000", "-timeout=5", "-rss_limit_mb=1024", "-print_final_stats=1"]);
     command.arg(format!("-artifact_prefix={}/", faults.display()));
     // What is new goes into the first directory; the committed corpus is only read.

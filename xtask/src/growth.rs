@@ -19,7 +19,7 @@ const PERCENT_MAX: u64 = 200;
 /// Instructions of each kind of command.
 type Costs = BTreeMap<String, u64>;
 
-/// Counts both, prints a table, and fails when a kind grows too much.
+/// Counts instructions on both tables, prints them, and fails when the cost of a kind of command grows too much.
 pub(crate) fn run(repo: &Repo) -> anyhow::Result<()> {
     programs::provide_all(&["valgrind"])?;
     let program = build(repo)?;
@@ -47,7 +47,7 @@ pub(crate) fn run(repo: &Repo) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Builds the work, and gives its program.
+/// Builds the benchmark `growth`, and returns the path of its program.
 fn build(repo: &Repo) -> anyhow::Result<PathBuf> {
     let mut command = run::cargo_command(repo);
     command.args([
@@ -70,7 +70,7 @@ fn build(repo: &Repo) -> anyhow::Result<PathBuf> {
     program.context("cargo named no program for the bench `growth`")
 }
 
-/// Runs the work on a table of so many resources.
+/// Runs the benchmark under valgrind on a table with this many resources.
 fn count(repo: &Repo, program: &Path, resources: u64) -> anyhow::Result<Costs> {
     println!("counting on {resources} resources");
     let folder = repo.target().join("growth");
@@ -99,7 +99,7 @@ fn count(repo: &Repo, program: &Path, resources: u64) -> anyhow::Result<Costs> {
     read(&profile)
 }
 
-/// Waits until the table is full, and lets the work begin, counted.
+/// Waits until the benchmark has filled its table, turns counting on, and lets the benchmark continue.
 fn work(child: &mut Child) -> anyhow::Result<()> {
     let stdout = child.stdout.take().context("valgrind has no stdout")?;
     let mut line = String::new();

@@ -93,7 +93,7 @@ const LAYERS: [(&str, &[&str]); 23] = [
 /// The packages that the core may depend on, directly or indirectly.
 const CORE_ALLOWED: &str = "crates/core/allowed-dependencies.txt";
 
-/// Checks both, and fails with every difference.
+/// Checks `LAYERS` and the core's allow-list, and fails with every difference.
 pub(crate) fn run(repo: &Repo) -> anyhow::Result<()> {
     let mut command = run::cargo_command(repo);
     command.args(["metadata", "--no-deps", "--format-version", "1", "--locked"]);

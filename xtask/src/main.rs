@@ -269,7 +269,7 @@ fn perform(task: &Task) -> anyhow::Result<()> {
         Task::Tidy => tidy::run(&repo),
         Task::Layers => layers::run(&repo),
         Task::Clippy => {
-            // With the feature that no other step builds.
+            // Includes the feature `otlp`, so that its code is checked too.
             let all = ["--workspace", "--all-targets", "--features", "kunci-cli/otlp"];
             run::cargo(
                 &repo,

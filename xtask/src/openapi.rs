@@ -17,7 +17,7 @@ const FAULT_OF_PYTHON: &str = "AST constructor recursion depth mismatch";
 /// The most attempts when that error occurs.
 const TRIES_MAX: usize = 3;
 
-/// Runs all three.
+/// Runs all three checks: the validator, the calls and the generated types.
 pub(crate) fn run(repo: &Repo) -> anyhow::Result<()> {
     programs::provide_all(&["/usr/lib/*/ensurepip", "curl", "node", "npm"])?;
     let (config, work) = (repo.root().join("tests/openapi"), repo.target().join("openapi"));
@@ -86,7 +86,7 @@ fn tool(tools: &Path, name: &str, arguments: &[&Path]) -> Command {
     command
 }
 
-/// Types from the document, compiled with the answers as their values.
+/// Generates TypeScript types from the document, and compiles the node's recorded answers as values of those types.
 fn types(config: &Path, work: &Path, document: &Path, answers: &Path) -> anyhow::Result<()> {
     let folder = work.join("types");
     fs::create_dir_all(&folder).with_context(|| format!("make {}", folder.display()))?;
@@ -109,7 +109,7 @@ fn types(config: &Path, work: &Path, document: &Path, answers: &Path) -> anyhow:
         .context("an answer in target/openapi/types/answers.ts isn't of its type")
 }
 
-/// A node of its own, for as long as this lives.
+/// A node that runs for this check, until this is dropped.
 struct TestNode {
     process: Child,
     url: String,
@@ -146,7 +146,7 @@ impl TestNode {
 
 impl Drop for TestNode {
     fn drop(&mut self) {
-        // It keeps nothing that anybody needs.
+        // The node's data isn't needed, so it is killed without a graceful stop.
         drop(self.process.kill());
         drop(self.process.wait());
     }

@@ -10,7 +10,7 @@ use std::ffi::OsString;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-/// What `packaging/seal` takes for a key that it makes itself, and deletes.
+/// The key name that makes `packaging/seal` generate a temporary key, and delete it afterwards.
 pub(crate) const THROWAWAY_KEY: &str = "throwaway";
 
 const PROGRAMS: [&str; 13] = [
@@ -65,7 +65,7 @@ impl<'repo> Scripts<'repo> {
         ensure!(programs::is_root(), "packages are checked in namespaces of their own: run this as root");
         programs::provide_all(&PROGRAMS)?;
         let (tests, work) = (repo.root().join("tests/packages"), repo.target().join("packages"));
-        // First, where `tests/packages/machine.sh` looks for it.
+        // The Python directory must be first on the `PATH`, where `tests/packages/machine.sh` looks for it.
         let mut folders = vec![openapi::python(&tests, &work)?];
         for tool in TOOLS {
             folders.extend(tool.provide(repo)?.parent().map(Path::to_owned));

@@ -95,7 +95,7 @@ pub(crate) fn run(repo: &Repo, args: &ReleaseArgs) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Builds the commit in a checkout of its own. That stays, so the next release compiles only what has changed.
+/// Builds the commit in a separate checkout. The checkout is kept, so the next release compiles only what has changed.
 fn build(repo: &Repo, checkout: &Path) -> anyhow::Result<PathBuf> {
     run::check_out(repo, "HEAD", checkout)?;
     dist::build(checkout, &checkout.join("target"))

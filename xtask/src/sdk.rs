@@ -10,7 +10,7 @@ use std::process::{Command, Stdio};
 /// The directories of `sdk/`.
 pub(crate) const LANGUAGES: [&str; 4] = ["python", "typescript", "go", "java"];
 
-/// The drivers that the checks leave. Each uses its library as it was installed from the built package.
+/// The conformance drivers that the `check.sh` scripts build. Each uses its library as installed from the built package.
 const DRIVERS: [&str; 5] = [
     "target/sdk/python/driver",
     "target/sdk/python/driver-asyncio",
@@ -25,7 +25,7 @@ const WORKER_DRIVER: &str = "target/sdk/typescript/driver worker";
 /// A check that hangs must not take CI's whole time.
 const SECONDS_MAX: &str = "600";
 
-/// Most scenarios wait most of the time. The tolerance is for a machine that CI shares with others.
+/// Ten scenarios run at once, since they mostly wait. `--room` loosens their time limits, for a machine that CI shares.
 const SCENARIOS: [&str; 5] = ["scenarios", "--jobs", "10", "--room", "6"];
 
 /// Runs the checks of these languages, or of all when none is named.

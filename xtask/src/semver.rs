@@ -14,7 +14,7 @@ use std::process::{Command, Stdio};
 /// The `links` key of aws-lc-sys in the lock file of [`BASELINE`].
 const BASELINE_C_LIBRARY: &str = "aws_lc_0_47_0";
 
-/// Of cargo-semver-checks. Each reads the rustdoc JSON of only a few releases of Rust.
+/// The version of cargo-semver-checks. Each version reads the rustdoc JSON of only a few releases of Rust.
 const CHECKER_VERSION: &str = "0.51.0";
 
 /// What cargo-semver-checks gives to rustdoc when it runs rustdoc itself.
@@ -101,7 +101,7 @@ fn features(repo: &Repo, workspace: &Path) -> anyhow::Result<BTreeSet<String>> {
 /// Writes the JSON of the working tree, and returns its directory.
 fn document_working_tree(repo: &Repo, features: &BTreeSet<String>) -> anyhow::Result<PathBuf> {
     let mut cargo = cargo_doc(repo)?;
-    // With the selection of `cargo xtask docs`, every dependency has been checked already.
+    // These are the same targets and features as in `cargo xtask docs`, so no dependency is checked again.
     cargo.args(["--workspace", "--lib", "--bins", "--examples", "--features", "kunci-cli/otlp"]);
     cargo.args(features.iter().flat_map(|feature| ["--features", feature]));
     run::shown(cargo)?;

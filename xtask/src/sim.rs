@@ -26,7 +26,7 @@ pub(crate) const MORE_SEEDS: &str = "cargo xtask sim --seeds 300..1000 --check-c
 /// Builds the simulator and runs it with `arguments`; with none, what CI does.
 pub(crate) fn run(repo: &Repo, arguments: &[String]) -> anyhow::Result<()> {
     if arguments.is_empty() {
-        // Also what the later steps of CI run: each of these builds alone would leave a core idle at its end.
+        // Also build the programs that later steps of CI run. Built one by one, each would leave a core idle at its end.
         let mut all = cargo(repo, "build");
         all.arg("--bins")
             .args(["model", "system", "zombie", "faults"].iter().flat_map(|name| ["--test", name]));

@@ -110,7 +110,7 @@ mod tests {
         }
     }
 
-    /// So a new test program or member can't be forgotten.
+    /// Ensures that no new test program or workspace member is left out of CI.
     #[test]
     fn every_test_program_is_run_by_cargo_test_or_by_a_suite() {
         let mut cargo = run::cargo_command(&Repo::find().unwrap());

@@ -9,7 +9,7 @@ use std::process::{Command, Stdio};
 /// What the test runs against: a module of `tests/zombie` each.
 pub(crate) const TARGETS: [&str; 4] = ["postgres", "redis", "file", "proxy"];
 
-/// What the test reads; see `tests/zombie/report.rs`.
+/// The environment variables that the test reads; see `tests/zombie/report.rs`.
 const WITHOUT_FENCE: &str = "KUNCI_ZOMBIE_WITHOUT_FENCE";
 const REPORT: &str = "KUNCI_ZOMBIE_REPORT";
 
@@ -28,7 +28,7 @@ pub(crate) fn run(repo: &Repo, only: Option<&str>) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Runs it without the fence and shows what is lost. That is a failure, as it would be anywhere.
+/// Runs the test without the fence and shows which values are lost. A loss makes this command fail.
 pub(crate) fn run_without_fence(repo: &Repo, only: Option<&str>) -> anyhow::Result<()> {
     let reports = Reports::empty(repo)?;
     let mut command = test(repo, only)?;

@@ -1,5 +1,5 @@
-//! Measures what a cycle of acquire and release costs while the retry window fills and moves on: `cargo bench --package
-//! kunci-microbench --bench cycles`.
+//! Measures what a cycle of acquire and release costs while the retry window (the time for which the table remembers ended
+//! requests) fills, and once it is full: `cargo bench --package kunci-microbench --bench cycles`.
 //!
 //! The load is that of `kunci bench` with 512 callers, as a replica gets it. Each entry is decoded, applied and dropped.
 #![expect(clippy::unwrap_used, clippy::print_stdout, reason = "a tool for measuring")]
@@ -30,7 +30,7 @@ struct Load {
 
 impl Load {
     fn new() -> Self {
-        // The default has room for 35,000 cycles a second of one namespace.
+        // The default limit on the state's size allows only 35,000 cycles a second in one namespace.
         let policy = Policy { state_bytes_max: 1 << 32, ..Policy::default() };
         Self { table: Filled::with(0, policy).table, next: 0 }
     }

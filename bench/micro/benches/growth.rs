@@ -12,16 +12,16 @@ use kunci_core::command::{Command, Entry};
 use kunci_types::{Policy, Wait};
 use std::hint::black_box;
 
-/// How often each kind is done.
+/// How often each kind of command is run.
 const TIMES: u64 = 200;
 /// The smallest table.
 const SMALLEST: u64 = 1_000;
-/// The length of a list. Behind each name at which a list begins, every table has at least as many names.
+/// How many names a listing returns. Every table has at least this many names after each listing's starting point.
 const LISTED: usize = 100;
-/// By this time the leases of the last kind are over, and those that filled the table aren't.
+/// By this time the leases for measuring expiry have ended, and those that filled the table haven't.
 const EXPIRED_MS: u64 = 31_000;
 
-/// The function of a kind: nothing but the work, and never inlined, so that its name is in the profile.
+/// Defines the function for one kind of command. It does only the work, and is never inlined, so that the profile has its name.
 macro_rules! counted {
     ($($kind:ident),+ $(,)?) => {
         $(

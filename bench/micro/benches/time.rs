@@ -23,16 +23,16 @@ const SIZES: [u64; 3] = [100, 100_000, 1_000_000];
 const HELD_FOR_MS: u64 = 300 * 24 * 3_600_000;
 /// How long an ended request is remembered: the shortest time that a policy may set.
 const RETRY_WINDOW_MS: u64 = 10_000;
-/// How many locks go through their life before their records are removed.
+/// The locks in one chunk: this many are acquired and released before their records are removed.
 const CHUNK: u64 = 1_000;
 /// Leases that end together.
 const TOGETHER: u64 = 20_000;
 
-/// The turns of each table. The figures are their medians.
+/// How often each table is measured. The figures are the medians.
 const ROUNDS: usize = 11;
-/// How many chunks of new locks are measured in one turn, after as many that aren't.
+/// How many chunks of new locks are measured in one round, after as many chunks of warm-up.
 const NEW_CHUNKS: u32 = 5;
-/// The same for the held locks. The caches take this long to follow a change of tables.
+/// The same for held locks. The CPU caches need this many chunks to warm up after a change of tables.
 const HELD_CHUNKS: u32 = 50;
 /// The limit for a command's time on the largest table, in percent of its time on the smallest.
 const RATIO_MAX: u128 = 300;
@@ -41,7 +41,7 @@ const RATIO_MAX: u128 = 300;
 const STEPS: [&str; 8] =
     ["acquire", "repeated acquire", "join a queue", "hand-off", "release", "refused try", "renew", "status"];
 
-/// A table, its clock, and numbers that were never used on it.
+/// A table, its clock, and the next set of resource numbers that it hasn't seen.
 struct Bench {
     filled: Filled,
     now_ms: u64,
@@ -75,7 +75,7 @@ impl Bench {
         self.catch_up();
     }
 
-    /// Applies entries until nothing is due: what one entry leaves would count for the next command.
+    /// Applies entries until nothing is due. Expiries that are left over would be counted in the next command's time.
     fn catch_up(&mut self) -> Duration {
         let (table, tick) = (&mut self.filled.table, [at(self.now_ms, Vec::new())]);
         let mut time = applied(table, &tick);
@@ -85,7 +85,8 @@ impl Bench {
         time
     }
 
-    /// The whole life of a chunk of locks, and the time of each step.
+    /// Times five steps on a chunk of new locks: acquire, repeat that acquire, queue a waiter, release to the waiter, and
+    /// release.
     fn life(&mut self) -> [Duration; 5] {
         let new = self.filled.unseen(self.lane, CHUNK);
         self.lane += 1;
@@ -123,7 +124,7 @@ impl Bench {
         .concat()
     }
 
-    /// The entries that end 20,000 leases.
+    /// The time of the entries that expire 20,000 leases.
     fn expire(&mut self) -> Duration {
         let new = self.filled.unseen(self.lane, TOGETHER);
         self.lane += 1;

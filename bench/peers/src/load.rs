@@ -27,7 +27,7 @@ const WARM_UP: Duration = Duration::from_secs(2);
 pub(crate) enum Workload {
     /// Each caller acquires a name of its own, releases it, and so on.
     Cycles { callers: usize },
-    /// All callers want one name: from a release to the next grant.
+    /// All callers want one lock. Measures the time from a release to the next grant.
     HandOff { callers: usize },
     /// Leases are held, and this many are acquired, renewed and released each second, however fast the system answers.
     Mix { held: usize, rate: u32 },
@@ -85,7 +85,7 @@ impl Workload {
         if matches!(self, Self::Mix { .. }) { 3.0 } else { 2.0 }
     }
 
-    /// Whether its time is that of one commit after another, and so compares with a sync of the disk.
+    /// Whether the workload commits one entry after another, so that its latency is comparable with the time of a disk sync.
     pub(crate) fn is_serial(&self) -> bool {
         matches!(self, Self::Cycles { callers: 1 } | Self::HandOff { .. })
     }
@@ -121,7 +121,7 @@ pub(crate) struct Measured {
     pub(crate) relay: Option<RelayFigures>,
 }
 
-/// What a caller counted, and its latencies; the run fails with it.
+/// A caller's number of operations and their latencies, or an error that fails the run.
 type Counted = anyhow::Result<(u64, Histogram<u64>)>;
 
 /// Waits until the callers have finished, and returns what they and the servers did in the `lasts` after `begin`.
@@ -142,7 +142,7 @@ async fn measured(
         count += more;
         all.add(some)?;
     }
-    // With the warm-up, so that the nodes aren't asked while they are measured.
+    // These counts include the warm-up, so that the nodes' metrics aren't fetched during the measurement.
     let log =
         log_before.zip(system.commands_and_entries()?).map(|(old, new)| [new[0] - old[0], new[1] - old[1]]);
     let commands_an_entry =

@@ -96,7 +96,7 @@ fn between<const LEAST: u32, const MOST: u32>(text: &str) -> anyhow::Result<f64>
     Ok(number)
 }
 
-/// For the clients of all systems alike.
+/// The same allocator serves the clients of all systems.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 

@@ -1,6 +1,8 @@
 //! Compares the performance model of kunci with the measurements in zones.
 //!
 //! All constants of the model are fitted to the runs on loopback.
+//!
+//! A zone is a network namespace with one node, a share of a core, and a delay to the other zones.
 
 use crate::load::Workload;
 use crate::peers::Peer;

@@ -51,7 +51,7 @@ impl Peer {
         }
     }
 
-    /// What an answer means in the mode that is measured.
+    /// What an acknowledgement guarantees in the mode that is measured.
     pub(crate) fn promise(self) -> &'static str {
         match self {
             Self::Kunci => {
@@ -89,15 +89,16 @@ impl Peer {
     pub(crate) fn can(self, workload: &Workload) -> bool {
         match workload {
             Workload::Cycles { .. } => true,
-            // Its callers know one address each, and a poll in a loop would measure the loop.
+            // Redis callers know one address each, so they can't fail over. They wait by polling, so a hand-off would measure the
+            // polling interval.
             Workload::HandOff { .. } | Workload::LeaderKilled { .. } if self == Self::RedisDoor => false,
-            // Redis has nobody wait in order; a poll in a loop would measure the loop. The largest queue is measured against
-            // kunci's own small one.
+            // Redis has no queue, so a hand-off would measure the polling interval. The longest queue runs only on kunci, to be
+            // compared with its short one.
             Workload::HandOff { callers } => self == Self::Kunci || (self != Self::Redis && *callers <= 100),
             // A session is renewed as a whole in ZooKeeper, whatever it holds.
             Workload::Mix { .. } => self != Self::ZooKeeper,
             Workload::LeaderKilled { .. } => self != Self::Redis,
-            // It counts on a client that repeats a request by itself.
+            // This workload needs a client that retries a request by itself.
             Workload::LeaderStopped { .. } => matches!(self, Self::Kunci | Self::Priority),
         }
     }
@@ -107,7 +108,7 @@ impl Peer {
         !matches!(self, Self::Redis | Self::ZooKeeper)
     }
 
-    /// What is installed.
+    /// The installed version of the system.
     pub(crate) fn version(self, args: &Args) -> anyhow::Result<String> {
         match self {
             Self::Kunci | Self::Priority | Self::RedisDoor | Self::EtcdDoor => {

@@ -27,7 +27,7 @@ use std::time::Duration;
 
 /// Is set when this program has been started again in a network namespace of its own.
 const HAS_OWN_NETWORK: &str = "BENCH_PEERS_HAS_OWN_NETWORK";
-/// One write is one packet, as it is for the processor of a machine whose network card cuts and joins the segments.
+/// Large enough that one write is one packet, as the processor sees it when a network card does the segmentation.
 const MTU: usize = 65_000;
 /// The table of routes for what comes from a zone.
 const FROM_ZONES: u32 = 100;
@@ -40,7 +40,7 @@ pub(crate) fn leave_the_machines_network() -> anyhow::Result<()> {
         again.arg("--net").arg(std::env::current_exe()?).args(std::env::args_os().skip(1));
         return Err(again.env(HAS_OWN_NETWORK, "1").exec()).context("start unshare");
     }
-    // What the relay gives back comes in by another interface than its sender is reached by.
+    // Packets from the relay arrive on another interface than the route to their sender, so reverse-path filtering must be off.
     for (setting, value) in
         [("ip_forward", "1"), ("conf/all/rp_filter", "0"), ("conf/default/rp_filter", "0")]
     {
@@ -140,7 +140,7 @@ impl Zone {
 
 impl Drop for Zone {
     fn drop(&mut self) {
-        // The kernel would remove the pair only some time later, and the next zones take the same names.
+        // The kernel would remove the veth pair only some time later, and the next zones use the same names.
         let _ = run(&format!("ip link delete zone{}", self.node));
         let _ = self.holder.kill();
         let _ = self.holder.wait();

@@ -53,13 +53,13 @@ pub(crate) struct AgreementStatus {
     /// The reports of the members that were heard from recently.
     pub(crate) reports: BTreeMap<NodeId, MemberReport>,
     pub(crate) ids_used: NodeId,
-    /// This field and the next may be older than the state. They are `None` where the state alone has the information.
+    /// This field and the next may lag behind the state machine. They are `None` where only the state machine has the value.
     pub(crate) last_index: Option<LogIndex>,
     pub(crate) committed_index: Option<LogIndex>,
     pub(crate) blocks_today: usize,
 }
 
-/// An entry that is ordered after all earlier ones.
+/// The result of appending an entry: it is in the log and awaits its commit, or its outcome is already known.
 pub(crate) enum AppendedEntry {
     Proposed(ProposedEntry),
     Decided(Result<WrittenEntry, Refusal>),
@@ -99,7 +99,7 @@ impl Agreement {
         }
     }
 
-    /// Succeeds if this node leads now, and its state has everything that it must show to a read.
+    /// Succeeds if this node leads now, and has applied every entry that a read must see.
     pub(crate) async fn prove_lead(&self) -> Result<(), Refusal> {
         match self {
             Self::Quorum(quorum) => quorum.prove_lead().await,
@@ -131,7 +131,7 @@ impl Agreement {
         }
     }
 
-    /// The quorum, whose members can be changed while it runs.
+    /// The quorum replication, for a change of the members. Fails in a priority cluster, whose members are a setting.
     pub(crate) fn quorum(&self) -> Result<&Arc<Quorum>, ChangeRefused> {
         match self {
             Self::Quorum(quorum) => Ok(quorum),

@@ -33,8 +33,8 @@ pub struct ReplicaConfig {
     pub queued_commands_max: usize,
     /// How commands are gathered into entries.
     pub batch: BatchLimits,
-    /// The cluster time between two states whose digests the members of a quorum compare. The same on all members, and at least
-    /// 3 s, in which their reports go round.
+    /// The members of a quorum compare digests of their states at this interval of cluster time. It must be the same on all
+    /// members, and at least 3 s, so that their reports have time to reach each other.
     pub digest_every: Duration,
     /// How the log uses memory and disk.
     pub log: LogOptions,
@@ -75,7 +75,7 @@ impl ReplicaConfig {
 pub struct BatchLimits {
     /// The weight of one entry's commands, where each lease to renew and each resource to acquire counts as one.
     pub entry_weight_max: usize,
-    /// Entries in flight at a time: enough to keep disk and network busy, few enough that commands gather in the next one.
+    /// The most entries in flight: enough to keep disk and network busy, and few enough that waiting commands form batches.
     pub entries_in_flight: usize,
     /// The most leases whose renewals wait to be proposed. They have a bound of their own, so that a flood of acquires can't
     /// cost a live holder its lease.
@@ -147,7 +147,7 @@ pub enum OpenError {
     Occupied {
         /// The directory.
         folder: PathBuf,
-        /// The node there.
+        /// The node that the directory belongs to.
         node_id: NodeId,
         /// Its cluster.
         cluster_id: ClusterId,
@@ -173,7 +173,7 @@ pub enum OpenError {
     OtherPlace {
         /// The directory.
         folder: PathBuf,
-        /// The node there.
+        /// The node that the directory belongs to.
         found: NodeId,
         /// The place in `peers`.
         place: NodeId,

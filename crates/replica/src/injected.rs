@@ -20,7 +20,7 @@ pub trait Injected {
         table.apply(entry)
     }
 
-    /// A table has been restored from a snapshot.
+    /// Returns the table to use in place of one that was just restored from a snapshot.
     fn restored(&self, table: LockTable) -> LockTable {
         table
     }
@@ -30,7 +30,7 @@ pub trait Injected {
         None
     }
 
-    /// The callers and their rights that a node decides by.
+    /// The access rules that the node enforces, given the real ones.
     fn knows_access(&self, access: &AccessState) -> AccessState {
         access.clone()
     }
@@ -49,7 +49,7 @@ pub struct LocalAnswer {
     pub is_proposed: bool,
 }
 
-/// A bug of the parts around the table.
+/// A bug in the replica's code outside the lock table.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Bug {
     /// None.
@@ -61,13 +61,13 @@ pub enum Bug {
     AcknowledgedBeforeSync,
     /// A node that starts after a failed sync only syncs the end of its log, and doesn't write it again.
     PageCacheTrusted,
-    /// Due leases end only when the time is committed anyway.
+    /// The leader writes no entry when a lease is due, so the lease ends only with the next entry that is written anyway.
     ExpiryLate,
     /// A new leader doesn't serve for a while.
     TakeOverLate,
     /// The leader counts cluster time by a clock that time daemons slew.
     ClockSlewed,
-    /// A wait or a stream goes on after its caller has lost the right.
+    /// A waiting call or an event stream continues after its caller has lost the access right for it.
     RightsOutlived,
     /// A node forwards to the leader what a client wrote into the header that is for members alone.
     ClientHeaderBelieved,
@@ -77,11 +77,11 @@ pub enum Bug {
     EmptyNodePromotes,
     /// A successor takes over before it has the leader's last entry.
     HandOverWithoutWaiting,
-    /// Of two leaders that meet, neither steps down.
+    /// When two leaders of a priority cluster hear each other, neither steps down.
     NobodyStepsDown,
-    /// A new leader goes on behind the last token that it has seen, in its predecessor's block.
+    /// A new leader continues after the last token that it has seen, instead of starting its own block of tokens.
     TokensGoOn,
-    /// A leader raises the feature level without asking the other members what they know.
+    /// A leader raises the feature level without asking whether the other members support it.
     LevelRaisedUnasked,
 }
 
@@ -116,7 +116,7 @@ thread_local! {
     static WATCHING: RefCell<Option<Rc<dyn Watching>>> = const { RefCell::new(None) };
 }
 
-/// Injects a bug of the parts around the table in every replica of this thread.
+/// Injects `bug` in every replica of this thread.
 pub fn inject_bug(bug: Bug) {
     BUG.set(bug);
 }
@@ -141,7 +141,7 @@ pub(crate) fn slewed_clock() -> std::time::Duration {
     kunci_process::now().saturating_duration_since(SLEWED_SINCE.with(|since| *since))
 }
 
-/// When a leader acts on a deadline.
+/// The time at which a leader acts on `deadline`: an hour late with the bug `ExpiryLate`, otherwise on time.
 pub(crate) fn looked_after(deadline: Option<ClusterTime>) -> Option<ClusterTime> {
     deadline.map(|deadline| if is(Bug::ExpiryLate) { deadline.plus_ms(3_600_000) } else { deadline })
 }
@@ -163,12 +163,12 @@ pub fn inject(injected: Rc<dyn Injected>) {
     INJECTED.set(Some(injected));
 }
 
-/// The callers and their rights that a node decides by.
+/// The access rules that the node enforces: `access`, unless an injected bug replaces them.
 pub fn known_access(access: &AccessState) -> AccessState {
     with(|injected| injected.knows_access(access)).unwrap_or_else(|| access.clone())
 }
 
-/// Does something with the injected bug, if there is one.
+/// Calls `work` with the injected behaviour, if there is any.
 pub(crate) fn with<R>(work: impl FnOnce(&dyn Injected) -> R) -> Option<R> {
     let injected = INJECTED.with_borrow(Clone::clone)?;
     Some(work(&*injected))

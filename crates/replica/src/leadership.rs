@@ -14,7 +14,8 @@ use kunci_types::{ClusterTime, Revision};
 use std::sync::Arc;
 use tokio::sync::{Mutex, Notify, watch};
 
-/// While a deadline is pending, the log's time is at most this far behind, so that a leader change costs no more.
+/// While a deadline is pending, the leader commits cluster time at least this often, so that a leader change loses no more than
+/// this much cluster time.
 pub(crate) const TIME_COMMITTED_EVERY_MS: u64 = 1_000;
 
 /// An entry with commands that no client has sent.
@@ -28,7 +29,7 @@ pub(crate) struct Leadership {
     pub(crate) term: Arc<LeaderTerm>,
     /// Asks the batcher for an entry that carries the time, with or without commands.
     pub(crate) time_is_due: Notify,
-    /// Held while leadership is given away: there is one try at a time.
+    /// Held during a hand-over of leadership, so that only one runs at a time.
     pub(crate) handing_over: Mutex<()>,
     /// Every token of the cluster is larger than this.
     pub(crate) token_floor: Revision,

@@ -4,7 +4,7 @@ use kunci_core::reply::Placed;
 use kunci_types::{ClusterTime, LogIndex, Revision};
 use std::fmt;
 
-/// A place in the log's order, by which histories are checked.
+/// A position in the log. Checkers of recorded histories use it to put answers in order.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Position {
     /// The index of the log entry.
@@ -55,7 +55,7 @@ pub enum Refusal {
     /// The leader reaches no quorum. Nothing was proposed.
     #[error("the leader reaches no quorum; nothing was proposed")]
     NoQuorum,
-    /// Too much waits to be proposed. Nothing was proposed.
+    /// Too many commands are waiting to be proposed. Nothing was proposed.
     #[error("too many requests wait to be proposed; nothing was proposed")]
     Overloaded,
     /// The disk is nearly full, on this node or on so many voters that the others have no quorum. Nothing was proposed.

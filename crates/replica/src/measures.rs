@@ -14,13 +14,13 @@ use std::time::Duration;
 /// The most bounds of a histogram.
 pub const BOUNDS_MAX: usize = 12;
 
-/// Bounds for what a client waits for, in µs.
+/// Bucket bounds for the latencies that a client sees, in µs.
 pub const LATENCY_US: [u64; BOUNDS_MAX] =
     [500, 1_000, 2_000, 5_000, 10_000, 20_000, 50_000, 100_000, 250_000, 1_000_000, 5_000_000, 30_000_000];
-/// Bounds for what a disk or a state takes, in µs.
+/// Bucket bounds for the duration of work on the disk or on the lock table, in µs.
 const WORK_US: [u64; BOUNDS_MAX] =
     [50, 100, 250, 500, 1_000, 2_500, 5_000, 10_000, 25_000, 100_000, 500_000, 2_500_000];
-/// Bounds for an election and what follows it, in µs.
+/// Bucket bounds for the duration of an election or a takeover, in µs.
 const ELECTION_US: [u64; BOUNDS_MAX] = [
     10_000, 50_000, 100_000, 200_000, 300_000, 400_000, 500_000, 750_000, 1_000_000, 2_000_000, 5_000_000,
     15_000_000,
@@ -65,7 +65,7 @@ pub struct Histogram {
 }
 
 impl Histogram {
-    /// An empty one. Bounds and values are of one unit, which is the caller's.
+    /// An empty histogram. The caller chooses the unit, which must be the same for bounds and values.
     pub fn new(bounds: &'static [u64; BOUNDS_MAX]) -> Self {
         Self { bounds, counts: Default::default(), sum: AtomicU64::new(0) }
     }
@@ -119,7 +119,7 @@ impl Histogram {
 pub struct Measures {
     /// Commands of each entry that this node proposed.
     pub batch_commands: Histogram,
-    /// Commands that weren't taken since too many waited.
+    /// Commands that were refused because the queue was full.
     pub batcher_full: Counter,
     /// Entries that the consensus library deferred at their first try.
     pub entries_put_off: Counter,
@@ -127,7 +127,7 @@ pub struct Measures {
     pub entries_read: Arc<Counter>,
     /// How often the digest of this node's state was compared with another member's.
     pub digests_compared: Counter,
-    /// How often it differed, without a majority against this node.
+    /// How often the digests differed, without a majority contradicting this node.
     pub digests_differed: Counter,
     /// From proposing an entry to its being applied, in µs.
     pub commit: Histogram,
@@ -137,9 +137,9 @@ pub struct Measures {
     pub applied_entries: Counter,
     /// Their bytes.
     pub applied_bytes: Counter,
-    /// In the order of [`EventName::ALL`].
+    /// Applied events of each kind, in the order of [`EventName::ALL`].
     events: [Counter; EventName::ALL.len()],
-    /// In the order of [`ModeName::ALL`].
+    /// Grants of each mode, in the order of [`ModeName::ALL`].
     grants: [Counter; ModeName::ALL.len()],
     /// Grants to a request that had waited.
     pub handoffs: Counter,
@@ -147,18 +147,18 @@ pub struct Measures {
     pub renewed: Counter,
     /// Leases that were renewed with little time left.
     pub renewed_late: Counter,
-    /// Leases that were to be renewed and weren't the caller's, or were over.
+    /// Renewals that failed because the lease wasn't the caller's, or had ended.
     pub renewals_lost: Counter,
-    /// Leases that were to be renewed for a time that the policy doesn't allow.
+    /// Renewals that asked for a TTL that the policy doesn't allow.
     pub renewals_rejected: Counter,
-    /// In ms, in the order of [`WaitEnd::ALL`] and [`LeaseEnd::ALL`].
+    /// How long waits and leases lasted, in ms, by how they ended: in the order of [`WaitEnd::ALL`] and [`LeaseEnd::ALL`].
     waits: [Histogram; WaitEnd::ALL.len()],
     holds: [Histogram; LeaseEnd::ALL.len()],
-    /// Terms with a leader that began.
+    /// How many terms with a leader have begun.
     pub elections: Counter,
     /// How often another node than before led.
     pub leader_changes: Counter,
-    /// From no leader to one that serves, in µs.
+    /// The time from losing a leader until a new one serves, in µs.
     pub election: Histogram,
     /// From being elected to serving, in µs.
     pub takeover: Histogram,

@@ -59,7 +59,7 @@ pub enum ChangeRefused {
         /// What happened.
         why: String,
     },
-    /// The node there belongs to another cluster.
+    /// The node at the address belongs to another cluster.
     #[error(
         "the node at {address} belongs to cluster {found}; if its data isn't needed, stop it, move its data directory \
          away and start it again with an empty one"
@@ -70,7 +70,7 @@ pub enum ChangeRefused {
         /// Its cluster.
         found: ClusterId,
     },
-    /// The node there was removed from this cluster.
+    /// The node at the address was removed from this cluster.
     #[error(
         "the node at {address} is node {node_id}, which was removed; ids are used once: stop it, move its data directory \
          away and start it again with an empty one"
@@ -92,7 +92,7 @@ pub enum ChangeRefused {
         /// The member.
         node_id: NodeId,
     },
-    /// The node there can't replace a member, because it already is one.
+    /// The node at the address can't replace a member, because it already is one.
     #[error(
         "the node at {address} is node {node_id}, a member already, so it can't take the place of node {replaces}; start a \
          new node with an empty data directory, and name its address"
@@ -100,9 +100,9 @@ pub enum ChangeRefused {
     NotNew {
         /// The peer address.
         address: String,
-        /// The node there.
+        /// The node at that address.
         node_id: NodeId,
-        /// Whose place it was to take.
+        /// The member that it was to replace.
         replaces: NodeId,
     },
     /// No such member.
@@ -146,7 +146,7 @@ pub enum ChangeRefused {
     VersionTooOld {
         /// The peer address.
         address: String,
-        /// What it runs.
+        /// The release that the node runs.
         version: NodeVersion,
         /// The level.
         level: u32,

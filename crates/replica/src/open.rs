@@ -1,4 +1,4 @@
-//! Opens the replica of an existing node, of the first node of a new cluster, or of an invited node.
+//! Opens the replica of an existing node, of the first node of a new cluster, or of a node that a leader has asked to join.
 
 use crate::agreement::{Agreement, AgreementInputs, Founded};
 use crate::config::{OpenError, ReplicaConfig};
@@ -59,7 +59,7 @@ impl Replica {
         start(config, endpoint, folder, Founded::Now).await
     }
 
-    /// Accepts an invitation into a cluster, with an empty log.
+    /// Joins a cluster with an empty log. The leader's invitation says which cluster, and gives this node its id.
     ///
     /// # Errors
     /// When a node lives in the directory already, or the directory can't be used as it is.
@@ -96,8 +96,8 @@ async fn new_folder(data: &Path, expected: Expected) -> Result<DataFolder, OpenE
     Ok(DataFolder::open(data, expected).await?)
 }
 
-/// A directory keeps its replication mode and its id for life. A member of a quorum that served alone would break every
-/// guarantee, and a node in another place of `peers` would use the blocks of tokens of another.
+/// Checks that the settings match the directory's replication mode and node id, which never change. A member of a quorum that
+/// served alone would break every guarantee, and a node at another position in `peers` would grant another node's tokens.
 fn check_fits(config: &ReplicaConfig, identity: &Identity) -> Result<(), OpenError> {
     let (folder, expected) = (config.data.clone(), config.agreement.name());
     if identity.agreement != expected {

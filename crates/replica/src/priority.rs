@@ -2,6 +2,10 @@
 //!
 //! This file starts the node's tasks and holds their shared state. Two nodes can lead at once; blocks of tokens and the fence
 //! make up for that (docs/availability.md).
+//!
+//! A block is a range of fencing tokens that only one node may grant. An exchange is a connection on which this node receives
+//! another node's entries, or sends its holders to a leader (a merge). The decision task (`leader.rs`) decides whether this node
+//! leads, and which exchange runs.
 
 mod block;
 mod hand_over;
@@ -48,32 +52,32 @@ const AGAIN_AFTER: Duration = Duration::from_millis(25);
 /// How often a node checks its disk and clocks, whether another node should lead, and whether a snapshot is due.
 const TEND_EVERY: Duration = Duration::from_millis(250);
 const DAY: Duration = Duration::from_secs(24 * 3_600);
-/// The index of the state with which a cluster is formed; 0 would say that there is none.
+/// The log index of a new cluster's first state. Index 0 means that a node has no state.
 const FIRST_STATE: LogIndex = LogIndex::new(1);
 
-/// This node as one of a priority cluster.
+/// This node as a member of a priority cluster.
 pub(crate) struct Priority {
     parts: Arc<ReplicaParts>,
     settings: PrioritySettings,
     history: NodeHistory,
     links: PeerLinks,
     signals: Mutex<NodeSignals>,
-    /// Wakes the task that decides.
+    /// Wakes the decision task.
     facts_changed: Notify,
-    /// Whether that task must be woken for each entry that comes in.
+    /// Whether the decision task must be woken for each entry that comes in.
     awaits_entries: AtomicBool,
-    /// This field and the next two are that task's decisions.
+    /// This field and the next two are the outputs of the decision task.
     standing: watch::Sender<NodeStanding>,
     heard: watch::Sender<Block>,
     exchange: watch::Sender<Option<Exchange>>,
     snapshot_is_due: Notify,
-    /// When the last blocks began.
+    /// When the most recent blocks of tokens began.
     blocks_begun: Mutex<VecDeque<Instant>>,
     /// The tasks that use the disk.
     recorders: Mutex<Vec<JoinHandle<()>>>,
 }
 
-/// The inputs that other tasks give to the deciding task. `NodeFacts` explains most of them.
+/// The inputs that other tasks give to the decision task. `NodeFacts` explains most of them.
 #[derive(Clone, Copy)]
 struct NodeSignals {
     on_disk: Block,
@@ -244,7 +248,7 @@ impl Priority {
         );
     }
 
-    /// Only a merge can end without an error.
+    /// Runs the exchange over one connection. Only a merge can end without an error.
     async fn exchange_once(&self, exchange: Option<Exchange>) -> io::Result<()> {
         match exchange {
             None => std::future::pending().await,

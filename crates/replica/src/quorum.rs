@@ -175,7 +175,7 @@ impl Quorum {
     }
 }
 
-/// The first steps of the library: a founder without a log forms its cluster; an only voter needn't wait for anybody.
+/// Initializes the log if this node founds a new cluster. A node that is the only voter stands for election at once.
 async fn begin(raft: &Raft, parts: &ReplicaParts) -> Result<(), String> {
     let me = parts.me;
     let failed = |error: &dyn std::fmt::Display| error.to_string();

@@ -68,7 +68,7 @@ mod tests {
     use super::*;
     use std::collections::{BTreeMap, BTreeSet};
 
-    /// Logs, snapshots and messages of earlier releases have them so.
+    /// The logs, snapshots and messages of earlier releases encode node ids this way.
     #[test]
     fn node_ids_are_bare_numbers_on_disk_and_wire() {
         let bare = (BTreeSet::from([1_u64, 300]), BTreeMap::from([(300_u64, Some(1_u64))]));

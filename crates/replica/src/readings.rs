@@ -56,7 +56,7 @@ impl Replica {
         &self.parts.machine.measures
     }
 
-    /// How long the disk took for parts of the log, in µs.
+    /// How long the log's syncs took, in µs.
     pub fn syncs_took(&self) -> &Histogram {
         self.parts.disk.syncs_took()
     }

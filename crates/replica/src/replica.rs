@@ -46,7 +46,7 @@ pub struct Replica {
 pub(crate) struct ReplicaResources {
     pub(crate) log: LogWatch,
     pub(crate) calls: Mutex<Option<mpsc::Receiver<CallsFrom>>>,
-    /// Held until the replica stops: other nodes are let in meanwhile.
+    /// Accepts connections from other nodes until the replica stops and drops it.
     pub(crate) endpoint: Mutex<Option<EndpointGuard>>,
     /// Held until the replica has stopped, so that no other process opens the directory.
     pub(crate) folder: Mutex<Option<DataFolder>>,
@@ -99,7 +99,7 @@ impl Replica {
     /// Whether a command may be proposed now.
     fn check_proposed(&self, command: &Command) -> Result<(), Refusal> {
         self.parts.leadership.term.check_served()?;
-        // The state is read only for commands of later levels.
+        // Only a command that needs a raised feature level has to read the level in force.
         let level = command.feature_level();
         if level > FEATURE_LEVEL_FIRST && level > self.parts.feature_level() {
             return Err(Refusal::NotEnabled);
@@ -110,7 +110,7 @@ impl Replica {
         Ok(())
     }
 
-    /// What a injected bug answers without a quorum.
+    /// The answer that an injected bug gives without a quorum, if any.
     #[cfg(kunci_inject)]
     fn answered_alone(
         &self,
@@ -140,7 +140,7 @@ impl Replica {
             Command::Acquire(acquire) => {
                 !state.table.remembers(&RequestKey::new(&acquire.caller, &acquire.request_id))
             }
-            // A release may leave a signal for those who wait.
+            // A Redis client's release may put a key that only wakes its waiters (a signal). That doesn't count as new state.
             Command::Keys(asked) => {
                 let mut locks = asked.request.puts().filter(|put| !put.value.form().is_signal());
                 matches!(asked.request, KeyRequest::BeginSession { .. })
@@ -212,7 +212,7 @@ impl Replica {
         })
     }
 
-    /// The kept events of one resource and of the closures over it, the last `limit` of them, oldest first.
+    /// The last `limit` kept events of a resource and of the closures (maintenance blocks) that cover it, oldest first.
     pub fn history(&self, resource: &ResourceName, limit: usize) -> Vec<Event> {
         self.parts.machine.events.history(resource, limit)
     }
@@ -287,11 +287,11 @@ impl Replica {
         Box::pin(async move { self.agreement.quorum()?.add(peer, Some(node_id)).await })
     }
 
-    /// Removes a member. With `force` also when the voters that are left are no quorum as far as is known.
+    /// Removes a member. A forced removal goes ahead even if the remaining voters aren't known to have a quorum.
     ///
     /// # Errors
-    /// When there is no such member, another change is under way, or this node doesn't lead; a leader that is asked to
-    /// remove itself first gives leadership away and refuses then, for the new leader to be asked.
+    /// When there is no such member, another change is under way, or this node doesn't lead; a leader that is asked to remove
+    /// itself hands leadership over and then refuses, so that the caller asks the new leader.
     pub fn remove_member(
         &self,
         node_id: NodeId,

@@ -222,12 +222,12 @@ impl Machine {
         self.frozen_states.get_or_init(|| FrozenStates::new(every))
     }
 
-    /// The entries up to `log_end` are in the log already.
+    /// Notes that the entries up to `log_end` were in the log when this process started.
     pub(crate) fn starts_with(&self, log_end: LogIndex) {
         self.log_end_at_start.store(log_end.get(), Ordering::Relaxed);
     }
 
-    /// This node makes the entries whose ids have this term. Call this before it appends the first.
+    /// Notes that entries whose ids have this term are this node's own. Call this before the node appends the first.
     pub(crate) fn leads_in(&self, term: RaftTerm) {
         self.own_term.store(term.get(), Ordering::Relaxed);
     }
@@ -255,7 +255,7 @@ impl Machine {
         self.install(MachineState::of(table, Some(last), self.agreement))
     }
 
-    /// After an error the replica must stop.
+    /// Replaces the state with `restored`. After an error the replica must stop.
     fn install(&self, restored: MachineState) -> io::Result<()> {
         self.version.check_knows(restored.table.feature_level())?;
         let (revision, index) = (restored.table.revision(), restored.applied_index());

@@ -35,13 +35,14 @@ pub struct NodeStatus {
     pub ids_used: NodeId,
     /// Held leases, waiters and remembered requests of its state.
     pub counts: LockCounts,
-    /// The blocks of tokens that it saw begin in the last 24 hours, counted up to [`BLOCKS_A_DAY_MAX`]; 0 in a quorum.
+    /// How many blocks (ranges of tokens that a priority leader takes) the node saw begin in the last 24 hours, counted up to
+    /// [`BLOCKS_A_DAY_MAX`]; 0 in a quorum.
     pub blocks_today: usize,
     /// The members, itself included.
     pub members: Vec<MemberStatus>,
 }
 
-/// How much a state holds.
+/// The numbers of leases, waiters and requests in a node's state.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct LockCounts {
     /// Leases that are current.
@@ -52,7 +53,7 @@ pub struct LockCounts {
     pub requests: u64,
 }
 
-/// The figures of a node at one moment. No other node is asked, and nothing is counted for it.
+/// The figures of a node at one moment, for its metrics. They are read from stored values, and no other node is asked.
 #[derive(Clone, Copy, Debug)]
 pub struct Readings {
     /// The term of the consensus; in a priority cluster the block of tokens.
@@ -61,7 +62,7 @@ pub struct Readings {
     pub contended: u64,
     /// Current leases of each mode.
     pub held_by_mode: [(ModeName, u64); ModeName::ALL.len()],
-    /// Closures in force.
+    /// Closures (maintenance blocks) in force.
     pub closures: u64,
     /// Renew commands that wait to be proposed.
     pub renewals_queued: usize,

@@ -27,7 +27,7 @@ use std::sync::Arc;
 
 /// The log is in memory, so it is kept shorter than on a disk.
 const SNAPSHOT_EVERY_BYTES: u64 = 4 << 20;
-/// A takeover has a second, and a busy machine may stall for longer.
+/// How often a takeover is tried. Each attempt times out after a second, and a busy machine may stall for longer.
 const TAKE_OVER_TRIES: usize = 10;
 
 /// A replica whose time, leases and leadership a test controls. It keeps nothing beyond its process.
@@ -70,8 +70,8 @@ impl TestReplica {
         let parts = &self.replica.parts;
         let now =
             parts.leadership.term.now().unwrap_or_else(|| self.replica.local_view(LockTable::now).value);
-        // The entry has no commands, and the clock follows it: a renewal in the first entry with the new time would
-        // save a lease that is over.
+        // Apply the new time in an entry without commands, and only then move the clock. Otherwise a renewal could be in the
+        // first entry with the new time, and would save a lease that should have expired.
         let entry = EntryBytes(Entry::new(now.plus_ms(ms), Vec::new()).encode().into());
         loop {
             self.quorum.raft.client_write(entry.clone()).await.map_err(|_| Refusal::OutcomeUnknown)?;

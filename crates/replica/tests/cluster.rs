@@ -195,7 +195,8 @@ async fn a_hand_over_loses_nothing_that_was_acknowledged() {
     assert_eq!(held(leader).await, Ok(number));
 }
 
-/// Guarantee S4: a leader without its quorum acknowledges nothing and says so at once; when it is back, so is the service.
+/// Checks guarantee S4 (nothing is acknowledged without a quorum): the leader refuses at once, and serves again when its quorum
+/// is back.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_leader_that_lost_its_quorum_refuses_at_once() {
     let cluster = Cluster::of(3).await;
@@ -222,7 +223,7 @@ async fn a_leader_that_lost_its_quorum_refuses_at_once() {
     until("the old leader follows", || matches!(leader.replica.lead(), Lead::At { .. })).await;
 }
 
-/// A leader that is cut off doesn't know what was released since, so it can't tell a try that the lock is held.
+/// A leader that is cut off doesn't know what was released since, so it must not answer an acquire with "the lock is held".
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_leader_that_is_cut_off_answers_nothing_from_its_own_state() {
     let cluster = Cluster::of(3).await;
@@ -279,7 +280,7 @@ async fn leadership_moves_to_the_preferred_member() {
     until("the preferred member leads", || cluster.nodes[1].replica.lead() == Lead::Here).await;
 }
 
-/// All at once, and in another order: what was acknowledged is there.
+/// All nodes stop at once and restart in another order. Everything that was acknowledged is still there.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_cluster_that_was_down_altogether_comes_back_with_everything() {
     let mut cluster = Cluster::of(3).await;
@@ -299,7 +300,7 @@ async fn a_cluster_that_was_down_altogether_comes_back_with_everything() {
     assert_eq!(held(&cluster.led().await.replica).await, Ok(20));
 }
 
-/// A new node can't be made where one lives.
+/// A new cluster can't be formed in a data directory that already has a node.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_folder_with_a_node_forms_no_second_cluster() {
     let cluster = Cluster::of(1).await;

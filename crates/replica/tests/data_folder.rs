@@ -102,7 +102,7 @@ async fn a_node_that_voted_refuses_to_start_without_its_vote() {
     }
 }
 
-/// Entries without a vote can't be.
+/// A node votes before it gets entries, so such a log has lost data.
 #[tokio::test]
 async fn a_log_with_entries_and_no_vote_is_refused() {
     let folder = tempfile::tempdir().unwrap();

@@ -81,7 +81,8 @@ async fn until(what: &str, mut is_so: impl AsyncFnMut() -> bool) {
     panic!("15 s passed, and still not: {what}");
 }
 
-/// Checks guarantees S2, S5: leases, outcomes and the token source outlive the process.
+/// Checks guarantees S2 (tokens grow) and S5 (a request is granted at most once): leases, outcomes and the token counter outlive
+/// the process.
 #[tokio::test]
 async fn what_was_acknowledged_is_there_after_a_restart() {
     let data = tempfile::tempdir().unwrap();
@@ -102,7 +103,7 @@ async fn what_was_acknowledged_is_there_after_a_restart() {
     replica.stop().await;
 }
 
-/// Checks guarantees S2, S5 across a snapshot and the purge of the log behind it.
+/// Checks guarantees S2 (tokens grow) and S5 (a request is granted at most once) across a snapshot and the purge of the log.
 #[tokio::test]
 async fn a_snapshot_carries_on_what_the_log_no_longer_has() {
     let data = tempfile::tempdir().unwrap();
@@ -125,7 +126,7 @@ async fn a_snapshot_carries_on_what_the_log_no_longer_has() {
     replica.stop().await;
 }
 
-/// Checks guarantee S6: a release hands over, and no answer comes before its waiter listens.
+/// Checks guarantee S6 (waiters are served in order): a release grants the lock to the waiter, whose call gets the answer.
 #[tokio::test]
 async fn a_release_hands_over_to_the_waiting_call() {
     let data = tempfile::tempdir().unwrap();
@@ -142,7 +143,7 @@ async fn a_release_hands_over_to_the_waiting_call() {
     replica.stop().await;
 }
 
-/// Checks guarantee L3: a waiter whose call went away is passed over at once.
+/// Checks guarantee L3 (gone waiters leave): a waiter whose call went away is skipped at once.
 #[tokio::test]
 async fn a_waiter_whose_call_went_away_is_passed_over() {
     let data = tempfile::tempdir().unwrap();
@@ -161,7 +162,7 @@ async fn a_waiter_whose_call_went_away_is_passed_over() {
     replica.stop().await;
 }
 
-/// A grant that was never delivered is abandoned after the waiter grace.
+/// The lease of a grant that was never delivered ends after the waiter grace, the time that its client has to call again.
 #[tokio::test]
 async fn a_grant_that_nobody_saw_is_abandoned_after_the_grace() {
     let data = tempfile::tempdir().unwrap();
@@ -183,7 +184,7 @@ async fn a_grant_that_nobody_saw_is_abandoned_after_the_grace() {
     replica.stop().await;
 }
 
-/// The same, when the client comes back in time: the grant is its own, and stays.
+/// A client that calls again within the waiter grace gets its undelivered grant, and keeps it.
 #[tokio::test]
 async fn a_client_that_comes_back_in_time_keeps_its_unseen_grant() {
     let data = tempfile::tempdir().unwrap();
@@ -205,13 +206,13 @@ async fn a_call_that_was_held_long_enough_is_told_its_place_and_detached() {
     let outcome = call.answer(Duration::from_millis(100)).await.unwrap();
     assert!(matches!(&outcome, CallOutcome::StillQueued(position) if position.value == 1), "{outcome:?}");
     release(&replica, held).await;
-    // Detached: the resource is free, and the waiter gets it as soon as it is back.
+    // The waiter was skipped while it had no open call. So the resource is free, and the waiter gets it when it calls again.
     let back = granted(&replica, acquire("b", Wait::UpToMs(60_000))).await;
     assert_eq!(back.repeated, Repeated::No);
     replica.stop().await;
 }
 
-/// Checks guarantee S2: the position of a first grant is that of the step that made it.
+/// Checks guarantee S2 (tokens grow in the log's order): a grant reports the log position of the step that made it.
 #[tokio::test]
 async fn a_grant_that_comes_just_before_a_call_is_sent_away_keeps_its_position() {
     let data = tempfile::tempdir().unwrap();
@@ -247,7 +248,7 @@ async fn stopping_ends_waiting_calls_and_refuses_new_ones() {
     assert_eq!(replica.read(|_| ()).await.err(), Some(Refusal::NoLeader));
 }
 
-/// Checks guarantee L1: time alone ends a lease, and the next waiter gets the resource.
+/// Checks guarantee L1 (a dead holder's lock is freed): time alone ends a lease, and the next waiter gets the resource.
 #[tokio::test]
 async fn a_lease_ends_by_time_and_the_next_waiter_is_granted() {
     let data = tempfile::tempdir().unwrap();
@@ -300,13 +301,13 @@ async fn an_unknown_entry_stops_the_replica_in_plain_words() {
     assert!(why.contains("command 200, which this kunci doesn't know"), "{why}");
 }
 
-/// A log's writer that stops at something nobody waits for stops the node, also one that has nothing to write.
+/// If the log's writer fails in a purge, which no caller waits for, the node fails even though it has nothing to write.
 #[tokio::test]
 async fn a_failed_purge_ends_an_idle_replica() {
     let data = tempfile::tempdir().unwrap();
     let config = ReplicaConfig {
         entries_kept: 0,
-        // One purge, and none after it that would hear of the failure.
+        // Allow only one purge, so that no later purge notices the failure.
         entries_purged_min: 3,
         log: LogOptions { file_records_max: 2, ..LogOptions::default() },
         ..ReplicaConfig::new(data.path(), Member::default())
@@ -316,14 +317,14 @@ async fn a_failed_purge_ends_an_idle_replica() {
     let oldest = log_store::log_files(&data.path().join("log")).remove(0);
     std::fs::remove_file(oldest).unwrap();
 
-    // What it covers leaves the log, and the file that is to go is gone.
+    // The snapshot causes a purge, which fails to remove the file that was just deleted.
     replica.trigger_snapshot().await;
 
     let why = tokio::time::timeout(Duration::from_secs(10), replica.failed()).await.unwrap();
     assert!(why.contains("keep the log"), "{why}");
 }
 
-/// Appends an entry with command 200 behind what is in the log.
+/// Appends to the log an entry with command number 200, which this release doesn't know.
 async fn append_of_a_later_release(data: &Path) {
     let folder = DataFolder::open(data, Expected::default()).await.unwrap();
     let mut log = folder.open_stores(&LogOptions::default()).await.unwrap().log;
@@ -338,7 +339,7 @@ async fn append_of_a_later_release(data: &Path) {
     log_store::append(&mut log, [later]).await.unwrap();
 }
 
-/// No quota limits renewals. So a caller can send any number of them, and must pay for that alone.
+/// No quota limits renewals, so a caller can send any number of them. That must delay only this caller.
 #[tokio::test]
 async fn a_flood_of_renewals_holds_up_no_other_callers_renewal_or_release() {
     let data = tempfile::tempdir().unwrap();
@@ -362,7 +363,8 @@ async fn a_flood_of_renewals_holds_up_no_other_callers_renewal_or_release() {
     replica.stop().await;
 }
 
-/// What sat in the node for longer than its wait has timed out, unless its request is known: then its answer is there.
+/// An acquire whose timeout passed in the node's queue times out, unless the table knows its request id. Then it gets that
+/// request's answer.
 #[tokio::test]
 async fn however_late_a_request_comes_that_is_known_it_gets_its_own_answer() {
     let data = tempfile::tempdir().unwrap();
@@ -370,7 +372,7 @@ async fn however_late_a_request_comes_that_is_known_it_gets_its_own_answer() {
     let held = granted(&replica, acquire("a", Wait::Try)).await;
     let on = |resource: &str, acquire: Acquire| Acquire { locks: name(resource).into(), ..acquire };
     let (patient, hasty) = (Wait::UpToMs(10_000), Wait::UpToMs(1));
-    // Granted long ago; on its way while it is asked for again; and new.
+    // Three cases: a request that was granted earlier, one that is repeated while it is being proposed, and a new one.
     let acquires = [
         acquire("a", hasty),
         on("s", acquire("b", hasty)),
@@ -430,13 +432,13 @@ async fn tries_on_a_held_lock_cost_no_log_entry() {
         }
     }
 
-    // The time is committed once a second: by a tick, by the tries that come then, or by both.
+    // Cluster time is committed once a second: by the leader's timer, by the acquires that arrive just then, or by both.
     assert!(last - before <= 3 * (began.elapsed().as_secs() + 1), "{} entries", last - before);
     replica.stop().await;
 }
 
-/// A client may send a release and a try without waiting in between. The try is submitted a few turns later here, so that
-/// it finds the release in the same entry, on its way to the disk, or applied.
+/// A client may send a release and then at once an acquire without a wait (a try). Here the try follows after a varying number of
+/// task switches, so that the release is in the same entry, on its way to the disk, or applied.
 #[tokio::test]
 async fn a_try_never_passes_the_release_before_it() {
     let data = tempfile::tempdir().unwrap();

@@ -7,7 +7,7 @@ use std::fs;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-/// A key or value that is wrong everywhere, and so unlike any other that the error lists them all.
+/// A key or value that is invalid everywhere. It resembles no valid one, so the error lists all the valid ones.
 const WRONG: &str = "0000000000";
 
 /// The keys of a node's file with their variables, those of the fence proxy's file, and those of the policy.

@@ -4,7 +4,7 @@ use super::source::RustSource;
 use super::{Finding, is_test_file};
 use crate::repo::TextFile;
 
-/// The module's own file and its directory both begin so.
+/// The only module that may name the library. This prefix matches both the module's file and its directory.
 const HOME: &str = "crates/replica/src/quorum";
 /// The library's types under kunci's names, which the stores use too.
 const TYPES: &str = "crates/replica/src/raft_types";

@@ -5,14 +5,14 @@ use super::{Finding, is_test_file};
 use crate::repo::TextFile;
 use std::collections::BTreeMap;
 
-/// Two, so that a value may have the same name on the wire and in the crate that works with it.
+/// How many crates may define a type of one name. Two, so that a wire type and its internal counterpart can share a name.
 const CRATES_MAX: usize = 2;
 
 /// Names that may break the rule. This list only shrinks: a new name is given a word of its own.
 const EXCEPTIONS: &[&str] = &[];
 const _: () = assert!(EXCEPTIONS.len() <= 10, "give the types names of their own");
 
-/// Where this file is, since a needless exception is a finding in it.
+/// This file's path. An entry of `EXCEPTIONS` that is no longer needed is reported here.
 const THIS_FILE: &str = "xtask/src/tidy/names.rs";
 
 /// One type that a crate defines.

@@ -6,7 +6,7 @@ use crate::repo::TextFile;
 
 const CRATES: [&str; 2] = ["types", "core"];
 
-/// What the root of each must say, and why.
+/// The attributes that the root file of each of these crates must have, and why.
 const ATTRIBUTES: [(&str, &str); 2] = [
     ("#![no_std]", "it keeps out clocks, files, threads and sockets"),
     ("#![forbid(unsafe_code)]", "nothing here needs it"),

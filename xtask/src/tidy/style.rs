@@ -30,7 +30,7 @@ pub(super) fn findings(file: &TextFile, source: &RustSource) -> Vec<Finding> {
     findings
 }
 
-/// Functions marked as tests whose name only says so again.
+/// The test functions whose names begin with `test_`.
 fn prefixed_tests(source: &RustSource) -> Vec<(usize, &str)> {
     let lines: Vec<&str> = source.code.lines().collect();
     let mut found = Vec::new();

@@ -7,7 +7,7 @@ use crate::repo::TextFile;
 /// The crates whose identifiers users see.
 const CRATES: [&str; 4] = ["types", "core", "api", "cli"];
 
-/// Each word in all its forms, and what to say.
+/// Each misleading word in all its forms, and the advice to print for it.
 const WORDS: [(&[&str], &str); 6] = [
     (&["mutex", "mutexes"], "`resource` for what is locked, `lease` for holding it"),
     (&["locker", "lockers"], "`owner`, or `holder` while its lease is current"),
@@ -20,7 +20,7 @@ const WORDS: [(&[&str], &str); 6] = [
     (&["refresh", "refreshes", "refreshed", "refreshing"], "`renew`"),
 ];
 
-/// Not ours to name: they say which type of the standard library it is.
+/// These are allowed, because they are the standard library's type names.
 const NAMES_OF_STD: [&str; 2] = ["Mutex", "MutexGuard"];
 
 pub(super) fn findings(file: &TextFile, source: &RustSource) -> Vec<Finding> {

@@ -111,22 +111,22 @@ fn lease_id(number: u64, call: u64) -> LeaseId {
     LeaseId::from_bytes(bytes)
 }
 
-/// The first request for it, whose lease lasts longer than the measurement.
+/// The first acquire of resource `number`, with a lease that lasts longer than the measurement.
 fn held(number: u64, ttl: Ttl) -> Command {
     asked(number, 0, Wait::Try, ttl)
 }
 
-/// The first request for it.
+/// The first acquire of resource `number`.
 pub(crate) fn first(number: u64, wait: Wait) -> Command {
     asked(number, 0, wait, SHORT)
 }
 
-/// A second request for it, by another owner.
+/// A second acquire of resource `number`, by another owner.
 pub(crate) fn second(number: u64, wait: Wait) -> Command {
     asked(number, 1, wait, SHORT)
 }
 
-/// A third one.
+/// A third acquire of resource `number`.
 pub(crate) fn third(number: u64, wait: Wait) -> Command {
     asked(number, 2, wait, SHORT)
 }

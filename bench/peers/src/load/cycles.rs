@@ -7,7 +7,7 @@ use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
-/// A cycle is counted that begins after the warm-up and before the end.
+/// Counts the cycles of acquire and release that begin after the warm-up and before the end.
 pub(crate) async fn run(
     system: &mut dyn System,
     callers: usize,

@@ -8,14 +8,14 @@ use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
-/// Callers that take turns; more than can be stuck at a time.
+/// The callers, which take turns. There are more than can be stuck on the dead leader at one time.
 const CALLERS: usize = 400;
 /// A caller whose connection died with the leader begins anew after so long, as a job would.
 const STUCK_MAX: Duration = Duration::from_secs(2);
-/// How long a system may take.
+/// How long a system may take to grant a lock again.
 const WITHIN: Duration = Duration::from_secs(30);
 
-/// The gap is from the kill to the first grant of an acquire that began after it.
+/// Measures the time from the kill to the first grant of an acquire that began after it.
 pub(crate) async fn run(system: &mut dyn System, rate: u32) -> anyhow::Result<Measured> {
     let callers = system.callers(CALLERS).await.context("connect the callers")?;
     let first = Instant::now();
@@ -30,7 +30,7 @@ pub(crate) async fn run(system: &mut dyn System, rate: u32) -> anyhow::Result<Me
             loop {
                 sleep_until(due).await;
                 let (start, resource) = (Instant::now(), format!("killed/{number}/{turn}"));
-                // One that fails or hangs isn't granted: the next turn tries another name.
+                // An acquire that fails or hangs counts as not granted. The caller tries another name next time.
                 if let Ok(Ok(())) = timeout(STUCK_MAX, caller.acquire(&resource)).await {
                     granted.send((start, Instant::now()))?;
                     let _ = timeout(STUCK_MAX, caller.release(&resource)).await;

@@ -12,7 +12,7 @@ const GOES_ON_FOR: Duration = Duration::from_secs(1);
 /// The pause between two requests of a caller. Without it the callers would take the processors from the hand-over.
 const PAUSE: Duration = Duration::from_millis(2);
 
-/// The gap is the slowest request that ends after the signal. A request that fails fails the run.
+/// Measures the slowest request that ends after the stop signal. A failed request fails the run.
 pub(crate) async fn run(system: &mut dyn System, callers: usize) -> anyhow::Result<Measured> {
     let leader = system.leader().await.context("find the leader")?;
     let callers = system.callers(callers).await.context("connect the callers")?;

@@ -56,7 +56,7 @@ pub(crate) async fn run(
                     caller.renew(&format!("mix/{number}/{oldest}")).await.context("renew")?;
                     caller.release(&format!("mix/{number}/{oldest}")).await.context("release")?;
                 }
-                // Not by `due`: a system that is seconds behind would have no turn counted.
+                // Compare the real start, not `due`: otherwise nothing would be counted for a system that is seconds behind.
                 if began >= begin {
                     turns += 1;
                     note(&mut acquires, acquired);

@@ -15,7 +15,8 @@ const CALLERS: usize = 512;
 const HEAD: &str = "| until s | cycles a second | acquire p50 ms | p99 ms | slowest ms | CPU-µs of all servers an operation | \
                     of the callers | MiB of each server | the most so far |\n| ---: | ---: | ---: | ---: | ---: | ---: | ---: | ---: | ---: |\n";
 
-/// Returns a table with a row for each part, and shows each row when it is known. A cycle counts in the part in which it ends.
+/// Runs for `parts` periods of length `part`. Returns a table with a row for each part, and shows each row when it is known. A
+/// cycle counts in the part in which it ends.
 ///
 /// The callers' work is the same in each part, so their processor time tells how the machine's own speed has changed.
 pub(crate) async fn run(system: &mut dyn System, parts: u32, part: Duration) -> anyhow::Result<String> {
@@ -68,7 +69,7 @@ pub(crate) async fn run(system: &mut dyn System, parts: u32, part: Duration) -> 
     Ok(table)
 }
 
-/// Adds up what the callers have noted, and lets them begin anew.
+/// Merges the latencies that the callers have recorded, and resets them.
 fn take(noted: &[Arc<Mutex<Histogram<u64>>>]) -> anyhow::Result<Histogram<u64>> {
     let mut all = latencies()?;
     for acquires in noted {

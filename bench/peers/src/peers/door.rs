@@ -36,7 +36,7 @@ impl System for Door {
         let mut addresses = self.kunci.addresses();
         match self.protocol {
             Protocol::Redis => {
-                // A single caller meets a follower, as two of three would behind a load balancer.
+                // The first caller connects to a follower, as two of three callers would behind a load balancer.
                 addresses.rotate_left(self.leader().await? + 1);
                 redis::callers(&addresses, count).await
             }

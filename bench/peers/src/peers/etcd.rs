@@ -91,7 +91,7 @@ impl System for Etcd {
     }
 }
 
-/// A lease, and the stream that renews it once it was renewed.
+/// An etcd lease, and its keep-alive stream, which the first renewal opens.
 struct Lease {
     id: i64,
     stream: Option<(LeaseKeeper, LeaseKeepAliveStream)>,
@@ -125,14 +125,14 @@ struct OneCaller {
     session: Lease,
     /// The key that each lock has in etcd.
     held: HashMap<String, Vec<u8>>,
-    /// Leases of locks that were renewed by themselves.
+    /// The leases of locks that have their own, so that each can be renewed separately.
     own: HashMap<String, Lease>,
 }
 
 #[async_trait]
 impl Caller for OneCaller {
     async fn acquire(&mut self, resource: &str) -> anyhow::Result<()> {
-        // A name of the mix has a lease of its own, so that it can be renewed by itself.
+        // In the mixed workload each lock has its own lease, so that it can be renewed separately.
         let lease = if resource.starts_with("mix/") {
             let own = Lease::grant(&mut self.client, TTL).await?;
             let id = own.id;

@@ -13,7 +13,7 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// More than any load has.
+/// A limit on waiters that no workload reaches.
 const WAITERS_MAX: u32 = 20_000;
 
 /// The replication mode.
@@ -37,7 +37,7 @@ impl Kunci {
         for node in 0..3 {
             let mut command = site.command(node, program);
             command.args(["server", "--wait-for-cluster", "--log-level", "warn"]);
-            // A zone's address isn't one of loopback, but only this program reaches it.
+            // A node in a network namespace has no loopback address, so it needs these flags. Only this program can reach it.
             command.args(["--without-tls", "--without-access"]);
             command.args(["--doors", "http,native,redis,etcd"]);
             if agreement == Agreement::Priority {
@@ -88,7 +88,7 @@ impl Kunci {
         Ok(String::from_utf8_lossy(&output.stdout).into_owned())
     }
 
-    /// By default at most 1,024 wait for one resource; in one load more do.
+    /// Raises the limit of 1,024 waiters for one resource, which one workload exceeds.
     fn let_many_wait(&self) -> anyhow::Result<()> {
         let url = format!("http://{}/policy", self.listen[0]);
         let mut answer: Value = ureq::get(&url).call()?.body_mut().read_json().context("read the policy")?;
@@ -145,7 +145,7 @@ impl System for Kunci {
             for (sum, name) in
                 sums.iter_mut().zip(["kunci_batch_commands_sum ", "kunci_batch_commands_count "])
             {
-                // A node that has never led may not have them.
+                // A node that has never led may not have these metrics.
                 let figure = metrics.lines().find_map(|line| line.strip_prefix(name)).unwrap_or("0");
                 *sum += figure.parse::<f64>().with_context(|| format!("read {name}"))?;
             }

@@ -100,7 +100,7 @@ struct OneCaller {
 impl Caller for OneCaller {
     async fn acquire(&mut self, resource: &str) -> anyhow::Result<()> {
         self.acquired += 1;
-        // As long as a random value would be; here it only has to differ.
+        // The value has the length of a usual random one, but only needs to be unique here.
         let value = format!("{:011}{:011}", self.id, self.acquired);
         let options = SetOptions::default()
             .conditional_set(ExistenceCheck::NX)

@@ -11,7 +11,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use zookeeper_client::{Acls, Client, CreateMode, LockOptions, LockPrefix};
 
-/// Where Debian's package has it; the file's name ends with the version.
+/// Where Debian's package puts ZooKeeper's jar, whose name ends with the version.
 const JARS: &str = "/usr/share/java";
 const JAR: &str = "zookeeper-3.";
 const CLASSES: &str = "/etc/zookeeper/conf:/usr/share/java/*";
@@ -24,7 +24,7 @@ pub(crate) struct ZooKeeper {
     clients: [u16; 3],
 }
 
-/// What is installed.
+/// The installed version of ZooKeeper.
 pub(crate) fn version() -> anyhow::Result<String> {
     super::first_line(Command::new("java").arg("--version"))?;
     let jars = std::fs::read_dir(JARS).with_context(|| format!("read {JARS}"))?;

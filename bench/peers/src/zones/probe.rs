@@ -10,7 +10,7 @@ use std::sync::{Arc, mpsc};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-/// Between two datagrams beside a load.
+/// The pause between two datagrams while a workload runs.
 const PAUSE: Duration = Duration::from_millis(20);
 /// How often the relay is corrected, and by the median of how many round trips.
 const CORRECTIONS: usize = 3;
@@ -25,7 +25,7 @@ pub(super) struct Probe(Arc<[UdpSocket; 2]>);
 pub(crate) struct RelayFigures {
     pub(crate) round_trip_p50_ms: f64,
     pub(crate) round_trip_p99_ms: f64,
-    /// The relay's seconds of a processor in each second. They are no server's.
+    /// The processor seconds that the relay used in each second. They aren't counted for any server.
     pub(crate) processors: f64,
 }
 
@@ -56,7 +56,7 @@ impl Probe {
         Ok(began.elapsed())
     }
 
-    /// Lets the relay hold packets for what a round trip lacks of `wanted`. Waking it takes a part of that time.
+    /// Adjusts the relay's delay until the measured round trip is `wanted`. Waking the relay's thread is part of that time.
     pub(super) fn adjust(&self, relay: &Relay, wanted: Duration) -> anyhow::Result<()> {
         let mut hold = wanted / 2;
         for _ in 0..CORRECTIONS {

@@ -19,7 +19,7 @@ use std::time::{Duration, Instant};
 
 /// The name of the device.
 pub(super) const DEVICE: &str = "relay";
-/// How soon an idle relay sees that it is to end.
+/// How soon an idle relay notices that it must stop.
 const ENDS_WITHIN: Duration = Duration::from_millis(100);
 
 /// The thread. Dropping this ends it, and removes the device.

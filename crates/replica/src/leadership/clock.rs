@@ -9,7 +9,7 @@ use std::time::Duration;
 /// The most that one sample may add. A machine that was stalled or suspended couldn't receive renewals either, so that
 /// time doesn't count against the leases.
 const SAMPLE_MAX: Duration = Duration::from_millis(250);
-/// How often the leader samples at least, so that an idle log is no stall.
+/// The longest interval between two samples, so that a time without entries isn't mistaken for a stalled machine.
 pub(crate) const SAMPLE_EVERY: Duration = Duration::from_millis(50);
 
 /// Cluster time as the leader of one term counts it.

@@ -14,7 +14,7 @@ use tokio::time::Instant;
 const WINDOW: Duration = Duration::from_secs(10);
 /// The rate error that the leases allow for, in millionths.
 const ALLOWED_PPM: i128 = 500;
-/// A wall clock may have been set meanwhile. A larger difference isn't an error of its rate.
+/// A larger difference than this, in millionths, means that the wall clock was set, and not that its rate is wrong.
 const RATE_PPM_MAX: i128 = 100_000;
 /// Clocks that were read further apart than this can't be compared.
 const READ_WITHIN: Duration = Duration::from_millis(1);
@@ -81,7 +81,7 @@ impl ClockCheck {
 }
 
 impl ClockReadings {
-    /// `None` when this thread was held up meanwhile.
+    /// Reads all clocks; `None` if that took longer than `READ_WITHIN`.
     fn now() -> Option<Self> {
         let raw = kunci_process::raw_now();
         let (monotonic, wall) = (kunci_process::now(), kunci_process::wall_time());

@@ -1,4 +1,7 @@
 //! This node's term as leader: its cluster clock, and whether it serves requests.
+//!
+//! A takeover is the moment at which the node begins to serve. An entry is in flight from when it gets its cluster time until its
+//! outcome is known.
 
 use crate::leadership::clock::ClusterClock;
 use crate::log_answer::Refusal;
@@ -62,7 +65,7 @@ impl InFlight {
         self.stamped.term
     }
 
-    /// How often this node had taken over then.
+    /// The number of takeovers when the entry got its time.
     pub(crate) fn takeover(&self) -> u64 {
         self.stamped.takeovers
     }
@@ -138,7 +141,7 @@ impl LeaderTerm {
         }
     }
 
-    /// Why this node lost an entry of its term. If it serves again meanwhile, the entry is lost all the same.
+    /// The error for an entry that this node couldn't finish. It is an error even if the node serves again by now.
     pub(crate) fn refusal(&self) -> Refusal {
         self.check_served().err().unwrap_or(Refusal::NoLeader)
     }

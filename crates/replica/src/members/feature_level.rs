@@ -45,7 +45,7 @@ impl ReplicaParts {
         is_due.then_some(Command::RaiseFeatureLevel(RaiseFeatureLevel { level }))
     }
 
-    /// Asks the member itself: it may have gone back to the release before since its last report.
+    /// Asks the member whether it supports the level. Its last report isn't enough: it may have been downgraded since.
     async fn check_member_knows(
         &self,
         node_id: NodeId,

@@ -81,7 +81,7 @@ fn not_ready(node_id: NodeId) -> ChangeRefused {
     ChangeRefused::NotReady { node_id }
 }
 
-/// Remembers how long better leaders than this node have been ready.
+/// Remembers how long each member that should lead instead of this node has been ready.
 #[derive(Debug, Default)]
 pub(crate) struct Preference {
     serving_since: Option<Instant>,

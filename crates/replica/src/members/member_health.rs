@@ -11,7 +11,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// A member that wasn't heard of for this long isn't counted on.
+/// A report that is older than this is ignored.
 const FRESH: Duration = Duration::from_secs(3);
 
 /// The latest reports of the members.
@@ -74,7 +74,7 @@ impl MemberHealth {
         self.are_low.load(Ordering::Relaxed)
     }
 
-    /// Counts whose disk is nearly full among `voters`.
+    /// Recomputes `are_low` from the reports of `voters`.
     pub(crate) fn count_low(&self, voters: &BTreeSet<NodeId>) {
         let reports = self.all_lately();
         let low =

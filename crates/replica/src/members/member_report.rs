@@ -18,7 +18,7 @@ pub(crate) struct MemberReport {
     pub(crate) storage_low: bool,
     /// Whether its disk hasn't answered for too long.
     pub(crate) disk_stuck: bool,
-    /// Of its latest state that members compare; `None` in a priority cluster, and before the first.
+    /// The latest digest of its state, which members compare; `None` in a priority cluster, and before the first digest.
     pub(crate) digest: Option<StateDigest>,
     /// The last entry of its log; `None` in a priority cluster.
     pub(crate) last_entry: Option<LogId>,
@@ -34,7 +34,7 @@ pub(crate) struct StateDigest {
 /// The answer to a report.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct MemberReports {
-    /// Who leads, as far as it knows.
+    /// Who leads, as far as the answering node knows.
     pub(crate) leader: Option<NodeId>,
     /// From the leader: the latest report of each member. Members without a recent report are missing.
     pub(crate) members: BTreeMap<NodeId, MemberReport>,

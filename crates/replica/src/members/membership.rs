@@ -1,4 +1,4 @@
-//! The members of a cluster, and how far their last change is.
+//! The members of a cluster, and the progress of the latest membership change.
 
 use crate::status::PendingChange;
 use kunci_transport::Member;
@@ -13,7 +13,7 @@ pub(crate) struct InForce {
     pub(crate) voters: BTreeSet<NodeId>,
 }
 
-/// The latest membership, and how far its last change is.
+/// The latest membership, and whether the change that led to it is committed and finished.
 #[derive(Clone, Debug)]
 pub(crate) struct Membership {
     /// Every voter and learner.
@@ -29,7 +29,7 @@ pub(crate) struct Membership {
 }
 
 impl Membership {
-    /// Members that all count, without a change under way.
+    /// A membership in which all members vote and no change is under way.
     pub(crate) fn settled(members: BTreeMap<NodeId, Member>) -> Self {
         let voters: BTreeSet<NodeId> = members.keys().copied().collect();
         let in_force = InForce { members: members.clone(), voters: voters.clone() };
@@ -71,8 +71,8 @@ impl Membership {
 mod tests {
     use super::*;
 
-    /// A replacement whose invitation was lost with the leader is invited again. If it were mistaken for the member that it
-    /// replaces, it could never be added.
+    /// If the leader dies before a replacement node has been told to join, the next leader must tell it again. If the node were
+    /// mistaken for the member that it replaces, it could never be added.
     #[test]
     fn the_newest_member_at_an_address_is_the_one_that_is_meant() {
         let at = |peer: &str| Member { peer: peer.to_owned(), ..Member::default() };

@@ -16,7 +16,7 @@ const NUMBERS: u64 = 1 << BITS;
 const OWNERS: u64 = PEERS_MAX as u64;
 /// A node that has lost its record of blocks skips this many: 16 of its own, which it may have used unnoticed.
 const FORGOTTEN_MAX: u64 = 16 * OWNERS;
-/// A node takes at most this many blocks at once, and one more for each `BLOCK_EVERY`: 15 a minute in the long run.
+/// A node takes at most this many blocks in a burst, and after that one for each `BLOCK_EVERY`: 15 a minute.
 const BLOCKS_AT_ONCE: u32 = 15;
 const BLOCK_EVERY: Duration = Duration::from_secs(4);
 
@@ -57,7 +57,7 @@ impl Block {
         Self(self.0.saturating_add(FORGOTTEN_MAX))
     }
 
-    /// The index of the entry that begins it.
+    /// The index of the block's first entry.
     pub(super) const fn first_index(self) -> LogIndex {
         LogIndex::new(self.0 << BITS)
     }
@@ -105,7 +105,7 @@ impl BlockBudget {
 mod tests {
     use super::*;
 
-    /// Checks guarantees P1 and P2.
+    /// Checks guarantees P1 (no token is granted twice) and P2 (a new leader's tokens exceed all that it has heard of).
     #[test]
     fn each_node_takes_a_block_of_its_own_above_what_was_heard() {
         let next =

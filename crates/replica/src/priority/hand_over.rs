@@ -1,7 +1,8 @@
 //! A hand-over in a priority cluster.
 //!
-//! The leader names its successor and its last entry in its standing. The successor takes over once it has that entry, and the
-//! leader steps down once it hears that. So nothing that was acknowledged is lost (P5).
+//! The leader names its successor and its last entry in the state that it reports to the other nodes. The successor takes over
+//! once it has that entry, and the leader steps down once it hears that. So every acknowledged change survives a hand-over
+//! (guarantee P5).
 
 use super::Priority;
 use super::standing::{NodeStanding, PriorityRole};
@@ -12,7 +13,7 @@ use kunci_process::timeout;
 use kunci_types::NodeId;
 use std::time::Duration;
 
-/// How long a successor may take. A stop waits for 2 s in all.
+/// How long a successor may take to become the leader. A graceful stop waits at most 2 s for the whole hand-over.
 const TAKEN_OVER_WITHIN: Duration = Duration::from_millis(1_500);
 
 impl HandsOver for Priority {
@@ -24,7 +25,8 @@ impl HandsOver for Priority {
         self.parts.roster.member(node_id).is_some()
     }
 
-    /// A node that stops also waits for a follower that is still catching up: otherwise that would lead with what it has.
+    /// A leader that is stopping also accepts a follower that is still catching up. Otherwise that follower would take the lead
+    /// later, without the entries that it lacks.
     fn targets(&self) -> Vec<NodeId> {
         let (others, is_leaving) = (self.links.sightings(), self.signals().is_leaving);
         let in_sync = PriorityRole::Follower { in_sync_with: Some(self.parts.me.node_id) };
@@ -57,7 +59,7 @@ impl HandsOver for Priority {
     }
 }
 
-/// Keeps a successor named until it is dropped.
+/// While this guard lives, the leader's reports name its successor.
 struct NamedSuccessor<'a>(&'a Priority);
 
 impl<'a> NamedSuccessor<'a> {

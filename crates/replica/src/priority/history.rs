@@ -2,7 +2,8 @@
 //!
 //! A node applies either its own entries or another node's, never both at once. Nothing here waits for a follower or a disk.
 //!
-//! Only one leader ever makes the entries of a block, so two nodes that have the same index have the same state.
+//! Only one leader ever makes the entries of a block (a range of indexes and tokens that belongs to one node), so two nodes that
+//! have the same index have the same state.
 
 use super::block::{Block, BlockUse};
 use crate::agreement::WrittenEntry;
@@ -21,7 +22,7 @@ use tokio::sync::{Notify, mpsc};
 
 /// A follower that is this many bytes behind gets the whole state instead.
 const LAG_BYTES_MAX: i64 = 4 << 20;
-/// A node ends when this many bytes wait for its disk. By then it has long tried to hand over.
+/// The node fails when this many bytes wait for its disk. It has tried to hand leadership over long before that.
 const UNWRITTEN_BYTES_MAX: i64 = 256 << 20;
 /// What an entry takes in memory beside its bytes.
 const ENTRY_OVERHEAD_BYTES: i64 = 64;
@@ -43,7 +44,7 @@ struct HistoryEnd {
     index: LogIndex,
     /// The log's own index for its next record.
     next_record: u64,
-    /// While this node leads: until when it may go on before its decision task must run again.
+    /// While this node leads: the time at which it must stop appending, unless the task in `leader.rs` runs and extends it.
     leads_until: Option<Moment>,
     /// The last entries, up to `LAG_BYTES_MAX`, and the index before them.
     recent: VecDeque<IndexedEntry>,
@@ -68,7 +69,7 @@ pub(super) enum Lacking {
     State(LogIndex, Box<Snapshot>),
 }
 
-/// The entries that follow for one follower. They end when it is too far behind, or this node's state is replaced.
+/// The stream of new entries for one follower. It ends when the follower is too far behind, or this node's state is replaced.
 pub(super) struct EntryFeed {
     pub(super) entries: mpsc::UnboundedReceiver<IndexedEntry>,
     lag_bytes: Arc<AtomicI64>,
@@ -87,7 +88,7 @@ pub(super) fn weight(length: usize) -> i64 {
 }
 
 impl NodeHistory {
-    /// The history of a node whose state has the entries up to `last` in it, as its log has.
+    /// The history of a node whose state and log both end with the entry `last`.
     pub(super) fn new(parts: Arc<ReplicaParts>, state_machine: StateMachine, last: Option<LogId>) -> Self {
         let index = last.map(|last| parts.machine.index_of(last)).unwrap_or_default();
         let next_record = last.map_or(0, |last| last.index + 1);
@@ -96,7 +97,7 @@ impl NodeHistory {
         Self { parts, state_machine, inner, has_unwritten: Notify::new() }
     }
 
-    /// Makes this node the one that appends until `until`, a time of `kunci_process::boot_now`, or with `None` no longer.
+    /// Lets this node append as the leader until `until`, a time of `kunci_process::boot_now`. `None` ends that.
     pub(super) fn lead_until(&self, until: Option<Moment>) {
         self.end().leads_until = until;
     }
@@ -121,7 +122,7 @@ impl NodeHistory {
         {
             return Err(Refusal::NoLeader);
         }
-        // The term in an entry's id is its index here.
+        // A priority cluster stores an entry's index in the term field of the entry's id.
         self.parts.machine.leads_in(RaftTerm::new(index.get()));
         let replies = self.apply(&mut end, index, entry).map_err(|_| Refusal::OutcomeUnknown)?;
         Ok(WrittenEntry { index, replies })
@@ -217,7 +218,7 @@ impl NodeHistory {
     }
 
     fn end(&self) -> MutexGuard<'_, HistoryEnd> {
-        // A panic while it is held ends the process.
+        // A panic while this mutex is held ends the process, so poisoning can be ignored.
         self.inner.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -31,7 +31,7 @@ pub(super) struct PriorityLoop<'a> {
     /// By `kunci_process::boot_now`, which counts a suspend too.
     stepped_at: Moment,
     reported_at: Instant,
-    /// The state's block and the leader when the metrics were last updated.
+    /// The block of tokens and the leader at the last update of the metrics.
     measured: (Block, Option<NodeId>),
 }
 
@@ -57,7 +57,7 @@ impl<'a> PriorityLoop<'a> {
         }
     }
 
-    /// What a process knows after a stall is old: another node may have led and died meanwhile.
+    /// Resigns if this process has stalled, because another node may have led and died meanwhile.
     fn notice_stall(&mut self) {
         let now = kunci_process::boot_now();
         let stalled = now.since(std::mem::replace(&mut self.stepped_at, now));
@@ -95,7 +95,8 @@ impl<'a> PriorityLoop<'a> {
     fn facts(&self) -> NodeFacts {
         let (parts, others) = (&self.priority.parts, self.priority.links.sightings());
         let is_steady = others.leader().is_some_and(|(_, leader)| leader.role == PriorityRole::Leader);
-        // Do both before the index is read: no entry may go unnoticed, and a successor is named only after the last entry.
+        // Set `awaits_entries` and read the signals before reading the index. Then no new entry goes unnoticed, and a successor
+        // is reported only together with the index of the last entry.
         self.priority.awaits_entries.store(!is_steady, Ordering::SeqCst);
         let signals = *self.priority.signals();
         let state = parts.machine.answered(|_| ());
@@ -157,7 +158,8 @@ impl<'a> PriorityLoop<'a> {
         }
     }
 
-    /// Under a leader the index changes all the time, and nobody waits for it.
+    /// Reports this node's state to the others if it has changed or a report is due. While there is a leader, a new index alone
+    /// doesn't count as a change: it changes all the time, and no node waits for it.
     fn tell(&mut self, standing: NodeStanding, facts: &NodeFacts) {
         let is_due = std::mem::take(&mut self.priority.signals().is_asked)
             || facts.now >= self.reported_at + REPORT_EVERY;
@@ -176,7 +178,7 @@ impl<'a> PriorityLoop<'a> {
 
     fn publish_lead(&mut self, role: PriorityRole, facts: &NodeFacts) {
         let parts = &self.priority.parts;
-        // The leader doesn't know this node's holders before they are merged, so their renewals had better wait.
+        // Name no leader until this node's holders are merged into it: it doesn't know them yet, so their renewals must wait.
         let followed =
             facts.others.leader().map(|(id, _)| id).filter(|_| matches!(role, PriorityRole::Follower { .. }));
         parts.leadership.publish_lead(|before| {

@@ -1,6 +1,7 @@
 //! The connections on which the nodes of a priority cluster report their state. Each node connects to every other one.
 //!
-//! This file decides when another node counts as heard, ended or silent, and invites a node whose data directory is empty.
+//! This file decides when another node counts as heard, ended or silent, and tells a node whose data directory is empty to join.
+//! A standing is the state that a node reports. A sighting is what this node last learned about another node.
 
 use super::Priority;
 use super::standing::{NodeStanding, PriorityRole, Sighting, Sightings};
@@ -19,7 +20,8 @@ use tokio::time::Instant;
 pub(super) const REPORT_EVERY: Duration = Duration::from_millis(200);
 /// A node that was silent for this long counts as gone.
 const SILENT_MAX: Duration = Duration::from_secs(1);
-/// The first pause before a node is called again; it doubles up to `REPORT_EVERY`. An ending process may accept one more call.
+/// The first pause before reconnecting to a node; it doubles up to `REPORT_EVERY`. It is short because a process that is ending
+/// may accept one more connection, and only a refusal shows that it has ended.
 const AGAIN_AFTER: Duration = Duration::from_millis(1);
 /// The one kind of frame: a standing and a report.
 pub(super) const STANDING: u8 = 1;
@@ -27,9 +29,9 @@ const STANDING_BYTES_MAX: usize = 4 << 10;
 
 /// What this node has heard of the others.
 pub(super) struct PeerLinks {
-    /// The last sighting of each, which is never `Silent`, and its time.
+    /// The last sighting of each node, which is never `Silent`, and its time.
     seen: Mutex<BTreeMap<NodeId, (Sighting, Instant)>>,
-    /// Ends the pause before the next call to each.
+    /// For each node: ends the pause before the next attempt to connect to it.
     is_up: BTreeMap<NodeId, Notify>,
     /// Ends all connections.
     anew: watch::Sender<()>,
@@ -110,7 +112,7 @@ impl Priority {
         }
     }
 
-    /// `None` when the connection is of no more use.
+    /// Reads and records one report of the node; `None` when the connection has failed or timed out.
     async fn hear_once(&self, node_id: NodeId, frames: &mut Frames) -> Option<()> {
         let frame = timeout(SILENT_MAX, frames.reader.read(STANDING_BYTES_MAX)).await.ok()?.ok()??;
         let (standing, report): (NodeStanding, MemberReport) = frame.value().ok()?;
@@ -120,7 +122,7 @@ impl Priority {
         Some(())
     }
 
-    /// Draws the conclusions from a failed call, and returns the message to log.
+    /// Marks the node as ended if the connection error proves that, and returns the message to log.
     async fn not_connected(&self, node_id: NodeId, address: &str, error: DialError) -> String {
         match &error {
             DialError::Broken { error, .. } if error.kind() == io::ErrorKind::ConnectionRefused => {

@@ -20,7 +20,7 @@ const PART: u8 = 1;
 const MERGED: u8 = 2;
 const END: u8 = 3;
 
-/// A part becomes an entry, which must fit into a frame again.
+/// Each part of the holders becomes a log entry, which must fit into one frame when it is sent to the followers.
 const PART_BYTES_MAX: usize = BODY_BYTES_MAX / 2;
 
 impl Priority {

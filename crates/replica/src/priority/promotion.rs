@@ -7,6 +7,10 @@
 //!     ▲ ────────────┘            │ after a hand-over or a stall
 //!     └──────────────────────────┘
 //! ```
+//!
+//! A block is a range of fencing tokens that belongs to one node; a leader takes a new block before it serves. An earlier node is
+//! one that comes earlier in `peers`, and so has a higher priority. In a merge, a node that has stepped down sends its holders to
+//! the leader that stays.
 
 #[cfg(test)]
 mod tests;
@@ -19,15 +23,17 @@ use tokio::time::Instant;
 
 /// After a start a node waits this long for the others, one of which may have a newer state.
 pub(super) const LISTENS_FOR: Duration = Duration::from_secs(2);
-/// A node waits this long for each silent one before it, which may be taking the lead unheard.
+/// Before it takes the lead, a node waits this long for each earlier node that is silent, since that one may be taking it too.
 const TURN: Duration = Duration::from_millis(250);
-/// How long a node waits for the others to have its block on their disks.
+/// How long a node waits for the others to confirm that they have recorded its new block on their disks.
 const ACKNOWLEDGED_WITHIN: Duration = Duration::from_millis(100);
-/// A leader steps down when others have heard an earlier one for this long. That is longer than they take to notice a death.
+/// A leader steps down when other nodes have reported an earlier leader for this long. That is longer than they take to notice
+/// that a leader has died.
 const HEARD_BY_OTHERS_FOR: Duration = Duration::from_millis(1_500);
-/// The least time from one block that a leader takes while it leads to the next.
+/// The least time between two blocks that a node takes while it leads.
 const RAISES_APART: Duration = Duration::from_millis(500);
-/// A node that has stepped down discards its holders after this time, because their deadlines don't advance meanwhile.
+/// A node that has stepped down gives up the merge and discards its holders after this time, because their leases can't expire
+/// meanwhile.
 const MERGED_WITHIN: Duration = Duration::from_secs(10);
 
 /// Everything that a decision depends on.
@@ -38,15 +44,15 @@ pub(super) struct NodeFacts {
     /// The last entry of this node's state; 0 without a state.
     pub(super) index: LogIndex,
     pub(super) used: BlockUse,
-    /// The largest block that this node has on its disk as heard.
+    /// The largest block that this node has heard of and recorded on its disk.
     pub(super) on_disk: Block,
-    /// Whether its disk answers and it isn't about to stop.
+    /// Whether this node's disk works and the node isn't about to stop.
     pub(super) is_fit: bool,
-    /// The node whose entries it is receiving.
+    /// The node whose entries this node is receiving.
     pub(super) source: Option<NodeId>,
-    /// Whether it has caught up with them.
+    /// Whether this node has caught up with `source`.
     pub(super) is_in_sync: bool,
-    /// The node that it hands over to.
+    /// The node to which this node is handing leadership over.
     pub(super) successor: Option<NodeId>,
 }
 
@@ -62,7 +68,7 @@ pub(super) enum LeadChange {
     OutOfBlocks,
 }
 
-/// What the node must do with another node, for as long as it is asked to.
+/// The connection that this node must keep to another node: to receive its entries, or to merge into it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Exchange {
     Follow(NodeId),
@@ -76,7 +82,7 @@ pub(super) struct Promotion {
     stage: PromotionStage,
     /// The largest block that it has heard of or taken. It isn't on disk before `NodeFacts::on_disk` says so.
     heard: Block,
-    /// The block that a node without a state has skipped ahead to.
+    /// The block that this node skipped ahead to because it has no state, and may have forgotten blocks that it used.
     gone_ahead_to: Option<Block>,
     listens_until: Instant,
     budget: BlockBudget,
@@ -84,7 +90,7 @@ pub(super) struct Promotion {
 
 #[derive(Clone, Copy, Debug)]
 enum PromotionStage {
-    /// Has the time since which no other node has kept it from taking the lead.
+    /// Holds the time since which no other node has kept this one from taking the lead.
     Following(Option<Instant>),
     Promoting(BlockClaim),
     Leading(LeadingStage),
@@ -109,7 +115,8 @@ struct BlockClaim {
 }
 
 impl BlockClaim {
-    /// Whether the block may be used: it is on this node's disk, and the others have it on theirs or had their time.
+    /// Whether the block may be used: it is on this node's disk, and the others have recorded it or `ACKNOWLEDGED_WITHIN` is
+    /// over.
     fn is_ready(&mut self, facts: &NodeFacts) -> bool {
         #[cfg(kunci_inject)]
         if crate::injected::is(crate::injected::Bug::BlockNotOnDisk) {
@@ -125,7 +132,8 @@ impl BlockClaim {
 }
 
 impl Promotion {
-    /// A node that has heard of `heard` before, and takes no lead until `listens_until` unless it hears all others.
+    /// Starts as a follower that knows the blocks up to `heard`. It doesn't take the lead before `listens_until`, unless it hears
+    /// a leader or all other nodes first.
     pub(super) fn new(me: NodeId, heard: Block, now: Instant, listens_until: Instant) -> Self {
         let (stage, budget) = (PromotionStage::Following(None), BlockBudget::whole(now));
         Self { me, stage, heard, gone_ahead_to: None, listens_until, budget }
@@ -136,7 +144,7 @@ impl Promotion {
         self.heard
     }
 
-    /// Decides anew; for each change of the facts, and as time passes.
+    /// Decides what to do next. Call it whenever the facts change, and regularly as time passes.
     pub(super) fn step(&mut self, facts: &NodeFacts) -> Option<LeadChange> {
         self.hear(facts);
         match self.stage {

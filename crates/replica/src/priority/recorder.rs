@@ -1,4 +1,5 @@
-//! Reads a priority node's log at the start, and writes its blocks, entries and snapshots.
+//! Reads a priority node's log at the start, and writes its entries, its snapshots, and the number of the largest block (range of
+//! fencing tokens) that it knows of.
 //!
 //! Each of the three has its own task, so that none waits for another. Only the write of a block is ever awaited; no answer
 //! waits for the disk.
@@ -15,10 +16,10 @@ use std::io;
 /// How much of the log is read at a time.
 const READ_BYTES: u64 = 1 << 20;
 
-/// Applies the entries that the log has beyond the snapshot, and returns the last one of all.
+/// Applies the log's entries that follow the snapshot, and returns the id of the last entry that the state then has.
 pub(super) async fn replay(parts: &ReplicaParts, log: &LogStore) -> io::Result<Option<LogId>> {
     let mut last = covered(parts);
-    // A snapshot can be on disk before the entries in it.
+    // A snapshot can reach the disk before the log entries that it covers.
     if let Some(covered) = last.filter(|covered| log.last().is_ok_and(|last| last < Some(*covered))) {
         log.forget_upto(covered)?;
     }

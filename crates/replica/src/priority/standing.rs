@@ -9,24 +9,24 @@ use std::collections::BTreeMap;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct NodeStanding {
     pub(super) role: PriorityRole,
-    /// The largest block that it has heard of or taken. This is on its disk.
+    /// The largest block of tokens that the node has heard of or taken, and has recorded on its disk.
     pub(super) heard: Block,
     /// The last entry of its state; 0 without a state.
     pub(super) index: LogIndex,
-    /// Whether it would take the lead in its turn.
+    /// Whether the node is able to take the lead.
     pub(super) can_lead: bool,
-    /// The first in priority among the others that it hears lead or take the lead.
+    /// Of the other nodes that it hears leading or taking the lead, the one with the highest priority.
     pub(super) hears: Option<NodeId>,
 }
 
 /// What a node does.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) enum PriorityRole {
-    /// It doesn't lead. It has caught up with this node, if with any.
+    /// It doesn't lead. `in_sync_with` is the node that it has caught up with, if any.
     Follower {
         in_sync_with: Option<NodeId>,
     },
-    /// It writes and announces a block, and will lead then.
+    /// It is recording and announcing a new block of tokens, and will lead after that.
     Promoting,
     Leader,
     /// It leads, appends nothing more, and waits for this successor.
@@ -47,7 +47,7 @@ pub(super) enum Sighting {
     Silent,
 }
 
-/// What this node knows of all others, the first in priority first.
+/// What this node knows of all other nodes, highest priority first.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Sightings(pub(super) BTreeMap<NodeId, Sighting>);
 
@@ -76,13 +76,13 @@ impl Sightings {
         leaders.min_by_key(|(id, standing)| (standing.role != PriorityRole::Leader, *id))
     }
 
-    /// The first in priority that leads or takes the lead.
+    /// Of the nodes that lead or are taking the lead, the one with the highest priority.
     pub(super) fn first_claimant(&self) -> Option<NodeId> {
         let claims = |role: PriorityRole| role.leads() || role == PriorityRole::Promoting;
         self.heard().find(|(_, standing)| claims(standing.role)).map(|(id, _)| id)
     }
 
-    /// The first in priority that only others hear lead or take the lead.
+    /// Of the nodes that lead or are taking the lead, but that only other nodes can hear, the one with the highest priority.
     pub(super) fn claimant_of_others(&self, me: NodeId) -> Option<NodeId> {
         let named = self.heard().filter_map(|(_, standing)| standing.hears);
         named.filter(|id| *id != me && self.standing(*id).is_none()).min()

@@ -37,7 +37,8 @@ impl Priority {
     pub(super) async fn send_entries(&self, mut frames: Frames) -> io::Result<()> {
         let from: LogIndex = receive(&mut frames, BODY_BYTES_MAX).await?.value()?;
         let Some((lacking, mut feed)) = self.history.feed(from) else { return Ok(()) };
-        // While it catches up, a follower may lag by as much as it is sent. Otherwise a large state would never get there.
+        // While a follower catches up, its limit on lag grows by the bytes that it is sent. Otherwise new entries would exceed
+        // the limit before a large state has arrived.
         let mut allowed = Some(send_lacking(&mut frames, lacking, &feed).await?);
         loop {
             while let Ok(entry) = feed.entries.try_recv() {
@@ -91,7 +92,7 @@ impl Priority {
     }
 }
 
-/// Returns the weight of what it has sent, which it has allowed to the feed.
+/// Sends the entries or the state that the follower lacks. Raises the feed's limit on lag by their size, and returns that size.
 async fn send_lacking(frames: &mut Frames, lacking: Lacking, feed: &EntryFeed) -> io::Result<i64> {
     let mut allowed = 0;
     let mut allow = |bytes| {
@@ -117,7 +118,7 @@ async fn send_lacking(frames: &mut Frames, lacking: Lacking, feed: &EntryFeed) -
     Ok(allowed)
 }
 
-/// Returns the entry's weight.
+/// Sends one entry, and returns the bytes that it counts for in the follower's lag.
 async fn send_entry(frames: &mut Frames, entry: &IndexedEntry) -> io::Result<i64> {
     send(frames, &Frame::holding(ENTRY, entry)?).await?;
     Ok(weight(entry.1.0.len()))

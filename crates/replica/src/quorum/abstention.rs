@@ -20,12 +20,12 @@ const LOOK_EVERY: Duration = Duration::from_millis(50);
 pub(crate) struct Abstention(Arc<Mutex<Option<LogId>>>);
 
 impl Abstention {
-    /// Of a node whose log lacks the entries up to `lost`.
+    /// The restriction for a node whose log has lost the entries up to `lost`.
     pub(super) fn until(lost: Option<LogId>) -> Self {
         Self(Arc::new(Mutex::new(lost)))
     }
 
-    /// Whether this node refuses some candidates, and is none itself.
+    /// Whether this node refuses some candidates, and doesn't stand for election itself.
     pub(crate) fn is_on(&self) -> bool {
         self.needed().is_some()
     }
@@ -40,7 +40,7 @@ impl Abstention {
     }
 }
 
-/// Returns when this node's log has all that it lost and that any voter still has. It may stand for election from then on.
+/// Returns when this node's log again has every lost entry that any voter still has. The node may then stand for election.
 pub(super) async fn abstain(quorum: &Quorum, abstention: &Abstention) {
     let Some(mut needed) = *abstention.needed() else { return };
     while quorum.last_entry() < Some(needed) {

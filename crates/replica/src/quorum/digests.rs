@@ -28,9 +28,9 @@ pub(super) async fn compute_regularly(quorum: Arc<Quorum>, every: Duration) {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum DigestVerdict {
     Equal,
-    /// These members have another one, but are no majority that agrees.
+    /// These members have a different digest, but no majority agrees on one.
     Differs(Vec<NodeId>),
-    /// These members, a majority, all have the same other one.
+    /// These members, a majority, agree on a different digest.
     Diverged(Vec<NodeId>),
 }
 

@@ -1,6 +1,7 @@
 //! Follows this node's term as a quorum leader: takes over, starts the clock, publishes who leads, and steps down.
 //!
-//! It changes the lock table only through the log.
+//! The takeover is the entry with which a new leader begins to serve. "The library" is the consensus library. This file changes
+//! the lock table only through the log.
 
 use super::{QUORUM_SILENT_MAX, Quorum};
 use crate::lead::{Lead, NoLead};
@@ -37,7 +38,7 @@ struct RaftView {
     fatal: Option<String>,
 }
 
-/// What was measured of leaders so far.
+/// What the metrics about elections need to remember of the last leader.
 #[derive(Default)]
 struct LeaderTimings {
     /// The last term with a leader, and that leader.
@@ -179,7 +180,7 @@ impl Quorum {
                     .push(Command::RaiseRevision(RaiseRevision { floor: self.parts.leadership.token_floor }));
             }
             self.submit(own_entry(now, commands), term).await?.written().await.ok()?;
-            // A leader whose floor was refused must not serve: its tokens would be too small.
+            // A leader must not serve if the revision couldn't be raised to `token_floor`: its tokens would be too small.
             self.parts.machine.view(|state| {
                 (state.table.revision() >= self.parts.leadership.token_floor).then(|| state.table.now())
             })
@@ -200,7 +201,7 @@ impl Quorum {
     }
 
     /// Waits until an entry of this term is applied, and so everything that earlier leaders committed. Until then the library
-    /// can't commit, although it reports this node as the leader. `None` when it has ended.
+    /// can't commit, although it reports this node as the leader. `None` when the library has stopped.
     async fn applied_in(&self, term: RaftTerm) -> Option<()> {
         let mut metrics = self.raft.metrics();
         while metrics.borrow_watched().last_applied.is_none_or(|applied| applied.leader_id.term != term.get())

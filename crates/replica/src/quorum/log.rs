@@ -8,7 +8,7 @@ use std::fmt::Debug;
 use std::io;
 use std::ops::{Bound, RangeBounds};
 
-/// One read gives back about this much, so that a follower far behind doesn't cost the memory of a whole log.
+/// One read returns about this many bytes, so that serving a follower that is far behind doesn't load the whole log into memory.
 const READ_BYTES_MAX: u64 = 4 << 20;
 
 impl RaftLogReader<TypeConfig> for LogStore {

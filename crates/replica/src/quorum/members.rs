@@ -36,7 +36,7 @@ const HEARD_WITHIN: Duration = Duration::from_secs(1);
 const SETTLED_WITHIN: Duration = Duration::from_secs(2);
 
 impl Quorum {
-    /// Takes in the new node at `peer` as a learner, with `replaces` in the place of that member once it has caught up.
+    /// Adds the new node at `peer` as a learner. With `replaces`, it takes the place of that member once it has caught up.
     pub(crate) async fn add(&self, peer: &str, replaces: Option<NodeId>) -> Result<Added, ChangeRefused> {
         let _changing = self.begin_change().await?;
         let membership = self.settled_membership().await?;
@@ -45,7 +45,7 @@ impl Quorum {
         }
         let next_id = self.ids_used().next();
         let known = membership.newest_at(peer);
-        // A node whose invitation was lost is looked up by the id that it already has.
+        // A node may be in the membership although the message that tells it to join was lost. It keeps the id that it was given.
         let pending =
             known.filter(|id| !membership.voters.contains(id) && matched(&self.metrics(), *id).is_none());
         // A certificate names a node id, so the leader must know which id to expect.
@@ -87,7 +87,7 @@ impl Quorum {
         let nodes = BTreeMap::from([(next_id, member)]);
         self.change(ChangeMembers::AddNodes(nodes)).await?;
         if let Err(refused) = self.invite(peer, next_id, named).await {
-            // The node's id is used up. That is cheaper than keeping a member that may never come.
+            // Remove the learner again. That wastes its id, but is cheaper than keeping a member that may never join.
             drop(self.change(ChangeMembers::RemoveNodes(BTreeSet::from([next_id]))).await);
             return Err(refused);
         }
@@ -171,7 +171,8 @@ impl Quorum {
         timeout(SETTLED_WITHIN, settled).await.map_err(half_done)?
     }
 
-    /// A member that has lost only its data still has its certificate, and may keep it under its new id.
+    /// Whether the node at `address` has the certificate of node `named`. A member that has lost only its data still has its
+    /// certificate, and may keep it under its new id.
     async fn shows_certificate(&self, address: &str, named: NodeId) -> bool {
         self.parts.dialer.has_tls() && self.who(address, named).await.is_ok()
     }
@@ -185,7 +186,7 @@ impl Quorum {
         let Err(error) = self.parts.dialer.invite(address, node_id, certificate_of).await else {
             return Ok(());
         };
-        // Perhaps only the answer was lost.
+        // The node may have joined although its answer was lost, so ask it who it is.
         match self.who(address, named).await {
             Ok(NodeAtAddress::Node { node_id: there, cluster_id, .. })
                 if there == node_id && cluster_id == self.parts.me.cluster_id =>

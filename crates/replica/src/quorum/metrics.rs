@@ -37,7 +37,7 @@ pub(super) fn matched(metrics: &RaftMetrics<TypeConfig>, node_id: NodeId) -> Opt
     metrics.replication.as_ref()?.get(&node_id).copied().flatten().map(|matched| LogIndex::new(matched.index))
 }
 
-/// Whether a leader was answered by a member lately.
+/// Whether this node, as the leader, has had an answer from the member recently.
 pub(super) fn is_heard(metrics: &RaftMetrics<TypeConfig>, node_id: NodeId) -> bool {
     let answered =
         metrics.heartbeat.as_ref().and_then(|heartbeat| heartbeat.get(&node_id).copied().flatten());

@@ -91,8 +91,8 @@ impl Quorum {
         }
     }
 
-    /// The library sends the heartbeats and waits for the apply. Its report that they were answered isn't enough
-    /// (`confirmations`).
+    /// The library sends the heartbeats and waits until the committed entries are applied. It can count a late answer for a newer
+    /// heartbeat, so `confirmations` checks the answers too.
     async fn confirm_lead(&self) -> Result<(), Refusal> {
         let metrics = self.raft.metrics();
         let proof = self.confirmations.begin(RaftTerm::new(metrics.borrow_watched().current_term));
@@ -114,7 +114,7 @@ impl Quorum {
 }
 
 type WriteOutcome = ClientWriteResult<TypeConfig>;
-/// Ends when an entry's outcome can't be learnt any more: after a time, or with this node's quorum or leadership.
+/// Resolves when this node can no longer learn an entry's outcome: after a timeout, or when it loses its quorum or leadership.
 type EntryLimit = BoxFuture<'static, ()>;
 
 enum AppendTry {
@@ -165,7 +165,7 @@ fn written(outcome: Option<WriteOutcome>) -> Result<WrittenEntry, Refusal> {
     }
 }
 
-/// Whether the library hasn't taken a write now, but may take it later.
+/// Whether the error means that the library has deferred the write, and may accept it later.
 pub(super) fn puts_off(error: &ClientWriteError<TypeConfig>) -> bool {
     matches!(error, ClientWriteError::ForwardToLeader(to) if to.reason == ForwardReason::LeaseExpired)
 }

@@ -43,7 +43,7 @@ pub(super) async fn report_regularly(quorum: Arc<Quorum>) {
             biased;
             () = parts.tasks.stopped.cancelled() => return,
             _ = every.tick() => {}
-            // A new leader has no reports yet.
+            // Report at once when the leader changes, because a new leader has no reports yet.
             _ = lead.changed() => {}
         }
         parts.disk.look();

@@ -6,12 +6,13 @@ use kunci_types::NodeId;
 use openraft::SnapshotPolicy;
 use std::time::Duration;
 
-/// How long this node waits without a leader before it may vote for another, and after that before it stands for
-/// election itself: a window of its own, in milliseconds, in the middle half of `election` to twice that.
+/// This node's range of election timeouts, in milliseconds. Without a leader, a node waits one timeout before it may vote for
+/// another, and one more before it stands for election. Each node has its own range, within the middle half of the span from
+/// `election` to twice that.
 ///
-/// Two members that stand at the same time split the votes, and everybody waits once more. Multiples of the golden
-/// ratio lie far apart for any few numbers, so members' windows hardly meet, whatever their ids. Not the lowest part,
-/// since a leader that stalls for half a second lives; not the highest, since a dead one is to be followed soon.
+/// Two members that stand at the same time split the votes, and everybody waits once more. Multiples of the golden ratio lie far
+/// apart for any few numbers, so the members' ranges rarely overlap, whatever their ids. The lowest quarter is left out so that a
+/// leader survives a stall of half a second, and the highest so that a dead leader is replaced soon.
 fn election_window(election: Duration, node_id: NodeId) -> (u64, u64) {
     const GOLDEN_PERMILLE: u64 = 618;
     let (begin, span) = (millis(election) * 5 / 4, millis(election) / 2);
@@ -37,8 +38,8 @@ pub(super) fn settings(config: &ReplicaConfig, me: LocalNode) -> Result<openraft
         quorum_loss_probe_interval: None,
         // A leader that restarts counts as new.
         enable_leader_restore: Some(false),
-        // The replica triggers both itself (see `log_length`): snapshots by bytes, since an entry may hold one command or
-        // thousands, and purges bit by bit.
+        // The replica triggers snapshots and purges itself (see `log_length`): snapshots by bytes, since an entry may hold one
+        // command or thousands, and purges in small steps.
         snapshot_policy: SnapshotPolicy::Never,
         max_in_snapshot_log_to_keep: u64::MAX,
         max_payload_entries: 1_024,
@@ -63,7 +64,7 @@ mod tests {
             windows.iter().all(|(begin, end)| 250 <= *begin && begin < end && *end <= 350),
             "{windows:?}"
         );
-        // Any three members that came one after the other, or with one replaced in between.
+        // Compare any three members whose ids are consecutive, or have one gap from a replaced member.
         for (index, (one, _)) in windows.iter().enumerate() {
             for (other, _) in windows.iter().skip(index + 1).take(3) {
                 assert!(one.abs_diff(*other) >= 10, "node {}: {one} and {other} ms", index + 1);

@@ -23,8 +23,8 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Mutex;
 
-/// The time from the end of the leader to the first candidacy. The others must have seen the end too, or they wouldn't
-/// vote.
+/// The delay from the leader's end until the first member stands for election. The others must have noticed the end by then, or
+/// they wouldn't vote.
 const SEEN_BY_ALL_AFTER: Duration = Duration::from_millis(20);
 /// The time until the next member stands for election, in case the first one is behind with its log, or has ended too.
 const TURN: Duration = Duration::from_millis(60);
@@ -38,7 +38,8 @@ pub(crate) struct Succession {
     dialer: Dialer,
     abstention: Abstention,
     health: Arc<MemberHealth>,
-    /// Held during a check: a leader has several connections, and they all end with it.
+    /// Held while checking whether the leader has ended, so that its several connections, which close together, cause one check
+    /// at a time.
     looking: Arc<Mutex<()>>,
 }
 

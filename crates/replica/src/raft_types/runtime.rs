@@ -10,7 +10,7 @@ use std::ops::{Add, AddAssign, Sub, SubAssign};
 use std::time::Duration;
 use tokio::task::{JoinError, JoinHandle};
 
-/// The library's own tokio runtime, except for what belongs to a process.
+/// The library's own tokio runtime, except that tasks and time come from `kunci_process`.
 #[derive(Debug)]
 pub struct Runtime(TokioRuntime);
 

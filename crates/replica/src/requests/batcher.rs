@@ -24,8 +24,8 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 use tokio::time::Instant;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
-/// An entry that is full of renewals still takes other commands, for this fraction of its weight. No quota limits renewals,
-/// and a flood of them must not keep out all acquires and releases.
+/// An entry that is full of renewals still takes other commands, up to its maximum weight divided by this. No quota limits
+/// renewals, and a flood of them must not keep out all acquires and releases.
 const OTHERS_MIN_OF: usize = 8;
 
 /// One command, and the sender for its reply.
@@ -100,7 +100,7 @@ struct BatchLoop {
     renewals: Arc<FairQueue>,
     others: Arc<FairQueue>,
     limits: BatchLimits,
-    /// The takeover and the time of the last entry.
+    /// When the last entry was proposed: how often this node had taken over as leader, and the cluster time.
     last_stamp: (u64, ClusterTime),
     /// Each entry in flight whose commands may change the locks has a clone.
     changing: Arc<()>,
@@ -118,7 +118,8 @@ impl BatchLoop {
                 Some(answers) if is_settled && !answers.is_time_due() => {
                     self.read(proposals, answers, permit);
                 }
-                // These don't count as changing, or clients that poll would keep each other in the log for ever.
+                // The entry doesn't count in `changing`. Otherwise clients that poll would always find one in flight, and would
+                // never be answered by a read.
                 Some(_) => self.propose(proposals, (permit, None)).await,
                 None => self.propose(proposals, (permit, Some(Arc::clone(&self.changing)))).await,
             }
@@ -143,14 +144,15 @@ impl BatchLoop {
         let weight: usize = gathered.iter().map(Proposal::weight).sum();
         let others_min = weight_max.div_ceil(OTHERS_MIN_OF);
         let others = self.others.take(weight_max.saturating_sub(weight).max(others_min));
-        // Another thread may have submitted a renewal and then one of these others meanwhile, which must not pass it.
+        // Take renewals again: another thread may have just submitted a renewal and then one of `others`, which must not overtake
+        // it.
         let weight = weight + others.iter().map(Proposal::weight).sum::<usize>();
         gathered.extend(self.renewals.take(weight_max.saturating_sub(weight)));
         gathered.extend(others);
         Some(gathered)
     }
 
-    /// Answers commands that change nothing, after one proof for all of them.
+    /// Answers commands that change nothing, after one check for all of them that this node still leads.
     fn read(&self, proposals: Vec<Proposal>, answers: UnchangedAnswers, permit: OwnedSemaphorePermit) {
         let (agreement, machine) = (self.agreement.clone(), Arc::clone(&self.machine));
         kunci_process::spawn(async move {
@@ -160,7 +162,7 @@ impl BatchLoop {
         });
     }
 
-    /// `held` is dropped once the outcome of the entry is there.
+    /// Proposes the commands as one entry. `held` is dropped once the entry's outcome is known.
     async fn propose(&mut self, proposals: Vec<Proposal>, held: (OwnedSemaphorePermit, Option<Arc<()>>)) {
         // The time is read after the last command arrived, so no lease can end before its renewal came.
         let Some((in_flight, now)) = self.leadership.term.propose() else {
@@ -228,7 +230,7 @@ impl Weighted for Proposal {
     }
 }
 
-/// A range may look at thousands of names, and one without a small limit may read them all.
+/// The weight of a transaction on keys. A range read in it may look at thousands of names, or at all without a small limit.
 fn weight_of_transaction(transaction: &Transaction) -> usize {
     let of_ranges = transaction.operations().map(|operation| match operation {
         KeyOperation::Put(_) | KeyOperation::Delete(KeySelection::One(_)) => 0,

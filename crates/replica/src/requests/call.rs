@@ -2,6 +2,9 @@
 //!
 //! When a call ends early, its waiter is detached, and an undelivered grant is abandoned after the waiter grace. A delivered
 //! grant is never abandoned.
+//!
+//! A detached waiter is skipped, but keeps its place in the queue for the waiter grace, in which its client may call again. To
+//! abandon a grant is to end its lease early, because no client has seen it.
 
 use crate::leadership::term::LeaderPhase;
 use crate::log_answer::{LogAnswer, Refusal};
@@ -15,7 +18,7 @@ use kunci_types::{Attempt, Origin, Wait};
 use std::time::Duration;
 use tokio::sync::oneshot;
 
-/// A try-once that waited in the node for longer than this before it was proposed is refused.
+/// An acquire without a wait is refused if it sat in this node for longer than this before it could be proposed.
 const TRY_WITHIN: Duration = Duration::from_secs(2);
 /// The time until a command is proposed again after the node was overloaded.
 const AGAIN_AFTER: Duration = Duration::from_millis(100);
@@ -167,8 +170,8 @@ impl CallState {
         answer.map(CallOutcome::Final)
     }
 
-    /// The end of a term has ended the call, and the next takeover detaches its waiter. But if this node has taken over again,
-    /// the acquire may have come after that takeover, so the waiter is detached here.
+    /// Ends the call because the leader's term has ended. Normally the next leader's takeover detaches the waiter. But if this
+    /// node leads again, the acquire may have been applied after that takeover, so the waiter is detached here.
     async fn end_with_term(&mut self) -> Result<CallOutcome, Refusal> {
         if matches!(
             self.replica.parts.leadership.term.phase(),

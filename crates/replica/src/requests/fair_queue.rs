@@ -10,7 +10,7 @@ use std::collections::btree_map::Entry;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use tokio::sync::Notify;
 
-/// The source whose commands share one share of the queue: an authenticated caller, or else a network.
+/// Who sent a command: an authenticated caller, or else a network. Each source gets one share of the queue.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum CommandSource {
     Caller(CallerName),
@@ -46,10 +46,10 @@ struct QueuedItems<T> {
     items: BTreeMap<QueueTurn, (CommandSource, T)>,
     /// Only sources that have items.
     sources: BTreeMap<CommandSource, Backlog>,
-    /// Of all items.
+    /// The total weight of all items.
     weight: usize,
-    /// The start of the item that was taken last. A source without a backlog begins just after it, so that sources which come
-    /// and go can't keep the others waiting for ever.
+    /// The virtual start time of the item that was taken last. A source without a backlog begins just after it, so that sources
+    /// which come and go can't keep the others waiting for ever.
     last_start: u64,
     arrivals: u64,
     is_closed: bool,
@@ -58,7 +58,7 @@ struct QueuedItems<T> {
 /// The order in which items are taken.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct QueueTurn {
-    /// The start of its source's item before it, plus that item's weight.
+    /// The virtual start time: that of the previous item of the same source, plus that item's weight.
     start: u64,
     arrival: u64,
 }
@@ -91,8 +91,8 @@ impl<T: Weighted> FairQueue<T> {
         Self { waiting: Mutex::new(waiting), weight_max, more: Notify::new() }
     }
 
-    /// Adds an item, or gives it back. One source may take as much room as it leaves for all others. Clients that
-    /// prove no caller leave a quarter of the queue to proven callers and to the node's own commands.
+    /// Adds an item, or gives it back. One source may take as much room as it leaves for all others. Unauthenticated clients
+    /// leave a quarter of the queue to authenticated callers and to the node's own commands.
     pub(crate) fn push(&self, origin: &Origin, item: T) -> Result<(), (NotQueued, T)> {
         let source = CommandSource::of(origin);
         let mut waiting = self.lock();
@@ -156,7 +156,7 @@ impl<T: Weighted> FairQueue<T> {
         self.lock().items.len()
     }
 
-    /// From now on nothing is taken, and what waits is given back.
+    /// Closes the queue to new items, and returns those that were waiting.
     pub(crate) fn close(&self) -> Vec<T> {
         self.lock().is_closed = true;
         self.take(usize::MAX)

@@ -1,4 +1,4 @@
-//! Acquires that waited in this node for longer than their own wait.
+//! Handles late acquires: those whose timeout passed in this node's queue, before they could be proposed.
 //!
 //! Such an acquire times out without an entry in the log: under overload nearly all acquires are late, and the log should be
 //! left to those that aren't. If the table remembers the request, though, the acquire is proposed, however late, and gets its

@@ -40,16 +40,17 @@ impl Replica {
     }
 }
 
-/// The answers to commands that were gathered for an entry and that all would change nothing, such as tries on held locks.
+/// The answers to commands that were gathered for an entry and that all would change nothing, such as acquires without a wait
+/// (tries) on held locks.
 ///
-/// The batcher finds these, not the callers: a try must not pass the release that its client has sent just before.
+/// The batcher computes these, not each caller's task: a try must not overtake the release that its client has sent just before.
 pub(crate) struct UnchangedAnswers {
     replies: LogAnswer<Vec<Reply>>,
     is_time_due: bool,
 }
 
 impl UnchangedAnswers {
-    /// By the state as it is now; `None` when a command would change it.
+    /// Computes the answers from the current state; `None` if any command would change it.
     pub(crate) fn of(proposals: &[Proposal], machine: &Machine, term: &LeaderTerm) -> Option<Self> {
         let now = term.now()?;
         let mut answered = machine.answered(|table| {
@@ -70,7 +71,8 @@ impl UnchangedAnswers {
         self.is_time_due
     }
 
-    /// Gives the answers. `proved` must be of a proof that began after they were found: no other node led then.
+    /// Sends the answers. `proved` is the result of a check that this node leads, which must have begun after the answers were
+    /// computed.
     pub(crate) fn give(self, proposals: Vec<Proposal>, machine: &Machine, proved: Result<(), Refusal>) {
         if let Err(refusal) = proved {
             return proposals.into_iter().for_each(|proposal| proposal.refuse(machine, refusal));

@@ -15,7 +15,7 @@ pub struct AccessInForce {
 }
 
 impl AccessInForce {
-    /// As the table has it.
+    /// Copies the access rules and the rate limit from the table.
     pub fn of(table: &LockTable) -> Self {
         Self {
             state: table.access().clone(),

@@ -12,7 +12,7 @@ use tokio::sync::watch;
 
 /// How many events the ring keeps: a minute of 1,000 events a second, at some 20 MiB.
 const EVENTS_MAX: usize = 65_536;
-/// And how many bytes of the values of keys.
+/// How many bytes of key values the ring's events may hold together.
 const VALUE_BYTES_MAX: usize = 16 << 20;
 
 /// A watcher asked for events that are no longer kept.
@@ -92,7 +92,7 @@ impl Events {
         self.newest.send_modify(|_| {});
     }
 
-    /// The kept events of one resource and of the closures over it, the last `limit` of them, oldest first.
+    /// The last `limit` kept events of a resource and of the closures (maintenance blocks) that cover it, oldest first.
     pub(crate) fn history(&self, resource: &ResourceName, limit: usize) -> Vec<Event> {
         let of_resource = |event: &&Arc<Event>| match &event.kind {
             EventKind::Resource { resource: name, .. } => name == resource,
@@ -113,7 +113,7 @@ impl Events {
     pub(crate) fn watch(self: &Arc<Self>, after: Option<Revision>) -> Result<Watch, Compacted> {
         let newest = self.newest.subscribe();
         let ring = self.ring();
-        // Not by `newest`, which follows the ring: after a reset it is too old for a moment.
+        // Read the revision from the ring: `newest` is updated after the ring, so it is briefly stale after a reset.
         let after = after.unwrap_or_else(|| ring.events.back().map_or(ring.after, |event| event.revision));
         ring.next_after(after)?;
         Ok(Watch { events: Arc::clone(self), newest, after })
@@ -137,8 +137,9 @@ impl Ring {
         Ok(self.events.get(self.place_after(after)).cloned())
     }
 
-    /// Revisions grow by one at least, so only the last few events can be newer than a reader that keeps up. A search of the
-    /// whole ring would read a dozen events that aren't in the CPU cache.
+    /// The position in the ring of the first event after revision `after`. Each event raises the revision by at least one, so
+    /// only the last few need searching for a reader that keeps up. A search of the whole ring would read a dozen events that
+    /// aren't in the CPU cache.
     fn place_after(&self, after: Revision) -> usize {
         let newer_max =
             self.events.back().map_or(0, |newest| newest.revision.get().saturating_sub(after.get()));

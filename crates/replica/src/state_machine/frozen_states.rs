@@ -8,7 +8,7 @@ use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 use tokio::sync::Notify;
 
-/// The latest of those states that nobody has taken yet.
+/// The latest frozen state, until `next` takes it.
 pub(crate) struct FrozenStates {
     every_ms: u64,
     latest: Mutex<Option<(LogIndex, Snapshot)>>,

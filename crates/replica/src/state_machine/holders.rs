@@ -80,7 +80,7 @@ fn end(event: &Event) -> Option<(FencingToken, LeaseEndCause)> {
         ResourceChange::Expired { token }
         | ResourceChange::Forced { token, .. }
         | ResourceChange::Abandoned { token } => Some((*token, LeaseEndCause::Others)),
-        // Whoever has the lease id can transfer it, so the process that works under it may not know.
+        // Anyone with the lease id can transfer the lease, so the process that works under it may not know, and is notified.
         ResourceChange::Transferred { token, .. } => Some((*token, LeaseEndCause::Others)),
         ResourceChange::Queued
         | ResourceChange::Granted { .. }

@@ -57,16 +57,16 @@ impl LogLength {
     }
 }
 
-/// The bounds of a purge. Each index is that of the first entry after the named ones.
+/// The inputs for choosing the next purge.
 #[derive(Clone, Copy)]
 struct LogBounds {
     /// The index after the last purged entry.
     purged: u64,
     /// The index after the last entry that the snapshot covers.
     covered: u64,
-    /// How many entries that are covered stay.
+    /// How many entries stay in the log although the snapshot covers them.
     kept: u64,
-    /// How many leave it at a time, at least.
+    /// The fewest entries that one purge removes.
     purged_min: u64,
 }
 
@@ -92,7 +92,7 @@ mod tests {
             (purged, steps) = (upto + 1, steps + 1);
         }
         assert!(covered - kept - purged < PURGED_MIN, "{purged} is left behind");
-        // At 20 steps a second: in seconds, and so faster than the log grows.
+        // At 20 purges a second this takes under 4 s, so purging is faster than the log grows.
         assert!(steps < 80, "{steps}");
     }
 

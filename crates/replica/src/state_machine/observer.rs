@@ -23,8 +23,8 @@ pub trait Observer: fmt::Debug + Send + Sync {
     /// An entry was applied.
     fn applied(&self, seen: ObservedEntry);
 
-    /// Whether the commands of other leaders are shown too. If not, it gets those that this node has proposed, those that were
-    /// in the log at its start, and all changes of the members.
+    /// Whether the observer wants the commands of other leaders too. If not, it gets those that this node has proposed, those
+    /// that were in the log at the node's start, and all changes of the members.
     fn sees_other_leaders(&self) -> bool;
 
     /// An entry of another leader was applied, and isn't shown.
@@ -39,7 +39,8 @@ pub trait Observer: fmt::Debug + Send + Sync {
     /// A command that would change nothing was answered as a read: the log knows nothing of it.
     fn answered(&self, command: &Command, origin: &Origin, reply: &Reply);
 
-    /// A command was refused without being proposed: the log knows nothing of it. `None`: it came too late.
+    /// A command was refused without being proposed, so it isn't in the log. `why` is `None` if it timed out in this node's
+    /// queue.
     fn refused(&self, command: &Command, origin: &Origin, why: Option<Refusal>);
 }
 

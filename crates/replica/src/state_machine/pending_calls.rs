@@ -1,6 +1,6 @@
 //! Delivers applied answers to the calls that wait for them on this node.
 //!
-//! An attempt is registered before it is proposed, so that no answer can come too early.
+//! A call is registered before its acquire is proposed, so that no answer can come too early.
 
 use crate::log_answer::{LogAnswer, Refusal};
 use kunci_core::reply::{AcquireReply, WaiterAnswer};
@@ -36,7 +36,7 @@ impl PendingCalls {
         let mut calls = self.calls();
         for WaiterAnswer { attempt, reply } in answers {
             let Some(call) = calls.remove(&attempt) else { continue };
-            // A call that has just gone away finds its answer itself (see `call`).
+            // If the call has just been dropped, its cleanup learns the outcome itself (see `call`).
             drop(call.send(Ok(LogAnswer::placed(index, now, reply))));
         }
     }

@@ -57,7 +57,7 @@ pub struct BackupContents {
     pub leases: u64,
     /// Keys of Redis and etcd clients.
     pub keys: u64,
-    /// Closures in force.
+    /// Closures (maintenance blocks) in force.
     pub closures: usize,
     /// The number of callers in the access rules.
     pub callers: usize,
@@ -68,7 +68,7 @@ pub struct BackupContents {
 /// Why a file can't be restored.
 #[derive(Debug, thiserror::Error)]
 pub enum BackupError {
-    /// It is cut, changed, or something else.
+    /// The file is truncated, altered, or not a backup.
     #[error("it is no whole backup: {0}; use another copy, or an earlier backup")]
     Damaged(String),
     /// A release with another format wrote it.

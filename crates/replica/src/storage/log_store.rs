@@ -3,6 +3,8 @@
 //! Whatever it reports as synced is on disk.
 //!
 //! Every error from here is fatal to the node: the process ends with a message, and a restart recovers.
+//!
+//! A log has a "lost end" if it is shorter at a start than the disk had confirmed earlier.
 
 mod content;
 #[cfg(fuzzing)]
@@ -34,7 +36,7 @@ use tokio::sync::oneshot;
 pub(crate) use watch::LogWatch;
 use writer::OnSynced;
 
-/// An append waits for the disk when more bytes than this are in no file yet.
+/// An append waits for the disk when more bytes than this are buffered and not yet written to a file.
 const UNWRITTEN_BYTES_MAX: u64 = 16 << 20;
 
 /// How the log uses memory and disk.
@@ -208,7 +210,8 @@ impl LogStore {
         written.map_err(context("append entries to the log"))
     }
 
-    /// Notes the last committed entry, unless it is beyond the log, as after an installed snapshot, or no later one.
+    /// Notes the last committed entry, unless it is beyond the log's end (as after an installed snapshot) or no later than the
+    /// one already noted.
     ///
     /// The note only saves time: at the next start the entries up to it are applied without waiting for a leader. So it
     /// reaches the disk with the next record; a write of its own would cost every commit two more wake-ups of the writer.

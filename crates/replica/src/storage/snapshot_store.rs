@@ -47,7 +47,7 @@ struct SnapshotFolder {
 /// The snapshot files of a directory, newest first.
 struct FoundSnapshots {
     whole: Vec<SnapshotFile>,
-    /// With what is wrong.
+    /// The damaged files, each with what is wrong with it.
     damaged: Vec<(PathBuf, String)>,
 }
 
@@ -55,7 +55,7 @@ impl SnapshotStore {
     /// Opens the snapshots in `folder`: removes what a crash left half written, reads the newest ones
     /// completely, and chooses the newest whole one that, with the log behind index `purged`, leaves no gap.
     ///
-    /// A damaged file is set aside as `….damaged` when the log still covers it, and else refused.
+    /// A damaged file is set aside as `….damaged` if the log still has its entries. Otherwise opening fails.
     pub async fn open(
         folder: &Path,
         cluster_id: ClusterId,
@@ -131,7 +131,7 @@ impl SnapshotStore {
             Err(error) => Err(error),
         };
         if placed.is_err() {
-            // The next open removes it if this can't: a full disk should at least get its room back.
+            // Free the space at once, since the disk may be full. If this fails, the next `open` removes the file.
             drop(self.files().remove(&temporary));
         }
         placed
@@ -255,7 +255,7 @@ impl SnapshotStore {
     }
 }
 
-/// Syncs as it goes, so that what is left for the last sync is little.
+/// Writes a snapshot file, and syncs at intervals so that the last sync is short.
 async fn write_to<C: AsRef<[u8]>>(
     path: &Path,
     file: &Arc<dyn OpenFile>,

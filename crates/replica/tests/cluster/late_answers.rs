@@ -5,8 +5,8 @@ use kunci_harness::replica_cluster::{Cluster, Node, until};
 use std::time::Duration;
 use tokio::time::sleep;
 
-/// Checks guarantee S8: the followers may have elected another leader since they answered. The first answer commits an entry,
-/// and the library takes the second for an answer to its notice of that commit.
+/// Checks guarantee S8 (no stale reads): the followers may have elected another leader since they answered. The first answer
+/// commits an entry, and the consensus library mistakes the second for an answer to its later notice of that commit.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn answers_to_entries_from_before_a_read_do_not_prove_the_lead_for_it() {
     const STEP: Duration = Duration::from_millis(30);

@@ -26,7 +26,7 @@ async fn tokens(leader: &Replica, numbers: Range<u64>) -> Vec<u64> {
     tokens
 }
 
-/// The only follower stalls for longer than the library waits for it, and not as long as the leader does.
+/// The only follower stalls long enough that the library defers entries, but not so long that the leader gives up its quorum.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn no_entry_passes_one_that_was_put_off() {
     let mut cluster = Cluster::of(1).await;

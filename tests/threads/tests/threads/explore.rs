@@ -15,7 +15,7 @@ thread_local! {
     static INJECTED: Cell<Option<&'static str>> = const { Cell::new(None) };
 }
 
-/// Asked by the code that `build.rs` has put into the product's files.
+/// Whether the running test has turned on the race `name`. Called by the code that `build.rs` puts into the product's files.
 pub(crate) fn is_injected(name: &str) -> bool {
     INJECTED.get() == Some(name)
 }
@@ -39,7 +39,7 @@ pub(crate) fn holds(scenario: impl AsyncFn() + Copy + Send + Sync + 'static) {
 /// Fails unless the scenario fails with this race, with `words` in its message.
 pub(crate) fn finds(race: &Race, words: &str, scenario: impl AsyncFn() + Copy + Send + Sync + 'static) {
     let name = race.name;
-    // A failed run leaves its state in the thread.
+    // Use a new thread, because a failed run leaves its state behind in the thread that ran it.
     let explored = std::thread::spawn(move || {
         INJECTED.set(Some(name));
         holds(scenario);

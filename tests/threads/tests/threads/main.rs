@@ -18,7 +18,7 @@ mod stand_ins;
 use ::kunci_replica::raft_types;
 use stand_ins::*;
 
-/// Each file of the product as a module, in which the names of three crates mean those of `scheduled`.
+/// Declares each file of the product as a module, in which `std`, `tokio` and `kunci_process` mean the versions in `scheduled`.
 macro_rules! product_modules {
     ($($name:ident)*) => {$(
         #[allow(dead_code, unused_imports, unreachable_pub, clippy::all, reason = "checked in its own crate")]

@@ -58,7 +58,7 @@ impl Replica {
             .begin(RaftTerm::new(1), self.apply_after(0, vec![Command::TakeOver]).await);
     }
 
-    /// Applies an entry that passes the batcher, so many ms after the last one. Returns its time.
+    /// Applies an entry that bypasses the batcher, `ms` after the last entry. Returns its time.
     pub(crate) async fn apply_after(&self, ms: u64, commands: Vec<Command>) -> ClusterTime {
         let now = self.parts.machine.view(|state| state.table.now()).plus_ms(ms);
         self.agreement.write(own_entry(now, commands)).outcome().await.unwrap().replies.now

@@ -18,7 +18,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-/// As `Audit` does.
+/// Feeds the queue in the same way as the product's `Audit`.
 impl Observer for Queue {
     fn applied(&self, seen: ObservedEntry) {
         self.push_seen(seen);
@@ -42,7 +42,7 @@ impl Observer for Queue {
 /// What the writer has taken from the queue.
 #[derive(Debug, Default)]
 struct Written {
-    /// The entries that have a line or are named by a gap, in the order of those lines.
+    /// The entries that have an audit line, or that a line reports as missing, in the order of those lines.
     entries: Vec<u64>,
     lines: u64,
     missing: u64,

@@ -154,7 +154,7 @@ async fn a_try_is_sent_right_after_a_release() {
     replica.grant(1).await;
 
     let _released = replica.send(release(1)).unwrap();
-    // In the entry of the release, the try couldn't pass it.
+    // Wait until the batcher has taken the release: within one entry, the acquire couldn't overtake it.
     while replica.batcher.queued() != (0, 0) {
         shuttle::future::yield_now().await;
     }
@@ -195,7 +195,7 @@ fn a_release_does_not_pass_the_renewal_that_was_sent_before_it() {
     });
 }
 
-/// A late acquire that the table remembers goes back into the queue, from the task of an entry.
+/// An acquire whose timeout passed in the queue is queued again if the table remembers its request. An entry's task does that.
 #[test]
 fn a_late_acquire_is_answered_from_the_table_if_that_remembers_it() {
     holds(async || {

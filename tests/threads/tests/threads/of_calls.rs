@@ -78,7 +78,7 @@ fn a_call_that_an_earlier_term_has_ended_leaves_no_attached_waiter() {
         let machine = Arc::clone(&replica.parts.machine);
         drop(replica);
         all_tasks_ended().await;
-        // A new leader counts every waiter as attached for a while.
+        // A new leader treats every waiter's client as connected (attached) for a while.
         let mut table = machine.view(|state| state.table.clone());
         table.apply(&Entry::new(table.now().plus_ms(2_000), Vec::new()));
         let queue = table.view().queue(&resource());

@@ -7,9 +7,9 @@ use rand::rngs::Xoshiro256PlusPlus;
 use rand::{RngExt, SeedableRng};
 use shuttle::scheduler::{Schedule, Scheduler, Task, TaskId};
 
-/// Each run draws one: a thread stalls at one of so many steps.
+/// Each run picks one of these numbers n. At each step, the running thread then stalls with a chance of 1 in n.
 const STALL_EVERY: [u32; 3] = [3, 8, 32];
-/// One of so many stalls ends before one that began after it.
+/// Normally the thread that stalled last resumes first. With a chance of 1 in this number, a random one resumes instead.
 const OUT_OF_TURN_EVERY: u32 = 2;
 
 pub(crate) struct Stalls {
@@ -47,7 +47,7 @@ impl Scheduler for Stalls {
         is_yielding: bool,
     ) -> Option<TaskId> {
         if is_yielding {
-            // It sleeps in a loop until another thread has done something.
+            // The thread is spinning until another thread has done something, so all stalls end.
             self.stalled.clear();
         } else if self.random.random_ratio(1, self.stall_every) {
             self.stalled.extend(current);

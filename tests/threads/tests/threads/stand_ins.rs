@@ -73,7 +73,7 @@ pub(crate) mod replica_parts {
     }
 }
 
-/// Its methods are the product's, but for one.
+/// A `Replica` with the product's methods, except for `check_proposed`.
 #[allow(unused_imports, unreachable_pub, reason = "checked in its own crate")]
 pub(crate) mod replica {
     use crate::agreement::Agreement;
@@ -142,12 +142,12 @@ pub(crate) mod config {
     pub(crate) use ::kunci_replica::{BatchLimits, ReplicaConfig};
 }
 
-/// What the audit log's queue takes from that crate is in this one here.
+/// Stands in for the crate `kunci_replica`, from which the audit log's queue imports the observer's types.
 pub(crate) mod kunci_replica {
     pub(crate) use crate::observer::*;
 }
 
-/// What the audit log's queue needs of an error.
+/// The part of a denied call's record that the audit log's queue uses.
 pub(crate) mod denied {
     #[derive(Debug)]
     pub(crate) struct Denied {

@@ -1,4 +1,6 @@
-//! The rules of promotion, one by one.
+//! Tests the rules by which a node of a priority cluster takes the lead and steps down.
+//!
+//! A block is a range of fencing tokens that belongs to one node.
 
 use super::*;
 
@@ -52,7 +54,7 @@ impl Scene {
         self.facts.others.0.insert(id(other), Sighting::Heard(standing));
     }
 
-    /// The first change within so many ms, with a disk that takes no time.
+    /// The first change of leadership that the node decides within `ms`, with a disk that takes no time.
     fn within(&mut self, ms: u64) -> Option<LeadChange> {
         (0..=ms).find_map(|passed| {
             self.facts.now += Duration::from_millis(passed.min(1));
@@ -112,7 +114,7 @@ fn a_node_that_has_started_listens_for_two_seconds_unless_it_hears_all() {
     }
 }
 
-/// Checks guarantee P1.
+/// Checks guarantee P1: no token is granted twice.
 #[test]
 fn a_block_is_used_only_when_it_is_on_disk_and_the_others_have_it_or_had_their_time() {
     let mut scene = Scene::of(2, &[(1, Sighting::Ended), (3, living(FOLLOWER))]);
@@ -127,7 +129,7 @@ fn a_block_is_used_only_when_it_is_on_disk_and_the_others_have_it_or_had_their_t
     assert_eq!(scene.within(0), Some(LeadChange::TakeOver(Block(10))));
 }
 
-/// Checks guarantee P2.
+/// Checks guarantee P2: a new leader's tokens exceed all that the nodes which it hears could have granted.
 #[test]
 fn a_block_is_above_all_that_any_other_node_has_heard_of() {
     let mut scene = Scene::of(2, &[(1, Sighting::Ended)]);
@@ -136,7 +138,7 @@ fn a_block_is_above_all_that_any_other_node_has_heard_of() {
     assert_eq!(scene.within(100), Some(LeadChange::TakeOver(Block(26))));
 }
 
-/// So a restart of all loses nothing, whichever node was down for longest.
+/// This is why a restart of all nodes loses nothing, whichever node was down for longest.
 #[test]
 fn the_next_leader_first_fetches_the_entries_that_another_node_has_beyond_its_own() {
     let mut scene = Scene::of(2, &[(1, Sighting::Ended)]);
@@ -158,7 +160,7 @@ fn the_last_entries_of_a_dead_leader_are_read_before_anybody_leads() {
     assert_eq!(scene.promotion.standing(&scene.facts).hears, Some(id(1)));
 }
 
-/// Checks guarantee P1.
+/// Checks guarantee P1: no token is granted twice.
 #[test]
 fn a_node_without_a_state_never_leads_and_gets_one_only_after_it_has_gone_ahead() {
     let mut scene = Scene::of(1, &[(2, Sighting::Ended)]);
@@ -172,7 +174,7 @@ fn a_node_without_a_state_never_leads_and_gets_one_only_after_it_has_gone_ahead(
     assert_eq!(scene.exchange(), Some(Exchange::Follow(id(2))));
 }
 
-/// Checks guarantee P5.
+/// Checks guarantee P5: every acknowledged change survives a hand-over.
 #[test]
 fn a_successor_takes_over_once_it_has_the_last_entry() {
     let last = Block(9).first_index().next();
@@ -199,7 +201,7 @@ fn a_leader_whose_successor_leads_follows_it_without_a_merge() {
     );
 }
 
-/// Checks guarantee P7.
+/// Checks guarantee P7: after a partition heals, all nodes follow one leader.
 #[test]
 fn of_two_leaders_the_later_one_steps_down_and_follows_after_its_merge() {
     let mut scene = Scene::leading();

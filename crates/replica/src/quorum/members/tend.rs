@@ -15,20 +15,20 @@ use std::time::Duration;
 
 /// How often a leader checks whether a membership change is due.
 const TEND_EVERY: Duration = Duration::from_millis(250);
-/// A learner that lacks at most this many entries has caught up. Its own entries are compared, since the library can report a
-/// learner without any as ready.
+/// A learner that lacks at most this many entries has caught up. The leader compares log indexes itself, because the consensus
+/// library can report a learner without any entries as ready.
 const CAUGHT_UP_LAG: u64 = 10;
 
 impl Quorum {
-    /// The one change that is due by itself, if any: a half-done one to be finished, a learner that has caught up, a
-    /// member that has moved.
+    /// The next change to make, if any: finish a half-done change, promote a learner that has caught up, or record a member's new
+    /// address.
     fn due_change(&self) -> Option<ChangeMembers<NodeId, Member>> {
         let membership = self.membership();
         if !membership.is_committed {
             return None;
         }
         if membership.is_joint {
-            // Its leader died between the two steps.
+            // A change of the voters takes two steps, and the leader that began this one died between them.
             return Some(ChangeMembers::ReplaceAllVoters(membership.voters));
         }
         self.due_promotion(&membership).or_else(|| self.due_move(&membership))
@@ -75,7 +75,7 @@ impl Quorum {
         let Some(change) = self.due_change() else { return };
         let leaves = matches!(&change, ChangeMembers::Batch(changes)
             if changes.iter().any(|change| matches!(change, ChangeMembers::ReplaceAllVoters(voters) if !voters.contains(&self.parts.me.node_id))));
-        // A leader that is to be replaced lets another one do it.
+        // A leader that is being replaced hands leadership over, and the next leader makes the change.
         let done = if leaves { self.hand_over(None).await.map(drop) } else { self.change(change).await };
         if let Err(refused) = done {
             tracing::warn!(%refused, "a change of the members is due and can't be made now");

@@ -35,14 +35,14 @@ use std::time::Duration;
 /// soon.
 const RETRY_FIRST: Duration = Duration::from_millis(20);
 const RETRY_LAST: Duration = Duration::from_millis(50);
-/// The same for snapshots: trying again may mean to send all of it again.
+/// The longest backoff for snapshots. It is longer, because a retry may send the whole snapshot again.
 const SNAPSHOT_RETRY_LAST: Duration = Duration::from_secs(5);
 
 /// Makes the library's clients.
 pub(crate) struct PeerNetworks {
     dialer: Dialer,
     peer_requests: PeerRequests,
-    /// What the members answer to these clients.
+    /// Records the members' answers to these clients, which prove that this node still leads.
     pub(crate) confirmations: Confirmations,
 }
 
@@ -115,7 +115,7 @@ impl NetBackoff<TypeConfig> for PeerClient {
     }
 }
 
-/// Doubles from the first wait to the last one, and goes on with that.
+/// The backoff times: they double from `RETRY_FIRST` up to `last`, and then stay there.
 fn waits(last: Duration) -> impl Iterator<Item = Duration> {
     iter::successors(Some(RETRY_FIRST), move |wait| Some((*wait * 2).min(last)))
 }

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use tokio::sync::watch;
 
-/// When a request was sent, or a proof began: in which term, and after how many proofs.
+/// The moment at which a request was sent or a proof began, given as the term and the number of proofs begun so far.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct ProofRound {
     term: RaftTerm,
@@ -46,7 +46,8 @@ impl Confirmations {
         });
     }
 
-    /// Waits until most of each set of `voters` have confirmed the proof; `me` needn't.
+    /// Waits until a majority of each set of `voters` has answered a request that was sent after `proof` began. `me` counts as
+    /// having answered.
     pub(crate) async fn confirmed(&self, proof: ProofRound, me: NodeId, voters: &[BTreeSet<NodeId>]) {
         let counts = |round: &ProofRound| round.term == proof.term && round.proofs >= proof.proofs;
         let has_quorum = |answered: &BTreeMap<NodeId, ProofRound>| {

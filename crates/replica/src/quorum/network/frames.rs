@@ -33,9 +33,9 @@ pub(super) const REFUSED: u8 = 255;
 pub(super) const ANSWER_BYTES_MAX: usize = 64 << 10;
 /// The most bytes of a question or its answer: a report names every member.
 pub(super) const ASK_BYTES_MAX: usize = 1 << 20;
-/// Requests of one connection that may wait for their answers.
+/// The most requests of one connection that may wait for their answers.
 pub(super) const IN_FLIGHT_MAX: usize = 64;
-/// Bytes of such requests; one request alone may have more.
+/// The most bytes of those waiting requests together. A single request may be larger.
 pub(super) const IN_FLIGHT_BYTES_MAX: usize = 16 << 20;
 /// A connection that is idle for this long is closed. Its owner opens another when it needs one.
 pub(super) const IDLE_MAX: Duration = Duration::from_secs(60);
@@ -108,7 +108,7 @@ pub(super) fn check_append(from: NodeId, request: &AppendEntriesRequest<TypeConf
     check_term(from, &request.vote, before)
 }
 
-/// Whether a leader may have an entry: none is of a later term than its own.
+/// Checks that the entry `last` isn't from a later term than that of the leader that sent it.
 ///
 /// # Errors
 /// Says which entry of which term.

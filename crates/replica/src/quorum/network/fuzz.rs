@@ -25,7 +25,7 @@ pub fn stream(bytes: &[u8]) {
     }
 }
 
-/// The body of a frame, as each purpose would read it. The kind says which.
+/// Decodes the body of a frame as each type of connection would. `kind` selects the message type.
 pub fn body(kind: u8, body: &[u8]) {
     let frame = Frame { kind, body: Bytes::copy_from_slice(body) };
     match kind {
@@ -57,7 +57,7 @@ fn tagged<T: Serialize + DeserializeOwned>(frame: &Frame) -> Option<T> {
     read(&untag(frame).ok()?.1)
 }
 
-/// Reads a value, and the same again from what it is written as.
+/// Decodes a value, encodes it, and decodes it again.
 fn read<T: Serialize + DeserializeOwned>(frame: &Frame) -> Option<T> {
     let value: T = frame.value().ok()?;
     let written = Frame::holding(frame.kind, &value).ok()?;

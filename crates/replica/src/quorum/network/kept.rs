@@ -23,7 +23,8 @@ use tokio::io::AsyncReadExt as _;
 
 const NODE: NodeId = NodeId::new(2);
 
-/// The file with this name of each release. With `KEEP_RELEASE`, that of this release gets `bytes` first.
+/// The paths of the file `name` that was saved for each release. With `KEEP_RELEASE`, this release's file is first written from
+/// `bytes`.
 fn kept_files(name: &str, bytes: &[u8]) -> Vec<PathBuf> {
     if let Some(release) = releases::to_write() {
         std::fs::write(release.join("frames").join(name), bytes).unwrap();

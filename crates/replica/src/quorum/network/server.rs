@@ -31,7 +31,7 @@ pub(crate) struct RaftServer {
     pub(super) succession: Succession,
     pub(super) abstention: Abstention,
     pub(super) on_report: OnReport,
-    /// The snapshot that is coming in. One for the node, whatever number of connections there is.
+    /// The snapshot that is being received. The node has only one, however many connections there are.
     pub(super) half_received: PartialSnapshot,
 }
 
@@ -56,7 +56,7 @@ pub(super) enum ServeError {
     /// The connection broke, or what came can't be read.
     #[error("{0}")]
     Io(#[from] io::Error),
-    /// Nothing came.
+    /// The connection was idle for too long.
     #[error("nothing came for long")]
     Idle,
     /// The other end violated the protocol.
@@ -67,7 +67,7 @@ pub(super) enum ServeError {
     Stopped(String),
 }
 
-/// Serves one connection of the purposes append, ask and snapshot until it ends.
+/// Serves one `append`, `ask` or `snapshot` connection until it ends.
 pub(crate) async fn serve(host: RaftServer, incoming: Incoming) {
     let Incoming { from, purpose, connection } = incoming;
     let ended = match purpose {

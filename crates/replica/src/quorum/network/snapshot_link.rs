@@ -36,23 +36,23 @@ pub(super) const PIECE_BYTES: usize = 1 << 20;
 pub(super) const WINDOW_BYTES: u64 = 4 << 20;
 /// The most bytes of a frame. An offer holds the membership, a piece its offset.
 const BYTES_MAX: usize = PIECE_BYTES + (1 << 10);
-/// How often the receiver says that it works.
+/// How often the receiver sends `WORKING`.
 const WORKING_EVERY: Duration = Duration::from_millis(400);
-/// A receiver that is silent for this long has missed five notices, and counts as gone.
+/// A receiver that is silent for this long has missed five `WORKING` messages, and counts as gone.
 const SILENT_MAX: Duration = Duration::from_secs(2);
 /// How long the receiver waits for the next piece. A sender that lives sends one as soon as it may.
 const PIECE_WITHIN: Duration = Duration::from_secs(30);
-/// How long what was received of a broken transfer is kept.
+/// How long the receiver keeps the partial file of a broken transfer.
 const HALF_KEPT_FOR: Duration = Duration::from_secs(60);
 
 pub(super) const OFFER: u8 = 1;
 pub(super) const PIECE: u8 = 2;
 pub(super) const ANSWER: u8 = 3;
 
-/// What the sender has.
+/// The sender's first message, which describes the snapshot.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct SnapshotOffer {
-    /// Of the leader that sends it.
+    /// The vote of the leader that sends the snapshot.
     pub(super) vote: Vote,
     pub(super) meta: SnapshotMeta,
     /// Bytes of the file.

@@ -12,10 +12,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::Path;
 
-/// How far a restored cluster is ahead of its backup, whatever the clocks say.
+/// The least number of revisions that a restored cluster skips, whatever the backup's age.
 const REVISIONS_AHEAD: u64 = 1 << 40;
-/// More than a cluster can use, for each millisecond of the backup's age. So a cluster that is restored later from the same
-/// backup is ahead of one that was restored earlier.
+/// The further revisions skipped for each millisecond of the backup's age: more than a cluster can use. So a cluster that is
+/// restored later from the same backup is ahead of one that was restored earlier.
 const REVISIONS_PER_MS: u64 = 1_000;
 
 /// What an operator may choose.
@@ -25,7 +25,7 @@ pub struct RestoreOptions {
     pub agreement: AgreementName,
     /// Every token is to be larger than this too.
     pub token_floor: Option<Revision>,
-    /// How long nothing is granted; without it, [`LockTable::close_after_restore`].
+    /// How long the new cluster grants nothing. The default is [`LockTable::close_after_restore`].
     pub close_for: Option<CloseFor>,
 }
 

@@ -135,7 +135,7 @@ pub enum FolderError {
     Diverged {
         /// The directory.
         folder: PathBuf,
-        /// At which index, and from whom.
+        /// At which log index the state differed, and from which members.
         what: String,
     },
 
@@ -156,7 +156,7 @@ pub enum FolderError {
     /// A file operation failed.
     #[error("{what} {}: {source}", path.display())]
     Io {
-        /// Verb and object.
+        /// The operation that failed, such as "read log file".
         what: &'static str,
         /// The file or directory.
         path: PathBuf,

@@ -27,7 +27,7 @@ impl DataFolder {
         make_folder(files, path)?;
         check_is_empty(files, path, &[OF_FILE_SYSTEM])?;
         let lock = FolderLock::take(files, path)?;
-        // Another process may have come and gone before the lock was taken.
+        // Check again: another process may have filled the directory before the lock was taken.
         check_is_empty(files, path, &[OF_FILE_SYSTEM, "lock"])?;
         private::close(files, path);
         let folder = Self { files: Arc::clone(&disk), path: path.to_owned(), identity, _lock: lock };

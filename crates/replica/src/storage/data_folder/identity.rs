@@ -19,7 +19,7 @@ pub(crate) fn draw_cluster_id(folder: &Path) -> Result<ClusterId, FolderError> {
     ClusterId::random().map_err(doing("draw a cluster id for", folder))
 }
 
-/// Which node of which cluster this is, and whether it ever took part.
+/// Which node of which cluster this is, and whether the node has ever voted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Identity {
     /// The cluster.
@@ -126,8 +126,8 @@ impl Started {
         Self { files, folder: folder.to_owned(), identity: Mutex::new(identity) }
     }
 
-    /// Writes the note unless it is there. To be called after the vote is on disk: a crash in between leaves
-    /// a vote without a note, which is harmless, and never a note without a vote.
+    /// Records that the node has voted, unless the file already says so. Call this after the vote is on disk: a crash in between
+    /// then leaves a vote without the record, which is harmless, and never the record without a vote.
     pub(crate) async fn note(&self) -> Result<(), FolderError> {
         let mut identity = self.identity.lock().await;
         if !identity.has_started {

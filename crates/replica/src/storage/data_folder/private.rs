@@ -41,8 +41,8 @@ fn try_close(files: &dyn Files, folder: &Path) -> io::Result<bool> {
             }
         }
     }
-    // A directory with files of others stays readable to them; the node's own files are private by now. The same holds for the
-    // root of a volume that belongs to another account.
+    // The directory itself stays readable if it holds other people's files, or is the root of a volume that another account owns.
+    // The node's own files are private by now.
     if there.iter().all(|path| is_expected(path)) {
         was_open |= files.make_private(folder).unwrap_or(false);
     }

@@ -6,14 +6,14 @@ use crate::raft_types::{Entry, LogId};
 use std::collections::VecDeque;
 use std::io;
 
-/// What an entry in memory takes beside the bytes of its record, about.
+/// The approximate memory that a cached entry takes beyond the bytes of its record.
 const CACHED_ENTRY_BYTES: u64 = 128;
 
 /// Where the record of an entry is.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct EntryPlace {
     pub(super) id: LogId,
-    /// Its bytes in the log, counted over all files that there ever were.
+    /// The record's byte offset in the log, counted over all files, also removed ones.
     pub(super) start: u64,
     pub(super) end: u64,
 }
@@ -97,7 +97,8 @@ impl LogContent {
         }
     }
 
-    /// Makes `last` the last entry. Either the places end with it afterwards, or there are none.
+    /// Makes `last` the last entry, and drops the positions and cached entries after it: all of them, if `last` isn't in
+    /// `places`.
     fn end_at(&mut self, last: Option<LogId>) {
         self.ends.last = last;
         while let Some(place) = self.places.pop_back_if(|place| Some(place.id) != last) {
@@ -130,14 +131,14 @@ impl LogContent {
         found.into_iter().chain(self.ends.purged).find(|id| id.index == index)
     }
 
-    /// How many places are before an index.
+    /// How many entries in `places` come before an index.
     fn before(&self, index: u64) -> usize {
         let first = self.places.front().map_or(0, |first| first.id.index);
         usize::try_from(index.saturating_sub(first)).unwrap_or(usize::MAX).min(self.places.len())
     }
 
-    /// The entries from `from` until before `until`, stopping at the one that reaches `bytes_max`: the places of the first
-    /// ones, which are only in files, and the others.
+    /// The entries from `from` until before `until`, stopping at the one that reaches `bytes_max`. Returns the positions of those
+    /// that must be read from files, and then the cached ones.
     pub(super) fn range(&self, from: u64, until: u64, bytes_max: u64) -> (Vec<EntryPlace>, Vec<Entry>) {
         let (mut in_files, mut cached, mut bytes) = (Vec::new(), Vec::new(), 0);
         for at in self.before(from)..self.before(until) {

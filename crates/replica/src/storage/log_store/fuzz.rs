@@ -21,7 +21,7 @@ pub fn log_file(bytes: &[u8]) {
     assert!(replayed.is_err() || replayed.is_ok_and(|records| records as u64 == found.records));
 }
 
-/// As [`log_file`], of one record to which the checksums are added that random input would never get right.
+/// As [`log_file`], for one record to which valid checksums are added, since random input would never get them right.
 pub fn sealed_record(bytes: &[u8]) {
     let mut record = bytes.to_vec();
     let header = ENTRY_PREFIX_BYTES..ENTRY_PREFIX_BYTES + PAYLOAD_HEADER_BYTES;

@@ -25,14 +25,14 @@ pub(super) struct Log {
     /// The files before the current one, oldest first.
     full: VecDeque<FullFile>,
     current: CurrentFile,
-    /// The end that the disk had confirmed and lost, until the log has reached it again.
+    /// If the disk has lost synced records: where the log had ended. Kept until the log has reached that end again.
     lost: Option<SyncedEnd>,
     pub(super) writer: LogWriter,
 }
 
 struct FullFile {
     start: u64,
-    /// The last entry of the log at its end.
+    /// The log's last entry when this file became full.
     last: Option<LogId>,
 }
 
@@ -40,7 +40,7 @@ struct FullFile {
 #[derive(Default)]
 struct CurrentFile {
     start: u64,
-    /// Of the whole log.
+    /// The byte offset at which the whole log ends.
     end: u64,
     records: usize,
     /// Its last bytes, which the writer hasn't got yet.
@@ -48,7 +48,8 @@ struct CurrentFile {
 }
 
 impl Log {
-    /// Opens the log in `folder`, all of which is whole and on disk. `lost` is an end that it lacks.
+    /// Opens the log in `folder`, whose records are all whole and on disk. `lost` is its earlier end, if the disk lost synced
+    /// records.
     pub(super) async fn open(
         disk: &Arc<dyn Files>,
         folder: &Path,
@@ -109,7 +110,7 @@ impl Log {
     pub(super) fn write(&mut self, record: Record) -> io::Result<()> {
         self.content.check(&record)?;
         #[cfg(kunci_inject)]
-        // The bug still writes the first vote, because a node that has voted refuses to start without one.
+        // The injected bug still writes the first vote, because a node that has voted refuses to start without one.
         if let (Record::Vote(vote), Some(saved)) = (&record, &mut self.content.ends.vote)
             && crate::injected::is(crate::injected::Bug::VoteForgotten)
         {

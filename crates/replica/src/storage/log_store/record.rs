@@ -111,7 +111,7 @@ impl Record {
         };
         let length = bytes.len() - from.0.len();
         let expected = u64::from(crc32fast::hash(&bytes[..length]));
-        // As far as it is there: a damaged record that lacks its last byte is still damaged.
+        // Compare as much of the checksum as is there: a damaged record that lacks its last byte is still damaged.
         if from.0.iter().zip(expected.to_be_bytes()).any(|(found, expected)| *found != expected) {
             return Err(damaged(format!("record doesn't have its checksum {expected:08x}")));
         }
@@ -125,7 +125,7 @@ pub(super) fn may_be_record(bytes: &[u8]) -> bool {
     bytes.first_chunk().is_some_and(|found| u32::from_be_bytes(*found) <= TYPE_CHECKPOINT)
 }
 
-/// Whether this is the beginning of an entry whose header is sound and asks for more than is there.
+/// Whether the bytes begin with an entry whose header is valid, but gives a length beyond the end of the bytes.
 pub(super) fn is_short_entry(bytes: &[u8]) -> bool {
     let header = RecordReader(bytes.get(ENTRY_PREFIX_BYTES..).unwrap_or_default()).payload_header();
     let around = ENTRY_PREFIX_BYTES + PAYLOAD_HEADER_BYTES + CHECKSUM_BYTES;

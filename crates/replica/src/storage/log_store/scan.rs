@@ -28,7 +28,7 @@ use std::path::{Path, PathBuf};
 pub(super) const BLOCK_BYTES: u64 = 4096;
 /// The smallest piece that a disk writes whole or not at all.
 const SECTOR_BYTES: usize = 512;
-/// Where fewer bytes of a record are zeros, they may be what was written: it begins with its type, a small number.
+/// The fewest zeros that count as unwritten space. Fewer may be real content: a record begins with its type, a small number.
 const ZEROS_MIN: usize = 4;
 /// Records whose length isn't protected by a header checksum are shorter than this.
 const SHORT_RECORD_BYTES_MAX: usize = 256;
@@ -150,7 +150,7 @@ impl LogScan {
         Ok(scan)
     }
 
-    /// The end that the disk had confirmed, if the log lacks it: since the last start, or since an earlier one.
+    /// The end that the disk had confirmed, if the log is now shorter. The loss may date from before an earlier start.
     pub(super) fn lost_end(&self) -> Option<SyncedEnd> {
         self.synced?.lost_at(self.end)
     }
@@ -293,9 +293,9 @@ fn without_unwritten_end(tail: &[u8]) -> &[u8] {
     if zeros < ZEROS_MIN { tail } else { &tail[..tail.len() - zeros] }
 }
 
-/// A flipped bit can make a whole last record look short: in its type, in the flag of an optional field, or in the last byte
-/// of its checksum, if that becomes zero. Flip each such bit back: what then is a record with all `written` bytes was whole
-/// all along.
+/// Whether flipping one bit makes the bytes at `at` a whole record of at least `written` bytes. The record is then damaged, not
+/// unfinished. A flipped bit can make a last record look short if it is in the type, in the flag of an optional field, or turns
+/// the last byte of the checksum into zero.
 fn is_one_bit_from_whole(file: &[u8], at: usize, written: usize) -> bool {
     let mut bytes = file[at..file.len().min(at + written + ZEROS_MIN)].to_vec();
     let from = if written > SHORT_RECORD_BYTES_MAX { written } else { 0 };

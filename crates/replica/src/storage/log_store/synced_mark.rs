@@ -31,12 +31,12 @@ pub(super) struct SyncedEnd {
     pub(super) vote: Option<Vote>,
     /// The last entry.
     pub(super) last: Option<LogId>,
-    /// Whether the vote or the last entry is from a lost end, and the log hasn't reached it again.
+    /// Whether the vote or the last entry comes from synced records that the disk lost, and that the log hasn't regained.
     is_lost: bool,
 }
 
 impl SyncedEnd {
-    /// The end of a log at `position`. It keeps what the log still lacks of an end that was `lost`.
+    /// The end of a log at `position`. If the disk has `lost` a later vote or entry, that one is kept instead.
     pub(super) fn at(position: u64, LogEnds { vote, last, .. }: LogEnds, lost: Option<Self>) -> Self {
         let lost_vote = lost.and_then(|lost| lost.vote).filter(|lost| Some(*lost) > vote);
         let lost_last = lost.and_then(|lost| lost.last).filter(|lost| Some(*lost) > last);

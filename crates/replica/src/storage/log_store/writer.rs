@@ -23,7 +23,7 @@ use tokio::sync::watch;
 
 /// A command to the writer.
 pub(super) enum WriterCommand {
-    /// Append these bytes, and sync. The log has this end then.
+    /// Append these bytes, and sync. The `SyncedEnd` is the log's end afterwards.
     Write(Vec<u8>, SyncedEnd, Option<OnSynced>),
     /// Make this file, and write to it from now on.
     Begin(LogFile),
@@ -112,7 +112,7 @@ impl LogWriter {
                         return;
                     }
                 }
-                // If this fails, the next start does it.
+                // If this fails, the next start cuts the padding.
                 drop(writer.cut_padding());
             };
             let thread = std::thread::Builder::new().name("log-writer".to_owned()).spawn(run);
@@ -212,7 +212,7 @@ impl Writing {
         if !bytes.is_empty() {
             self.file.append(bytes).map_err(doing("write log file", &self.current.path))?;
             self.written.store(end, Ordering::Release);
-            // After a long write, the next one will hardly fit into the rest of the block.
+            // Pad only after a short write. After a long one, the next write is unlikely to fit into the rest of the block.
             if self.file_bytes() > self.padded_to && is_short(bytes) {
                 self.padded_to = self.file_bytes().next_multiple_of(BLOCK_BYTES);
                 self.file.pad(self.padded_to).map_err(doing("pad log file", &self.current.path))?;

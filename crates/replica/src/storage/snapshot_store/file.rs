@@ -153,7 +153,7 @@ impl Read for FileReader {
     }
 }
 
-/// Writes behind what is in a file.
+/// Appends to a file.
 pub(super) struct FileWriter(pub(super) Arc<dyn OpenFile>);
 
 impl io::Write for FileWriter {

@@ -137,7 +137,7 @@ impl<R: Read, H: FileHeader> SnapshotReader<R, H> {
         if crc32fast::hash(&bytes) != u32::from_be_bytes(checksum) {
             return Err(damaged("the checksum of its header doesn't fit"));
         }
-        // After the checksum, so that a damaged format isn't taken for a later one.
+        // The version is checked after the checksum, so that a damaged version number isn't mistaken for a later format.
         if format != SNAPSHOT_FORMAT {
             let text = format!("it has format {format}, this version reads format {SNAPSHOT_FORMAT}");
             return Err(io::Error::new(io::ErrorKind::Unsupported, text));
@@ -184,7 +184,7 @@ impl<R: Read, H: FileHeader> SnapshotReader<R, H> {
 
     fn check_trailer(&mut self) -> io::Result<()> {
         let expected = trailer(self.chunks, self.body_bytes, self.body_checksum.clone().finalize());
-        // Its first four bytes, the zero length, are read.
+        // The trailer's first four bytes, the zero length, have been read already.
         let mut found = vec![0; expected.len() - 4];
         read_exact(&mut self.from, &mut found, "trailer")?;
         if found != expected[4..] {

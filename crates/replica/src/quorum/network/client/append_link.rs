@@ -30,7 +30,7 @@ const SLOW_BYTES_PER_MILLI: usize = 4 << 10;
 
 type Request = AppendEntriesRequest<TypeConfig>;
 
-/// One kept connection to a member, made when it is needed.
+/// One persistent connection to a member, opened on first use.
 pub(super) struct AppendLink {
     dialer: Dialer,
     to: NodeId,
@@ -41,7 +41,7 @@ pub(super) struct AppendLink {
 
 enum LinkState {
     Down,
-    /// Outlives the stream that began it: a heartbeat has less time than a handshake with a distant node may take.
+    /// The attempt outlives the stream that began it, because a handshake with a distant node may take longer than a heartbeat.
     Connecting(BoxFuture<'static, Result<PeerConnection, DialError>>),
     Up(OpenLink),
 }
@@ -53,7 +53,7 @@ struct OpenLink {
     owed: VecDeque<PendingAnswer>,
     owed_bytes: usize,
     next_number: u64,
-    /// When the last answer came, or else the oldest of these requests went out.
+    /// When the last answer came, or else when the oldest request in `owed` was sent.
     progress: Instant,
     /// Set while a frame is being written. If the write is cancelled, the frame is only partly sent.
     is_writing: bool,
@@ -76,7 +76,7 @@ pub(super) enum Broken {
     Closed,
     #[error("the member refuses entries: {0}")]
     Refused(String),
-    /// For this long.
+    /// The member sent nothing for this long.
     #[error("the member has owed an answer for {0:?}")]
     Silent(Duration),
 }
@@ -143,7 +143,7 @@ impl AppendLink {
 
     /// The connection, made if need be. If this is cancelled, the next call continues the same attempt.
     async fn connected(&mut self) -> Result<&mut OpenLink, Broken> {
-        // A connection attempt that an earlier stream began may have failed since, so it doesn't count as a try.
+        // If an attempt that an earlier stream began fails, try once more: its failure may be old.
         let mut may_go_on = matches!(self.state, LinkState::Connecting(_));
         if matches!(self.state, LinkState::Down) {
             self.begin();
@@ -223,7 +223,7 @@ impl OpenLink {
         Ok(())
     }
 
-    /// The next answer, with the round of its request.
+    /// The next answer, with the `ProofRound` in which its request was sent. That says which proofs of leadership it counts for.
     async fn answer(&mut self) -> Result<(StreamAppendResult<TypeConfig>, ProofRound), Broken> {
         let frame = match self.deadline() {
             Some(deadline) => {
@@ -258,8 +258,8 @@ fn malformed(what: String) -> Broken {
     io::Error::new(io::ErrorKind::InvalidData, what).into()
 }
 
-/// How long the other end may be silent while `bytes` are in flight. The library's own limit is one heartbeat interval,
-/// which is less than a slow sync takes; when it is longer it counts.
+/// How long the other end may be silent while `bytes` are in flight. `patience` is the library's limit, usually one heartbeat
+/// interval. That is shorter than a slow sync, so it is used only if it exceeds `SILENT_MAX`.
 fn allowed(bytes: usize, patience: Duration) -> Duration {
     SILENT_MAX.max(patience) + Duration::from_millis((bytes / SLOW_BYTES_PER_MILLI) as u64)
 }

@@ -35,8 +35,8 @@ struct AppendRun<'l, S> {
     /// `None` when all requests were taken.
     input: Option<S>,
     patience: Duration,
-    /// Requests of this stream without their answer. The link may owe more than these: answers to streams that were dropped
-    /// come first.
+    /// How many requests of this stream await their answer. The connection may have more answers outstanding: those for dropped
+    /// streams come first.
     waiting: usize,
     /// The only request so far, if it was sent on an existing connection. If that connection is dead, the request is sent
     /// again.
@@ -64,7 +64,7 @@ where
                     return Some(Ok(answer));
                 }
                 StreamEvent::EarlierAnswer(Ok(Ok(_))) => Ok(()),
-                // What it says isn't for this stream, but no more answers follow it.
+                // The rejection is for an earlier stream, but the other end sends no more answers on this connection after it.
                 StreamEvent::EarlierAnswer(Ok(Err(_))) => self.connection_ended(Broken::Closed).await,
                 StreamEvent::Answer(Err(broken)) | StreamEvent::EarlierAnswer(Err(broken)) => {
                     self.connection_ended(broken).await
@@ -111,7 +111,7 @@ where
         }
     }
 
-    /// The connection broke. Nothing is lost when this stream waited for nothing.
+    /// Handles a broken connection. That is no error if this stream had no answer outstanding.
     async fn connection_ended(&mut self, broken: Broken) -> Result<(), Broken> {
         if self.waiting == 0 { Ok(()) } else { self.try_again(broken).await }
     }
@@ -126,7 +126,7 @@ where
     }
 }
 
-/// The next request or the end of them; `None` when the end was seen before.
+/// The next request, or the end of the input; `None` if the input had ended before.
 async fn next_of<S>(input: &mut Option<S>) -> Option<StreamEvent>
 where
     S: Stream<Item = AppendEntriesRequest<TypeConfig>> + Unpin,

@@ -1,8 +1,8 @@
 //! Drops commit notices that the next request makes redundant.
 //!
-//! After each commit the library sends every member a request without entries, which only says what is committed. With one
-//! busy caller these are half of all messages, and each wakes both nodes. Entries, heartbeats and notices that a member's
-//! clients wait for are never delayed.
+//! After each commit the library sends every member a request without entries, which only says what is committed: a commit
+//! notice. With one busy caller these are half of all messages, and each wakes both nodes. Entries, heartbeats and notices that a
+//! member's clients wait for are never delayed.
 
 use crate::raft_types::TypeConfig;
 use futures::{Stream, StreamExt, stream};
@@ -16,7 +16,8 @@ const NOTICE_EVERY: Duration = Duration::from_millis(5);
 
 type Request = AppendEntriesRequest<TypeConfig>;
 
-/// The requests of one stream, with fewer notices. None waits while `is_awaited` says that the member has clients of its own.
+/// Filters redundant notices out of a stream of requests. No notice is delayed while `is_awaited` says that clients of the member
+/// are waiting.
 pub(super) fn with_fewer_notices(
     requests: impl Stream<Item = Request> + Unpin,
     is_awaited: impl Fn() -> bool,
@@ -39,7 +40,7 @@ pub(super) fn with_fewer_notices(
     })
 }
 
-/// Whether a request says all that a notice says.
+/// Whether `request` makes `notice` redundant.
 fn replaces(request: &Request, notice: &Request) -> bool {
     request.prev_log_id == notice.prev_log_id && request.leader_commit >= notice.leader_commit
 }

@@ -33,11 +33,11 @@ pub(crate) struct PeerRequests {
 struct PeerRequestLinks {
     dialer: Dialer,
     links: Mutex<BTreeMap<NodeId, Arc<RequestLink>>>,
-    /// The tag of the next question. Tags aren't used twice, also not on another connection.
+    /// The tag of the next request. No tag is used twice, even on another connection.
     next_tag: AtomicU64,
 }
 
-/// Why a question has no answer. Whether the other end acted on it isn't known, unless there was no connection.
+/// Why a request has no answer. Whether the other end acted on it isn't known, unless there was no connection.
 #[derive(Clone, Debug, thiserror::Error)]
 pub(crate) enum PeerRequestError {
     /// There is no connection to the member.
@@ -52,7 +52,7 @@ pub(crate) enum PeerRequestError {
     /// The member refuses to answer.
     #[error("refused: {text}")]
     Refused { text: String },
-    /// Too many questions wait for this member already.
+    /// Too many requests are already waiting for this member.
     #[error("too many questions wait for an answer")]
     Busy,
     /// The answer makes no sense.

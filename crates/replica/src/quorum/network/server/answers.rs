@@ -55,7 +55,7 @@ struct AnswerFrame {
 async fn answer(host: &RaftServer, from: NodeId, frame: Frame) -> Result<AnswerFrame, ServeError> {
     let (tag, question) = untag(&frame)?;
     let raft = &host.raft;
-    // Its handshake may have been before it was removed.
+    // The node may have been removed from the cluster since this connection's handshake.
     if host.roster.standing(from) == RosterStatus::Removed {
         return refused(tag, format!("node {from} is no member any more"));
     }

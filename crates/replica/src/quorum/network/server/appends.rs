@@ -27,10 +27,10 @@ pub(super) async fn serve(
 ) -> Result<(), ServeError> {
     let Frames { reader, mut writer } = connection.into_frames();
     let mut requests = frames(reader, BODY_BYTES_MAX);
-    // When this function returns the library's side ends too, for lack of a sender.
+    // When this function returns, `to_raft` is dropped, which ends the consensus library's stream too.
     let (to_raft, fed) = mpsc::channel(IN_FLIGHT_MAX);
     let fed = stream::unfold(fed, |mut fed| async { Some((fed.recv().await?, fed)) });
-    // A group of entries gets on disk together, and its answers leave together.
+    // Entries that are synced together are answered in one write.
     let mut answers = pin!(host.raft.stream_append(fed).ready_chunks(IN_FLIGHT_MAX));
     let mut under_way = PendingAppends::default();
     loop {
@@ -47,7 +47,7 @@ pub(super) async fn serve(
                 let frame = match request {
                     Ok(Some(frame)) => frame?,
                     Ok(None) => return Ok(()),
-                    // The requests that were read are still being written to disk.
+                    // The connection isn't idle: earlier requests are still being written to disk.
                     Err(_) if under_way.is_any() => continue,
                     Err(_) => return Err(ServeError::Idle),
                 };
@@ -57,7 +57,7 @@ pub(super) async fn serve(
                 };
                 host.roster.heard_from(from);
                 under_way.add(number, frame.body.len());
-                // There is room for as many as may be under way.
+                // The channel can't be full: it has room for the most requests that may be in flight.
                 if to_raft.try_send(request).is_err() {
                     return Err(ServeError::Stopped("it takes no entries".to_owned()));
                 }
@@ -118,7 +118,7 @@ impl PendingAppends {
         self.bytes += bytes;
     }
 
-    /// The numbers of the requests that have their answers now: as many as are asked for, oldest first.
+    /// Removes the requests that are being answered and yields their numbers, oldest first, for as long as the caller iterates.
     fn take(&mut self) -> impl Iterator<Item = u64> {
         std::iter::from_fn(|| {
             let (number, bytes) = self.requests.pop_front()?;

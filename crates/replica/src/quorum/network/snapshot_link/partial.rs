@@ -15,7 +15,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use tokio::sync::{Mutex, MutexGuard, watch};
 
-/// The place of the snapshot that is coming in. Clones share the same state.
+/// The slot that holds the snapshot being received. Clones share the same state.
 #[derive(Clone)]
 pub(in crate::quorum::network) struct PartialSnapshot {
     slot: Arc<ReceiveSlot>,
@@ -26,11 +26,11 @@ struct ReceiveSlot {
     half: Mutex<Option<PartialFile>>,
     /// The number of the newest connection. The one before it is most likely dead and must release the file.
     newest: watch::Sender<u64>,
-    /// Free space that has to stay.
+    /// The disk space that must stay free.
     reserve_bytes: u64,
 }
 
-/// A file and how far it has come.
+/// A partly received file, and how much of it has arrived.
 pub(super) struct PartialFile {
     from: NodeId,
     offer: SnapshotOffer,
@@ -107,8 +107,8 @@ impl PartialSnapshot {
         .await
     }
 
-    /// Removes the file when no other connection has come to go on with it. When the node stops it goes with the
-    /// last handle to this.
+    /// Removes the file after a delay, unless a newer connection has arrived to continue it. If the node stops first, dropping
+    /// the last handle removes the file.
     pub(super) fn forget_later(&self, number: u64) {
         let slot = Arc::downgrade(&self.slot);
         kunci_process::spawn(async move {
@@ -171,7 +171,7 @@ mod tests {
     use openraft::impls::leader_id_std::LeaderId;
     use std::time::Duration;
 
-    /// A leader that never comes back must not cost the disk its room for good.
+    /// The partial file from a leader that never comes back must not take up disk space for ever.
     #[tokio::test(start_paused = true)]
     async fn what_was_received_is_kept_for_a_minute_and_not_longer() {
         let folder = tempfile::tempdir().unwrap();

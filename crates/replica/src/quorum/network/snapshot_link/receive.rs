@@ -75,16 +75,16 @@ struct Receiving<'h> {
 }
 
 impl Receiving<'_> {
-    /// Gives the last answer.
+    /// Receives and installs the snapshot, and returns the final answer for the sender.
     async fn run(&mut self) -> Result<ReceiverAnswer, ServeError> {
         let half_received = self.host.half_received.clone();
-        // Held until the install has ended: the library can panic when it gets a snapshot during the install of another (its
-        // issue 2116; see `tests/two_installs.rs`).
+        // Held until the install has ended: the consensus library can panic when it gets a snapshot during the install of another
+        // (see `tests/two_installs.rs`).
         let mut half = self.sender.hear_working(half_received.lock()).await;
         if let Some(response) = self.needs_nothing() {
             return Ok(ReceiverAnswer::Done(response));
         }
-        // A transfer whose last answer was lost, while what it brought is still being installed.
+        // The file arrived in an earlier transfer whose final answer was lost, and it is still being installed.
         if let Some(same) = self.host.snapshots.newest().filter(|newest| *newest.meta() == self.offer.meta) {
             return self.install(same).await;
         }
@@ -92,8 +92,8 @@ impl Receiving<'_> {
             Ok(file) => {
                 let came_in_as = file.path().to_owned();
                 let installed = self.install(file).await;
-                // An installed file has its own name by now. One that turned out not to be needed still has this
-                // one, and would keep it until the next start.
+                // Remove the temporary file. An installed file has been renamed by now, but one that wasn't needed would stay
+                // until the next start.
                 let files = Arc::clone(self.host.snapshots.files());
                 work(&Arc::clone(&files), async move { files.remove(&came_in_as) }).await.ok();
                 installed
@@ -105,7 +105,7 @@ impl Receiving<'_> {
         }
     }
 
-    /// The answer to an offer from a leader whose term is over, or of what is here already.
+    /// The immediate answer if the sender's term is over, or if this node already has what the snapshot covers.
     fn needs_nothing(&self) -> Option<SnapshotResponse<TypeConfig>> {
         let metrics = self.host.raft.metrics();
         let metrics = metrics.borrow_watched();
@@ -129,7 +129,7 @@ impl Receiving<'_> {
             Ok(begun) => self.sender.say(&ReceiverAnswer::From(half.insert(begun).received())).await?,
             Err(error) => return Ok(Err(error)),
         }
-        // While this waits for a piece, what came so far is in the slot for the next connection.
+        // The partial file stays in `half` during the wait for a piece, so that a newer connection can continue it.
         while half.as_ref().is_some_and(|half| !half.is_whole()) {
             let (offset, bytes) = offset_and_bytes(&self.next_piece().await?)?;
             let Some(begun) = half.take() else { break };

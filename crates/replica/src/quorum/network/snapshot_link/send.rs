@@ -31,7 +31,7 @@ pub(in crate::quorum::network) enum NotSent {
     /// The member is silent.
     #[error("send a snapshot: the member has been silent for {SILENT_MAX:?}")]
     Silent,
-    /// The member says what is wrong there.
+    /// The member couldn't take the snapshot, for this reason.
     #[error("send a snapshot: the member can't take it: {0}")]
     Failed(String),
 }

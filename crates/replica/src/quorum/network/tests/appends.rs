@@ -8,7 +8,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
 
-/// Hundreds of requests and heartbeats, and one connection for each of the two.
+/// Hundreds of entries and heartbeats use only two connections to each follower.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn all_three_get_every_entry_over_one_connection_for_entries_and_one_for_heartbeats() {
     let cluster = Cluster::start().await;
@@ -26,13 +26,13 @@ async fn all_three_get_every_entry_over_one_connection_for_entries_and_one_for_h
     cluster.all_applied(LogIndex::new(leader.applied().get())).await;
     cluster.same_state();
     for (other, before) in others.into_iter().zip(before) {
-        // A probe that met an empty log ended in a conflict, and that costs its connection.
+        // The leader's first request to an empty log is rejected as a conflict, which closes that connection.
         assert!(before <= 3, "{before} connections during the election");
         assert_eq!(other.came_in(leader.id, Purpose::Append), before);
     }
 }
 
-/// All of the new leader's votes were requested, and the transfer message itself was sent.
+/// Each transfer of leadership takes exactly one election.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_lead_passes_to_the_member_that_is_named_and_back() {
     let cluster = Cluster::start().await;
@@ -51,7 +51,7 @@ async fn the_lead_passes_to_the_member_that_is_named_and_back() {
     cluster.all_applied(LogIndex::new(index)).await;
 }
 
-/// A member that is cut off asks before it stands, and nobody says yes.
+/// A member that is cut off asks for pre-votes before it stands for election, and gets none.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_member_that_was_cut_off_deposes_nobody_when_it_comes_back() {
     let cluster = Cluster::start().await;
@@ -85,7 +85,7 @@ async fn a_lost_answer_wedges_nothing() {
     }
 }
 
-/// A heartbeat has 50 ms, and an answer waits for the disk of the other end.
+/// A heartbeat times out after 50 ms, but its answer has to wait for the follower's disk.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_follower_whose_answers_take_300_ms_keeps_its_connections() {
     let cluster = Cluster::start().await;
@@ -105,7 +105,7 @@ async fn a_follower_whose_answers_take_300_ms_keeps_its_connections() {
     assert_eq!(cluster.leader().await.term(), term);
 }
 
-/// The old leader takes back what no quorum has, on fresh connections.
+/// The old leader reconnects, and truncates the entries that never reached a quorum.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_leader_that_was_cut_off_follows_the_new_one_and_drops_what_only_it_had() {
     let cluster = Cluster::start().await;
@@ -133,7 +133,7 @@ async fn a_leader_that_was_cut_off_follows_the_new_one_and_drops_what_only_it_ha
     cluster.same_state();
 }
 
-/// A leader hears from its followers' questions, a follower hears its leader.
+/// A follower records when it last heard its leader, and the leader answers its health report.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn followers_note_that_they_hear_the_leader_and_answer_pulses() {
     let cluster = Cluster::start().await;

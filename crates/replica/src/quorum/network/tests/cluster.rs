@@ -30,7 +30,7 @@ use tokio::time::sleep;
 /// The least time without a leader before a node stands, unless a test says otherwise.
 pub(super) const ELECTION_MS: u64 = 500;
 
-/// One node. Dropping it stops what it serves; its library goes on until it is shut down.
+/// One node. Dropping it stops serving its connections; its consensus library runs until it is shut down.
 pub(super) struct Node {
     pub(super) id: NodeId,
     pub(super) raft: Raft,

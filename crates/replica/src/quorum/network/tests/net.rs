@@ -35,16 +35,15 @@ pub(super) struct Route {
     is_silent: AtomicBool,
     /// New connections are refused, as by a system without such a process.
     pub(super) is_refused: AtomicBool,
-    /// Connections refused so.
+    /// How many connections were refused because of `is_refused`.
     pub(super) refused: AtomicUsize,
-    /// How many pieces vanish on their way back. Each one more lets the next piece vanish on each connection that
-    /// there is.
+    /// Each increment makes every open connection lose the next chunk of bytes that comes back.
     pub(super) lose_back: AtomicUsize,
     /// Bytes that come back are this late.
     pub(super) late_back_ms: AtomicU64,
-    /// A connection that has carried more than this many bytes there breaks.
+    /// A connection breaks once it has carried more than this many bytes to the target node.
     pub(super) break_after: AtomicU64,
-    /// Bytes that went there, on all connections.
+    /// Bytes sent to the target node, on all connections.
     pub(super) bytes_there: AtomicU64,
     /// Connections made.
     pub(super) made: AtomicUsize,
@@ -127,7 +126,7 @@ impl Net {
         (taken, guard)
     }
 
-    /// Nothing gets from one to the other any more, and neither notices.
+    /// Partitions the two nodes: all bytes between them vanish, and neither gets an error.
     pub(super) fn part(&self, one: u64, other: u64) {
         for route in [
             self.route(NodeId::new(one), NodeId::new(other)),
@@ -137,7 +136,7 @@ impl Net {
         }
     }
 
-    /// Connections can be made again. Those from before are gone: bytes of them are lost.
+    /// Heals the partition. The earlier connections are closed, because they have lost bytes.
     pub(super) fn join(&self, one: u64, other: u64) {
         for route in [
             self.route(NodeId::new(one), NodeId::new(other)),

@@ -1,4 +1,4 @@
-//! Questions over the kept connection to a member, against a scripted other end.
+//! Tests single requests over the persistent connection to a member, against a scripted other end.
 
 use super::super::client::{PeerNetworks, PeerRequestError, PeerRequests};
 use super::super::frames::{PRE_VOTE, REFUSED, REPORT, VOTE, untag};
@@ -23,7 +23,7 @@ struct Fixture {
     _endpoint: EndpointGuard,
 }
 
-/// Questions of node 1 to node 2, where the test answers.
+/// Node 1 sends the requests, and the test answers them as node 2.
 fn fixture() -> Fixture {
     let net = Net::default();
     let (taken, endpoint) = net.scripted(2);
@@ -106,7 +106,7 @@ async fn votes_of_many_clients_and_pulses_share_one_connection() {
     assert_eq!(made(&fixture.net), 1);
 }
 
-/// Silence is no grant.
+/// A missing answer must not count as a vote.
 #[tokio::test(start_paused = true)]
 async fn a_pre_vote_without_an_answer_is_an_error_and_not_a_grant() {
     let mut fixture = fixture();
@@ -141,7 +141,7 @@ async fn a_question_overtakes_one_that_is_answered_slowly() {
     assert_eq!((slow.unwrap(), fast.unwrap()), (reports(NodeId::new(1)), reports(NodeId::new(2))));
 }
 
-/// A link that swallows everything: the next question doesn't go the same way.
+/// The connection may be losing all bytes, so the next request must use a new one.
 #[tokio::test(start_paused = true)]
 async fn a_question_whose_time_is_over_takes_its_connection_out_of_use_but_harms_no_other_on_it() {
     let mut fixture = fixture();
@@ -153,7 +153,7 @@ async fn a_question_whose_time_is_over_takes_its_connection_out_of_use_but_harms
         let (third, _) = question(&mut fresh).await;
         say(&mut fresh, REPORT, third, &reports(NodeId::new(3))).await;
         say(&mut old, REPORT, patient, &reports(NodeId::new(1))).await;
-        // Nobody uses it any more.
+        // The old connection is closed once no request waits on it.
         assert!(old.reader.read(1 << 20).await.unwrap_or(None).is_none());
         fresh
     };

@@ -1,4 +1,4 @@
-//! What a node doesn't take from another, whatever is sent.
+//! Tests which messages and connections a node refuses from another node.
 
 use super::super::frames::{APPEND, PRE_VOTE, REFUSED, REPORT, TRANSFER, VOTE, check_append, untag};
 use super::cluster::Node;
@@ -79,7 +79,7 @@ async fn a_node_can_t_ask_for_votes_or_hand_the_lead_over_in_the_name_of_another
     assert_eq!(node.term(), 0);
 }
 
-/// Its connection is from before the removal.
+/// The member connected before it was removed.
 #[tokio::test]
 async fn a_member_that_was_removed_is_refused_on_a_connection_that_it_still_has() {
     let net = Net::default();
@@ -173,7 +173,7 @@ fn entries_with_a_gap_or_of_a_later_term_are_not_given_to_the_library() {
     }
 }
 
-/// Entries are copied as a whole: a byte more for each byte would show here.
+/// An entry's bytes are encoded as one block. An encoding with overhead for each byte would fail this test.
 #[test]
 fn an_entry_of_many_bytes_is_sent_with_a_few_more() {
     let payload = Payload::Normal(EntryBytes(Bytes::from(vec![0xff; 4 << 20])));

@@ -1,4 +1,4 @@
-//! Members that are too far behind for entries.
+//! Tests sending snapshots to members that are too far behind to catch up from the log.
 
 use super::super::client::{PeerNetworks, PeerRequests};
 use super::super::snapshot_link::{
@@ -123,7 +123,7 @@ async fn an_install_that_takes_long_is_not_thrown_away() {
     assert_eq!(node.came_in(NodeId::new(2), Purpose::Snapshot), 1);
 }
 
-/// The install came to its end, only the sender never heard of it.
+/// The install finished, but the sender never got the answer.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_snapshot_that_is_there_already_is_not_sent_again() {
     let net = Net::default();
@@ -135,7 +135,7 @@ async fn a_snapshot_that_is_there_already_is_not_sent_again() {
         .await;
     send(&net, vote(RaftTerm::new(5), 2), &snapshot, pending()).await.unwrap();
     assert!(bytes_there(&net) - before < PIECE_BYTES as u64);
-    // Nor by the next leader, which has yet to be accepted.
+    // The leader of a later term doesn't send the file again either.
     assert_eq!(
         send(&net, vote(RaftTerm::new(6), 2), &snapshot, pending()).await.unwrap().vote,
         vote(RaftTerm::new(6), 2)
@@ -176,7 +176,7 @@ async fn a_snapshot_that_would_fill_the_disk_is_refused_with_words_and_stops_nob
     assert!(is_tidy(&node));
 }
 
-/// Nothing half received is left.
+/// Whether the node has no partly received file.
 fn is_tidy(node: &Node) -> bool {
     let files = std::fs::read_dir(node.folder.path().join("snapshots")).unwrap();
     files.map(|file| file.unwrap().file_name().into_string().unwrap()).all(|name| !name.ends_with(".tmp"))
@@ -198,7 +198,7 @@ async fn a_file_that_isn_t_what_was_offered_is_refused_with_words() {
     assert!(is_tidy(&node));
 }
 
-/// Of a later term than the leader's own: the library would stop the node.
+/// The snapshot is from a later term than its sender's. The consensus library would stop the node if it got that.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_snapshot_that_its_sender_can_t_have_is_refused() {
     let net = Net::default();
@@ -244,7 +244,7 @@ async fn a_newer_connection_goes_on_with_what_an_older_one_brought() {
     drop(old);
 }
 
-/// The next answer but `Working`.
+/// The next answer other than `Working`.
 async fn answer(connection: &mut Frames) -> ReceiverAnswer {
     loop {
         let frame = connection.reader.read(1 << 20).await.unwrap().unwrap();

@@ -1,4 +1,4 @@
-//! One stream after another over a kept connection, against a scripted other end.
+//! Tests successive streams of append requests over one persistent connection, against a scripted other end.
 
 use super::super::client::{PeerClient, PeerNetworks, PeerRequests};
 use super::super::frames::{APPEND, REFUSED};
@@ -16,7 +16,7 @@ use std::time::Duration;
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep, timeout};
 
-/// What the library gives for heartbeats and entries: one heartbeat interval.
+/// The time limit that the consensus library sets for heartbeats and entries: one heartbeat interval.
 fn option() -> RPCOption {
     RPCOption::new(Duration::from_millis(50))
 }
@@ -181,7 +181,7 @@ async fn after_a_conflict_or_a_higher_vote_the_next_stream_has_a_fresh_connectio
             let mut other_end = accept(&mut fixture.taken).await;
             other_end.index_of_next().await;
             other_end.say(Err(refusal.clone())).await;
-            // The end of the connection: what it would say to the second request is of no use.
+            // The client closes the connection, because the answer to the second request would be useless.
             other_end.end().await;
         };
         let (answers, ()) = tokio::join!(sending, answering);
@@ -209,8 +209,8 @@ async fn a_refusal_for_an_earlier_stream_is_not_taken_for_this_one_and_the_reque
     assert_eq!(answers, [Ok(Ok(Some(log_id(LogIndex::new(2)))))]);
 }
 
-/// An answer that got lost must not make the next one count for it: the library takes the time when the heartbeat
-/// was sent as proof that this node led then.
+/// If an answer is lost, the next answer must not be taken for it: the library treats an answered heartbeat as proof that this
+/// node led when the heartbeat was sent.
 #[tokio::test(start_paused = true)]
 async fn an_answer_out_of_turn_costs_the_connection_and_is_nobodys() {
     let mut fixture = fixture().await;
@@ -243,7 +243,7 @@ async fn a_kept_connection_that_has_died_is_replaced_before_the_request_fails() 
     assert_eq!(fixture.made(), 2);
 }
 
-/// Once, and not for ever.
+/// A request is retried on a fresh connection only once.
 #[tokio::test(start_paused = true)]
 async fn a_request_whose_fresh_connection_dies_too_fails() {
     let mut fixture = fixture().await;
@@ -289,7 +289,7 @@ async fn a_member_that_can_t_be_reached_is_unreachable() {
     assert!(matches!(&answers[..], [Err(RPCError::Unreachable(_))]), "{answers:?}");
 }
 
-/// A heartbeat has 50 ms; a handshake with a distant node may take longer, and must come to its end all the same.
+/// A heartbeat times out after 50 ms. A handshake with a distant node may take longer, and must still finish.
 #[tokio::test(start_paused = true)]
 async fn a_connection_that_takes_longer_than_one_heartbeat_comes_about() {
     let mut fixture = fixture().await;

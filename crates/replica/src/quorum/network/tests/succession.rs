@@ -1,4 +1,5 @@
-//! The process of a leader ends, or one member only thinks so. Election timeouts are 20 s here: nobody waits for one.
+//! Tests elections after a leader's process has ended, or after one member wrongly thinks so. Election timeouts are 20 s here, so
+//! no election in these tests comes from a timeout.
 
 use super::cluster::{Cluster, until};
 use kunci_types::{LogIndex, NodeId};
@@ -25,7 +26,7 @@ async fn a_leader_whose_process_has_ended_is_followed_by_another_at_once() {
     next.write(Vec::new()).await;
 }
 
-/// Connections break for other reasons, and a leader that can be connected to lives.
+/// A broken connection doesn't prove that the leader has ended: a leader that accepts a new connection is alive.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_leader_that_loses_its_connections_goes_on_leading() {
     let cluster = Cluster::start_with(PATIENCE_MS).await;
@@ -44,7 +45,8 @@ async fn a_leader_that_loses_its_connections_goes_on_leading() {
     assert_eq!((leader.term(), leader.leader()), (term, Some(leader.id)));
 }
 
-/// A firewall that refuses in the leader's place, or a leader that was moved: the others hear it, and say no.
+/// A firewall or a changed address can make one member think that the leader has ended. The others still hear the leader, and
+/// refuse their votes.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_member_that_alone_takes_the_leader_for_gone_deposes_nobody() {
     let cluster = Cluster::start_with(PATIENCE_MS).await;

@@ -1,4 +1,4 @@
-//! A snapshot that comes while another is being installed: this reproduces the library's issue 2116.
+//! A snapshot that comes while another is being installed: this reproduces a panic in the consensus library.
 //!
 //! The library forgets the ids of the entries that a snapshot covers as soon as it accepts the snapshot, but installs it only after
 //! all its earlier commands. If it applies entries in between, it panics. Only an install keeps its commands waiting for long

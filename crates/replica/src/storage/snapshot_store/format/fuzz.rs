@@ -17,7 +17,7 @@ pub fn snapshot_file(bytes: &[u8]) {
     drop(restore.finish());
 }
 
-/// As [`snapshot_file`], of a file with this header and this one chunk, and the checksums that random input would never get
+/// As [`snapshot_file`], for a file made of this header, this one chunk and valid checksums, which random input would never get
 /// right.
 pub fn sealed_snapshot(header: &[u8], chunk: &[u8]) {
     let mut file = Header::MAGIC.to_vec();

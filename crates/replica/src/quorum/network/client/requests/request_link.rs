@@ -38,7 +38,7 @@ impl RequestLink {
         Self { questions, task }
     }
 
-    /// Whether no question can be asked here any more.
+    /// Whether the connection has ended, and takes no more requests.
     pub(super) fn has_ended(&self) -> bool {
         self.questions.is_closed()
     }
@@ -85,7 +85,7 @@ async fn answer_all(connection: PeerConnection, mut asked: mpsc::Receiver<Pendin
                     continue;
                 }
                 waiting.insert(question.tag, question.answer);
-                // While this waits no answer is handed out. It ends in any case: a request that times out takes the
+                // No answers are delivered while this write waits. It can't wait for ever: a request that times out takes the
                 // connection out of use.
                 if let Err(error) = writer.send(&question.frame).await {
                     break error.to_string();
