@@ -155,7 +155,7 @@ impl HttpServer {
 
     /// Adds the metrics of the native protocol and of the certificates to `/metrics`. Only the first call has an effect.
     pub fn shows(&self, native: &NativeServer, certificates: Certificates) {
-        // Only the first call has an effect.
+        // Clones of this server share the cell, which keeps its first value.
         self.shared.certificates.set(certificates).ok();
         self.shared.native.set(native.measures()).ok();
     }
@@ -195,7 +195,7 @@ impl HttpServer {
         (gateway, measures): (Option<Arc<kunci_compat::etcd::EtcdDoor>>, crate::metrics::DoorMeasures),
         stop: CancellationToken,
     ) {
-        // Only the first call has an effect.
+        // Clones of this server share the cell, which keeps its first value.
         self.shared.foreign.set(measures).ok();
         let doors = HttpDoors { shared: self.shared.clone(), open, gateway };
         let stopped = async {

@@ -166,7 +166,7 @@ pub enum Request {
 /// Take a resource, or queue for it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Acquire {
-    /// The one of its resources that the line begins with, and that the answer echoes.
+    /// The resource that the request names first on the wire. The response repeats it.
     pub key: ResourceName,
     /// All of its resources, and their mode.
     pub locks: LockSet,

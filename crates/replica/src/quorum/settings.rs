@@ -36,7 +36,7 @@ pub(super) fn settings(config: &ReplicaConfig, me: LocalNode) -> Result<openraft
         // A leader that can send but not receive stops sending by itself: after a second without answers its
         // connections are dropped, and a new handshake needs both directions (see `transport`).
         quorum_loss_probe_interval: None,
-        // A leader that restarts counts as new.
+        // A leader that restarts has to win an election again.
         enable_leader_restore: Some(false),
         // The replica triggers snapshots and purges itself (see `log_length`): snapshots by bytes, since an entry may hold one
         // command or thousands, and purges in small steps.
