@@ -88,8 +88,8 @@ fn no_verb_waits_for_ever_at_a_node_that_says_nothing() {
             for value in [format!("http://{address}"), address.to_string()].into_iter().filter(|_| asks) {
                 let mut words = required(&help);
                 let options = ["--endpoints".to_owned(), value];
-                let patience = ["--patience".to_owned(), "2s".to_owned()];
-                let patience = if help.contains(" --patience <") { &patience[..] } else { &[] };
+                let patience = ["--retry-timeout".to_owned(), "2s".to_owned()];
+                let patience = if help.contains(" --retry-timeout <") { &patience[..] } else { &[] };
                 words.splice(verb.len()..verb.len(), options.into_iter().chain(patience.iter().cloned()));
                 running.push(std::thread::spawn(move || {
                     let began = Instant::now();
