@@ -34,7 +34,7 @@ use tokio::sync::{Mutex, watch};
 
 /// A snapshot as the library passes it around: what it covers, and a handle to its file.
 type Snapshot =
-    openraft::alias::SnapshotOf<crate::raft_types::TypeConfig, SnapshotFile>;
+    openraft::alias::SnapshotOf<TypeConfig, SnapshotFile>;
 
 pub(crate) use proposing::ProposedEntry;
 
