@@ -33,8 +33,7 @@ use std::time::Duration;
 use tokio::sync::{Mutex, watch};
 
 /// A snapshot as the library passes it around: what it covers, and a handle to its file.
-type Snapshot =
-    openraft::alias::SnapshotOf<TypeConfig, SnapshotFile>;
+type Snapshot = openraft::alias::SnapshotOf<TypeConfig, crate::storage::snapshot_store::SnapshotFile>;
 
 pub(crate) use proposing::ProposedEntry;
 

@@ -6,10 +6,10 @@ use crate::stderr::{self, Stderr};
 use kunci_process::LogThrottle;
 use std::io::IsTerminal as _;
 use std::time::Duration;
-use tracing::subscriber::Interest;
-use tracing::{Event, Level, Metadata};
+use tracing::Level;
 use tracing_subscriber::filter::{FilterExt as _, LevelFilter, Targets};
-use tracing_subscriber::layer::{Context, Filter, SubscriberExt as _};
+use tracing_subscriber::fmt::writer::{MakeWriter, MakeWriterExt as _};
+use tracing_subscriber::layer::SubscriberExt as _;
 use tracing_subscriber::util::SubscriberInitExt as _;
 use tracing_subscriber::{EnvFilter, Layer, Registry, reload};
 
@@ -69,8 +69,7 @@ pub(super) fn begin(
     let (filter, handle) = reload::Layer::new(filter(levels));
     // The error that says why a node ends is logged whatever the log level is.
     let filter = filter.or(Targets::new().with_target("kunci_server::node", LevelFilter::ERROR));
-    let filter = filter.and(ConsensusThrottle::default());
-    let lines = tracing_subscriber::fmt::layer().with_writer(Stderr).log_internal_errors(false);
+    let lines = tracing_subscriber::fmt::layer().with_writer(throttled(Stderr)).log_internal_errors(false);
     let lines = lines.with_ansi(std::io::stderr().is_terminal());
     let lines: AnyLayer = match format {
         LogFormat::Text => lines.with_target(false).with_filter(filter).boxed(),
@@ -93,30 +92,17 @@ pub(super) fn begin(
 }
 
 /// Lets each warning and error of the consensus library through once in a while. While a member doesn't answer, the
-/// library logs one for every heartbeat and every read.
-#[derive(Default)]
-struct ConsensusThrottle(LogThrottle);
-
-impl<S> Filter<S> for ConsensusThrottle {
-    fn enabled(&self, _: &Metadata<'_>, _: &Context<'_, S>) -> bool {
-        true
-    }
-
-    fn callsite_enabled(&self, _: &'static Metadata<'static>) -> Interest {
-        Interest::always()
-    }
-
-    fn max_level_hint(&self) -> Option<LevelFilter> {
-        Some(LevelFilter::TRACE)
-    }
-
-    fn event_enabled(&self, event: &Event<'_>, _: &Context<'_, S>) -> bool {
-        let about = event.metadata();
-        // Events are throttled by name, which `tracing` makes of the source file and line.
-        *about.level() > Level::WARN
-            || !about.target().starts_with("openraft")
-            || self.0.times(about.name()).is_some()
-    }
+/// library may log one for every heartbeat.
+///
+/// This wraps the writer, because a layer's filter that refuses an event in `event_enabled` loses the thread's next event too.
+fn throttled<W: for<'a> MakeWriter<'a>>(writer: W) -> impl for<'a> MakeWriter<'a> {
+    let throttle = LogThrottle::default();
+    writer.with_filter(move |event| {
+        // An event's name is its file and line.
+        *event.level() > Level::WARN
+            || !event.target().starts_with("openraft")
+            || throttle.times(event.name()).is_some()
+    })
 }
 
 fn filter(levels: &str) -> EnvFilter {
@@ -156,29 +142,24 @@ pub(super) fn last_lines() {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::sync::Arc;
-    use std::sync::atomic::{AtomicUsize, Ordering};
-
-    struct Counter(Arc<AtomicUsize>);
-
-    impl<S: tracing::Subscriber> Layer<S> for Counter {
-        fn on_event(&self, _: &Event<'_>, _: Context<'_, S>) {
-            self.0.fetch_add(1, Ordering::Relaxed);
-        }
-    }
 
     #[test]
     fn a_repeated_error_of_the_consensus_library_is_logged_once_and_one_of_kunci_each_time() {
-        let lines = Arc::new(AtomicUsize::new(0));
-        let counter = Counter(Arc::clone(&lines)).with_filter(ConsensusThrottle::default());
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let lines = tracing_subscriber::fmt::layer()
+            .with_writer(throttled(std::sync::Arc::new(file.reopen().unwrap())));
 
-        tracing::subscriber::with_default(tracing_subscriber::registry().with(counter), || {
-            for _ in 0..5 {
-                tracing::error!(target: "openraft::replication", "unreachable");
-                tracing::error!("of kunci");
-            }
-        });
+        tracing::subscriber::with_default(
+            tracing_subscriber::registry().with(lines.with_filter(filter("info"))),
+            || {
+                for _ in 0..5 {
+                    tracing::error!(target: "openraft::replication", "of the library");
+                    tracing::error!("of kunci");
+                }
+            },
+        );
 
-        assert_eq!(lines.load(Ordering::Relaxed), 1 + 5);
+        let log = std::fs::read_to_string(file.path()).unwrap();
+        assert_eq!((log.matches("of the library").count(), log.matches("of kunci").count()), (1, 5), "{log}");
     }
 }
