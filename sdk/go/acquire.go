@@ -30,7 +30,7 @@ func (c *Client) Acquire(ctx context.Context, resource string, opts ...Option) (
 	if err != nil {
 		return nil, err
 	}
-	lock, err := c.acquire(ctx, p)
+	lock, err := c.acquire(ctx, &p)
 	return lock, err.orNil()
 }
 
@@ -41,7 +41,7 @@ func (c *Client) TryAcquire(ctx context.Context, resource string, opts ...Option
 }
 
 // acquire sends one request after another, each with its own id, until one ends the whole wait.
-func (c *Client) acquire(ctx context.Context, p plan) (*Lock, *Error) {
+func (c *Client) acquire(ctx context.Context, p *plan) (*Lock, *Error) {
 	ctx, done, err := c.life.call(ctx)
 	if err != nil {
 		return nil, err
@@ -49,7 +49,7 @@ func (c *Client) acquire(ctx context.Context, p plan) (*Lock, *Error) {
 	defer done()
 	for {
 		askedAt := c.clock.Now()
-		lock, err := c.request(ctx, p)
+		lock, err := c.request(ctx, *p)
 		if err == nil || !p.goesOnAfter(err) {
 			return lock, err
 		}
@@ -82,26 +82,26 @@ func (c *Client) request(ctx context.Context, p plan) (lock *Lock, err *Error) {
 			return nil, err
 		}
 	}
-	leave, err := c.roomToWait(ctx, &p)
-	if err != nil {
+	if err := c.roomToWait(ctx, &p); err != nil {
 		return nil, err
 	}
 	tries := newPatience(c.patience)
-	reply, err := c.decide(ctx, p.Request, &tries)
+	reply, err := c.decide(ctx, &p.Request, &tries)
 	if reply.Answer == links.BestEffortRefusal {
 		err = bestEffort(tries.certainty)
 	} else if err == nil {
-		lock, err = c.handOut(ctx, p, reply)
+		lock, err = c.handOut(ctx, &p, reply)
 	}
 	// Even after a refusal, an earlier try without an answer may still reach a node.
 	if err == nil || err.Certainty == NotApplied && tries.certainty == NotApplied {
-		leave()
+		c.leaveRoom(p.Try)
 		return lock, err
 	}
+	cancel, try := p.cancel(), p.Try
 	c.life.background(func() {
-		defer leave()
+		defer c.leaveRoom(try)
 		// Under the caller's id, a repeat of the request may hold the grant by now, even in another process.
-		c.takeBack(p.cancel(), drawn)
+		c.takeBack(cancel, drawn)
 	})
 	return nil, err
 }
@@ -114,11 +114,11 @@ func drawRequestID() (string, *Error) {
 	return hex.EncodeToString(bits[:]), nil
 }
 
-func (p *plan) cancel() wire.Request {
-	return wire.Request{Op: wire.Cancel, Key: p.Key, Owner: p.Owner, RequestID: p.RequestID}
+func (p *plan) cancel() *wire.Request {
+	return &wire.Request{Op: wire.Cancel, Key: p.Key, Owner: p.Owner, RequestID: p.RequestID}
 }
 
-func (c *Client) handOut(ctx context.Context, p plan, reply links.Reply) (_ *Lock, err *Error) {
+func (c *Client) handOut(ctx context.Context, p *plan, reply links.Reply) (_ *Lock, err *Error) {
 	if !reply.IsUsableGrant() {
 		return nil, refused(reply.Answer)
 	}

@@ -49,7 +49,7 @@ func (e *Election) Campaign(ctx context.Context) (*Lock, error) {
 	}
 	defer done()
 	for {
-		lock, err := e.client.acquire(ctx, p)
+		lock, err := e.client.acquire(ctx, &p)
 		if err == nil || err.Retry == RetryNever {
 			return lock, err.orNil()
 		}

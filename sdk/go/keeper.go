@@ -4,7 +4,6 @@ package kunci
 
 import (
 	"math/rand/v2"
-	"slices"
 	"sync"
 	"time"
 
@@ -33,7 +32,7 @@ type keeper struct {
 	renewer    renewer.Renewer
 	lastKey    renewer.Key
 	locks      map[renewer.Key]*Lock
-	byGrant    map[grantName][]renewer.Key // a request id that is used twice gives two locks one grant
+	byToken    map[uint64]*Lock // the first of a list, since a request id that is used twice gives two locks one grant
 	recentEnds []leaseEnd
 	timer      *time.Timer // calls wake; nil while none is set
 	timerAt    time.Duration
@@ -52,7 +51,7 @@ type leaseEnd struct {
 }
 
 func newKeeper(c *Client) *keeper {
-	return &keeper{client: c, locks: map[renewer.Key]*Lock{}, byGrant: map[grantName][]renewer.Key{}}
+	return &keeper{client: c, locks: map[renewer.Key]*Lock{}, byToken: map[uint64]*Lock{}}
 }
 
 // keep renews the lock from now on.
@@ -63,7 +62,7 @@ func (k *keeper) keep(l *Lock, grant renewer.Renewed) {
 	k.lastKey++
 	l.key = k.lastKey
 	k.locks[l.key] = l
-	k.byGrant[l.grantName] = append(k.byGrant[l.grantName], l.key)
+	l.sameToken, k.byToken[l.token] = k.byToken[l.token], l
 	l.update(k.renewer.Keep(l.key, l.timing, grant, rand.IntN(renewer.JitterMax+1)))
 	for _, end := range k.recentEnds {
 		if end.grantName == l.grantName && end.heardAt >= grant.SentAt {
@@ -78,8 +77,8 @@ func (k *keeper) giveUp(l *Lock, reason Reason) *Error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.refresh(l)
-	if l.loss != nil {
-		return l.loss
+	if loss := l.loss(); loss != nil {
+		return loss
 	}
 	l.givenUp = true
 	k.publish(k.renewer.End(l.key, string(reason)))
@@ -91,11 +90,14 @@ func (k *keeper) ended(report *wire.Answer) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	end := leaseEnd{grantName{report.Key, report.Token}, report.Ending(), k.client.clock.Now()}
-	keys := slices.Clone(k.byGrant[end.grantName])
-	for _, key := range keys {
-		k.publish(k.renewer.End(key, end.reason))
+	known := false
+	for l := k.byToken[end.token]; l != nil; l = l.sameToken {
+		if l.grantName == end.grantName {
+			known = true
+			k.publish(k.renewer.End(l.key, end.reason))
+		}
 	}
-	if len(keys) == 0 {
+	if !known {
 		k.recentEnds = append(k.recentEnds, end)
 		k.recentEnds = k.recentEnds[max(len(k.recentEnds)-recentEndsMax, 0):]
 	}
@@ -161,7 +163,7 @@ func (l *Lock) renewalResult(reply links.Reply, err error) renewer.Result {
 // refresh brings the lock up to the time that it returns, without waiting for the timer.
 func (k *keeper) refresh(l *Lock) time.Duration {
 	now := k.client.clock.Now()
-	if l.loss == nil && (l.facts.LossAt(now) != "" || l.facts.UncertainAt(now) != l.facts.Failing) {
+	if l.facts.Loss == "" && (l.facts.LossAt(now) != "" || l.facts.UncertainAt(now) != l.facts.Failing) {
 		k.runDue(now)
 	}
 	return now
@@ -173,7 +175,7 @@ func (k *keeper) runDue(now time.Duration) {
 	for _, key := range due {
 		l := k.locks[key]
 		// The round starts here, not in its goroutine, so that the nearest deadline is sent first.
-		round := k.client.pool.Start(l.ctx, l.request(wire.Renew), l.timing.AnswerWithin)
+		round := k.client.pool.Start(l.context(), l.request(wire.Renew), l.timing.AnswerWithin)
 		k.renewing.Add(1)
 		go k.renew(l, round)
 	}
@@ -184,7 +186,7 @@ func (k *keeper) runDue(now time.Duration) {
 func (k *keeper) publish(changes []renewer.Change) {
 	for _, change := range changes {
 		l := k.locks[change.Key]
-		if l.update(change.Facts); l.loss != nil {
+		if l.update(change.Facts); l.facts.Loss != "" {
 			k.remove(l)
 		}
 	}
@@ -192,11 +194,15 @@ func (k *keeper) publish(changes []renewer.Change) {
 
 func (k *keeper) remove(l *Lock) {
 	delete(k.locks, l.key)
-	others := slices.DeleteFunc(k.byGrant[l.grantName], func(key renewer.Key) bool { return key == l.key })
-	if len(others) > 0 {
-		k.byGrant[l.grantName] = others
+	if before := k.byToken[l.token]; before != l {
+		for before.sameToken != l {
+			before = before.sameToken
+		}
+		before.sameToken = l.sameToken
+	} else if l.sameToken != nil {
+		k.byToken[l.token] = l.sameToken
 	} else {
-		delete(k.byGrant, l.grantName)
+		delete(k.byToken, l.token)
 	}
 	k.client.life.addLocks(-1)
 }

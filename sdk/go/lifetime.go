@@ -3,14 +3,13 @@
 package kunci
 
 import (
+	"container/list"
 	"context"
 	"sync"
 )
 
 // A lifetime stops a client when it is closed, its tasks are done, and it holds no lock.
 type lifetime struct {
-	closing context.Context
-	cancel  context.CancelFunc
 	stop    func()
 	stopped chan struct{}
 
@@ -18,12 +17,13 @@ type lifetime struct {
 	idle     sync.Cond // tasks is zero
 	tasks    int       // calls, releases and cancels under way
 	locks    int
+	calls    list.List // the context.CancelCauseFunc of each call
+	closing  bool
 	stopping bool
 }
 
 func newLifetime(stop func()) *lifetime {
 	l := &lifetime{stop: stop, stopped: make(chan struct{})}
-	l.closing, l.cancel = context.WithCancel(context.Background())
 	l.idle.L = &l.mu
 	return l
 }
@@ -33,14 +33,20 @@ func (l *lifetime) call(ctx context.Context) (_ context.Context, done func(), _ 
 	if ctx.Err() != nil {
 		return nil, nil, interrupted(ctx, NotApplied)
 	}
-	if l.closing.Err() != nil || !l.begin() {
+	ctx, cancel := context.WithCancelCause(ctx)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.closing {
+		cancel(nil)
 		return nil, nil, closed(NotApplied)
 	}
-	ctx, cancel := context.WithCancelCause(ctx)
-	detach := context.AfterFunc(l.closing, func() { cancel(errClosing) })
+	l.tasks++
+	call := l.calls.PushBack(cancel)
 	return ctx, func() {
-		detach()
 		cancel(nil)
+		l.mu.Lock()
+		l.calls.Remove(call)
+		l.mu.Unlock()
 		l.end()
 	}, nil
 }
@@ -82,8 +88,11 @@ func (l *lifetime) addLocks(delta int) {
 }
 
 func (l *lifetime) close() {
-	l.cancel()
 	l.mu.Lock()
+	l.closing = true
+	for call := l.calls.Front(); call != nil; call = call.Next() {
+		call.Value.(context.CancelCauseFunc)(errClosing)
+	}
 	for l.tasks > 0 {
 		l.idle.Wait()
 	}
@@ -96,7 +105,7 @@ func (l *lifetime) close() {
 }
 
 func (l *lifetime) stopIfUnused() {
-	if l.stopping || l.tasks > 0 || l.locks > 0 || l.closing.Err() == nil {
+	if l.stopping || l.tasks > 0 || l.locks > 0 || !l.closing {
 		return
 	}
 	l.stopping = true

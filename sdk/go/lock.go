@@ -26,25 +26,29 @@ type Lock struct {
 	owner   string
 	timing  renewer.Timing
 	key     renewer.Key
-	ctx     context.Context
-	final   chan struct{}
+	values  context.Context // the acquire's
 
 	releaseOnce sync.Once
 	releaseErr  *Error
 	queueLength atomic.Int64
 
 	// The keeper's mutex guards the rest.
-	facts   renewer.Facts
-	loss    *Error
-	givenUp bool                      // Release or Transfer came before any loss
+	facts     renewer.Facts
+	givenUp   bool  // Release or Transfer came before any loss
+	sameToken *Lock // the next in the keeper's list for this token
+
+	// Most locks are released before anybody asks for these, so they are made on demand.
+	ctx     context.Context
+	err     *Error
+	final   chan struct{}
 	cancels []context.CancelCauseFunc // of the contexts that end with the lock
 	changed chan struct{}             // nil while nobody listens
 }
 
-func (c *Client) newLock(p plan, leaseID string, token, epoch uint64) *Lock {
+func (c *Client) newLock(p *plan, leaseID string, token, epoch uint64) *Lock {
 	l := &Lock{
 		grantName: grantName{p.Key, token}, epoch: epoch, client: c, leaseID: &leaseID,
-		owner: p.Owner, timing: p.timing, final: make(chan struct{}),
+		owner: p.Owner, timing: p.timing,
 	}
 	if p.Kind != nil {
 		l.also = p.Kind.Also
@@ -52,10 +56,9 @@ func (c *Client) newLock(p plan, leaseID string, token, epoch uint64) *Lock {
 	return l
 }
 
-// hold gives the lock its context, with the values of ctx, and has it renewed from now on.
+// hold has the lock renewed from now on. Its context gets the values of ctx.
 func (l *Lock) hold(ctx context.Context, grant renewer.Renewed) {
-	ctx, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
-	l.ctx, l.cancels = ctx, append(l.cancels, cancel)
+	l.values = ctx
 	l.client.keeper.keep(l, grant)
 }
 
@@ -95,7 +98,11 @@ func (l *Lock) String() string { return fmt.Sprintf("lock on %q with token %d", 
 // but neither its deadline nor its cancellation.
 //
 // After the machine resumes from a suspend, the context ends within 250 ms; [Lock.Check] fails at once.
-func (l *Lock) Context() context.Context { return l.ctx }
+func (l *Lock) Context() context.Context {
+	l.client.keeper.mu.Lock()
+	defer l.client.keeper.mu.Unlock()
+	return l.context()
+}
 
 // State reads the clock, and returns the state at this moment. A released lock is [Lost].
 func (l *Lock) State() State { return l.look().state }
@@ -151,7 +158,16 @@ func (l *Lock) Changed() <-chan struct{} {
 func (l *Lock) IsFinal() bool { return l.look().final }
 
 // Final returns a channel that is closed when [Lock.IsFinal] becomes true.
-func (l *Lock) Final() <-chan struct{} { return l.final }
+func (l *Lock) Final() <-chan struct{} {
+	l.client.keeper.mu.Lock()
+	defer l.client.keeper.mu.Unlock()
+	if l.final == nil {
+		if l.final = make(chan struct{}); l.facts.Final {
+			close(l.final)
+		}
+	}
+	return l.final
+}
 
 // A snapshot is a lock at one moment.
 type snapshot struct {
@@ -165,8 +181,8 @@ func (l *Lock) look() snapshot {
 	l.client.keeper.mu.Lock()
 	defer l.client.keeper.mu.Unlock()
 	now := l.client.keeper.refresh(l)
-	s := snapshot{Held, l.facts.RemainingAt(now), l.loss, l.facts.Final, l.givenUp}
-	if l.loss != nil {
+	s := snapshot{Held, l.facts.RemainingAt(now), l.loss(), l.facts.Final, l.givenUp}
+	if s.loss != nil {
 		s.state = Lost
 	} else if l.facts.UncertainAt(now) {
 		s.state = Uncertain
@@ -179,16 +195,43 @@ func (l *Lock) look() snapshot {
 func (l *Lock) cancelAtEnd(cancel context.CancelCauseFunc) {
 	l.client.keeper.mu.Lock()
 	defer l.client.keeper.mu.Unlock()
-	if l.loss != nil {
-		cancel(l.loss)
+	l.addCancel(cancel)
+}
+
+func (l *Lock) request(op wire.Op) *wire.Request {
+	return &wire.Request{Op: op, Key: l.resource, LeaseID: *l.leaseID}
+}
+
+// The callers of the following methods hold the keeper's mutex.
+
+// loss returns nil while the lock isn't lost, and afterwards the same error each time.
+func (l *Lock) loss() *Error {
+	if reason := Reason(l.facts.Loss); reason != "" && l.err == nil {
+		l.err = lost(l.resource, reason, reason.certainty())
+	}
+	return l.err
+}
+
+func (l *Lock) context() context.Context {
+	if l.ctx == nil {
+		var cancel context.CancelCauseFunc
+		l.ctx, cancel = context.WithCancelCause(context.WithoutCancel(l.values))
+		l.addCancel(cancel)
+	}
+	return l.ctx
+}
+
+func (l *Lock) addCancel(cancel context.CancelCauseFunc) {
+	if loss := l.loss(); loss != nil {
+		cancel(loss)
 	} else {
 		l.cancels = append(l.cancels, cancel)
 	}
 }
 
-// update takes new facts from the keeper, which holds its mutex.
+// update takes new facts from the keeper.
 func (l *Lock) update(facts renewer.Facts) {
-	if facts.Final && !l.facts.Final {
+	if l.final != nil && facts.Final && !l.facts.Final {
 		close(l.final)
 	}
 	if l.changed != nil && (facts.Loss != "" || facts.Failing != l.facts.Failing) {
@@ -196,15 +239,10 @@ func (l *Lock) update(facts renewer.Facts) {
 		l.changed = nil
 	}
 	l.facts = facts
-	if reason := Reason(facts.Loss); reason != "" {
-		l.loss = lost(l.resource, reason, reason.certainty())
+	if facts.Loss != "" {
 		for _, cancel := range l.cancels {
-			cancel(l.loss)
+			cancel(l.loss())
 		}
 		l.cancels = nil
 	}
-}
-
-func (l *Lock) request(op wire.Op) wire.Request {
-	return wire.Request{Op: op, Key: l.resource, LeaseID: *l.leaseID}
 }

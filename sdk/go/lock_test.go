@@ -14,9 +14,28 @@ func TestALockThatIsSeenLostHasEndedItsContext(t *testing.T) {
 	t.Parallel()
 	node, client := scripted(t, usual)
 	lock := acquire(t, client, "r")
+	ctx := lock.Context()
 	node.clock.leap(lock.Remaining())
 	equal(t, lock.State(), kunci.Lost)
-	equal(t, is(t, context.Cause(lock.Context()), kunci.ErrLost).Reason, kunci.ReasonDeadline)
+	equal(t, is(t, context.Cause(ctx), kunci.ErrLost).Reason, kunci.ReasonDeadline)
+	equal(t, lock.Context(), ctx)
+}
+
+func TestAReportedEndReachesEachLockOfItsGrantAndNoOther(t *testing.T) {
+	t.Parallel()
+	node, client := scripted(t, usual)
+	// The node gives each of these the same token.
+	var locks []*kunci.Lock
+	for _, resource := range []string{"r", "other", "r", "r", "r"} {
+		locks = append(locks, acquire(t, client, resource))
+	}
+	equal(t, locks[2].Release(), nil)
+	equal(t, locks[4].Release(), nil)
+	node.follow(script{"Q": "L ? key=r token=7 reason=forced\n" + usual["Q"]})
+	status(t, client, "r")
+	equal(t, is(t, locks[0].Check(), kunci.ErrLost).Reason, kunci.ReasonForced)
+	equal(t, is(t, locks[3].Check(), kunci.ErrLost).Reason, kunci.ReasonForced)
+	equal(t, locks[1].Check(), nil)
 }
 
 func TestWaitHeldWaitsOutAnUncertainLock(t *testing.T) {
@@ -40,10 +59,14 @@ func TestAFinalRenewalIsPushed(t *testing.T) {
 	t.Parallel()
 	node, client := scripted(t, script{"N": "N N KEY ttl_ms=3000000 final=true TAG\n"})
 	lock := acquire(t, client, "r", kunci.RenewEvery(time.Second))
+	askedLate := acquire(t, client, "s", kunci.RenewEvery(time.Second))
+	final := lock.Final()
 	equal(t, lock.IsFinal(), false)
 	node.clock.leap(time.Second)
-	receive(t, lock.Final())
+	receive(t, final)
 	equal(t, lock.IsFinal(), true)
+	eventually(t, "the other lock is final", askedLate.IsFinal)
+	receive(t, askedLate.Final())
 }
 
 func TestACallbackThatBlocksDelaysNoRenewal(t *testing.T) {

@@ -25,7 +25,7 @@ const (
 	pauseMax = time.Second
 	// insistFor is how long a request that doesn't queue, such as a release, is repeated.
 	insistFor = 5 * time.Second
-	// insistAnswerWithin is how long the answer to one of those may take.
+	// insistAnswerWithin is how long the answer to one of those may take. A try follows at most 3 redirects.
 	insistAnswerWithin = time.Second
 )
 
@@ -83,7 +83,7 @@ func (p *patience) over() *Error {
 }
 
 // decide repeats an acquire until a node decides it, every connection has failed, or p is over.
-func (c *Client) decide(ctx context.Context, request wire.Request, p *patience) (links.Reply, *Error) {
+func (c *Client) decide(ctx context.Context, request *wire.Request, p *patience) (links.Reply, *Error) {
 	// A wait without limit has neither bound: its connection notices when the node is gone.
 	var each, all time.Duration
 	if request.Try {
@@ -97,8 +97,7 @@ func (c *Client) decide(ctx context.Context, request wire.Request, p *patience) 
 	// All connections can break at once although the nodes are there. So each is made again before
 	// they count as unreachable.
 	mayBeCut := true
-	for {
-		triedAt := time.Now()
+	for triedAt := began; ; triedAt = time.Now() {
 		reply, err := round.Try()
 		if err == nil {
 			return reply, nil
@@ -136,17 +135,19 @@ func (c *Client) decide(ctx context.Context, request wire.Request, p *patience) 
 }
 
 // insist repeats a request until a node decides it, for 5 s at most.
-func (c *Client) insist(ctx context.Context, request wire.Request) (links.Reply, *Error) {
-	limited, cancel := context.WithTimeout(ctx, insistFor)
-	defer cancel()
-	round := c.pool.Start(limited, request, insistAnswerWithin)
+func (c *Client) insist(ctx context.Context, request *wire.Request) (links.Reply, *Error) {
+	giveUpAt := time.Now().Add(insistFor)
+	round := c.pool.Start(ctx, request, insistAnswerWithin)
 	defer round.Close()
-	p := newPatience(insistFor)
-	for {
-		reply, err := round.Try()
-		if err == nil {
-			return reply, nil
-		}
+	// The first try and its redirects end before giveUpAt, so most requests need no context with that deadline.
+	reply, err := round.Try()
+	if err == nil {
+		return reply, nil
+	}
+	limited, cancel := context.WithDeadline(ctx, giveUpAt)
+	defer cancel()
+	round.Restrict(limited)
+	for p := newPatience(insistFor); err != nil; reply, err = round.Try() {
 		p.note(err)
 		if _, tryNext := err.(*links.NoAnswerError); !tryNext {
 			round.Again()
@@ -160,6 +161,7 @@ func (c *Client) insist(ctx context.Context, request wire.Request) (links.Reply,
 			return links.Reply{}, p.over()
 		}
 	}
+	return reply, nil
 }
 
 // sleep returns after d, or when ctx ends.

@@ -34,7 +34,7 @@ func (l *Lock) ReleaseAndStayClosed(d time.Duration) error {
 
 // giveUp ends the lock here, and then calls tell to end its lease at the cluster. For a lock that was
 // lost before, it returns the loss instead, and sends the release if the lease may be left.
-func (l *Lock) giveUp(reason Reason, release wire.Request, tell func() *Error) *Error {
+func (l *Lock) giveUp(reason Reason, release *wire.Request, tell func() *Error) *Error {
 	c := l.client
 	// The task begins first, or a closed client would stop with its last lock. It can fail only for a
 	// lock that is lost.
@@ -46,7 +46,7 @@ func (l *Lock) giveUp(reason Reason, release wire.Request, tell func() *Error) *
 		return tell()
 	}
 	if loss.Certainty == Unknown {
-		c.releaseInBackground(release)
+		c.releaseInBackground(*release)
 	}
 	return loss
 }
@@ -54,10 +54,10 @@ func (l *Lock) giveUp(reason Reason, release wire.Request, tell func() *Error) *
 // releaseInBackground is for a lease that the cluster may still count as current, and that would keep
 // others waiting.
 func (c *Client) releaseInBackground(request wire.Request) {
-	c.life.background(func() { c.release(request) })
+	c.life.background(func() { c.release(&request) })
 }
 
-func (c *Client) release(request wire.Request) *Error {
+func (c *Client) release(request *wire.Request) *Error {
 	reply, err := c.insist(context.Background(), request)
 	switch {
 	case err != nil:
@@ -78,11 +78,11 @@ func (c *Client) release(request wire.Request) *Error {
 }
 
 // takeBack cancels a request. With releaseGrant it releases a grant that came first.
-func (c *Client) takeBack(cancel wire.Request, releaseGrant bool) {
+func (c *Client) takeBack(cancel *wire.Request, releaseGrant bool) {
 	reply, err := c.insist(context.Background(), cancel)
 	if err != nil {
 		c.warn("a request wasn't cancelled; if it was granted, its lease will expire", cancel.Key, err)
 	} else if releaseGrant && reply.IsUsableGrant() {
-		c.release(wire.Request{Op: wire.Release, Key: cancel.Key, LeaseID: reply.LeaseID})
+		c.release(&wire.Request{Op: wire.Release, Key: cancel.Key, LeaseID: reply.LeaseID})
 	}
 }

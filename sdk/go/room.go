@@ -12,15 +12,14 @@ import (
 const waitingMax = 3072
 
 // roomToWait returns when fewer than waitingMax others wait, and shortens the plan's wait by the time
-// that this took. Unless it fails, the caller calls leave when the request has ended at the cluster.
-func (c *Client) roomToWait(ctx context.Context, p *plan) (leave func(), _ *Error) {
+// that this took. Unless it fails, the caller calls leaveRoom when the request has ended at the cluster.
+func (c *Client) roomToWait(ctx context.Context, p *plan) *Error {
 	if p.Try {
-		return func() {}, nil
+		return nil
 	}
-	leave = func() { <-c.waiting }
 	select {
 	case c.waiting <- struct{}{}:
-		return leave, nil
+		return nil
 	default:
 	}
 	var over <-chan time.Time
@@ -32,14 +31,21 @@ func (c *Client) roomToWait(ctx context.Context, p *plan) (leave func(), _ *Erro
 	began := c.clock.Now()
 	select {
 	case <-ctx.Done():
-		return nil, interrupted(ctx, NotApplied)
+		return interrupted(ctx, NotApplied)
 	case <-over:
-		return nil, timedOut()
+		return timedOut()
 	case c.waiting <- struct{}{}:
 	}
 	if !p.spend(c.clock.Now() - began) {
-		leave()
-		return nil, timedOut()
+		<-c.waiting
+		return timedOut()
 	}
-	return leave, nil
+	return nil
+}
+
+// leaveRoom frees the place of a request. A try has taken none.
+func (c *Client) leaveRoom(try bool) {
+	if !try {
+		<-c.waiting
+	}
 }

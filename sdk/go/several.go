@@ -29,7 +29,7 @@ func (c *Client) AcquireAll(ctx context.Context, resources []string, opts ...Opt
 	if err != nil {
 		return nil, err
 	}
-	lock, err := c.acquire(ctx, p)
+	lock, err := c.acquire(ctx, &p)
 	return lock, err.orNil()
 }
 

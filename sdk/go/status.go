@@ -36,7 +36,7 @@ func (c *Client) Status(ctx context.Context, resource string) (Status, error) {
 		return Status{}, err
 	}
 	defer done()
-	reply, err := c.insist(ctx, wire.Request{Op: wire.Query, Key: resource})
+	reply, err := c.insist(ctx, &wire.Request{Op: wire.Query, Key: resource})
 	if err == nil && !reply.IsUsableStatus() {
 		err = refused(reply.Answer)
 	}

@@ -85,11 +85,11 @@ func (to NextHolder) check() error {
 	return err
 }
 
-func (l *Lock) transfer(request wire.Request) (Transferred, *Error) {
+func (l *Lock) transfer(request *wire.Request) (Transferred, *Error) {
 	reply, err := l.client.insist(context.Background(), request)
 	switch {
 	case err != nil:
-		l.client.releaseInBackground(l.request(wire.Release))
+		l.client.releaseInBackground(*l.request(wire.Release))
 		return Transferred{}, err
 	case reply.IsUsableGrant():
 		return Transferred{
@@ -150,5 +150,5 @@ func (c *Client) lockOf(lease Transferred) (*Lock, *Error) {
 		return nil, err
 	}
 	p.Kind = &wire.Kind{Also: resources[1:]}
-	return c.newLock(p, string(lease.LeaseID), lease.GrantToken, lease.Token), nil
+	return c.newLock(&p, string(lease.LeaseID), lease.GrantToken, lease.Token), nil
 }

@@ -9,9 +9,13 @@ import (
 	"time"
 )
 
-// rebaseEvery is how often the two sources are set equal. At every reading, the time between
-// reading one and the other would add up.
-const rebaseEvery = time.Second
+const (
+	// rebaseEvery is how often the two sources are set equal. At every reading, the time between
+	// reading one and the other would add up.
+	rebaseEvery = time.Second
+	// reuseFor is how long a reading of slow sources is used, and so the most that it can be behind.
+	reuseFor = time.Millisecond
+)
 
 var (
 	started = time.Now()
@@ -29,6 +33,28 @@ type sources func() (withSuspend, steady time.Duration)
 func portableSources() (withSuspend, steady time.Duration) {
 	now := time.Now()
 	return now.Round(0).Sub(started), now.Sub(started)
+}
+
+// reusing reads slow sources at most once in reuseFor, and adds the time that has passed on the quick ones. A
+// suspend moves the quick sources too, so it causes a new reading. The result isn't safe for concurrent use.
+func reusing(slow, quick sources) sources {
+	var withSuspend, steady, wallBefore, before, after time.Duration
+	read := func() {
+		// The age of a reading counts from before it, and the added time from after it. So a pause of the
+		// process in between neither goes unnoticed nor counts twice.
+		wallBefore, before = quick()
+		withSuspend, steady = slow()
+		_, after = quick()
+	}
+	read()
+	return func() (_, _ time.Duration) {
+		wall, now := quick()
+		if (wall-wallBefore).Abs() >= reuseFor || now-before >= reuseFor || now < after {
+			read()
+			now = after
+		}
+		return withSuspend + now - after, steady + now - after
+	}
 }
 
 // A faster is a clock that follows the source on which more time has passed.

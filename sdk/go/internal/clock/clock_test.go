@@ -30,6 +30,35 @@ func TestTheClockFollowsTheFasterSourceAndNeverGoesBack(t *testing.T) {
 	}
 }
 
+func TestAReadingIsReusedOnlyWhileNoSuspendCanHaveHappened(t *testing.T) {
+	const µs = time.Microsecond
+	var boot, wall, steady, pause time.Duration
+	readings := 0
+	read := reusing(func() (_, _ time.Duration) {
+		readings++
+		defer func() { boot, wall, steady, pause = boot+pause, wall+pause, steady+pause, 0 }()
+		return boot, steady
+	}, func() (_, _ time.Duration) { return wall, steady })
+	for _, step := range []struct {
+		name                      string
+		boot, wall, steady, pause time.Duration
+		readings                  int
+	}{
+		{"a moment passes", 400 * µs, 400 * µs, 400 * µs, 0, 0},
+		{"a suspend", time.Hour, time.Hour, 0, 0, 1},
+		{"a suspend, and the date is set back", time.Hour, -time.Hour, 0, 0, 1},
+		{"a suspend that the date hides", time.Hour, 0, reuseFor, 0, 1},
+		{"a pause during the reading", reuseFor, reuseFor, reuseFor, time.Minute, 2},
+	} {
+		boot, wall, steady = boot+step.boot, wall+step.wall, steady+step.steady
+		pause, readings = step.pause, 0
+		read()
+		if got, _ := read(); got != boot || readings != step.readings {
+			t.Errorf("%s: got %v after %d readings, want %v after %d", step.name, got, readings, boot, step.readings)
+		}
+	}
+}
+
 func TestEverySourceOfTheMachineMoves(t *testing.T) {
 	for name, read := range map[string]sources{"system": systemSources(), "portable": portableSources} {
 		withSuspend, steady := read()

@@ -19,7 +19,8 @@ func systemSources() sources {
 	if read(boottime) == 0 || read(monotonicRaw) == 0 {
 		return portableSources
 	}
-	return func() (withSuspend, steady time.Duration) { return read(boottime), read(monotonicRaw) }
+	// These two clocks need a system call each, and those of package time need none.
+	return reusing(func() (_, _ time.Duration) { return read(boottime), read(monotonicRaw) }, portableSources)
 }
 
 // read returns the time of a clock, or zero if the system doesn't have it.

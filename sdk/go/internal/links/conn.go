@@ -3,6 +3,7 @@
 package links
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -25,7 +26,7 @@ var errAstray = errors.New("it answered another request than was asked; check th
 
 // BestEffortRefusal is what a connection answers by itself, in place of sending an acquire to a cluster
 // without a quorum.
-var BestEffortRefusal = &wire.Answer{Result: wire.Refused, Code: "best_effort"}
+var BestEffortRefusal = &wire.Answer{Result: wire.Refused, Details: &wire.Details{Code: "best_effort"}}
 
 // A conn has a goroutine that reads and one that writes, so no caller ever blocks on a socket.
 type conn struct {
@@ -112,8 +113,8 @@ func (c *conn) appendQueued(lines []byte) []byte {
 		lines = (&wire.Request{Op: wire.Ping}).Append(lines, ownTag)
 	}
 	queue := &c.link.queue
-	for queue.Len() > 0 && len(c.unanswered) < unansweredMax && len(lines) < writeBytesMax {
-		call := queue.Front().Value.(*call)
+	for queue.first != nil && len(c.unanswered) < unansweredMax && len(lines) < writeBytesMax {
+		call := queue.first
 		// So no renewal follows the release of its lease, even before its goroutine has noticed.
 		if err := call.round.ctx.Err(); err != nil {
 			call.finish(nil, err)
@@ -145,23 +146,21 @@ func (c *conn) forget(tag uint64) {
 	delete(c.unanswered, tag)
 }
 
+// read passes on the answers of one read together, so that they share the mutex and a reading of the time.
 func (c *conn) read() error {
+	var answers []*wire.Answer
 	for {
-		answer, err := c.next()
-		if err != nil {
+		answer, err := c.nextAnswer()
+		if err == nil {
+			if answers = append(answers, answer); answer.Tagged && c.hasLine() {
+				continue
+			}
+		}
+		if err := cmp.Or(c.deliver(answers), err); err != nil {
 			return err
 		}
-		if answer.Code == "unauthenticated" && c.pool.config.Token.replaced(c.shown) {
-			return errTokenReplaced
-		}
-		if answer.Code == "unauthenticated" && c.shown != "" {
-			// A node gives a caller with a bad token the same answer as one without any.
-			answer.Detail = "the node refused this client's access token, which is wrong, revoked or expired: " +
-				"`kunci access token new` makes a new one"
-		}
-		if err := c.deliver(answer); err != nil {
-			return err
-		}
+		clear(answers)
+		answers = answers[:0]
 		switch {
 		case answer.Tagged:
 		case answer.Result == wire.Ended:
@@ -173,16 +172,34 @@ func (c *conn) read() error {
 	}
 }
 
-func (c *conn) deliver(answer *wire.Answer) error {
+func (c *conn) nextAnswer() (*wire.Answer, error) {
+	answer, err := c.next()
+	switch {
+	case err != nil || answer.Code != "unauthenticated":
+	case c.pool.config.Token.replaced(c.shown):
+		return nil, errTokenReplaced
+	case c.shown != "":
+		// A node gives a caller with a bad token the same answer as one without any.
+		answer.Detail = "the node refused this client's access token, which is wrong, revoked or expired: " +
+			"`kunci access token new` makes a new one"
+	}
+	return answer, err
+}
+
+func (c *conn) deliver(answers []*wire.Answer) error {
 	c.pool.mu.Lock()
 	defer c.pool.mu.Unlock()
-	if call := c.unanswered[answer.Tag]; call != nil {
-		if !answer.IsAbout(&call.round.request) {
-			return errAstray
+	for _, answer := range answers {
+		if call := c.unanswered[answer.Tag]; call != nil {
+			if !answer.IsAbout(&call.round.request) {
+				return errAstray
+			}
+			c.pool.answered(c.link.address, answer)
+			call.finish(answer, nil)
 		}
-		c.pool.answered(c.link.address, answer)
-		call.finish(answer, nil)
 	}
-	c.heard()
+	if len(answers) > 0 {
+		c.heard()
+	}
 	return nil
 }

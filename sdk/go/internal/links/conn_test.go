@@ -39,10 +39,10 @@ func TestAFullConnectionSendsItsNextRequestAfterAnAnswer(t *testing.T) {
 	p, node := piped(t)
 	lines := bufio.NewScanner(node)
 	for range unansweredMax {
-		p.Start(p.ctx, wire.Request{Op: wire.Query, Key: "r"}, 0)
+		p.Start(p.ctx, &wire.Request{Op: wire.Query, Key: "r"}, 0)
 	}
-	unsent := p.Start(p.ctx, wire.Request{Op: wire.Query, Key: "unsent"}, 0)
-	p.Start(p.ctx, wire.Request{Op: wire.Query, Key: "next"}, 0)
+	unsent := p.Start(p.ctx, &wire.Request{Op: wire.Query, Key: "unsent"}, 0)
+	p.Start(p.ctx, &wire.Request{Op: wire.Query, Key: "next"}, 0)
 	for range unansweredMax {
 		expect(t, lines, "Q r")
 	}
@@ -53,23 +53,39 @@ func TestAFullConnectionSendsItsNextRequestAfterAnAnswer(t *testing.T) {
 
 func TestABlockedWriteBlocksNoCallerAndWhatIsGivenUpIsNeverSent(t *testing.T) {
 	p, node := piped(t)
-	p.Start(p.ctx, wire.Request{Op: wire.Query, Key: "first"}, 0)
+	p.Start(p.ctx, &wire.Request{Op: wire.Query, Key: "first"}, 0)
 	node.Read(make([]byte, len("Q ")))
 
 	ctx, cancel := context.WithCancel(p.ctx)
-	p.Start(ctx, wire.Request{Op: wire.Renew, Key: "unnoticed"}, 0)
-	p.Start(p.ctx, wire.Request{Op: wire.Renew, Key: "closed"}, 0).Close()
-	round := p.Start(ctx, wire.Request{Op: wire.Renew, Key: "cancelled"}, 0)
+	p.Start(ctx, &wire.Request{Op: wire.Renew, Key: "unnoticed"}, 0)
+	p.Start(p.ctx, &wire.Request{Op: wire.Renew, Key: "closed"}, 0).Close()
+	round := p.Start(ctx, &wire.Request{Op: wire.Renew, Key: "cancelled"}, 0)
 	cancel()
 	if _, err := round.Try(); err.(*NoAnswerError).MaybeSent {
 		t.Error("a request that was never written counts as sent")
 	}
-	p.Start(p.ctx, wire.Request{Op: wire.Release, Key: "last"}, 0)
+	p.Start(p.ctx, &wire.Request{Op: wire.Release, Key: "last"}, 0)
 
 	lines := bufio.NewScanner(node)
 	expect(t, lines, "first")
 	expect(t, lines, "R last")
 	// The pool has to close while this write blocks.
-	p.Start(p.ctx, wire.Request{Op: wire.Query, Key: "unread"}, 0)
+	p.Start(p.ctx, &wire.Request{Op: wire.Query, Key: "unread"}, 0)
 	node.Read(make([]byte, 1))
+}
+
+func TestTheAnswerToAClosedRoundDoesNotReachTheRoundThatReusesIt(t *testing.T) {
+	p, node := piped(t)
+	lines := bufio.NewScanner(node)
+	closed := p.Start(p.ctx, &wire.Request{Op: wire.Query, Key: "r"}, 0)
+	expect(t, lines, "Q r #1")
+	closed.Close()
+	round := p.Start(p.ctx, &wire.Request{Op: wire.Query, Key: "r"}, time.Hour)
+	expect(t, lines, "Q r #2")
+	round.news.raise() // as a timer of the earlier round may
+	// An answer is passed on while the line after it is incomplete.
+	go fmt.Fprint(node, "Q Q r held=false queue=1 #1\nQ Q r held=false queue=2 #2\nQ Q")
+	if reply, err := round.Try(); err != nil || reply.Queue != 2 {
+		t.Errorf("got %v and %v, want the second answer", reply.Answer, err)
+	}
 }

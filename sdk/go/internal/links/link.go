@@ -3,7 +3,6 @@
 package links
 
 import (
-	"container/list"
 	"context"
 	"errors"
 	"fmt"
@@ -37,7 +36,7 @@ type link struct {
 	conn      *conn     // takes the calls; nil between two connections
 	err       error     // the last failure
 	notBefore time.Time // until then a call fails with err, and causes no try
-	queue     list.List // the calls that aren't sent yet
+	queue     queue     // the calls that aren't sent yet
 }
 
 // enqueue has the call sent as soon as there is a connection with room. The caller holds the mutex.
@@ -51,7 +50,7 @@ func (l *link) enqueue(c *call) {
 	default:
 		l.wanted.raise()
 	}
-	c.queued = l.queue.PushBack(c)
+	l.queue.push(c)
 }
 
 func (l *link) run() {
@@ -126,8 +125,8 @@ func (l *link) failed(err error, triedAt time.Time) {
 		l.wanted.raise()
 		return
 	}
-	for l.queue.Len() > 0 {
-		l.queue.Front().Value.(*call).finish(nil, err)
+	for l.queue.first != nil {
+		l.queue.first.finish(nil, err)
 	}
 }
 
@@ -144,7 +143,7 @@ func (l *link) rest() bool {
 		case <-l.wanted:
 		}
 		l.pool.mu.Lock()
-		if over = over || l.queue.Len() > 0; over {
+		if over = over || l.queue.first != nil; over {
 			l.health = connecting
 		}
 		l.pool.mu.Unlock()

@@ -91,12 +91,13 @@ func TestLinksTakeTurnsAfterTwoLateAnswersOfTheLeader(t *testing.T) {
 }
 
 func TestAnotherClusterIsLeftOutOnlyWhileThisOneIsConnected(t *testing.T) {
+	welcome := &wire.Answer{Details: &wire.Details{Cluster: "new"}}
 	p := &Pool{cluster: "old", links: []*link{{conn: new(conn)}}}
-	if p.welcomed(&wire.Answer{Cluster: "new"}) == nil {
+	if p.welcomed(welcome) == nil {
 		t.Error("two clusters are connected")
 	}
 	p.links[0].conn = nil
-	if err := p.welcomed(&wire.Answer{Cluster: "new"}); err != nil || p.Cluster() != "new" {
+	if err := p.welcomed(welcome); err != nil || p.Cluster() != "new" {
 		t.Errorf("got cluster %s and %v, want the new one", p.Cluster(), err)
 	}
 }

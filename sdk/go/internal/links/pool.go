@@ -37,7 +37,8 @@ type Pool struct {
 	ctx     context.Context
 	stop    context.CancelFunc
 	running sync.WaitGroup
-	settled signal // a link came up or failed
+	settled signal    // a link came up or failed
+	spare   sync.Pool // closed rounds, with their channels and timers
 
 	mu      sync.Mutex
 	links   []*link // those of the given addresses, then the learned ones

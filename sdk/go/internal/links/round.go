@@ -3,7 +3,6 @@
 package links
 
 import (
-	"container/list"
 	"context"
 	"errors"
 	"fmt"
@@ -56,9 +55,10 @@ type call struct {
 	sentAt    time.Duration
 	redirects int // how many led to it
 
-	queued *list.Element // until it is sent
-	conn   *conn         // once it is sent
-	tag    uint64
+	queued         bool // until it is sent
+	previous, next *call
+	conn           *conn // once it is sent
+	tag            uint64
 
 	answer   *wire.Answer
 	err      error // why there is no answer; one may still come unless the call is finished
@@ -67,9 +67,8 @@ type call struct {
 
 // withdraw takes the call from its queue or its connection. The caller holds the mutex.
 func (c *call) withdraw() {
-	if c.queued != nil {
-		c.link.queue.Remove(c.queued)
-		c.queued = nil
+	if c.queued {
+		c.link.queue.remove(c)
 	} else if c.conn != nil {
 		c.conn.forget(c.tag)
 	}
@@ -94,7 +93,9 @@ type Round struct {
 	request wire.Request
 	within  time.Duration
 	news    signal
+	alarm   *time.Timer // raises news; nil until a try has a time limit
 
+	first   call // saves an allocation, since most rounds have one call
 	current *call
 	tried   []*link
 	slow    []*call
@@ -102,9 +103,13 @@ type Round struct {
 }
 
 // Start begins a round and its first try, without blocking. Each try may take the time within, or
-// any time if that is zero. Nothing is sent after ctx has ended. The caller closes the round.
-func (p *Pool) Start(ctx context.Context, request wire.Request, within time.Duration) *Round {
-	r := &Round{pool: p, ctx: ctx, request: request, within: within, news: newSignal()}
+// any time if that is zero. Nothing is sent after ctx has ended. The caller closes the round, once.
+func (p *Pool) Start(ctx context.Context, request *wire.Request, within time.Duration) *Round {
+	r, _ := p.spare.Get().(*Round)
+	if r == nil {
+		r = &Round{pool: p, news: newSignal()}
+	}
+	r.ctx, r.request, r.within = ctx, *request, within
 	r.sendNext()
 	return r
 }
@@ -135,6 +140,13 @@ func (r *Round) Try() (Reply, error) {
 // Again lets every link be tried once more.
 func (r *Round) Again() { r.tried = r.tried[:0] }
 
+// Restrict replaces the round's context with one that was derived from it.
+func (r *Round) Restrict(ctx context.Context) {
+	r.pool.mu.Lock()
+	defer r.pool.mu.Unlock()
+	r.ctx = ctx
+}
+
 // Late waits for a slow try to be decided. It reports false when none is within the limit.
 func (r *Round) Late(limit time.Duration) (Reply, bool) {
 	timer := time.NewTimer(limit)
@@ -162,7 +174,8 @@ func (r *Round) Late(limit time.Duration) (Reply, bool) {
 	}
 }
 
-// Close withdraws the tries without an answer. One that wasn't sent yet won't be.
+// Close withdraws the tries without an answer. One that wasn't sent yet won't be. The round must not be used
+// afterwards, because its memory serves a later one.
 func (r *Round) Close() {
 	r.pool.mu.Lock()
 	defer r.pool.mu.Unlock()
@@ -172,6 +185,8 @@ func (r *Round) Close() {
 	for _, c := range r.slow {
 		c.withdraw()
 	}
+	*r = Round{pool: r.pool, news: r.news, alarm: r.alarm, tried: r.tried[:0]}
+	r.pool.spare.Put(r)
 }
 
 func (r *Round) sendNext() {
@@ -179,28 +194,32 @@ func (r *Round) sendNext() {
 	r.pool.mu.Lock()
 	defer r.pool.mu.Unlock()
 	if l := r.pool.pick(r.tried); l != nil {
-		r.send(&call{link: l, sentAt: sentAt})
+		r.send(l, sentAt, 0)
 	}
 }
 
-// await returns when c is no longer the current call.
+// await returns when c is no longer the current call. News may be left from an earlier call or round, so it
+// only causes a look at the call and the time.
 func (r *Round) await(c *call) (reply Reply, err error) {
-	var timeout <-chan time.Time
 	if r.within > 0 {
-		timer := time.NewTimer(r.within)
-		defer timer.Stop()
-		timeout = timer.C
+		if r.alarm == nil {
+			r.alarm = time.AfterFunc(r.within, r.news.raise)
+		} else {
+			r.alarm.Reset(r.within)
+		}
+		defer r.alarm.Stop()
 	}
 	for r.current == c {
-		timedOut := false
-		select {
-		case <-r.news:
-		case <-r.ctx.Done():
-		case <-timeout:
-			timedOut = true
+		if done := r.ctx.Done(); done == nil {
+			<-r.news
+		} else {
+			select {
+			case <-r.news:
+			case <-done:
+			}
 		}
 		r.pool.mu.Lock()
-		if timedOut && !c.finished {
+		if !c.finished && r.within > 0 && time.Since(c.began) >= r.within {
 			c.err = fmt.Errorf("no answer from %s within %v", c.link.address, r.within)
 			if conn := c.link.conn; conn != nil {
 				conn.doubt(c.began)
@@ -214,8 +233,12 @@ func (r *Round) await(c *call) (reply Reply, err error) {
 
 // The callers of the following methods hold the mutex.
 
-func (r *Round) send(c *call) {
-	c.round, c.began = r, time.Now()
+func (r *Round) send(l *link, sentAt time.Duration, redirects int) {
+	c := &r.first
+	if c.round != nil {
+		c = new(call)
+	}
+	*c = call{round: r, link: l, began: time.Now(), sentAt: sentAt, redirects: redirects}
 	r.current, r.tried = c, append(r.tried, c.link)
 	c.link.enqueue(c)
 }
@@ -262,7 +285,7 @@ func (r *Round) redirect(c *call) error {
 	if next == nil {
 		return noLeader("redirected in a circle to "+c.answer.Leader, wire.Pause)
 	}
-	r.send(&call{link: next, sentAt: r.pool.config.Now(), redirects: c.redirects + 1})
+	r.send(next, r.pool.config.Now(), c.redirects+1)
 	return nil
 }
 

@@ -4,6 +4,7 @@ package links
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -15,8 +16,12 @@ import (
 	"kunci.example/kunci-client/internal/wire"
 )
 
-// welcomeWithin bounds TLS and the hello: a node that only accepts doesn't count as one.
-const welcomeWithin = 2500 * time.Millisecond
+const (
+	// welcomeWithin bounds TLS and the hello: a node that only accepts doesn't count as one.
+	welcomeWithin = 2500 * time.Millisecond
+	// readBytesMax has room for several hundred answers.
+	readBytesMax = 64 << 10
+)
 
 var (
 	errTokenReplaced = errors.New("the access token was replaced")
@@ -68,7 +73,7 @@ func (s *stream) greet(address string, config *Config) (err error) {
 			return err
 		}
 	}
-	s.writer, s.reader = conn, bufio.NewReaderSize(conn, wire.LineBytesMax+len("\r\n"))
+	s.writer, s.reader = conn, bufio.NewReaderSize(conn, readBytesMax)
 	began := time.Now()
 	hello := wire.Request{Op: wire.Hello, AccessToken: s.shown}
 	if _, err := conn.Write(hello.Append(nil, ownTag)); err != nil {
@@ -96,16 +101,26 @@ func (s *stream) greet(address string, config *Config) (err error) {
 	return conn.SetDeadline(time.Time{})
 }
 
+// hasLine reports whether next returns without reading the socket.
+func (s *stream) hasLine() bool {
+	buffered, _ := s.reader.Peek(s.reader.Buffered())
+	return bytes.IndexByte(buffered, '\n') >= 0
+}
+
 func (s *stream) next() (*wire.Answer, error) {
-	line, err := s.reader.ReadSlice('\n')
-	switch err {
-	case nil:
-		return wire.Parse(string(line[:len(line)-1]))
-	case bufio.ErrBufferFull:
-		return nil, errEndlessLine
-	case io.EOF:
-		return nil, errors.New("closed by the node")
-	default:
-		return nil, err
+	for !s.hasLine() {
+		if s.reader.Buffered() >= wire.LineBytesMax+len("\r\n") {
+			return nil, errEndlessLine
+		}
+		if _, err := s.reader.Peek(s.reader.Buffered() + 1); err == io.EOF {
+			return nil, errors.New("closed by the node")
+		} else if err != nil {
+			return nil, err
+		}
 	}
+	line, _ := s.reader.ReadSlice('\n')
+	if len(line) > wire.LineBytesMax+len("\r\n") {
+		return nil, errEndlessLine
+	}
+	return wire.Parse(string(line[:len(line)-1]))
 }

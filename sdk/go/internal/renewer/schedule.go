@@ -3,7 +3,6 @@
 package renewer
 
 import (
-	"cmp"
 	"container/heap"
 	"time"
 )
@@ -48,7 +47,7 @@ func (s schedule) walk(root int, until time.Duration, visit func(*entry)) {
 func (s schedule) Len() int { return len(s) }
 
 func (s schedule) Less(i, j int) bool {
-	return cmp.Or(cmp.Compare(s[i].at, s[j].at), cmp.Compare(s[i].lease.key, s[j].lease.key)) < 0
+	return s[i].at < s[j].at || s[i].at == s[j].at && s[i].lease.key < s[j].lease.key
 }
 
 func (s schedule) Swap(i, j int) {

@@ -36,22 +36,30 @@ const (
 
 // An Answer has the fields of all results. One that its line doesn't have is zero.
 type Answer struct {
-	Result Result
-	Op     Op
-	Key    string
-	Tag    uint64
-	Tagged bool
+	Result   Result
+	Op       Op
+	Tagged   bool
+	Final    bool
+	Repeated bool // an earlier call was granted the lease, or released it
+	Tag      uint64
+	Key      string
 
-	Token, Epoch                  uint64 // the lease's own, and what a fence is shown
-	LeaseID, Holder               string
-	Remaining, HeldFor, LockDelay time.Duration
-	Queue                         int
-	Held, Final                   bool
-	Repeated                      bool // an earlier call was granted the lease, or released it
+	Token, Epoch uint64 // the lease's own, and what a fence is shown
+	LeaseID      string
+	Remaining    time.Duration
+	Queue        int
+
+	*Details // never nil; all grants, renewals and releases share one, which must not be changed
+}
+
+// Details are the fields that the frequent results don't have. They are apart to keep those answers small.
+type Details struct {
+	Holder             string
+	HeldFor, LockDelay time.Duration
+	Held, Closed       bool
 
 	Mode                            string
 	Holders, PermitsUsed, PermitsOf int
-	Closed                          bool
 	InTheWay                        string // of the resources of a refused acquire
 
 	Version         uint64
@@ -63,6 +71,8 @@ type Answer struct {
 	RetryAfter   time.Duration
 	reason       string
 }
+
+var noDetails Details
 
 // IsAbout reports whether the answer can belong to the request.
 func (a *Answer) IsAbout(r *Request) bool {

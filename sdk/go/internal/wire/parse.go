@@ -22,12 +22,15 @@ func Parse(line string) (*Answer, error) {
 	if len(line) < 2 || line[0] < 'A' || line[0] > 'Z' || line[1] != ' ' {
 		return nil, unreadable("the result")
 	}
-	a := new(Answer)
+	a := &Answer{Details: &noDetails}
 	if !strings.Contains("ANRCQTHMWPLE", line[:1]) {
 		return a, nil
 	}
 	p := parser{rest: line[2:]}
 	a.Result = Result(line[0])
+	if a.Result != Granted && a.Result != Renewed && a.Result != Released {
+		a.Details = new(Details)
+	}
 	p.subject(a)
 	p.fields(a)
 	if p.fault != "" {
@@ -143,12 +146,17 @@ func (p *parser) next() (field string) {
 }
 
 func (p *parser) find(name string) (string, bool) {
-	for scan := *p; scan.rest != ""; {
-		if value, ok := strings.CutPrefix(scan.next(), name); ok && strings.HasPrefix(value, "=") {
-			return value[1:], true
+	for from := 0; ; {
+		found := strings.IndexByte(p.rest[from:], '=')
+		if found < 0 {
+			return "", false
+		}
+		from += found + 1
+		if before, ok := strings.CutSuffix(p.rest[:from-1], name); ok && (before == "" || before[len(before)-1] == ' ') {
+			value, _, _ := strings.Cut(p.rest[from:], " ")
+			return value, true
 		}
 	}
-	return "", false
 }
 
 func (p *parser) require(names ...string) {
@@ -182,6 +190,9 @@ func (p *parser) time(name string) time.Duration {
 }
 
 func (p *parser) decode(what, raw string) string {
+	if strings.IndexByte(raw, '%') < 0 {
+		return raw
+	}
 	text, err := url.PathUnescape(raw)
 	p.check(err == nil && utf8.ValidString(text), what)
 	return text
