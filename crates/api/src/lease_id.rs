@@ -6,7 +6,14 @@ use kunci_types::{InvalidText, LeaseId};
 
 /// The text that callers get with the grant.
 pub fn lease_id_text(lease_id: &LeaseId) -> String {
-    URL_SAFE_NO_PAD.encode(lease_id.as_bytes())
+    with_lease_id_text(lease_id, str::to_owned)
+}
+
+/// Calls `with` with the [`lease_id_text`], without an allocation.
+pub fn with_lease_id_text<T>(lease_id: &LeaseId, with: impl FnOnce(&str) -> T) -> T {
+    let mut text = [0; 22];
+    let length = URL_SAFE_NO_PAD.encode_slice(lease_id.as_bytes(), &mut text).unwrap_or_default();
+    with(text.get(..length).and_then(|text| str::from_utf8(text).ok()).unwrap_or_default())
 }
 
 /// Parses the text of a lease id.
@@ -15,8 +22,9 @@ pub fn lease_id_text(lease_id: &LeaseId) -> String {
 /// [`InvalidText::NotALeaseId`] unless it is 22 characters of unpadded base64url. The error doesn't include the
 /// text, which may be most of a secret.
 pub fn parse_lease_id(text: &str) -> Result<LeaseId, InvalidText> {
-    let bytes = URL_SAFE_NO_PAD.decode(text).ok().and_then(|bytes| <[u8; 16]>::try_from(bytes).ok());
-    bytes.map(LeaseId::from_bytes).ok_or(InvalidText::NotALeaseId)
+    let mut bytes = [0; 16];
+    let is_whole = URL_SAFE_NO_PAD.decode_slice(text, &mut bytes) == Ok(bytes.len());
+    is_whole.then(|| LeaseId::from_bytes(bytes)).ok_or(InvalidText::NotALeaseId)
 }
 
 #[cfg(test)]

@@ -59,7 +59,7 @@ pub use grant::{
     RenewResult,
 };
 pub use invalid::Invalid;
-pub use lease_id::{lease_id_text, parse_lease_id};
+pub use lease_id::{lease_id_text, parse_lease_id, with_lease_id_text};
 pub use membership::{
     AddBody, AddRequest, InitBody, InitRequest, RemoveBody, RemoveRequest, ReplaceBody, ReplaceRequest,
     TransferBody, TransferRequest,

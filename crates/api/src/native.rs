@@ -17,6 +17,7 @@ pub use answer::{Answer, At, Ended, Outcome, Welcome};
 pub use fault::{BadLine, CodingFault, LineFault};
 pub use read::BadAnswer;
 pub use request::{Acquire, Hello, Line, Op, Request, Secret, Subject, Tag, WaitFor};
+pub use write::GrantLine;
 
 /// The most bytes of a request or response line, without its line break.
 pub const LINE_BYTES_MAX: usize = 4_096;

@@ -62,11 +62,11 @@ impl LockTable {
         let (now, mut budget) = (self.now(), DueBudget::of(self.due_max));
         self.give_grace(&mut budget);
         self.end_return_period(effects, &mut budget);
-        while let Some(((at, _), request)) = self.store.index().waits.first_key_value()
+        while let Some(((at, _), terms)) = self.store.index().waits.first_key_value()
             && *at <= now
             && budget.take()
         {
-            let answers = self.end_wait_if_over(effects, &request.clone());
+            let answers = self.end_wait_if_over(effects, &terms.request.clone());
             budget.count_answers(
                 answers.unwrap_or_else(|| broken("I6: a wait ends of a request that doesn't wait")),
             );
@@ -111,13 +111,13 @@ impl LockTable {
         };
         // A waiter that didn't reconnect has kept its place in the index, so the scan misses none.
         let unseen = self.store.index().waits.range((Bound::Excluded(period.seen), Bound::Unbounded));
-        let waits: Vec<_> = unseen.take(budget.count()).map(|(at, request)| (*at, request.clone())).collect();
+        let waits: Vec<_> = unseen.take(budget.count()).map(|(at, terms)| (*at, terms.clone())).collect();
         let rest = (waits.len() == budget.count()).then(|| waits.last().map_or(period.seen, |(at, _)| *at));
         self.head.return_period = rest.map(|seen| ReturnPeriod { seen, ..period });
         let mut detached = Vec::new();
-        for (_, request) in waits {
+        for (_, terms) in waits {
             budget.take();
-            if let Some(waiter) = self.store.waiter(&request).cloned()
+            if let Some(waiter) = self.store.waiter(&terms.request).cloned()
                 && matches!(waiter.attachment, Attachment::Attached { term, .. } if term < self.head.term)
             {
                 effects.step();

@@ -167,7 +167,8 @@ impl LockTable {
 
     /// Drops every waiter without an answer.
     pub fn forget_waiters(&mut self) {
-        let waiting: Vec<RequestKey> = self.store.index().waits.values().cloned().collect();
+        let waiting: Vec<RequestKey> =
+            self.store.index().waits.values().map(|terms| terms.request.clone()).collect();
         for request in waiting {
             self.store.set_request(&request, RequestState::Forgotten);
         }

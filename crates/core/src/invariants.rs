@@ -141,11 +141,10 @@ impl LockTable {
     fn check_queue(&self, resource: &ResourceName, queue: &Queue) {
         // I7: no empty queue is kept.
         assert!(!queue.all.is_empty(), "I7: {resource} keeps an empty queue");
-        for (place, request) in
-            queue.attached.first_key_value().into_iter().chain(queue.all.first_key_value())
+        for (place, terms) in queue.attached.first_key_value().into_iter().chain(queue.all.first_key_value())
         {
             // I6 (S6): a queued request waits, at this place.
-            let waits = self.store.waiter(request).is_some_and(|waiter| waiter.place == *place);
+            let waits = self.store.waiter(&terms.request).is_some_and(|waiter| waiter.place == *place);
             assert!(
                 waits && queue.all.contains_key(place),
                 "I6: revision {place} is queued for {resource} and doesn't wait"

@@ -2,6 +2,7 @@
 
 use crate::broken::broken;
 use crate::maps::Tagged;
+use core::cmp::Ordering;
 use core::fmt;
 use kunci_types::{Caller, LeaseId, RequestId};
 use triomphe::ThinArc;
@@ -10,17 +11,26 @@ use twox_hash::XxHash3_64;
 /// The identity of a request: its caller and its request id.
 ///
 /// Its order has no meaning and is the same everywhere: it compares a hash of the text first.
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone)]
 pub struct RequestKey {
     hash: u64,
     /// The kind of caller, its name, and the request id. No part can contain the separator, a control character.
-    text: ThinArc<(), u8>,
+    text: KeyText,
+}
+
+#[derive(Clone)]
+enum KeyText {
+    /// The length, and the bytes followed by zeros.
+    Inline(u8, [u8; INLINE_BYTES_MAX]),
+    Shared(ThinArc<(), u8>),
 }
 
 const UNPROVEN: u8 = b'o';
 const PROVEN: u8 = b'c';
 const SEPARATOR: char = '\n';
-/// A text of up to this many bytes is put together without an allocation.
+/// A text of up to this many bytes needs no allocation: enough for a UUID and a name of 24 bytes.
+const INLINE_BYTES_MAX: usize = 62;
+/// A text of up to this many bytes is put together on the stack.
 const SHORT_BYTES_MAX: usize = 128;
 
 impl RequestKey {
@@ -46,21 +56,36 @@ impl RequestKey {
     }
 
     fn of_text(bytes: &[u8]) -> Self {
-        Self { hash: XxHash3_64::oneshot(bytes), text: ThinArc::from_header_and_slice((), bytes) }
+        let mut inline = [0; INLINE_BYTES_MAX];
+        let text = match inline.get_mut(..bytes.len()) {
+            Some(room) => {
+                room.copy_from_slice(bytes);
+                KeyText::Inline(bytes.len() as u8, inline)
+            }
+            None => KeyText::Shared(ThinArc::from_header_and_slice((), bytes)),
+        };
+        Self { hash: XxHash3_64::oneshot(bytes), text }
+    }
+
+    fn bytes(&self) -> &[u8] {
+        match &self.text {
+            KeyText::Inline(length, bytes) => &bytes[..usize::from(*length)],
+            KeyText::Shared(text) => &text.slice,
+        }
     }
 
     pub(crate) fn as_str(&self) -> &str {
-        core::str::from_utf8(&self.text.slice).unwrap_or_else(|_| broken("a text that isn't text"))
+        core::str::from_utf8(self.bytes()).unwrap_or_else(|_| broken("a text that isn't text"))
     }
 
     /// The length of its text, which counts for the policy's `state_bytes_max`.
     pub fn byte_count(&self) -> usize {
-        self.text.slice.len()
+        self.bytes().len()
     }
 
     /// The name of the caller, where authentication gave it.
     pub fn proven_caller(&self) -> Option<&str> {
-        let is_proven = self.text.slice.first() == Some(&PROVEN);
+        let is_proven = self.bytes().first() == Some(&PROVEN);
         is_proven.then(|| core::str::from_utf8(self.caller().1).ok())?
     }
 
@@ -72,14 +97,34 @@ impl RequestKey {
     /// What is kept of it once the request has ended.
     pub(crate) fn digest(&self) -> RequestDigest {
         let (kind, name) = self.caller();
-        let more = XxHash3_64::oneshot_with_seed(self.hash, &self.text.slice) as u32;
+        let more = XxHash3_64::oneshot_with_seed(self.hash, self.bytes()) as u32;
         RequestDigest { hash: self.hash, more, caller: hash_of_caller(kind, name) }
     }
 
     /// The kind and the name of its caller.
     fn caller(&self) -> (u8, &[u8]) {
-        let (kind, rest) = self.text.slice.split_first().unwrap_or((&UNPROVEN, &[]));
-        (*kind, rest.split(|byte| char::from(*byte) == SEPARATOR).next().unwrap_or(rest))
+        let (kind, rest) = self.bytes().split_first().unwrap_or((&UNPROVEN, &[]));
+        (*kind, rest.split(|byte| *byte == SEPARATOR as u8).next().unwrap_or(rest))
+    }
+}
+
+impl PartialEq for RequestKey {
+    fn eq(&self, other: &Self) -> bool {
+        self.cmp(other).is_eq()
+    }
+}
+
+impl Eq for RequestKey {}
+
+impl PartialOrd for RequestKey {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+impl Ord for RequestKey {
+    fn cmp(&self, other: &Self) -> Ordering {
+        self.hash.cmp(&other.hash).then_with(|| self.bytes().cmp(other.bytes()))
     }
 }
 
@@ -139,4 +184,20 @@ fn kind_of(caller: &Caller) -> u8 {
 
 fn hash_of_caller(kind: u8, name: &[u8]) -> u32 {
     (XxHash3_64::oneshot(name) as u32) << 1 | u32::from(kind == PROVEN)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_key_keeps_its_text_on_both_sides_of_the_inline_limit() {
+        let texts =
+            [INLINE_BYTES_MAX - 1, INLINE_BYTES_MAX, INLINE_BYTES_MAX + 1].map(|bytes| "o".repeat(bytes));
+        for text in &texts {
+            let key = RequestKey::from_log(text);
+            assert_eq!((key.as_str(), key.byte_count()), (text.as_str(), text.len()));
+            assert_eq!(texts.iter().filter(|other| RequestKey::from_log(other) == key).count(), 1);
+        }
+    }
 }

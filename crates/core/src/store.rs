@@ -25,7 +25,7 @@ use immutable_chunkmap::map::MapS;
 use index::Index;
 use kunci_types::{Caller, FencingToken, LeaseId, LockSet, RequestId, ResourceName, Revision, SessionId};
 use outcome_index::OutcomeIndex;
-use slots::{NearName, Slots};
+use slots::Slots;
 use triomphe::Arc;
 use usage::Delta;
 
@@ -47,7 +47,7 @@ pub(crate) struct RecordStore {
 /// The part of the store that is in a snapshot. A clone shares all parts that aren't changed later.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct StoredRecords {
-    resources: SharedVec<(NearName, Occupants)>,
+    resources: SharedVec<(ResourceName, Occupants)>,
     /// The slots of `resources` in order of name, for lists and snapshots.
     names: NameTrie<ResourceName, u32>,
     pub(crate) sessions: MapS<SessionId, SessionRecord>,

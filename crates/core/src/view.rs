@@ -132,7 +132,7 @@ impl<'a> View<'a> {
     pub fn queue(&self, resource: &ResourceName) -> Vec<WaiterView> {
         let requests = self.store.queue(resource).into_iter().flat_map(|queue| queue.all.values());
         (1..)
-            .zip(requests.filter_map(|request| self.store.waiter(request)))
+            .zip(requests.filter_map(|terms| self.store.waiter(&terms.request)))
             .map(|(position, waiter)| WaiterView {
                 owner: waiter.terms.owner.clone(),
                 mode: waiter.terms.locks.mode(),

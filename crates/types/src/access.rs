@@ -8,10 +8,11 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::borrow::Borrow;
 use core::fmt::{self, Write as _};
+use smol_str::SmolStr;
 
 /// The name of a caller, as authentication proves it (`jobs/report`). 1 to 128 bytes.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct CallerName(Arc<str>);
+pub struct CallerName(SmolStr);
 
 /// The name of a role: a set of rules that callers share. 1 to 128 bytes.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -38,6 +39,7 @@ macro_rules! access_text {
             }
 
             /// The text as it was given.
+            #[inline]
             pub fn as_str(&self) -> &str {
                 &self.0
             }

@@ -4,25 +4,25 @@ use crate::access::CallerName;
 use crate::name::{InvalidText, check, shown_as_text};
 use alloc::borrow::ToOwned;
 use alloc::string::String;
-use alloc::sync::Arc;
 use core::fmt;
+use smol_str::SmolStr;
 
 /// The client id that a caller chose (`worker-7`): for people to read, never proof. 1 to 128 bytes.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Owner(Arc<str>);
+pub struct Owner(SmolStr);
 
 /// The id a caller chose so that a retried acquire applies once. 1 to 128 bytes.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct RequestId(Arc<str>);
+pub struct RequestId(SmolStr);
 
 /// Why an operator ended a lease by force, or closed resources; kept with the event. 1 to 256 bytes.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Reason(Arc<str>);
+pub struct Reason(SmolStr);
 
 /// The id of a closure, which is a maintenance block that stops new grants. An operator chooses it, and changes or
 /// ends the closure by it. 1 to 128 bytes.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct ClosureId(Arc<str>);
+pub struct ClosureId(SmolStr);
 
 macro_rules! short_text {
     ($name:ident, $what:literal, $bytes_max:literal) => {
@@ -42,11 +42,13 @@ macro_rules! short_text {
             }
 
             /// Wraps a text from the replicated log without checking it. It was checked before it entered the log.
+            #[inline]
             pub fn from_log(text: &str) -> Self {
                 Self(text.into())
             }
 
             /// The text as it was given.
+            #[inline]
             pub fn as_str(&self) -> &str {
                 &self.0
             }

@@ -1,12 +1,13 @@
 //! Resource names and metadata, and the rules for text that they share with ids.
 //!
-//! A name is accepted as it is or refused. It is never rewritten.
+//! A name is accepted as it is or refused. It is never rewritten. Names and ids of up to 23 bytes need no allocation.
 
 use alloc::borrow::ToOwned;
 use alloc::string::String;
 use alloc::sync::Arc;
 use core::borrow::Borrow;
 use core::fmt;
+use smol_str::SmolStr;
 use unicode_normalization::UnicodeNormalization;
 
 /// Why a text can't be a name, an owner or a request id; byte positions count from 0.
@@ -78,6 +79,10 @@ pub(crate) fn check(what: &'static str, text: &str, max: usize) -> Result<(), In
     if text.len() > max {
         return Err(InvalidText::TooLong { what, bytes: text.len(), max });
     }
+    // Almost every name is of these bytes alone, and this loop is vectorized.
+    if text.bytes().fold(true, |is_plain, byte| is_plain & byte.is_ascii_graphic()) {
+        return Ok(());
+    }
     if let Some((at, _)) = text.char_indices().find(|(_, c)| c.is_control()) {
         return Err(InvalidText::Control { what, at });
     }
@@ -91,7 +96,7 @@ pub(crate) fn check(what: &'static str, text: &str, max: usize) -> Result<(), In
 }
 
 fn check_nfc(what: &'static str, text: &str) -> Result<(), InvalidText> {
-    // Almost every name is ASCII, which is always in NFC.
+    // ASCII is always in NFC.
     if text.is_ascii() {
         return Ok(());
     }
@@ -124,7 +129,7 @@ fn check_nfc(what: &'static str, text: &str) -> Result<(), InvalidText> {
 /// );
 /// ```
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct ResourceName(Arc<str>);
+pub struct ResourceName(SmolStr);
 
 impl ResourceName {
     /// The most bytes a name may have.
@@ -144,11 +149,13 @@ impl ResourceName {
     /// Wraps a name from the replicated log without checking it. It was checked before it entered the log.
     ///
     /// Unicode's tables grow, so a name that one release accepted must not be checked again by another.
+    #[inline]
     pub fn from_log(text: &str) -> Self {
         Self(text.into())
     }
 
     /// The name as it was given.
+    #[inline]
     pub fn as_str(&self) -> &str {
         &self.0
     }
@@ -161,21 +168,24 @@ impl ResourceName {
     /// The text of its namespace, as a key for maps by namespace.
     pub fn namespace_str(&self) -> &str {
         // For a short name, this loop is faster than `str::find`, which has a setup cost.
-        self.0.bytes().position(|byte| byte == b'/').map_or(&self.0, |slash| &self.0[..slash])
+        let name = self.as_str();
+        name.bytes().position(|byte| byte == b'/').map_or(name, |slash| &name[..slash])
     }
 }
 
 /// The part of a resource name before its first `/`. Quotas and permissions are given to namespaces.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Namespace(Arc<str>);
+pub struct Namespace(SmolStr);
 
 impl Borrow<str> for ResourceName {
+    #[inline]
     fn borrow(&self) -> &str {
         &self.0
     }
 }
 
 impl Borrow<str> for Namespace {
+    #[inline]
     fn borrow(&self) -> &str {
         &self.0
     }
@@ -183,6 +193,7 @@ impl Borrow<str> for Namespace {
 
 impl Namespace {
     /// The namespace's text, possibly empty (for names that begin with `/`).
+    #[inline]
     pub fn as_str(&self) -> &str {
         &self.0
     }
@@ -209,11 +220,13 @@ impl Metadata {
     }
 
     /// Wraps metadata from the replicated log without checking it. It was checked before it entered the log.
+    #[inline]
     pub fn from_log(text: &str) -> Self {
         Self(text.into())
     }
 
     /// The text as it was given.
+    #[inline]
     pub fn as_str(&self) -> &str {
         &self.0
     }

@@ -10,8 +10,21 @@ fn is_plain(byte: u8) -> bool {
     byte > b' ' && byte != 0x7f && !matches!(byte, b'%' | b'=' | b'#' | b',')
 }
 
+/// Without an early exit, so that the loop is vectorized.
+fn is_all_plain(text: &str) -> bool {
+    text.bytes().fold(true, |all, byte| all & is_plain(byte))
+}
+
+/// Appends a number in decimal.
+pub(super) fn decimal(number: u64, out: &mut Vec<u8>) {
+    out.extend_from_slice(itoa::Buffer::new().format(number).as_bytes());
+}
+
 /// Appends `text`, with spaces, control characters and the line's delimiters encoded as `%XX`.
 pub(super) fn encode(text: &str, out: &mut Vec<u8>) {
+    if is_all_plain(text) {
+        return out.extend_from_slice(text.as_bytes());
+    }
     for byte in text.bytes() {
         if is_plain(byte) {
             out.push(byte);
@@ -24,11 +37,11 @@ pub(super) fn encode(text: &str, out: &mut Vec<u8>) {
 
 /// Decodes a field. Nothing is copied if it has no `%XX`.
 pub(super) fn decode(field: &str) -> Result<Cow<'_, str>, CodingFault> {
+    if is_all_plain(field) {
+        return Ok(Cow::Borrowed(field));
+    }
     let bytes = field.as_bytes();
-    let Some(first) = bytes.iter().position(|byte| !is_plain(*byte)) else { return Ok(Cow::Borrowed(field)) };
-    let mut text = Vec::with_capacity(bytes.len());
-    text.extend_from_slice(bytes.get(..first).unwrap_or_default());
-    let mut at = first;
+    let (mut text, mut at) = (Vec::with_capacity(bytes.len()), 0);
     while let Some(byte) = bytes.get(at) {
         if *byte == b'%' {
             let pair = bytes.get(at + 1).zip(bytes.get(at + 2));

@@ -1,7 +1,7 @@
 //! The requests of the native protocol, and how a client writes them.
 
 use super::{coding, seconds};
-use crate::lease_id::lease_id_text;
+use crate::lease_id::with_lease_id_text;
 use crate::request::Proof;
 use crate::transfer::TransferArguments;
 use kunci_types::{
@@ -248,7 +248,8 @@ impl Line {
         let mut writer = Writer { out };
         writer.request(&self.request);
         if let Some(tag) = self.tag {
-            writer.word(&format!("#{}", tag.get()));
+            writer.word("#");
+            coding::decimal(tag.get(), writer.out);
         }
         writer.out.push(b'\n');
     }
@@ -269,7 +270,7 @@ impl Writer<'_> {
         match request {
             Request::Acquire(acquire) => self.acquire(acquire),
             Request::Renew { lease_id, ttl, .. } => {
-                self.word(&lease_id_text(lease_id));
+                with_lease_id_text(lease_id, |text| self.word(text));
                 if let Some(ttl) = ttl {
                     self.seconds(" ", ttl.as_ms());
                 }
@@ -316,7 +317,7 @@ impl Writer<'_> {
 
     fn release(&mut self, proof: &Proof, close_for: Option<CloseFor>) {
         match proof {
-            Proof::LeaseId(lease_id) => self.word(&lease_id_text(lease_id)),
+            Proof::LeaseId(lease_id) => with_lease_id_text(lease_id, |text| self.word(text)),
             Proof::OwnerToken { owner, token } => {
                 self.word(&format!("token={token}"));
                 self.text(",owner=", owner.as_str());
@@ -328,7 +329,7 @@ impl Writer<'_> {
     }
 
     fn transfer(&mut self, transfer: &TransferArguments) {
-        self.word(&lease_id_text(&transfer.lease_id));
+        with_lease_id_text(&transfer.lease_id, |text| self.word(text));
         if let Some(ttl) = transfer.ttl {
             self.seconds(" ", ttl.as_ms());
         }

@@ -12,14 +12,14 @@ pub(super) fn parse(text: &str) -> Option<u64> {
     }
     // The text is all digits, so parsing fails only by overflow.
     let seconds: u64 = whole.parse().unwrap_or(u64::MAX);
-    let ms: u64 = format!("{decimals:0<3}").parse().ok()?;
+    let ms: u64 = decimals.bytes().zip([100, 10, 1]).map(|(digit, ms)| u64::from(digit - b'0') * ms).sum();
     Some(seconds.saturating_mul(1_000).saturating_add(ms))
 }
 
 /// Appends milliseconds as seconds, with no more decimals than it needs.
 pub(super) fn write(ms: u64, out: &mut Vec<u8>) {
     let (whole, ms) = (ms / 1_000, ms % 1_000);
-    out.extend(whole.to_string().bytes());
+    super::coding::decimal(whole, out);
     if ms > 0 {
         let decimals = format!(".{ms:03}");
         out.extend(decimals.trim_end_matches('0').bytes());

@@ -1,35 +1,80 @@
 //! Writes a response line, for servers. The order of the fields is always the same.
 
-use super::answer::{Answer, Outcome};
+use super::answer::{Answer, At, Outcome};
 use super::coding;
 use super::refusal::{code_and_reason, field_here, short_detail};
-use super::request::{Op, Subject};
+use super::request::{Op, Subject, Tag};
 use crate::code::{Applied, Code};
 use crate::problem::Problem;
 use crate::view::ListedBody;
+
+/// The fields of a grant's line. They are borrowed, so that a server can write the line without an allocation.
+#[derive(Clone, Copy, Debug)]
+pub struct GrantLine<'a> {
+    /// The lease's fencing token.
+    pub fencing_token: u64,
+    /// The text of the lease id.
+    pub lease_id: &'a str,
+    /// How long the lease lasts, in ms.
+    pub remaining_ms: u64,
+    /// The request that was granted.
+    pub request_id: &'a str,
+    /// The name of the mode, unless it is exclusive.
+    pub mode: Option<&'a str>,
+    /// The fence epoch, unless the mode is exclusive.
+    pub fence_epoch: Option<u64>,
+    /// Whether the grant was answered before.
+    pub repeated: bool,
+}
 
 impl Answer {
     /// Appends the line and its line break.
     pub fn write(&self, out: &mut Vec<u8>) {
         let op = self.subject.as_ref().map(|subject| subject.op);
-        out.extend_from_slice(self.outcome.letter(op).as_bytes());
-        match &self.subject {
-            Some(Subject { op, key }) => {
-                word(out, op.letter());
-                if let Some(key) = key {
-                    out.push(b' ');
-                    coding::encode(key.as_str(), out);
-                }
-            }
-            None => word(out, "?"),
-        }
+        begin_line(out, self.outcome.letter(op), self.subject.as_ref());
         self.outcome.write(op, out);
-        word(out, &format!("at={}.{}", self.at.index, self.at.place));
-        if let Some(tag) = self.tag {
-            word(out, &format!("#{}", tag.get()));
-        }
-        out.push(b'\n');
+        end_line(out, self.at, self.tag);
     }
+}
+
+impl GrantLine<'_> {
+    /// Appends the line and its line break, as an [`Answer`] with [`Outcome::Granted`] does.
+    pub fn write(&self, subject: &Subject, at: At, tag: Option<Tag>, out: &mut Vec<u8>) {
+        begin_line(out, "A", Some(subject));
+        self.write_fields(out);
+        end_line(out, at, tag);
+    }
+
+    fn write_fields(&self, out: &mut Vec<u8>) {
+        number(out, "token", self.fencing_token);
+        text(out, "lease", self.lease_id);
+        number(out, "ttl_ms", self.remaining_ms);
+        text(out, "req", self.request_id);
+        text_if(out, "mode", self.mode);
+        number_if(out, "epoch", self.fence_epoch);
+        flag(out, "repeated", self.repeated);
+    }
+}
+
+fn begin_line(out: &mut Vec<u8>, letter: &str, subject: Option<&Subject>) {
+    out.extend_from_slice(letter.as_bytes());
+    let Some(Subject { op, key }) = subject else { return word(out, "?") };
+    word(out, op.letter());
+    if let Some(key) = key {
+        out.push(b' ');
+        coding::encode(key.as_str(), out);
+    }
+}
+
+fn end_line(out: &mut Vec<u8>, at: At, tag: Option<Tag>) {
+    number(out, "at", at.index);
+    out.push(b'.');
+    coding::decimal(at.place.into(), out);
+    if let Some(tag) = tag {
+        word(out, "#");
+        coding::decimal(tag.get(), out);
+    }
+    out.push(b'\n');
 }
 
 impl Outcome {
@@ -55,15 +100,16 @@ impl Outcome {
 
     fn write(&self, op: Option<Op>, out: &mut Vec<u8>) {
         match self {
-            Self::Granted(grant) => {
-                number(out, "token", grant.fencing_token);
-                text(out, "lease", &grant.lease_id);
-                number(out, "ttl_ms", grant.remaining_ms);
-                text(out, "req", &grant.request_id);
-                text_if(out, "mode", grant.mode.as_deref());
-                number_if(out, "epoch", grant.fence_epoch);
-                flag(out, "repeated", grant.repeated);
+            Self::Granted(grant) => GrantLine {
+                fencing_token: grant.fencing_token,
+                lease_id: &grant.lease_id,
+                remaining_ms: grant.remaining_ms,
+                request_id: &grant.request_id,
+                mode: grant.mode.as_deref(),
+                fence_epoch: grant.fence_epoch,
+                repeated: grant.repeated,
             }
+            .write_fields(out),
             Self::Released(body) => flag(out, "already", body.already),
             Self::Renewed(body) => {
                 number(out, "ttl_ms", body.remaining_ms);
@@ -177,7 +223,7 @@ fn text_if(out: &mut Vec<u8>, field: &str, value: Option<&str>) {
 
 fn number(out: &mut Vec<u8>, field: &str, number: u64) {
     name(out, field);
-    out.extend_from_slice(number.to_string().as_bytes());
+    coding::decimal(number, out);
 }
 
 fn number_if(out: &mut Vec<u8>, field: &str, value: Option<u64>) {

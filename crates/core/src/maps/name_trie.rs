@@ -25,10 +25,10 @@ enum NameNode<K, V> {
 /// At least two nodes, whose names are equal before the half byte `at` and differ in it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct NameBranch<K, V> {
-    at: usize,
+    at: u32,
     /// The [`bit_of`] each child.
     bits: u32,
-    /// In the order of their bits.
+    /// In the order of their bits, followed by empty nodes up to their [`capacity_for`].
     children: Arc<[NameNode<K, V>]>,
 }
 
@@ -58,7 +58,7 @@ impl<K: Borrow<str> + Clone, V: Clone> NameTrie<K, V> {
 
     /// Keeps `value` under `key`, in place of what was there.
     pub(crate) fn insert(&mut self, key: K, value: V) {
-        let (at, other_bit) = self.parting_of(key.borrow()).unwrap_or((usize::MAX, 0));
+        let (at, other_bit) = self.parting_of(key.borrow()).unwrap_or((u32::MAX, 0));
         self.0.insert((key, value), at, other_bit);
     }
 
@@ -78,7 +78,7 @@ impl<K: Borrow<str> + Clone, V: Clone> NameTrie<K, V> {
 
     /// The nodes that have all names from `from` on, the earliest last.
     fn nodes_from(&self, from: &str) -> Vec<slice::Iter<'_, NameNode<K, V>>> {
-        let (at, other_bit) = self.parting_of(from).unwrap_or((usize::MAX, 0));
+        let (at, other_bit) = self.parting_of(from).unwrap_or((u32::MAX, 0));
         let (mut node, mut stack) = (&self.0, Vec::new());
         while let NameNode::Branch(branch) = node
             && branch.at <= at
@@ -95,7 +95,7 @@ impl<K: Borrow<str> + Clone, V: Clone> NameTrie<K, V> {
             }
         }
         // All names below this node are on the same side of `from`.
-        if at == usize::MAX || other_bit > bit_of(from, at) {
+        if at == u32::MAX || other_bit > bit_of(from, at) {
             stack.push(slice::from_ref(node).iter());
         }
         stack
@@ -103,7 +103,7 @@ impl<K: Borrow<str> + Clone, V: Clone> NameTrie<K, V> {
 
     /// The position of the first half byte in which `name` differs from the most similar name in the map, and the `bit_of` that
     /// name there. `None` when the map contains `name`, or is empty.
-    fn parting_of(&self, name: &str) -> Option<(usize, u32)> {
+    fn parting_of(&self, name: &str) -> Option<(u32, u32)> {
         let mut node = &self.0;
         let other: &str = loop {
             match node {
@@ -113,7 +113,7 @@ impl<K: Borrow<str> + Clone, V: Clone> NameTrie<K, V> {
             }
         };
         let equal_bytes = name.bytes().zip(other.bytes()).take_while(|(one, other)| one == other).count();
-        let at = (2 * equal_bytes..).take(2).find(|at| bit_of(name, *at) != bit_of(other, *at))?;
+        let at = (2 * equal_bytes as u32..).take(2).find(|at| bit_of(name, *at) != bit_of(other, *at))?;
         Some((at, bit_of(other, at)))
     }
 }
@@ -130,10 +130,10 @@ impl<K: Borrow<str> + Clone, V: Clone> NameNode<K, V> {
             Self::Empty | Self::Leaf(_) => false,
             Self::Branch(branch) => {
                 let Ok(child) = branch.search(name) else { return false };
-                let children = branch.children_mut();
+                let (count, children) = (branch.count(), branch.children_mut());
                 let was_there = children[child].update(name, change);
                 if let Self::Empty = children[child] {
-                    match children.len() {
+                    match count {
                         2 => *self = mem::take(&mut children[1 - child]),
                         _ => branch.remove_child(child, bit_of(name, branch.at)),
                     }
@@ -144,7 +144,7 @@ impl<K: Borrow<str> + Clone, V: Clone> NameNode<K, V> {
     }
 
     /// Adds a leaf whose name differs at `at` from the others, which have `other_bit` there.
-    fn insert(&mut self, leaf: (K, V), at: usize, other_bit: u32) {
+    fn insert(&mut self, leaf: (K, V), at: u32, other_bit: u32) {
         let name: &str = leaf.0.borrow();
         let bit = bit_of(name, at);
         match self {
@@ -152,7 +152,7 @@ impl<K: Borrow<str> + Clone, V: Clone> NameNode<K, V> {
                 Ok(child) => branch.children_mut()[child].insert(leaf, at, other_bit),
                 Err(child) => branch.add_child(child, bit, Self::Leaf(leaf)),
             },
-            Self::Empty | Self::Leaf(_) if at == usize::MAX => *self = Self::Leaf(leaf),
+            Self::Empty | Self::Leaf(_) if at == u32::MAX => *self = Self::Leaf(leaf),
             Self::Empty | Self::Leaf(_) | Self::Branch(_) => {
                 let (new, other) = (Self::Leaf(leaf), mem::take(self));
                 let children = if bit < other_bit { [new, other] } else { [other, new] };
@@ -182,25 +182,45 @@ impl<K: Clone, V: Clone> NameBranch<K, V> {
         Arc::get_mut(&mut self.children).unwrap_or_default()
     }
 
-    // Here and below the children are moved: to clone one would read its memory, which is rarely in a cache.
-    fn add_child(&mut self, child: usize, bit: u32, node: NameNode<K, V>) {
-        let (before, after) = self.children_mut().split_at_mut(child);
-        self.children =
-            before.iter_mut().map(mem::take).chain([node]).chain(after.iter_mut().map(mem::take)).collect();
-        self.bits |= bit;
+    fn count(&self) -> usize {
+        self.bits.count_ones() as usize
     }
 
+    fn add_child(&mut self, child: usize, bit: u32, node: NameNode<K, V>) {
+        self.bits |= bit;
+        self.fit_capacity();
+        let (count, children) = (self.count(), self.children_mut());
+        children[count - 1] = node;
+        children[child..count].rotate_right(1);
+    }
+
+    /// Removes a child that has become empty.
     fn remove_child(&mut self, child: usize, bit: u32) {
-        let (before, after) = self.children_mut().split_at_mut(child);
-        self.children = before.iter_mut().chain(&mut after[1..]).map(mem::take).collect();
+        let count = self.count();
+        self.children_mut()[child..count].rotate_left(1);
         self.bits &= !bit;
+        self.fit_capacity();
+    }
+
+    fn fit_capacity(&mut self) {
+        let capacity = capacity_for(self.count());
+        if capacity != self.children.len() {
+            // The children are moved: to clone one would read its memory, which is rarely in a cache.
+            let mut moved = self.children_mut().iter_mut().map(mem::take);
+            self.children = (0..capacity).map(|_| moved.next().unwrap_or_default()).collect();
+        }
     }
 }
 
+/// The length of a branch's array for `count` children. Most changes of the count need no new array.
+fn capacity_for(count: usize) -> usize {
+    count.next_power_of_two().min(17)
+}
+
 /// One of 17 bits, in the order of names: the lowest for a name that has ended, the others for the half byte `at`.
-fn bit_of(name: &str, at: usize) -> u32 {
+fn bit_of(name: &str, at: u32) -> u32 {
     let shift = if at.is_multiple_of(2) { 4 } else { 0 };
-    name.as_bytes().get(at / 2).map_or(1, |byte| 2 << (byte >> shift & 0xf))
+    name.as_bytes().get(at as usize / 2).map_or(1, |byte| 2 << (byte >> shift & 0xf))
 }
 
 #[cfg(test)]

@@ -6,19 +6,20 @@ use super::key_index::KeyIndex;
 use super::usage::{Delta, Usage};
 use crate::holding::Holding;
 use crate::key::record::{KeyEnd, KeyRecord, SessionRecord};
-use crate::request::{RequestRecord, Waiter};
+use crate::request::{LeaseTerms, RequestRecord, Waiter};
 use crate::request_key::RequestKey;
 use alloc::collections::btree_map::Entry;
 use alloc::collections::{BTreeMap, BTreeSet};
 use core::mem::discriminant;
 use kunci_types::{ClusterTime, FencingToken, LeaseId, LockMode, ResourceName, Revision};
+use triomphe::Arc;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Index {
     /// Resources with waiters; no empty queue is kept.
     pub(crate) queues: BTreeMap<ResourceName, Queue>,
     /// When each waiter must be checked, in order of place.
-    pub(crate) waits: BTreeMap<(ClusterTime, Revision), RequestKey>,
+    pub(crate) waits: BTreeMap<(ClusterTime, Revision), Arc<LeaseTerms>>,
     /// When each holding ends, and each key that has a time of its own, with its first resource.
     pub(crate) deadlines: BTreeMap<(ClusterTime, FencingToken), ResourceName>,
     /// The current leases that aren't exclusive, by lease id. Their resource can have many holders, so it doesn't identify them.
@@ -30,9 +31,9 @@ pub(crate) struct Index {
 /// The waiters of one resource by place.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Queue {
-    pub(crate) all: BTreeMap<Revision, RequestKey>,
+    pub(crate) all: BTreeMap<Revision, Arc<LeaseTerms>>,
     /// Waiters with an open call. Only these are granted the resource.
-    pub(crate) attached: BTreeMap<Revision, RequestKey>,
+    pub(crate) attached: BTreeMap<Revision, Arc<LeaseTerms>>,
     /// The modes of the waiters that aren't exclusive. They all are compatible with each other.
     pub(crate) joint_modes: BTreeMap<Revision, LockMode>,
 }
@@ -42,9 +43,9 @@ impl Queue {
     pub(crate) fn head(&self) -> Option<&RequestKey> {
         #[cfg(kunci_inject)]
         if crate::injected::is(crate::injected::Bug::LastFirst) {
-            return self.attached.values().next_back();
+            return self.attached.values().next_back().map(|terms| &terms.request);
         }
-        self.attached.values().next()
+        self.attached.values().next().map(|terms| &terms.request)
     }
 }
 
@@ -86,16 +87,16 @@ impl Index {
     pub(super) fn request(&mut self, record: &RequestRecord, delta: Delta) {
         self.usage.request(record, delta);
         let Some(waiter @ Waiter { terms, place, .. }) = record.waiter() else { return };
-        delta.set(&mut self.waits, (waiter.due(), *place), &terms.request);
+        delta.set(&mut self.waits, (waiter.due(), *place), terms);
         for resource in terms.locks.resources() {
             let mut entry = match self.queues.entry(resource.clone()) {
                 Entry::Occupied(entry) => entry,
                 Entry::Vacant(entry) => entry.insert_entry(Queue::default()),
             };
             let queue = entry.get_mut();
-            delta.set(&mut queue.all, *place, &terms.request);
+            delta.set(&mut queue.all, *place, terms);
             if waiter.attempt().is_some() {
-                delta.set(&mut queue.attached, *place, &terms.request);
+                delta.set(&mut queue.attached, *place, terms);
             }
             if !terms.locks.mode().is_exclusive() {
                 delta.set(&mut queue.joint_modes, *place, &terms.locks.mode());

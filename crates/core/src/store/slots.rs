@@ -18,28 +18,6 @@ pub(super) struct Slots {
     requests: SlotIndex<RequestKey>,
 }
 
-/// A name with an inline copy of its first bytes, so that comparing a short name follows no pointer.
-#[derive(Clone, Debug)]
-pub(super) struct NearName {
-    name: ResourceName,
-    beginning: [u8; 24],
-}
-
-impl NearName {
-    fn of(name: &ResourceName) -> Self {
-        let mut beginning = [0; _];
-        beginning.iter_mut().zip(name.as_str().bytes()).for_each(|(copy, byte)| *copy = byte);
-        Self { name: name.clone(), beginning }
-    }
-
-    fn is(&self, other: &ResourceName) -> bool {
-        match self.beginning.get(..self.name.as_str().len()) {
-            Some(whole) => whole == other.as_str().as_bytes(),
-            None => self.name == *other,
-        }
-    }
-}
-
 impl Tagged for ResourceName {
     fn tag(&self) -> u32 {
         XxHash3_64::oneshot(self.as_str().as_bytes()) as u32
@@ -49,7 +27,7 @@ impl Tagged for ResourceName {
 impl Slots {
     pub(super) fn of(records: &StoredRecords) -> Self {
         let mut slots = Self::default();
-        records.resources.iter().for_each(|(slot, (near, _))| slots.resources.insert(&near.name, slot));
+        records.resources.iter().for_each(|(slot, (name, _))| slots.resources.insert(name, slot));
         records
             .requests
             .iter()
@@ -60,21 +38,21 @@ impl Slots {
 
 impl RecordStore {
     pub(super) fn slot_of_resource(&self, name: &ResourceName) -> Option<u32> {
-        self.slots.resources.find(name, |slot| self.records.resources.at(*slot).0.is(name))
+        self.slots.resources.find(name, |slot| self.records.resources.at(*slot).0 == *name)
     }
 
     pub(super) fn add_resource(&mut self, name: &ResourceName, occupants: Occupants) {
-        let slot = self.records.resources.push((NearName::of(name), occupants));
+        let slot = self.records.resources.push((name.clone(), occupants));
         self.slots.resources.insert(name, slot);
         self.records.names.insert(name.clone(), slot);
     }
 
     pub(super) fn remove_resource(&mut self, slot: u32) {
         let StoredRecords { resources, names, .. } = &mut self.records;
-        let ((NearName { name, .. }, _), last) = resources.swap_remove(slot);
+        let ((name, _), last) = resources.swap_remove(slot);
         self.slots.resources.remove(&name, slot);
         names.update(name.as_str(), |_| false);
-        if let Some((NearName { name: moved, .. }, _)) = resources.get(slot) {
+        if let Some((moved, _)) = resources.get(slot) {
             self.slots.resources.renumber(moved, last, slot);
             names.update(moved.as_str(), |own| {
                 *own = slot;
@@ -116,26 +94,11 @@ impl RecordStore {
         let StoredRecords { resources, names, requests, .. } = &self.records;
         let counts = [self.slots.resources.len(), names.iter_from("").count(), self.slots.requests.len()];
         counts == [resources.len(), resources.len(), requests.len()]
-            && resources.iter().all(|(slot, (NearName { name, .. }, _))| {
+            && resources.iter().all(|(slot, (name, _))| {
                 self.slot_of_resource(name) == Some(slot) && names.get(name.as_str()) == Some(&slot)
             })
             && requests
                 .iter()
                 .all(|(slot, record)| self.slot_of_request(&record.terms().request) == Some(slot))
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// Hash collisions are too rare for other tests to compare two different names here.
-    #[test]
-    fn a_near_name_is_only_itself() {
-        let texts = [1, 23, 24, 25].map(|length| ["a", "b"].map(|end| "a".repeat(length - 1) + end));
-        let names = || texts.iter().flatten().map(|text| ResourceName::from_log(text));
-        for (name, other) in names().flat_map(|name| names().map(move |other| (name.clone(), other))) {
-            assert_eq!(NearName::of(&name).is(&other), name == other, "{name} and {other}");
-        }
     }
 }

@@ -23,6 +23,14 @@ pub(super) struct TimeText {
     text: String,
 }
 
+/// The parts of a line that all records of one log entry share. They are formatted once.
+#[derive(Debug, Default)]
+pub(super) struct EntryText {
+    /// From the end of the kind to the record's number within the entry.
+    before_number: Vec<u8>,
+    after_number: Vec<u8>,
+}
+
 impl Default for TimeText {
     fn default() -> Self {
         Self { seconds: 0, text: dates::seconds_text(0) }
@@ -30,11 +38,32 @@ impl Default for TimeText {
 }
 
 impl TimeText {
-    fn text(&mut self, seconds: u64) -> &str {
+    /// Ends the kind, and appends the field `wallTime`.
+    fn push(&mut self, into: &mut Vec<u8>, wall_ms: u64) {
+        let (seconds, ms) = (wall_ms / 1_000, wall_ms % 1_000);
         if self.seconds != seconds {
             *self = Self { seconds, text: dates::seconds_text(seconds) };
         }
-        &self.text
+        into.extend_from_slice(b"\",\"wallTime\":\"");
+        into.extend_from_slice(self.text.as_bytes());
+        into.push(b'.');
+        into.extend([ms / 100, ms / 10 % 10, ms % 10].map(|digit| b'0' + digit as u8));
+        into.extend_from_slice(b"Z\"");
+    }
+}
+
+impl EntryText {
+    /// Prepares the lines of the entry `index`.
+    pub(super) fn set(&mut self, times: &mut TimeText, index: LogIndex, wall_ms: u64, cluster_time_ms: u64) {
+        let Self { before_number, after_number } = self;
+        before_number.clear();
+        times.push(before_number, wall_ms);
+        before_number.extend_from_slice(b",\"at\":\"");
+        push_number(before_number, index.get());
+        before_number.push(b'.');
+        after_number.clear();
+        after_number.push(b'"');
+        AuditLine { into: after_number }.number("clusterTimeMs", cluster_time_ms);
     }
 }
 
@@ -51,25 +80,29 @@ impl<'a> AuditLine<'a> {
 
     /// Begins a line whose kind is given as a string.
     pub(super) fn of_kind(into: &'a mut Vec<u8>, times: &mut TimeText, kind: &str, wall_ms: u64) -> Self {
-        into.extend_from_slice(b"{\"kind\":\"");
-        into.extend_from_slice(kind.as_bytes());
-        into.extend_from_slice(b"\",\"wallTime\":\"");
-        into.extend_from_slice(times.text(wall_ms / 1_000).as_bytes());
-        let ms = wall_ms % 1_000;
-        into.push(b'.');
-        for digit in [ms / 100, ms / 10 % 10, ms % 10] {
-            into.push(b'0' + u8::try_from(digit).unwrap_or_default());
-        }
-        into.extend_from_slice(b"Z\"");
+        push_kind(into, kind);
+        times.push(into, wall_ms);
         Self { into }
     }
 
+    /// Begins the line of a log entry's record, with its position: the entry's index, and `number` within that entry.
+    pub(super) fn of_entry(into: &'a mut Vec<u8>, entry: &EntryText, kind: AuditKind, number: u32) -> Self {
+        push_kind(into, kind.as_str());
+        into.extend_from_slice(&entry.before_number);
+        push_number(into, number.into());
+        into.extend_from_slice(&entry.after_number);
+        Self { into }
+    }
+
+    // Inlined with its callers, so that each name is a copy of constant length.
+    #[inline(always)]
     fn name(&mut self, name: &str) {
         self.into.extend_from_slice(b",\"");
         self.into.extend_from_slice(name.as_bytes());
         self.into.extend_from_slice(b"\":");
     }
 
+    #[inline(always)]
     pub(super) fn number(&mut self, name: &str, number: u64) {
         self.name(name);
         push_number(self.into, number);
@@ -81,6 +114,7 @@ impl<'a> AuditLine<'a> {
         }
     }
 
+    #[inline(always)]
     pub(super) fn text(&mut self, name: &str, text: &str) {
         self.name(name);
         push_text(self.into, text);
@@ -90,16 +124,6 @@ impl<'a> AuditLine<'a> {
         if let Some(text) = text {
             self.text(name, text);
         }
-    }
-
-    /// Writes the record's position: the index of its log entry, and its number within that entry.
-    pub(super) fn at(&mut self, index: LogIndex, number: u32) {
-        self.name("at");
-        self.into.push(b'"');
-        push_number(self.into, index.get());
-        self.into.push(b'.');
-        push_number(self.into, number.into());
-        self.into.push(b'"');
     }
 
     pub(super) fn address(&mut self, address: Option<ClientAddress>) {
@@ -126,10 +150,9 @@ impl<'a> AuditLine<'a> {
         self.name("leaseFingerprint");
         self.into.push(b'"');
         let hash = XxHash3_64::oneshot(lease_id.as_bytes());
-        for digit in 0..FINGERPRINT_DIGITS {
-            let digit = hash >> (60 - 4 * digit) & 15;
-            self.into.extend(usize::try_from(digit).ok().and_then(|digit| DIGITS.get(digit)));
-        }
+        let digits: [u8; FINGERPRINT_DIGITS] =
+            std::array::from_fn(|at| DIGITS[(hash >> (60 - 4 * at) & 15) as usize]);
+        self.into.extend_from_slice(&digits);
         self.into.push(b'"');
     }
 
@@ -144,24 +167,20 @@ impl<'a> AuditLine<'a> {
     }
 }
 
-fn push_number(into: &mut Vec<u8>, mut number: u64) {
-    let mut digits = [0_u8; 20];
-    let mut first = digits.len();
-    for (at, digit) in digits.iter_mut().enumerate().rev() {
-        *digit = b'0' + u8::try_from(number % 10).unwrap_or_default();
-        number /= 10;
-        first = at;
-        if number == 0 {
-            break;
-        }
-    }
-    into.extend_from_slice(digits.get(first..).unwrap_or_default());
+fn push_kind(into: &mut Vec<u8>, kind: &str) {
+    into.extend_from_slice(b"{\"kind\":\"");
+    into.extend_from_slice(kind.as_bytes());
+}
+
+fn push_number(into: &mut Vec<u8>, number: u64) {
+    into.extend_from_slice(itoa::Buffer::new().format(number).as_bytes());
 }
 
 /// Appends a text as a JSON string.
 pub(super) fn push_text(into: &mut Vec<u8>, text: &str) {
     into.push(b'"');
-    if text.bytes().all(|byte| byte >= b' ' && byte != b'"' && byte != b'\\') {
+    // Without an early exit, so that the loop is vectorized.
+    if text.bytes().fold(true, |all, byte| all & (byte >= b' ') & (byte != b'"') & (byte != b'\\')) {
         into.extend_from_slice(text.as_bytes());
     } else {
         for byte in text.bytes() {
@@ -202,9 +221,9 @@ mod tests {
     #[test]
     fn what_is_written_by_hand_reads_back_as_json() {
         let mut bytes = Vec::new();
-        let mut line =
-            AuditLine::begin(&mut bytes, &mut TimeText::default(), AuditKind::Granted, 1_700_000_000_007);
-        line.at(LogIndex::new(u64::MAX), 0);
+        let mut entry = EntryText::default();
+        entry.set(&mut TimeText::default(), LogIndex::new(u64::MAX), 1_700_000_000_007, 5);
+        let mut line = AuditLine::of_entry(&mut bytes, &entry, AuditKind::Granted, 0);
         line.number("fencingToken", 0);
         line.text("resource", "a\"\\\u{1}é");
         line.address(Some(std::net::SocketAddr::from(([10, 0, 0, 1], 80)).into()));
@@ -216,6 +235,7 @@ mod tests {
             kind: "granted".to_owned(),
             wall_time: "2023-11-14T22:13:20.007Z".to_owned(),
             at: Some(format!("{}.0", u64::MAX)),
+            cluster_time_ms: Some(5),
             fencing_token: Some(0),
             resource: Some("a\"\\\u{1}é".to_owned()),
             address: Some("10.0.0.1:80".to_owned()),

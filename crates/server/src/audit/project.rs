@@ -7,7 +7,7 @@ mod events;
 
 use super::Renewals;
 use super::denied::Denied;
-use super::line::{AuditLine, TimeText, push_text};
+use super::line::{AuditLine, EntryText, TimeText, push_text};
 use super::now_ms;
 use super::outcome::{self, Action, DenialReason};
 use kunci_api::PolicyBody;
@@ -31,6 +31,7 @@ pub(super) type At = (LogIndex, u32);
 pub(super) struct Projector {
     renewals: Renewals,
     times: TimeText,
+    entry: EntryText,
     /// Records up to this place are already written.
     after: Option<At>,
 }
@@ -41,14 +42,12 @@ struct EntryContext<'a> {
     into: &'a mut Vec<u8>,
     index: LogIndex,
     number: u32,
-    wall_ms: u64,
-    cluster_time_ms: u64,
     lines: u64,
 }
 
 impl Projector {
     pub(super) fn new(renewals: Renewals) -> Self {
-        Self { renewals, times: TimeText::default(), after: None }
+        Self { renewals, times: TimeText::default(), entry: EntryText::default(), after: None }
     }
 
     /// Skips the records up to the place `after`.
@@ -102,15 +101,9 @@ impl Projector {
             ObservedContent::Commands { entry, .. } => entry.provenance.wall(),
             ObservedContent::Members { .. } => None,
         };
-        let mut page = EntryContext {
-            into,
-            index: seen.index,
-            number: 0,
-            wall_ms: wall.map_or_else(now_ms, kunci_types::WallTime::as_ms),
-            cluster_time_ms: seen.cluster_time.as_ms(),
-            lines: 0,
-            projector: self,
-        };
+        let wall_ms = wall.map_or_else(now_ms, kunci_types::WallTime::as_ms);
+        self.entry.set(&mut self.times, seen.index, wall_ms, seen.cluster_time.as_ms());
+        let mut page = EntryContext { into, index: seen.index, number: 0, lines: 0, projector: self };
         match &seen.what {
             ObservedContent::Commands { entry, replies, events } => {
                 page.commands(entry, replies, events);
@@ -141,9 +134,7 @@ impl EntryContext<'_> {
             return;
         }
         self.lines += 1;
-        let mut line = AuditLine::begin(self.into, &mut self.projector.times, kind, self.wall_ms);
-        line.at(at.0, at.1);
-        line.number("clusterTimeMs", self.cluster_time_ms);
+        let mut line = AuditLine::of_entry(self.into, &self.projector.entry, kind, at.1);
         fill(&mut line);
         line.end();
     }
