@@ -10,7 +10,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 /// The files that are taken whole, below `crates/`.
-const FILES: [&str; 21] = [
+const FILES: [&str; 24] = [
     "replica/src/state_machine/access_in_force.rs",
     "replica/src/requests/batcher.rs",
     "replica/src/requests/call.rs",
@@ -24,7 +24,10 @@ const FILES: [&str; 21] = [
     "replica/src/log_answer.rs",
     "replica/src/measures.rs",
     "replica/src/state_machine/observer.rs",
+    "replica/src/state_machine/own_entries.rs",
     "replica/src/state_machine/pending_calls.rs",
+    "replica/src/requests/proposal.rs",
+    "replica/src/requests/submit.rs",
     "replica/src/requests/read.rs",
     "replica/src/state_machine.rs",
     "replica/src/state_machine/frozen_states.rs",
@@ -39,17 +42,7 @@ const DIRECTORIES: [&str; 4] = ["leadership", "requests", "state_machine", "stor
 
 /// Of this file only [`REPLICA_METHODS`] are taken: the others need a disk and peers.
 const REPLICA: &str = "replica/src/replica.rs";
-const REPLICA_METHODS: [&str; 9] = [
-    "propose",
-    "propose_from",
-    "submit",
-    "refused",
-    "read",
-    "watch",
-    "tell_end",
-    "pending_calls",
-    "waiter_grace_ms",
-];
+const REPLICA_METHODS: [&str; 4] = ["read", "watch", "tell_end", "waiting_calls"];
 
 fn main() -> io::Result<()> {
     let out = PathBuf::from(std::env::var_os("OUT_DIR").ok_or_else(|| io::Error::other("no OUT_DIR"))?);

@@ -31,6 +31,8 @@ pub struct ReplicaConfig {
     /// The most commands that wait to be proposed, without renewals. The default is about ten seconds of work at 6,000
     /// commands a second.
     pub queued_commands_max: usize,
+    /// A request that takes this long to be decided is logged, with the time of each stage.
+    pub slow_request: Duration,
     /// How commands are gathered into entries.
     pub batch: BatchLimits,
     /// The members of a quorum compare digests of their states at this interval of cluster time. It must be the same on all
@@ -55,6 +57,7 @@ impl ReplicaConfig {
             entries_kept: 1_000,
             entries_purged_min: 1_024,
             queued_commands_max: 65_536,
+            slow_request: Duration::from_millis(250),
             batch: BatchLimits::default(),
             digest_every: Duration::from_secs(60),
             log: LogOptions::default(),

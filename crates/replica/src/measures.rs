@@ -121,6 +121,8 @@ pub struct Measures {
     pub batch_commands: Histogram,
     /// Commands that were refused because the queue was full.
     pub batcher_full: Counter,
+    /// Commands that took longer than the setting for slow requests.
+    pub slow_requests: Counter,
     /// Entries that the consensus library deferred at their first try.
     pub entries_put_off: Counter,
     /// Entries that were read from the log's files, since they had left the memory.
@@ -176,6 +178,7 @@ impl Default for Measures {
         Self {
             batch_commands: Histogram::new(&COMMANDS),
             batcher_full: Counter::default(),
+            slow_requests: Counter::default(),
             entries_put_off: Counter::default(),
             entries_read: Arc::default(),
             digests_compared: Counter::default(),

@@ -7,6 +7,7 @@ use crate::leadership::clock_check::ClockCheck;
 use crate::replica::{Replica, ReplicaResources};
 use crate::replica_parts::ReplicaParts;
 use crate::requests::batcher::Batcher;
+use crate::requests::slow::SlowRequests;
 use crate::state_machine::log_length::LogLength;
 use crate::state_machine::{MachineState, StateMachine};
 use crate::storage::data_folder::{DataFolder, Expected, Identity, Stores, identity_file};
@@ -161,6 +162,7 @@ async fn build(
         member_health: Arc::default(),
         disk,
         clocks: ClockCheck::default(),
+        slow_requests: SlowRequests::new(config.slow_request),
         snapshots,
     });
     let log_watch = log.watch();

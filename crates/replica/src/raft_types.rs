@@ -30,7 +30,7 @@ pub struct EntryReplies {
     /// When the entry took effect.
     #[serde(skip)]
     pub now: ClusterTime,
-    /// One for each command, in the entry's order.
+    /// One for each command, in the entry's order. They may be missing for the entry of another leader.
     #[serde(skip)]
     pub replies: Vec<Placed<Reply>>,
 }

@@ -6,29 +6,27 @@ use crate::leadership::term::LeaderPhase;
 use crate::log_answer::{LogAnswer, Refusal};
 use crate::members::{Added, ChangeRefused, Removal, Removed};
 use crate::replica_parts::ReplicaParts;
-use crate::requests::batcher::{Batcher, Proposal};
+use crate::requests::batcher::Batcher;
 use crate::state_machine::access_in_force::AccessInForce;
 use crate::state_machine::events::{Compacted, Watch};
 use crate::state_machine::holders::LeaseEndSender;
-use crate::state_machine::pending_calls::PendingCalls;
 use crate::storage::data_folder::DataFolder;
 use crate::storage::log_store::LogWatch;
 use futures::future::BoxFuture;
 use kunci_core::command::{Command, Proof};
 use kunci_core::event::Event;
 use kunci_core::key::KeyRequest;
-use kunci_core::reply::{NotHolder, Reply};
+use kunci_core::reply::NotHolder;
 use kunci_core::view::View;
 use kunci_core::{FEATURE_LEVEL_FIRST, LockTable, RequestKey};
 use kunci_process::BoxedStream;
 use kunci_process::timeout;
 use kunci_transport::{CallsFrom, ClusterId, EndpointGuard, PeerConnection, Purpose};
-use kunci_types::{AgreementName, NodeId, Origin, ResourceName, Revision};
+use kunci_types::{AgreementName, NodeId, ResourceName, Revision};
 use std::io;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
-use tokio::sync::{mpsc, oneshot, watch};
-use tokio::time::Instant;
+use tokio::sync::{mpsc, watch};
 
 /// How long a hand-over may take before a stop goes on without it.
 const HAND_OVER_WITHIN: Duration = Duration::from_secs(2);
@@ -53,85 +51,18 @@ pub(crate) struct ReplicaResources {
 }
 
 impl Replica {
-    /// Proposes a command and waits until it is applied, and in a quorum on a majority of the disks.
-    ///
-    /// # Errors
-    /// When nothing was proposed, or the outcome can't be known here.
-    pub async fn propose(&self, command: Command) -> Result<LogAnswer<Reply>, Refusal> {
-        self.propose_from(command, Origin::UNKNOWN).await
-    }
-
-    /// Proposes a command that came from `origin`; the audit log says so.
-    ///
-    /// # Errors
-    /// As [`Replica::propose`].
-    pub async fn propose_from(&self, command: Command, origin: Origin) -> Result<LogAnswer<Reply>, Refusal> {
-        self.submit(command, origin, None)?.await.unwrap_or(Err(Refusal::OutcomeUnknown))
-    }
-
-    pub(crate) fn submit(
-        &self,
-        command: Command,
-        origin: Origin,
-        too_late: Option<Instant>,
-    ) -> Result<oneshot::Receiver<Result<LogAnswer<Reply>, Refusal>>, Refusal> {
-        if let Err(refusal) = self.check_proposed(&command) {
-            return Err(self.refused(&command, &origin, refusal));
-        }
-        #[cfg(kunci_inject)]
-        if let Some(answered) = self.answered_alone(&command) {
-            return answered;
-        }
-        let (reply, receiver) = oneshot::channel();
-        let submitted = self.batcher.submit(Proposal { command, origin, reply, too_late });
-        submitted.map_err(|(refusal, back)| self.refused(&back.command, &back.origin, refusal))?;
-        Ok(receiver)
-    }
-
-    /// Reports a refused command to the observer.
-    fn refused(&self, command: &Command, origin: &Origin, refusal: Refusal) -> Refusal {
-        if let Some(observer) = &self.parts.machine.observer {
-            observer.refused(command, origin, Some(refusal));
-        }
-        refusal
-    }
-
-    /// Whether a command may be proposed now.
-    fn check_proposed(&self, command: &Command) -> Result<(), Refusal> {
+    /// Whether all these commands may be proposed now.
+    pub(crate) fn check_proposed(&self, commands: &[Command]) -> Result<(), Refusal> {
         self.parts.leadership.term.check_served()?;
         // Only a command that needs a raised feature level has to read the level in force.
-        let level = command.feature_level();
+        let level = commands.iter().map(Command::feature_level).max().unwrap_or(FEATURE_LEVEL_FIRST);
         if level > FEATURE_LEVEL_FIRST && level > self.parts.feature_level() {
             return Err(Refusal::NotEnabled);
         }
-        if self.parts.is_storage_low() && self.is_new(command) {
+        if self.parts.is_storage_low() && commands.iter().any(|command| self.is_new(command)) {
             return Err(Refusal::StorageLow);
         }
         Ok(())
-    }
-
-    /// The answer that an injected bug gives without a quorum, if any.
-    #[cfg(kunci_inject)]
-    fn answered_alone(
-        &self,
-        command: &Command,
-    ) -> Option<Result<oneshot::Receiver<Result<LogAnswer<Reply>, Refusal>>, Refusal>> {
-        let (alone, at) = crate::injected::with(|injected| {
-            let at = self.parts.machine.answered(Clone::clone);
-            Some((injected.answers_alone(&at.value, command)?, at))
-        })??;
-        let (reply, receiver) = oneshot::channel();
-        if let Some(said) = alone.reply {
-            // Nobody has dropped the receiver yet.
-            let _ = reply.send(Ok(at.map(|_| said)));
-        }
-        if alone.is_proposed {
-            let (reply, _) = oneshot::channel();
-            let proposal =
-                Proposal { command: command.clone(), origin: Origin::UNKNOWN, reply, too_late: None };
-            let _ = self.batcher.submit(proposal);
-        }
-        Some(Ok(receiver))
     }
 
     /// Whether a command creates state that stays for long.
@@ -234,7 +165,7 @@ impl Replica {
 
     /// How many calls wait on this node.
     pub fn waiting_calls(&self) -> usize {
-        self.pending_calls().len()
+        self.parts.machine.pending_calls.len()
     }
 
     /// The current leader, as far as this node knows.
@@ -352,13 +283,5 @@ impl Replica {
         drop(self.resources.endpoint.lock().unwrap_or_else(PoisonError::into_inner).take());
         self.agreement.stop().await;
         drop(self.resources.folder.lock().unwrap_or_else(PoisonError::into_inner).take());
-    }
-
-    pub(crate) fn pending_calls(&self) -> &PendingCalls {
-        &self.parts.machine.pending_calls
-    }
-
-    pub(crate) fn waiter_grace_ms(&self) -> u64 {
-        self.parts.machine.view(|state| state.table.policy().waiter_grace_ms)
     }
 }

@@ -4,6 +4,7 @@ use crate::leadership::Leadership;
 use crate::leadership::clock_check::ClockCheck;
 use crate::members::member_health::MemberHealth;
 use crate::members::member_report::MemberReport;
+use crate::requests::slow::SlowRequests;
 use crate::state_machine::log_length::LogLength;
 use crate::state_machine::{Machine, MachineState};
 use crate::storage::disk::DiskHealth;
@@ -29,6 +30,7 @@ pub(crate) struct ReplicaParts {
     pub(crate) clocks: ClockCheck,
     pub(crate) snapshots: SnapshotStore,
     pub(crate) log_length: LogLength,
+    pub(crate) slow_requests: SlowRequests,
 }
 
 impl ReplicaParts {

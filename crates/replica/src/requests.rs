@@ -4,4 +4,7 @@ pub(crate) mod batcher;
 pub(crate) mod call;
 pub(crate) mod fair_queue;
 pub(crate) mod late;
+pub(crate) mod proposal;
 pub(crate) mod read;
+pub(crate) mod slow;
+pub(crate) mod submit;

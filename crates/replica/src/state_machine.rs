@@ -6,6 +6,7 @@ mod frozen_states;
 pub(crate) mod holders;
 pub(crate) mod log_length;
 pub(crate) mod observer;
+pub(crate) mod own_entries;
 pub(crate) mod pending_calls;
 mod snapshot_maker;
 
@@ -16,11 +17,12 @@ use crate::state_machine::access_in_force::AccessInForce;
 use crate::state_machine::events::Events;
 use crate::state_machine::holders::Holders;
 use crate::state_machine::observer::{ObservedContent, ObservedEntry, Observer};
+use crate::state_machine::own_entries::{AppliedHere, OwnEntries};
 use crate::state_machine::pending_calls::PendingCalls;
 use crate::storage::snapshot_store::{SnapshotFile, SnapshotStore};
 use frozen_states::FrozenStates;
 use kunci_core::command::{Command, Entry};
-use kunci_core::event::Event;
+use kunci_core::reply::{AcquireReply, AppliedEntry, Reply};
 use kunci_core::{LockTable, Restore};
 use kunci_process::files::work;
 use kunci_transport::NodeVersion;
@@ -39,7 +41,8 @@ pub(crate) struct Machine {
     version: NodeVersion,
     state: RwLock<MachineState>,
     pub(crate) events: Arc<Events>,
-    pub(crate) pending_calls: PendingCalls,
+    pub(crate) own_entries: OwnEntries,
+    pub(crate) pending_calls: Arc<PendingCalls>,
     pub(crate) holders: Holders,
     pub(crate) observer: Option<Arc<dyn Observer>>,
     pub(crate) measures: Arc<Measures>,
@@ -76,7 +79,7 @@ impl MachineState {
         self.ids_used
     }
 
-    fn apply(&mut self, entry: &Entry) -> kunci_core::reply::AppliedEntry {
+    fn apply(&mut self, entry: &Entry) -> AppliedEntry {
         #[cfg(kunci_inject)]
         if let Some(applied) = crate::injected::with(|injected| injected.apply(&mut self.table, entry)) {
             return applied;
@@ -161,8 +164,9 @@ impl Machine {
     /// Applies the next entry, and notifies the calls that wait for it. After an error the replica must stop.
     pub(crate) fn apply_entry(&self, id: LogId, bytes: &EntryBytes) -> io::Result<EntryReplies> {
         let index = self.index_of(id);
-        let entry = Entry::decode(&bytes.0)
-            .map_err(|error| io::Error::other(format!("read log entry {index}: {error}")))?;
+        let (entry, proposer) = self.own_entries.take(bytes).unzip();
+        let entry = entry.map_or_else(|| Entry::decode(&bytes.0), Ok);
+        let entry = entry.map_err(|error| io::Error::other(format!("read log entry {index}: {error}")))?;
         for command in &entry.commands {
             if let Command::RaiseFeatureLevel(raise) = command {
                 self.version.check_knows(raise.level)?;
@@ -187,28 +191,41 @@ impl Machine {
             states.after_entry(index, before, &state.table);
         }
         drop(state);
-        let is_new = index.get() > self.log_end_at_start.load(Ordering::Relaxed);
+        let (ended, is_new) =
+            (kunci_process::now(), index.get() > self.log_end_at_start.load(Ordering::Relaxed));
         if is_new {
-            self.measures.apply.record_time(kunci_process::now().saturating_duration_since(began));
+            self.measures.apply.record_time(ended.saturating_duration_since(began));
             self.measures.applied(&applied, bytes.0.len());
         }
-        let events: Vec<Arc<Event>> = applied.events.into_iter().map(Arc::new).collect();
+        let AppliedEntry { mut replies, answers, events, .. } = applied;
+        let is_awaited = proposer.is_some();
+        if let Some(proposer) = proposer {
+            let waiting =
+                entry.commands.iter().zip(&replies).filter_map(|queued| match (queued.0, &queued.1.value) {
+                    (Command::Acquire(acquire), Reply::Acquire(AcquireReply::Queued)) => {
+                        Some(self.pending_calls.register(acquire.attempt))
+                    }
+                    _ => None,
+                });
+            drop(proposer.send(AppliedHere { waiting: waiting.collect(), during: began..ended }));
+        }
+        self.holders.tell(&events);
+        self.events.add(&events);
         let is_of_other_leader = is_new && id.leader_id.term != self.own_term.load(Ordering::Relaxed);
         match &self.observer {
             Some(observer) if is_of_other_leader && !observer.sees_other_leaders() => {
-                observer.left_out(index);
+                observer.left_out(index)
             }
             Some(observer) => {
-                let (replies, events) = (applied.replies.clone(), events.clone());
+                let is_needed = is_awaited || !is_of_other_leader;
+                let replies = if is_needed { replies.clone() } else { std::mem::take(&mut replies) };
                 let what = ObservedContent::Commands { entry, replies, events };
                 observer.applied(ObservedEntry { index, cluster_time: now, what });
             }
             None => {}
         }
-        self.holders.tell(&events);
-        self.events.add(events);
-        self.pending_calls.answer(index, now, applied.answers);
-        Ok(EntryReplies { now, replies: applied.replies })
+        self.pending_calls.answer(index, now, answers);
+        Ok(EntryReplies { now, replies })
     }
 
     fn access_is_of(&self, table: &LockTable) {
@@ -306,7 +323,8 @@ impl StateMachine {
             version,
             state: RwLock::new(state),
             events,
-            pending_calls: PendingCalls::default(),
+            own_entries: OwnEntries::default(),
+            pending_calls: Arc::default(),
             holders: Holders::default(),
             observer,
             measures: Arc::default(),

@@ -1,5 +1,6 @@
 //! The integration tests of this crate, as one program.
 
+mod batches;
 mod cluster;
 mod data_folder;
 mod log_store;

@@ -6,12 +6,13 @@
 use kunci_core::command::{Acquire, Command, Proof, Release, Renew, Renewal, RequestIdFrom};
 use kunci_core::reply::{AcquireRefusal, AcquireReply, Grant, LeaseEnd, ReleaseReply, Repeated, Reply};
 use kunci_harness::assert_latency;
+use kunci_harness::commands::{self, decided};
 use kunci_harness::log_store;
 use kunci_harness::replica;
 use kunci_replica::data_folder::{DataFolder, Expected};
 use kunci_replica::log_store::LogOptions;
 use kunci_replica::raft_types::{EntryBytes, LogId, Payload};
-use kunci_replica::{AcquireCall, CallOutcome, Member, Refusal, Replica, ReplicaConfig};
+use kunci_replica::{Decision, Member, QueuedCall, Refusal, Replica, ReplicaConfig};
 use kunci_types::{
     Attempt, Caller, CallerName, LeaseId, LockDelay, Origin, Owner, RequestId, ResourceName, Ttl, Wait,
 };
@@ -49,18 +50,19 @@ fn acquire(owner: &str, wait: Wait) -> Acquire {
     }
 }
 
-async fn final_reply(call: &mut AcquireCall) -> AcquireReply {
-    match call.answer(HOLD).await.unwrap() {
-        CallOutcome::Final(answered) => answered.value,
-        CallOutcome::StillQueued(position) => panic!("still queued at {}", position.value),
-    }
+async fn final_reply(decision: Decision) -> AcquireReply {
+    commands::final_reply(decision).await.unwrap()
 }
 
 async fn granted(replica: &Replica, acquire: Acquire) -> Grant {
-    let mut call = replica.acquire(acquire).await.unwrap();
-    let AcquireReply::Granted(grant) = final_reply(&mut call).await else { panic!("not granted") };
-    call.delivered();
-    grant
+    commands::granted(replica, acquire).await.unwrap()
+}
+
+async fn queued(replica: &Replica, owner: &str) -> QueuedCall {
+    let Decision::Queued(call) = decided(replica, acquire(owner, Wait::UpToMs(60_000))).await else {
+        panic!("not queued")
+    };
+    call
 }
 
 async fn release(replica: &Replica, grant: Grant) -> ReleaseReply {
@@ -133,10 +135,9 @@ async fn a_release_hands_over_to_the_waiting_call() {
     let replica = open(data.path()).await;
     let mut held = granted(&replica, acquire("first", Wait::Try)).await;
     for round in 0..50 {
-        let mut waiter = replica.acquire(acquire(&format!("w{round}"), Wait::UpToMs(60_000))).await.unwrap();
+        let waiter = decided(&replica, acquire(&format!("w{round}"), Wait::UpToMs(60_000))).await;
         assert_eq!(release(&replica, held).await, ReleaseReply::Released(Repeated::No));
-        let AcquireReply::Granted(grant) = final_reply(&mut waiter).await else { panic!("not granted") };
-        waiter.delivered();
+        let AcquireReply::Granted(grant) = final_reply(waiter).await else { panic!("not granted") };
         assert!(grant.token > held.token);
         held = grant;
     }
@@ -149,8 +150,8 @@ async fn a_waiter_whose_call_went_away_is_passed_over() {
     let data = tempfile::tempdir().unwrap();
     let replica = open(data.path()).await;
     let held = granted(&replica, acquire("a", Wait::Try)).await;
-    let gone = replica.acquire(acquire("b", Wait::UpToMs(60_000))).await.unwrap();
-    let mut stays = replica.acquire(acquire("c", Wait::UpToMs(60_000))).await.unwrap();
+    let gone = decided(&replica, acquire("b", Wait::UpToMs(60_000))).await;
+    let stays = decided(&replica, acquire("c", Wait::UpToMs(60_000))).await;
     drop(gone);
     until("b is detached", async || {
         let queue = replica.read(|table| table.queue(&name("r"))).await.unwrap().value;
@@ -158,7 +159,7 @@ async fn a_waiter_whose_call_went_away_is_passed_over() {
     })
     .await;
     release(&replica, held).await;
-    assert!(matches!(final_reply(&mut stays).await, AcquireReply::Granted(_)));
+    assert!(matches!(final_reply(stays).await, AcquireReply::Granted(_)));
     replica.stop().await;
 }
 
@@ -167,16 +168,16 @@ async fn a_waiter_whose_call_went_away_is_passed_over() {
 async fn a_grant_that_nobody_saw_is_abandoned_after_the_grace() {
     let data = tempfile::tempdir().unwrap();
     let replica = open(data.path()).await;
-    let mut call = replica.acquire(acquire("a", Wait::Try)).await.unwrap();
-    assert!(matches!(final_reply(&mut call).await, AcquireReply::Granted(_)));
+    let call = decided(&replica, acquire("a", Wait::Try)).await;
+    assert!(matches!(call, Decision::Granted(..)));
     drop(call);
     until("the lease is over", async || {
         let status = replica.read(|table| table.status(&name("r"))).await.unwrap().value;
         status.holder.is_none() && status.lock_delay_ms.is_none()
     })
     .await;
-    let mut again = replica.acquire(acquire("a", Wait::Try)).await.unwrap();
-    let ended = final_reply(&mut again).await;
+    let again = decided(&replica, acquire("a", Wait::Try)).await;
+    let ended = final_reply(again).await;
     assert!(
         matches!(ended, AcquireReply::Refused(AcquireRefusal::LeaseEnded { how: LeaseEnd::Abandoned, .. })),
         "{ended:?}"
@@ -189,7 +190,7 @@ async fn a_grant_that_nobody_saw_is_abandoned_after_the_grace() {
 async fn a_client_that_comes_back_in_time_keeps_its_unseen_grant() {
     let data = tempfile::tempdir().unwrap();
     let replica = open(data.path()).await;
-    drop(replica.acquire(acquire("a", Wait::Try)).await.unwrap());
+    drop(decided(&replica, acquire("a", Wait::Try)));
     tokio::time::sleep(Duration::from_secs(1)).await;
     let back = granted(&replica, acquire("a", Wait::Try)).await;
     tokio::time::sleep(Duration::from_secs(11)).await;
@@ -202,9 +203,9 @@ async fn a_call_that_was_held_long_enough_is_told_its_place_and_detached() {
     let data = tempfile::tempdir().unwrap();
     let replica = open(data.path()).await;
     let held = granted(&replica, acquire("a", Wait::Try)).await;
-    let mut call = replica.acquire(acquire("b", Wait::UpToMs(60_000))).await.unwrap();
-    let outcome = call.answer(Duration::from_millis(100)).await.unwrap();
-    assert!(matches!(&outcome, CallOutcome::StillQueued(position) if position.value == 1), "{outcome:?}");
+    let call = queued(&replica, "b").await;
+    let outcome = call.answer(Duration::from_millis(100)).await;
+    assert!(matches!(&outcome, Decision::StillQueued(position) if position.value == 1));
     release(&replica, held).await;
     // The waiter was skipped while it had no open call. So the resource is free, and the waiter gets it when it calls again.
     let back = granted(&replica, acquire("b", Wait::UpToMs(60_000))).await;
@@ -218,8 +219,7 @@ async fn a_grant_that_comes_just_before_a_call_is_sent_away_keeps_its_position()
     let data = tempfile::tempdir().unwrap();
     let replica = open(data.path()).await;
     let held = granted(&replica, acquire("a", Wait::Try)).await;
-    let mut call = replica.acquire(acquire("b", Wait::UpToMs(60_000))).await.unwrap();
-    assert!(call.decided().await.unwrap().is_none());
+    let call = queued(&replica, "b").await;
     let mut answer = std::pin::pin!(call.answer(Duration::from_millis(100)));
     assert!(futures::poll!(&mut answer).is_pending());
     tokio::time::sleep(Duration::from_millis(200)).await;
@@ -228,8 +228,7 @@ async fn a_grant_that_comes_just_before_a_call_is_sent_away_keeps_its_position()
     let release = Release { resource: name("r"), proof: Proof::LeaseId(held.lease_id), close_for: None };
     let (released, outcome) = tokio::join!(biased; replica.propose(Command::Release(release)), answer);
 
-    let CallOutcome::Final(answered) = outcome.unwrap() else { panic!("still queued") };
-    assert!(matches!(answered.value, AcquireReply::Granted(_)), "{answered:?}");
+    let Decision::Granted(answered, _) = outcome else { panic!("not granted") };
     assert_eq!(answered.position, released.unwrap().position);
     replica.stop().await;
 }
@@ -239,12 +238,15 @@ async fn stopping_ends_waiting_calls_and_refuses_new_ones() {
     let data = tempfile::tempdir().unwrap();
     let replica = open(data.path()).await;
     granted(&replica, acquire("a", Wait::Try)).await;
-    let mut call = replica.acquire(acquire("b", Wait::UpToMs(60_000))).await.unwrap();
+    let call = queued(&replica, "b").await;
     let waiting = tokio::spawn(async move { call.answer(HOLD).await });
     tokio::time::sleep(Duration::from_millis(200)).await;
     replica.stop().await;
-    assert_eq!(waiting.await.unwrap().unwrap_err(), Refusal::OutcomeUnknown);
-    assert_eq!(replica.acquire(acquire("c", Wait::Try)).await.err(), Some(Refusal::NoLeader));
+    assert!(matches!(waiting.await.unwrap(), Decision::Undecided(Refusal::OutcomeUnknown)));
+    assert!(matches!(
+        decided(&replica, acquire("c", Wait::Try)).await,
+        Decision::Undecided(Refusal::NoLeader)
+    ));
     assert_eq!(replica.read(|_| ()).await.err(), Some(Refusal::NoLeader));
 }
 
@@ -256,8 +258,8 @@ async fn a_lease_ends_by_time_and_the_next_waiter_is_granted() {
     let short = Acquire { ttl: Some(Ttl::from_ms(1_000)), ..acquire("a", Wait::Try) };
     let held = granted(&replica, short).await;
     let begun = tokio::time::Instant::now();
-    let mut waiter = replica.acquire(acquire("b", Wait::UpToMs(10_000))).await.unwrap();
-    assert!(matches!(final_reply(&mut waiter).await, AcquireReply::Granted(_)));
+    let waiter = decided(&replica, acquire("b", Wait::UpToMs(10_000))).await;
+    assert!(matches!(final_reply(waiter).await, AcquireReply::Granted(_)));
     let took = begun.elapsed();
     assert!(took >= Duration::from_millis(950), "{took:?}");
     assert_latency!(took < Duration::from_millis(2_000), "{took:?}");
@@ -382,13 +384,13 @@ async fn however_late_a_request_comes_that_is_known_it_gets_its_own_answer() {
     ];
     let mut calls = Vec::new();
     for acquire in acquires {
-        calls.push(replica.acquire(acquire).await.unwrap());
+        calls.push(decided(&replica, acquire));
     }
     // On this one thread nothing is proposed meanwhile.
     std::thread::sleep(Duration::from_millis(10));
     let mut answers = Vec::new();
-    for call in &mut calls {
-        answers.push(final_reply(call).await);
+    for call in calls {
+        answers.push(final_reply(call.await).await);
     }
     let token = |answer: &AcquireReply| match answer {
         AcquireReply::Granted(grant) => Some(grant.token),

@@ -1,12 +1,11 @@
 //! The native protocol's server: lines of text over TCP, with many requests in flight on one connection, as `docs/protocol.md`
 //! describes.
 //!
-//! It turns each line into a call of [`Service`]. It doesn't forward calls: a node that doesn't lead answers with the leader's
+//! It hands the lines of one read to the [`Service`] as a batch. It doesn't forward calls: a node that doesn't lead answers with the leader's
 //! address. A slow client must not delay another one.
 
 mod accept;
 mod batch;
-mod call;
 mod calls;
 mod connection;
 mod connections;

@@ -6,11 +6,11 @@
 //! example, this node doesn't lead or has no quorum.
 
 mod access;
-mod acquire;
 mod admission;
-mod answer;
 mod backup;
 mod call_kind;
+mod change;
+mod changed;
 mod closure;
 mod cluster;
 mod counters;
@@ -22,15 +22,15 @@ mod read;
 mod refusal;
 mod rejections;
 mod renew;
-mod transfer;
 mod view;
 mod without_proof;
 
 pub(crate) use access::LeasesOfRemoved;
-pub use acquire::{AcquireAnswer, OpenCall};
 pub(crate) use admission::AdmittedCall;
 pub use admission::CallSource;
 pub(crate) use call_kind::CallKind;
+pub use change::Change;
+pub use changed::{Changed, GrantedLease, WaitingAcquire};
 pub use counters::Counters;
 pub(crate) use draw::draw_request_id;
 pub(crate) use key_intent::KeyIntent;
@@ -39,19 +39,15 @@ pub use view::event_body;
 
 use crate::audit::Audit;
 use crate::trace;
-use crate::wall_clock;
 use kunci_api::{
-    CancelBody, Cancelled, Code, FencingRejection, FencingRejectionBody, ForceReleaseBody, Forced, GrantBody,
-    ModeFields, PolicyAnswer, PolicyBody, PolicyChangeRequest, Problem, Proof, ReleaseArguments, ReleaseBody,
-    lease_id_text,
+    Code, FencingRejection, FencingRejectionBody, ForceReleaseBody, Forced, PolicyAnswer, PolicyBody,
+    PolicyChangeRequest, Problem, Proof,
 };
-use kunci_core::command::{Cancel, Command, ForceRelease, Release, SetPolicy};
-use kunci_core::reply::{
-    CancelReply, ForceReleaseReply, Grant, ReleaseReply, Repeated, Reply, SetPolicyReply,
-};
+use kunci_core::command::{Command, ForceRelease, SetPolicy};
+use kunci_core::reply::{ForceReleaseReply, Reply, SetPolicyReply};
 use kunci_replica::measures::{Histogram, Measures};
 use kunci_replica::{ClusterId, LogAnswer, NodeStatus, Position, Readings, Refusal, Replica};
-use kunci_types::{RequestId, ResourceName, ResourceScope};
+use kunci_types::{ResourceName, ResourceScope};
 use rate::RequestRates;
 use std::sync::Arc;
 use tokio::sync::Semaphore;
@@ -172,17 +168,6 @@ impl Service {
         trace::commit(proposed, position).await.map_err(|refusal| self.undecided(refusal))
     }
 
-    /// Generates the ids for a new lease.
-    fn draw(&self) -> Result<draw::RandomIds, Box<Refused>> {
-        draw::draw().map_err(|error| {
-            tracing::error!(%error, "the system gives no randomness for a lease id");
-            self.refuse(Problem::new(
-                Code::Overloaded,
-                "this node has no randomness for a lease id right now",
-            ))
-        })
-    }
-
     fn undecided(&self, refusal: Refusal) -> Box<Refused> {
         self.refuse(refusal::undecided(refusal))
     }
@@ -191,79 +176,6 @@ impl Service {
     fn astray<T>(&self, reply: &LogAnswer<T>) -> Box<Refused> {
         tracing::error!(position = %reply.position, "the log answered another kind of command");
         self.refused_at(Problem::new(Code::OutcomeUnknown, "the answer can't be read; ask again"), reply)
-    }
-
-    /// Releases a lease for its holder.
-    ///
-    /// # Errors
-    /// When the lease isn't the caller's or has ended otherwise, the resource may not stay closed for so long, or the node can't
-    /// decide.
-    pub async fn release(
-        &self,
-        resource: ResourceName,
-        asked: ReleaseArguments,
-        from: &CallSource,
-    ) -> Outcome<ReleaseBody> {
-        let admitted = self.admit_for(from, CallKind::Release, &resource).await?;
-        let release =
-            Release { resource, proof: core_proof(asked.proof, &admitted), close_for: asked.close_for };
-        self.released(&self.propose(Command::Release(release), &admitted).await?)
-    }
-
-    fn released(&self, answered: &LogAnswer<Reply>) -> Outcome<ReleaseBody> {
-        match &answered.value {
-            Reply::Release(ReleaseReply::Released(repeated)) => Ok(Stamped {
-                body: ReleaseBody {
-                    released: true,
-                    already: *repeated == Repeated::Yes,
-                    revision: Some(answered.revision.get()),
-                },
-                position: answered.position,
-            }),
-            Reply::Release(ReleaseReply::OutOfPolicy(out)) => {
-                Err(self.refused_at(not_released(refusal::out_of_policy(*out)), answered))
-            }
-            Reply::Release(ReleaseReply::NotHolder(why)) => {
-                Err(self.refused_at(not_released(refusal::not_holder(*why)), answered))
-            }
-            _ => Err(self.astray(answered)),
-        }
-    }
-
-    /// Takes a request out of the queue, or makes sure that it never enters it. When its grant came first, the
-    /// answer is that grant.
-    ///
-    /// # Errors
-    /// When the request was granted and its lease has ended, or the node can't decide.
-    pub async fn cancel(
-        &self,
-        resource: ResourceName,
-        cancelled: Cancelled,
-        from: &CallSource,
-    ) -> Outcome<Result<CancelBody, GrantBody>> {
-        let admitted = self.admit_for(from, CallKind::Cancel, &resource).await?;
-        let Cancelled { owner, request_id } = cancelled;
-        let cancel = Cancel { resource, caller: admitted.caller(&owner), request_id: request_id.clone() };
-        let answered = self.propose(Command::Cancel(cancel), &admitted).await?;
-        let Reply::Cancel(reply) = answered.value else { return Err(self.astray(&answered)) };
-        let body = match reply {
-            CancelReply::Cancelled(repeated) => Ok(CancelBody {
-                cancelled: true,
-                repeated: repeated == Repeated::Yes,
-                revision: Some(answered.revision.get()),
-            }),
-            CancelReply::Granted(grant) => Err(grant_body(&grant, &request_id, &answered)),
-            CancelReply::LeaseEnded { how, token } => {
-                return Err(self.refused_at(refusal::lease_ended(how, Some(token)), &answered));
-            }
-            CancelReply::RequestIdReused => {
-                return Err(self.refused_at(refusal::request_id_reused(), &answered));
-            }
-            CancelReply::OverLimit(limit) => {
-                return Err(self.refused_at(refusal::over_limit(limit), &answered));
-            }
-        };
-        Ok(Stamped { body, position: answered.position })
     }
 
     /// Force-releases a lease for an operator.
@@ -371,20 +283,5 @@ fn core_proof(proof: Proof, admitted: &AdmittedCall) -> kunci_core::command::Pro
         Proof::OwnerToken { owner, token } => {
             kunci_core::command::Proof::OwnerToken { caller: admitted.caller(&owner), owner, token }
         }
-    }
-}
-
-fn grant_body<T>(grant: &Grant, request_id: &RequestId, at: &LogAnswer<T>) -> GrantBody {
-    GrantBody {
-        acquired: true,
-        lease_id: lease_id_text(&grant.lease_id),
-        fencing_token: grant.token.get(),
-        mode: ModeFields::from(grant.mode).mode,
-        fence_epoch: (!grant.mode.is_exclusive()).then_some(grant.fence_epoch.get()),
-        expires_at: Some(wall_clock::in_ms(grant.remaining_ms)),
-        remaining_ms: grant.remaining_ms,
-        request_id: request_id.to_string(),
-        repeated: grant.repeated == Repeated::Yes,
-        revision: Some(at.revision.get()),
     }
 }

@@ -70,12 +70,8 @@ impl Traces {
 
     /// A new trace for a request that brings none, if the request is sampled.
     pub(crate) fn picked(&self, op: &str, resource: &dyn fmt::Display) -> Option<Trace> {
-        (self.one_in > 0).then(|| {
-            self.begin(
-                None,
-                |_| info_span!(target: requests!(), "request", request = field::Empty, op, %resource),
-            )
-        })
+        let span = |_| info_span!(target: requests!(), "request", request = field::Empty, op, %resource);
+        (self.one_in > 0).then(|| self.begin(None, span)).filter(|trace| trace.context.is_sampled)
     }
 
     fn begin(&self, context: Option<TraceContext>, span: impl FnOnce(Option<TraceContext>) -> Span) -> Trace {

@@ -1,10 +1,10 @@
 //! Commands that a test submits to a cluster: acquire a lock, and count the held locks.
 
 use kunci_core::LockTable;
-use kunci_core::command::{Acquire, RequestIdFrom};
-use kunci_core::reply::{AcquireReply, Grant};
-use kunci_replica::{CallOutcome, Refusal, Replica};
-use kunci_types::{Attempt, Caller, LeaseId, LockDelay, Owner, RequestId, ResourceName, Ttl, Wait};
+use kunci_core::command::{Acquire, Command, RequestIdFrom};
+use kunci_core::reply::{AcquireReply, Grant, Reply};
+use kunci_replica::{Decision, LogAnswer, Refusal, Replica};
+use kunci_types::{Attempt, Caller, LeaseId, LockDelay, Origin, Owner, RequestId, ResourceName, Ttl, Wait};
 use std::time::Duration;
 
 pub fn acquire(number: u64) -> Acquire {
@@ -30,15 +30,31 @@ pub async fn grant(replica: &Replica, number: u64) -> Result<Grant, Refusal> {
 }
 
 pub async fn granted(replica: &Replica, acquire: Acquire) -> Result<Grant, Refusal> {
-    let mut call = replica.acquire(acquire).await?;
-    let outcome = call.answer(Duration::from_secs(5)).await?;
-    call.delivered();
-    match outcome {
-        CallOutcome::Final(answered) => match answered.value {
-            AcquireReply::Granted(grant) => Ok(grant),
-            other => panic!("{other:?}"),
-        },
-        CallOutcome::StillQueued(_) => panic!("queued"),
+    match final_reply(decided(replica, acquire).await).await? {
+        AcquireReply::Granted(grant) => Ok(grant),
+        other => panic!("{other:?}"),
+    }
+}
+
+/// Submits an acquire at once. The future gives its decision.
+pub fn decided(replica: &Replica, acquire: Acquire) -> impl Future<Output = Decision> + use<> {
+    let submitted = replica.submit(vec![Command::Acquire(acquire)], Origin::UNKNOWN);
+    async { submitted.await.pop().unwrap() }
+}
+
+/// The answer to an acquire, after a wait in the queue if need be. A grant is delivered.
+pub async fn final_reply(mut decision: Decision) -> Result<AcquireReply, Refusal> {
+    if let Decision::Queued(call) = decision {
+        decision = call.answer(Duration::from_secs(20)).await;
+    }
+    match decision {
+        Decision::Granted(answer, delivery) => {
+            delivery.delivered();
+            Ok(AcquireReply::Granted(answer.value))
+        }
+        Decision::Replied(LogAnswer { value: Reply::Acquire(reply), .. }) => Ok(reply),
+        Decision::Undecided(refusal) => Err(refusal),
+        Decision::Replied(_) | Decision::Queued(_) | Decision::StillQueued(_) => panic!("no final answer"),
     }
 }
 

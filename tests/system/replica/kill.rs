@@ -1,10 +1,10 @@
 //! Killed at any moment, with snapshots and purges running all the time, a replica keeps what it acknowledged.
 
 use kunci_core::command::{Acquire, Command, Proof, Release};
-use kunci_core::reply::{AcquireReply, ReleaseReply, Repeated, Reply};
+use kunci_core::reply::{ReleaseReply, Repeated, Reply};
 use kunci_harness::commands;
 use kunci_harness::replica;
-use kunci_replica::{CallOutcome, Member, Replica, ReplicaConfig};
+use kunci_replica::{Member, Replica, ReplicaConfig};
 use kunci_types::{LeaseId, Metadata, ResourceName, Ttl};
 use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader, Write};
@@ -34,16 +34,8 @@ async fn open(data: &Path) -> Replica {
 }
 
 async fn token_of(replica: &Replica, number: u64) -> Result<(u64, Repeated), String> {
-    let mut call = replica.acquire(acquire(number)).await.map_err(|refusal| refusal.to_string())?;
-    let outcome = call.answer(Duration::from_secs(5)).await.map_err(|refusal| refusal.to_string())?;
-    call.delivered();
-    match outcome {
-        CallOutcome::Final(answered) => match answered.value {
-            AcquireReply::Granted(grant) => Ok((grant.token.get(), grant.repeated)),
-            other => Err(format!("{other:?}")),
-        },
-        CallOutcome::StillQueued(_) => Err("queued".to_owned()),
-    }
+    let grant = commands::granted(replica, acquire(number)).await.map_err(|refusal| refusal.to_string())?;
+    Ok((grant.token.get(), grant.repeated))
 }
 
 /// Not a test itself: the process that the test below kills. It prints a line for each acknowledged grant.

@@ -70,6 +70,11 @@ impl InFlight {
         self.stamped.takeovers
     }
 
+    /// Whether [`Self::over`] would end at once.
+    pub(crate) fn is_over(&self) -> bool {
+        self.term.state.borrow().is_over_since(self.stamped.takeovers)
+    }
+
     /// Waits until this node has stopped serving since the entry got its time, even if it serves again.
     pub(crate) fn over(&self) -> impl Future<Output = ()> + use<> {
         self.term.over_since(self.stamped.takeovers)
@@ -124,8 +129,7 @@ impl LeaderTerm {
         }
         let now = self.now()?;
         // Another thread may have ended the term meanwhile, and started the clock of the next takeover.
-        let is_over = self.state.borrow().is_over_since(in_flight.takeover());
-        (!is_over).then_some((in_flight, now))
+        (!in_flight.is_over()).then_some((in_flight, now))
     }
 
     pub(crate) fn phase(&self) -> LeaderPhase {

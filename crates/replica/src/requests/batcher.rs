@@ -9,40 +9,29 @@ use crate::agreement::{Agreement, WrittenEntry};
 use crate::config::{BatchLimits, ReplicaConfig};
 use crate::leadership::Leadership;
 use crate::log_answer::{LogAnswer, Refusal};
-use crate::measures::Measures;
-use crate::raft_types::{EntryBytes, EntryReplies};
+use crate::raft_types::EntryReplies;
 use crate::requests::fair_queue::{FairQueue, NotQueued, Weighted};
 use crate::requests::late::LateAcquires;
+use crate::requests::proposal::{EntryTimes, Proposal, ProposalAnswers};
 use crate::requests::read::UnchangedAnswers;
 use crate::state_machine::Machine;
+use crate::state_machine::pending_calls::WaitingCall;
 use kunci_core::command::{Command, Entry, Provenance};
-use kunci_core::key::{KeyOperation, KeySelection, Transaction};
-use kunci_core::reply::Reply;
-use kunci_types::{ClusterTime, Origin};
+use kunci_core::reply::{AcquireReply, Reply};
+use kunci_types::ClusterTime;
 use std::sync::Arc;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
-use tokio::time::Instant;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
 /// An entry that is full of renewals still takes other commands, up to its maximum weight divided by this. No quota limits
 /// renewals, and a flood of them must not keep out all acquires and releases.
 const OTHERS_MIN_OF: usize = 8;
 
-/// One command, and the sender for its reply.
-pub(crate) struct Proposal {
-    pub(crate) command: Command,
-    pub(crate) origin: Origin,
-    pub(crate) reply: oneshot::Sender<Result<LogAnswer<Reply>, Refusal>>,
-    /// After this time the command is proposed only if the table remembers its request; `None` for commands without
-    /// such a limit.
-    pub(crate) too_late: Option<Instant>,
-}
-
 /// The queue of commands to propose.
 pub(crate) struct Batcher {
     renewals: Arc<FairQueue>,
     others: Arc<FairQueue>,
-    measures: Arc<Measures>,
+    machine: Arc<Machine>,
     /// Ends the loop.
     _end: DropGuard,
 }
@@ -72,19 +61,21 @@ impl Batcher {
             end: end.clone(),
         };
         kunci_process::spawn(forming.run());
-        Self { renewals, others, measures: Arc::clone(&machine.measures), _end: end.drop_guard() }
+        Self { renewals, others, machine: Arc::clone(machine), _end: end.drop_guard() }
     }
 
-    /// Queues a command, or refuses it at once and gives it back.
-    pub(crate) fn submit(&self, proposal: Proposal) -> Result<(), (Refusal, Box<Proposal>)> {
-        let queue = if proposal.command.is_renewal() { &self.renewals } else { &self.others };
-        queue.push(&proposal.origin.clone(), proposal).map_err(|(why, proposal)| match why {
-            NotQueued::Full => {
-                self.measures.batcher_full.count();
-                (Refusal::Overloaded, Box::new(proposal))
+    /// Queues a proposal, or refuses it at once.
+    pub(crate) fn submit(&self, proposal: Proposal) {
+        let is_renewal = proposal.commands.iter().all(Command::is_renewal);
+        let queue = if is_renewal { &self.renewals } else { &self.others };
+        match queue.push(&proposal.origin.clone(), proposal) {
+            Ok(()) => {}
+            Err((NotQueued::Full, proposal)) => {
+                self.machine.measures.batcher_full.add(proposal.commands.len() as u64);
+                proposal.refuse(&self.machine, Refusal::Overloaded);
             }
-            NotQueued::Closed => (Refusal::NoLeader, Box::new(proposal)),
-        })
+            Err((NotQueued::Closed, proposal)) => proposal.refuse(&self.machine, Refusal::NoLeader),
+        }
     }
 
     /// How many commands wait to be proposed: renewals, and others.
@@ -173,17 +164,9 @@ impl BatchLoop {
         debug_assert!(stamp >= self.last_stamp, "the time of a term's entries never goes back");
         self.last_stamp = stamp;
         let began = kunci_process::now();
-        self.machine.measures.batch_commands.record(proposals.len() as u64);
-        let count = proposals.len();
-        let (mut commands, mut origins, mut replies) =
-            (Vec::with_capacity(count), Vec::with_capacity(count), Vec::with_capacity(count));
-        for Proposal { command, origin, reply, .. } in proposals {
-            commands.push(command);
-            origins.push(origin);
-            replies.push(reply);
-        }
-        let provenance = Provenance::new(kunci_process::wall_time(), origins);
-        let bytes = EntryBytes(Entry { now, commands, provenance }.encode().into());
+        let (entry, senders) = entry_of(now, proposals);
+        self.machine.measures.batch_commands.record(entry.commands.len() as u64);
+        let (bytes, mut applied) = self.machine.own_entries.keep(entry);
         // Appending in this loop, not in a task, keeps the entries in the order of their time.
         let appended = self.agreement.append(bytes, &in_flight).await;
         let (machine, leadership) = (Arc::clone(&self.machine), Arc::clone(&self.leadership));
@@ -196,9 +179,16 @@ impl BatchLoop {
                     leadership.time_is_due.notify_one();
                 }
             }
+            let (waiting, applied) = applied.try_recv().ok().map(|here| (here.waiting, here.during)).unzip();
+            let waiting = waiting.unwrap_or_default();
+            // The end of a term ends the calls that are registered by then, and these may have come later.
+            if in_flight.is_over() {
+                waiting.iter().for_each(WaitingCall::end);
+            }
             drop((held, in_flight));
-            let proven = give_replies(outcome, replies);
-            late.settle(proven).await;
+            let proven = outcome.as_ref().map(drop).map_err(|refusal| *refusal);
+            give_answers(outcome, senders, waiting, &EntryTimes { proposed: Some(began), applied });
+            late.settle(proven);
         });
     }
 
@@ -209,59 +199,54 @@ impl BatchLoop {
     }
 }
 
-impl Proposal {
-    /// Answers the command with an error.
-    pub(crate) fn refuse(self, machine: &Machine, refusal: Refusal) {
-        if let Some(observer) = &machine.observer {
-            observer.refused(&self.command, &self.origin, Some(refusal));
-        }
-        drop(self.reply.send(Err(refusal)));
-    }
-}
+/// The sender for a proposal's answers, and the number of its commands.
+type AnswerSender = (oneshot::Sender<ProposalAnswers>, usize);
 
-impl Weighted for Proposal {
-    fn weight(&self) -> usize {
-        match &self.command {
-            Command::Renew(renew) => renew.leases.len().max(1),
-            Command::Acquire(acquire) => acquire.locks.resources().len(),
-            Command::Keys(asked) => asked.request.transaction().map_or(1, weight_of_transaction),
-            _ => 1,
-        }
-    }
-}
-
-/// The weight of a transaction on keys. A range read in it may look at thousands of names, or at all without a small limit.
-fn weight_of_transaction(transaction: &Transaction) -> usize {
-    let of_ranges = transaction.operations().map(|operation| match operation {
-        KeyOperation::Put(_) | KeyOperation::Delete(KeySelection::One(_)) => 0,
-        KeyOperation::Range(range) if matches!(range.keys, KeySelection::One(_)) => 0,
-        KeyOperation::Range(range) if range.limit.is_some_and(|limit| limit <= 16) => 8,
-        KeyOperation::Range(_) | KeyOperation::Delete(_) => 128,
+fn entry_of(now: ClusterTime, proposals: Vec<Proposal>) -> (Entry, Vec<AnswerSender>) {
+    let count = proposals.iter().map(Proposal::count).sum();
+    let (mut commands, mut origins) = (Vec::with_capacity(count), Vec::with_capacity(count));
+    let senders = proposals.into_iter().map(|mut proposal| {
+        let count = proposal.count();
+        commands.append(&mut proposal.commands);
+        origins.extend(std::iter::repeat_n(proposal.origin, count));
+        (proposal.reply, count)
     });
-    transaction.size().max(of_ranges.max().unwrap_or(0)).max(1)
+    let senders = senders.collect();
+    (Entry { now, commands, provenance: Provenance::new(kunci_process::wall_time(), origins) }, senders)
 }
 
-type ReplySender = oneshot::Sender<Result<LogAnswer<Reply>, Refusal>>;
-
-/// Sends the replies of an entry to its callers, or else its error, which it returns too.
-fn give_replies(outcome: Result<WrittenEntry, Refusal>, replies: Vec<ReplySender>) -> Result<(), Refusal> {
-    match outcome {
-        Ok(WrittenEntry { index, replies: EntryReplies { now, replies: applied } }) => {
-            assert_eq!(
-                replies.len(),
-                applied.len(),
-                "each command has one reply, or callers would get those of others"
-            );
-            for (sender, reply) in replies.into_iter().zip(applied) {
-                // A caller that stopped waiting gets nothing. A call that ended early still waits for its reply in a
-                // task (see `call`).
-                drop(sender.send(Ok(LogAnswer::placed(index, now, reply))));
-            }
-            Ok(())
-        }
+/// Sends each proposal of an entry its replies, or else the entry's error.
+fn give_answers(
+    outcome: Result<WrittenEntry, Refusal>,
+    senders: Vec<AnswerSender>,
+    waiting: Vec<WaitingCall>,
+    times: &EntryTimes,
+) {
+    let send = |sender: oneshot::Sender<_>, answers, waiting| {
+        // A caller that stopped waiting gets nothing, unless it has to clean up after an acquire (see `submit`).
+        drop(sender.send(ProposalAnswers { answers, waiting, times: times.clone() }));
+    };
+    let WrittenEntry { index, replies: EntryReplies { now, replies } } = match outcome {
+        Ok(written) => written,
         Err(refusal) => {
-            replies.into_iter().for_each(|sender| drop(sender.send(Err(refusal))));
-            Err(refusal)
+            return senders
+                .into_iter()
+                .for_each(|(sender, count)| send(sender, vec![Err(refusal); count], vec![]));
         }
+    };
+    assert_eq!(
+        senders.iter().map(|(_, count)| count).sum::<usize>(),
+        replies.len(),
+        "each command has one reply, or callers would get those of others"
+    );
+    let (mut replies, mut waiting) = (replies.into_iter(), waiting.into_iter());
+    for (sender, count) in senders {
+        let mut queued = 0;
+        let answers = replies.by_ref().take(count).map(|reply| {
+            queued += usize::from(matches!(reply.value, Reply::Acquire(AcquireReply::Queued)));
+            Ok(LogAnswer::placed(index, now, reply))
+        });
+        let answers = answers.collect();
+        send(sender, answers, waiting.by_ref().take(queued).collect());
     }
 }

@@ -3,7 +3,7 @@
 //! While all commands fit in the next entry, they are taken in order of arrival. Beyond that, each source gets an equal share,
 //! by start-time fair queueing.
 
-use crate::requests::batcher::Proposal;
+use crate::requests::proposal::Proposal;
 use kunci_types::{CallerName, ClientNetwork, Origin};
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
@@ -33,6 +33,11 @@ impl CommandSource {
 pub(crate) trait Weighted {
     /// How much room it takes in the queue and in an entry: at least 1.
     fn weight(&self) -> usize;
+
+    /// How many commands it has.
+    fn count(&self) -> usize {
+        1
+    }
 }
 
 /// The queue. It is closed when its reader is gone.
@@ -151,9 +156,9 @@ impl<T: Weighted> FairQueue<T> {
         taken.into_iter().map(|(_, item)| item).collect()
     }
 
-    /// How many items wait.
+    /// How many commands wait.
     pub(crate) fn len(&self) -> usize {
-        self.lock().items.len()
+        self.lock().items.values().map(|(_, item)| item.count()).sum()
     }
 
     /// Closes the queue to new items, and returns those that were waiting.

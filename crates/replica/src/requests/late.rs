@@ -6,16 +6,22 @@
 //! arrived: all earlier entries are applied then, and this node has proven that it still leads.
 
 use crate::log_answer::Refusal;
-use crate::requests::batcher::Proposal;
 use crate::requests::fair_queue::FairQueue;
+use crate::requests::proposal::Proposal;
 use crate::state_machine::Machine;
 use kunci_core::RequestKey;
 use kunci_core::command::Command;
 use kunci_core::reply::{AcquireRefusal, AcquireReply, Repeated, Reply};
+use kunci_types::Wait;
 use std::sync::Arc;
+use std::time::Duration;
+
+/// An acquire without a wait is late if it sat in this node for longer than this.
+const TRY_WITHIN: Duration = Duration::from_secs(2);
 
 /// The late acquires among the commands that were gathered for one entry.
 pub(crate) struct LateAcquires {
+    /// Each has one command.
     proposals: Vec<Proposal>,
     machine: Arc<Machine>,
     again: Arc<FairQueue>,
@@ -29,9 +35,13 @@ impl LateAcquires {
         again: &Arc<FairQueue>,
     ) -> (Vec<Proposal>, Self) {
         let now = kunci_process::now();
-        let is_late = |proposal: &Proposal| proposal.too_late.is_some_and(|too_late| too_late <= now);
+        let is_late = |proposal: &Proposal| {
+            let waited = proposal.arrived.map(|arrived| now.saturating_duration_since(arrived));
+            waited.is_some_and(|waited| proposal.commands.iter().any(|command| is_over(command, waited)))
+        };
         let (late, in_time) = if proposals.iter().any(is_late) {
-            proposals.into_iter().partition(is_late)
+            let split = |proposal| if is_late(&proposal) { proposal.split() } else { vec![proposal] };
+            proposals.into_iter().flat_map(split).partition(is_late)
         } else {
             (Vec::new(), proposals)
         };
@@ -40,23 +50,36 @@ impl LateAcquires {
 
     /// Answers or proposes the late acquires, once the entry that they were separated from is applied; `proven` is an
     /// error when that can't be known.
-    pub(crate) async fn settle(self, proven: Result<(), Refusal>) {
+    pub(crate) fn settle(self, proven: Result<(), Refusal>) {
         let Self { proposals, machine, again } = self;
-        for proposal in proposals {
+        for mut proposal in proposals {
             if let Err(refusal) = proven {
                 proposal.refuse(&machine, refusal);
-            } else if is_remembered(&machine, &proposal.command) {
-                let proposal = Proposal { too_late: None, ..proposal };
+            } else if proposal.commands.iter().all(|command| is_remembered(&machine, command)) {
+                proposal.arrived = None;
                 again.put_back(&proposal.origin.clone(), proposal);
             } else {
                 if let Some(observer) = &machine.observer {
-                    observer.refused(&proposal.command, &proposal.origin, None);
+                    proposal
+                        .commands
+                        .iter()
+                        .for_each(|command| observer.refused(command, &proposal.origin, None));
                 }
                 let timed_out = Reply::Acquire(AcquireReply::Refused(AcquireRefusal::TimedOut(Repeated::No)));
-                drop(proposal.reply.send(Ok(machine.answered(|_| timed_out))));
+                proposal.answer(vec![Ok(machine.answered(|_| timed_out))]);
             }
         }
     }
+}
+
+/// Whether the command is an acquire whose timeout has passed after it has `waited` here.
+fn is_over(command: &Command, waited: Duration) -> bool {
+    let Command::Acquire(acquire) = command else { return false };
+    waited
+        >= match acquire.wait {
+            Wait::Try => TRY_WITHIN,
+            Wait::UpToMs(ms) => Duration::from_millis(ms),
+        }
 }
 
 fn is_remembered(machine: &Machine, command: &Command) -> bool {

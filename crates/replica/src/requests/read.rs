@@ -4,12 +4,13 @@ use crate::leadership::TIME_COMMITTED_EVERY_MS;
 use crate::leadership::term::LeaderTerm;
 use crate::log_answer::{LogAnswer, Refusal};
 use crate::replica::Replica;
-use crate::requests::batcher::Proposal;
+use crate::requests::proposal::{EntryTimes, Proposal, ProposalAnswers};
 use crate::state_machine::Machine;
 use kunci_core::command::{AskKeys, Command};
 use kunci_core::key::{KeyRefusal, KeyReply, KeyRequest};
 use kunci_core::reply::Reply;
 use kunci_types::Origin;
+use tokio::time::Instant;
 
 impl Replica {
     /// Carries out a request about keys: as a linearizable read if it changes nothing, and otherwise through the log.
@@ -47,6 +48,7 @@ impl Replica {
 pub(crate) struct UnchangedAnswers {
     replies: LogAnswer<Vec<Reply>>,
     is_time_due: bool,
+    computed: Instant,
 }
 
 impl UnchangedAnswers {
@@ -55,15 +57,15 @@ impl UnchangedAnswers {
         let now = term.now()?;
         let mut answered = machine.answered(|table| {
             let view = table.seen_at(now);
-            proposals
-                .iter()
-                .map(|proposal| view.answer(&proposal.command, &proposal.origin))
-                .collect::<Option<_>>()
+            let answers = proposals.iter().flat_map(|Proposal { commands, origin, .. }| {
+                commands.iter().map(|command| view.answer(command, origin))
+            });
+            answers.collect::<Option<_>>()
         });
         let replies = answered.value.take()?;
         let is_time_due =
             proposals.is_empty() || now.ms_since(answered.cluster_time) >= TIME_COMMITTED_EVERY_MS;
-        Some(Self { replies: answered.map(|_| replies), is_time_due })
+        Some(Self { replies: answered.map(|_| replies), is_time_due, computed: kunci_process::now() })
     }
 
     /// Whether an entry is needed all the same, to commit the time.
@@ -78,11 +80,16 @@ impl UnchangedAnswers {
             return proposals.into_iter().for_each(|proposal| proposal.refuse(machine, refusal));
         }
         let LogAnswer { value: replies, position, revision, cluster_time } = self.replies;
-        for (proposal, value) in proposals.into_iter().zip(replies) {
-            if let Some(observer) = &machine.observer {
-                observer.answered(&proposal.command, &proposal.origin, &value);
-            }
-            drop(proposal.reply.send(Ok(LogAnswer { value, position, revision, cluster_time })));
+        let mut replies = replies.into_iter();
+        for Proposal { commands, origin, reply, .. } in proposals {
+            let answers = commands.iter().zip(&mut replies).map(|(command, value)| {
+                if let Some(observer) = &machine.observer {
+                    observer.answered(command, &origin, &value);
+                }
+                Ok(LogAnswer { value, position, revision, cluster_time })
+            });
+            let times = EntryTimes { proposed: Some(self.computed), applied: None };
+            drop(reply.send(ProposalAnswers { answers: answers.collect(), waiting: Vec::new(), times }));
         }
     }
 }

@@ -34,7 +34,7 @@ pub(crate) struct Events {
 
 #[derive(Debug)]
 struct Ring {
-    events: VecDeque<Arc<Event>>,
+    events: VecDeque<Event>,
     /// The ring has the events after this revision.
     after: Revision,
     value_bytes: usize,
@@ -69,7 +69,7 @@ impl Events {
         self.newest.send_replace(revision);
     }
 
-    pub(crate) fn add(&self, events: Vec<Arc<Event>>) {
+    pub(crate) fn add(&self, events: &[Event]) {
         let Some(newest) = events.last().map(|event| event.revision) else { return };
         let mut ring = self.ring();
         for event in events {
@@ -80,7 +80,7 @@ impl Events {
                 ring.after = dropped.revision;
                 ring.value_bytes -= dropped.value_bytes();
             }
-            ring.events.push_back(event);
+            ring.events.push_back(event.clone());
         }
         drop(ring);
         self.newest.send_replace(newest);
@@ -94,7 +94,7 @@ impl Events {
 
     /// The last `limit` kept events of a resource and of the closures (maintenance blocks) that cover it, oldest first.
     pub(crate) fn history(&self, resource: &ResourceName, limit: usize) -> Vec<Event> {
-        let of_resource = |event: &&Arc<Event>| match &event.kind {
+        let of_resource = |event: &&Event| match &event.kind {
             EventKind::Resource { resource: name, .. } => name == resource,
             EventKind::Closed(ClosureView { scope, .. }) | EventKind::Opened { scope, .. } => {
                 scope.contains(resource)
@@ -102,11 +102,11 @@ impl Events {
             EventKind::PolicyChanged | EventKind::RevisionRaised | EventKind::AccessChanged => false,
         };
         let ring = self.ring();
-        let mut events: Vec<Arc<Event>> =
+        let mut events: Vec<Event> =
             ring.events.iter().rev().filter(of_resource).take(limit).cloned().collect();
         drop(ring);
         events.reverse();
-        events.iter().map(|event| (**event).clone()).collect()
+        events
     }
 
     /// Watches from after a revision, or from now on.
@@ -126,11 +126,11 @@ impl Events {
 }
 
 impl Ring {
-    fn look_after(&self, after: Revision) -> (Result<Option<Arc<Event>>, Compacted>, RingPhase) {
+    fn look_after(&self, after: Revision) -> (Result<Option<Event>, Compacted>, RingPhase) {
         (self.next_after(after), self.phase)
     }
 
-    fn next_after(&self, after: Revision) -> Result<Option<Arc<Event>>, Compacted> {
+    fn next_after(&self, after: Revision) -> Result<Option<Event>, Compacted> {
         if after < self.after {
             return Err(Compacted { oldest: self.after });
         }
@@ -168,7 +168,7 @@ impl Watch {
     ///
     /// # Errors
     /// When this reader was too slow and events after its last one are no longer kept.
-    pub async fn next(&mut self) -> Option<Result<Arc<Event>, Compacted>> {
+    pub async fn next(&mut self) -> Option<Result<Event, Compacted>> {
         loop {
             self.newest.mark_unchanged();
             let (next, phase) = self.events.ring().look_after(self.after);
@@ -190,20 +190,20 @@ mod tests {
     use super::*;
     use kunci_types::ClusterTime;
 
-    fn event(revision: u64) -> Arc<Event> {
+    fn event(revision: u64) -> Event {
         let revision = Revision::new(revision).unwrap();
-        Arc::new(Event { revision, at: ClusterTime::START, place: 0, kind: EventKind::PolicyChanged })
+        Event { revision, at: ClusterTime::START, place: 0, kind: EventKind::PolicyChanged }
     }
 
     #[tokio::test]
     async fn a_watch_goes_on_from_a_revision_and_waits_for_more() {
         let events = Events::new(Revision::ZERO);
-        events.add(vec![event(1), event(2)]);
+        events.add(&[event(1), event(2)]);
         let mut watch = events.watch(Revision::new(1)).unwrap();
         assert_eq!(watch.next().await.unwrap().unwrap().revision.get(), 2);
         let later = tokio::spawn(async move { watch.next().await });
         tokio::task::yield_now().await;
-        events.add(vec![event(3)]);
+        events.add(&[event(3)]);
         assert_eq!(later.await.unwrap().unwrap().unwrap().revision.get(), 3);
     }
 
@@ -211,7 +211,7 @@ mod tests {
     fn the_next_event_is_found_from_any_revision_when_revisions_jump() {
         let revisions = [3, 4, 9, 10, 11, 13, 14];
         let events = Events::new(Revision::ZERO);
-        events.add(revisions.map(event).into());
+        events.add(&revisions.map(event));
         for after in 0..=16 {
             let next = events.ring().next_after(Revision::new(after).unwrap()).unwrap();
             let expected = revisions.into_iter().find(|revision| *revision > after);
@@ -223,7 +223,7 @@ mod tests {
     async fn who_falls_out_of_the_ring_is_told() {
         let events = Events::new(Revision::ZERO);
         let mut slow = events.watch(None).unwrap();
-        events.add((1..=EVENTS_MAX as u64 + 5).map(event).collect());
+        events.add(&Vec::from_iter((1..=EVENTS_MAX as u64 + 5).map(event)));
         let compacted = Compacted { oldest: Revision::new(5).unwrap() };
         assert_eq!(slow.next().await.unwrap().unwrap_err(), compacted);
         assert_eq!(events.watch(Revision::new(4)).unwrap_err(), compacted);

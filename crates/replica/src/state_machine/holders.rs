@@ -35,7 +35,7 @@ impl Holders {
 
     /// Sends the ends of leases to their listeners, and removes these. A holder that released its lease isn't notified. Of a
     /// lease on several resources, only the first event is sent.
-    pub(crate) fn tell(&self, events: &[Arc<Event>]) {
+    pub(crate) fn tell(&self, events: &[Event]) {
         let mut listening = self.listening();
         for event in events {
             if listening.is_empty() {
@@ -44,9 +44,10 @@ impl Holders {
             let Some((token, by)) = end(event) else { continue };
             let Some(listeners) = listening.remove(&token) else { continue };
             if by == LeaseEndCause::Others {
+                let event = Arc::new(event.clone());
                 for listener in listeners.into_iter().flatten() {
                     // The connection may be gone already.
-                    let _ = listener.send(Arc::clone(event));
+                    let _ = listener.send(Arc::clone(&event));
                 }
             }
         }
@@ -102,13 +103,13 @@ mod tests {
         Revision::new(number).unwrap().token()
     }
 
-    fn happened(change: ResourceChange) -> Arc<Event> {
+    fn happened(change: ResourceChange) -> Event {
         let (resource, owner) = (ResourceName::parse("r").unwrap(), Owner::parse("o").unwrap());
         let request = RequestKey::new(&Caller::Unproven(owner.clone()), &RequestId::from_log("q"));
         let requester = Requester::Request { request, lease_id: LeaseId::from_bytes([0; 16]), address: None };
         let kind =
             EventKind::Resource { resource, owner, mode: LockMode::Exclusive, change, span: None, requester };
-        Arc::new(Event { revision: Revision::new(9).unwrap(), at: ClusterTime::START, place: 0, kind })
+        Event { revision: Revision::new(9).unwrap(), at: ClusterTime::START, place: 0, kind }
     }
 
     #[test]
@@ -123,7 +124,7 @@ mod tests {
         let expired = happened(ResourceChange::Expired { token: token(1) });
         holders.tell(&[
             happened(ResourceChange::Released { token: token(2), closed_ms: None }),
-            Arc::clone(&expired),
+            expired.clone(),
             expired,
         ]);
         assert_eq!(

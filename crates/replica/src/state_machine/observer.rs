@@ -9,7 +9,6 @@ use kunci_transport::ClusterId;
 use kunci_types::{ClusterTime, LogIndex, NodeId, Origin};
 use std::collections::BTreeSet;
 use std::fmt;
-use std::sync::Arc;
 
 /// Observes the entries as they are applied.
 ///
@@ -65,7 +64,7 @@ pub enum ObservedContent {
         /// One for each command.
         replies: Vec<Placed<Reply>>,
         /// What happened, in order of revision.
-        events: Vec<Arc<Event>>,
+        events: Vec<Event>,
     },
     /// A new membership.
     Members {

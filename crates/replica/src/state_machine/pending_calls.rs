@@ -1,31 +1,34 @@
-//! Delivers applied answers to the calls that wait for them on this node.
+//! Delivers applied answers to the calls that wait in a queue on this node.
 //!
-//! A call is registered before its acquire is proposed, so that no answer can come too early.
+//! A call is registered while the entry that queues its acquire is applied, so that no answer can come too early.
 
-use crate::log_answer::{LogAnswer, Refusal};
+use crate::log_answer::LogAnswer;
 use kunci_core::reply::{AcquireReply, WaiterAnswer};
 use kunci_types::{Attempt, ClusterTime, LogIndex};
 use std::collections::HashMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::oneshot;
 
-pub(crate) type AcquireAnswer = Result<LogAnswer<AcquireReply>, Refusal>;
+type Calls = HashMap<Attempt, oneshot::Sender<LogAnswer<AcquireReply>>>;
 
 /// The waiting calls of this node.
 #[derive(Debug, Default)]
 pub(crate) struct PendingCalls {
-    calls: Mutex<HashMap<Attempt, oneshot::Sender<AcquireAnswer>>>,
+    calls: Mutex<Calls>,
+}
+
+/// A call that is registered until this is dropped.
+pub(crate) struct WaitingCall {
+    calls: Arc<PendingCalls>,
+    attempt: Attempt,
+    answer: oneshot::Receiver<LogAnswer<AcquireReply>>,
 }
 
 impl PendingCalls {
-    pub(crate) fn register(&self, attempt: Attempt) -> oneshot::Receiver<AcquireAnswer> {
-        let (sender, receiver) = oneshot::channel();
+    pub(crate) fn register(self: &Arc<Self>, attempt: Attempt) -> WaitingCall {
+        let (sender, answer) = oneshot::channel();
         self.calls().insert(attempt, sender);
-        receiver
-    }
-
-    pub(crate) fn remove(&self, attempt: Attempt) {
-        self.calls().remove(&attempt);
+        WaitingCall { calls: Arc::clone(self), attempt, answer }
     }
 
     /// Gives answers to the calls that wait for them here.
@@ -37,23 +40,44 @@ impl PendingCalls {
         for WaiterAnswer { attempt, reply } in answers {
             let Some(call) = calls.remove(&attempt) else { continue };
             // If the call has just been dropped, its cleanup learns the outcome itself (see `call`).
-            drop(call.send(Ok(LogAnswer::placed(index, now, reply))));
+            drop(call.send(LogAnswer::placed(index, now, reply)));
         }
     }
 
     /// Ends every waiting call: this node can't answer them any more, and another one can.
     pub(crate) fn end_all(&self) {
-        for (_, call) in self.calls().drain() {
-            drop(call.send(Err(Refusal::OutcomeUnknown)));
-        }
+        self.calls().clear();
     }
 
     pub(crate) fn len(&self) -> usize {
         self.calls().len()
     }
 
-    fn calls(&self) -> MutexGuard<'_, HashMap<Attempt, oneshot::Sender<AcquireAnswer>>> {
+    fn calls(&self) -> MutexGuard<'_, Calls> {
         // Each operation leaves the map consistent, so a poisoned lock is no reason to stop.
         self.calls.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl WaitingCall {
+    /// Waits for the answer; `None` when the call was ended without one. Safe to drop while it waits.
+    pub(crate) async fn answer(&mut self) -> Option<LogAnswer<AcquireReply>> {
+        (&mut self.answer).await.ok()
+    }
+
+    /// The answer, if it has come.
+    pub(crate) fn try_answer(&mut self) -> Option<LogAnswer<AcquireReply>> {
+        self.answer.try_recv().ok()
+    }
+
+    /// Ends the call, unless its answer has come.
+    pub(crate) fn end(&self) {
+        self.calls.calls().remove(&self.attempt);
+    }
+}
+
+impl Drop for WaitingCall {
+    fn drop(&mut self) {
+        self.end();
     }
 }

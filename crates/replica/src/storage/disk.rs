@@ -3,6 +3,7 @@
 use crate::measures::{Histogram, of_syncs};
 use kunci_process::files::Files;
 use std::collections::VecDeque;
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -13,17 +14,23 @@ use tokio::time::Instant;
 pub(crate) const RESERVE_BYTES: u64 = 64 << 20;
 /// After this time without an end of a sync the disk counts as stuck.
 pub(crate) const SYNC_MAX: Duration = Duration::from_secs(1);
+/// A shorter sync explains no slow request, and isn't remembered.
+const SLOW_SYNC: Duration = Duration::from_millis(5);
+/// How many slow syncs are remembered.
+const SLOW_SYNCS_MAX: usize = 256;
 
 /// The syncs that haven't ended yet, oldest first. Clones share the same state.
 #[derive(Clone, Debug)]
 pub(crate) struct Syncs {
     begun: Arc<Mutex<VecDeque<Instant>>>,
+    /// The last slow syncs that have ended, oldest first.
+    slow: Arc<Mutex<VecDeque<Range<Instant>>>>,
     took: Arc<Histogram>,
 }
 
 impl Default for Syncs {
     fn default() -> Self {
-        Self { begun: Arc::default(), took: Arc::new(of_syncs()) }
+        Self { begun: Arc::default(), slow: Arc::default(), took: Arc::new(of_syncs()) }
     }
 }
 
@@ -35,10 +42,31 @@ impl Syncs {
 
     /// Notes the end of the oldest sync; they end in the order in which they began.
     pub(crate) fn end(&self) {
-        let begun = self.begun().pop_front();
-        if let Some(begun) = begun {
-            self.took.record_time(kunci_process::now().saturating_duration_since(begun));
+        // Locked to the end, so that `during` finds the sync in one of the two lists.
+        let (mut all_begun, now) = (self.begun(), kunci_process::now());
+        let Some(begun) = all_begun.pop_front() else { return };
+        let took = now.saturating_duration_since(begun);
+        self.took.record_time(took);
+        if took >= SLOW_SYNC {
+            let mut slow = self.slow.lock().unwrap_or_else(PoisonError::into_inner);
+            if slow.len() == SLOW_SYNCS_MAX {
+                slow.pop_front();
+            }
+            slow.push_back(begun..now);
         }
+    }
+
+    /// For how much of `span` a slow or unfinished sync was in progress.
+    fn during(&self, span: &Range<Instant>) -> Duration {
+        let (begun, slow) = (self.begun(), self.slow.lock().unwrap_or_else(PoisonError::into_inner));
+        let unfinished = begun.front().map(|begun| *begun..span.end);
+        let (mut counted_to, mut total) = (span.start, Duration::ZERO);
+        for sync in slow.iter().cloned().chain(unfinished) {
+            let end = sync.end.min(span.end);
+            total += end.saturating_duration_since(sync.start.max(counted_to));
+            counted_to = counted_to.max(end);
+        }
+        total
     }
 
     /// How long ended syncs took, in µs.
@@ -115,6 +143,11 @@ impl DiskHealth {
         self.syncs.took()
     }
 
+    /// For how much of `span` the disk was syncing the log. Short syncs are left out.
+    pub(crate) fn syncing_during(&self, span: &Range<Instant>) -> Duration {
+        self.syncs.during(span)
+    }
+
     /// Whether a sync has taken too long.
     pub(crate) fn is_stuck(&self) -> bool {
         self.syncs.longest() > SYNC_MAX
@@ -137,5 +170,16 @@ mod tests {
         assert!(disk.is_stuck());
         syncs.end();
         assert!(!disk.is_stuck());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn time_in_which_syncs_overlap_counts_once() {
+        let (syncs, start, ms) = (Syncs::default(), kunci_process::now(), Duration::from_millis);
+        // Syncs from 0 to 200 ms and from 100 to 300 ms, and one that begins at 400 ms and doesn't end.
+        for step in [Syncs::begin, Syncs::begin, Syncs::end, Syncs::end, Syncs::begin] {
+            step(&syncs);
+            tokio::time::advance(ms(100)).await;
+        }
+        assert_eq!(syncs.during(&(start + ms(50)..start + ms(470))), ms(320));
     }
 }

@@ -1,9 +1,9 @@
 //! Commands are applied in order of arrival, also when the consensus library defers entries.
 
 use kunci_core::reply::AcquireReply;
-use kunci_harness::commands::acquire;
+use kunci_harness::commands::{acquire, decided, final_reply};
 use kunci_harness::replica_cluster::Cluster;
-use kunci_replica::{CallOutcome, LogAnswer, Replica};
+use kunci_replica::Replica;
 use std::ops::Range;
 use std::time::Duration;
 
@@ -11,17 +11,14 @@ use std::time::Duration;
 async fn tokens(leader: &Replica, numbers: Range<u64>) -> Vec<u64> {
     let mut calls = Vec::new();
     for number in numbers {
-        calls.extend(leader.acquire(acquire(number)).await);
+        calls.push(decided(leader, acquire(number)));
         tokio::time::sleep(Duration::from_millis(2)).await;
     }
     let mut tokens = Vec::new();
-    for mut call in calls {
-        if let Ok(CallOutcome::Final(LogAnswer { value: AcquireReply::Granted(grant), .. })) =
-            call.answer(Duration::from_secs(5)).await
-        {
+    for call in calls {
+        if let Ok(AcquireReply::Granted(grant)) = final_reply(call.await).await {
             tokens.push(grant.token.get());
         }
-        call.delivered();
     }
     tokens
 }

@@ -21,7 +21,6 @@ use kunci_types::{
     AuditKind, CallerName, FencingToken, LeaseId, LogIndex, NodeId, Origin, Owner, ResourceName,
     ResourceScope, RoleName,
 };
-use std::sync::Arc;
 
 /// The place of a record: index of its log entry, number in that.
 pub(super) type At = (LogIndex, u32);
@@ -140,7 +139,7 @@ impl EntryContext<'_> {
     }
 
     /// Writes the records of an entry's commands in the order of execution: for each command its events, then its denial.
-    fn commands(&mut self, entry: &Entry, replies: &[Placed<Reply>], events: &[Arc<Event>]) {
+    fn commands(&mut self, entry: &Entry, replies: &[Placed<Reply>], events: &[Event]) {
         let mut order: Vec<(u32, usize)> =
             replies.iter().enumerate().map(|(at, reply)| (reply.place, at)).collect();
         order.sort_unstable();

@@ -38,11 +38,7 @@ impl Fixture {
             ..Entry::new(ClusterTime::from_ms(self.index * 10), commands)
         };
         let applied = self.table.apply(&entry);
-        let what = ObservedContent::Commands {
-            entry,
-            replies: applied.replies,
-            events: applied.events.into_iter().map(Arc::new).collect(),
-        };
+        let what = ObservedContent::Commands { entry, replies: applied.replies, events: applied.events };
         ObservedEntry { index: LogIndex::new(self.index), cluster_time: self.table.now(), what }
     }
 

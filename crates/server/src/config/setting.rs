@@ -65,6 +65,8 @@ pub enum Setting {
     LogLevel,
     /// The sampling rate for requests that bring no trace of their own.
     TraceOneIn,
+    /// The time from which a request is logged as slow.
+    SlowRequestMs,
     /// The OTLP collector that spans are sent to.
     Otlp,
     /// Whether an audit log is kept.
@@ -115,7 +117,7 @@ pub enum Setting {
 
 impl Setting {
     /// Every setting, in the order in which they are shown.
-    pub const ALL: [Self; 51] = [
+    pub const ALL: [Self; 52] = [
         Self::Data,
         Self::Listen,
         Self::Peer,
@@ -144,6 +146,7 @@ impl Setting {
         Self::LogFormat,
         Self::LogLevel,
         Self::TraceOneIn,
+        Self::SlowRequestMs,
         Self::Otlp,
         Self::Audit,
         Self::AuditFolder,

@@ -69,6 +69,8 @@ pub struct Settings {
     pub native_limits: NativeLimits,
     /// The most commands that wait for a log entry, without renewals.
     pub queued_commands_max: usize,
+    /// A request that takes this long to be decided is logged.
+    pub slow_request: Duration,
 }
 
 /// The PEM files of TLS between members.
@@ -126,6 +128,7 @@ impl Settings {
             doors: doors(layers)?,
             http_limits: HttpLimits { proof: proof.clone(), ..http_limits(layers)? },
             native_limits: NativeLimits { proof, ..native_limits(layers)? },
+            slow_request: Duration::from_millis(number(layers, Setting::SlowRequestMs)?),
             queued_commands_max: usize::try_from(number(layers, Setting::QueuedCommandsMax)?)
                 .unwrap_or(usize::MAX),
         })

@@ -1,12 +1,11 @@
 //! The endpoints that acquire locks. A request is held open while it waits.
 
-use super::answer::{Answer, answer, grant};
+use super::answer::{Answer, changed};
 use super::calls::PassedOn;
 use super::context::{HandlerContext, PeerClosed};
 use super::input::Resource;
-use crate::service::{AcquireAnswer, CallSource, Stamped};
+use crate::service::{CallSource, Change, Changed};
 use axum::extract::Request;
-use http::StatusCode;
 use kunci_api::{
     AcquireArguments, AcquireRequest, AcquireSeveralRequest, Code, GrantBody, Problem, QueuedBody,
 };
@@ -77,17 +76,21 @@ pub(super) async fn serve(
         let detail = "the peer closed the connection before its request was served; nothing was proposed";
         return Err(context.service.refuse(Problem::new(Code::Overloaded, detail)).into());
     }
-    let mut call = context.service.acquire(asked, drawn, from).await?;
-    let answered = tokio::select! {
-        biased;
-        // The client has closed its connection. Dropping the call marks its waiter as disconnected, so the queue skips it.
-        () = gone.0.cancelled() => return Err(call.ended_early().into()),
-        answered = call.answer(context.limits.hold) => answered?,
-        () = context.waits_end() => return Err(call.ended_early().into()),
-    };
-    let Stamped { body, position } = answered;
-    match body {
-        AcquireAnswer::Granted(body) => Ok(grant(Stamped { body, position }, call)),
-        AcquireAnswer::Queued(body) => answer(StatusCode::ACCEPTED, Ok(Stamped { body, position })),
+    let service = &context.service;
+    // If the client has closed its connection, the call is dropped: the queue skips its waiter, and its grant counts as
+    // undelivered.
+    match service.change(Change::Acquire(asked, drawn), from).await {
+        Changed::Queued(waiting) => {
+            let request_id = waiting.request_id.clone();
+            tokio::select! {
+                biased;
+                () = gone.0.cancelled() => Err(service.ended_early(&request_id).into()),
+                ended = service.wait(*waiting, context.limits.hold, context.waits_end()) => changed(service, ended),
+            }
+        }
+        Changed::Granted(lease) if gone.0.is_cancelled() => {
+            Err(service.ended_early(&lease.request_id).into())
+        }
+        decided => changed(service, decided),
     }
 }

@@ -1,13 +1,13 @@
 //! Builds HTTP responses from the outcomes of calls, and marks a grant as delivered when its bytes are taken for sending.
 
 use super::connection::POSITION;
-use crate::service::{OpenCall, Outcome, Refused, Stamped};
+use crate::service::{Changed, GrantedLease, Outcome, Refused, Service, Stamped};
 use axum::body::{Body, Bytes};
 use axum::response::{IntoResponse, Response};
 use http::header::{CONTENT_TYPE, RETRY_AFTER};
 use http::{HeaderMap, HeaderValue, StatusCode};
 use http_body::{Body as HttpBody, Frame, SizeHint};
-use kunci_replica::Position;
+use kunci_replica::{Position, UndeliveredGrant};
 use serde::Serialize;
 use std::convert::Infallible;
 use std::pin::Pin;
@@ -64,12 +64,24 @@ pub(super) fn ok<T: Serialize>(outcome: Outcome<T>) -> Answer {
     answer(StatusCode::OK, outcome)
 }
 
+/// The response to an acquire, a release, a cancel or a transfer.
+pub(super) fn changed(service: &Service, changed: Changed) -> Answer {
+    match changed {
+        Changed::Granted(lease) => Ok(grant(lease)),
+        Changed::StillQueued(queued) => answer(StatusCode::ACCEPTED, Ok(queued)),
+        Changed::Released(released) => ok(Ok(released)),
+        Changed::Cancelled(_, cancelled) => ok(Ok(cancelled)),
+        Changed::Refused(refused) => Err(refused.into()),
+        // Only `acquire::serve` gets this, and waits instead.
+        Changed::Queued(waiting) => Err(service.ended_early(&waiting.request_id).into()),
+    }
+}
+
 /// The response for a grant. Once its bytes are taken for sending, the grant counts as delivered and is never taken back. If the
-/// peer leaves before that, the call is dropped with the response.
-pub(super) fn grant<T: Serialize>(granted: Stamped<T>, call: OpenCall) -> Response {
-    let Stamped { body, position } = granted;
-    let (status, headers, bytes) = json(StatusCode::OK, position, &body);
-    (status, headers, Body::new(GrantDeliveryBody(Some((bytes, call))))).into_response()
+/// peer leaves before that, it is dropped with the response.
+fn grant(lease: GrantedLease) -> Response {
+    let (status, headers, bytes) = json(StatusCode::OK, lease.answer.position, &lease.body());
+    (status, headers, Body::new(GrantDeliveryBody(Some((bytes, lease.delivery))))).into_response()
 }
 
 fn json<T: Serialize>(status: StatusCode, position: Position, body: &T) -> (StatusCode, HeaderMap, Bytes) {
@@ -85,7 +97,7 @@ fn json<T: Serialize>(status: StatusCode, position: Position, body: &T) -> (Stat
     }
 }
 
-struct GrantDeliveryBody(Option<(Bytes, OpenCall)>);
+struct GrantDeliveryBody(Option<(Bytes, Option<UndeliveredGrant>)>);
 
 impl HttpBody for GrantDeliveryBody {
     type Data = Bytes;
@@ -95,8 +107,8 @@ impl HttpBody for GrantDeliveryBody {
         mut self: Pin<&mut Self>,
         _: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, Infallible>>> {
-        Poll::Ready(self.0.take().map(|(bytes, call)| {
-            call.delivered();
+        Poll::Ready(self.0.take().map(|(bytes, delivery)| {
+            delivery.into_iter().for_each(UndeliveredGrant::delivered);
             Ok(Frame::data(bytes))
         }))
     }
@@ -113,7 +125,7 @@ impl HttpBody for GrantDeliveryBody {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::service::{AcquireAnswer, CallSource, Service};
+    use crate::service::{CallSource, Change};
     use http_body_util::BodyExt as _;
     use kunci_api::{parse, resource};
     use kunci_replica::{Member, PeerEndpoint, PeerSecurity, Replica, ReplicaConfig};
@@ -123,10 +135,9 @@ mod tests {
     async fn granted(service: &Service, name: &str) -> Response {
         let asked = parse::<kunci_api::AcquireRequest>(br#"{"clientId":"a"}"#).unwrap();
         let asked = asked.read(resource(name).unwrap()).unwrap();
-        let mut call = service.acquire(asked, None, &CallSource::default()).await.unwrap();
-        let Stamped { body, position } = call.answer(Duration::from_secs(5)).await.unwrap();
-        let AcquireAnswer::Granted(body) = body else { panic!("not granted") };
-        grant(Stamped { body, position }, call)
+        let granted = service.change(Change::Acquire(asked, None), &CallSource::default()).await;
+        let Changed::Granted(lease) = granted else { panic!("not granted") };
+        grant(lease)
     }
 
     /// A grant is never taken back once its response was taken for sending. Otherwise the cluster ends it after the waiter grace.

@@ -24,7 +24,6 @@ use kunci_replica::{Compacted, Lead, Watch};
 use kunci_types::{ResourceScope, Revision};
 use std::convert::Infallible;
 use std::fmt::Write as _;
-use std::sync::Arc;
 use tokio::sync::watch;
 
 /// The most events in one chunk. A reader that reconnects gets many events in few writes.
@@ -127,7 +126,7 @@ struct EventStream {
 }
 
 enum StreamStep {
-    Event(Arc<Event>),
+    Event(Box<Event>),
     Compacted(Compacted),
     Alive,
     /// The reader has lost the right to see the events.
@@ -135,10 +134,10 @@ enum StreamStep {
     End,
 }
 
-impl From<Option<Result<Arc<Event>, Compacted>>> for StreamStep {
-    fn from(next: Option<Result<Arc<Event>, Compacted>>) -> Self {
+impl From<Option<Result<Event, Compacted>>> for StreamStep {
+    fn from(next: Option<Result<Event, Compacted>>) -> Self {
         match next {
-            Some(Ok(event)) => Self::Event(event),
+            Some(Ok(event)) => Self::Event(Box::new(event)),
             Some(Err(compacted)) => Self::Compacted(compacted),
             None => Self::End,
         }

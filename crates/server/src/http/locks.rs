@@ -1,11 +1,11 @@
 //! The calls about one lock, and lists of locks.
 
-use super::answer::{Answer, ok};
+use super::answer::{Answer, changed, ok};
 use super::calls::PassedOn;
 use super::context::{HandlerContext, PeerClosed};
 use super::input::Resource;
 use super::query::{number, parameters};
-use crate::service::{CallSource, Stamped};
+use crate::service::{CallSource, Change};
 use axum::extract::{RawQuery, Request};
 use kunci_api::{
     CancelAnswer, CancelRequest, Code, EndedRequest, ForceReleaseBody, ForceReleaseRequest, GrantBody,
@@ -57,7 +57,7 @@ pub(super) async fn release(
 ) -> Answer {
     let body: ReleaseRequest = context.json(request).await?;
     let asked = body.read().map_err(|invalid| context.service.refuse(invalid))?;
-    ok(context.service.release(resource, asked, &from).await)
+    change(&context, Change::Release(resource, asked), &from).await
 }
 
 /// Release your own lease: the same as `POST /locks/{resource}/release`.
@@ -102,7 +102,7 @@ pub(super) async fn transfer_lease(
     let body: LeaseTransferRequest = context.json(request).await?;
     let mut asked = body.read(resource).map_err(|invalid| context.service.refuse(invalid))?;
     asked.request_id = asked.request_id.or(drawn);
-    ok(context.service.transfer(asked, &from).await)
+    change(&context, Change::Transfer(asked), &from).await
 }
 
 /// Cancel a request: remove it from the queue, or make sure that it never enters it.
@@ -125,9 +125,11 @@ pub(super) async fn cancel(
 ) -> Answer {
     let body: CancelRequest = context.json(request).await?;
     let cancelled = body.read().map_err(|invalid| context.service.refuse(invalid))?;
-    let Stamped { body, position } = context.service.cancel(resource, cancelled, &from).await?;
-    let body = body.map_or_else(CancelAnswer::Granted, CancelAnswer::Cancelled);
-    ok(Ok(Stamped { body, position }))
+    change(&context, Change::Cancel(resource, cancelled), &from).await
+}
+
+async fn change(context: &HandlerContext, change: Change, from: &CallSource) -> Answer {
+    changed(&context.service, context.service.change(change, from).await)
 }
 
 /// Wait until a lease ends, by a forced release, a transfer or expiry.

@@ -1,114 +1,128 @@
-//! Batches requests that arrived together: one read for many statuses, one command for many renewals.
+//! Batches the requests that arrived together: one command for the renewals, one hand-over for all other changes, and one read for
+//! the statuses.
 //!
 //! A request never waits for a later one to fill its batch.
 
-use super::calls::{BatchKind, CallEnd};
+use super::calls::{Call, CallEnd, CallProgress, WaitEnds, alone, until_end};
 use super::order::AnswerSlot;
 use super::route::refused;
-use crate::service::{CallSource, Outcome as Called, Service, Stamped};
-use futures::future::BoxFuture;
+use crate::service::{CallSource, Change, Refused, Service};
+use kunci_api::Renewed;
 use kunci_api::native::Outcome;
-use kunci_api::{RenewBody, RenewManyBody, RenewResult, Renewed};
+use kunci_replica::Position;
 use kunci_types::ResourceName;
 
-/// The largest batch. The lock table can't change while a batch reads it.
-const AT_ONCE_MAX: usize = 256;
-
-/// The future result of each request in a batch.
-pub(super) type Ends = BoxFuture<'static, Vec<(AnswerSlot, CallEnd)>>;
-
-/// Requests of one kind, in the order in which they came.
+/// Requests of one connection, in the order in which they came.
+#[derive(Default)]
 pub(super) struct RequestBatch {
-    service: Service,
-    places: Vec<AnswerSlot>,
-    what: BatchedRequests,
-    /// The client that sent the requests, all on one connection.
-    from: CallSource,
+    pub(super) renewals: Requests<Renewed>,
+    pub(super) changes: Requests<Change>,
+    pub(super) statuses: Requests<ResourceName>,
 }
 
-enum BatchedRequests {
-    Statuses(Vec<ResourceName>),
-    Renewals(Vec<Renewed>),
+/// Requests of one kind, each with its place in the order of responses.
+pub(super) struct Requests<T> {
+    slots: Vec<AnswerSlot>,
+    requests: Vec<T>,
+}
+
+impl<T> Default for Requests<T> {
+    fn default() -> Self {
+        Self { slots: Vec::new(), requests: Vec::new() }
+    }
+}
+
+impl<T> Requests<T> {
+    /// Adds a request. The first one makes room for as many as `expected` says.
+    pub(super) fn push(&mut self, slot: AnswerSlot, request: T, expected: impl FnOnce() -> usize) {
+        if self.slots.is_empty() {
+            let count = expected();
+            self.slots.reserve_exact(count);
+            self.requests.reserve_exact(count);
+        }
+        self.slots.push(slot);
+        self.requests.push(request);
+    }
+
+    fn take(&mut self) -> Option<Self> {
+        (!self.slots.is_empty()).then(|| std::mem::take(self))
+    }
 }
 
 impl RequestBatch {
-    /// A batch with its first request.
-    pub(super) fn new(service: Service, from: CallSource, place: AnswerSlot, first: BatchKind) -> Self {
-        let what = match first {
-            BatchKind::Status(key) => BatchedRequests::Statuses(vec![key]),
-            BatchKind::Renew(renewed) => BatchedRequests::Renewals(vec![renewed]),
+    /// Starts all requests. The renewals come first, so that no release overtakes one.
+    pub(super) fn begin(
+        &mut self,
+        service: &Service,
+        from: &CallSource,
+        ends: &WaitEnds,
+    ) -> [Option<Call>; 3] {
+        let context = || (service.clone(), from.clone());
+        [
+            self.renewals.take().map(|renewals| Box::pin(renew(context(), renewals)) as Call),
+            self.changes.take().map(|changes| Box::pin(change(context(), changes, ends.clone())) as Call),
+            self.statuses.take().map(|statuses| Box::pin(read(context(), statuses)) as Call),
+        ]
+    }
+}
+
+async fn change(
+    (service, from): (Service, CallSource),
+    changes: Requests<Change>,
+    ends: WaitEnds,
+) -> CallProgress {
+    let Requests { slots, requests } = changes;
+    let mut progress = CallProgress { ended: Vec::with_capacity(slots.len()), later: Vec::new() };
+    for (slot, changed) in slots.into_iter().zip(service.change_all(requests, &from).await) {
+        let unended = match changed.map(CallEnd::of) {
+            Ok(Ok(end)) => {
+                progress.ended.push((slot, Some(end)));
+                continue;
+            }
+            Ok(Err(unended)) => Ok(unended),
+            Err(change) => Err(change),
         };
-        Self { service, places: vec![place], what, from }
+        let (service, from, ends) = (service.clone(), from.clone(), ends.clone());
+        progress.later.push(alone(slot, async move {
+            let changed = match unended {
+                Ok(changed) => *changed,
+                Err(change) => Box::pin(service.change(*change, &from)).await,
+            };
+            until_end(&service, changed, &ends).await
+        }));
     }
+    progress
+}
 
-    /// Adds a request, or returns it when it can't join this batch.
-    pub(super) fn add(&mut self, place: AnswerSlot, next: BatchKind) -> Result<(), (AnswerSlot, BatchKind)> {
-        if self.places.len() >= AT_ONCE_MAX {
-            return Err((place, next));
-        }
-        match (&mut self.what, next) {
-            (BatchedRequests::Statuses(keys), BatchKind::Status(key)) => keys.push(key),
-            (BatchedRequests::Renewals(renewals), BatchKind::Renew(renewed)) => renewals.push(renewed),
-            (_, next) => return Err((place, next)),
-        }
-        self.places.push(place);
-        Ok(())
-    }
+async fn renew((service, from): (Service, CallSource), renewals: Requests<Renewed>) -> CallProgress {
+    let called =
+        service.renew_each(renewals.requests, &from).await.map(|answer| (answer.value, answer.position));
+    each(&service, renewals.slots, called, |renewed| renewed.map_or_else(Outcome::Refused, Outcome::Renewed))
+        .await
+}
 
-    /// Starts all requests of the batch.
-    pub(super) fn begin(self) -> Ends {
-        let Self { service, places, what, from } = self;
-        match what {
-            BatchedRequests::Statuses(keys) => Box::pin(async move {
-                let called = service.statuses(keys, &from).await;
-                each(&service, places, called, |status| match status {
-                    Ok(status) => Outcome::Status(Box::new(status)),
-                    Err(problem) => Outcome::Refused(problem),
-                })
-                .await
-            }),
-            BatchedRequests::Renewals(renewals) => Box::pin(async move {
-                let called = service.renew_many(renewals, &from).await;
-                let called = called.map(|Stamped { body, position }| {
-                    let RenewManyBody { results, .. } = body;
-                    Stamped { body: results, position }
-                });
-                each(&service, places, called, renewed).await
-            }),
-        }
-    }
+async fn read((service, from): (Service, CallSource), statuses: Requests<ResourceName>) -> CallProgress {
+    let called = service.statuses(statuses.requests, &from).await.map(|read| (read.body, read.position));
+    let outcome = |status: Result<_, _>| status.map(Box::new).map_or_else(Outcome::Refused, Outcome::Status);
+    each(&service, statuses.slots, called, outcome).await
 }
 
 async fn each<T>(
     service: &Service,
-    places: Vec<AnswerSlot>,
-    called: Called<Vec<T>>,
+    slots: Vec<AnswerSlot>,
+    called: Result<(Vec<T>, Position), Box<Refused>>,
     outcome: impl Fn(T) -> Outcome,
-) -> Vec<(AnswerSlot, CallEnd)> {
-    match called {
-        Ok(Stamped { body, position }) => {
-            debug_assert_eq!(body.len(), places.len(), "L2: each request of a batch has one result");
-            let ends = body.into_iter().map(|one| CallEnd::at((outcome(one), position)));
-            places.into_iter().zip(ends).collect()
+) -> CallProgress {
+    let ended = match called {
+        Ok((results, position)) => {
+            debug_assert_eq!(results.len(), slots.len(), "L2: each request of a batch has one result");
+            let ends = results.into_iter().map(|one| Some(CallEnd::Other(outcome(one), position)));
+            slots.into_iter().zip(ends).collect()
         }
         Err(why) => {
-            let refused = refused(service, *why).await;
-            let end = |place| (place, CallEnd::at(refused.clone()));
-            places.into_iter().map(end).collect()
+            let (outcome, position) = refused(service, *why).await;
+            slots.into_iter().map(|slot| (slot, Some(CallEnd::Other(outcome.clone(), position)))).collect()
         }
-    }
-}
-
-fn renewed(result: RenewResult) -> Outcome {
-    match result.problem {
-        Some(problem) => problem.into(),
-        None => Outcome::Renewed(RenewBody {
-            renewed: true,
-            new_expires_at: None,
-            remaining_ms: result.remaining_ms.unwrap_or_default(),
-            queue_length: result.queue_length.unwrap_or_default(),
-            is_final: result.is_final,
-            revision: None,
-        }),
-    }
+    };
+    CallProgress { ended, later: Vec::new() }
 }

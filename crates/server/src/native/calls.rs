@@ -1,34 +1,76 @@
-//! Converts a native request to a call of the service, and the call's result to a response.
+//! The calls in progress on a connection, and the responses that their results become.
 
 use super::connections::NativeConnections;
+use super::order::AnswerSlot;
 use super::route::refused;
-use crate::service::{AcquireAnswer, CallSource, OpenCall, Refused, Service, Stamped};
-use crate::trace::Trace;
+use crate::service::{CallSource, Changed, GrantedLease, Refused, Service, Stamped};
 use futures::future::BoxFuture;
-use kunci_api::is_best_effort;
-use kunci_api::native::{Acquire, Hello, LineFault, Outcome, Request, VERSION, WaitFor, Welcome};
-use kunci_api::{AcquireArguments, Cancelled, Code, Problem, Proof, ReleaseArguments, Renewed};
+use kunci_api::native::{Hello, LineFault, Outcome, Request, VERSION, Welcome};
+use kunci_api::{Code, Problem, is_best_effort};
 use kunci_replica::{Lead, Position};
-use kunci_types::{Owner, ResourceName, Wait};
-use std::future::ready;
+use kunci_types::Owner;
 use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 
+/// One or more requests that are in progress.
+pub(super) type Call = BoxFuture<'static, CallProgress>;
+
+/// What became of the requests of a call.
+pub(super) struct CallProgress {
+    /// The end is `None` for a request whose client is gone.
+    pub(super) ended: Vec<(AnswerSlot, Option<CallEnd>)>,
+    /// One call for each request that has to wait.
+    pub(super) later: Vec<Call>,
+}
+
 /// How a request ended.
-pub(super) struct CallEnd {
-    pub(super) outcome: Outcome,
-    pub(super) position: Position,
-    /// For a grant, its open call. The grant is marked as delivered through it once the response is sent.
-    pub(super) grant: Option<OpenCall>,
+pub(super) enum CallEnd {
+    Granted(GrantedLease),
+    Other(Outcome, Position),
 }
 
 impl CallEnd {
-    async fn refused(service: &Service, why: Refused) -> Self {
-        Self::at(refused(service, why).await)
+    pub(super) fn at((outcome, position): (Outcome, Position)) -> Self {
+        Self::Other(outcome, position)
     }
 
-    pub(super) fn at((outcome, position): (Outcome, Position)) -> Self {
-        Self { outcome, position, grant: None }
+    /// The end of a change, or else the change if it has to wait: in the queue, or for the address of the next leader.
+    pub(super) fn of(changed: Changed) -> Result<Self, Box<Changed>> {
+        Ok(match changed {
+            Changed::Granted(lease) => Self::Granted(lease),
+            Changed::Released(Stamped { body, position }) => Self::Other(Outcome::Released(body), position),
+            Changed::Cancelled(request_id, Stamped { body, position }) => {
+                Self::Other(Outcome::Cancelled { request_id: Some(request_id.into()), body }, position)
+            }
+            Changed::Refused(why) if why.problem.code != Code::NoLeader => {
+                Self::Other(why.problem.into(), why.position)
+            }
+            Changed::Refused(_) | Changed::Queued(_) | Changed::StillQueued(_) => {
+                return Err(Box::new(changed));
+            }
+        })
+    }
+}
+
+/// The call of a single request.
+pub(super) fn alone(slot: AnswerSlot, end: impl Future<Output = Option<CallEnd>> + Send + 'static) -> Call {
+    Box::pin(async move { CallProgress { ended: vec![(slot, end.await)], later: Vec::new() } })
+}
+
+/// Waits for the end of a change; `None` when its client is gone.
+pub(super) async fn until_end(service: &Service, mut changed: Changed, ends: &WaitEnds) -> Option<CallEnd> {
+    if let Changed::Queued(waiting) = changed {
+        changed = tokio::select! {
+            biased;
+            changed = service.wait(*waiting, Duration::MAX, ends.stop.cancelled()) => changed,
+            () = ends.left.cancelled() => return None,
+        };
+    }
+    match CallEnd::of(changed).map_err(|changed| *changed) {
+        Ok(end) => Some(end),
+        Err(Changed::Refused(why)) => Some(CallEnd::at(refused(service, *why).await)),
+        // This can't happen, because a native call is held open without a time limit.
+        Err(_) => None,
     }
 }
 
@@ -48,14 +90,6 @@ pub(super) fn own_name() -> std::io::Result<Owner> {
     Ok(Owner::from_log(&format!("conn-{number}")))
 }
 
-/// A request that has been started, or is ready to join a batch.
-pub(super) enum StartedRequest {
-    /// It runs alone. Its result is `None` when nobody waits for it any more.
-    Alone(BoxFuture<'static, Option<CallEnd>>),
-    /// It can be batched with others of its kind.
-    Together(Service, BatchKind),
-}
-
 /// The client of a connection.
 pub(super) struct Peer {
     /// The owner for requests that name none.
@@ -64,129 +98,8 @@ pub(super) struct Peer {
     pub(super) source: CallSource,
 }
 
-/// Kinds of requests that are cheaper in a batch.
-pub(super) enum BatchKind {
-    Status(ResourceName),
-    Renew(Renewed),
-}
-
-/// Begins a request of this peer.
-pub(super) fn begin(
-    shared: &NativeConnections,
-    request: Request,
-    peer: &Peer,
-    ends: &WaitEnds,
-) -> StartedRequest {
-    let owner = |given: Option<Owner>| given.unwrap_or_else(|| peer.name.clone());
-    let from = peer.source.clone();
-    let Some(service) = shared.service.get().cloned() else {
-        return StartedRequest::Alone(Box::pin(ready(Some(without_cluster(shared, &request)))));
-    };
-    let trace = followed(shared, &request);
-    let work: BoxFuture<'static, Option<CallEnd>> = match request {
-        Request::Acquire(Acquire { locks, ttl, wait, request_id, owner: given, lock_delay, .. }) => {
-            let wait = match wait {
-                WaitFor::Once => Wait::Try,
-                WaitFor::UpToMs(ms) => Wait::UpToMs(ms),
-                WaitFor::AsLongAsAllowed => Wait::UpToMs(service.wait_ms_max()),
-            };
-            let owner = owner(given);
-            let asked = AcquireArguments { locks, owner, request_id, ttl, wait, lock_delay, metadata: None };
-            Box::pin(acquire(service, asked, from, ends.clone()))
-        }
-        Request::Renew { key, lease_id, ttl } => {
-            let renewed = Renewed { resource: key, proof: Proof::LeaseId(lease_id), ttl };
-            return StartedRequest::Together(service, BatchKind::Renew(renewed));
-        }
-        Request::Status { key } => return StartedRequest::Together(service, BatchKind::Status(key)),
-        Request::Release { key, proof, close_for } => Box::pin(async move {
-            Some(match service.release(key, ReleaseArguments { proof, close_for }, &from).await {
-                Ok(Stamped { body, position }) => CallEnd::at((Outcome::Released(body), position)),
-                Err(why) => CallEnd::refused(&service, *why).await,
-            })
-        }),
-        Request::Transfer(asked) => Box::pin(async move {
-            Some(match service.transfer(asked, &from).await {
-                Ok(Stamped { body, position }) => CallEnd::at((Outcome::Granted(body), position)),
-                Err(why) => CallEnd::refused(&service, *why).await,
-            })
-        }),
-        Request::Cancel { key, request_id, owner: given } => {
-            let cancelled = Cancelled { owner: owner(given), request_id };
-            Box::pin(async move { Some(cancel(&service, key, cancelled, &from).await) })
-        }
-        Request::Hello(hello) => {
-            let shared = shared.clone();
-            Box::pin(async move { Some(hello_from(&shared, &service, &hello, &from).await) })
-        }
-        Request::Ping => Box::pin(ready(Some(pong(shared)))),
-    };
-    StartedRequest::Alone(match trace {
-        Some(trace) => {
-            Box::pin(async move { trace.follow("a request came over the native protocol", work).await })
-        }
-        None => work,
-    })
-}
-
-/// The trace of a request that changes something, if the request is sampled.
-fn followed(shared: &NativeConnections, request: &Request) -> Option<Trace> {
-    match request {
-        Request::Acquire(Acquire { key, .. }) => shared.traces.picked("acquire", key),
-        Request::Release { key, .. } => shared.traces.picked("release", key),
-        Request::Cancel { key, .. } => shared.traces.picked("cancel", key),
-        Request::Transfer(asked) => shared.traces.picked("transfer", &asked.resource),
-        Request::Renew { .. } | Request::Status { .. } | Request::Hello(_) | Request::Ping => None,
-    }
-}
-
-async fn acquire(
-    service: Service,
-    asked: AcquireArguments,
-    from: CallSource,
-    ends: WaitEnds,
-) -> Option<CallEnd> {
-    let mut call = match service.acquire(asked, None, &from).await {
-        Ok(call) => call,
-        Err(why) => return Some(CallEnd::refused(&service, *why).await),
-    };
-    let answered = match call.decided().await {
-        Ok(Some(answered)) => Ok(answered),
-        // The request is queued: from here on the call must wait for its answer.
-        Ok(None) => tokio::select! {
-            biased;
-            answered = call.answer(Duration::MAX) => answered,
-            () = ends.left.cancelled() => return None,
-            () = ends.stop.cancelled() => Err(call.ended_early()),
-        },
-        Err(why) => Err(why),
-    };
-    let why = match answered {
-        Ok(Stamped { body: AcquireAnswer::Granted(body), position }) => {
-            return Some(CallEnd { outcome: Outcome::Granted(body), position, grant: Some(call) });
-        }
-        // This can't happen, because a native call is held open without a time limit.
-        Ok(Stamped { body: AcquireAnswer::Queued(_), .. }) => call.ended_early(),
-        Err(why) => why,
-    };
-    drop(call);
-    Some(CallEnd::refused(&service, *why).await)
-}
-
-async fn cancel(service: &Service, key: ResourceName, cancelled: Cancelled, from: &CallSource) -> CallEnd {
-    let request_id = Some(cancelled.request_id.to_string());
-    match service.cancel(key, cancelled, from).await {
-        Ok(Stamped { body: Ok(body), position }) => {
-            CallEnd::at((Outcome::Cancelled { request_id, body }, position))
-        }
-        // The request was granted before the cancel arrived. The client gets the grant, and has to release it.
-        Ok(Stamped { body: Err(grant), position }) => CallEnd::at((Outcome::Granted(grant), position)),
-        Err(why) => CallEnd::refused(service, *why).await,
-    }
-}
-
 /// The answers of a node without a cluster.
-fn without_cluster(shared: &NativeConnections, request: &Request) -> CallEnd {
+pub(super) fn without_cluster(shared: &NativeConnections, request: &Request) -> CallEnd {
     match request {
         Request::Hello(hello) => welcome(shared, hello, None),
         Request::Ping => pong(shared),
@@ -203,16 +116,16 @@ fn without_cluster(shared: &NativeConnections, request: &Request) -> CallEnd {
 }
 
 /// The answer to a line that can't be parsed.
-pub(super) fn unreadable(shared: &NativeConnections, why: &LineFault) -> CallEnd {
+pub(super) fn unreadable(shared: &NativeConnections, why: &LineFault) -> (Outcome, Position) {
     let field = why.field().map(str::to_owned);
     let problem = Problem { field, ..Problem::new(Code::Invalid, why.to_string()) };
     let Refused { problem, position } = *shared.refuse(problem);
-    CallEnd::at((problem.into(), position))
+    (problem.into(), position)
 }
 
 /// Answers a hello, the greeting of a connection, and refuses it if its access token is invalid. A node that doesn't lead may not
 /// know a new token yet, so it refuses none. The leader checks every request itself.
-async fn hello_from(
+pub(super) async fn hello_from(
     shared: &NativeConnections,
     service: &Service,
     hello: &Hello,
@@ -221,7 +134,7 @@ async fn hello_from(
     if hello.token.is_some()
         && let Err(why) = service.check_caller(from).await
     {
-        return CallEnd::refused(service, *why).await;
+        return CallEnd::at(refused(service, *why).await);
     }
     let proven = service.proven_here(&from.credentials);
     welcome(shared, hello, proven.map(|proven| proven.name.to_string()))
@@ -244,6 +157,6 @@ fn welcome(shared: &NativeConnections, hello: &Hello, caller: Option<String>) ->
     CallEnd::at((outcome, shared.position()))
 }
 
-fn pong(shared: &NativeConnections) -> CallEnd {
+pub(super) fn pong(shared: &NativeConnections) -> CallEnd {
     CallEnd::at((Outcome::Pong, shared.position()))
 }

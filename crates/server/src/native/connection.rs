@@ -4,8 +4,7 @@ mod requests;
 
 use super::accept::last_word;
 use super::batch::RequestBatch;
-use super::call::{Call, Ended};
-use super::calls::{CallEnd, Peer, own_name};
+use super::calls::{Call, CallEnd, CallProgress, Peer, WaitEnds, own_name};
 use super::connections::{NativeConnections, at};
 use super::ends::Ends;
 use super::lines::{LineBuffer, READ_BYTES};
@@ -19,10 +18,10 @@ use crate::streams::ClientStream;
 use futures::FutureExt as _;
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
-use kunci_api::native::{Answer, Line, Op, Outcome, Subject, Tag};
+use kunci_api::native::{Answer, Line, Outcome, Subject, Tag};
 use kunci_api::{Code, Problem};
 use kunci_process::sleep_until;
-use kunci_replica::Lead;
+use kunci_replica::{Lead, Position};
 use kunci_types::ClientAddress;
 use std::future::poll_fn;
 use std::io;
@@ -87,16 +86,15 @@ struct Connection<'a, S> {
     held: Option<(Line, Instant)>,
     changes: Option<watch::Receiver<Lead>>,
     calls: FuturesUnordered<Call>,
-    /// Consecutive requests that will run as one batch; `None` once all lines are taken.
-    batch: Option<RequestBatch>,
+    /// The requests that will be started once all lines of this turn are taken.
+    batch: RequestBatch,
     order: AnswerOrder<Option<CallEnd>>,
     output: NativeOutput,
     /// Notifications about this connection's leases that ended without a release.
     ends: Ends,
     /// Watches whether the peer's credentials are still valid.
     proof: ProofWatch,
-    /// Cancelled when the peer has closed its side, or the connection is being closed. That ends the waiting calls.
-    left: CancellationToken,
+    wait_ends: WaitEnds,
     /// When the node stops: until when requests are still read.
     stopping: Option<Instant>,
     /// When the first byte of the current, incomplete line arrived.
@@ -120,12 +118,12 @@ impl<'a, S: ClientStream> Connection<'a, S> {
             held: None,
             changes: None,
             calls: FuturesUnordered::new(),
-            batch: None,
+            batch: RequestBatch::default(),
             order: AnswerOrder::default(),
             output: NativeOutput::default(),
             ends: Ends::default(),
             proof: ProofWatch::default(),
-            left: CancellationToken::new(),
+            wait_ends: WaitEnds { left: CancellationToken::new(), stop: shared.stop.clone() },
             stopping: None,
             line_began: None,
             last_active: now,
@@ -164,11 +162,11 @@ impl<'a, S: ClientStream> Connection<'a, S> {
             tokio::select! {
                 biased;
                 () = stopped.as_mut(), if self.stopping.is_none() => self.node_stops(),
-                () = closed.as_mut(), if !self.left.is_cancelled() => self.peer_left(),
+                () = closed.as_mut(), if !self.wait_ends.left.is_cancelled() => self.peer_left(),
                 () = timer.as_mut() => self.look_at_time()?,
                 Some(ended) = self.calls.next(), if !self.calls.is_empty() => self.end(ended)?,
                 news = self.ends.next(self.shared) => {
-                    self.output.push(&news, None);
+                    self.output.push(&news);
                     self.check_unread()?;
                 }
                 ready = poll_fn(|cx| stream.poll_writable(cx)), if self.output.len() > 0 => ready?,
@@ -191,7 +189,7 @@ impl<'a, S: ClientStream> Connection<'a, S> {
         self.reading = Reading::Stopped;
         self.lines.clear();
         self.held = None;
-        self.left.cancel();
+        self.wait_ends.left.cancel();
     }
 
     /// Queues a response that is already known, in its proper order.
@@ -202,21 +200,24 @@ impl<'a, S: ClientStream> Connection<'a, S> {
 
     fn answer_due(&mut self, place: AnswerSlot, end: Option<CallEnd>) {
         measured(&self.shared.measures, &place, end.as_ref(), self.last_active);
-        for DueAnswer { subject, tag, end } in self.order.end(place, end) {
-            if let Some(end) = end {
-                self.say(Some(subject), tag, end);
+        let mut due = self.order.end(place, end);
+        while let Some(DueAnswer { subject, tag, end }) = due {
+            due = if tag.is_none() { self.order.next_due(&subject) } else { None };
+            match end {
+                Some(CallEnd::Granted(lease)) => {
+                    self.ends.of_grant(self.shared, &subject, lease.answer.value.lease_id);
+                    self.output.push_grant(&subject, tag, lease);
+                }
+                Some(CallEnd::Other(outcome, position)) => self.say(Some(subject), tag, (outcome, position)),
+                None => {}
             }
         }
     }
 
-    fn say(&mut self, subject: Option<Subject>, tag: Option<Tag>, end: CallEnd) {
-        let CallEnd { outcome, position, grant } = end;
-        let is_acquire = subject.as_ref().is_some_and(|subject| subject.op == Op::Acquire);
-        let is_grant = is_acquire && matches!(outcome, Outcome::Granted(_));
-        debug_assert_eq!(is_grant, grant.is_some(), "S7: a grant goes out with its call, or it is abandoned");
+    fn say(&mut self, subject: Option<Subject>, tag: Option<Tag>, (outcome, position): (Outcome, Position)) {
         self.proof.of_answer(self.shared, subject.as_ref(), &outcome);
-        self.ends.of_answer(self.shared, subject.as_ref(), &outcome);
-        self.output.push(&Answer { subject, outcome, at: at(position), tag }, grant);
+        self.ends.of_answer(&outcome);
+        self.output.push(&Answer { subject, outcome, at: at(position), tag });
     }
 
     /// Queues the responses of all calls that have finished.
@@ -228,8 +229,10 @@ impl<'a, S: ClientStream> Connection<'a, S> {
         Ok(())
     }
 
-    fn end(&mut self, ended: Ended) -> io::Result<()> {
+    fn end(&mut self, CallProgress { ended, later }: CallProgress) -> io::Result<()> {
         self.last_active = kunci_process::now();
+        self.calls.extend(later);
+        self.output.reserve(ended.len());
         for (place, end) in ended {
             self.answer_due(place, end);
         }
@@ -261,14 +264,14 @@ impl<'a, S: ClientStream> Connection<'a, S> {
     /// Handles a peer that has closed its side: its waiters count as disconnected. Its other requests are still carried out and
     /// answered.
     fn peer_left(&mut self) {
-        self.left.cancel();
+        self.wait_ends.left.cancel();
     }
 
     /// The peer's credentials are no longer valid.
     fn proof_ended(&mut self) {
         let detail = "what this connection proved itself with isn't in force any more: say H with another access token";
         let Refused { problem, position } = *self.shared.refuse(Problem::new(Code::Unauthenticated, detail));
-        self.say(None, None, CallEnd::at((problem.into(), position)));
+        self.say(None, None, (problem.into(), position));
         self.stop_reading();
     }
 

@@ -2,7 +2,6 @@
 
 use super::connections::{NativeConnections, at};
 use kunci_api::native::{Answer, Ended, Op, Outcome, Request, Subject, VERSION_WITH_ENDS};
-use kunci_api::parse_lease_id;
 use kunci_core::event::Event;
 use kunci_replica::LeaseEndSender;
 use kunci_types::{LeaseId, ResourceName};
@@ -26,28 +25,20 @@ impl Ends {
         }
     }
 
-    /// Listens for the end of a lease that this connection was granted. The answer to the hello turns notifications on, if its
-    /// protocol version has them.
-    pub(super) fn of_answer(
-        &mut self,
-        shared: &NativeConnections,
-        subject: Option<&Subject>,
-        outcome: &Outcome,
-    ) {
-        match (outcome, subject) {
-            (Outcome::Welcome(welcome), _) if welcome.version >= VERSION_WITH_ENDS => {
-                if let Self::Unsubscribed = self {
-                    let (to, ends) = mpsc::unbounded_channel();
-                    *self = Self::Subscribed(to, ends);
-                }
-            }
-            // A transfer's grant is for the new owner, so this connection doesn't listen for its end.
-            (Outcome::Granted(grant), Some(Subject { op, key: Some(key) })) if *op != Op::Transfer => {
-                if let Ok(lease_id) = parse_lease_id(&grant.lease_id) {
-                    self.listen(shared, key, lease_id);
-                }
-            }
-            _ => {}
+    /// Listens for the end of a lease that this connection was granted. A transfer's grant is for the new owner.
+    pub(super) fn of_grant(&mut self, shared: &NativeConnections, subject: &Subject, lease_id: LeaseId) {
+        if let Some(key) = subject.key.as_ref().filter(|_| subject.op != Op::Transfer) {
+            self.listen(shared, key, lease_id);
+        }
+    }
+
+    /// The answer to the hello turns notifications on, if its protocol version has them.
+    pub(super) fn of_answer(&mut self, outcome: &Outcome) {
+        if let (Self::Unsubscribed, Outcome::Welcome(welcome)) = (&self, outcome)
+            && welcome.version >= VERSION_WITH_ENDS
+        {
+            let (to, ends) = mpsc::unbounded_channel();
+            *self = Self::Subscribed(to, ends);
         }
     }
 

@@ -50,7 +50,7 @@ impl LineBuffer {
     pub(super) fn next(&mut self) -> Option<ReceivedLine> {
         loop {
             let rest = self.bytes.get(self.taken..).unwrap_or_default();
-            match rest.iter().position(|byte| *byte == b'\n') {
+            match memchr::memchr(b'\n', rest) {
                 Some(end) => {
                     self.taken += end + 1;
                     if std::mem::take(&mut self.is_too_long) {
@@ -77,6 +77,11 @@ impl LineBuffer {
                 }
             }
         }
+    }
+
+    /// How many whole lines are left.
+    pub(super) fn count(&self) -> usize {
+        memchr::memchr_iter(b'\n', self.bytes.get(self.taken..).unwrap_or_default()).count()
     }
 
     /// Whether a line has begun and not ended.

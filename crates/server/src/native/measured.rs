@@ -17,23 +17,16 @@ pub(super) fn measured(measures: &ProtocolMeasures, place: &AnswerSlot, end: Opt
         native::Op::Status => RequestOperation::Read,
         native::Op::Hello | native::Op::Ping => return,
     };
-    let outcome = end.map_or(RequestOutcome::Gone, |end| outcome(op, &end.outcome));
+    let outcome = end.map_or(RequestOutcome::Gone, |end| outcome(op, end));
     let took = place.began().map_or_else(Default::default, |began| now.saturating_duration_since(began));
     measures.requests.record(op, outcome, took);
 }
 
-fn outcome(op: RequestOperation, outcome: &native::Outcome) -> RequestOutcome {
-    match outcome {
-        native::Outcome::Granted(_) if op == RequestOperation::Acquire => RequestOutcome::Granted,
-        native::Outcome::Granted(_)
-        | native::Outcome::Released(_)
-        | native::Outcome::Renewed(_)
-        | native::Outcome::Cancelled { .. }
-        | native::Outcome::Status(_)
-        | native::Outcome::Welcome(_)
-        | native::Outcome::Pong
-        | native::Outcome::Ended(_) => RequestOutcome::Done,
-        native::Outcome::Moved { .. } => RequestOutcome::Moved,
-        native::Outcome::Refused(problem) => RequestOutcome::refused(problem.code),
+fn outcome(op: RequestOperation, end: &CallEnd) -> RequestOutcome {
+    match end {
+        CallEnd::Granted(_) if op == RequestOperation::Acquire => RequestOutcome::Granted,
+        CallEnd::Other(native::Outcome::Moved { .. }, _) => RequestOutcome::Moved,
+        CallEnd::Other(native::Outcome::Refused(problem), _) => RequestOutcome::refused(problem.code),
+        CallEnd::Granted(_) | CallEnd::Other(..) => RequestOutcome::Done,
     }
 }

@@ -4,7 +4,9 @@
 //! as soon as it ends.
 
 use kunci_api::native::{Op, Subject, Tag};
-use std::collections::{HashMap, VecDeque};
+use std::collections::hash_map::Entry;
+use std::collections::{BTreeMap, HashMap};
+use std::ops::Range;
 use tokio::time::Instant;
 
 /// The unanswered requests of one connection, with the results of those that must wait for an earlier one.
@@ -45,12 +47,13 @@ enum Turn {
     InLane(u64),
 }
 
-/// Untagged requests with the same operation and key, oldest first.
+/// Untagged requests with the same operation and key. They are numbered in the order in which they came.
 #[derive(Debug)]
 struct Lane<T> {
-    /// The sequence number of the oldest request.
-    first: u64,
-    ends: VecDeque<Option<T>>,
+    /// The numbers of the requests that aren't answered.
+    open: Range<u64>,
+    /// The results that wait for an earlier request's.
+    early: BTreeMap<u64, T>,
 }
 
 /// A request whose turn it is to be answered.
@@ -80,42 +83,43 @@ impl<T> AnswerOrder<T> {
             return AnswerSlot { subject, turn: Turn::AtOnce(tag), began: None };
         }
         let lane =
-            self.lanes.entry(subject.clone()).or_insert_with(|| Lane { first: 0, ends: VecDeque::new() });
-        lane.ends.push_back(None);
-        let number = lane.first + lane.ends.len() as u64 - 1;
-        AnswerSlot { subject, turn: Turn::InLane(number), began: None }
+            self.lanes.entry(subject.clone()).or_insert_with(|| Lane { open: 0..0, early: BTreeMap::new() });
+        lane.open.end += 1;
+        AnswerSlot { subject, turn: Turn::InLane(lane.open.end - 1), began: None }
     }
 
-    /// Stores the result of a request, and returns all requests that may be answered now, in order.
-    pub(super) fn end(&mut self, place: AnswerSlot, end: T) -> Vec<DueAnswer<T>> {
+    /// Takes the result of a request, and returns it if it may be answered now. After an untagged one, ask [`Self::next_due`].
+    pub(super) fn end(&mut self, place: AnswerSlot, end: T) -> Option<DueAnswer<T>> {
         let AnswerSlot { subject, turn, .. } = place;
-        let due = match turn {
-            Turn::AtOnce(tag) => vec![DueAnswer { subject, tag: Some(tag), end }],
-            Turn::InLane(number) => self.end_in_lane(&subject, number, end),
+        let tag = match turn {
+            Turn::AtOnce(tag) => Some(tag),
+            Turn::InLane(number) => {
+                debug_assert!(self.lanes.contains_key(&subject), "a lane exists as long as it has a request");
+                let lane = self.lanes.get_mut(&subject)?;
+                if number != lane.open.start {
+                    lane.early.insert(number, end);
+                    return None;
+                }
+                lane.open.start += 1;
+                None
+            }
         };
-        self.count -= due.len();
-        debug_assert!(self.lanes.len() <= self.count, "a lane is kept without a request");
-        due
+        self.count -= 1;
+        Some(DueAnswer { subject, tag, end })
     }
 
-    fn end_in_lane(&mut self, subject: &Subject, number: u64, end: T) -> Vec<DueAnswer<T>> {
-        debug_assert!(self.lanes.contains_key(subject), "a lane exists as long as it has a request");
-        let Some(lane) = self.lanes.get_mut(subject) else { return Vec::new() };
-        let behind = usize::try_from(number - lane.first).unwrap_or(usize::MAX);
-        debug_assert!(matches!(lane.ends.get(behind), Some(None)), "a request ends once, in its own place");
-        if let Some(mine) = lane.ends.get_mut(behind) {
-            *mine = Some(end);
+    /// The next untagged request with this subject, if its result has waited for the one that was just answered.
+    pub(super) fn next_due(&mut self, subject: &Subject) -> Option<DueAnswer<T>> {
+        let Entry::Occupied(mut entry) = self.lanes.entry(subject.clone()) else { return None };
+        let lane = entry.get_mut();
+        if lane.open.is_empty() {
+            entry.remove();
+            return None;
         }
-        let mut due = Vec::new();
-        while let Some(end) = lane.ends.front_mut().and_then(Option::take) {
-            lane.ends.pop_front();
-            lane.first += 1;
-            due.push(DueAnswer { subject: subject.clone(), tag: None, end });
-        }
-        if lane.ends.is_empty() {
-            self.lanes.remove(subject);
-        }
-        due
+        let end = lane.early.remove(&lane.open.start)?;
+        lane.open.start += 1;
+        self.count -= 1;
+        Some(DueAnswer { subject: subject.clone(), tag: None, end })
     }
 }
 
@@ -128,8 +132,9 @@ mod tests {
         Subject { op, key: Some(ResourceName::parse(key).unwrap()) }
     }
 
-    fn ends(due: &[DueAnswer<u32>]) -> Vec<u32> {
-        due.iter().map(|due| due.end).collect()
+    fn ends(order: &mut AnswerOrder<u32>, place: AnswerSlot, end: u32) -> Vec<u32> {
+        let first = order.end(place, end);
+        std::iter::successors(first, |due| order.next_due(&due.subject)).map(|due| due.end).collect()
     }
 
     /// Untagged requests with the same operation and key can be distinguished only by their order.
@@ -138,12 +143,12 @@ mod tests {
         let mut order = AnswerOrder::default();
         let places: Vec<AnswerSlot> = (0..3).map(|_| order.enter(subject(Op::Acquire, "k"), None)).collect();
         let [first, second, third] = places.try_into().unwrap();
-        assert_eq!(ends(&order.end(second, 2)), [0; 0]);
+        assert_eq!(ends(&mut order, second, 2), [0; 0]);
         assert_eq!(order.len(), 3);
-        assert_eq!(ends(&order.end(first, 1)), [1, 2]);
+        assert_eq!(ends(&mut order, first, 1), [1, 2]);
         let fourth = order.enter(subject(Op::Acquire, "k"), None);
-        assert_eq!(ends(&order.end(fourth, 4)), [0; 0]);
-        assert_eq!(ends(&order.end(third, 3)), [3, 4]);
+        assert_eq!(ends(&mut order, fourth, 4), [0; 0]);
+        assert_eq!(ends(&mut order, third, 3), [3, 4]);
         assert_eq!((order.len(), order.lanes.len()), (0, 0));
     }
 
@@ -156,7 +161,7 @@ mod tests {
         {
             let place = order.enter(subject(op, key), tag);
             let due = order.end(place, 5);
-            assert_eq!(due, [DueAnswer { subject: subject(op, key), tag, end: 5 }]);
+            assert_eq!(due, Some(DueAnswer { subject: subject(op, key), tag, end: 5 }));
         }
         assert_eq!(order.len(), 1);
     }

@@ -1,14 +1,18 @@
 //! Buffers a connection's responses without blocking, and marks a grant as delivered once its line is in the socket.
 
-use crate::service::OpenCall;
+use super::connections::at;
+use crate::service::GrantedLease;
 use crate::streams::ClientStream;
-use kunci_api::native::Answer;
+use kunci_api::native::{Answer, Outcome, Subject, Tag};
+use kunci_replica::UndeliveredGrant;
 use std::collections::VecDeque;
 use std::io;
 use tokio::time::Instant;
 
 /// Once this many bytes are sent, they are removed from the buffer, even if more are waiting.
 const SENT_BYTES_MAX: usize = 64 << 10;
+/// The length of a grant with a short name.
+const USUAL_LINE_BYTES: usize = 128;
 
 /// Answers that weren't written to the socket yet.
 #[derive(Default)]
@@ -16,7 +20,7 @@ pub(super) struct NativeOutput {
     bytes: Vec<u8>,
     sent: usize,
     /// Each grant with the offset at which its line ends, counted over the connection's whole life.
-    grants: VecDeque<(u64, OpenCall)>,
+    grants: VecDeque<(u64, UndeliveredGrant)>,
     /// How many sent bytes have been removed from the buffer so far.
     before: u64,
     /// When the peer stopped reading.
@@ -24,12 +28,23 @@ pub(super) struct NativeOutput {
 }
 
 impl NativeOutput {
-    /// Appends an answer. A grant comes with its call, and counts as delivered once the whole line is in the socket. If the
-    /// connection ends before that, the call is dropped, and the cluster ends the undelivered lease.
-    pub(super) fn push(&mut self, answer: &Answer, grant: Option<OpenCall>) {
+    /// Makes room for this many answers of usual length.
+    pub(super) fn reserve(&mut self, answers: usize) {
+        self.bytes.reserve(answers * USUAL_LINE_BYTES);
+    }
+
+    /// Appends an answer that is no grant.
+    pub(super) fn push(&mut self, answer: &Answer) {
+        debug_assert!(!matches!(answer.outcome, Outcome::Granted(_)), "S7: this grant would be abandoned");
         answer.write(&mut self.bytes);
-        if let Some(call) = grant {
-            self.grants.push_back((self.before + self.bytes.len() as u64, call));
+    }
+
+    /// Appends a grant. It counts as delivered once the whole line is in the socket. If the connection ends before that, the
+    /// cluster ends the undelivered lease.
+    pub(super) fn push_grant(&mut self, subject: &Subject, tag: Option<Tag>, lease: GrantedLease) {
+        lease.with_line(|line| line.write(subject, at(lease.answer.position), tag, &mut self.bytes));
+        if let Some(delivery) = lease.delivery {
+            self.grants.push_back((self.before + self.bytes.len() as u64, delivery));
         }
     }
 
@@ -84,12 +99,8 @@ impl NativeOutput {
         self.blocked = None;
         self.sent += count;
         let sent = self.before + self.sent as u64;
-        while let Some((end, call)) = self.grants.pop_front() {
-            if end > sent {
-                self.grants.push_front((end, call));
-                break;
-            }
-            call.delivered();
+        while let Some((_, grant)) = self.grants.pop_front_if(|(end, _)| *end <= sent) {
+            grant.delivered();
         }
     }
 }
@@ -97,23 +108,20 @@ impl NativeOutput {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::service::CallSource;
-    use crate::service::{AcquireAnswer, Service, Stamped};
-    use kunci_api::native::{At, Op, Outcome, Subject};
-    use kunci_api::{parse, resource};
+    use crate::service::{CallSource, Change, Changed, Service};
+    use kunci_api::native::{At, Op};
+    use kunci_api::{Code, Problem, parse, resource};
     use kunci_replica::{Member, PeerEndpoint, PeerSecurity, Replica, ReplicaConfig};
     use std::time::Duration;
     use tokio::net::TcpStream;
     use tokio::time::sleep;
 
-    async fn granted(service: &Service, name: &str) -> (Answer, Option<OpenCall>) {
+    async fn push_grant(output: &mut NativeOutput, service: &Service, name: &str) {
         let asked = parse::<kunci_api::AcquireRequest>(br#"{"clientId":"a"}"#).unwrap();
         let asked = asked.read(resource(name).unwrap()).unwrap();
-        let mut call = service.acquire(asked, None, &CallSource::default()).await.unwrap();
-        let Stamped { body, .. } = call.answer(Duration::from_secs(5)).await.unwrap();
-        let AcquireAnswer::Granted(body) = body else { panic!("not granted") };
-        let subject = Some(Subject { op: Op::Acquire, key: Some(resource(name).unwrap()) });
-        (Answer { subject, outcome: Outcome::Granted(body), at: At::default(), tag: None }, Some(call))
+        let granted = service.change(Change::Acquire(asked, None), &CallSource::default()).await;
+        let Changed::Granted(lease) = granted else { panic!("not granted") };
+        output.push_grant(&Subject { op: Op::Acquire, key: Some(resource(name).unwrap()) }, None, lease);
     }
 
     /// A grant is never taken back once its line is in the socket. Otherwise the cluster ends it after the waiter grace.
@@ -136,18 +144,21 @@ mod tests {
         std::future::poll_fn(|cx| socket.poll_writable(cx)).await.unwrap();
 
         let mut output = NativeOutput::default();
-        let (answer, call) = granted(&service, "handed-out").await;
-        output.push(&answer, call);
+        push_grant(&mut output, &service, "handed-out").await;
         output.flush(&socket).unwrap();
         assert_eq!((output.len(), output.grants.len()), (0, 0));
         // Nobody reads, so the last line of this many doesn't fit.
-        let (answer, _) = granted(&service, "fills-the-socket").await;
+        let answer = Answer {
+            subject: None,
+            outcome: Problem::new(Code::Invalid, "x".repeat(200)).into(),
+            at: At::default(),
+            tag: None,
+        };
         while output.blocked_since().is_none() {
-            output.push(&answer, None);
+            output.push(&answer);
             output.flush(&socket).unwrap();
         }
-        let (answer, call) = granted(&service, "kept").await;
-        output.push(&answer, call);
+        push_grant(&mut output, &service, "kept").await;
         output.flush(&socket).unwrap();
         assert_eq!(output.grants.len(), 1);
         drop(output);

@@ -77,6 +77,7 @@ pub(super) fn open(
         replica: ReplicaConfig {
             agreement: settings.agreement.clone(),
             queued_commands_max: settings.queued_commands_max,
+            slow_request: settings.slow_request,
             ..ReplicaConfig::new(&settings.data, me)
         },
         audit,

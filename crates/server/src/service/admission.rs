@@ -3,6 +3,7 @@
 //! Nothing reaches the replica without an [`AdmittedCall`], and only a check against the rules in force makes one. `call_kind`
 //! says which right each call needs.
 
+mod batch;
 mod keys;
 
 use super::{CallKind, Refused, Service, refusal};
@@ -11,8 +12,7 @@ use kunci_api::{Applied, Code, Problem};
 use kunci_core::access::{AccessNeed, AccessRefusal, AccessVerdict, CallerProof, ProvenCaller};
 use kunci_replica::AccessInForce;
 use kunci_types::{
-    AccessTokenId, Caller, ClientAddress, Credentials, LockSet, Origin, Owner, ResourceName, ResourceScope,
-    ShownToken,
+    AccessTokenId, Caller, ClientAddress, Credentials, Origin, Owner, ResourceName, ResourceScope, ShownToken,
 };
 use tokio::sync::watch;
 
@@ -70,14 +70,6 @@ impl AdmittedCall {
     /// The authenticated caller.
     pub(super) fn proven(&self) -> Option<&ProvenCaller> {
         self.caller.as_ref()
-    }
-
-    /// The resource that it is about, if that is just one.
-    pub(super) fn only_resource(&self) -> Option<&ResourceName> {
-        match &self.need {
-            AccessNeed::Rule(_, ResourceScope::Resource(resource)) if self.also.is_empty() => Some(resource),
-            AccessNeed::Rule(..) | AccessNeed::AnyCaller => None,
-        }
     }
 
     /// Why these rules don't allow it, if they don't.
@@ -147,20 +139,6 @@ impl Service {
         resource: &ResourceName,
     ) -> Result<AdmittedCall, Box<Refused>> {
         self.admit(source, kind, ResourceScope::Resource(resource.clone())).await
-    }
-
-    /// Admits a call about all resources of a request. It counts once against the caller's rate limit.
-    pub(super) async fn admit_for_all(
-        &self,
-        source: &CallSource,
-        kind: CallKind,
-        locks: &LockSet,
-    ) -> Result<AdmittedCall, Box<Refused>> {
-        let mut admitted = self.admit_for(source, kind, locks.first()).await?;
-        for resource in locks.resources().iter().skip(1) {
-            Box::pin(self.admit_also(&mut admitted, kind, ResourceScope::Resource(resource.clone()))).await?;
-        }
-        Ok(admitted)
     }
 
     /// Admits a call for a further scope.

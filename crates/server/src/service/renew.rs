@@ -1,11 +1,15 @@
 //! Renewals, of one lease or of many in one log entry.
 
-use super::{AdmittedCall, CallKind, CallSource, Outcome, Refused, Service, Stamped, answer, core_proof};
-use kunci_api::{RenewBody, RenewManyBody, Renewed};
+use super::{AdmittedCall, CallKind, CallSource, Outcome, Refused, Service, Stamped, core_proof, refusal};
+use crate::wall_clock;
+use kunci_api::{Problem, RenewBody, RenewManyBody, RenewResult, Renewed};
 use kunci_core::command::{Command, Renew, Renewal};
-use kunci_core::reply::{RenewReply, Reply};
+use kunci_core::reply::{HoldLimit, RenewReply, Reply};
 use kunci_replica::LogAnswer;
 use kunci_types::ResourceName;
+
+/// The answer to one renewal, without its wall-clock time, or why the lease wasn't renewed.
+type RenewalAnswer = Result<RenewBody, Box<Problem>>;
 
 impl Service {
     /// Renews one lease for its full duration.
@@ -16,8 +20,11 @@ impl Service {
         let admitted = self.admit_for(from, CallKind::Renew, &renewed.resource).await?;
         let answered = self.renew_all(vec![renewed], &admitted).await?;
         let Some(reply) = answered.value.first() else { return Err(self.astray(&answered)) };
-        match answer::renewed(reply, answered.revision.get()) {
-            Ok(body) => Ok(Stamped { body, position: answered.position }),
+        match answer_of(reply, answered.revision.get()) {
+            Ok(body) => {
+                let new_expires_at = Some(wall_clock::in_ms(body.remaining_ms));
+                Ok(Stamped { body: RenewBody { new_expires_at, ..body }, position: answered.position })
+            }
             Err(problem) => Err(self.refused_at(*problem, &answered)),
         }
     }
@@ -25,8 +32,34 @@ impl Service {
     /// Renews many leases in one log entry, each with its own result.
     ///
     /// # Errors
-    /// When the node can't commit the renewals. A lease that isn't the caller's has its own result.
+    /// As [`Self::renew_each`].
     pub async fn renew_many(&self, leases: Vec<Renewed>, from: &CallSource) -> Outcome<RenewManyBody> {
+        let names: Vec<String> = leases.iter().map(|lease| lease.resource.to_string()).collect();
+        let LogAnswer { value, position, revision, .. } = self.renew_each(leases, from).await?;
+        let results = names.into_iter().zip(value).map(|(resource, answer)| {
+            let body = answer.as_ref().ok();
+            RenewResult {
+                resource,
+                renewed: body.is_some(),
+                new_expires_at: body.map(|body| wall_clock::in_ms(body.remaining_ms)),
+                remaining_ms: body.map(|body| body.remaining_ms),
+                queue_length: body.map(|body| body.queue_length),
+                is_final: body.is_some_and(|body| body.is_final),
+                problem: answer.err().map(|problem| Problem { revision: Some(revision.get()), ..*problem }),
+            }
+        });
+        Ok(Stamped { body: RenewManyBody { results: results.collect(), revision: revision.get() }, position })
+    }
+
+    /// Renews many leases in one log entry, and returns an answer for each.
+    ///
+    /// # Errors
+    /// When the node can't commit the renewals. A lease that isn't the caller's has its own answer.
+    pub(crate) async fn renew_each(
+        &self,
+        leases: Vec<Renewed>,
+        from: &CallSource,
+    ) -> Result<LogAnswer<Vec<RenewalAnswer>>, Box<Refused>> {
         let names: Vec<ResourceName> = leases.iter().map(|lease| lease.resource.clone()).collect();
         let (admitted, refused) = self.admit_each(from, CallKind::Renew, &names).await?;
         let allowed = leases.into_iter().zip(&refused).filter(|(_, refused)| refused.is_none());
@@ -36,17 +69,16 @@ impl Service {
         } else {
             self.renew_all(allowed, &admitted).await?
         };
-        let revision = answered.revision.get();
-        let mut replies = answered.value.iter();
-        let results = names.iter().zip(refused).filter_map(|(name, refused)| match refused {
-            Some(problem) => Some(answer::not_renewed_result(name, problem, revision)),
-            None => Some(answer::renew_result(name, replies.next()?, revision)),
+        let (revision, mut replies) = (answered.revision.get(), answered.value.iter());
+        let answers = refused.into_iter().filter_map(|refused| match refused {
+            Some(problem) => Some(Err(not_renewed(problem))),
+            None => Some(answer_of(replies.next()?, revision)),
         });
-        let results: Vec<_> = results.collect();
-        for problem in results.iter().filter_map(|result| result.problem.as_ref()) {
+        let answers: Vec<_> = answers.collect();
+        for problem in answers.iter().filter_map(|answer| answer.as_ref().err()) {
             self.counters.count_refusal(problem.code);
         }
-        Ok(Stamped { body: RenewManyBody { results, revision }, position: answered.position })
+        Ok(answered.map(|_| answers))
     }
 
     async fn renew_all(
@@ -69,4 +101,23 @@ impl Service {
             _ => Err(self.astray(&answered)),
         }
     }
+}
+
+fn answer_of(reply: &RenewReply, revision: u64) -> RenewalAnswer {
+    match reply {
+        RenewReply::Renewed { remaining_ms, hold_limit, queue_length } => Ok(RenewBody {
+            renewed: true,
+            new_expires_at: None,
+            remaining_ms: *remaining_ms,
+            queue_length: *queue_length,
+            is_final: *hold_limit == HoldLimit::Reached,
+            revision: Some(revision),
+        }),
+        RenewReply::NotHolder(why) => Err(not_renewed(refusal::not_holder(*why))),
+        RenewReply::OutOfPolicy(out) => Err(not_renewed(refusal::out_of_policy(*out))),
+    }
+}
+
+fn not_renewed(problem: Problem) -> Box<Problem> {
+    Box::new(Problem { renewed: Some(false), ..problem })
 }

@@ -2,15 +2,16 @@
 
 use crate::agreement::Agreement;
 use crate::batcher::Batcher;
-use crate::call::CallOutcome;
+use crate::call::Decision;
 use crate::leadership::{Leadership, own_entry};
 use crate::log_answer::{LogAnswer, Refusal};
 use crate::observer::Observer;
 use crate::replica::Replica;
 use crate::replica_parts::ReplicaParts;
-use crate::scheduled::tokio::sync::oneshot;
+use crate::scheduled::kunci_process;
 use crate::snapshot_store::SnapshotStore;
 use crate::state_machine::StateMachine;
+use crate::submit::Submitted;
 use kunci_core::command::{Acquire, Command, Proof, Release, Renew, Renewal, RequestIdFrom};
 use kunci_core::reply::{AcquireReply, Grant, Reply};
 use kunci_replica::{BatchLimits, Member, NodeVersion, ReplicaConfig};
@@ -27,9 +28,6 @@ const QUEUED_MAX: usize = 4;
 const IN_FLIGHT_MAX: usize = 2;
 /// Longer than any run.
 pub(crate) const PATIENT: Wait = Wait::UpToMs(60_000);
-
-/// The reply to a submitted command.
-pub(crate) type ComingReply = oneshot::Receiver<Result<LogAnswer<Reply>, Refusal>>;
 
 impl Replica {
     /// A node that serves. Its tasks end when its last handle is dropped.
@@ -65,17 +63,22 @@ impl Replica {
     }
 
     /// Submits a command without waiting for its reply, as a client does that sends several at once.
-    pub(crate) fn send(&self, command: Command) -> Result<ComingReply, Refusal> {
-        self.submit(command, Origin::UNKNOWN, None)
+    pub(crate) fn send(
+        &self,
+        command: Command,
+    ) -> impl Future<Output = Result<LogAnswer<Reply>, Refusal>> + use<> {
+        let answers = self.enqueue(vec![command], Origin::UNKNOWN, kunci_process::now());
+        async { answers.await.unwrap().answers.pop().unwrap() }
+    }
+
+    /// Submits an acquire whose client may go away.
+    pub(crate) fn acquire(&self, acquire: Acquire) -> Submitted {
+        self.submit(vec![Command::Acquire(acquire)], Origin::UNKNOWN)
     }
 
     /// One whole call, up to its delivered answer.
     pub(crate) async fn call(&self, acquire: Acquire) -> Result<AcquireReply, Refusal> {
-        let mut call = self.acquire(acquire).await?;
-        let outcome = call.answer(Duration::MAX).await?;
-        call.delivered();
-        let CallOutcome::Final(answer) = outcome else { panic!("no timeout ends here: {outcome:?}") };
-        Ok(answer.value)
+        final_reply(self.acquire(acquire)).await
     }
 
     /// The grant of the free [`resource`] to this client.
@@ -83,6 +86,25 @@ impl Replica {
         match self.call(acquire(client, PATIENT)).await {
             Ok(AcquireReply::Granted(grant)) => grant,
             other => panic!("expected a grant, found {other:?}"),
+        }
+    }
+}
+
+/// Waits for the answer to one submitted acquire, and delivers it.
+async fn final_reply(submitted: Submitted) -> Result<AcquireReply, Refusal> {
+    let mut decision = submitted.await.pop().unwrap();
+    if let Decision::Queued(call) = decision {
+        decision = call.answer(Duration::MAX).await;
+    }
+    match decision {
+        Decision::Granted(answer, delivery) => {
+            delivery.delivered();
+            Ok(AcquireReply::Granted(answer.value))
+        }
+        Decision::Replied(LogAnswer { value: Reply::Acquire(reply), .. }) => Ok(reply),
+        Decision::Undecided(refusal) => Err(refusal),
+        Decision::Replied(_) | Decision::Queued(_) | Decision::StillQueued(_) => {
+            panic!("no timeout ends here")
         }
     }
 }

@@ -5,12 +5,11 @@ use crate::log_answer::Refusal;
 use crate::node::{PATIENT, acquire, beside, release, renew, resource};
 use crate::races;
 use crate::replica::Replica;
-use crate::scheduled::kunci_process;
 use crate::state_machine::MachineState;
 use crate::term::LeaderPhase;
 use kunci_core::command::Command;
 use kunci_core::reply::{AcquireRefusal, AcquireReply, RenewReply, Reply};
-use kunci_types::{ClusterTime, Origin, RaftTerm, Wait};
+use kunci_types::{ClusterTime, RaftTerm, Wait};
 use shuttle::sync::atomic::{AtomicBool, Ordering};
 use std::sync::Arc;
 
@@ -18,8 +17,8 @@ use std::sync::Arc;
 async fn send_three(replica: Replica, first_client: u8) -> usize {
     let sent = [0, 1, 2].map(|at| replica.send(Command::Acquire(acquire(first_client + at, PATIENT))));
     let mut places = Vec::new();
-    for reply in sent.into_iter().flatten() {
-        match reply.await.unwrap() {
+    for reply in sent {
+        match reply.await {
             Ok(answer) => places.push(answer.position),
             Err(refusal) => assert_ne!(refusal, Refusal::OutcomeUnknown),
         }
@@ -153,14 +152,14 @@ async fn a_try_is_sent_right_after_a_release() {
     let replica = Replica::leading(None).await;
     replica.grant(1).await;
 
-    let _released = replica.send(release(1)).unwrap();
+    let _released = replica.send(release(1));
     // Wait until the batcher has taken the release: within one entry, the acquire couldn't overtake it.
     while replica.batcher.queued() != (0, 0) {
         shuttle::future::yield_now().await;
     }
-    let tried = replica.send(Command::Acquire(acquire(2, Wait::Try))).unwrap();
+    let tried = replica.send(Command::Acquire(acquire(2, Wait::Try)));
 
-    let tried = tried.await.unwrap().unwrap().value;
+    let tried = tried.await.unwrap().value;
     assert!(
         matches!(tried, Reply::Acquire(AcquireReply::Granted(_))),
         "the try passed the release: {tried:?}"
@@ -185,10 +184,10 @@ fn a_release_does_not_pass_the_renewal_that_was_sent_before_it() {
         replica.grant(1).await;
         replica.parts.leadership.time_is_due.notify_one();
 
-        let renewed = replica.send(renew(1)).unwrap();
-        let _released = replica.send(release(1)).unwrap();
+        let renewed = replica.send(renew(1));
+        let _released = replica.send(release(1));
 
-        let renewed = renewed.await.unwrap().unwrap().value;
+        let renewed = renewed.await.unwrap().value;
         let is_renewed =
             matches!(&renewed, Reply::Renew(leases) if matches!(leases[..], [RenewReply::Renewed { .. }]));
         assert!(is_renewed, "the release passed the renewal: {renewed:?}");
@@ -203,10 +202,9 @@ fn a_late_acquire_is_answered_from_the_table_if_that_remembers_it() {
         let token = replica.grant(1).await.token;
 
         let unknown = beside(&replica, async |replica| replica.call(acquire(2, Wait::UpToMs(1))).await);
-        let again = Command::Acquire(acquire(1, PATIENT));
-        let again = replica.submit(again, Origin::UNKNOWN, Some(kunci_process::now()));
+        let again = replica.send(Command::Acquire(acquire(1, Wait::UpToMs(1))));
 
-        let again = again.unwrap().await.unwrap().unwrap().value;
+        let again = again.await.unwrap().value;
         assert!(matches!(again, Reply::Acquire(AcquireReply::Granted(grant)) if grant.token == token));
         assert!(matches!(unknown.await.unwrap(), Ok(AcquireReply::Refused(AcquireRefusal::TimedOut(_)))));
     });

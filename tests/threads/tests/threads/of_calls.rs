@@ -1,5 +1,6 @@
 //! The waiting room: the calls that wait for a grant, and the holders that wait for the end of their lease.
 
+use crate::call::Decision;
 use crate::explore::{finds, holds};
 use crate::node::{PATIENT, acquire, beside, proof, release, resource};
 use crate::races;
@@ -28,7 +29,7 @@ async fn a_release_meets_two_waiters() {
     for (client, waiter) in [2, 3].into_iter().zip(waiters) {
         assert_eq!(waiter.await.unwrap().lease_id, acquire(client, PATIENT).lease_id);
     }
-    assert_eq!(replica.pending_calls().len(), 0);
+    assert_eq!(replica.waiting_calls(), 0);
 }
 
 #[test]
@@ -49,7 +50,7 @@ async fn the_term_ends_while_a_call_arrives() {
     replica.parts.leadership.end_term(LeaderPhase::NotLeading);
 
     waiter.await.unwrap().unwrap_err();
-    assert_eq!(replica.pending_calls().len(), 0);
+    assert_eq!(replica.waiting_calls(), 0);
 }
 
 #[test]
@@ -62,18 +63,25 @@ fn calls_that_are_ended_before_the_term_are_found() {
     finds(&races::CALLS_ENDED_FIRST, "deadlock", the_term_ends_while_a_call_arrives);
 }
 
-/// The end of a term can end a call whose acquire is proposed only in the next term, after the takeover.
 #[test]
-fn a_call_that_an_earlier_term_has_ended_leaves_no_attached_waiter() {
+fn a_call_that_registers_after_the_end_of_its_term_and_waits_on_is_found() {
+    finds(&races::LATE_CALLS_NOT_ENDED, "deadlock", the_term_ends_while_a_call_arrives);
+}
+
+/// The acquire may have been applied after the takeover, which then hasn't detached its waiter.
+#[test]
+fn a_call_that_is_ended_while_the_node_leads_again_leaves_no_attached_waiter() {
     holds(async || {
         let replica = Replica::leading(None).await;
         replica.grant(1).await;
-        let mut call = replica.acquire(acquire(2, PATIENT)).await.unwrap();
+        let call = replica.acquire(acquire(2, PATIENT));
 
         replica.parts.leadership.end_term(LeaderPhase::WithoutQuorum);
         replica.take_over().await;
-        call.answer(Duration::MAX).await.unwrap_err();
-        drop(call);
+        if let Some(Decision::Queued(call)) = call.await.pop() {
+            replica.parts.machine.pending_calls.end_all();
+            assert!(matches!(call.answer(Duration::MAX).await, Decision::Undecided(_)));
+        }
 
         let machine = Arc::clone(&replica.parts.machine);
         drop(replica);
@@ -92,7 +100,7 @@ fn a_grant_whose_call_is_gone_goes_to_the_next_waiter() {
         let replica = Replica::leading(None).await;
         replica.grant(1).await;
 
-        let gone = beside(&replica, async |replica| drop(replica.acquire(acquire(2, PATIENT)).await));
+        let gone = beside(&replica, async |replica| drop(replica.acquire(acquire(2, PATIENT))));
         let next = beside(&replica, async |replica| replica.call(acquire(3, PATIENT)).await);
         replica.propose(release(1)).await.unwrap();
 

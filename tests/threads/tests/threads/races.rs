@@ -14,8 +14,9 @@ pub(crate) struct Race {
 }
 
 #[allow(dead_code, reason = "only the build script reads it")]
-pub(crate) const ALL: [Race; 9] = [
+pub(crate) const ALL: [Race; 10] = [
     REGISTERED_LATE,
+    LATE_CALLS_NOT_ENDED,
     CALLS_ENDED_FIRST,
     LISTENS_LATE,
     COUNTED_LATE,
@@ -27,10 +28,21 @@ pub(crate) const ALL: [Race; 9] = [
 ];
 
 pub(crate) const REGISTERED_LATE: Race = Race {
-    name: "a call registers after it has submitted its acquire",
-    file: "call.rs",
-    before: "let stage = CallStage::Proposed(reply);",
-    code: "let answer = if INJECTED { self.pending_calls().register(attempt) } else { answer };",
+    name: "a call registers only when it begins to wait",
+    file: "pending_calls.rs",
+    before: "(&mut self.answer).await.ok()",
+    code: "if INJECTED {
+        let (sender, answer) = oneshot::channel();
+        self.calls.calls().insert(self.attempt, sender);
+        self.answer = answer;
+    }",
+};
+
+pub(crate) const LATE_CALLS_NOT_ENDED: Race = Race {
+    name: "the calls of an entry are taken to be registered before its term ends",
+    file: "batcher.rs",
+    before: "if in_flight.is_over() {",
+    code: "if INJECTED {} else",
 };
 
 pub(crate) const CALLS_ENDED_FIRST: Race = Race {

@@ -73,21 +73,20 @@ pub(crate) mod replica_parts {
     }
 }
 
-/// A `Replica` with the product's methods, except for `check_proposed`.
+/// A `Replica` with the product's methods, except for `check_proposed` and `note_if_slow`.
 #[allow(unused_imports, unreachable_pub, reason = "checked in its own crate")]
 pub(crate) mod replica {
     use crate::agreement::Agreement;
-    use crate::batcher::{Batcher, Proposal};
+    use crate::batcher::Batcher;
     use crate::events::{Compacted, Watch};
     use crate::holders::LeaseEndSender;
     use crate::log_answer::{LogAnswer, Refusal};
-    use crate::pending_calls::PendingCalls;
+    use crate::proposal::ProposalAnswers;
     use crate::replica_parts::ReplicaParts;
-    use crate::scheduled::tokio::sync::oneshot;
     use kunci_core::command::{Command, Proof};
-    use kunci_core::reply::{NotHolder, Reply};
+    use kunci_core::reply::NotHolder;
     use kunci_core::view::View;
-    use kunci_types::{Origin, ResourceName, Revision};
+    use kunci_types::{ResourceName, Revision};
     use std::sync::Arc;
     use tokio::time::Instant;
 
@@ -100,9 +99,11 @@ pub(crate) mod replica {
 
     impl Replica {
         /// The product also checks the feature level and the room on the disk.
-        fn check_proposed(&self, _: &Command) -> Result<(), Refusal> {
+        pub(crate) fn check_proposed(&self, _: &[Command]) -> Result<(), Refusal> {
             self.parts.leadership.term.check_served()
         }
+
+        pub(crate) fn note_if_slow(&self, _: Instant, _: &ProposalAnswers) {}
     }
 
     include!(concat!(env!("OUT_DIR"), "/replica.rs"));

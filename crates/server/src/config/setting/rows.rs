@@ -180,6 +180,12 @@ impl Setting {
                 "One in this number of requests is traced in logs and spans even if its client doesn't ask for that: \
                  docs/tracing.md; 0 traces none",
             ),
+            Self::SlowRequestMs => (
+                "slow_request_ms",
+                Some("250"),
+                ValueKind::Number { least: 1, most: 3_600_000 },
+                "A request that takes this long to be decided is logged with the time of each stage: docs/tracing.md",
+            ),
             Self::Otlp => (
                 "otlp",
                 None,

@@ -105,10 +105,18 @@ const ROWS: &[Row] = &[
             from.member.iter().for_each(|member| out.one(member.service.counters().fencing_rejections()));
         },
     ),
+    Row::counter(
+        "kunci_slow_requests_total",
+        &[],
+        "Requests that this node took longer than `slow_request_ms` to decide. Its log says where they spent their time.",
+        |from, out| {
+            from.member.iter().for_each(|member| out.one(member.service.measures().slow_requests.get()));
+        },
+    ),
     Row::gauge(
         "kunci_waiting_calls",
         &[],
-        "Acquires that wait for their answer from this node.",
+        "Acquires that wait in a lock's queue for their answer from this node.",
         |from, out| {
             let waiting = from.member.iter().map(|member| member.service.waiting_calls());
             waiting.for_each(|calls| out.one(u64::try_from(calls).unwrap_or(u64::MAX)));

@@ -1,17 +1,17 @@
 //! Takes requests from a connection's input, a limited number at a time, and starts, delays or refuses each.
 
 use super::Connection;
-use crate::native::batch::RequestBatch;
-use crate::native::call::Call;
-use crate::native::calls::{BatchKind, CallEnd, StartedRequest, WaitEnds, begin, unreadable};
+use crate::native::calls::{CallEnd, alone, hello_from, pong, unreadable, until_end, without_cluster};
 use crate::native::lines::ReceivedLine;
 use crate::native::order::AnswerSlot;
 use crate::native::proof::ProofWatch;
 use crate::native::route::{RequestRoute, route_of};
-use crate::service::{Refused, Service};
+use crate::service::{Change, Refused, Service};
 use crate::streams::ClientStream;
-use kunci_api::native::{BadLine, Hello, Line, Request, Subject, Tag};
-use kunci_api::{Code, Problem};
+use crate::trace::Trace;
+use kunci_api::native::{Acquire, BadLine, Hello, Line, Request, Subject, Tag, WaitFor};
+use kunci_api::{AcquireArguments, Cancelled, Code, Problem, Proof, ReleaseArguments, Renewed};
+use kunci_types::{Owner, Wait};
 use tokio::time::Instant;
 
 /// The most lines taken at a time, before other connections get their turn.
@@ -89,33 +89,82 @@ impl<S: ClientStream> Connection<'_, S> {
         self.proof.begin(self.shared, &self.peer.source);
         let place = self.order.enter(subject, tag).since(self.read_at);
         self.ends.of_request(self.shared, &request);
-        let ends = WaitEnds { left: self.left.clone(), stop: self.shared.stop.clone() };
-        match begin(self.shared, request, &self.peer, &ends) {
-            StartedRequest::Alone(end) => {
-                // Start the pending batch first, so that calls begin in the order of their lines.
-                self.go();
-                self.calls.push(Call::Alone(Some(place), end));
-            }
-            StartedRequest::Together(service, kind) => self.join(service, place, kind),
+        let shared = self.shared;
+        match shared.service.get() {
+            Some(service) => self.begin(service, place, request),
+            None => self.answer_due(place, Some(without_cluster(shared, &request))),
         }
     }
 
-    /// Adds a request to the current batch, if that is of its kind.
-    fn join(&mut self, service: Service, place: AnswerSlot, kind: BatchKind) {
-        let (place, kind) = match &mut self.batch {
-            Some(batch) => match batch.add(place, kind) {
-                Ok(()) => return,
-                Err(back) => back,
-            },
-            None => (place, kind),
+    /// Adds a request to the batch, or starts it alone.
+    fn begin(&mut self, service: &Service, place: AnswerSlot, request: Request) {
+        let trace = self.followed(&request);
+        let owner = |given: Option<Owner>| given.unwrap_or_else(|| self.peer.name.clone());
+        let expected = || LINES_AT_ONCE.min(1 + self.lines.count());
+        let change = match request {
+            Request::Acquire(Acquire { locks, ttl, wait, request_id, owner: given, lock_delay, .. }) => {
+                let wait = match wait {
+                    WaitFor::Once => Wait::Try,
+                    WaitFor::UpToMs(ms) => Wait::UpToMs(ms),
+                    WaitFor::AsLongAsAllowed => Wait::UpToMs(service.wait_ms_max()),
+                };
+                let owner = owner(given);
+                Change::Acquire(
+                    AcquireArguments { locks, owner, request_id, ttl, wait, lock_delay, metadata: None },
+                    None,
+                )
+            }
+            Request::Release { key, proof, close_for } => {
+                Change::Release(key, ReleaseArguments { proof, close_for })
+            }
+            Request::Cancel { key, request_id, owner: given } => {
+                Change::Cancel(key, Cancelled { owner: owner(given), request_id })
+            }
+            Request::Transfer(asked) => Change::Transfer(asked),
+            Request::Renew { key, lease_id, ttl } => {
+                let renewed = Renewed { resource: key, proof: Proof::LeaseId(lease_id), ttl };
+                return self.batch.renewals.push(place, renewed, expected);
+            }
+            Request::Status { key } => return self.batch.statuses.push(place, key, expected),
+            Request::Hello(hello) => {
+                let (shared, service, from) =
+                    (self.shared.clone(), service.clone(), self.peer.source.clone());
+                let welcome = async move { Some(hello_from(&shared, &service, &hello, &from).await) };
+                return self.calls.push(alone(place, welcome));
+            }
+            Request::Ping => {
+                let pong = pong(self.shared);
+                return self.calls.push(alone(place, std::future::ready(Some(pong))));
+            }
         };
+        let Some(trace) = trace else { return self.batch.changes.push(place, change, expected) };
+        // Start the pending batch first, so that changes take effect in the order of their lines.
         self.go();
-        self.batch = Some(RequestBatch::new(service, self.peer.source.clone(), place, kind));
+        let (service, from, ends) = (service.clone(), self.peer.source.clone(), self.wait_ends.clone());
+        self.calls.push(alone(place, async move {
+            let work = async { until_end(&service, service.change(change, &from).await, &ends).await };
+            trace.follow("a request came over the native protocol", work).await
+        }));
+    }
+
+    /// The trace of a request that changes something, if the request is sampled.
+    fn followed(&self, request: &Request) -> Option<Trace> {
+        let traces = &self.shared.traces;
+        match request {
+            Request::Acquire(Acquire { key, .. }) => traces.picked("acquire", key),
+            Request::Release { key, .. } => traces.picked("release", key),
+            Request::Cancel { key, .. } => traces.picked("cancel", key),
+            Request::Transfer(asked) => traces.picked("transfer", &asked.resource),
+            Request::Renew { .. } | Request::Status { .. } | Request::Hello(_) | Request::Ping => None,
+        }
     }
 
     /// Starts the current batch.
     fn go(&mut self) {
-        self.calls.extend(self.batch.take().map(|batch| Call::Together(batch.begin())));
+        if let Some(service) = self.shared.service.get() {
+            self.calls
+                .extend(self.batch.begin(service, &self.peer.source, &self.wait_ends).into_iter().flatten());
+        }
     }
 
     /// Answers a line that can't be read.
@@ -123,7 +172,7 @@ impl<S: ClientStream> Connection<'_, S> {
         let BadLine { subject, tag, why } = bad;
         let end = unreadable(self.shared, &why);
         match subject {
-            Some(subject) => self.answer(subject, tag, end),
+            Some(subject) => self.answer(subject, tag, CallEnd::at(end)),
             None => self.say(None, tag, end),
         }
         if why.ends_connection() {

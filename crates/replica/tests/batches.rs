@@ -1,0 +1,102 @@
+//! Tests commands that are submitted together: each gets its own decision, whatever becomes of the others.
+
+#![expect(clippy::disallowed_methods, reason = "a test is the real process, with the real clock")]
+#![expect(clippy::unwrap_used, reason = "a test that can't go on should fail on the spot")]
+
+use kunci_core::command::{Acquire, Command, Proof, Release};
+use kunci_core::reply::{AcquireRefusal, AcquireReply, ReleaseReply, Repeated, Reply};
+use kunci_harness::commands::{acquire, final_reply, granted};
+use kunci_harness::replica;
+use kunci_replica::{Decision, LogAnswer, Replica};
+use kunci_types::{Origin, ResourceName, Wait};
+use std::time::Duration;
+
+const PATIENT: Wait = Wait::UpToMs(60_000);
+
+/// The request `number`, for the resource of the request `on`.
+fn acquire_of(number: u64, on: u64, wait: Wait) -> Command {
+    Command::Acquire(Acquire { locks: acquire(on).locks, wait, ..acquire(number) })
+}
+
+fn release_of(number: u64, on: u64) -> Command {
+    Command::Release(Release {
+        resource: resource(on),
+        proof: Proof::LeaseId(acquire(number).lease_id),
+        close_for: None,
+    })
+}
+
+fn resource(number: u64) -> ResourceName {
+    acquire(number).locks.first().clone()
+}
+
+async fn lease_of(decision: Decision) -> Option<u64> {
+    let AcquireReply::Granted(grant) = final_reply(decision).await.unwrap() else { return None };
+    (0..10).find(|number| acquire(*number).lease_id == grant.lease_id)
+}
+
+fn is_released(decision: &Decision) -> bool {
+    let released = Reply::Release(ReleaseReply::Released(Repeated::No));
+    matches!(decision, Decision::Replied(LogAnswer { value, .. }) if *value == released)
+}
+
+async fn decisions<const N: usize>(replica: &Replica, commands: [Command; N]) -> [Decision; N] {
+    replica.submit(commands.into(), Origin::UNKNOWN).await.try_into().ok().unwrap()
+}
+
+#[tokio::test]
+async fn each_waiter_of_two_batches_in_one_entry_gets_its_own_grant() {
+    let data = tempfile::tempdir().unwrap();
+    let replica = replica::serving(data.path()).await;
+    let first = [acquire_of(0, 0, PATIENT), acquire_of(1, 0, PATIENT), acquire_of(2, 2, PATIENT)];
+    // The release grants the waiter of the first batch within the same entry.
+    let second = [acquire_of(3, 2, PATIENT), release_of(0, 0), acquire_of(4, 0, PATIENT)];
+
+    let ([zero, one, two], [three, released, four]) =
+        tokio::join!(decisions(&replica, first), decisions(&replica, second));
+
+    assert!(is_released(&released));
+    assert_eq!(replica.measures().batch_commands.sum(), 6);
+    assert_eq!(replica.waiting_calls(), 2);
+    assert!(decisions(&replica, [release_of(2, 2), release_of(1, 0)]).await.iter().all(is_released));
+    for (number, decision) in (0..).zip([zero, one, two, three, four]) {
+        assert_eq!(lease_of(decision).await, Some(number));
+    }
+    assert_eq!(replica.waiting_calls(), 0);
+    replica.stop().await;
+}
+
+#[tokio::test]
+async fn a_late_acquire_times_out_and_the_rest_of_its_batch_takes_effect() {
+    let data = tempfile::tempdir().unwrap();
+    let replica = replica::serving(data.path()).await;
+    granted(&replica, acquire(0)).await.unwrap();
+    let commands = vec![acquire_of(1, 0, PATIENT), acquire_of(2, 2, Wait::UpToMs(1)), release_of(0, 0)];
+
+    let submitted = replica.submit(commands, Origin::UNKNOWN);
+    // On this one thread nothing is proposed meanwhile.
+    std::thread::sleep(Duration::from_millis(10));
+    let [waited, late, released] = submitted.await.try_into().ok().unwrap();
+
+    assert!(is_released(&released));
+    assert_eq!(final_reply(late).await, Ok(AcquireReply::Refused(AcquireRefusal::TimedOut(Repeated::No))));
+    assert_eq!(lease_of(waited).await, Some(1));
+    replica.stop().await;
+}
+
+/// Checks guarantee L3 (gone waiters leave).
+#[tokio::test]
+async fn the_waiters_of_a_batch_that_nobody_awaits_are_detached() {
+    let data = tempfile::tempdir().unwrap();
+    let replica = replica::serving(data.path()).await;
+    granted(&replica, acquire(0)).await.unwrap();
+
+    drop(replica.submit(vec![acquire_of(1, 0, PATIENT), acquire_of(2, 0, PATIENT)], Origin::UNKNOWN));
+
+    let detached = || {
+        let queue = replica.local_view(|table| table.view().queue(&resource(0))).value;
+        queue.iter().filter(|waiter| !waiter.attached).count()
+    };
+    kunci_harness::replica_cluster::until("both are detached", || detached() == 2).await;
+    replica.stop().await;
+}

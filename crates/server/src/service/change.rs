@@ -1,0 +1,177 @@
+//! Turns acquires, releases, cancels and transfers into commands, and submits those that arrived together as one batch.
+
+use super::changed::{Changed, Submission};
+use super::draw::{ATTEMPT_BYTES, ID_BYTES, RandomBlock};
+use super::{AdmittedCall, CallKind, CallSource, Service, core_proof};
+use crate::trace;
+use kunci_api::{AcquireArguments, Cancelled, Code, Problem, ReleaseArguments, TransferArguments};
+use kunci_core::command::{Acquire, Cancel, Command, Release, RequestIdFrom, Transfer};
+use kunci_replica::Decision;
+use kunci_types::{Caller, RequestId, ResourceName};
+use std::slice;
+
+/// A request that begins or ends a lease or a wait.
+#[derive(Debug)]
+pub enum Change {
+    /// Take a resource, or queue for it. An acquire without a request id gets the second field, if another node has generated an
+    /// id for it, or else a new one.
+    Acquire(AcquireArguments, Option<RequestId>),
+    /// Release a lease for its holder.
+    Release(ResourceName, ReleaseArguments),
+    /// Take a request out of the queue, or make sure that it never enters it. When its grant came first, the answer is that grant.
+    Cancel(ResourceName, Cancelled),
+    /// End a lease, and answer with the grant of the next one.
+    Transfer(TransferArguments),
+}
+
+impl Service {
+    /// Carries out one change.
+    pub async fn change(&self, change: Change, from: &CallSource) -> Changed {
+        let mut random = match RandomBlock::draw(change.random_bytes()) {
+            Ok(random) => random,
+            Err(error) => {
+                tracing::error!(%error, "the system gives no randomness for a lease id");
+                let detail = "this node has no randomness for a lease id right now";
+                return Changed::Refused(self.refuse(Problem::new(Code::Overloaded, detail)));
+            }
+        };
+        let (kind, resources) = change.needs();
+        let admitted = match self.admit_for_all(from, kind, resources).await {
+            Ok(admitted) => admitted,
+            Err(refused) => return change.unadmitted(&mut random).refused(refused),
+        };
+        let (command, submission) = change.command(&admitted, &mut random);
+        let position = |decisions: &Vec<Decision>| match decisions.first()? {
+            Decision::Granted(answer, _) => Some(answer.position.to_string()),
+            Decision::Replied(answer) => Some(answer.position.to_string()),
+            Decision::Queued(_) | Decision::StillQueued(_) | Decision::Undecided(_) => None,
+        };
+        let mut decisions =
+            trace::commit(self.replica.submit(vec![command], admitted.origin()), position).await;
+        self.answer_change(submission, decisions.pop(), &admitted)
+    }
+
+    /// Carries out changes that arrived together, in their order and in one log entry. Returns one result for each.
+    ///
+    /// A change that can't be admitted at once is given back, so that its refusal delays no other. Pass it to [`Self::change`].
+    pub async fn change_all(
+        &self,
+        changes: Vec<Change>,
+        from: &CallSource,
+    ) -> Vec<Result<Changed, Box<Change>>> {
+        let random = RandomBlock::draw(changes.iter().map(Change::random_bytes).sum());
+        let (Some(batch), Ok(mut random)) = (self.admit_batch(from), random) else {
+            return changes.into_iter().map(|change| Err(Box::new(change))).collect();
+        };
+        let mut commands = Vec::with_capacity(changes.len());
+        let submissions = changes.into_iter().map(|change| {
+            let (kind, resources) = change.needs();
+            if !self.admits_at_once(&batch, kind, resources) {
+                return Err(Box::new(change));
+            }
+            let (command, submission) = change.command(&batch.admitted, &mut random);
+            commands.push(command);
+            Ok(submission)
+        });
+        let submissions: Vec<_> = submissions.collect();
+        let origin = batch.admitted.origin();
+        let decisions =
+            if commands.is_empty() { Vec::new() } else { self.replica.submit(commands, origin).await };
+        let mut decisions = decisions.into_iter();
+        let mut changed = |submission| self.answer_change(submission, decisions.next(), &batch.admitted);
+        submissions.into_iter().map(|submission| submission.map(&mut changed)).collect()
+    }
+}
+
+impl Change {
+    /// The kind of call, and the resources on which it needs its right.
+    fn needs(&self) -> (CallKind, &[ResourceName]) {
+        match self {
+            Self::Acquire(asked, _) => (CallKind::Acquire, asked.locks.resources()),
+            Self::Release(resource, _) => (CallKind::Release, slice::from_ref(resource)),
+            Self::Cancel(resource, _) => (CallKind::Cancel, slice::from_ref(resource)),
+            Self::Transfer(asked) => (CallKind::Transfer, slice::from_ref(&asked.resource)),
+        }
+    }
+
+    /// How many random bytes [`Self::command`] takes at most.
+    fn random_bytes(&self) -> usize {
+        let of_request_id = |given: &Option<RequestId>| if given.is_some() { 0 } else { ID_BYTES };
+        match self {
+            Self::Acquire(asked, _) => ID_BYTES + ATTEMPT_BYTES + of_request_id(&asked.request_id),
+            Self::Transfer(asked) => ID_BYTES + of_request_id(&asked.request_id),
+            Self::Release(..) | Self::Cancel(..) => 0,
+        }
+    }
+
+    /// What the error of a change that isn't admitted needs.
+    fn unadmitted(self, random: &mut RandomBlock) -> Submission {
+        match self {
+            Self::Acquire(asked, drawn) => Submission::Acquire(
+                asked.locks,
+                asked.request_id.or(drawn).unwrap_or_else(|| random.request_id()),
+            ),
+            Self::Release(..) => Submission::Release,
+            Self::Cancel(_, cancelled) => Submission::Cancel(cancelled.request_id),
+            Self::Transfer(asked) => {
+                Submission::Transfer(asked.resource, asked.request_id.unwrap_or_else(|| random.request_id()))
+            }
+        }
+    }
+
+    /// The command, and what its answer needs.
+    fn command(self, admitted: &AdmittedCall, random: &mut RandomBlock) -> (Command, Submission) {
+        match self {
+            Self::Acquire(
+                AcquireArguments { locks, owner, request_id, ttl, wait, lock_delay, metadata },
+                drawn,
+            ) => {
+                let request_id_from =
+                    if request_id.is_some() { RequestIdFrom::Client } else { RequestIdFrom::Server };
+                let request_id = request_id.or(drawn).unwrap_or_else(|| random.request_id());
+                let submission = Submission::Acquire(locks.clone(), request_id.clone());
+                let (caller, lease_id, attempt) =
+                    (admitted.caller(&owner), random.lease_id(), random.attempt());
+                let acquire = Acquire {
+                    locks,
+                    caller,
+                    owner,
+                    request_id,
+                    request_id_from,
+                    ttl,
+                    wait,
+                    lock_delay,
+                    metadata,
+                    lease_id,
+                    attempt,
+                };
+                (Command::Acquire(acquire), submission)
+            }
+            Self::Release(resource, ReleaseArguments { proof, close_for }) => {
+                let release = Release { resource, proof: core_proof(proof, admitted), close_for };
+                (Command::Release(release), Submission::Release)
+            }
+            Self::Cancel(resource, Cancelled { owner, request_id }) => {
+                let cancel =
+                    Cancel { resource, caller: admitted.caller(&owner), request_id: request_id.clone() };
+                (Command::Cancel(cancel), Submission::Cancel(request_id))
+            }
+            Self::Transfer(TransferArguments {
+                resource,
+                lease_id,
+                to_owner,
+                to_caller,
+                ttl,
+                request_id,
+            }) => {
+                let request_id = request_id.unwrap_or_else(|| random.request_id());
+                let submission = Submission::Transfer(resource.clone(), request_id.clone());
+                let to_caller = to_caller.map_or_else(|| admitted.caller(&to_owner), Caller::Proven);
+                let new_lease_id = random.lease_id();
+                let transfer =
+                    Transfer { resource, lease_id, request_id, to_caller, to_owner, ttl, new_lease_id };
+                (Command::Transfer(transfer), submission)
+            }
+        }
+    }
+}
