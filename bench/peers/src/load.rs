@@ -10,7 +10,7 @@ mod mix;
 pub(crate) mod steady;
 
 use crate::driver::System;
-use crate::usage::Used;
+use crate::usage::{Usage, Used};
 use crate::zones::RelayFigures;
 use anyhow::Context;
 use hdrhistogram::Histogram;
@@ -113,6 +113,8 @@ pub(crate) struct Measured {
     pub(crate) p99_ms: Option<f64>,
     /// What the servers used meanwhile.
     pub(crate) used: Option<Used>,
+    /// The processor time that the callers used in each second, in seconds.
+    pub(crate) callers_processors: Option<f64>,
     /// Commands in one entry of the log, on average.
     pub(crate) commands_an_entry: Option<f64>,
     /// What a sync took just before, in milliseconds.
@@ -133,9 +135,10 @@ async fn measured(
 ) -> anyhow::Result<Measured> {
     let log_before = system.commands_and_entries()?;
     sleep_until(begin).await;
-    let before = system.servers().usage()?;
+    let (before, own_before) = (system.servers().usage()?, Usage::own()?);
     sleep_until(begin + lasts).await;
     let used = system.servers().usage()?.since(&before);
+    let callers_processors = Some(Usage::own()?.since(&own_before).processors);
     let (mut count, mut all) = (0, latencies()?);
     while let Some(ended) = callers.join_next().await {
         let (more, some) = ended.context("a caller")??;
@@ -147,7 +150,7 @@ async fn measured(
         log_before.zip(system.commands_and_entries()?).map(|(old, new)| [new[0] - old[0], new[1] - old[1]]);
     let commands_an_entry =
         log.filter(|[_, entries]| *entries > 0.0).map(|[commands, entries]| commands / entries);
-    Ok(Measured { commands_an_entry, ..Measured::of(count, lasts, used, &all) })
+    Ok(Measured { callers_processors, commands_an_entry, ..Measured::of(count, lasts, used, &all) })
 }
 
 impl Measured {

@@ -6,6 +6,7 @@
 //! A failed run contributes no figure.
 #![deny(unsafe_code)]
 
+mod contender;
 mod driver;
 mod load;
 mod machine;
@@ -18,6 +19,7 @@ mod zones;
 
 use anyhow::{Context, ensure};
 use clap::Parser;
+use contender::{Contender, Program};
 use driver::System;
 use load::{Measured, Workload};
 use peers::Peer;
@@ -37,9 +39,10 @@ const OVERTIME_MAX: Duration = Duration::from_secs(180);
 /// skipped with a message. Let nothing else run on the machine.
 #[derive(Debug, Parser)]
 struct Args {
-    /// The `kunci` program.
-    #[arg(long, value_name = "FILE")]
-    kunci: PathBuf,
+    /// The `kunci` program. Given more than once, each of kunci's systems runs with each program in turn, and gets a row for
+    /// each.
+    #[arg(long, value_name = "[NAME=]FILE", required = true)]
+    kunci: Vec<Program>,
     /// The number of rounds. Each runs every system once, and every second round reverses the order.
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..=100))]
     rounds: u32,
@@ -123,10 +126,10 @@ async fn main() -> anyhow::Result<()> {
 /// Measures what was asked for, and returns the report.
 async fn run(args: &Args) -> anyhow::Result<String> {
     let (mut found, mut missing) = (Vec::new(), Vec::new());
-    for peer in Peer::ALL.into_iter().filter(|peer| args.only.is_empty() || args.only.contains(peer)) {
-        match peer.version(args) {
-            Ok(version) => found.push((peer, version)),
-            Err(error) => missing.push(format!("{}: {error:#}", peer.name())),
+    for contender in Contender::chosen(args) {
+        match contender.version(args) {
+            Ok(version) => found.push((contender, version)),
+            Err(error) => missing.push(format!("{}: {error:#}", contender.name(args))),
         }
     }
     ensure!(!found.is_empty(), "none of the systems is installed: {}", missing.join("; "));
@@ -137,7 +140,7 @@ async fn run(args: &Args) -> anyhow::Result<String> {
     let workloads = chosen_workloads(args)?;
     let sync = machine::sync_time(&args.disk).context("measure the disk")?;
     let mut results = Results::new(&found, &missing, sync, args);
-    let mut order: Vec<Peer> = found.iter().map(|(peer, _)| *peer).collect();
+    let mut order: Vec<Contender> = found.iter().map(|(contender, _)| *contender).collect();
     for round in 1..=args.rounds {
         for round_trip_ms in args.round_trips_ms() {
             let zones = round_trip_ms
@@ -145,13 +148,13 @@ async fn run(args: &Args) -> anyhow::Result<String> {
                 .transpose()
                 .context("make the zones")?;
             let site = round_trip_ms.map(|ms| format!(", zones of {ms} ms")).unwrap_or_default();
-            for peer in order.iter().copied().filter(|peer| zones.is_none() || peer.runs_in_zones()) {
-                for workload in workloads.iter().copied().filter(|workload| peer.can(workload)) {
-                    let name = format!("{}, {}{site}", peer.name(), workload.name());
+            for contender in order.iter().copied().filter(|one| zones.is_none() || one.peer.runs_in_zones()) {
+                for workload in workloads.iter().copied().filter(|workload| contender.peer.can(workload)) {
+                    let name = format!("{}, {}{site}", contender.name(args), workload.name());
                     eprintln!("round {round} of {}: {name}", args.rounds);
-                    let measured = measure(args, peer, workload, zones.as_ref()).await.context(name)?;
+                    let measured = measure(args, contender, workload, zones.as_ref()).await.context(name)?;
                     eprintln!("    {measured}");
-                    results.add(Case { peer, workload, round_trip_ms }, measured);
+                    results.add(Case { contender, workload, round_trip_ms }, measured);
                 }
             }
         }
@@ -172,12 +175,13 @@ fn chosen_workloads(args: &Args) -> anyhow::Result<Vec<Workload>> {
 }
 
 /// The steady load on each system in turn.
-async fn steady(args: &Args, found: &[(Peer, String)], parts: u32) -> anyhow::Result<String> {
+async fn steady(args: &Args, found: &[(Contender, String)], parts: u32) -> anyhow::Result<String> {
     let (part, mut report) = (Duration::from_secs(args.seconds), String::new());
-    for (peer, version) in found {
+    for (contender, version) in found {
         let load = async |system: &mut dyn System| load::steady::run(system, parts, part).await;
-        let table = with_system(args, *peer, None, part * parts, load).await.context(peer.name())?;
-        report += &format!("**{}** ({version})\n\n{table}\n", peer.name());
+        let table =
+            with_system(args, *contender, None, part * parts, load).await.context(contender.name(args))?;
+        report += &format!("**{}** ({version})\n\n{table}\n", contender.name(args));
     }
     Ok(report)
 }
@@ -185,7 +189,7 @@ async fn steady(args: &Args, found: &[(Peer, String)], parts: u32) -> anyhow::Re
 /// One workload on one system that was started for it.
 async fn measure(
     args: &Args,
-    peer: Peer,
+    contender: Contender,
     workload: Workload,
     zones: Option<&Zones>,
 ) -> anyhow::Result<Measured> {
@@ -197,13 +201,13 @@ async fn measure(
         let relay = watch.map(zones::Watch::end).transpose()?;
         Ok(Measured { sync_ms: sync.map(|sync| sync.as_secs_f64() * 1_000.0), relay, ..measured })
     };
-    with_system(args, peer, zones, lasts, load).await
+    with_system(args, contender, zones, lasts, load).await
 }
 
 /// Starts a system, puts a load on it that `lasts` so long, and ends it.
 async fn with_system<T>(
     args: &Args,
-    peer: Peer,
+    contender: Contender,
     zones: Option<&Zones>,
     lasts: Duration,
     load: impl AsyncFnOnce(&mut dyn System) -> anyhow::Result<T>,
@@ -213,7 +217,8 @@ async fn with_system<T>(
         .tempdir_in(&args.disk)
         .with_context(|| format!("make a data directory in {}", args.disk.display()))?;
     let run = async {
-        let mut system = peer.start(args, Site { folder: folder.path(), zones }).await.context("start it")?;
+        let mut system =
+            contender.start(args, Site { folder: folder.path(), zones }).await.context("start it")?;
         load(&mut *system).await
     };
     let ended =

@@ -4,10 +4,13 @@
 //!
 //! A zone is a network namespace with one node, a share of a core, and a delay to the other zones.
 
+use crate::contender::Contender;
 use crate::load::Workload;
 use crate::peers::Peer;
 use crate::table::{Case, Figure, Results, short};
 
+/// The model describes the first `kunci` program.
+const KUNCI: Contender = Contender { peer: Peer::Kunci, program: 0 };
 const RATE: Figure = |run, _| run.per_second;
 const BATCH: Figure = |run, _| run.commands_an_entry;
 /// The leader's processor time for one operation, in seconds.
@@ -64,7 +67,7 @@ impl Model {
 }
 
 fn on_loopback(workload: Workload) -> Case {
-    Case { peer: Peer::Kunci, workload, round_trip_ms: None }
+    Case { contender: KUNCI, workload, round_trip_ms: None }
 }
 
 /// The model's table, where each node in a zone had this `share` of a core.
@@ -81,7 +84,7 @@ pub(crate) fn report(results: &Results, share: f64) -> String {
         [model.operation, model.entry, model.alone].map(|seconds| short(seconds * 1e6));
     let cases = Workload::all().into_iter().flat_map(|workload| results.cases(workload));
     let rows: String = cases
-        .filter(|case| case.peer == Peer::Kunci)
+        .filter(|case| case.contender == KUNCI)
         .filter_map(|case| model.row(results, case, share))
         .collect();
     format!(

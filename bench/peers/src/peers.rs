@@ -3,6 +3,7 @@
 mod door;
 mod etcd;
 mod kunci;
+mod raw;
 mod redis;
 mod zookeeper;
 
@@ -13,12 +14,14 @@ use crate::servers::Site;
 use anyhow::{Context, ensure};
 use clap::ValueEnum;
 use kunci::Agreement;
+use std::path::Path;
 use std::process::Command;
 
 /// A system.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Peer {
     Kunci,
+    KunciRaw,
     Priority,
     RedisDoor,
     EtcdDoor,
@@ -29,8 +32,9 @@ pub(crate) enum Peer {
 }
 
 impl Peer {
-    pub(crate) const ALL: [Self; 7] = [
+    pub(crate) const ALL: [Self; 8] = [
         Self::Kunci,
+        Self::KunciRaw,
         Self::Priority,
         Self::RedisDoor,
         Self::Redis,
@@ -42,6 +46,7 @@ impl Peer {
     pub(crate) fn name(self) -> &'static str {
         match self {
             Self::Kunci => "kunci",
+            Self::KunciRaw => "kunci's raw protocol",
             Self::Priority => "kunci by priority",
             Self::RedisDoor => "kunci's Redis door",
             Self::EtcdDoor => "kunci's etcd door",
@@ -57,6 +62,10 @@ impl Peer {
             Self::Kunci => {
                 "three nodes; a grant is on the disks of two before it is answered; a lease per lock, a fencing token, \
                  waiters in order"
+            }
+            Self::KunciRaw => {
+                "kunci's three nodes under a minimal pipelining client of the native protocol, which asks only the leader and \
+                 neither retries nor renews by itself; a grant is on the disks of two"
             }
             Self::Priority => {
                 "three nodes with `--replication priority`; **no quorum**: a grant is answered from the leader's memory, and reaches \
@@ -89,6 +98,8 @@ impl Peer {
     pub(crate) fn can(self, workload: &Workload) -> bool {
         match workload {
             Workload::Cycles { .. } => true,
+            // The minimal client knows only the leader's address.
+            Workload::LeaderKilled { .. } if self == Self::KunciRaw => false,
             // Redis callers know one address each, so they can't fail over. They wait by polling, so a hand-off would measure the
             // polling interval.
             Workload::HandOff { .. } | Workload::LeaderKilled { .. } if self == Self::RedisDoor => false,
@@ -103,16 +114,21 @@ impl Peer {
         }
     }
 
+    /// Whether its servers are the `kunci` program.
+    pub(crate) fn is_kunci(self) -> bool {
+        !matches!(self, Self::Etcd | Self::ZooKeeper | Self::Redis)
+    }
+
     /// Whether its nodes can be started in zones.
     pub(crate) fn runs_in_zones(self) -> bool {
         !matches!(self, Self::Redis | Self::ZooKeeper)
     }
 
     /// The installed version of the system.
-    pub(crate) fn version(self, args: &Args) -> anyhow::Result<String> {
+    pub(crate) fn version(self, kunci: &Path, args: &Args) -> anyhow::Result<String> {
         match self {
-            Self::Kunci | Self::Priority | Self::RedisDoor | Self::EtcdDoor => {
-                first_line(Command::new(&args.kunci).arg("--version"))
+            Self::Kunci | Self::KunciRaw | Self::Priority | Self::RedisDoor | Self::EtcdDoor => {
+                first_line(Command::new(kunci).arg("--version"))
             }
             Self::Etcd => first_line(Command::new(&args.etcd).arg("--version")),
             Self::ZooKeeper => zookeeper::version(),
@@ -121,12 +137,18 @@ impl Peer {
     }
 
     /// Starts it at `site`, and returns when it serves.
-    pub(crate) async fn start(self, args: &Args, site: Site<'_>) -> anyhow::Result<Box<dyn System>> {
+    pub(crate) async fn start(
+        self,
+        kunci: &Path,
+        args: &Args,
+        site: Site<'_>,
+    ) -> anyhow::Result<Box<dyn System>> {
         Ok(match self {
-            Self::Kunci => Box::new(kunci::Kunci::start(&args.kunci, site, Agreement::Quorum).await?),
-            Self::Priority => Box::new(kunci::Kunci::start(&args.kunci, site, Agreement::Priority).await?),
-            Self::RedisDoor => Box::new(door::Door::start(&args.kunci, site, door::Protocol::Redis).await?),
-            Self::EtcdDoor => Box::new(door::Door::start(&args.kunci, site, door::Protocol::Etcd).await?),
+            Self::Kunci => Box::new(kunci::Kunci::start(kunci, site, Agreement::Quorum).await?),
+            Self::KunciRaw => Box::new(raw::Raw::start(kunci, site).await?),
+            Self::Priority => Box::new(kunci::Kunci::start(kunci, site, Agreement::Priority).await?),
+            Self::RedisDoor => Box::new(door::Door::start(kunci, site, door::Protocol::Redis).await?),
+            Self::EtcdDoor => Box::new(door::Door::start(kunci, site, door::Protocol::Etcd).await?),
             Self::Etcd => Box::new(etcd::Etcd::start(&args.etcd, site).await?),
             Self::ZooKeeper => Box::new(zookeeper::ZooKeeper::start(site.folder).await?),
             Self::Redis => Box::new(redis::Redis::start(&args.redis, site.folder).await?),

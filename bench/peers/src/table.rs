@@ -1,16 +1,16 @@
-//! Formats the results as one table, with medians, spreads, ratios to kunci and the number of runs.
+//! Formats the results as one table, with medians, spreads, ratios to the first system and the number of runs.
 
 use crate::Args;
+use crate::contender::Contender;
 use crate::load::{Measured, Workload};
 use crate::machine;
-use crate::peers::Peer;
 use std::fmt;
 use std::time::Duration;
 
 /// One workload on one system.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) struct Case {
-    pub(crate) peer: Peer,
+    pub(crate) contender: Contender,
     pub(crate) workload: Workload,
     /// The round trip between zones that was asked for, in milliseconds; none on loopback.
     pub(crate) round_trip_ms: Option<f64>,
@@ -18,7 +18,8 @@ pub(crate) struct Case {
 
 /// All that was measured.
 pub(crate) struct Results {
-    found: Vec<(Peer, String)>,
+    /// Each system that is measured, with its name and its version. The others are compared with the first.
+    found: Vec<(Contender, String, String)>,
     missing: Vec<String>,
     sync: Duration,
     rounds: u32,
@@ -31,10 +32,10 @@ pub(crate) struct Results {
 /// A figure of a run.
 pub(crate) type Figure = fn(&Measured, &Workload) -> Option<f64>;
 
-/// A column: its head, its figure, and whether it is compared with kunci's.
+/// A column: its head, its figure, and whether it is compared with the first system's.
 type Column = (&'static str, Figure, bool);
 
-const COLUMNS: [Column; 14] = [
+const COLUMNS: [Column; 15] = [
     ("per second", |run, _| run.per_second, true),
     ("p50 ms", |run, _| Some(run.p50_ms), true),
     ("p99 ms", |run, _| run.p99_ms, true),
@@ -43,6 +44,11 @@ const COLUMNS: [Column; 14] = [
     (
         "CPU-µs of all servers an operation",
         |run, load| Some(run.each(|used| used.processors)? * 1e6 / load.operations_each()),
+        true,
+    ),
+    (
+        "CPU-µs of the callers an operation",
+        |run, load| Some(run.callers_processors? / run.per_second? * 1e6 / load.operations_each()),
         true,
     ),
     (
@@ -68,9 +74,14 @@ const COLUMNS: [Column; 14] = [
 ];
 
 impl Results {
-    pub(crate) fn new(found: &[(Peer, String)], missing: &[String], sync: Duration, args: &Args) -> Self {
+    pub(crate) fn new(
+        found: &[(Contender, String)],
+        missing: &[String],
+        sync: Duration,
+        args: &Args,
+    ) -> Self {
         Self {
-            found: found.to_vec(),
+            found: found.iter().map(|(one, version)| (*one, one.name(args), version.clone())).collect(),
             missing: missing.to_vec(),
             sync,
             rounds: args.rounds,
@@ -97,10 +108,18 @@ impl Results {
     /// The cases of a workload that were run, in the order of the rows.
     pub(crate) fn cases(&self, workload: Workload) -> Vec<Case> {
         let at = |round_trip_ms| {
-            self.found.iter().map(move |(peer, _)| Case { peer: *peer, workload, round_trip_ms })
+            self.found.iter().map(move |(contender, ..)| Case {
+                contender: *contender,
+                workload,
+                round_trip_ms,
+            })
         };
         let all = self.round_trips_ms.iter().copied().flat_map(at);
         all.filter(|case| self.runs.iter().any(|(of, _)| of == case)).collect()
+    }
+
+    fn name(&self, contender: Contender) -> &str {
+        self.found.iter().find(|(one, ..)| *one == contender).map_or("", |(_, name, _)| name)
     }
 
     fn write_table(&self, f: &mut fmt::Formatter<'_>, cases: &[Case]) -> fmt::Result {
@@ -108,13 +127,14 @@ impl Results {
         let columns: Vec<Column> = COLUMNS.into_iter().filter(|(_, figure, _)| of_any(*figure)).collect();
         let heads: Vec<&str> = columns.iter().map(|(head, ..)| *head).collect();
         writeln!(f, "| | {} |\n| --- |{}", heads.join(" | "), " ---: |".repeat(heads.len()))?;
+        let first = self.found[0].0;
         for case in cases {
             let zones = case.round_trip_ms.map(|ms| format!(", zones of {ms} ms")).unwrap_or_default();
-            write!(f, "| {}{zones} |", case.peer.name())?;
+            write!(f, "| {}{zones} |", self.name(case.contender))?;
             for (_, figure, is_compared) in &columns {
-                let ours = self.median(Case { peer: Peer::Kunci, ..*case }, *figure);
+                let ours = self.median(Case { contender: first, ..*case }, *figure);
                 match (self.figures(*case, *figure), ours) {
-                    (Some(theirs), Some(ours)) if *is_compared && case.peer != Peer::Kunci => {
+                    (Some(theirs), Some(ours)) if *is_compared && case.contender != first => {
                         write!(f, " {theirs} [{}×] |", short(theirs.median / ours))?;
                     }
                     (Some(figures), _) => write!(f, " {figures} |")?,
@@ -175,12 +195,13 @@ impl fmt::Display for Results {
             f,
             "Measured on {} cores with the load on the same machine; the disk syncs an appended record in {:.2} ms (median). \
              Each figure is the median of {} runs of {} s after 2 s of warm-up, with the least and the most; in \
-             brackets after it, how many times kunci's it is. An operation is one request: a cycle and a hand-off \
+             brackets after it, how many times the figure of {} it is. An operation is one request: a cycle and a hand-off \
              have two, a turn of the mix three.\n",
             machine::cores(),
             self.sync.as_secs_f64() * 1_000.0,
             self.rounds,
-            self.seconds
+            self.seconds,
+            self.found[0].1
         )?;
         for workload in Workload::all() {
             let cases = self.cases(workload);
@@ -190,8 +211,8 @@ impl fmt::Display for Results {
             }
         }
         writeln!(f, "What an answer means in the mode that was measured:\n")?;
-        for (peer, version) in &self.found {
-            writeln!(f, "- {} ({version}): {}.", peer.name(), peer.promise())?;
+        for (contender, name, version) in &self.found {
+            writeln!(f, "- {name} ({version}): {}.", contender.peer.promise())?;
         }
         for missing in &self.missing {
             writeln!(f, "- Not measured, since it isn't installed: {missing}.")?;

@@ -57,6 +57,11 @@ impl Usage {
         Ok(Self { at: Instant::now(), cpu_seconds: cpu, switches, memory_mib, memory_peak_mib })
     }
 
+    /// Reads this process, which runs the callers.
+    pub(crate) fn own() -> anyhow::Result<Self> {
+        Self::of(std::iter::once(std::process::id()))
+    }
+
     /// What was used since an earlier reading of the same processes.
     pub(crate) fn since(&self, before: &Self) -> Used {
         let seconds = (self.at - before.at).as_secs_f64();

@@ -42,15 +42,14 @@ pub(crate) async fn run(system: &mut dyn System, parts: u32, part: Duration) -> 
     sleep_until(begin).await;
     take(&noted)?;
     let (mut before, mut table) = (system.servers().usage()?, HEAD.to_owned());
-    let own_usage = || Usage::of(std::iter::once(std::process::id()));
-    let mut own_before = own_usage()?;
+    let mut own_before = Usage::own()?;
     eprint!("{table}");
     for until in (1..=parts).map(|number| part * number) {
         tokio::select! {
             () = sleep_until(begin + until) => {}
             Some(ended) = running.join_next() => ended.context("a caller")??,
         }
-        let (acquires, usage, own) = (take(&noted)?, system.servers().usage()?, own_usage()?);
+        let (acquires, usage, own) = (take(&noted)?, system.servers().usage()?, Usage::own()?);
         let used = usage.since(&before);
         let memory = [&used.memory_mib, &used.memory_peak_mib]
             .map(|servers| servers.iter().map(|mib| format!("{mib:.0}")).collect::<Vec<_>>().join(", "));
