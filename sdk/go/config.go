@@ -75,8 +75,8 @@ type Clock interface {
 }
 
 // SystemClock returns the default clock, which keeps running while the machine is suspended. On Linux it follows
-// CLOCK_BOOTTIME or CLOCK_MONOTONIC_RAW, whichever has advanced more. Elsewhere it does the same with Go's wall clock
-// and monotonic clock, so setting the date forward may lose a lock.
+// CLOCK_BOOTTIME or CLOCK_MONOTONIC_RAW, whichever has advanced more, and is at most 1 ms behind. Elsewhere it does the
+// same with Go's wall clock and monotonic clock, so setting the date forward may lose a lock.
 func SystemClock() Clock { return systemClock{} }
 
 type systemClock struct{}
