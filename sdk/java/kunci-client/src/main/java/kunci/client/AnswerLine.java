@@ -33,17 +33,16 @@ record AnswerLine(OptionalLong tag, Answer answer) {
     if ("ARNCQTHMWPLE".indexOf(result) < 0) {
       return Optional.empty();
     }
-    String[] words = Coding.utf8("its text", bytes, end).split(" ", -1);
-    if (words[1].length() != 1 || !"ANRXCQHP?".contains(words[1])) {
+    String line = Coding.utf8("its text", bytes, end);
+    if ("ANRXCQHP?".indexOf(bytes[2]) < 0 || (end > 3 && bytes[3] != ' ')) {
       throw bad("the operation");
     }
-    String last = words[words.length - 1];
+    int last = line.lastIndexOf(' ') + 1;
     OptionalLong tag =
-        last.startsWith("#")
-            ? OptionalLong.of(Coding.number("the tag", last.substring(1)))
+        line.startsWith("#", last)
+            ? OptionalLong.of(Coding.number("the tag", line.substring(last + 1)))
             : OptionalLong.empty();
-    return Optional.of(
-        new AnswerLine(tag, answer(result, words[1].equals("A"), new Fields(words))));
+    return Optional.of(new AnswerLine(tag, answer(result, bytes[2] == 'A', new Fields(line))));
   }
 
   static boolean isToken(long number) {
@@ -95,12 +94,14 @@ record AnswerLine(OptionalLong tag, Answer answer) {
   /**
    * The {@code name=value} words of a line. A key is never one, because its equals signs are coded.
    */
-  private record Fields(String[] words) {
+  private record Fields(String line) {
     /** Returns a value as it is in the line, or null. */
     String raw(String name) {
-      for (String word : words) {
-        if (word.startsWith(name) && word.startsWith("=", name.length())) {
-          return word.substring(name.length() + 1);
+      for (int at = line.indexOf(name); at > 0; at = line.indexOf(name, at + 1)) {
+        int equals = at + name.length();
+        if (line.charAt(at - 1) == ' ' && line.startsWith("=", equals)) {
+          int end = line.indexOf(' ', equals);
+          return line.substring(equals + 1, end < 0 ? line.length() : end);
         }
       }
       return null;

@@ -14,20 +14,22 @@ import java.util.HexFormat;
  */
 final class Coding {
   private static final HexFormat HEX = HexFormat.of().withUpperCase();
+  private static final char REPLACEMENT = 0xFFFD;
 
   private Coding() {}
 
   static String encode(String text) {
-    StringBuilder coded = new StringBuilder(text.length());
+    StringBuilder coded = null;
+    int from = 0;
     for (int at = 0; at < text.length(); at++) {
       char c = text.charAt(at);
       if (c <= ' ' || c == 0x7F || c == '%' || c == '=' || c == '#' || c == ',') {
-        coded.append('%').append(HEX.toHexDigits((byte) c));
-      } else {
-        coded.append(c);
+        coded = coded == null ? new StringBuilder() : coded;
+        coded.append(text, from, at).append('%').append(HEX.toHexDigits((byte) c));
+        from = at + 1;
       }
     }
-    return coded.toString();
+    return coded == null ? text : coded.append(text, from, text.length()).toString();
   }
 
   static String decode(String what, String coded) throws ProtocolException {
@@ -55,8 +57,12 @@ final class Coding {
   }
 
   static String utf8(String what, byte[] bytes, int length) throws ProtocolException {
+    String text = new String(bytes, 0, length, UTF_8);
     try {
-      return UTF_8.newDecoder().decode(ByteBuffer.wrap(bytes, 0, length)).toString();
+      // The constructor is much faster than a decoder, but puts this character for a malformed one.
+      return text.indexOf(REPLACEMENT) < 0
+          ? text
+          : UTF_8.newDecoder().decode(ByteBuffer.wrap(bytes, 0, length)).toString();
     } catch (CharacterCodingException e) {
       throw bad(what);
     }
@@ -64,7 +70,10 @@ final class Coding {
 
   /** Writes whole milliseconds as seconds, with no more decimals than needed. */
   static String seconds(long nanos) {
-    return BigDecimal.valueOf(nanos / Nanos.MILLI, 3).stripTrailingZeros().toPlainString();
+    long millis = nanos / Nanos.MILLI;
+    return millis % 1_000 == 0
+        ? Long.toString(millis / 1_000)
+        : BigDecimal.valueOf(millis, 3).stripTrailingZeros().toPlainString();
   }
 
   /** Reads a number below 2^64. One beyond a {@code long} counts as the largest. */

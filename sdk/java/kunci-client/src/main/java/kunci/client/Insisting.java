@@ -15,6 +15,7 @@ final class Insisting {
   private final Consumer<Outcome.Decided> onDecided;
   private final Round round;
   private final Loop.Timer budget;
+  private final long endsAt = Loop.now() + BUDGET;
 
   private Insisting(
       Core core,
@@ -42,7 +43,6 @@ final class Insisting {
       CompletableFuture<?> result,
       Consumer<Outcome.Decided> onDecided) {
     Insisting insisting = new Insisting(core, request, result, onDecided);
-    insisting.budget.ringAfter(BUDGET);
     insisting.round.tryNext();
   }
 
@@ -51,7 +51,11 @@ final class Insisting {
       budget.cancel();
       round.cancel();
       onDecided.accept(decided);
-    } else if (outcome instanceof Outcome.Failed failed) {
+      return;
+    }
+    // The first try and its redirects end within the budget, so most requests need no timer for it.
+    budget.ringBy(endsAt);
+    if (outcome instanceof Outcome.Failed failed) {
       patience.failed(failed);
       round.tryNext();
     } else {

@@ -12,7 +12,6 @@ import java.util.Arrays;
 import java.util.Base64;
 import java.util.Comparator;
 import java.util.List;
-import java.util.regex.Pattern;
 
 /** The rules for resources, owners, callers and ids. A name is refused, never rewritten. */
 final class Names {
@@ -21,7 +20,7 @@ final class Names {
       Comparator.comparing(name -> name.getBytes(UTF_8), Arrays::compareUnsigned);
 
   private static final int RESOURCES_MAX = 16;
-  private static final Pattern LEASE_ID = Pattern.compile("[\\w-]{22}");
+  private static final int LEASE_ID_LENGTH = 22;
   private static final SecureRandom RANDOM = new SecureRandom();
 
   private Names() {}
@@ -46,7 +45,13 @@ final class Names {
   }
 
   static boolean isLeaseId(String text) {
-    return LEASE_ID.matcher(text).matches();
+    for (int at = 0; at < text.length(); at++) {
+      char c = text.charAt(at);
+      if (c > 'z' || !(Character.isLetterOrDigit(c) || c == '_' || c == '-')) {
+        return false;
+      }
+    }
+    return text.length() == LEASE_ID_LENGTH;
   }
 
   static String caller(String text) {

@@ -34,12 +34,10 @@ sealed interface Request {
     public String text() {
       String limit = queue instanceof Wait.UpTo upTo ? seconds(upTo.nanos()) : "0";
       String wait = queue instanceof Wait.Try ? "try" : limit;
-      String names = "req=" + encode(requestId) + " owner=" + encode(owner);
       String delay = lockDelay < Nanos.MILLI ? "" : " delay=" + seconds(lockDelay);
-      return String.join(" ", "A", encode(resource()), seconds(ttl), wait, names)
-          + delay
-          + claim.field()
-          + also();
+      String subject = "A " + encode(resource()) + " " + seconds(ttl) + " " + wait;
+      String names = " req=" + encode(requestId) + " owner=" + encode(owner);
+      return subject + names + delay + claim.field() + also();
     }
 
     private String also() {

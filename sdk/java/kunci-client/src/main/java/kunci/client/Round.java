@@ -90,7 +90,9 @@ final class Round {
     tried.add(link);
     current = new Try(link, redirects);
     awaited.add(current);
-    timeout.ringAfter(answerWithin);
+    if (answerWithin < Nanos.FOREVER) {
+      timeout.ringAfter(answerWithin);
+    }
     link.send(current);
   }
 

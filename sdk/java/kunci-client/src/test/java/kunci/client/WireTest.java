@@ -4,6 +4,8 @@ import static java.nio.charset.StandardCharsets.ISO_8859_1;
 import static java.nio.charset.StandardCharsets.UTF_8;
 import static kunci.client.Vectors.time;
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertThrows;
 
 import java.io.IOException;
 import java.net.ProtocolException;
@@ -17,6 +19,7 @@ import java.util.regex.Pattern;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.DynamicTest;
+import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.TestFactory;
 
 /** Runs the examples of {@code docs/wire.txt}. */
@@ -30,6 +33,22 @@ class WireTest {
                 DynamicTest.dynamicTest(
                     lines.get(i),
                     () -> play(lines.get(i).split(" ", 2), lines.get(i + 1).split(" ", 2))));
+  }
+
+  @Test
+  void aReplacementCharacterIsTextAndAMalformedByteIsNot() throws ProtocolException {
+    byte[] bytes = Character.toString(0xFFFD).getBytes(UTF_8);
+    assertEquals(Character.toString(0xFFFD), Coding.utf8("it", bytes, bytes.length));
+    assertThrows(ProtocolException.class, () -> Coding.utf8("it", bytes, bytes.length - 1));
+  }
+
+  @Test
+  void aLeaseIdHas22CharactersOfBase64Url() {
+    for (char c = 0; c < 0x200; c++) {
+      String id = "a".repeat(21) + c;
+      assertEquals(id.matches("[\\w-]+"), Names.isLeaseId(id), id);
+    }
+    assertFalse(Names.isLeaseId("a".repeat(21)) || Names.isLeaseId("a".repeat(23)));
   }
 
   private static void play(String[] given, String[] expected) {
