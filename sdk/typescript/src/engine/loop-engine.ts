@@ -8,7 +8,7 @@ import { Links } from "../links/links.js";
 import { Round } from "../links/round.js";
 import type { Status } from "../status.js";
 import { Tasks } from "../tasks.js";
-import { keepAlive, TimeLimit } from "../timers.js";
+import { keepAlive, steadyNow, TimeLimit } from "../timers.js";
 import type { Transferred } from "../transferred.js";
 import type { GrantNames, LeaseEnded, Outcome } from "../wire/answer.js";
 import { endingOf, errorOf, PAUSE_MS } from "../wire/refusal.js";
@@ -154,14 +154,17 @@ export class LoopEngine implements Engine, AcquireContext {
   async #insist(request: LockRequest, cancellation = new Cancellation()): Promise<Outcome> {
     const round = new Round(this.links, request, ANSWER_WITHIN_MS);
     const patience = new Patience(BUDGET_MS);
-    const limit = new TimeLimit(BUDGET_MS, () => {
-      if (round.isUnderWay) patience.certainty = "unknown";
-      cancellation.cancel(patience.error(request.op === "Q" ? "not_applied" : patience.certainty));
-    });
+    const giveUpAt = steadyNow() + BUDGET_MS;
+    let limit: TimeLimit | undefined;
     try {
       while (!this.#isStopped) {
         const attempt = await round.attempt(cancellation);
         if (attempt.type === "decided") return attempt.outcome;
+        // The first try and its redirects end within the budget, so most requests need no timer for it.
+        limit ??= new TimeLimit(giveUpAt - steadyNow(), () => {
+          if (round.isUnderWay) patience.certainty = "unknown";
+          cancellation.cancel(patience.error(request.op === "Q" ? "not_applied" : patience.certainty));
+        });
         if (attempt.type !== "none_left") patience.note(attempt);
         if (attempt.type === "failed") continue;
         round.beginAnew();
@@ -169,7 +172,7 @@ export class LoopEngine implements Engine, AcquireContext {
       }
       throw closed(patience.certainty);
     } finally {
-      limit.clear();
+      limit?.clear();
       round.end();
     }
   }

@@ -3,7 +3,7 @@
 import { type Ending, isEnding } from "../lease/state.js";
 import type { Status } from "../status.js";
 import { isLeaseId } from "../validate.js";
-import { decode, Fields, malformed, wholeNumber } from "./fields.js";
+import { decode, Fields, malformed, wholeNumber, wordAt } from "./fields.js";
 import type { Refusal } from "./refusal.js";
 
 export interface GrantNames {
@@ -86,12 +86,12 @@ export function parseAnswer(line: string): Answer | undefined {
   if (!/^[A-Z] /.test(line)) return malformed("result");
   const result = RESULTS[line.charAt(0)];
   if (!result) return undefined;
-  const [, op = "", key] = line.split(" ", 3);
+  const op = wordAt(line, 2);
   if (op.length !== 1 || !result.ops.includes(op)) return malformed("operation");
   const last = line.slice(line.lastIndexOf(" ") + 1);
   return {
     op,
-    resource: LOCK_OPS.includes(op) ? decode("key", key ?? malformed("key")) : undefined,
+    resource: LOCK_OPS.includes(op) ? decode("key", line.length > 3 ? wordAt(line, 4) : malformed("key")) : undefined,
     outcome: result.read(new Fields(line), op),
     tag: last.startsWith("#") ? wholeNumber("tag", last.slice(1)) : undefined,
   };

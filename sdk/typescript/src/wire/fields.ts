@@ -46,10 +46,14 @@ export class Fields {
   #raw(name: string): string | undefined {
     const prefix = ` ${name}=`;
     const at = this.#line.indexOf(prefix);
-    if (at < 0) return undefined;
-    const end = this.#line.indexOf(" ", at + 1);
-    return this.#line.slice(at + prefix.length, end < 0 ? undefined : end);
+    return at < 0 ? undefined : wordAt(this.#line, at + prefix.length);
   }
+}
+
+/** Returns the text from `start` to the next space, or to the end of the line. */
+export function wordAt(line: string, start: number): string {
+  const end = line.indexOf(" ", start);
+  return line.slice(start, end < 0 ? undefined : end);
 }
 
 export function decode(name: string, raw: string): string {

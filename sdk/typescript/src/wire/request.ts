@@ -113,5 +113,6 @@ function seconds(ms: number): string {
 }
 
 function encode(text: string): string {
-  return text.replace(/[\p{Cc} %=#,]/gu, encodeURIComponent);
+  // A replacement with a function is slow even without a match, and most texts have none.
+  return /^[\w./:-]*$/.test(text) ? text : text.replace(/[\p{Cc} %=#,]/gu, encodeURIComponent);
 }
