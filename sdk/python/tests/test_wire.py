@@ -34,6 +34,26 @@ def test_a_line_may_have_4096_bytes_and_no_more() -> None:
     assert meaning(longest + b"x")["type"] == "bad"
 
 
+@pytest.mark.parametrize(
+    "usual",
+    [
+        b"A A r token=2 lease=G1GPxVcMJ92LkGzjRBtnGQ ttl_ms=5 req=q at=9.0 #1",
+        b"R R r at=9.0 #1",
+    ],
+)
+def test_a_line_near_the_usual_form_means_the_same_with_an_unknown_field(usual: bytes) -> None:
+    def read(line: bytes) -> wire.Answer | str | None:
+        try:
+            return wire.parse(line)
+        except wire.BadAnswer as error:
+            return str(error)
+
+    for at in range(len(usual) - len(b" #1")):
+        for byte in b"0a %=#,\x7f\xff":
+            line = usual[:at] + bytes([byte]) + usual[at:]
+            assert read(line) == read(line.replace(b" #1", b" x=y #1")), line
+
+
 def read_record(record: str) -> dict[str, str]:
     return dict(part.split("=", 1) for part in f"type={record}".split(" | "))
 

@@ -24,6 +24,12 @@ _RESERVED = re.compile(r"[\x00-\x20\x7f%=#,]")
 _BADLY_CODED = re.compile(r"[\x00-\x20\x7f=#,]|%(?![0-9a-fA-F]{2})")
 _NUMBER = re.compile(r"0|[1-9][0-9]{0,19}")
 _LEASE_ID = re.compile(r"[A-Za-z0-9_-]{22}")
+# The first grant of an exclusive lock, or a release, with a key that needs no decoding.
+_USUAL = re.compile(
+    r"(?:A A ([^\x00-\x20\x7f%=#,]+) token=([1-9][0-9]{0,18}) lease=([A-Za-z0-9_-]{22})"
+    r" ttl_ms=([1-9][0-9]{0,18}) req=[^ ]+|R R ([^\x00-\x20\x7f%=#,]+))"
+    r" at=[0-9.]+ #([1-9][0-9]{0,18})"
+)
 
 
 @dataclass(slots=True)
@@ -218,7 +224,15 @@ def parse(line: bytes) -> Answer | None:
     line = line.removesuffix(b"\r")
     if len(line) > LINE_BYTES_MAX:
         raise BadAnswer("the end of the line")
-    result, *words = _utf8("the text", line).split(" ")
+    text = _utf8("the text", line)
+    # Nearly all lines have this form, and one match is faster than a look at each field.
+    if usual := _USUAL.fullmatch(text):
+        granted, token, lease_id, ttl_ms, released, number = usual.groups()
+        if released:
+            return Answer(int(number), released, Released(is_repeated=False))
+        grant = Granted(int(token), lease_id, int(ttl_ms), is_repeated=False, epoch=int(token))
+        return Answer(int(number), granted, grant)
+    result, *words = text.split(" ")
     if result not in _RESULTS:
         if len(result) == 1 and "A" <= result <= "Z":
             return None

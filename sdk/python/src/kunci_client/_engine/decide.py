@@ -125,16 +125,21 @@ def _limits(wait: Wait | int) -> tuple[float, float | None]:
 
 async def insist(links: Links, request: wire.Request) -> wire.Outcome:
     """Repeats a request every 200 ms until it is decided, for 5 s at most."""
-    patience = Patience(_INSIST_FOR)
+    give_up_at = links.loop.time() + _INSIST_FOR
     with Tries(links, request) as tries:
+        # The first try and its redirects end before that time, so most requests need no timeout.
+        if isinstance(result := await tries.next(_INSIST_ANSWER_WITHIN), Decision):
+            return result.outcome
+        patience = Patience(_INSIST_FOR)
         try:
-            async with asyncio.timeout(_INSIST_FOR):
-                while not isinstance(result := await tries.next(_INSIST_ANSWER_WITHIN), Decision):
+            async with asyncio.timeout_at(give_up_at):
+                while not isinstance(result, Decision):
                     if result is not None:
                         patience.note(result)
                     if not isinstance(result, NoAnswer):
                         tries.begin_round()
                         await asyncio.sleep(PAUSE)
+                    result = await tries.next(_INSIST_ANSWER_WITHIN)
                 return result.outcome
         except TimeoutError:
             if tries.open_calls:

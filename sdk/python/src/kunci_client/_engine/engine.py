@@ -9,6 +9,7 @@ import os
 import re
 import socket
 from collections.abc import Callable, Coroutine
+from functools import partial
 from typing import Any, TypeVar
 
 from .._errors import KunciError
@@ -50,24 +51,32 @@ class Engine:
         """Starts work that `close` cancels."""
         task = self.reactor.loop.create_task(request)
         self._requests.add(task)
-        # This comes first, because it may start a chore that `close` has to wait for.
-        task.add_done_callback(on_done)
-        task.add_done_callback(self._forget)
+        task.add_done_callback(partial(self._finish, on_done))
         return task
 
-    def give_back(self, lease: Lease, close_for: int = 0) -> asyncio.Task[KunciError | None] | None:
-        """Starts to release a lease. Returns the release if it is worth waiting for."""
+    def give_back(
+        self,
+        lease: Lease,
+        close_for: int = 0,
+        on_done: Callable[[asyncio.Task[KunciError | None]], None] | None = None,
+    ) -> bool:
+        """Starts to release a lease. If that is worth waiting for, `on_done` will be called.
+
+        Returns whether it is.
+        """
         if lease.is_given_back:
-            return None
+            return False
         self._stop_keeping(lease)
         if lease.is_repeatable:
             self.keeper.renounce(lease, Loss.RELEASED)
-        loss, task = lease.loss(), None
+        loss = lease.loss()
+        is_awaited = self._stopping is None and loss is None
         # After the client's own deadline, a release spares others the wait for the server's.
         if self._stopping is None and (loss is None or loss in OWN_LOSSES):
-            task = self._start_chore(release(self.links, lease.resource, lease, close_for))
+            chore = release(self.links, lease.resource, lease, close_for)
+            self._start_chore(chore, on_done if is_awaited else None)
         self.settle()
-        return task if loss is None else None
+        return is_awaited
 
     def pass_on(
         self,
@@ -138,19 +147,26 @@ class Engine:
         self,
         chore: Coroutine[Any, Any, T],
         on_done: Callable[[asyncio.Task[T]], None] | None = None,
-    ) -> asyncio.Task[T]:
-        """Starts work that `close` waits for."""
-        task = self.reactor.start_chore(chore)
+    ) -> None:
+        """Starts work that `close` and the end of the program wait for."""
+        task = self.reactor.loop.create_task(chore)
         self._chores.add(task)
-        if on_done is not None:
-            task.add_done_callback(on_done)
-        task.add_done_callback(self._forget)
-        return task
+        self.reactor.chores.add(task)
+        task.add_done_callback(partial(self._finish, on_done))
 
-    def _forget(self, task: asyncio.Task[Any]) -> None:
-        self._requests.discard(task)
-        self._chores.discard(task)
-        self.settle()
+    def _finish(
+        self, on_done: Callable[[asyncio.Task[T]], None] | None, task: asyncio.Task[T]
+    ) -> None:
+        """Does all that follows a task, because each callback costs a handle of the loop."""
+        try:
+            # This comes first, because it may start a chore that `close` has to wait for.
+            if on_done is not None:
+                on_done(task)
+        finally:
+            self._requests.discard(task)
+            self._chores.discard(task)
+            self.reactor.chores.discard(task)
+            self.settle()
 
     async def _stop(self) -> None:
         self.keeper.stop_timer()

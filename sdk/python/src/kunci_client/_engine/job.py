@@ -167,9 +167,7 @@ class ReleaseJob(Job[None]):
 
     def _start(self) -> None:
         self._error = self._lost()
-        if release := self._engine.give_back(self._lease, self._close_for):
-            release.add_done_callback(self._finish)
-        else:
+        if not self._engine.give_back(self._lease, self._close_for, self._finish):
             self._wake()
 
     def _finish(self, release: asyncio.Task[KunciError | None]) -> None:

@@ -1,6 +1,7 @@
 """The links of one client, and the choice among them for each try."""
 
 import asyncio
+import math
 from collections.abc import Callable
 
 from .. import _wire as wire
@@ -58,14 +59,17 @@ class Links:
 
     def pick(self, tried: list[Link]) -> Link | None:
         """Returns the best untried link: the leader's, working ones in turn, a broken one last."""
-        ranked: dict[tuple[Health, bool], list[Link]] = {}
+        best: list[Link] = []
+        best_rank = math.inf
         for link in self.all():
             if link not in tried:
-                rank = (link.health(), link.address != self.view.leader)
-                ranked.setdefault(rank, []).append(link)
-        if not ranked:
+                rank = 2 * link.health() + (link.address != self.view.leader)
+                if rank < best_rank:
+                    best, best_rank = [link], rank
+                elif rank == best_rank:
+                    best.append(link)
+        if not best:
             return None
-        best = ranked[min(ranked)]
         self._turn += 1
         return best[self._turn % len(best)]
 

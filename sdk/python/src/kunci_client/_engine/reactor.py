@@ -13,10 +13,10 @@ import sys
 import time
 import traceback
 from collections import deque
-from collections.abc import Callable, Coroutine
+from collections.abc import Callable
 from contextlib import AbstractContextManager, suppress
 from functools import partial
-from typing import Any, ClassVar, TypeAlias, TypeVar
+from typing import Any, ClassVar, TypeAlias
 from weakref import WeakSet
 
 from .._log import warn
@@ -29,7 +29,6 @@ from .._threads import (
     unpatched_socket,
 )
 
-T = TypeVar("T")
 _Events: TypeAlias = list[tuple[selectors.SelectorKey, int]]
 
 # How long an ending program waits for releases and cancellations that have begun.
@@ -92,10 +91,13 @@ class Reactor:
         self.is_stopped = False
         self._pid: int | None = os.getpid()
         self._users: set[object] = set()
-        self._chores: set[asyncio.Task[Any]] = set()
+        # The releases and cancellations of all engines, which the end of the program waits for.
+        self.chores: set[asyncio.Task[Any]] = set()
         self._inbox: deque[Callable[[], object]] = deque()
         self._outbox: dict[asyncio.AbstractEventLoop, list[asyncio.Future[None]]] = {}
-        self._is_waiting = False
+        # An object for the wait that is under way, and that of the last wait that `post` has ended.
+        self._wait: object = None
+        self._ended_wait: object = None
         self._polled_at = 0.0
         self._selector = _Selector(self._select)
         self.loop = asyncio.SelectorEventLoop(self._selector)
@@ -142,27 +144,21 @@ class Reactor:
         if self.is_stopped or sys.is_finalizing() or self.is_inherited():
             return False
         self._inbox.append(order)
-        if self._is_waiting:
+        if (wait := self._wait) is not None and wait is not self._ended_wait:
             call_on(self.loop, _nothing)
+            self._ended_wait = wait
         return not self.is_stopped
 
     def wake(self, future: asyncio.Future[None]) -> None:
         """Resolves a future of a caller's loop. One system call serves all futures of a turn."""
         self._outbox.setdefault(future.get_loop(), []).append(future)
 
-    def start_chore(self, chore: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
-        """Starts a release or a cancellation, which the end of the program waits for."""
-        task = self.loop.create_task(chore)
-        self._chores.add(task)
-        task.add_done_callback(self._chores.discard)
-        return task
-
     def finish_chores(self) -> None:
         """Waits for the chores, also those of orders that were just posted. Any other thread."""
 
         async def finish() -> None:
-            if self._chores:
-                await asyncio.wait(self._chores)
+            if self.chores:
+                await asyncio.wait(self.chores)
 
         def begin() -> None:
             if self.is_stopped:
@@ -197,14 +193,14 @@ class Reactor:
         if timeout == 0 and time.monotonic() - self._polled_at < _POLL_EVERY:
             return []
         self._wake_callers()
-        # `post` appends and then reads the flag; this sets the flag and then reads the inbox. So
-        # one of the two sees the other.
-        self._is_waiting = timeout != 0
+        # `post` appends and then reads `_wait`; this sets `_wait` and then reads the inbox. So one
+        # of the two sees the other.
+        self._wait = None if timeout == 0 else object()
         self._running.release()
         try:
             events = select(0 if self._inbox else timeout)
         finally:
-            self._is_waiting = False
+            self._wait = None
             self._running.acquire()
         self._polled_at = time.monotonic()
         self._take_orders()
