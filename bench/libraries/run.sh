@@ -27,7 +27,7 @@ prepare_go() {
     mv "$module@v0.1.0" kunci-client
     go mod edit -replace "$module=./kunci-client"
     go build -buildvcs=false -o driver .
-    go build -buildvcs=false -o etcd go.etcd.io/etcd/server/v3
+    [[ -n ${ETCD_BIN:-} ]] || go build -buildvcs=false -o etcd go.etcd.io/etcd/server/v3
 }
 
 prepare_java() {

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	etcd "go.etcd.io/etcd/client/v3"
@@ -18,49 +19,57 @@ import (
 
 const ttlSeconds = 30
 
-// A cycle acquires a resource and releases it.
-type cycle func(resource string)
+// A load runs one caller for each resource until the end, and returns the number of cycles.
+type load func(resources []string, end time.Time) int64
 
-var libraries = map[string]func(context.Context, []string) cycle{"kunci": onKunci, "concurrency": onEtcd}
+var libraries = map[string]func(endpoints []string) load{"raw": onRaw, "kunci": onKunci, "concurrency": onEtcd}
 
-func onKunci(ctx context.Context, endpoints []string) cycle {
+func onKunci(endpoints []string) load {
+	ctx := context.Background()
 	client, err := kunci.Connect(ctx, kunci.Config{Endpoints: endpoints})
 	check(err)
-	return func(resource string) {
+	return onGoroutines(func(resource string) {
 		lock, err := client.Acquire(ctx, resource, kunci.TTL(ttlSeconds*time.Second))
 		check(err)
 		check(lock.Release())
-	}
+	})
 }
 
 // onEtcd makes one session for all locks, so that no cycle has to ask for a lease.
-func onEtcd(ctx context.Context, endpoints []string) cycle {
+func onEtcd(endpoints []string) load {
+	ctx := context.Background()
 	client, err := etcd.New(etcd.Config{Endpoints: endpoints})
 	check(err)
 	session, err := concurrency.NewSession(client, concurrency.WithTTL(ttlSeconds))
 	check(err)
-	return func(resource string) {
+	return onGoroutines(func(resource string) {
 		lock := concurrency.NewMutex(session, resource)
 		check(lock.Lock(ctx))
 		check(lock.Unlock(ctx))
+	})
+}
+
+func onGoroutines(cycle func(resource string)) load {
+	return func(resources []string, end time.Time) int64 {
+		var cycles atomic.Int64
+		var group sync.WaitGroup
+		for _, resource := range resources {
+			group.Go(func() {
+				for time.Until(end) > 0 {
+					cycle(resource)
+					cycles.Add(1)
+				}
+			})
+		}
+		group.Wait()
+		return cycles.Load()
 	}
 }
 
-func cyclesPerSecond(once cycle, callers int, length time.Duration) float64 {
-	var cycles atomic.Int64
-	var group sync.WaitGroup
-	start := time.Now()
-	for caller := range callers {
-		resource := fmt.Sprintf("bench/%d", caller)
-		group.Go(func() {
-			for time.Since(start) < length {
-				once(resource)
-				cycles.Add(1)
-			}
-		})
-	}
-	group.Wait()
-	return float64(cycles.Load()) / time.Since(start).Seconds()
+func processorTime() time.Duration {
+	var usage syscall.Rusage
+	check(syscall.Getrusage(syscall.RUSAGE_SELF, &usage))
+	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
 }
 
 func check(err error) {
@@ -70,11 +79,17 @@ func check(err error) {
 }
 
 func main() {
-	once := libraries[os.Args[1]](context.Background(), strings.Split(os.Args[2], ","))
+	run := libraries[os.Args[1]](strings.Split(os.Args[2], ","))
 	for _, phase := range os.Args[3:] {
 		var callers, milliseconds int
 		_, err := fmt.Sscanf(phase, "%d:%d", &callers, &milliseconds)
 		check(err)
-		fmt.Println(cyclesPerSecond(once, callers, time.Duration(milliseconds)*time.Millisecond))
+		resources := make([]string, callers)
+		for caller := range resources {
+			resources[caller] = fmt.Sprintf("bench/%d", caller)
+		}
+		start, used := time.Now(), processorTime()
+		cycles := run(resources, start.Add(time.Duration(milliseconds)*time.Millisecond))
+		fmt.Println(cycles, time.Since(start).Seconds(), (processorTime() - used).Seconds())
 	}
 }

@@ -1,11 +1,15 @@
+import com.sun.management.OperatingSystemMXBean;
+import java.lang.management.ManagementFactory;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.concurrent.Callable;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
-import java.util.concurrent.Future;
+import java.util.function.Supplier;
 import kunci.client.Client;
+import kunci.client.HeldLock;
 import kunci.client.shedlock.KunciLockProvider;
 import net.javacrumbs.shedlock.core.ClockProvider;
 import net.javacrumbs.shedlock.core.LockConfiguration;
@@ -22,20 +26,27 @@ import org.springframework.data.redis.connection.lettuce.LettuceConnectionFactor
 public final class Driver {
   private static final Duration TTL = Duration.ofSeconds(30);
   private static final ExecutorService THREADS = Executors.newCachedThreadPool();
+  private static final OperatingSystemMXBean SYSTEM =
+      ManagementFactory.getPlatformMXBean(OperatingSystemMXBean.class);
 
   /** Acquires a resource and releases it. */
   private interface Cycle {
     void run(String resource) throws Exception;
   }
 
+  /** Runs cycles on a resource until a time of {@code System.nanoTime}, and counts them. */
+  private interface Caller {
+    CompletableFuture<Long> start(String resource, long end);
+  }
+
   /** Ends by {@code System.exit}, since the threads of some libraries keep a process alive. */
   public static void main(String[] arguments) {
     try {
-      Cycle cycle = connect(arguments[0], arguments[1]);
+      Caller caller = connect(arguments[0], arguments[1]);
       for (String phase : List.of(arguments).subList(2, arguments.length)) {
         String[] parts = phase.split(":");
         Duration length = Duration.ofMillis(Long.parseLong(parts[1]));
-        System.out.println(cyclesPerSecond(cycle, Integer.parseInt(parts[0]), length));
+        System.out.println(measure(caller, Integer.parseInt(parts[0]), length));
       }
       System.exit(0);
     } catch (Throwable failure) {
@@ -44,19 +55,49 @@ public final class Driver {
     }
   }
 
-  private static Cycle connect(String library, String endpoints) throws Exception {
+  private static Caller connect(String library, String endpoints) throws Exception {
     return switch (library) {
-      case "kunci" -> onKunci(Client.connect(endpoints));
-      case "curator" -> onCurator(endpoints);
-      case "redisson" -> onRedisson(endpoints);
-      case "shedlock-kunci" -> onShedLock(new KunciLockProvider(Client.connect(endpoints), "", TTL));
-      case "shedlock-redis" -> onShedLock(redisProvider(endpoints));
+      case "kunci" -> onThread(onKunci(Client.connect(endpoints)));
+      case "kunci-futures" -> onKunciFutures(Client.connect(endpoints));
+      case "curator" -> onThread(onCurator(endpoints));
+      case "redisson" -> onThread(onRedisson(endpoints));
+      case "shedlock-kunci" ->
+          onThread(onShedLock(new KunciLockProvider(Client.connect(endpoints), "", TTL)));
+      case "shedlock-redis" -> onThread(onShedLock(redisProvider(endpoints)));
       default -> throw new IllegalArgumentException("found no library named " + library);
     };
   }
 
   private static Cycle onKunci(Client client) {
     return resource -> client.lock(resource).ttl(TTL).acquire().release();
+  }
+
+  private static Caller onKunciFutures(Client client) {
+    return (resource, end) -> {
+      var counted = new CompletableFuture<Long>();
+      goOn(() -> client.lock(resource).ttl(TTL).acquireAsync(), end, 0, counted);
+      return counted;
+    };
+  }
+
+  private static void goOn(
+      Supplier<CompletableFuture<HeldLock>> acquire,
+      long end,
+      long cycles,
+      CompletableFuture<Long> counted) {
+    acquire
+        .get()
+        .thenCompose(HeldLock::releaseAsync)
+        .whenComplete(
+            (none, error) -> {
+              if (error != null) {
+                counted.completeExceptionally(error);
+              } else if (System.nanoTime() - end < 0) {
+                goOn(acquire, end, cycles + 1, counted);
+              } else {
+                counted.complete(cycles + 1);
+              }
+            });
   }
 
   private static Cycle onCurator(String endpoint) throws InterruptedException {
@@ -103,27 +144,33 @@ public final class Driver {
             .unlock();
   }
 
-  private static double cyclesPerSecond(Cycle cycle, int callers, Duration length)
-      throws Exception {
-    long start = System.nanoTime();
-    List<Callable<Long>> tasks = new ArrayList<>();
-    for (int caller = 0; caller < callers; caller++) {
-      String resource = "bench/" + caller;
-      tasks.add(() -> count(cycle, resource, start + length.toNanos()));
-    }
-    long cycles = 0;
-    for (Future<Long> counted : THREADS.invokeAll(tasks)) {
-      cycles += counted.get();
-    }
-    return cycles * 1e9 / (System.nanoTime() - start);
+  private static Caller onThread(Cycle cycle) {
+    return (resource, end) ->
+        CompletableFuture.supplyAsync(() -> count(cycle, resource, end), THREADS);
   }
 
-  private static long count(Cycle cycle, String resource, long endNanos) throws Exception {
+  private static long count(Cycle cycle, String resource, long end) {
     long cycles = 0;
-    while (System.nanoTime() - endNanos < 0) {
-      cycle.run(resource);
-      cycles++;
+    try {
+      for (; System.nanoTime() - end < 0; cycles++) {
+        cycle.run(resource);
+      }
+    } catch (Exception e) {
+      throw new CompletionException(e);
     }
     return cycles;
+  }
+
+  /** Returns the cycles, the seconds that they took, and the processor's seconds. */
+  private static String measure(Caller caller, int callers, Duration length) {
+    long used = SYSTEM.getProcessCpuTime();
+    long start = System.nanoTime();
+    List<CompletableFuture<Long>> counts = new ArrayList<>();
+    for (int index = 0; index < callers; index++) {
+      counts.add(caller.start("bench/" + index, start + length.toNanos()));
+    }
+    long cycles = counts.stream().mapToLong(CompletableFuture::join).sum();
+    double seconds = (System.nanoTime() - start) / 1e9;
+    return cycles + " " + seconds + " " + (SYSTEM.getProcessCpuTime() - used) / 1e9;
   }
 }

@@ -11,6 +11,8 @@ import redis
 import redis.asyncio
 
 TTL_SECONDS = 30
+# redis-py needs a connection for each caller, and its default limit refuses 512.
+CONNECTIONS_MAX = 10_000
 
 
 def host_and_port(endpoint):
@@ -34,7 +36,7 @@ def on_kunci_asyncio(endpoints):
 
 
 def on_redis(endpoint):
-    client = redis.Redis(**host_and_port(endpoint))
+    client = redis.Redis(**host_and_port(endpoint), max_connections=CONNECTIONS_MAX)
 
     def cycle(resource):
         with client.lock(resource, timeout=TTL_SECONDS):
@@ -44,7 +46,7 @@ def on_redis(endpoint):
 
 
 def on_redis_asyncio(endpoint):
-    client = redis.asyncio.Redis(**host_and_port(endpoint))
+    client = redis.asyncio.Redis(**host_and_port(endpoint), max_connections=CONNECTIONS_MAX)
 
     async def cycle(resource):
         async with client.lock(resource, timeout=TTL_SECONDS):
@@ -103,13 +105,13 @@ def main(library, endpoints, *phases):
         for phase in phases:
             callers, milliseconds = map(int, phase.split(":"))
             resources = [f"bench/{caller}" for caller in range(callers)]
-            start = time.monotonic()
+            start, used = time.monotonic(), time.process_time()
             end = start + milliseconds / 1000
             if library.endswith("-asyncio"):
                 cycles = runner.run(count_on_tasks(cycle, resources, end))
             else:
                 cycles = count_on_threads(cycle, resources, end)
-            print(cycles / (time.monotonic() - start))
+            print(cycles, time.monotonic() - start, time.process_time() - used)
 
 
 if __name__ == "__main__":

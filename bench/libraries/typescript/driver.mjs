@@ -24,7 +24,9 @@ const libraries = {
   },
 };
 
-async function cyclesPerSecond(library, callers, milliseconds) {
+/** Returns the cycles, the seconds that they took, and the processor's seconds. */
+async function measure(library, callers, milliseconds) {
+  const used = process.cpuUsage();
   const start = performance.now();
   let cycles = 0;
   async function caller(resource) {
@@ -35,12 +37,13 @@ async function cyclesPerSecond(library, callers, milliseconds) {
     }
   }
   await Promise.all(Array.from({ length: callers }, (_, index) => caller(`bench/${index}`)));
-  return (cycles * 1000) / (performance.now() - start);
+  const { user, system } = process.cpuUsage(used);
+  return [cycles, (performance.now() - start) / 1e3, (user + system) / 1e6];
 }
 
 const [name, endpoints, ...phases] = process.argv.slice(2);
 const library = await libraries[name](endpoints.split(","));
 for (const phase of phases) {
-  console.log(String(await cyclesPerSecond(library, ...phase.split(":").map(Number))));
+  console.log((await measure(library, ...phase.split(":").map(Number))).join(" "));
 }
 await library.close();
