@@ -96,7 +96,9 @@ async fn carry(mut socket: TcpStream, mut queue: mpsc::UnboundedReceiver<Request
         tokio::select! {
             count = queue.recv_many(&mut ready, 4_096) => {
                 ensure!(count > 0, "all callers have ended");
-                for (line, reply) in ready.drain(..) {
+                // Answers wake many callers at once, and their next requests go out in one write.
+                tokio::task::yield_now().await;
+                for (line, reply) in ready.drain(..).chain(std::iter::from_fn(|| queue.try_recv().ok())) {
                     tag += 1;
                     writeln!(output, "{line} #{tag}")?;
                     waiting.insert(tag, reply);
