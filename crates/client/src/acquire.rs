@@ -24,6 +24,7 @@ use kunci_api::native::WaitFor;
 use kunci_process::Moment;
 use kunci_process::{sleep, timeout};
 use kunci_types::{LockDelay, LockSet, Metadata, Owner, RequestId, Ttl};
+use std::pin::pin;
 use std::time::Duration;
 use tokio::sync::SemaphorePermit;
 
@@ -90,13 +91,13 @@ impl Drop for Open<'_> {
 /// A grant, and the request that it belongs to.
 struct GrantedRequest<'a> {
     open: Open<'a>,
-    grant: GrantBody,
+    grant: Box<GrantBody>,
     sent_at: Moment,
 }
 
 /// Acquires a lock. If this is dropped, the request is cancelled, and a grant that came first is released.
 pub(crate) fn acquire<'a>(core: &'a Core, wanted: &'a LockSpec) -> BoxFuture<'a, Result<HeldLock, Error>> {
-    let acquiring = async {
+    let acquiring = move || async move {
         let mut asking = AcquireLoop::new(core, wanted);
         if wanted.request_id.is_some() {
             asking.unclaimed = UnclaimedGrant::Leave;
@@ -120,24 +121,26 @@ pub(crate) fn acquire<'a>(core: &'a Core, wanted: &'a LockSpec) -> BoxFuture<'a,
 /// does. A request with an unknown outcome isn't cancelled: the error has its id, and a repeated request with that id
 /// finds out the outcome.
 pub(crate) async fn grant(core: &Core, wanted: &LockSpec) -> Result<GrantBody, Error> {
-    let acquiring = async {
+    let acquiring = || async {
         let asking = AcquireLoop::new(core, wanted);
         let ttl = asking.ttl.filter(|_| wanted.has_ttl);
         let mut asking = AcquireLoop { leaves_unknown: true, ttl, ..asking };
         let GrantedRequest { open, grant, .. } = asking.next().await?;
         open.close();
-        Ok(grant)
+        Ok(*grant)
     };
     until_closed(core, acquiring).await
 }
 
-/// Runs an acquire, unless the client is closed first.
-pub(crate) async fn until_closed<T>(
+/// Runs an acquire, unless the client is closed first. It takes a function, because a future that is passed by value is
+/// copied, and takes its space a second time.
+pub(crate) async fn until_closed<T, F: Future<Output = Result<T, Error>>>(
     core: &Core,
-    acquiring: impl Future<Output = Result<T, Error>>,
+    acquire: impl FnOnce() -> F,
 ) -> Result<T, Error> {
     let _under_way = core.acquiring.token();
-    // A dropped acquire is cancelled, as if the caller had dropped it.
+    // A dropped acquire is cancelled, as if the caller had dropped it. It is dropped while it still counts as under way.
+    let acquiring = pin!(acquire());
     let acquired = core.closed.run_until_cancelled(acquiring).await;
     acquired.unwrap_or_else(|| Err(Error::closed(Certainty::Unknown)))
 }

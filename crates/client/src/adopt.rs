@@ -59,7 +59,7 @@ impl Client {
             proof: Proof::LeaseId(lease_id),
             ttl: Some(Ttl::from_ms(as_ms(ttl))),
         });
-        let (decision, sent_at) = until_closed(core, decide::decided(core, &request)).await?;
+        let (decision, sent_at) = until_closed(core, || decide::decided(core, &request)).await?;
         let time = renew::lease_time(&decision.expect(Decision::renewed)?, sent_at);
         let lease = GrantedLease { locks, lease_id, grant_token, epoch: token };
         HeldLock::keep(core, core.owner.clone(), lease, timing, time)

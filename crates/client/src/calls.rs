@@ -157,7 +157,7 @@ impl Calls {
     pub async fn cancel(&self, resource: ResourceName, cancelled: Cancelled) -> Result<CancelAnswer, Error> {
         let answer = |decision| match decision {
             Decision::Cancelled(body) => Some(CancelAnswer::Cancelled(body)),
-            Decision::Granted(grant) => Some(CancelAnswer::Granted(grant)),
+            Decision::Granted(grant) => Some(CancelAnswer::Granted(*grant)),
             _ => None,
         };
         self.ask(&Request::Cancel { resource, cancelled }, answer).await

@@ -110,7 +110,7 @@ impl Client {
 
     /// Prepares a request for a lock on `resource`: 1 to 256 bytes of UTF-8 in NFC.
     pub fn lock(&self, resource: impl AsRef<str>) -> LockRequest {
-        LockRequest::new(self, AskedNames::One(resource.as_ref().to_owned()))
+        LockRequest::new(self, AskedNames::One(ResourceName::parse(resource.as_ref())))
     }
 
     /// Prepares one request for exclusive locks on 1 to 16 different resources, in any order. They are granted, renewed,

@@ -13,7 +13,7 @@ use serde::de::DeserializeOwned;
 #[derive(Clone, Debug)]
 pub(crate) enum Decision {
     /// The resource is the caller's.
-    Granted(GrantBody),
+    Granted(Box<GrantBody>),
     /// The lease has its full time again.
     Renewed(RenewBody),
     /// The holder released the lease.
@@ -41,7 +41,7 @@ impl From<native::Outcome> for Answered {
     fn from(outcome: native::Outcome) -> Self {
         use native::Outcome;
         Self::Decided(match outcome {
-            Outcome::Granted(body) => Decision::Granted(body),
+            Outcome::Granted(body) => Decision::Granted(Box::new(body)),
             Outcome::Released(body) => Decision::Released(body),
             Outcome::Renewed(body) => Decision::Renewed(body),
             Outcome::Cancelled { body, .. } => Decision::Cancelled(body),
@@ -73,14 +73,14 @@ impl Decision {
             Request::Status { .. } => Self::Status(json(&body)?),
             Request::Cancel { .. } => match json(&body)? {
                 CancelAnswer::Cancelled(body) => Self::Cancelled(body),
-                CancelAnswer::Granted(grant) => Self::Granted(grant),
+                CancelAnswer::Granted(grant) => Self::Granted(Box::new(grant)),
             },
             Request::Call(_) => Self::Body(body),
         }))
     }
 
     pub(crate) fn granted(self) -> Option<GrantBody> {
-        if let Self::Granted(body) = self { Some(body) } else { None }
+        if let Self::Granted(body) = self { Some(*body) } else { None }
     }
 
     pub(crate) fn renewed(self) -> Option<RenewBody> {

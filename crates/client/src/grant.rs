@@ -27,8 +27,36 @@ impl GrantedLease {
         })
     }
 
+    /// A number from 0 to 1,000 that spreads renewals over time. No two leases of a cluster have the same token, and
+    /// Fibonacci hashing puts neighbouring tokens far apart.
+    pub(crate) fn jitter(&self) -> u32 {
+        let fraction = self.grant_token.get().wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 32;
+        u32::try_from((fraction * 1_001) >> 32).unwrap_or_default()
+    }
+
     /// How requests name the lease. Any of its resources stands for all of them.
     pub(crate) fn names(&self) -> LeaseNames {
         LeaseNames { resource: self.locks.first().clone(), lease_id: self.lease_id }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use kunci_types::{LockMode, ResourceName};
+
+    #[test]
+    fn leases_that_are_granted_together_are_renewed_apart() {
+        for step in [1, 2, 3, 10, 1_001] {
+            let mut tenths = [0; 10];
+            for number in 1..=1_000 {
+                let token = FencingToken::presented(number * step).unwrap();
+                let locks = LockSet::one(ResourceName::parse("r").unwrap(), LockMode::Shared);
+                let (lease_id, epoch) = (LeaseId::from_bytes([0; 16]), FencingToken::presented(1).unwrap());
+                let lease = GrantedLease { locks, lease_id, grant_token: token, epoch };
+                tenths[lease.jitter() as usize * 10 / 1_001] += 1;
+            }
+            assert!(tenths.iter().all(|count| (80..=120).contains(count)), "{tenths:?} in steps of {step}");
+        }
     }
 }

@@ -6,10 +6,9 @@ use crate::client::Core;
 use crate::error::{Certainty, Error};
 use crate::grant::GrantedLease;
 use crate::keeper::{Keep, KeeperCommand, Orders};
-use crate::random;
 use crate::renewer::{Granted, Key, LeaseTime};
 use crate::shared::Shared;
-use crate::state::{LeaseFacts, Loss, State};
+use crate::state::{Loss, State};
 use crate::timing::Timing;
 use crate::transfer::{NextHolder, TransferOrder};
 use kunci_types::{CloseFor, FencingToken, LeaseId, Owner, ResourceName};
@@ -19,7 +18,7 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::task::Poll;
 use std::time::Duration;
-use tokio::sync::{oneshot, watch};
+use tokio::sync::oneshot;
 use tokio_util::sync::CancellationToken;
 
 /// A lock that is held, and renewed in the background until it is released or lost.
@@ -80,13 +79,13 @@ impl HeldLock {
         timing: Timing,
         time: LeaseTime,
     ) -> Result<Self, Error> {
-        let granted = Granted { timing, time, jitter: random::jitter() };
+        let granted = Granted { timing, time, jitter: lease.jitter() };
         let key = core.next_key();
         let shared = Arc::new(Shared::new(core.clock.clone(), granted.facts()));
         let keep =
             Keep { key, lease: lease.names(), token: lease.grant_token, granted, shared: shared.clone() };
         let orders = core.orders.clone();
-        orders.send(KeeperCommand::Keep(Box::new(keep))).map_err(|_| Error::closed(Certainty::Unknown))?;
+        orders.send(KeeperCommand::Keep(keep)).map_err(|_| Error::closed(Certainty::Unknown))?;
         Ok(Self { key, lease, owner, ttl: timing.ttl, shared, orders, is_given_back: false })
     }
 
@@ -130,7 +129,7 @@ impl HeldLock {
     /// How many requests waited at the last renewal, so that a holder can release early for them; 0 before the
     /// first one. Of several resources, the longest queue counts.
     pub fn queue_length(&self) -> u64 {
-        self.shared.queue_length()
+        self.shared.facts().queue_length
     }
 
     /// The state of the lock now.
@@ -162,22 +161,20 @@ impl HeldLock {
     /// Waits until the lock is lost, and returns the reason. It needs no answer from a server, because the lock's own
     /// deadline is enough.
     pub async fn lost(&self) -> Loss {
-        let mut changes = self.shared.changes();
-        let lost = changes.wait_for(|facts| facts.lost.is_some()).await.ok().and_then(|facts| facts.lost);
-        lost.unwrap_or(Loss::ClientGone)
+        self.shared.wait_for(|shared| shared.facts().lost).await
     }
 
     /// A token that is cancelled when the lock is lost, released or dropped.
     ///
     /// Cancelling the token doesn't change the lock.
     pub fn lost_token(&self) -> CancellationToken {
-        self.shared.over().child_token()
+        self.shared.over_token()
     }
 
     /// Whether the policy's total hold limit is near: renewals no longer extend the lease, and the lock will be lost
     /// after [`HeldLock::remaining`].
     pub fn is_final(&self) -> bool {
-        self.shared.is_final()
+        self.shared.facts().is_final
     }
 
     /// Waits until [`HeldLock::is_final`] is true, so that the work can end in good order.
@@ -185,14 +182,15 @@ impl HeldLock {
     /// # Errors
     /// The [`Loss`] if the lock is lost.
     pub async fn until_final(&self) -> Result<(), Loss> {
-        // The wait can't fail, because this lock keeps the sender.
-        let _ = self.shared.changes().wait_for(|facts| facts.is_final || facts.lost.is_some()).await;
+        self.shared
+            .wait_for(|shared| Some(shared.facts()).filter(|facts| facts.is_final || facts.lost.is_some()))
+            .await;
         self.shared.loss().map_or(Ok(()), Err)
     }
 
     /// Returns a stream of the lock's state changes, starting with the current state.
     pub fn states(&self) -> States {
-        States { shared: self.shared.clone(), changes: self.shared.changes(), last: None }
+        States { shared: self.shared.clone(), last: None }
     }
 
     /// Releases the lock and waits until a server has confirmed it, for 5 s at most, with a try every 200 ms. The lock
@@ -337,27 +335,23 @@ impl fmt::Debug for HeldLock {
 #[derive(Debug)]
 pub struct States {
     shared: Arc<Shared>,
-    changes: watch::Receiver<LeaseFacts>,
     last: Option<State>,
 }
 
 impl States {
     /// Returns the current state at the first call, and then each new state. `None` after [`State::Lost`] or a release.
     pub async fn next(&mut self) -> Option<State> {
-        loop {
-            let state = self.shared.state();
-            if self.last != Some(state) {
-                self.last = Some(state);
-                return Some(state);
+        let last = self.last;
+        let next = self.shared.wait_for(|shared| {
+            // A loss is published before the lock counts as over, so in this order the loss isn't missed.
+            let (is_over, state) = (shared.is_over(), shared.state());
+            if last != Some(state) {
+                Some(Some(state))
+            } else {
+                (is_over || state == State::Lost).then_some(None)
             }
-            if state == State::Lost {
-                return None;
-            }
-            tokio::select! {
-                biased;
-                changed = self.changes.changed() => if changed.is_err() { return None },
-                () = self.shared.over().cancelled() => return None,
-            }
-        }
+        });
+        self.last = Some(next.await?);
+        self.last
     }
 }

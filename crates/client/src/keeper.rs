@@ -13,11 +13,13 @@ use crate::shared::Shared;
 use crate::state::{Ending, LeaseEnded, LeaseFacts};
 use crate::timing::Timing;
 use crate::transfer::TransferOrder;
+use futures::FutureExt as _;
 use futures::future::BoxFuture;
 use futures::stream::{FuturesUnordered, StreamExt as _};
 use kunci_process::Moment;
 use kunci_types::{CloseFor, FencingToken, LeaseId, Owner, RequestId, ResourceName};
 use std::collections::{BTreeMap, VecDeque};
+use std::pin::pin;
 use std::sync::Arc;
 use tokio::sync::{mpsc, oneshot};
 use tokio_util::sync::CancellationToken;
@@ -29,11 +31,14 @@ const ENDS_HEARD_MAX: usize = 64;
 /// The most entries of `early_ends`. If such a report is dropped, the lease's next renewal reports the end.
 const EARLY_ENDS_MAX: usize = 256;
 
+/// The most commands that are handled before the keeper looks for due renewals again.
+const COMMANDS_AT_ONCE: usize = 64;
+
 /// A command for the keeper. It may come from any thread, or from a destructor.
 #[derive(Debug)]
 pub(crate) enum KeeperCommand {
     /// Renew a granted lease from now on.
-    Keep(Box<Keep>),
+    Keep(Keep),
     /// Release a lease, and stop renewing it.
     Release {
         key: Key,
@@ -101,8 +106,15 @@ struct ManagedLease {
     token: FencingToken,
     timing: Timing,
     shared: Arc<Shared>,
-    /// Cancelled when the lease is no longer kept, to stop the calls that are under way for it.
-    forgotten: CancellationToken,
+    /// Made for the first call about the lease. Most leases are released before they need one.
+    forgotten: Option<CancellationToken>,
+}
+
+impl ManagedLease {
+    /// A token that is cancelled when the lease is no longer kept, to stop the calls that are under way for it.
+    fn forgotten(&mut self) -> CancellationToken {
+        self.forgotten.get_or_insert_default().clone()
+    }
 }
 
 struct Keeper {
@@ -143,31 +155,45 @@ impl Keeper {
         let mut alarm = self.clock.alarm();
         let mut ended = self.links.ended();
         let mut is_wanted = true;
+        let mut commands = Vec::new();
         while is_wanted || !self.others.is_empty() {
-            let wake_at = self.renewer.wake_at();
-            tokio::select! {
-                biased;
-                () = alarm.ring_at(wake_at.unwrap_or_default()), if wake_at.is_some() => {}
-                Some(renewal) = self.renewals.next() => self.record(renewal, Renewer::record),
-                Some(renewal) = self.late.next() => self.record(renewal, Renewer::record_late),
-                Some(()) = self.others.next() => {}
-                Some(ended) = ended.recv() => self.ended(ended),
-                Some(ended) = self.ends.next() => if let Some((key, how)) = ended {
-                    self.ended_so(key, how);
-                },
-                // Commands are polled last, so that a flood of them doesn't delay renewals.
-                order = orders.recv(), if is_wanted => match order {
-                    Some(order) => self.handle(order),
-                    None => is_wanted = false,
-                },
+            // Setting the alarm is a system call, so it stays as it is until it rings or is needed sooner.
+            let set_for = self.renewer.wake_at();
+            let mut rings = pin!(alarm.ring_at(set_for.unwrap_or_default()));
+            let mut has_rung = false;
+            while (is_wanted || !self.others.is_empty()) && !has_rung && !self.is_due_before(set_for) {
+                tokio::select! {
+                    biased;
+                    () = &mut rings, if set_for.is_some() => has_rung = true,
+                    Some(renewal) = self.renewals.next() => self.record(renewal, Renewer::record),
+                    Some(renewal) = self.late.next() => self.record(renewal, Renewer::record_late),
+                    Some(()) = self.others.next() => {
+                        // One read of a connection usually ends many releases.
+                        while let Some(Some(())) = self.others.next().now_or_never() {}
+                    }
+                    Some(ended) = ended.recv() => self.ended(ended),
+                    Some(ended) = self.ends.next() => if let Some((key, how)) = ended {
+                        self.ended_so(key, how);
+                    },
+                    // Commands are polled last, so that a flood of them doesn't delay renewals.
+                    count = orders.recv_many(&mut commands, COMMANDS_AT_ONCE), if is_wanted => {
+                        is_wanted = count > 0;
+                        commands.drain(..).for_each(|command| self.handle(command));
+                    }
+                }
+                self.look();
             }
-            self.look();
         }
+    }
+
+    /// Whether an alarm that is set for this time, or isn't set, would ring too late.
+    fn is_due_before(&self, set_for: Option<Moment>) -> bool {
+        self.renewer.wake_at().is_some_and(|at| set_for.is_none_or(|set_for| at < set_for))
     }
 
     fn handle(&mut self, order: KeeperCommand) {
         match order {
-            KeeperCommand::Keep(keep) => self.keep(*keep),
+            KeeperCommand::Keep(keep) => self.keep(keep),
             KeeperCommand::Forget { key } => self.forget(key),
             KeeperCommand::Release { key, lease, close, reply } => {
                 self.forget(key);
@@ -200,16 +226,15 @@ impl Keeper {
 
     fn keep(&mut self, keep: Keep) {
         let Keep { key, lease, token, granted, shared } = keep;
-        shared.publish(self.renewer.keep(key, &granted));
-        let forgotten = CancellationToken::new();
+        self.renewer.keep(key, &granted);
+        let mut kept = ManagedLease { lease, token, timing: granted.timing, shared, forgotten: None };
         if self.links.are_http() && self.ends.len() < ENDS_HEARD_MAX {
-            let (links, lease, forgotten) = (self.links.clone(), lease.clone(), forgotten.clone());
+            let (links, lease, forgotten) = (self.links.clone(), kept.lease.clone(), kept.forgotten());
             self.ends.push(Box::pin(async move {
                 let how = forgotten.run_until_cancelled(renew::ended(&links, &lease)).await?;
                 Some((key, how))
             }));
         }
-        let kept = ManagedLease { lease, token, timing: granted.timing, shared, forgotten };
         self.kept.insert(key, kept);
         // A report from before the request is about another lease: a rebuilt cluster may use a token again.
         let is_it =
@@ -221,8 +246,8 @@ impl Keeper {
 
     fn forget(&mut self, key: Key) {
         self.renewer.forget(key);
-        if let Some(kept) = self.kept.remove(&key) {
-            kept.forgotten.cancel();
+        if let Some(forgotten) = self.kept.remove(&key).and_then(|kept| kept.forgotten) {
+            forgotten.cancel();
         }
     }
 
@@ -239,10 +264,10 @@ impl Keeper {
         );
         for key in due.renew {
             debug_assert!(self.kept.contains_key(&key), "lease {key} is due, and its names are unknown");
-            let Some(kept) = self.kept.get(&key) else { continue };
+            let Some(kept) = self.kept.get_mut(&key) else { continue };
             let links = self.links.clone();
             let (lease, within) = (kept.lease.clone(), kept.timing.answer_within);
-            let forgotten = kept.forgotten.clone();
+            let forgotten = kept.forgotten();
             self.renewals.push(Box::pin(async move {
                 let mut round = Round::default();
                 let renewal = renew::try_once(&links, &lease, within, &mut round);
@@ -267,8 +292,8 @@ impl Keeper {
         if let Some(facts) = record(&mut self.renewer, key, renewal, self.clock.now()) {
             self.publish(key, facts);
         }
-        let Some(kept) = self.kept.get(&key).filter(|_| round.awaits_more()) else { return };
-        let forgotten = kept.forgotten.clone();
+        let Some(kept) = self.kept.get_mut(&key).filter(|_| round.awaits_more()) else { return };
+        let forgotten = kept.forgotten();
         self.late.push(Box::pin(async move {
             let renewal = forgotten.run_until_cancelled(renew::late(&mut round)).await??;
             Some((key, renewal, round))
@@ -297,9 +322,7 @@ impl Keeper {
         kept.shared.publish(facts);
         if let Some(loss) = facts.lost {
             tracing::warn!(resource = %kept.lease.resource, %loss, "a lock was lost");
-            if let Some(kept) = self.kept.remove(&key) {
-                kept.forgotten.cancel();
-            }
+            self.forget(key);
         } else if facts.is_final {
             tracing::warn!(resource = %kept.lease.resource, "a lock is near the limit on holding it");
         }

@@ -9,6 +9,7 @@ mod conversation;
 mod line;
 mod link;
 mod over_http;
+mod round;
 
 use crate::clock::LeaseClock;
 use crate::connector::NodeConnector;
@@ -22,15 +23,17 @@ use cluster_view::ClusterView;
 use futures::future::BoxFuture;
 use futures::stream::{FuturesUnordered, StreamExt as _};
 use kunci_process::Moment;
-use link::{Late, Link, LinkOutcome};
+use link::{Link, LinkOutcome};
+use round::{Timed, late_decision, next_late};
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Once, PoisonError, RwLock};
+use std::sync::{Arc, Once, PoisonError, RwLock, RwLockReadGuard};
 use std::time::Duration;
 use tokio::sync::mpsc;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
 pub(crate) use crate::call_error::CallError;
+pub(crate) use round::Round;
 
 /// The most redirects that one request follows before it pauses.
 const REDIRECTS_MAX: usize = 3;
@@ -71,65 +74,6 @@ impl Peers {
             Self::Http(servers) => servers.len(),
         }
     }
-}
-
-/// A decision, and when its request was sent.
-type Timed = (Decision, Moment);
-
-/// The attempts of one request, at most one on each connection, and the late answers that they may still get.
-#[derive(Debug, Default)]
-pub(crate) struct Round {
-    tried: Vec<LinkId>,
-    /// Slow tries that may still be answered.
-    late: FuturesUnordered<BoxFuture<'static, Option<Timed>>>,
-    /// A late error response, which counts if no later try has another answer.
-    refused: Option<Timed>,
-}
-
-impl Round {
-    /// Begins a new round, in which each connection may be tried once more.
-    pub(crate) fn begin_anew(&mut self) {
-        self.tried.clear();
-    }
-
-    /// Whether a try may still be answered.
-    pub(crate) fn awaits_more(&self) -> bool {
-        self.refused.is_some() || !self.late.is_empty()
-    }
-
-    /// The next late decision, including error responses; `None` when no more can come.
-    pub(crate) async fn late(&mut self) -> Option<Timed> {
-        if self.refused.is_some() {
-            return self.refused.take();
-        }
-        while let Some(late) = self.late.next().await {
-            if late.is_some() {
-                return late;
-            }
-        }
-        None
-    }
-}
-
-/// Waits for an answer that is late, from the node at `address`.
-async fn late_decision(
-    late: Late,
-    sent_at: Moment,
-    cluster_view: Arc<ClusterView>,
-    address: Arc<str>,
-) -> Option<Timed> {
-    let decision = match late.answer().await? {
-        Answered::Decided(decision) => decision,
-        Answered::Moved(leader) => {
-            cluster_view.leads(&leader);
-            return None;
-        }
-    };
-    if Passing::read(&decision).is_some() {
-        return None;
-    }
-    cluster_view.leads(&address);
-    Some((decision, sent_at))
 }
 
 /// The outcome of one try.
@@ -188,7 +132,7 @@ impl Links {
     /// # Errors
     /// When every connection failed, with the reason for each.
     pub(crate) async fn any_up(&self) -> Result<(), String> {
-        let links = self.0.all();
+        let links = self.0.all().clone();
         let settling = links.iter().map(|link| Box::pin(link.settled()));
         let mut settling: FuturesUnordered<_> = settling.collect();
         while let Some(health) = settling.next().await {
@@ -231,7 +175,7 @@ impl Links {
             tokio::select! {
                 biased;
                 ended = &mut trying => break ended,
-                Some(came) = late.next() => match came {
+                Some(came) = next_late(late) => match came {
                     // A late refusal is only a fallback: the current attempt may succeed, because the lock may be free by now.
                     Some((Decision::Refused(_), _)) => *refused = came,
                     Some((decision, sent_at)) => return AttemptOutcome::Decided(decision, sent_at),
@@ -239,7 +183,9 @@ impl Links {
                 },
             }
         };
-        late.extend(slow);
+        if let Some(slow) = slow {
+            late.get_or_insert_default().push(slow);
+        }
         match (tried, refused.take()) {
             (AttemptOutcome::Failed(_) | AttemptOutcome::NoneLeft, Some((decision, sent_at))) => {
                 AttemptOutcome::Decided(decision, sent_at)
@@ -259,8 +205,11 @@ impl Links {
         for redirects in 0..=REDIRECTS_MAX {
             tried.push(link.id);
             let sent_at = self.0.clock.now();
-            let answered = match link.call(request.clone(), within).await {
-                LinkOutcome::Answered(answered) => answered,
+            let leader = match link.call(request, within).await {
+                LinkOutcome::Answered(Answered::Decided(decision)) => {
+                    return (self.decided(&link, decision, sent_at), None);
+                }
+                LinkOutcome::Answered(Answered::Moved(leader)) => leader,
                 LinkOutcome::NotYet { why, late } => {
                     self.0.cluster_view.is_late(&link.address);
                     let (cluster_view, address) = (self.0.cluster_view.clone(), link.address.clone());
@@ -278,10 +227,6 @@ impl Links {
                     };
                     return (failed, None);
                 }
-            };
-            let leader = match answered {
-                Answered::Moved(leader) => leader,
-                Answered::Decided(decision) => return (self.decided(&link, decision, sent_at), None),
             };
             match self.0.follow(&leader, tried) {
                 Some(next) => link = next,
@@ -312,7 +257,7 @@ impl Links {
 
 impl LinksState {
     /// All connections. The first call starts them.
-    fn all(&self) -> Vec<Arc<Link>> {
+    fn all(&self) -> RwLockReadGuard<'_, Vec<Arc<Link>>> {
         self.started.call_once(|| {
             let mut links = self.links.write().unwrap_or_else(PoisonError::into_inner);
             match &self.peers {
@@ -332,7 +277,7 @@ impl LinksState {
                 }
             }
         });
-        self.links.read().unwrap_or_else(PoisonError::into_inner).clone()
+        self.links.read().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Adds a connection to a learned address, unless another task has added it.
@@ -359,25 +304,21 @@ impl LinksState {
     }
 
     fn pick(&self, tried: &[LinkId]) -> Option<Arc<Link>> {
-        let links = self.all();
         let leader = self.cluster_view.leader();
-        let candidates: Vec<Candidate> = links
-            .iter()
-            .map(|link| Candidate {
-                id: link.id,
-                health: link.health(),
-                leads: leader.as_ref() == Some(&link.address),
-            })
-            .collect();
-        let turn = self.turn.fetch_add(1, Ordering::Relaxed);
-        let id = choose(&candidates, tried, turn)?;
-        links.into_iter().find(|link| link.id == id)
+        let links = self.all();
+        let candidates = links.iter().map(|link| Candidate {
+            id: link.id,
+            health: link.health(),
+            leads: leader.as_ref() == Some(&link.address),
+        });
+        let id = choose(candidates, tried, self.turn.fetch_add(1, Ordering::Relaxed))?;
+        links.iter().find(|link| link.id == id).cloned()
     }
 
     /// The connection to the leader that a redirect named; `None` if this round has tried it.
     fn follow(&self, leader: &str, tried: &[LinkId]) -> Option<Arc<Link>> {
         self.cluster_view.leads(leader);
-        let links = self.all();
+        let links = self.all().clone();
         let there: Vec<&Arc<Link>> = links.iter().filter(|link| *link.address == *leader).collect();
         if there.is_empty() {
             // HTTP has no redirects.

@@ -5,7 +5,9 @@ use crate::client::{Client, Core};
 use crate::error::{Certainty, Error};
 use crate::held::HeldLock;
 use crate::timing::Timing;
-use kunci_types::{InvalidPermits, LockMode, LockSet, Metadata, Owner, Permits, RequestId, ResourceName};
+use kunci_types::{
+    InvalidPermits, InvalidText, LockMode, LockSet, Metadata, Owner, Permits, RequestId, ResourceName,
+};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -24,10 +26,11 @@ pub struct LockRequest {
     options: Options,
 }
 
-/// The resources of a request, as the program gave them.
+/// The resources of a request.
 #[derive(Clone, Debug)]
 pub(crate) enum AskedNames {
-    One(String),
+    /// An invalid name is reported by the acquire.
+    One(Result<ResourceName, InvalidText>),
     Several(Vec<String>),
 }
 
@@ -35,7 +38,7 @@ impl AskedNames {
     fn locks(&self, mode: LockMode) -> Result<LockSet, Error> {
         let parse = |name: &String| ResourceName::parse(name).map_err(Error::invalid);
         match self {
-            Self::One(name) => Ok(LockSet::one(parse(name)?, mode)),
+            Self::One(name) => Ok(LockSet::one(name.clone().map_err(Error::invalid)?, mode)),
             Self::Several(names) => {
                 LockSet::new(names.iter().map(parse).collect::<Result<_, _>>()?, mode).map_err(Error::invalid)
             }

@@ -1,10 +1,12 @@
-//! Draws request ids and jitter from the system. There is no generator with a state, which a fork would copy.
+//! Draws request ids from the system. There is no generator with a state, which a fork would copy.
 
 use crate::error::{Certainty, Error, ErrorKind, Retry};
+use kunci_api::with_lease_id_text;
 use kunci_process::fill_random;
-use kunci_types::RequestId;
+use kunci_types::{LeaseId, RequestId};
 
-/// 128 fresh bits: an id is never used for a second request.
+/// 128 fresh bits: an id is never used for a second request. They are written as a lease id is, in 22 characters, which a
+/// `RequestId` holds without an allocation.
 pub(crate) fn request_id() -> Result<RequestId, Error> {
     let no_bits = |why: String| {
         let detail = format!("draw a request id: {why}");
@@ -12,12 +14,6 @@ pub(crate) fn request_id() -> Result<RequestId, Error> {
     };
     let mut bits = [0_u8; 16];
     fill_random(&mut bits).map_err(|error| no_bits(error.to_string()))?;
-    let text = format!("{:032x}", u128::from_be_bytes(bits));
-    RequestId::parse(&text).map_err(|error| no_bits(error.to_string()))
-}
-
-/// A random number from 0 to 1,000, to spread renewals over time. Without random bits they aren't spread.
-pub(crate) fn jitter() -> u32 {
-    let mut bits = [0_u8; 4];
-    fill_random(&mut bits).map_or(0, |()| u32::from_le_bytes(bits) % 1_001)
+    with_lease_id_text(&LeaseId::from_bytes(bits), RequestId::parse)
+        .map_err(|error| no_bits(error.to_string()))
 }

@@ -8,10 +8,10 @@ use crate::patience::Patience;
 use crate::request::Request;
 use crate::state::Loss;
 use crate::wire::PAUSE;
-use futures::future::BoxFuture;
 use kunci_api::{Cancelled, Proof, parse_lease_id};
 use kunci_process::{sleep, timeout};
 use kunci_types::CloseFor;
+use std::pin::pin;
 use std::time::Duration;
 
 /// How long a release, a transfer or a cancellation is repeated.
@@ -77,10 +77,10 @@ pub(crate) async fn take_back(links: &Links, request: &OpenRequest) {
 }
 
 /// Repeats a request every 200 ms until a server decides it, for 5 s at most.
-pub(crate) fn insist<'a>(links: &'a Links, request: &'a Request) -> BoxFuture<'a, Result<Decision, Error>> {
-    Box::pin(async move {
-        let mut patience = Patience::new(BUDGET);
-        let tries = async {
+pub(crate) async fn insist(links: &Links, request: &Request) -> Result<Decision, Error> {
+    let mut patience = Patience::new(BUDGET);
+    let decided = {
+        let tries = pin!(async {
             let mut round = Round::default();
             loop {
                 match links.attempt(request, Some(ANSWER_WITHIN), &mut round).await {
@@ -95,8 +95,8 @@ pub(crate) fn insist<'a>(links: &'a Links, request: &'a Request) -> BoxFuture<'a
                 round.begin_anew();
                 sleep(PAUSE).await;
             }
-        };
-        let decided = timeout(BUDGET, tries).await;
-        decided.map_err(|_| patience.over())
-    })
+        });
+        timeout(BUDGET, tries).await
+    };
+    decided.map_err(|_| patience.over())
 }

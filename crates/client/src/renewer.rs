@@ -35,7 +35,7 @@ pub(crate) struct LeaseTime {
 pub(crate) struct Granted {
     pub(crate) timing: Timing,
     pub(crate) time: LeaseTime,
-    /// A random number from 0 to 1,000, so that leases that began together aren't renewed together.
+    /// A number from 0 to 1,000, so that leases that began together aren't renewed together.
     pub(crate) jitter: u32,
 }
 

@@ -2,62 +2,149 @@
 
 use crate::clock::LeaseClock;
 use crate::state::{LeaseFacts, Loss, State};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
-use tokio::sync::watch;
+use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 
 /// The state of a lease that the renewing task published last. Each read also checks the clock, for deadlines that have passed.
 #[derive(Debug)]
 pub(crate) struct Shared {
     clock: LeaseClock,
-    facts: watch::Sender<LeaseFacts>,
-    /// Cancelled when the lock isn't held any more.
-    over: CancellationToken,
+    published: Mutex<Published>,
+    changed: Notify,
+}
+
+#[derive(Debug)]
+struct Published {
+    facts: LeaseFacts,
+    /// Whether the lock isn't held any more.
+    is_over: bool,
+    /// Cancelled when the lock isn't held any more. It is made when it is first asked for, because most holders never ask.
+    over: Option<CancellationToken>,
 }
 
 impl Shared {
     pub(crate) fn new(clock: LeaseClock, facts: LeaseFacts) -> Self {
-        Self { clock, facts: watch::Sender::new(facts), over: CancellationToken::new() }
+        let published = Mutex::new(Published { facts, is_over: false, over: None });
+        Self { clock, published, changed: Notify::new() }
+    }
+
+    fn published(&self) -> MutexGuard<'_, Published> {
+        self.published.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     pub(crate) fn publish(&self, facts: LeaseFacts) {
-        let before = self.facts.send_replace(facts);
+        let before = std::mem::replace(&mut self.published().facts, facts);
         debug_assert!(before.lost.is_none(), "a loss is final, and reported once");
-        if facts.lost.is_some() {
-            self.over.cancel();
+        if facts.lost.is_some() { self.end() } else { self.changed.notify_waiters() }
+    }
+
+    /// Marks the lock as released or lost.
+    pub(crate) fn end(&self) {
+        let mut published = self.published();
+        published.is_over = true;
+        let over = published.over.take();
+        drop(published);
+        self.changed.notify_waiters();
+        if let Some(over) = over {
+            over.cancel();
         }
     }
 
-    /// Marks the lock as released.
-    pub(crate) fn end(&self) {
-        self.over.cancel();
+    pub(crate) fn is_over(&self) -> bool {
+        self.published().is_over
     }
 
-    pub(crate) fn over(&self) -> &CancellationToken {
-        &self.over
+    /// A token that is cancelled when the lock isn't held any more. Cancelling it changes nothing else.
+    pub(crate) fn over_token(&self) -> CancellationToken {
+        let mut published = self.published();
+        let token = published.over.get_or_insert_default().child_token();
+        if published.is_over {
+            token.cancel();
+        }
+        token
+    }
+
+    pub(crate) fn facts(&self) -> LeaseFacts {
+        self.published().facts
     }
 
     pub(crate) fn state(&self) -> State {
-        self.facts.borrow().state_at(self.clock.now())
+        self.published().facts.state_at(self.clock.now())
     }
 
     pub(crate) fn loss(&self) -> Option<Loss> {
-        self.facts.borrow().loss_at(self.clock.now())
+        self.published().facts.loss_at(self.clock.now())
     }
 
     pub(crate) fn remaining(&self) -> Duration {
-        self.facts.borrow().remaining_at(self.clock.now())
+        self.published().facts.remaining_at(self.clock.now())
     }
 
-    pub(crate) fn is_final(&self) -> bool {
-        self.facts.borrow().is_final
+    /// Calls `find` now and after each change, until it returns a value.
+    pub(crate) async fn wait_for<T>(&self, find: impl Fn(&Self) -> Option<T>) -> T {
+        loop {
+            // This also notices a change that comes before its first poll.
+            let changed = self.changed.notified();
+            if let Some(found) = find(self) {
+                return found;
+            }
+            changed.await;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use futures::FutureExt as _;
+    use kunci_process::{BootClock, Moment};
+    use std::pin::pin;
+
+    const HELD: LeaseFacts = LeaseFacts {
+        deadline: Moment::at(Duration::MAX),
+        doubt_at: None,
+        failing: false,
+        is_final: false,
+        queue_length: 0,
+        lost: None,
+    };
+
+    fn held() -> Shared {
+        Shared::new(LeaseClock::Boot(BootClock::current()), HELD)
     }
 
-    pub(crate) fn queue_length(&self) -> u64 {
-        self.facts.borrow().queue_length
+    #[test]
+    fn a_token_is_cancelled_whether_it_was_taken_before_the_end_or_after_it() {
+        let lose = |shared: &Shared| shared.publish(LeaseFacts { lost: Some(Loss::Deadline), ..HELD });
+        for end in [Shared::end, lose] {
+            let shared = held();
+            shared.over_token().cancel();
+            let before = shared.over_token();
+            assert!(!before.is_cancelled());
+            end(&shared);
+            assert!(before.is_cancelled() && shared.over_token().is_cancelled());
+        }
     }
 
-    pub(crate) fn changes(&self) -> watch::Receiver<LeaseFacts> {
-        self.facts.subscribe()
+    #[test]
+    fn a_waiter_sees_a_release() {
+        let shared = held();
+        let mut over = pin!(shared.wait_for(|shared| shared.is_over().then_some(())));
+        assert_eq!(over.as_mut().now_or_never(), None);
+        shared.end();
+        assert_eq!(over.now_or_never(), Some(()));
+    }
+
+    #[test]
+    fn a_waiter_sees_a_change_that_comes_just_after_it_has_looked() {
+        let shared = held();
+        let waiting = shared.wait_for(|shared| {
+            let seen = shared.facts();
+            shared.publish(LeaseFacts { is_final: true, ..HELD });
+            seen.is_final.then_some(())
+        });
+        assert_eq!(waiting.now_or_never(), Some(()));
     }
 }

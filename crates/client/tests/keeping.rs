@@ -41,6 +41,20 @@ async fn a_lock_is_renewed_for_as_long_as_it_is_held() {
     assert_eq!(fake.holder("r"), None);
 }
 
+/// The keeper's alarm is set for the long lease when the short one begins, whether the long one is still held or not.
+#[tokio::test(start_paused = true)]
+async fn a_short_lease_is_renewed_in_time_after_a_long_one() {
+    for is_released in [false, true] {
+        let fake = Fake::three();
+        let client = fake.client().await;
+        let long = client.lock("long").ttl(s(600)).try_acquire().await.unwrap();
+        sleep(s(1)).await;
+        let _held = (!is_released).then_some(long);
+        let short = hold(&client, s(3)).await;
+        kept(&short, s(400)).await;
+    }
+}
+
 /// Drop-outs of half a TTL, an error response and a reset end nothing, and the next lock is renewed as well.
 #[tokio::test(start_paused = true)]
 async fn renewals_go_on_after_every_kind_of_hiccup_and_for_later_locks_too() {

@@ -25,19 +25,28 @@ pub(crate) struct Candidate {
 
 /// The best connection that wasn't tried yet: the leader's, then the working ones in turn, and a broken one only if
 /// there is no other.
-pub(crate) fn choose(candidates: &[Candidate], tried: &[LinkId], turn: usize) -> Option<LinkId> {
-    let untried: Vec<&Candidate> =
-        candidates.iter().filter(|candidate| !tried.contains(&candidate.id)).collect();
+pub(crate) fn choose(
+    candidates: impl Iterator<Item = Candidate> + Clone,
+    tried: &[LinkId],
+    turn: usize,
+) -> Option<LinkId> {
+    let untried = candidates.filter(|candidate| !tried.contains(&candidate.id));
     let rank = |candidate: &Candidate| (candidate.health, !candidate.leads);
-    let best = untried.iter().map(|candidate| rank(candidate)).min()?;
-    let equals: Vec<LinkId> =
-        untried.iter().filter(|candidate| rank(candidate) == best).map(|candidate| candidate.id).collect();
-    equals.get(turn % equals.len().max(1)).copied()
+    let best = untried.clone().min_by_key(rank)?;
+    let mut equals = untried.filter(|candidate| rank(candidate) == rank(&best));
+    // The health of a connection can change from one pass over the candidates to the next.
+    let place = turn % equals.clone().count().max(1);
+    Some(equals.nth(place).unwrap_or(best).id)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::cell::Cell;
+
+    fn choose(candidates: &[Candidate], tried: &[LinkId], turn: usize) -> Option<LinkId> {
+        super::choose(candidates.iter().copied(), tried, turn)
+    }
 
     fn links(healths: &[Health]) -> Vec<Candidate> {
         (0..).zip(healths).map(|(id, health)| Candidate { id, health: *health, leads: false }).collect()
@@ -56,6 +65,13 @@ mod tests {
         links[1].leads = true;
         assert_eq!((0..4).map(|turn| choose(&links, &[], turn)).collect::<Vec<_>>(), [Some(1); 4]);
         assert_ne!(choose(&links, &[1], 0), Some(1), "but not a second time");
+    }
+
+    #[test]
+    fn a_connection_that_breaks_during_the_choice_is_still_tried() {
+        let health = Cell::new(Health::Up);
+        let link = (0..1).map(|id| Candidate { id, health: health.replace(Health::Down), leads: false });
+        assert_eq!(super::choose(link, &[], 0), Some(0));
     }
 
     /// A broken connection isn't tried before every request.

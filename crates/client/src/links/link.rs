@@ -10,6 +10,7 @@ use crate::decision::Answered;
 use crate::http::{HttpServer, OpenConnects};
 use crate::request::Request;
 use kunci_process::{LOOKUP_WITHIN, sleep_until, timeout};
+use std::pin::pin;
 use std::sync::atomic::{AtomicU8, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -215,32 +216,31 @@ impl Link {
 
     /// Sends a request and waits for its answer, at most `within`. If this is dropped, a request that wasn't sent yet
     /// won't be sent.
-    pub(super) async fn call(&self, request: Request, within: Option<Duration>) -> LinkOutcome {
-        let sent_at = kunci_process::now();
+    pub(super) async fn call(&self, request: &Request, within: Option<Duration>) -> LinkOutcome {
         let (reply, mut answer) = oneshot::channel();
-        let answered = async {
-            if self.orders.send(LinkRequest { request, reply }).await.is_err() {
-                return LinkOutcome::Failed(CallError::NotSent("the client is closed".into()));
+        let (sent_at, within) = {
+            let mut answered = pin!(async {
+                let Ok(place) = self.orders.reserve().await else {
+                    return LinkOutcome::Failed(CallError::NotSent("the client is closed".into()));
+                };
+                place.send(LinkRequest { request: request.clone(), reply });
+                let outcome = (&mut answer).await;
+                outcome.unwrap_or_else(|_| {
+                    LinkOutcome::Failed(CallError::NoAnswer("the client is closed".into()))
+                })
+            });
+            let Some(within) = within else { return answered.await };
+            let sent_at = kunci_process::now();
+            if let Ok(outcome) = timeout(within, answered.as_mut()).await {
+                return outcome;
             }
-            let outcome = (&mut answer).await;
-            outcome
-                .unwrap_or_else(|_| LinkOutcome::Failed(CallError::NoAnswer("the client is closed".into())))
-        };
-        let Some(within) = within else { return answered.await };
-        let in_time = async {
-            let mut answered = std::pin::pin!(answered);
-            match timeout(within, answered.as_mut()).await {
-                Err(_)
-                    if self.connects.as_ref().is_some_and(|connects| connects.may_await_lookup(within)) =>
-                {
-                    timeout(LOOKUP_WITHIN, answered).await
-                }
-                ended => ended,
+            if self.connects.as_ref().is_some_and(|connects| connects.may_await_lookup(within))
+                && let Ok(outcome) = timeout(LOOKUP_WITHIN, answered).await
+            {
+                return outcome;
             }
+            (sent_at, within)
         };
-        if let Ok(outcome) = in_time.await {
-            return outcome;
-        }
         self.doubt(sent_at);
         let why = format!("no answer from {} within {within:?}", self.address).into();
         LinkOutcome::NotYet { why, late: Late(answer) }

@@ -126,7 +126,7 @@ mod tests {
         let renewed = Renewed { resource: ResourceName::parse("r").unwrap(), proof, ttl: None };
         let sent_at = kunci_process::now();
 
-        let response = link.call(Request::Renew(renewed), Some(Duration::from_secs(2))).await;
+        let response = link.call(&Request::Renew(renewed), Some(Duration::from_secs(2))).await;
         let LinkOutcome::NotYet { late, .. } = response else { panic!("{response:?}") };
         assert_eq!(link.health(), Health::Down);
 
