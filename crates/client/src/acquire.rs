@@ -11,7 +11,6 @@ use crate::grant::GrantedLease;
 use crate::held::HeldLock;
 use crate::keeper::{KeeperCommand, LeaseNames, OpenRequest, Orders, UnclaimedGrant};
 use crate::links::Round;
-use crate::random;
 use crate::renew;
 use crate::renewer::{Failure, LeaseTime, Renewal};
 use crate::request::{AcquireOne, Request};
@@ -189,7 +188,7 @@ impl<'a> AcquireLoop<'a> {
             let wait = self.wanted.wait.after(waited).ok_or_else(Error::timed_out)?;
             let request_id = match &self.wanted.request_id {
                 Some(given) => given.clone(),
-                None => random::request_id()?,
+                None => self.core.request_ids.next(self.asked_at)?,
             };
             let request = OpenRequest {
                 resource: self.wanted.locks.first().clone(),

@@ -13,6 +13,7 @@ use crate::http::{HttpCall, HttpServer};
 use crate::keeper::{self, KeeperCommand, Orders};
 use crate::links::Links;
 use crate::lock::{AskedNames, LockRequest};
+use crate::random::RequestIds;
 use crate::release::insist;
 use crate::renewer::Key;
 use crate::request::Request;
@@ -78,6 +79,7 @@ pub(crate) struct Core {
     pub(crate) acquiring: TaskTracker,
     /// Limits how many acquires wait at the server at once.
     pub(crate) waiting: Semaphore,
+    pub(crate) request_ids: RequestIds,
     keys: AtomicU64,
 }
 
@@ -347,6 +349,7 @@ impl ClientBuilder {
                 closed: CancellationToken::new(),
                 acquiring: TaskTracker::new(),
                 waiting: Semaphore::new(WAITING_MAX),
+                request_ids: RequestIds::default(),
                 keys: AtomicU64::new(0),
             }),
         })

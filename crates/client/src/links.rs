@@ -203,9 +203,14 @@ impl Links {
     ) -> (AttemptOutcome, Option<BoxFuture<'static, Option<Timed>>>) {
         let Some(mut link) = self.0.pick(tried) else { return (AttemptOutcome::NoneLeft, None) };
         for redirects in 0..=REDIRECTS_MAX {
-            tried.push(link.id);
             let sent_at = self.0.clock.now();
-            let leader = match link.call(request, within).await {
+            let outcome = link.call(request, within).await;
+            // A decision ends the round, so the usual request needs no list.
+            if !matches!(&outcome, LinkOutcome::Answered(Answered::Decided(decision)) if Passing::read(decision).is_none())
+            {
+                tried.push(link.id);
+            }
+            let leader = match outcome {
                 LinkOutcome::Answered(Answered::Decided(decision)) => {
                     return (self.decided(&link, decision, sent_at), None);
                 }

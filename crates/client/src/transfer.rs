@@ -6,11 +6,12 @@ use crate::error::{Certainty, Error, ErrorKind};
 use crate::grant::GrantedLease;
 use crate::keeper::LeaseNames;
 use crate::links::Links;
-use crate::random;
+use crate::random::RequestIds;
 use crate::release::{insist, release};
 use crate::request::Request;
 use crate::state::{Ending, Loss};
 use kunci_api::TransferArguments;
+use kunci_process::Moment;
 use kunci_types::{CallerName, LockSet, Owner, RequestId, Ttl};
 use std::time::Duration;
 use tokio::sync::oneshot;
@@ -61,7 +62,8 @@ impl NextHolder {
             ttl: self.ttl.map(|ttl| Ttl::from_ms(as_ms(ttl))),
             request_id: Some(match &self.request_id {
                 Some(given) => RequestId::parse(given).map_err(Error::invalid)?,
-                None => random::request_id()?,
+                // A transfer has a draw of its own, so the time makes no difference.
+                None => RequestIds::default().next(Moment::default())?,
             }),
         })
     }
