@@ -75,12 +75,16 @@ pub(crate) async fn watch(quorum: Arc<Quorum>) {
     let (mut serves_in, mut tries) = (None, TakeOverTries::default());
     let mut membership = None;
     let mut measured = LeaderTimings::default();
+    // The metrics change several times for each entry. While the same leader serves, only these few of them matter between ticks.
+    // They are published before the others, so after a change all metrics are watched until the next tick.
+    let (mut roles, mut is_settled) = (quorum.raft.server_metrics(), false);
     loop {
         let ticked = tokio::select! {
             biased;
             // The tick comes first, since under load the metrics change all the time.
             _ = tick.tick() => true,
-            changed = metrics.changed() => match changed {
+            _ = roles.changed(), if is_settled => false,
+            changed = metrics.changed(), if !is_settled => match changed {
                 Ok(()) => false,
                 Err(_) => break,
             },
@@ -122,6 +126,7 @@ pub(crate) async fn watch(quorum: Arc<Quorum>) {
             quorum.step_down(LeaderPhase::NotLeading, &metrics.borrow_watched());
         }
         quorum.say_who_leads(&metrics.borrow_watched());
+        is_settled = ticked && !matches!(parts.leadership.lead(), Lead::Nobody { .. });
         if ticked {
             quorum.on_tick().await;
         }

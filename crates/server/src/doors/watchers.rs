@@ -12,7 +12,7 @@ use kunci_process::{SharedSlots, Slot};
 use kunci_types::{ClientAddress, Revision};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use tokio::sync::oneshot;
+use tokio::sync::{Notify, oneshot};
 
 /// Every watch reports its progress once in this many revisions: an eighth of the events that a node keeps.
 pub(super) const PROGRESS_EVERY: u64 = 8_192;
@@ -26,6 +26,8 @@ pub(super) fn is_progress_due(before: Revision, now: Revision) -> bool {
 pub(super) struct KeyWatchers {
     /// One for each open watch.
     places: Arc<SharedSlots>,
+    /// Notified when a place is taken.
+    opened: Notify,
     waiting: Mutex<WaitingWatches>,
 }
 
@@ -57,7 +59,11 @@ impl KeyWatchers {
             names: BTreeMap::new(),
             prefixes: BTreeMap::new(),
         };
-        Arc::new(Self { places: SharedSlots::new(watches_max), waiting: Mutex::new(waiting) })
+        Arc::new(Self {
+            places: SharedSlots::new(watches_max),
+            opened: Notify::new(),
+            waiting: Mutex::new(waiting),
+        })
     }
 
     /// One slot for each open watch.
@@ -67,7 +73,7 @@ impl KeyWatchers {
 
     /// Takes a slot for a new watch.
     pub(super) fn take_place(&self, client: Option<ClientAddress>) -> DoorResult<Slot> {
-        self.places.take(client).map_err(|no_place| {
+        self.places.take(client).inspect(|_| self.opened.notify_one()).map_err(|no_place| {
             let detail = format!("{}; end some, or use more nodes", no_place.detail("watches of keys"));
             Box::new(Problem::new(Code::Overloaded, detail))
         })
@@ -100,17 +106,20 @@ impl KeyWatchers {
         Ok(WaitingWatch { watchers: Arc::clone(self), keys: keys.clone(), number, woken })
     }
 
-    /// Wakes watches until the node stops.
+    /// Wakes watches until the node stops. While no watch is open, it reads no events.
     pub(super) async fn dispatch(&self, route: &KeyRoute) {
         let dispatching = async {
             let service = route.entered().await;
             loop {
-                // This runs at the start, and after events were missed: a snapshot has replaced the state, or this task was too
-                // slow.
+                while self.places.taken() == 0 {
+                    self.opened.notified().await;
+                }
+                // This runs when the first watch opens, and after events were missed: a snapshot has replaced the state, or this
+                // task was too slow.
                 let revision = service.local_revision();
                 let Ok(mut events) = service.watch_here(revision) else { continue };
                 self.waiting().begin_at(revision);
-                loop {
+                while self.places.taken() > 0 {
                     match events.next().await {
                         Some(Ok(event)) => self.waiting().wake(&event),
                         Some(Err(_)) => break,
