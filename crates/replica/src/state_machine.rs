@@ -22,7 +22,7 @@ use crate::state_machine::pending_calls::PendingCalls;
 use crate::storage::snapshot_store::{SnapshotFile, SnapshotStore};
 use frozen_states::FrozenStates;
 use kunci_core::command::{Command, Entry};
-use kunci_core::reply::{AcquireReply, AppliedEntry, Reply};
+use kunci_core::reply::AppliedEntry;
 use kunci_core::{LockTable, Restore};
 use kunci_process::files::work;
 use kunci_transport::NodeVersion;
@@ -200,21 +200,15 @@ impl Machine {
         let AppliedEntry { mut replies, answers, events, .. } = applied;
         let is_awaited = proposer.is_some();
         if let Some(proposer) = proposer {
-            let waiting =
-                entry.commands.iter().zip(&replies).filter_map(|queued| match (queued.0, &queued.1.value) {
-                    (Command::Acquire(acquire), Reply::Acquire(AcquireReply::Queued)) => {
-                        Some(self.pending_calls.register(acquire.attempt))
-                    }
-                    _ => None,
-                });
-            drop(proposer.send(AppliedHere { waiting: waiting.collect(), during: began..ended }));
+            let waiting = self.pending_calls.register_queued(&entry.commands, &replies);
+            drop(proposer.send(AppliedHere { waiting, during: began..ended }));
         }
         self.holders.tell(&events);
         self.events.add(&events);
         let is_of_other_leader = is_new && id.leader_id.term != self.own_term.load(Ordering::Relaxed);
         match &self.observer {
             Some(observer) if is_of_other_leader && !observer.sees_other_leaders() => {
-                observer.left_out(index)
+                observer.left_out(index);
             }
             Some(observer) => {
                 let is_needed = is_awaited || !is_of_other_leader;

@@ -1,6 +1,5 @@
 //! Tests commands that are submitted together: each gets its own decision, whatever becomes of the others.
 
-#![expect(clippy::disallowed_methods, reason = "a test is the real process, with the real clock")]
 #![expect(clippy::unwrap_used, reason = "a test that can't go on should fail on the spot")]
 
 use kunci_core::command::{Acquire, Command, Proof, Release};
@@ -98,5 +97,18 @@ async fn the_waiters_of_a_batch_that_nobody_awaits_are_detached() {
         queue.iter().filter(|waiter| !waiter.attached).count()
     };
     kunci_harness::replica_cluster::until("both are detached", || detached() == 2).await;
+    replica.stop().await;
+}
+
+#[tokio::test]
+async fn each_command_of_a_batch_that_took_too_long_counts_as_slow() {
+    let data = tempfile::tempdir().unwrap();
+    let replica = replica::serving(data.path()).await;
+
+    let submitted = replica.submit(vec![release_of(0, 0), release_of(1, 1)], Origin::UNKNOWN);
+    std::thread::sleep(Duration::from_millis(250));
+    submitted.await;
+
+    assert_eq!(replica.measures().slow_requests.get(), 2);
     replica.stop().await;
 }

@@ -1,5 +1,6 @@
 //! The integration tests of this crate, as one program.
 
+mod allocations;
 mod clients;
 mod doors;
 mod http_calls;

@@ -7,7 +7,7 @@ mod upgrade;
 use kunci_core::LockTable;
 use kunci_core::command::{Command, Proof, Release, SetPolicy};
 use kunci_core::reply::{Reply, SetPolicyReply};
-use kunci_harness::commands::{acquire, grant, held};
+use kunci_harness::commands::{acquire, decided, final_reply, grant, held};
 use kunci_harness::replica_cluster::{Cluster, NewNode, Node, until};
 use kunci_replica::{Lead, Member, PeerEndpoint, PeerSecurity, Replica, ReplicaConfig};
 use kunci_types::{LeaseId, NodeId, Policy, ResourceName, Revision};
@@ -173,8 +173,7 @@ async fn killed_at_any_moment_of_its_return_a_member_takes_nothing_that_was_not_
     cut_off(&cluster, cluster.node(old.node_id()));
     // These entries reach only the isolated leader's log.
     for number in 9_000..9_020 {
-        let call = old.acquire(acquire(number)).await;
-        drop(call);
+        drop(decided(&old, acquire(number)));
     }
     until("the others elect a leader", || {
         cluster
@@ -238,8 +237,7 @@ async fn a_limit_holds_whoever_leads() {
 
     for number in 100..103 {
         let leader = cluster.led().await.replica.clone();
-        let mut call = leader.acquire(acquire(number)).await.unwrap();
-        let refused = format!("{:?}", call.answer(Duration::from_secs(5)).await.unwrap());
+        let refused = format!("{:?}", final_reply(decided(&leader, acquire(number)).await).await.unwrap());
         assert!(refused.contains("OverLimit(Leases { max: 10 })"), "{refused}");
         leader.transfer_lead(None).await.unwrap();
         for node in &cluster.nodes {

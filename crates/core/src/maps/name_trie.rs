@@ -212,9 +212,10 @@ impl<K: Clone, V: Clone> NameBranch<K, V> {
     }
 }
 
-/// The length of a branch's array for `count` children. Most changes of the count need no new array.
+/// The length of a branch's array for `count` children. Most changes of the count need no new array, and decimal digits
+/// fill one exactly.
 fn capacity_for(count: usize) -> usize {
-    count.next_power_of_two().min(17)
+    [2, 5, 10].into_iter().find(|capacity| count <= *capacity).unwrap_or(17)
 }
 
 /// One of 17 bits, in the order of names: the lowest for a name that has ended, the others for the half byte `at`.

@@ -5,8 +5,7 @@ use alloc::vec::Vec;
 use core::array;
 use triomphe::Arc;
 
-/// The records of one allocation. The first change after a clone copies them. This number of resource records fills one of the
-/// allocator's size classes.
+/// The records of one allocation. The first change after a clone copies them.
 const CHUNK: usize = 14;
 /// The chunks of one group.
 const GROUP: usize = 127;

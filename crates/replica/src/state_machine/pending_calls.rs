@@ -3,7 +3,8 @@
 //! A call is registered while the entry that queues its acquire is applied, so that no answer can come too early.
 
 use crate::log_answer::LogAnswer;
-use kunci_core::reply::{AcquireReply, WaiterAnswer};
+use kunci_core::command::Command;
+use kunci_core::reply::{AcquireReply, Placed, Reply, WaiterAnswer};
 use kunci_types::{Attempt, ClusterTime, LogIndex};
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -25,7 +26,21 @@ pub(crate) struct WaitingCall {
 }
 
 impl PendingCalls {
-    pub(crate) fn register(self: &Arc<Self>, attempt: Attempt) -> WaitingCall {
+    /// Registers the calls of the acquires that these replies have queued, and returns them in their order.
+    pub(crate) fn register_queued(
+        self: &Arc<Self>,
+        commands: &[Command],
+        replies: &[Placed<Reply>],
+    ) -> Vec<WaitingCall> {
+        let queued =
+            commands.iter().zip(replies).filter_map(|(command, reply)| match (command, &reply.value) {
+                (Command::Acquire(acquire), Reply::Acquire(AcquireReply::Queued)) => Some(acquire.attempt),
+                _ => None,
+            });
+        queued.map(|attempt| self.register(attempt)).collect()
+    }
+
+    fn register(self: &Arc<Self>, attempt: Attempt) -> WaitingCall {
         let (sender, answer) = oneshot::channel();
         self.calls().insert(attempt, sender);
         WaitingCall { calls: Arc::clone(self), attempt, answer }

@@ -15,24 +15,24 @@ use kunci_types::ResourceName;
 /// Requests of one connection, in the order in which they came.
 #[derive(Default)]
 pub(super) struct RequestBatch {
-    pub(super) renewals: Requests<Renewed>,
-    pub(super) changes: Requests<Change>,
-    pub(super) statuses: Requests<ResourceName>,
+    pub(super) renewals: BatchedRequests<Renewed>,
+    pub(super) changes: BatchedRequests<Change>,
+    pub(super) statuses: BatchedRequests<ResourceName>,
 }
 
 /// Requests of one kind, each with its place in the order of responses.
-pub(super) struct Requests<T> {
+pub(super) struct BatchedRequests<T> {
     slots: Vec<AnswerSlot>,
     requests: Vec<T>,
 }
 
-impl<T> Default for Requests<T> {
+impl<T> Default for BatchedRequests<T> {
     fn default() -> Self {
         Self { slots: Vec::new(), requests: Vec::new() }
     }
 }
 
-impl<T> Requests<T> {
+impl<T> BatchedRequests<T> {
     /// Adds a request. The first one makes room for as many as `expected` says.
     pub(super) fn push(&mut self, slot: AnswerSlot, request: T, expected: impl FnOnce() -> usize) {
         if self.slots.is_empty() {
@@ -68,10 +68,10 @@ impl RequestBatch {
 
 async fn change(
     (service, from): (Service, CallSource),
-    changes: Requests<Change>,
+    changes: BatchedRequests<Change>,
     ends: WaitEnds,
 ) -> CallProgress {
-    let Requests { slots, requests } = changes;
+    let BatchedRequests { slots, requests } = changes;
     let mut progress = CallProgress { ended: Vec::with_capacity(slots.len()), later: Vec::new() };
     for (slot, changed) in slots.into_iter().zip(service.change_all(requests, &from).await) {
         let unended = match changed.map(CallEnd::of) {
@@ -94,14 +94,17 @@ async fn change(
     progress
 }
 
-async fn renew((service, from): (Service, CallSource), renewals: Requests<Renewed>) -> CallProgress {
+async fn renew((service, from): (Service, CallSource), renewals: BatchedRequests<Renewed>) -> CallProgress {
     let called =
         service.renew_each(renewals.requests, &from).await.map(|answer| (answer.value, answer.position));
     each(&service, renewals.slots, called, |renewed| renewed.map_or_else(Outcome::Refused, Outcome::Renewed))
         .await
 }
 
-async fn read((service, from): (Service, CallSource), statuses: Requests<ResourceName>) -> CallProgress {
+async fn read(
+    (service, from): (Service, CallSource),
+    statuses: BatchedRequests<ResourceName>,
+) -> CallProgress {
     let called = service.statuses(statuses.requests, &from).await.map(|read| (read.body, read.position));
     let outcome = |status: Result<_, _>| status.map(Box::new).map_or_else(Outcome::Refused, Outcome::Status);
     each(&service, statuses.slots, called, outcome).await

@@ -9,17 +9,17 @@ use tokio::net::TcpStream;
 const RELEASE: &str =
     "if(redis.call('get',KEYS[1])==ARGV[1])then\treturn\tredis.call('del',KEYS[1])else\treturn(0)end";
 
-fn bearer(caller: &str) -> String {
+pub(super) fn bearer(caller: &str) -> String {
     format!("authorization: Bearer {}\r\n", token(caller).reveal())
 }
 
-async fn put(node: &WholeNode, path: &str, body: Value) {
+pub(super) async fn put(node: &WholeNode, path: &str, body: Value) {
     let reply = node.call_with(&bearer("root"), "PUT", &format!("/access/{path}"), body).await;
     assert_eq!(reply.status, 200, "{path}: {}", reply.text);
 }
 
 /// Makes a caller with one role of its own, and its access token.
-async fn make(node: &WholeNode, caller: &str, rules: Value, limits: Value) {
+pub(super) async fn make(node: &WholeNode, caller: &str, rules: Value, limits: Value) {
     put(node, &format!("roles/{caller}"), json!({ "rules": rules })).await;
     put(node, &format!("callers/{caller}"), json!({ "roles": [caller], "limits": limits })).await;
     let token = token(caller);
@@ -28,7 +28,7 @@ async fn make(node: &WholeNode, caller: &str, rules: Value, limits: Value) {
 }
 
 /// Requires authentication from now on. `a` and `b` may lock `jobs/`, and `reader` may read everything.
-async fn close(node: &WholeNode) {
+pub(super) async fn close(node: &WholeNode) {
     make(node, "root", json!([{"rights": ["access", "audit", "monitor"], "prefix": ""}]), json!({})).await;
     make(node, "reader", json!([{"rights": ["read"], "prefix": ""}]), json!({})).await;
     for caller in ["a", "b"] {
@@ -37,7 +37,7 @@ async fn close(node: &WholeNode) {
     put(node, "mode", json!({"mode": "required"})).await;
 }
 
-async fn redis_as(node: &WholeNode, caller: &str) -> Resp<TcpStream> {
+pub(super) async fn redis_as(node: &WholeNode, caller: &str) -> Resp<TcpStream> {
     let mut redis = node.redis().await;
     assert_eq!(redis.say(&format!("AUTH {}", token(caller).reveal())).await, "+OK");
     redis

@@ -122,7 +122,9 @@ async fn a_web_page_cannot_use_the_gateway_nor_a_client_the_path_of_the_link() {
     assert_eq!(grant("origin: https://evil.example\r\ncontent-type: application/json\r\n").await, 403);
     assert_eq!(grant("origin: http://localhost:3000\r\ncontent-type: text/plain\r\n").await, 415);
     assert!(node.get("/metrics").await.text.contains("\nkunci_sessions 1\n"));
-    assert!(node.call("POST", "/link/keys", Value::Null).await.is(404, "not_found"));
+    for path in ["/link/keys", "/link/key-batch"] {
+        assert!(node.call("POST", path, Value::Null).await.is(404, "not_found"));
+    }
     node.stop().await;
 }
 

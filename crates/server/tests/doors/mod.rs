@@ -4,7 +4,8 @@
 #![expect(clippy::disallowed_methods, reason = "a test is the real process, with the real clock")]
 
 mod access;
+mod batches;
 mod cluster;
 mod connections;
 mod one_table;
-mod support;
+pub(crate) mod support;
