@@ -9,4 +9,4 @@ pub mod redis;
 
 mod node;
 
-pub use node::{ClusterFacts, DoorClient, DoorNode, DoorResult, KeyAnswer, KeyWatch, Keys};
+pub use node::{ClusterFacts, ClusterIds, DoorClient, DoorNode, DoorResult, KeyAnswer, KeyWatch, Keys};

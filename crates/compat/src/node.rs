@@ -63,6 +63,12 @@ pub trait Keys: Send + Sync {
         self.cluster().is_ok()
     }
 
+    /// The part of [`Self::cluster`] that each response of etcd has, at a fraction of its cost. `None` unless the client
+    /// [is admitted](Self::is_admitted).
+    fn cluster_ids(&self) -> Option<ClusterIds> {
+        self.cluster().ok().map(|facts| facts.ids)
+    }
+
     /// The cluster as this node knows it.
     ///
     /// # Errors
@@ -89,17 +95,24 @@ pub struct KeyWatch {
     pub progress: BoxStream<'static, Revision>,
 }
 
-/// Facts about the cluster that the protocols report.
-#[derive(Clone, Debug)]
-pub struct ClusterFacts {
+/// What identifies the source of a response.
+#[derive(Clone, Copy, Debug)]
+pub struct ClusterIds {
     /// 64 bits of the cluster's id; never 0.
     pub cluster_id: u64,
     /// This node.
     pub node_id: NodeId,
-    /// The leader, if one is known.
-    pub leader: Option<NodeId>,
     /// The leader's term.
     pub term: RaftTerm,
+}
+
+/// Facts about the cluster that the protocols report.
+#[derive(Clone, Debug)]
+pub struct ClusterFacts {
+    /// The cluster, this node and the term.
+    pub ids: ClusterIds,
+    /// The leader, if one is known.
+    pub leader: Option<NodeId>,
     /// The revision of this node's state.
     pub revision: Revision,
     /// The size of this node's state, in bytes.

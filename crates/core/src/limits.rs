@@ -9,6 +9,7 @@ use crate::request::LeaseTerms;
 use crate::state_bytes::{self, OUTCOME_BYTES};
 use crate::store::usage::{ByteUsage, LockUsage};
 use crate::table::LockTable;
+use alloc::vec::Vec;
 use core::slice;
 use kunci_types::{Caller, CallerLimits, CallerName, ClientNetwork, Origin, ResourceName};
 
@@ -168,11 +169,13 @@ fn require(has_room: bool, limit: OverLimit) -> Result<(), OverLimit> {
 
 /// The highest count that any namespace of `resources` would have after adding them.
 fn of_namespace_with(usage: &LockUsage, resources: &[ResourceName]) -> u64 {
-    let namespaces = || resources.iter().map(ResourceName::namespace_str);
-    let with = |name| {
-        usage.namespaces.get(name).unwrap_or(&0) + namespaces().filter(|other| *other == name).count() as u64
-    };
-    namespaces().map(with).max().unwrap_or(0)
+    let used = |namespace| *usage.namespaces.get(namespace).unwrap_or(&0);
+    if let [resource] = resources {
+        return used(resource.namespace_str()) + 1;
+    }
+    let mut namespaces: Vec<&str> = resources.iter().map(ResourceName::namespace_str).collect();
+    namespaces.sort_unstable();
+    namespaces.chunk_by(PartialEq::eq).map(|same| used(same[0]) + same.len() as u64).max().unwrap_or(0)
 }
 
 /// Whether the request's namespaces and network each stay within their fair share of `max`. The share is the room that is still

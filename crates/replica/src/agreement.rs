@@ -107,6 +107,13 @@ impl Agreement {
         }
     }
 
+    pub(crate) fn term(&self) -> RaftTerm {
+        match self {
+            Self::Quorum(quorum) => quorum.term(),
+            Self::Priority(priority) => priority.term(),
+        }
+    }
+
     pub(crate) fn status(&self) -> AgreementStatus {
         match self {
             Self::Quorum(quorum) => quorum.status(),

@@ -299,6 +299,10 @@ impl Priority {
         self.history.leads().then_some(()).ok_or(Refusal::NoLeader)
     }
 
+    pub(crate) fn term(&self) -> RaftTerm {
+        RaftTerm::new(Block::of_index(self.standing.borrow().index).0)
+    }
+
     pub(crate) fn status(&self) -> AgreementStatus {
         let (standing, members) = (*self.standing.borrow(), self.parts.roster.members());
         AgreementStatus {
@@ -307,7 +311,7 @@ impl Priority {
                 PriorityRole::Promoting => NodeRole::Candidate,
                 PriorityRole::Follower { .. } | PriorityRole::Merging => NodeRole::Follower,
             },
-            term: RaftTerm::new(Block::of_index(standing.index).0),
+            term: self.term(),
             ids_used: members.keys().next_back().copied().unwrap_or_default(),
             membership: Membership::settled(members),
             reports: self.parts.member_health.all_lately(),

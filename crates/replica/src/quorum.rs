@@ -113,6 +113,10 @@ impl Quorum {
         self.raft.metrics().borrow_watched().clone()
     }
 
+    pub(crate) fn term(&self) -> RaftTerm {
+        RaftTerm::new(self.raft.metrics().borrow_watched().current_term)
+    }
+
     /// The last entry of this node's log.
     fn last_entry(&self) -> Option<LogId> {
         self.raft.data_metrics().borrow_watched().last_log

@@ -22,7 +22,7 @@ use kunci_core::{FEATURE_LEVEL_FIRST, LockTable, RequestKey};
 use kunci_process::BoxedStream;
 use kunci_process::timeout;
 use kunci_transport::{CallsFrom, ClusterId, EndpointGuard, PeerConnection, Purpose};
-use kunci_types::{AgreementName, NodeId, ResourceName, Revision};
+use kunci_types::{AgreementName, NodeId, RaftTerm, ResourceName, Revision};
 use std::io;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -156,6 +156,11 @@ impl Replica {
     /// The cluster.
     pub fn cluster_id(&self) -> ClusterId {
         self.parts.me.cluster_id
+    }
+
+    /// The newest term that this node knows.
+    pub fn term(&self) -> RaftTerm {
+        self.agreement.term()
     }
 
     /// The cluster's replication mode.

@@ -51,6 +51,7 @@ use kunci_types::{ResourceName, ResourceScope};
 use rate::RequestRates;
 use std::sync::Arc;
 use tokio::sync::Semaphore;
+use twox_hash::XxHash3_64;
 
 /// The calls that every protocol offers. Clones share their state.
 #[derive(Clone)]
@@ -62,6 +63,8 @@ pub struct Service {
     /// One permit for each backup that may be in progress.
     backups: Arc<Semaphore>,
     refusals: Arc<Semaphore>,
+    /// The cluster's id as etcd's protocol has it: 64 bits, and never 0.
+    short_cluster_id: u64,
 }
 
 /// An answer, and its position in the order of all effects, by which a recorded history of calls can be checked.
@@ -86,7 +89,16 @@ impl Service {
     pub fn audited(replica: Replica, audit: Option<Audit>) -> Self {
         let backups = Arc::new(Semaphore::new(backup::BACKUPS_AT_ONCE));
         let refusals = Arc::new(Semaphore::new(admission::REFUSALS_AT_ONCE));
-        Self { replica, counters: Arc::default(), audit, rates: Arc::default(), backups, refusals }
+        let short_cluster_id = XxHash3_64::oneshot(replica.cluster_id().to_string().as_bytes()).max(1);
+        Self {
+            replica,
+            counters: Arc::default(),
+            audit,
+            rates: Arc::default(),
+            backups,
+            refusals,
+            short_cluster_id,
+        }
     }
 
     /// This node's audit log, if it keeps one.

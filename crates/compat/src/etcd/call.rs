@@ -130,12 +130,10 @@ impl EtcdCall {
             ResponseHeader { revision: revision.get().cast_signed(), ..ResponseHeader::default() };
         // The leader may accept an access token that this node doesn't know yet. The answer is then sent without the cluster's
         // ids.
-        if self.keys.is_admitted()
-            && let Ok(facts) = self.keys.cluster()
-        {
-            header.cluster_id = facts.cluster_id;
-            header.member_id = facts.node_id.get();
-            header.raft_term = facts.term.get();
+        if let Some(ids) = self.keys.cluster_ids() {
+            header.cluster_id = ids.cluster_id;
+            header.member_id = ids.node_id.get();
+            header.raft_term = ids.term.get();
         }
         Some(header)
     }

@@ -40,7 +40,7 @@ impl EtcdCall {
             version: ETCD_VERSION.to_owned(),
             leader: facts.leader.map_or(0, NodeId::get),
             raft_index: facts.revision.get(),
-            raft_term: facts.term.get(),
+            raft_term: facts.ids.term.get(),
         })
     }
 

@@ -26,7 +26,7 @@ const DUPLICATE_ID: &str = "mvcc: duplicate watch ID provided on the WatchStream
 
 /// What the node says about one watch.
 enum Heard {
-    Event(DoorResult<KeyEvent>),
+    Event(Box<DoorResult<KeyEvent>>),
     Progress(Revision),
     Stopped,
 }
@@ -91,7 +91,7 @@ impl WatchStream {
                     None => self.requests = None,
                 },
                 Some((id, heard)) = self.heard.next() => match heard {
-                    Heard::Event(event) => self.tell(id, event)?,
+                    Heard::Event(event) => self.tell(id, *event)?,
                     Heard::Progress(revision) => self.notify_progress(id, revision),
                     Heard::Stopped => return Err(STOPPED.into()),
                 },
@@ -140,7 +140,7 @@ impl WatchStream {
             Err(problem) if refusal::passes(&problem) => return Err(unavailable(&problem)),
             Err(problem) => return self.refuse(&self.reason(&problem)),
         };
-        let events = events.map(Heard::Event).chain(stream::iter([Heard::Stopped]));
+        let events = events.map(Box::new).map(Heard::Event).chain(stream::iter([Heard::Stopped]));
         let (heard, end) = stream::abortable(stream::select(events, progress.map(Heard::Progress)));
         self.heard.push(heard.map(move |heard| (id, heard)).boxed());
         let wants = |filter: WatchFilter| !request.filters.contains(&(filter as i32));

@@ -109,7 +109,7 @@ impl KeyUser {
         let size = |footprint: &Footprint| 2 * footprint.looked.len() + footprint.write_count();
         knowledge.guesses.clear();
         for job in jobs {
-            let (answer, mut one) = job.run(knowledge, self.database);
+            let (answer, one) = job.run(knowledge, self.database);
             // A transaction writes each name only once: otherwise a release and the next grant would share a fencing token.
             let overlaps =
                 one.looked.keys().chain(one.written.keys()).any(|name| all.written.contains_key(name));
@@ -117,9 +117,9 @@ impl KeyUser {
                 break;
             }
             answers.push(answer);
-            all.looked.append(&mut one.looked);
-            all.written.append(&mut one.written);
-            all.replaced.append(&mut one.replaced);
+            all.looked.extend(one.looked);
+            all.written.extend(one.written);
+            all.replaced.extend(one.replaced);
             all.is_timed |= one.is_timed;
         }
         (answers, all)

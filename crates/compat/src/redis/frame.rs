@@ -3,7 +3,7 @@
 //! No library is used. Those for RESP parse any value, nested to any depth, and start again with each piece that arrives. A
 //! server has to refuse a length before it waits for the bytes, and to look at each byte only once.
 
-use crate::redis::limits::CommandSize;
+use crate::redis::limits::{CommandSize, STRANGERS_COMMAND};
 use bytes::{Buf as _, Bytes, BytesMut};
 
 /// The longest header line: a type byte such as `*`, the digits of any allowed length, and CRLF.
@@ -47,6 +47,7 @@ impl RespReader {
             }
             input.advance(header_bytes);
             (self.missing, self.bytes) = (count, 0);
+            self.words.reserve_exact(count.min(STRANGERS_COMMAND.words_max));
         }
         while self.missing > 0 {
             let Some((length, start)) = header(input, b'$')? else { return Ok(None) };
@@ -95,7 +96,7 @@ fn header(input: &[u8], sign: u8) -> Result<Option<(usize, usize)>, BadFrame> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::redis::limits::{COMMAND, STRANGERS_COMMAND};
+    use crate::redis::limits::COMMAND;
 
     fn first(bytes: &[u8], size: CommandSize) -> Result<Option<Vec<Bytes>>, BadFrame> {
         RespReader::default().next(&mut bytes.into(), size)

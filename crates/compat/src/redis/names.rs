@@ -39,7 +39,9 @@ impl RedisDatabase {
                 "a name that begins with db{other}/ is in database {other}: SELECT {other} and leave that part out"
             )));
         }
-        ResourceName::parse(&(self.prefix() + key)).map_err(CommandFault::refused)
+        let name =
+            if self.0 == 0 { ResourceName::parse(key) } else { ResourceName::parse(&(self.prefix() + key)) };
+        name.map_err(CommandFault::refused)
     }
 
     /// The Redis key for a resource name; `None` if the name doesn't belong to this database.

@@ -97,7 +97,8 @@ impl View<'_> {
             match operation {
                 KeyOperation::Range(_) => {}
                 KeyOperation::Delete(keys) => {
-                    if let Some(name) = branch.ends.keys().find(|name| keys.scope().contains(name)) {
+                    let scope = keys.scope();
+                    if let Some(name) = branch.ends.keys().find(|name| scope.contains(name)) {
                         return Err(KeyRefusal::WrittenTwice((*name).clone()));
                     }
                     for (name, _) in self.selected(keys) {

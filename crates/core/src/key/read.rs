@@ -91,27 +91,26 @@ impl<'a> View<'a> {
     }
 
     /// The names that a selection has to look at, in their order.
-    pub(crate) fn candidates(&self, keys: &'a KeySelection) -> Box<dyn Iterator<Item = Candidate<'a>> + 'a> {
+    pub(crate) fn candidates(&self, keys: &'a KeySelection) -> impl Iterator<Item = Candidate<'a>> + use<'a> {
         let store = &self.table().store;
+        let (mut one, mut many) = (None, None::<Box<dyn Iterator<Item = Candidate<'a>> + 'a>>);
         match keys {
-            KeySelection::One(name) => {
-                let token = store.occupants(name).and_then(Occupants::token);
-                Box::new(core::iter::once((name, token)))
-            }
+            KeySelection::One(name) => one = Some((name, store.occupants(name).and_then(Occupants::token))),
             KeySelection::WithSession(prefix) => {
                 let from = (Bound::Included(&**prefix), Bound::Unbounded);
                 let keys = store.index().keys.with_session.range::<str, _>(from);
                 let keys = keys.take_while(|(name, _)| name.as_str().starts_with(&**prefix));
-                Box::new(keys.map(|(name, token)| (name, Some(*token))))
+                many = Some(Box::new(keys.map(|(name, token)| (name, Some(*token)))));
             }
             KeySelection::WithoutSession(prefix) => {
                 let names = store.records().occupied_from(prefix);
                 let names = names.take_while(|(name, _)| name.as_str().starts_with(&**prefix));
-                Box::new(names.map(|(name, occupants)| {
+                many = Some(Box::new(names.map(|(name, occupants)| {
                     (name, occupants.key().filter(|key| key.session().is_none()).map(|key| key.token))
-                }))
+                })));
             }
         }
+        one.into_iter().chain(many.into_iter().flatten())
     }
 
     /// The names and tokens of the selected keys, in order of name.

@@ -5,9 +5,9 @@ use super::watch;
 use super::watchers::KeyWatchers;
 use crate::http::KeyRoute;
 use crate::metrics::{ProtocolMeasures, RequestOperation, RequestOutcome};
-use crate::service::{CallSource, KeyIntent};
+use crate::service::{CallSource, KeyIntent, Service};
 use futures::future::BoxFuture;
-use kunci_compat::{ClusterFacts, DoorClient, DoorNode, DoorResult, KeyAnswer, KeyWatch, Keys};
+use kunci_compat::{ClusterFacts, ClusterIds, DoorClient, DoorNode, DoorResult, KeyAnswer, KeyWatch, Keys};
 use kunci_core::access::AccessNeed;
 use kunci_core::key::{KeyOperation, KeyRange, KeyReply, KeyRequest, KeySelection, KeyView, Transaction};
 use kunci_types::{Owner, ResourceName, Revision};
@@ -88,6 +88,10 @@ impl Keys for ClientKeys {
             .route
             .service()
             .is_ok_and(|service| service.allows_here(&self.source, &AccessNeed::AnyCaller))
+    }
+
+    fn cluster_ids(&self) -> Option<ClusterIds> {
+        self.node.route.service().ok().filter(|_| self.is_admitted()).map(Service::cluster_ids)
     }
 
     fn cluster(&self) -> DoorResult<ClusterFacts> {

@@ -3,6 +3,7 @@
 use super::HttpLimits;
 use super::answer::HttpRefusal;
 use super::init::FormRequest;
+use super::keys::KeyBatches;
 use super::link::LeaderLink;
 use crate::certificates::Certificates;
 use crate::metrics::{DoorMeasures, HttpNumbers, ProtocolMeasures, Sources, text};
@@ -48,6 +49,8 @@ pub(super) struct HttpParts {
     pub(super) forming: mpsc::Sender<FormRequest>,
     /// The way to the leader, when that is another member.
     pub(super) link: LeaderLink,
+    /// The requests about keys that wait to be forwarded together.
+    pub(super) key_batches: KeyBatches,
     /// Since when the node is about to stop.
     draining: SetOnce<Instant>,
     /// Cancelled when the node stops, which ends waiting calls.
@@ -87,6 +90,7 @@ impl HttpConnections {
             service: SetOnce::new(),
             forming,
             link: LeaderLink::new(&limits),
+            key_batches: KeyBatches::default(),
             draining: SetOnce::new(),
             stop: CancellationToken::new(),
             measures: ProtocolMeasures::new(&connections),

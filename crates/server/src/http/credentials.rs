@@ -106,6 +106,14 @@ fn pass_on(credentials: &Credentials, headers: &mut HeaderMap) {
         return;
     }
     headers.remove(CREDENTIALS);
+    for text in texts_of(credentials) {
+        // Names have no control characters, so each is a valid header value.
+        headers.extend(HeaderValue::from_bytes(text.as_bytes()).ok().map(|value| (CREDENTIALS, value)));
+    }
+}
+
+/// The credentials as a link carries them, one text for each.
+pub(super) fn texts_of(credentials: &Credentials) -> impl Iterator<Item = String> {
     let token = credentials.token.as_ref().map(|token| match token {
         ShownToken::Cluster { id, hash } => format!("token {id} {}", hash.hex()),
         ShownToken::Node { caller } => format!("node {caller}"),
@@ -113,17 +121,21 @@ fn pass_on(credentials: &Credentials, headers: &mut HeaderMap) {
     });
     let identities = credentials.identities.iter().map(|identity| format!("identity {identity}"));
     let must_prove = credentials.must_prove.then(|| "must_prove".to_owned());
-    for text in token.into_iter().chain(identities).chain(must_prove) {
-        // Names have no control characters, so each is a valid header value.
-        headers.extend(HeaderValue::from_bytes(text.as_bytes()).ok().map(|value| (CREDENTIALS, value)));
-    }
+    token.into_iter().chain(identities).chain(must_prove)
 }
 
 /// Reads the credential headers of a link, at the leader.
 pub(super) fn passed_on(headers: &mut HeaderMap) -> Credentials {
+    let values = headers.get_all(CREDENTIALS).into_iter();
+    let credentials = of_texts(values.map(|value| str::from_utf8(value.as_bytes()).unwrap_or_default()));
+    headers.remove(CREDENTIALS);
+    credentials
+}
+
+/// Reads what [`texts_of`] has made.
+pub(super) fn of_texts<'a>(texts: impl Iterator<Item = &'a str>) -> Credentials {
     let mut credentials = Credentials::default();
-    for value in headers.get_all(CREDENTIALS) {
-        let text = str::from_utf8(value.as_bytes()).unwrap_or_default();
+    for text in texts {
         match text.split_once(' ') {
             None if text == "must_prove" => credentials.must_prove = true,
             Some(("identity", name)) => credentials.identities.push(Identity::from_log(name)),
@@ -137,7 +149,6 @@ pub(super) fn passed_on(headers: &mut HeaderMap) -> Credentials {
             _ => credentials.token = Some(ShownToken::Unknown),
         }
     }
-    headers.remove(CREDENTIALS);
     credentials
 }
 

@@ -1,42 +1,31 @@
 //! Forwards requests about keys (the locks of Redis and etcd clients) to the leader, and serves them there. They use the link,
 //! the connection between members that also carries forwarded HTTP calls.
 //!
-//! The path exists only on links between members, so no client can reach it.
+//! The paths exist only on links between members, so no client can reach them.
 
-use super::answer::HttpRefusal;
+mod batch;
+mod single;
+
+pub(super) use batch::KeyBatches;
+
 use super::connections::HttpConnections;
-use super::context::HandlerContext;
-use super::credentials;
 use super::forward::tries::{ForwardOutcome, LeaderCall, deposed, unreached, until_answered};
-use super::link::{Call, ForwardFailure};
 use crate::credentials::ProofSettings;
 use crate::service::{CallSource, KeyIntent, Service};
 use axum::Router;
-use axum::body::{Body, Bytes};
-use axum::extract::Request;
 use axum::routing::post;
-use http::{Method, Uri};
-use http_body_util::{BodyExt as _, Full, Limited};
-use hyper::body::Incoming;
 use kunci_api::{Code, Problem};
 use kunci_compat::{DoorResult, KeyAnswer};
-use kunci_core::key::{KeyReply, KeyRequest};
+use kunci_core::key::KeyRequest;
 use kunci_process::{timeout, timeout_at};
 use kunci_replica::Lead;
-use kunci_types::{NodeId, Revision};
+use kunci_types::NodeId;
+use single::Forwarded;
 use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-/// The request's body is the encoded request. The response is the revision in 8 bytes followed by the encoded reply, or a
-/// problem.
-const PATH: &str = "/link/keys";
-const URI: &str = "http://leader/link/keys";
-/// The size limit of a request: three times the largest transaction.
-const REQUEST_BYTES_MAX: usize = 1 << 20;
-/// The size limit of a response: twice what the range reads of a transaction can return.
-const ANSWER_BYTES_MAX: usize = 64 << 20;
 /// How long a request waits for a leader. Clients of Redis and etcd try no other node after an error, so this is longer than for
 /// HTTP. It is shorter than 2 s, the shortest timeout among those clients.
 const LEADER_WITHIN: Duration = Duration::from_millis(1_500);
@@ -116,23 +105,18 @@ impl LeaderCall for KeyCall<'_> {
     ) -> ForwardOutcome<Self::Answer> {
         self.shared.count_passed_on();
         let is_read = KeyIntent::only_reads(self.request);
-        let asked = async {
-            let connect = self.service.open_calls(node_id);
-            self.shared.link.call(node_id, self.call(), connect, end).await
-        };
-        // Boxed, because it would otherwise enlarge the future of a leader's own requests.
-        let asked = Box::pin(async { Ok(read_answer(asked.await?).await) });
-        let answered = tokio::select! {
+        let asked = batch::forward(self.shared, node_id, self.request, self.from, end);
+        let forwarded = tokio::select! {
             biased;
-            answered = asked => answered,
+            forwarded = asked => forwarded,
             // The link to an unresponsive leader may still be open. A read is retried as soon as that node no longer leads.
-            () = deposed(changes, node_id), if is_read => Ok(None),
+            () = deposed(changes, node_id), if is_read => Forwarded::Lost,
         };
-        let problem = match answered {
-            Ok(Some(answer)) => return tried(answer),
-            Err(ForwardFailure::NotSent(_)) => unreached(),
-            Ok(None) | Err(ForwardFailure::Lost(_)) if is_read => unreached(),
-            Ok(None) | Err(ForwardFailure::Lost(_)) => Problem::new(
+        let problem = match forwarded {
+            Forwarded::Answered(answer) => return tried(answer),
+            Forwarded::NotSent => unreached(),
+            Forwarded::Lost if is_read => unreached(),
+            Forwarded::Lost => Problem::new(
                 Code::OutcomeUnknown,
                 "the way to the leader broke before the answer came: read the key to find out what happened",
             ),
@@ -150,17 +134,6 @@ impl LeaderCall for KeyCall<'_> {
     }
 }
 
-impl KeyCall<'_> {
-    /// The request as it goes to the leader.
-    fn call(&self) -> Call {
-        let mut call = Call::new(Full::new(Bytes::from(self.request.encode())));
-        *call.method_mut() = Method::POST;
-        *call.uri_mut() = Uri::from_static(URI);
-        credentials::pass_on_source(self.from, call.headers_mut());
-        call
-    }
-}
-
 /// Decides whether a request may be retried. Only the error `no_leader` says that nothing was proposed, so that this is safe.
 fn tried(answer: DoorResult<KeyAnswer>) -> ForwardOutcome<DoorResult<KeyAnswer>> {
     match &answer {
@@ -169,30 +142,10 @@ fn tried(answer: DoorResult<KeyAnswer>) -> ForwardOutcome<DoorResult<KeyAnswer>>
     }
 }
 
-/// Reads the leader's response. `None` when it broke off, or can't be parsed.
-async fn read_answer(answer: http::Response<Incoming>) -> Option<DoorResult<KeyAnswer>> {
-    let is_reply = answer.status().is_success();
-    let bytes = Limited::new(answer.into_body(), ANSWER_BYTES_MAX).collect().await.ok()?.to_bytes();
-    if !is_reply {
-        return serde_json::from_slice(&bytes).ok().map(Err);
-    }
-    let (revision, reply) = bytes.split_first_chunk()?;
-    let revision = Revision::new(u64::from_be_bytes(*revision))?;
-    Some(Ok(KeyAnswer { reply: KeyReply::decode(reply).ok()?, revision }))
-}
-
-/// The path to which other members forward requests. It is served whichever protocols this node has enabled.
+/// The paths to which other members forward requests. They are served whichever protocols this node has enabled.
 pub(super) fn link_routes(shared: HttpConnections) -> Router {
-    Router::new().route(PATH, post(answer)).with_state(shared)
-}
-
-async fn answer(context: HandlerContext, from: CallSource, request: Request) -> Result<Body, HttpRefusal> {
-    let (parts, body) = request.into_parts();
-    let bytes = context.read(&parts, body, REQUEST_BYTES_MAX).await?;
-    let request = KeyRequest::decode(&bytes).map_err(|error| {
-        let detail = format!("the leader can't read the request that another member passed on: {error}");
-        context.refuse(Problem::new(Code::Invalid, detail))
-    })?;
-    let KeyAnswer { reply, revision } = context.service.ask_keys(request, &from).await?.body;
-    Ok(Body::from([&revision.get().to_be_bytes()[..], &reply.encode()].concat()))
+    Router::new()
+        .route(single::PATH, post(single::answer))
+        .route(batch::PATH, post(batch::answer))
+        .with_state(shared)
 }

@@ -7,7 +7,7 @@ use crate::trace;
 use kunci_api::{AcquireArguments, Cancelled, Code, Problem, ReleaseArguments, TransferArguments};
 use kunci_core::command::{Acquire, Cancel, Command, Release, RequestIdFrom, Transfer};
 use kunci_replica::Decision;
-use kunci_types::{Caller, RequestId, ResourceName};
+use kunci_types::{Caller, RequestId, ResourceName, ResourceScope};
 use std::slice;
 
 /// A request that begins or ends a lease or a wait.
@@ -35,8 +35,8 @@ impl Service {
                 return Changed::Refused(self.refuse(Problem::new(Code::Overloaded, detail)));
             }
         };
-        let (kind, resources) = change.needs();
-        let admitted = match self.admit_for_all(from, kind, resources).await {
+        let (kind, scopes) = change.needs();
+        let admitted = match self.admit_for_all(from, kind, scopes).await {
             Ok(admitted) => admitted,
             Err(refused) => return change.unadmitted(&mut random).refused(refused),
         };
@@ -65,8 +65,8 @@ impl Service {
         };
         let mut commands = Vec::with_capacity(changes.len());
         let submissions = changes.into_iter().map(|change| {
-            let (kind, resources) = change.needs();
-            if !self.admits_at_once(&batch, kind, resources) {
+            let (kind, scopes) = change.needs();
+            if !self.admits_at_once(&batch, kind, scopes) {
                 return Err(Box::new(change));
             }
             let (command, submission) = change.command(&batch.admitted, &mut random);
@@ -84,14 +84,15 @@ impl Service {
 }
 
 impl Change {
-    /// The kind of call, and the resources on which it needs its right.
-    fn needs(&self) -> (CallKind, &[ResourceName]) {
-        match self {
+    /// The kind of call, and the scopes in which it needs its right.
+    fn needs(&self) -> (CallKind, impl Iterator<Item = ResourceScope>) {
+        let (kind, resources) = match self {
             Self::Acquire(asked, _) => (CallKind::Acquire, asked.locks.resources()),
             Self::Release(resource, _) => (CallKind::Release, slice::from_ref(resource)),
             Self::Cancel(resource, _) => (CallKind::Cancel, slice::from_ref(resource)),
             Self::Transfer(asked) => (CallKind::Transfer, slice::from_ref(&asked.resource)),
-        }
+        };
+        (kind, resources.iter().cloned().map(ResourceScope::Resource))
     }
 
     /// How many random bytes [`Self::command`] takes at most.

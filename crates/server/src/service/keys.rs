@@ -5,11 +5,10 @@
 use super::{CallSource, KeyIntent, Outcome, Refused, Service, Stamped, refusal};
 use crate::audit::Denied;
 use kunci_api::{Code, Problem};
-use kunci_compat::{ClusterFacts, KeyAnswer};
+use kunci_compat::{ClusterFacts, ClusterIds, KeyAnswer};
 use kunci_core::key::{KeyRefusal, KeyRequest, KeyView, RANGE_NAMES_MAX, TRANSACTION_SIZE_MAX};
 use kunci_replica::{Compacted, Watch};
 use kunci_types::{AccessRight, Origin, Quoted, ResourceName, Revision};
-use twox_hash::XxHash3_64;
 
 impl Service {
     /// Carries out a request about keys or sessions.
@@ -71,6 +70,15 @@ impl Service {
         self.replica.watch(Some(after))
     }
 
+    /// The cluster, this node and its term.
+    pub(crate) fn cluster_ids(&self) -> ClusterIds {
+        ClusterIds {
+            cluster_id: self.short_cluster_id,
+            node_id: self.replica.node_id(),
+            term: self.replica.term(),
+        }
+    }
+
     /// The cluster as this node knows it.
     pub(crate) fn cluster_facts(&self, from: &CallSource) -> Result<ClusterFacts, Box<Refused>> {
         self.admit_beside(from)?;
@@ -80,10 +88,8 @@ impl Service {
             (member.id, format!("{scheme}://{}", member.address))
         });
         Ok(ClusterFacts {
-            cluster_id: XxHash3_64::oneshot(status.cluster_id.to_string().as_bytes()).max(1),
-            node_id: status.node_id,
+            ids: self.cluster_ids(),
             leader: status.leader,
-            term: self.readings().term,
             revision: status.revision,
             state_bytes: self.state_bytes(),
             members: members.collect(),

@@ -172,10 +172,8 @@ impl Keys for FakeNode {
     fn cluster(&self) -> DoorResult<ClusterFacts> {
         let (node_id, term) = (NodeId::new(1), RaftTerm::new(1));
         let facts = ClusterFacts {
-            cluster_id: 1,
-            node_id,
+            ids: crate::ClusterIds { cluster_id: 1, node_id, term },
             leader: None,
-            term,
             revision: Revision::ZERO,
             state_bytes: 0,
             members: vec![],

@@ -30,18 +30,19 @@ impl Service {
     }
 
     /// Whether the rules and the caller's rate limit allow a call of the batch. If not, nothing is counted or recorded:
-    /// [`Self::admit_for_all`] has to refuse it.
+    /// [`Self::admit`] has to refuse it.
     pub(in crate::service) fn admits_at_once(
         &self,
         batch: &BatchAdmission,
         kind: CallKind,
-        resources: &[ResourceName],
+        scopes: impl Iterator<Item = ResourceScope>,
     ) -> bool {
         let BatchAdmission { access, admitted: AdmittedCall { source, caller, .. } } = batch;
         let mut in_trial = Vec::new();
-        for need in needs(kind, resources) {
+        for need in scopes.map(|scope| kind.need(scope)) {
             match access.state.verdict(caller.as_ref(), &source.credentials, &need) {
                 AccessVerdict::Allowed => {}
+                AccessVerdict::AllowedInTrial(_) if in_trial.iter().any(|(other, _)| *other == need) => {}
                 verdict @ AccessVerdict::AllowedInTrial(_) => in_trial.push((need, verdict)),
                 AccessVerdict::Refused(_) => return false,
             }
@@ -57,14 +58,13 @@ impl Service {
         true
     }
 
-    /// Admits a call about one or more resources. It counts once against the caller's rate limit.
+    /// Admits a call about these scopes, or about everything if there is none. It counts once against the caller's rate limit.
     pub(in crate::service) async fn admit_for_all(
         &self,
         source: &CallSource,
         kind: CallKind,
-        resources: &[ResourceName],
+        mut scopes: impl Iterator<Item = ResourceScope>,
     ) -> Result<AdmittedCall, Box<Refused>> {
-        let mut scopes = resources.iter().cloned().map(ResourceScope::Resource);
         let mut admitted =
             self.admit(source, kind, scopes.next().unwrap_or_else(ResourceScope::everything)).await?;
         for scope in scopes {
@@ -77,12 +77,8 @@ impl Service {
 impl AdmittedCall {
     /// The admission of one call of this client, which keeps waiting only while it has the right for these resources.
     pub(in crate::service) fn about(&self, kind: CallKind, resources: &[ResourceName]) -> Self {
-        let mut needs = needs(kind, resources);
+        let mut needs = resources.iter().map(|resource| kind.need(ResourceScope::Resource(resource.clone())));
         let need = needs.next().unwrap_or(AccessNeed::AnyCaller);
         Self { source: self.source.clone(), caller: self.caller.clone(), need, also: needs.collect() }
     }
-}
-
-fn needs(kind: CallKind, resources: &[ResourceName]) -> impl Iterator<Item = AccessNeed> {
-    resources.iter().map(move |resource| kind.need(ResourceScope::Resource(resource.clone())))
 }

@@ -20,7 +20,13 @@ impl Service {
         let is_own_read =
             intent == KeyIntent::Read && request.transaction().is_some_and(|asked| self.holds_all(asked));
         let kind = if is_own_read { CallKind::ReadOwnKeys } else { intent.kind() };
-        let mut scopes = match request {
+        if let KeyRequest::Transact(transaction) = request
+            && let Some(batch) = self.admit_batch(source).filter(|_| transaction.size() > 0)
+            && self.admits_at_once(&batch, kind, transaction.selections().map(|keys| keys.scope()))
+        {
+            return Ok(batch.admitted);
+        }
+        let scopes = match request {
             KeyRequest::Transact(transaction) => scopes_of(transaction),
             // A session has no name, so the right `lock` on any scope is enough.
             KeyRequest::BeginSession { .. }
@@ -28,14 +34,8 @@ impl Service {
             | KeyRequest::EndSession(_)
             | KeyRequest::ReadSession(_)
             | KeyRequest::ListSessions => self.lock_scope(source).into_iter().collect(),
-        }
-        .into_iter();
-        let first = scopes.next().unwrap_or_else(ResourceScope::everything);
-        let mut admitted = self.admit(source, kind, first).await?;
-        for scope in scopes {
-            Box::pin(self.admit_also(&mut admitted, kind, scope)).await?;
-        }
-        Ok(admitted)
+        };
+        self.admit_for_all(source, kind, scopes.into_iter()).await
     }
 
     /// Why this node's state doesn't allow a client to watch these keys, if it doesn't.
