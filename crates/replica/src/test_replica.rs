@@ -44,6 +44,10 @@ impl TestReplica {
     /// # Errors
     /// When the consensus library doesn't start.
     pub async fn form(member: Member) -> Result<Self, OpenError> {
+        Self::form_on(MemoryFiles::default(), member).await
+    }
+
+    async fn form_on(disk: MemoryFiles, member: Member) -> Result<Self, OpenError> {
         let config = ReplicaConfig {
             snapshot_every_bytes: SNAPSHOT_EVERY_BYTES,
             ..ReplicaConfig::new("/test", member)
@@ -51,7 +55,7 @@ impl TestReplica {
         let listener = Network::simulated(NoPeers).listen(([0, 0, 0, 0], 0).into());
         let listener = listener.map_err(|error| OpenError::Start(error.to_string()))?;
         let peers = PeerEndpoint::new(listener, PeerSecurity::Plain);
-        let replica = files::using(MemoryFiles::default(), Replica::form(config, peers, None)).await?;
+        let replica = files::using(disk, Replica::form(config, peers, None)).await?;
         let quorum =
             Arc::clone(replica.agreement.quorum().map_err(|error| OpenError::Start(error.to_string()))?);
         Ok(Self { replica, quorum, is_frozen: false })
@@ -148,5 +152,36 @@ impl SimulatedNetwork for NoPeers {
 
     fn connect<'a>(&'a self, _: &'a str) -> BoxFuture<'a, io::Result<Stream>> {
         Box::pin(ready(Err(io::Error::other("a test server connects to no other node"))))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::Decision;
+    use kunci_core::command::{Proof, Release};
+    use kunci_harness::commands::acquire;
+    use kunci_types::Origin;
+    use std::time::Duration;
+
+    #[tokio::test]
+    async fn a_low_disk_refuses_the_acquires_of_a_batch_and_not_its_releases() {
+        let test = TestReplica::form_on(MemoryFiles::low(), Member::default()).await.unwrap();
+        assert!(test.replica().serving(Duration::from_secs(5)).await);
+        let (resource, proof) = (acquire(0).locks.first().clone(), Proof::LeaseId(acquire(0).lease_id));
+        let release = Command::Release(Release { resource, proof, close_for: None });
+        let batch = vec![Command::Acquire(acquire(1)), release, Command::Acquire(acquire(2))];
+
+        let decisions = test.replica().submit(batch, Origin::UNKNOWN).await;
+
+        assert!(matches!(
+            decisions[..],
+            [
+                Decision::Undecided(Refusal::StorageLow),
+                Decision::Replied(LogAnswer { value: Reply::Release(_), .. }),
+                Decision::Undecided(Refusal::StorageLow),
+            ]
+        ));
+        test.replica().stop().await;
     }
 }

@@ -8,7 +8,7 @@ use std::io::{self, ErrorKind, Read as _, Write as _};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-/// The room that is always reported: enough that storage never counts as low.
+/// The room that is reported: enough that storage never counts as low.
 const FREE_BYTES: u64 = 1 << 40;
 
 /// The files of one replica. At first there is only the root directory.
@@ -16,6 +16,15 @@ const FREE_BYTES: u64 = 1 << 40;
 pub(super) struct MemoryFiles {
     folders: Mutex<BTreeSet<PathBuf>>,
     files: Mutex<BTreeMap<PathBuf, Arc<MemoryFile>>>,
+    /// Reports no free space, and still takes every write.
+    is_low: bool,
+}
+
+#[cfg(test)]
+impl MemoryFiles {
+    pub(super) fn low() -> Self {
+        Self { is_low: true, ..Self::default() }
+    }
 }
 
 #[derive(Debug, Default)]
@@ -91,7 +100,7 @@ impl Files for MemoryFiles {
     }
 
     fn free_bytes(&self, _: &Path) -> io::Result<u64> {
-        Ok(FREE_BYTES)
+        Ok(if self.is_low { 0 } else { FREE_BYTES })
     }
 }
 
