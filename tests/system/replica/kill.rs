@@ -1,7 +1,7 @@
 //! Killed at any moment, with snapshots and purges running all the time, a replica keeps what it acknowledged.
 
 use kunci_core::command::{Acquire, Command, Proof, Release};
-use kunci_core::reply::{ReleaseReply, Repeated, Reply};
+use kunci_core::reply::{AcquireReply, ReleaseReply, Repeated, Reply};
 use kunci_harness::commands;
 use kunci_harness::replica;
 use kunci_replica::{Member, Replica, ReplicaConfig};
@@ -34,8 +34,10 @@ async fn open(data: &Path) -> Replica {
 }
 
 async fn token_of(replica: &Replica, number: u64) -> Result<(u64, Repeated), String> {
-    let grant = commands::granted(replica, acquire(number)).await.map_err(|refusal| refusal.to_string())?;
-    Ok((grant.token.get(), grant.repeated))
+    match commands::final_reply(commands::decided(replica, acquire(number)).await).await.unwrap() {
+        AcquireReply::Granted(grant) => Ok((grant.token.get(), grant.repeated)),
+        other => Err(format!("{other:?}")),
+    }
 }
 
 /// Not a test itself: the process that the test below kills. It prints a line for each acknowledged grant.
