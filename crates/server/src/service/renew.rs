@@ -32,7 +32,7 @@ impl Service {
     /// Renews many leases in one log entry, each with its own result.
     ///
     /// # Errors
-    /// As [`Self::renew_each`].
+    /// When the call as a whole is refused, or the node can't commit the renewals.
     pub async fn renew_many(&self, leases: Vec<Renewed>, from: &CallSource) -> Outcome<RenewManyBody> {
         let names: Vec<String> = leases.iter().map(|lease| lease.resource.to_string()).collect();
         let LogAnswer { value, position, revision, .. } = self.renew_each(leases, from).await?;
