@@ -62,6 +62,7 @@ fn acquire(number: u64) -> Command {
         metadata: None,
         lease_id: LeaseId::from_bytes(lease_id),
         attempt: Attempt::new(number),
+        session: None,
     })
 }
 
@@ -71,6 +72,7 @@ fn release(number: u64) -> Command {
         resource: acquired.locks.first().clone(),
         proof: Proof::LeaseId(acquired.lease_id),
         close_for: None,
+        session: None,
     })
 }
 
@@ -238,7 +240,7 @@ fn leases_waiters_and_delays_take_no_more_memory_than_the_policy_counts() {
         let released = step("released", 0, &|number| {
             let Acquire { locks, lease_id, .. } = long_acquire(number, 0, shape);
             let (resource, proof) = (locks.first().clone(), Proof::LeaseId(lease_id));
-            Some(Command::Release(Release { resource, proof, close_for: None }))
+            Some(Command::Release(Release { resource, proof, close_for: None, session: None }))
         });
         let delayed = step("delayed", 30_000, &|_| None);
         step("ended", 90_000, &|_| None);

@@ -4,6 +4,7 @@ use crate::invalid::Invalid;
 use crate::mode::{ModeFields, mode_of_fields};
 use crate::number::{if_there, whole_if_there};
 use crate::request::{at, owner, request_id};
+use crate::session::{SessionProof, TTL_BESIDE_SESSION, fields_of_proof, proof_of_fields};
 use kunci_types::{InvalidLockSet, LockDelay, LockSet, Metadata, Owner, RequestId, ResourceName, Ttl, Wait};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -75,9 +76,37 @@ macro_rules! acquire_request {
             #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "whole_if_there")]
             #[schema(nullable = false)]
             permits_of: Option<u64>,
+            /// The session that the lease belongs to, in place of `leaseDurationMs`.
+            #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "if_there")]
+            #[schema(nullable = false)]
+            session_id: Option<String>,
+            /// The secret of that session.
+            #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "if_there")]
+            #[schema(nullable = false)]
+            session_secret: Option<String>,
         }
 
         impl $name {
+            /// The same request, in this session.
+            #[must_use]
+            pub fn in_session(self, session: Option<&SessionProof>) -> Self {
+                let (session_id, session_secret) = fields_of_proof(session);
+                Self { session_id, session_secret, ..self }
+            }
+
+            /// The session that the request names.
+            ///
+            /// # Errors
+            /// [`Invalid`] if its fields are malformed, or the request has a duration too.
+            pub fn session(&self) -> Result<Option<SessionProof>, Invalid> {
+                let session = proof_of_fields(self.session_id.as_deref(), self.session_secret.as_deref())?;
+                if session.is_some() && self.lease_duration_ms.is_some() {
+                    let (field, text) = ("leaseDurationMs".to_owned(), TTL_BESIDE_SESSION.to_owned());
+                    return Err(Invalid::Value { field, text });
+                }
+                Ok(session)
+            }
+
             fn arguments(&self, locks: LockSet) -> Result<AcquireArguments, Invalid> {
                 let metadata = self.metadata.as_deref().map(Metadata::parse).transpose();
                 Ok(AcquireArguments {
@@ -110,6 +139,8 @@ macro_rules! acquire_request {
                     mode,
                     permits,
                     permits_of,
+                    session_id: None,
+                    session_secret: None,
                 }
             }
         }

@@ -101,13 +101,14 @@ codes! {
     /// A newer call with the same request id gets the answer; this older call ends without one.
     Superseded = "superseded", 409, "a newer call gets the answer", "Nothing, if the newer call is yours; otherwise draw request ids at random for each acquire.";
     /// The lease has ended; `reason` says how: `released`, `expired`, `forced`, `abandoned` or `transferred`. There
-    /// is never a second grant for its request id.
+    /// is never a second grant for its request id. For a session it is `session_released`, `session_expired`,
+    /// `session_forced` or `session_exited`.
     LeaseEnded = "lease_ended", 409, "the lease has ended", "Stop the work it protected; acquire again with a new request id.";
     /// The request id was used before with other resources, or another mode, lease duration, lock-delay, metadata or recipient.
     RequestIdReused = "request_id_reused", 409, "the request id was used for another request", "Draw a request id of 128 random bits for each acquire.";
     /// The lease that the call names isn't current, or the call doesn't prove who holds it. `reason` is
     /// `unknown_lease` or `proof_not_allowed` (the policy takes lease ids only), and for a forced release
-    /// `other_lease` or `not_held`.
+    /// `other_lease` or `not_held`. For a session it is `unknown_session` or `wrong_secret`.
     NotHolder = "not_holder", 409, "not the holder", "Stop the work; read the lock's status.";
     /// A closure (a maintenance block) of another resource or prefix has this id.
     ClosureIdTaken = "closure_id_taken", 409, "the id names another closure", "Choose another id, or open that closure first.";

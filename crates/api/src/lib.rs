@@ -30,6 +30,9 @@ mod protocol;
 mod release;
 mod request;
 mod rule_text;
+mod session;
+mod session_body;
+mod session_view;
 mod terraform;
 mod transfer;
 mod view;
@@ -74,6 +77,15 @@ pub use request::{
     ForceReleaseRequest, Forced, LEASES_MAX, LeaseToRenew, Proof, RenewManyRequest, RenewRequest, Renewed,
     resource,
 };
+pub use session::{
+    LIMIT_LEASES_PER_SESSION, LIMIT_WAITERS_PER_SESSION, SESSION_PAGE_MAX, SessionProof, SessionRequest,
+    parse_secret, parse_session_id, secret_hash, secret_text,
+};
+pub use session_body::{
+    AnyGrantBody, BeginSessionRequest, EndGuardedRequest, ForceEndRequest, GuardEndedBody, KeptBody,
+    OwnSessionRequest, SessionBody, SessionEndedBody, SessionGrant, SessionTokensBody, SessionTokensRequest,
+};
+pub use session_view::{ListedSessionBody, SessionLeaseBody, SessionStatusBody, SessionsBody};
 pub use terraform::{TerraformLock, TerraformUnlock};
 pub use transfer::{LeaseTransferRequest, TransferArguments};
 pub use view::{HOLDERS_SHOWN_MAX, HolderBody, ListBody, ListedBody, QueueBody, StatusBody, WaiterBody};

@@ -3,6 +3,7 @@
 //! Only the form of a line is checked. A well-formed value may still be outside the cluster's policy.
 
 mod answer;
+mod client_line;
 mod coding;
 mod fault;
 mod fields;
@@ -11,19 +12,25 @@ mod read;
 mod refusal;
 mod request;
 mod seconds;
+mod server_line;
 mod write;
 
 pub use answer::{Answer, At, Ended, Outcome, Welcome};
+pub use client_line::{ClientLine, SessionOp};
 pub use fault::{BadLine, CodingFault, LineFault};
 pub use read::BadAnswer;
 pub use request::{Acquire, Hello, Line, Op, Request, Secret, Subject, Tag, WaitFor};
+pub use server_line::{MEMBERS_MAX, ServerLine, SessionAnswer};
 pub use write::GrantLine;
 
 /// The most bytes of a request or response line, without its line break.
 pub const LINE_BYTES_MAX: usize = 4_096;
 
-/// The version of the protocol that this release speaks.
+/// The version of the protocol that [`Line`] and [`Answer`] speak.
 pub const VERSION: u32 = 2;
 
 /// From this version on, a node notifies a connection when one of its leases was ended.
 pub const VERSION_WITH_ENDS: u32 = 2;
+
+/// The newest version, which [`ClientLine`] and [`ServerLine`] speak. It has sessions, and a node tells its clients the members.
+pub const VERSION_WITH_SESSIONS: u32 = 3;

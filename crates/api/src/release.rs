@@ -3,6 +3,7 @@
 use crate::invalid::Invalid;
 use crate::number::{if_there, whole_if_there};
 use crate::request::{Proof, fields_of, proof};
+use crate::session::{SessionProof, fields_of_proof, proof_of_fields};
 use kunci_types::CloseFor;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -28,6 +29,14 @@ pub struct ReleaseRequest {
     #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "whole_if_there")]
     #[schema(nullable = false)]
     close_ms: Option<u64>,
+    /// The lease's session, if its holder sends the release. Otherwise the release changes the session's `lostCount`.
+    #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "if_there")]
+    #[schema(nullable = false)]
+    session_id: Option<String>,
+    /// The secret of that session.
+    #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "if_there")]
+    #[schema(nullable = false)]
+    session_secret: Option<String>,
 }
 
 /// A release in kunci's types.
@@ -40,6 +49,21 @@ pub struct ReleaseArguments {
 }
 
 impl ReleaseRequest {
+    /// The same request, from the holder of this session.
+    #[must_use]
+    pub fn in_session(self, session: Option<&SessionProof>) -> Self {
+        let (session_id, session_secret) = fields_of_proof(session);
+        Self { session_id, session_secret, ..self }
+    }
+
+    /// The session that the request names.
+    ///
+    /// # Errors
+    /// [`Invalid`] if its fields are malformed.
+    pub fn session(&self) -> Result<Option<SessionProof>, Invalid> {
+        proof_of_fields(self.session_id.as_deref(), self.session_secret.as_deref())
+    }
+
     /// Validates the request and converts it to kunci's types.
     ///
     /// # Errors
@@ -54,7 +78,14 @@ impl ReleaseRequest {
 impl From<&ReleaseArguments> for ReleaseRequest {
     fn from(asked: &ReleaseArguments) -> Self {
         let (lease_id, client_id, fencing_token) = fields_of(&asked.proof);
-        Self { lease_id, client_id, fencing_token, close_ms: asked.close_for.map(CloseFor::as_ms) }
+        Self {
+            lease_id,
+            client_id,
+            fencing_token,
+            close_ms: asked.close_for.map(CloseFor::as_ms),
+            session_id: None,
+            session_secret: None,
+        }
     }
 }
 

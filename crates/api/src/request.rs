@@ -32,7 +32,7 @@ pub(crate) fn request_id(text: &str) -> Result<RequestId, Invalid> {
     RequestId::parse(text).map_err(at("requestId"))
 }
 
-fn token(field: &str, number: u64) -> Result<FencingToken, Invalid> {
+pub(crate) fn token(field: &str, number: u64) -> Result<FencingToken, Invalid> {
     FencingToken::presented(number).map_err(|cause| Invalid::Token { field: field.to_owned(), cause })
 }
 

@@ -14,6 +14,7 @@ mod raise_feature_level;
 mod raise_revision;
 mod release;
 mod renew;
+mod session;
 mod set_policy;
 mod take_over;
 mod transfer;
@@ -41,7 +42,7 @@ impl LockTable {
             .map(|(at, command)| self.step(&mut effects, command, entry.provenance.origin(at)))
             .collect();
         self.apply_due(&mut effects);
-        let is_behind = self.is_behind();
+        let mut is_behind = self.is_behind();
         let (mut early, mut replies) = (early.into_iter(), Vec::with_capacity(entry.commands.len()));
         for (at, command) in commands {
             if at.is_multiple_of(READ_AHEAD) {
@@ -57,11 +58,16 @@ impl LockTable {
                 self.catch_up_for(&mut effects, command);
             }
             replies.push(self.step(&mut effects, command, entry.provenance.origin(at)));
+            if let Command::Session(_) = command {
+                // An ended session may have more leases than its command could end.
+                is_behind |= self.is_behind();
+            }
         }
         AppliedEntry {
             replies,
             answers: effects.answers,
             events: effects.events,
+            sessions: effects.sessions,
             steps: effects.steps,
             late_renewals: effects.late_renewals,
         }
@@ -87,6 +93,9 @@ impl LockTable {
             Command::Close(close) => Reply::Close(self.close(effects, close)),
             Command::Open(open) => Reply::Open(self.open(effects, open)),
             Command::Keys(asked) => Reply::Keys(self.ask_keys(effects, asked, origin.address)),
+            Command::Session(command) => {
+                Reply::Session(self.session_command(effects, command, origin.address))
+            }
             Command::TakeOver => self.take_over(),
             Command::SetPolicy(set) => Reply::SetPolicy(self.set_policy(effects, set)),
             Command::RaiseRevision(raise) => Reply::RaiseRevision(self.raise_revision(effects, raise)),
@@ -106,7 +115,7 @@ fn request_of(command: &Command) -> Option<(&Caller, &RequestId)> {
 fn comes_before_time(command: &Command) -> bool {
     match command {
         Command::Renew(_) | Command::TakeOver | Command::RaiseRevision(_) => true,
-        Command::Keys(_) => command.is_renewal(),
+        Command::Keys(_) | Command::Session(_) => command.is_renewal(),
         Command::Acquire(_)
         | Command::Release(_)
         | Command::Cancel(_)

@@ -71,13 +71,13 @@ impl LockTable {
 
     fn delay_of_holding(&self, holding: &Holding) -> Holding {
         let LeaseTerms { locks, owner, lock_delay, .. } = &*holding.terms;
-        let Some(lease) = holding.lease() else {
+        if holding.lease().is_none() {
             return Holding {
                 kind: holding.kind,
                 ..closed(locks.clone(), owner, holding.token, holding.until)
             };
-        };
-        let until = self.now().plus_ms(lease.ttl.as_ms()).plus_ms(lock_delay.as_ms());
+        }
+        let until = self.now().plus_ms(self.ttl_of_lease(holding).as_ms()).plus_ms(lock_delay.as_ms());
         closed(locks.clone(), owner, holding.token, until)
     }
 
@@ -101,6 +101,7 @@ fn closed(locks: LockSet, owner: &Owner, token: FencingToken, until: ClusterTime
         locks,
         owner: owner.clone(),
         ttl: Ttl::from_ms(0),
+        session: None,
         lock_delay: LockDelay::from_ms(0),
         metadata: None,
         lease_id: LeaseId::from_bytes([0; 16]),

@@ -3,8 +3,8 @@
 /// The most changes that the passing of time may cause in one entry.
 ///
 /// These count together: leases that get the failover grace, waiters that are checked after a leader change, waits, leases,
-/// delays and access tokens that end, and requests that are forgotten. After a closure ends, one entry also serves at most this
-/// many queues.
+/// delays and access tokens that end, and requests that are forgotten. After the end of a closure or of a session, one entry
+/// also serves at most this many queues.
 ///
 /// The value is twice the number of commands in the largest entry, so that expiries keep up with new leases. It must be equal on
 /// every replica.

@@ -14,6 +14,7 @@ mod merge;
 mod policy;
 mod provenance;
 pub(crate) mod record;
+pub(crate) mod session;
 mod words;
 
 use crate::command::{Entry, Provenance};
@@ -27,8 +28,10 @@ pub(crate) use bytes::{ByteReader, ByteWriter};
 pub const ENTRY_FORMAT: u8 = 8;
 /// The format of entries without known origins. Such an entry always uses it, so that equal entries have equal bytes.
 const ENTRY_FORMAT_WITHOUT_ORIGINS: u8 = 7;
-/// The format of snapshots.
-pub const SNAPSHOT_FORMAT: u8 = 5;
+/// The format of the snapshots of a table that has had a native session.
+pub const SNAPSHOT_FORMAT: u8 = 6;
+/// The format of all other snapshots, so that earlier releases read them.
+pub(crate) const SNAPSHOT_FORMAT_WITHOUT_SESSIONS: u8 = 5;
 
 impl Entry {
     /// The entry's bytes; the first is its format, at most [`ENTRY_FORMAT`].

@@ -3,6 +3,7 @@
 use crate::key::KeyRequest;
 pub use crate::merge::Merge;
 use crate::request_key::RequestKey;
+use crate::session::{LEVEL_OF_SESSIONS, SessionClaim, SessionCommand};
 use alloc::vec::Vec;
 use kunci_types::{
     AccessMode, AccessRule, AccessTokenId, AccessTokenRecord, Attempt, Caller, CallerName, CallerRecord,
@@ -85,8 +86,10 @@ pub enum Command {
     Close(CloseResources),
     /// Allow new grants again after a close.
     Open(OpenResources),
-    /// Compare and change keys, or begin, extend or end a session.
+    /// Compare and change keys, or begin, extend or end a session of the etcd protocol.
     Keys(AskKeys),
+    /// Begin, keep or end a native session.
+    Session(SessionCommand),
     /// A leader begins its term.
     TakeOver,
     /// Change the limits.
@@ -104,12 +107,30 @@ pub enum Command {
 impl Command {
     /// Whether it only extends leases or a session.
     pub const fn is_renewal(&self) -> bool {
-        matches!(self, Self::Renew(_) | Self::Keys(AskKeys { request: KeyRequest::KeepAlive(_), .. }))
+        self.is_keep()
+            || matches!(self, Self::Renew(_) | Self::Keys(AskKeys { request: KeyRequest::KeepAlive(_), .. }))
+    }
+
+    /// Whether it keeps a native session.
+    pub const fn is_keep(&self) -> bool {
+        matches!(self, Self::Session(SessionCommand::Keep(_)))
+    }
+
+    /// The session that an acquire or a release names.
+    pub(crate) const fn session_of_lease(&self) -> Option<&SessionClaim> {
+        if let Self::Acquire(Acquire { session, .. }) | Self::Release(Release { session, .. }) = self {
+            session.as_ref()
+        } else {
+            None
+        }
     }
 
     /// The feature level at which every member knows this command.
     pub const fn feature_level(&self) -> u32 {
         match self {
+            Self::Session(_)
+            | Self::Acquire(Acquire { session: Some(_), .. })
+            | Self::Release(Release { session: Some(_), .. }) => LEVEL_OF_SESSIONS,
             Self::Acquire(_)
             | Self::Renew(_)
             | Self::Release(_)
@@ -157,6 +178,8 @@ pub struct Acquire {
     pub lease_id: LeaseId,
     /// The call that waits for the answer.
     pub attempt: Attempt,
+    /// The session that the lease belongs to. Its TTL counts in place of `ttl`.
+    pub session: Option<SessionClaim>,
 }
 
 /// Who chose a request id.
@@ -211,6 +234,8 @@ pub struct Release {
     pub proof: Proof,
     /// Keeps the lease's resources closed until this long after its grant.
     pub close_for: Option<CloseFor>,
+    /// The lease's session, if its holder sends the release. Any other release counts as a loss of the session.
+    pub session: Option<SessionClaim>,
 }
 
 /// End a lease, and grant its resources to another owner, ahead of any waiters. A transfer with the same lease id, recipient and

@@ -20,6 +20,7 @@ use crate::head::ReturnPeriod;
 use crate::holding::Holdings;
 use crate::request::Attachment;
 use crate::request_key::RequestKey;
+use crate::session::{SessionClaim, SessionCommand};
 use crate::table::LockTable;
 use crate::wait::WaitFailure;
 use alloc::vec::Vec;
@@ -165,6 +166,9 @@ impl LockTable {
 
     /// Ends the wait of the command's request, and the holdings of its resources, if their time is over.
     pub(crate) fn catch_up_for(&mut self, effects: &mut Effects, command: &Command) {
+        if let Some(claim) = command.session_of_lease() {
+            self.catch_up_native_session(effects, claim.id);
+        }
         let (resources, request): (&[ResourceName], _) = match command {
             Command::Acquire(acquire) => {
                 (acquire.locks.resources(), Some(RequestKey::new(&acquire.caller, &acquire.request_id)))
@@ -179,9 +183,17 @@ impl LockTable {
             Command::Transfer(transfer) => (slice::from_ref(&transfer.resource), None),
             Command::Open(OpenResources::Resource(resource)) => (slice::from_ref(resource), None),
             Command::Keys(asked) => return self.catch_up_keys(effects, &asked.request),
+            Command::Session(
+                SessionCommand::End(SessionClaim { id, .. }) | SessionCommand::Force { id, .. },
+            ) => {
+                return self.catch_up_native_session(effects, *id);
+            }
             // Renewals are applied before expiries, so they may extend an overdue lease. A merge ends overdue holdings itself,
             // for each record that it adds.
             Command::Renew(_)
+            | Command::Session(
+                SessionCommand::Begin(_) | SessionCommand::Keep(_) | SessionCommand::EndGuarded(_),
+            )
             | Command::Merge(_)
             | Command::Close(_)
             | Command::Open(OpenResources::Closure { .. })
@@ -203,6 +215,7 @@ impl LockTable {
     /// Ends the holdings or the key of a resource if their time is over.
     pub(crate) fn catch_up_resource(&mut self, effects: &mut Effects, resource: &ResourceName) {
         self.catch_up_key(effects, resource);
+        self.catch_up_session_leases(effects, resource);
         if let Some(pending) = self.head.pending_grace {
             let horizon = pending.since.plus_ms(self.head.policy.failover_grace_ms);
             for (_, token) in self.holdings_that_end(resource, horizon) {

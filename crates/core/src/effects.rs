@@ -7,6 +7,7 @@ use crate::budget::DueBudget;
 use crate::event::{Event, EventKind, Requester, ResourceChange, Span};
 use crate::reply::{AcquireReply, Placed, WaiterAnswer};
 use crate::request::LeaseTerms;
+use crate::session::SessionChange;
 use crate::table::LockTable;
 use alloc::vec::Vec;
 use kunci_types::{Attempt, Revision};
@@ -15,10 +16,12 @@ use kunci_types::{Attempt, Revision};
 pub(crate) struct Effects {
     pub(crate) answers: Vec<WaiterAnswer>,
     pub(crate) events: Vec<Event>,
+    pub(crate) sessions: Vec<SessionChange>,
     /// Steps taken so far.
     pub(crate) steps: u32,
     pub(crate) late_renewals: u32,
-    /// How many more queues this entry may serve, of those that still wait for it after the end of a closure or a policy change.
+    /// How many more queues this entry may serve, of those that still wait for it after the end of a closure or a
+    /// session, or a policy change.
     pub(crate) hand_offs: DueBudget,
 }
 
@@ -26,7 +29,14 @@ impl Effects {
     /// With capacity for the usual effects of `commands` commands.
     pub(crate) fn of(commands: usize, due_max: usize) -> Self {
         let events = Vec::with_capacity(commands);
-        Self { answers: Vec::new(), events, steps: 0, late_renewals: 0, hand_offs: DueBudget::of(due_max) }
+        Self {
+            answers: Vec::new(),
+            events,
+            sessions: Vec::new(),
+            steps: 0,
+            late_renewals: 0,
+            hand_offs: DueBudget::of(due_max),
+        }
     }
 
     /// Begins the next step.
@@ -87,6 +97,7 @@ impl LockTable {
                     request: terms.request.clone(),
                     lease_id: terms.lease_id,
                     address: terms.address,
+                    session: terms.session,
                 },
             };
             self.add_event(effects, kind);

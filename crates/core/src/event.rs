@@ -8,7 +8,7 @@ use crate::key::{KeyEvent, KeySelection, KeyView};
 use crate::request_key::RequestKey;
 use kunci_types::{
     CallerName, ClientAddress, ClosureId, ClusterTime, EventName, FencingToken, LeaseEnd, LeaseId, LockMode,
-    Owner, Reason, ResourceName, ResourceScope, Revision, WaitEnd,
+    Owner, Reason, ResourceName, ResourceScope, Revision, SessionId, WaitEnd,
 };
 use triomphe::Arc;
 
@@ -191,6 +191,8 @@ pub enum Requester {
         lease_id: LeaseId,
         /// The address of the client in the request's newest call.
         address: Option<ClientAddress>,
+        /// The native session that it belongs to.
+        session: Option<SessionId>,
     },
     /// A key.
     Key(KeyStates),
@@ -237,6 +239,14 @@ impl Requester {
         match self {
             Self::Request { address, .. } => *address,
             Self::Key(states) => states.0.key().origin.address,
+        }
+    }
+
+    /// The native session of the request.
+    pub fn session(&self) -> Option<SessionId> {
+        match self {
+            Self::Request { session, .. } => *session,
+            Self::Key(_) => None,
         }
     }
 

@@ -13,8 +13,8 @@ use twox_hash::XxHash3_64;
 pub(crate) struct RetryFingerprint(pub(crate) NonZeroU32);
 
 impl RetryFingerprint {
-    /// Hashes resources, mode, TTL, lock-delay and metadata. A retry may ask for another wait; the first call's wait still
-    /// applies.
+    /// Hashes resources, mode, TTL, lock-delay, metadata and session. A retry may ask for another wait; the first call's wait
+    /// still applies.
     pub(crate) fn of_acquire(acquire: &Acquire) -> Self {
         let mode = acquire.locks.mode();
         let numbers = [
@@ -29,7 +29,8 @@ impl RetryFingerprint {
             mode.permits().map_or(0, Permits::total),
         ];
         let names = acquire.locks.resources().iter().map(ResourceName::as_str);
-        Self::of(numbers, names.chain(acquire.metadata.as_ref().map(Metadata::as_str)))
+        let of_lease = Self::of(numbers, names.chain(acquire.metadata.as_ref().map(Metadata::as_str)));
+        acquire.session.map_or(of_lease, |claim| Self::of([of_lease.0.get().into(), claim.id.get()], []))
     }
 
     /// Hashes the new owner and the TTL.

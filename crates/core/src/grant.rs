@@ -49,7 +49,7 @@ impl LockTable {
             delivery: GrantDelivery::Confirmed,
             grace: Grace::Unused,
         };
-        let wanted = now.plus_ms(terms.ttl.as_ms());
+        let wanted = if terms.session.is_some() { lease.hold_until } else { now.plus_ms(terms.ttl.as_ms()) };
         let (until, waited_since) = match beginning {
             LeaseBeginning::Acquired { attempt, waited_since } => {
                 lease.delivery = GrantDelivery::Pending { attempt, term: self.head.term };
@@ -72,7 +72,7 @@ impl LockTable {
         self.add_events(effects, &terms, &change, wait);
         let holding = Holding { terms, token, until, kind: HoldingKind::Lease(lease) };
         self.enter_lease(&holding);
-        holding.grant(now, Repeated::No)
+        self.grant_of(&holding, Repeated::No)
     }
 
     /// Adds a new lease to the store, with the record of its request.
@@ -104,12 +104,25 @@ impl LockTable {
         let lease = Lease { delivery: GrantDelivery::Confirmed, ..holding.current() };
         let holding = holding.with(holding.until, HoldingKind::Lease(lease));
         self.put_holding(&holding);
-        holding.grant(self.now(), Repeated::Yes)
+        self.grant_of(&holding, Repeated::Yes)
     }
 
     /// Ends a current lease, and replaces it by its delay, if it has one. The caller must then serve the waiters or grant a new
     /// lease.
     pub(crate) fn end_lease(&mut self, effects: &mut Effects, holding: &Holding, ending: LeaseEnding<'_>) {
+        self.end_own_lease(effects, holding, ending);
+        if let Some(id) = holding.session() {
+            self.count_lost_lease(id);
+        }
+    }
+
+    /// As [`Self::end_lease`], for an end that the holder of the lease's session knows of: its own release, or the session's end.
+    pub(crate) fn end_own_lease(
+        &mut self,
+        effects: &mut Effects,
+        holding: &Holding,
+        ending: LeaseEnding<'_>,
+    ) {
         let (now, token, terms) = (self.now(), holding.token, &holding.terms);
         let delay = delay_after(holding, ending, now);
         let (how, change) = match ending {

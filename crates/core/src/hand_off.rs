@@ -4,6 +4,7 @@ use crate::broken::broken;
 use crate::effects::Effects;
 use crate::grant::LeaseBeginning;
 use crate::reply::AcquireReply;
+use crate::session::SessionEnding;
 use crate::table::LockTable;
 use crate::wait::WaitFailure;
 use alloc::collections::VecDeque;
@@ -49,6 +50,14 @@ impl LockTable {
                     waiter.terms.locks.resources().iter().filter(|other| *other != resource).cloned(),
                 );
                 answers += 1;
+                continue;
+            }
+            // So may its session's.
+            if let Some(id) = waiter.terms.session.filter(|id| self.is_session_over(*id)) {
+                effects.step();
+                let cancelled = self.mark_ended(effects, id, SessionEnding::Expired);
+                further.extend(cancelled.iter().flat_map(LockSet::resources).cloned());
+                answers += cancelled.len();
                 continue;
             }
             let Some(attempt) = waiter.attempt() else { broken("I6: the head of a queue is detached") };

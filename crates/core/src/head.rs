@@ -21,6 +21,8 @@ pub(crate) struct Head {
     pub(crate) closures: ClosureMap,
     pub(crate) policy: Policy,
     pub(crate) policy_revision: Revision,
+    /// Whether there has been a native session. It is stored as the format of the snapshot.
+    pub(crate) has_had_sessions: bool,
 }
 
 /// The time in which waiters of earlier terms can reconnect; until its end they count as attached.

@@ -9,7 +9,7 @@ use crate::request::LeaseTerms;
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
 use core::mem;
-use kunci_types::{Attempt, ClusterTime, FencingToken, LockMode, Owner, Permits, Ttl};
+use kunci_types::{Attempt, ClusterTime, FencingToken, LockMode, Owner, Permits, SessionId, Ttl};
 use triomphe::Arc;
 
 /// What occupies a name: a key or holdings, never both (guarantee S1: one holder).
@@ -48,7 +48,7 @@ impl Occupants {
 pub(crate) struct Holding {
     pub(crate) terms: Arc<LeaseTerms>,
     pub(crate) token: FencingToken,
-    /// It has ended once cluster time reaches this.
+    /// It has ended once cluster time reaches this. For a lease in a session this is its hold limit.
     pub(crate) until: ClusterTime,
     pub(crate) kind: HoldingKind,
 }
@@ -105,11 +105,17 @@ impl Holding {
         self.lease().unwrap_or_else(|| broken("I5: a lease that has ended is taken for current"))
     }
 
+    /// The session of a current lease.
+    pub(crate) fn session(&self) -> Option<SessionId> {
+        self.terms.session.filter(|_| self.lease().is_some())
+    }
+
     /// The same holding with another end and state.
     pub(crate) fn with(&self, until: ClusterTime, kind: HoldingKind) -> Self {
         Self { terms: self.terms.clone(), token: self.token, until, kind }
     }
 
+    /// The grant, without regard to a session.
     pub(crate) fn grant(&self, now: ClusterTime, repeated: Repeated) -> Grant {
         let lease = self.current();
         // Invariant I4: an overdue lease is ended before any reply shows it.
@@ -122,6 +128,7 @@ impl Holding {
             remaining_ms: self.until.ms_since(now),
             ttl_ms: lease.ttl.as_ms(),
             repeated,
+            session: None,
         }
     }
 

@@ -179,7 +179,7 @@ impl LockTable {
         let records = self.store.records();
         let ended = records.outcomes.iter().filter_map(|outcome| match outcome.end {
             RequestEnd::Lease { token, .. } => Some(token),
-            RequestEnd::TimedOut | RequestEnd::Cancelled => None,
+            RequestEnd::TimedOut | RequestEnd::Cancelled | RequestEnd::Session(_) => None,
         });
         let largest = records.all_holdings().map(|holding| holding.token).chain(ended).max();
         let revision =
@@ -193,7 +193,7 @@ impl LockTable {
     pub fn leases(&self, resource: &ResourceName) -> impl Iterator<Item = Grant> {
         let holdings = self.store.holdings(resource).into_iter().flat_map(|holdings| holdings.iter());
         holdings.filter(|holding| holding.lease().is_some()).map(|holding| Grant {
-            remaining_ms: holding.until.ms_since(self.now()),
+            remaining_ms: self.end_of_holding(holding).ms_since(self.now()),
             ..holding.grant(ClusterTime::START, Repeated::Yes)
         })
     }

@@ -108,6 +108,11 @@ impl LockTable {
         let Some(lease) = holding.lease() else { return };
         let is_granted = matches!(self.store.request(&terms.request), Some(RequestRecord::Granted { token: known, .. }) if known == token);
         assert!(is_granted, "I5: the request that holds {resource} doesn't know it");
+        // I10 (L1): the session of a lease is there.
+        assert!(
+            holding.session().is_none_or(|id| self.native_session(id).is_some()),
+            "I10: {resource} has outlived its session"
+        );
         // I9 (S9): a fence epoch is the lease's own token, or that of an earlier lease that it joined.
         let has_joined = lease.fence_epoch < *token && !mode.is_exclusive();
         assert!(lease.fence_epoch == *token || has_joined, "I9: {resource} has a wrong fence epoch");
@@ -143,6 +148,11 @@ impl LockTable {
         assert!(!queue.all.is_empty(), "I7: {resource} keeps an empty queue");
         for (place, terms) in queue.attached.first_key_value().into_iter().chain(queue.all.first_key_value())
         {
+            // I10 (L1): the session of a waiter hasn't ended.
+            assert!(
+                terms.session.is_none_or(|id| self.is_session_open(id)),
+                "I10: a request of an ended session waits for {resource}"
+            );
             // I6 (S6): a queued request waits, at this place.
             let waits = self.store.waiter(&terms.request).is_some_and(|waiter| waiter.place == *place);
             assert!(

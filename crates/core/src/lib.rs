@@ -13,6 +13,7 @@ pub mod command;
 pub mod event;
 pub mod key;
 pub mod reply;
+pub mod session;
 pub mod view;
 
 mod apply;

@@ -6,6 +6,7 @@
 use crate::outcome::NamespaceBucket;
 use crate::reply::OverLimit;
 use crate::request::LeaseTerms;
+use crate::session::{SESSION_LEASES_MAX, SESSION_WAITERS_MAX};
 use crate::state_bytes::{self, OUTCOME_BYTES};
 use crate::store::usage::{ByteUsage, LockUsage};
 use crate::table::LockTable;
@@ -21,6 +22,7 @@ const LEVEL_OF_TRANSFER_SHARE: u32 = 2;
 
 impl LockTable {
     pub(crate) fn check_room_for_lease(&self, caller: &Caller, terms: &LeaseTerms) -> Result<(), OverLimit> {
+        self.check_room_in_session(terms)?;
         self.check_room_to_hold(terms.locks.resources(), caller.proven(), terms.source)?;
         self.check_bytes_of(terms, state_bytes::of_lease(terms))
     }
@@ -47,6 +49,23 @@ impl LockTable {
         require(
             *of_source.max(of_caller).unwrap_or(&0) < max.saturating_sub(usage.total),
             OverLimit::Sessions { max },
+        )
+    }
+
+    /// A native session also needs room for the outcome that it will leave.
+    pub(crate) fn check_room_for_native_session(&self, origin: &Origin) -> Result<(), OverLimit> {
+        self.check_room_for_session(origin)?;
+        let (usage, max) = (&self.store.index().usage.state, self.head.policy.state_bytes_max);
+        let room = room(usage, NamespaceBucket::OF_SESSIONS, origin.address.map(ClientNetwork::of), max);
+        require(OUTCOME_BYTES <= room, OverLimit::StateBytes { max })
+    }
+
+    /// Waiters count as leases here, since no limit is checked when one is granted.
+    fn check_room_in_session(&self, terms: &LeaseTerms) -> Result<(), OverLimit> {
+        let (leases, waiters) = terms.session.map_or((0, 0), |id| self.store.index().sessions.counts_of(id));
+        require(
+            leases + waiters < SESSION_LEASES_MAX,
+            OverLimit::LeasesOfSession { max: SESSION_LEASES_MAX as u64 },
         )
     }
 
@@ -103,6 +122,12 @@ impl LockTable {
     pub(crate) fn check_room_for_waiter(&self, caller: &Caller, terms: &LeaseTerms) -> Result<(), OverLimit> {
         let (policy, usage) = (&self.head.policy, &self.store.index().usage.waiters);
         let resources = terms.locks.resources();
+        self.check_room_in_session(terms)?;
+        let of_session = terms.session.map_or(0, |id| self.store.index().sessions.counts_of(id).1);
+        require(
+            of_session < SESSION_WAITERS_MAX,
+            OverLimit::WaitersOfSession { max: SESSION_WAITERS_MAX as u64 },
+        )?;
         if let Some((limits, used)) = self.of_caller_with(caller.proven(), usage, resources) {
             let max = limits.waiters_max.unwrap_or(policy.waiters_per_caller_max);
             require(used <= max, OverLimit::WaitersOfCaller { max })?;
@@ -135,7 +160,7 @@ impl LockTable {
     ) -> Result<(), OverLimit> {
         let (usage, max) = (&self.store.index().usage.state, self.head.policy.state_bytes_max);
         require(
-            names.iter().all(|name| bytes <= room(usage, name, source, max)),
+            names.iter().all(|name| bytes <= room(usage, NamespaceBucket::of(name), source, max)),
             OverLimit::StateBytes { max },
         )
     }
@@ -146,7 +171,7 @@ impl LockTable {
         source: Option<ClientNetwork>,
     ) -> Result<(), OverLimit> {
         let max = (self.head.policy.state_bytes_max / STATE_PER_CANCELS).max(OUTCOME_BYTES);
-        let room = room(&self.store.index().usage.cancels, resource, source, max);
+        let room = room(&self.store.index().usage.cancels, NamespaceBucket::of(resource), source, max);
         require(OUTCOME_BYTES <= room, OverLimit::CancelBytes { max })
     }
 
@@ -192,8 +217,8 @@ fn is_fair(
 }
 
 /// How many bytes a request may add, so that neither its namespace nor its network uses more than remains free of `max`.
-fn room(usage: &ByteUsage, resource: &ResourceName, source: Option<ClientNetwork>, max: u64) -> u64 {
-    let of_namespace = usage.namespaces.get(&NamespaceBucket::of(resource));
+fn room(usage: &ByteUsage, namespace: NamespaceBucket, source: Option<ClientNetwork>, max: u64) -> u64 {
+    let of_namespace = usage.namespaces.get(&namespace);
     let of_source = source.and_then(|source| usage.sources.get(&source));
     max.saturating_sub(usage.total + of_namespace.max(of_source).unwrap_or(&0))
 }

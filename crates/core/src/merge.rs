@@ -33,6 +33,7 @@ pub(crate) enum MergePart {
     Closures(Vec<ClosureRecord>),
     Holdings(Vec<Holding>),
     Sessions(Vec<SessionRecord>),
+    NativeSessions(Vec<SessionRecord>),
     Keys(Vec<KeyRecord>),
     /// The mode, the revision of the last change, and all callers, roles and access tokens.
     Access(AccessMode, Revision, Vec<AccessChange>),
@@ -49,11 +50,11 @@ impl Snapshot {
     /// The commands that merge this state into another one, in the order in which they must be applied.
     pub fn merges(&self) -> impl Iterator<Item = Merge> + '_ {
         let Self { head, access, records, .. } = self;
-        let sessions = Box::new(records.sessions.into_iter().map(|(_, session)| session));
         once(MergePart::Policy(Box::new(head.policy.clone()), head.policy_revision))
             .chain(parts(head.closures.iter(), MergePart::Closures))
+            .chain(parts(records.native_sessions(), MergePart::NativeSessions))
             .chain(parts(records.all_holdings(), MergePart::Holdings))
-            .chain(parts(sessions, MergePart::Sessions))
+            .chain(parts(records.etcd_sessions(), MergePart::Sessions))
             .chain(parts(records.all_keys(), MergePart::Keys))
             .chain(once_with(|| {
                 MergePart::Access(access.mode, access.revision, changes_of(access).collect())

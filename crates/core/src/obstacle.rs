@@ -92,6 +92,16 @@ pub enum OverLimit {
         /// The fixed limit, which isn't part of the policy.
         max: u64,
     },
+    /// Leases and waiters of one native session.
+    LeasesOfSession {
+        /// The fixed limit, which isn't part of the policy.
+        max: u64,
+    },
+    /// Waiters of one native session.
+    WaitersOfSession {
+        /// The fixed limit, which isn't part of the policy.
+        max: u64,
+    },
     /// The bytes of leases, delays, waiters, keys and outcomes.
     StateBytes {
         /// The policy's limit.

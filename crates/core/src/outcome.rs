@@ -4,12 +4,17 @@
 //! the order in which they were made, so they are kept in a queue.
 
 use crate::fingerprint::RetryFingerprint;
+use crate::key::record::SessionRecord;
 use crate::reply::{AcquireRefusal, Repeated};
 use crate::request::LeaseTerms;
 use crate::request_key::{RequestDigest, RequestKey};
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
-use kunci_types::{ClientNetwork, ClusterTime, FencingToken, LeaseEnd, LeaseId, ResourceName, Revision};
+use core::num::NonZeroU32;
+use kunci_types::{
+    ClientNetwork, ClusterTime, FencingToken, LeaseEnd, LeaseId, ResourceName, Revision, SecretHash,
+    SessionEnd, SessionFault,
+};
 use triomphe::Arc;
 use twox_hash::XxHash3_64;
 
@@ -41,6 +46,8 @@ pub(crate) enum RequestEnd {
     },
     TimedOut,
     Cancelled,
+    /// The request began a native session, which is over.
+    Session(SessionEnd),
 }
 
 impl RequestEnd {
@@ -50,6 +57,7 @@ impl RequestEnd {
             Self::Lease { how, token, .. } => AcquireRefusal::LeaseEnded { how, token },
             Self::TimedOut => AcquireRefusal::TimedOut(repeated),
             Self::Cancelled => AcquireRefusal::Cancelled(repeated),
+            Self::Session(how) => AcquireRefusal::Session(SessionFault::Ended(how)),
         }
     }
 }
@@ -60,6 +68,9 @@ impl RequestEnd {
 pub(crate) struct NamespaceBucket(pub(crate) u16);
 
 impl NamespaceBucket {
+    /// Where the outcomes of sessions count, which have no namespace.
+    pub(crate) const OF_SESSIONS: Self = Self(0);
+
     pub(crate) fn of(resource: &ResourceName) -> Self {
         Self(XxHash3_64::oneshot(resource.namespace_str().as_bytes()) as u16)
     }
@@ -101,10 +112,29 @@ impl OutcomeRecord {
         }
     }
 
+    /// The outcome of a native session, by which a later request with its secret learns how it ended.
+    pub(crate) fn of_session(
+        session: &SessionRecord,
+        secret: SecretHash,
+        at: ClusterTime,
+        how: SessionEnd,
+    ) -> Self {
+        Self {
+            request: RequestKey::of_session(secret).digest(),
+            arguments: Some(RetryFingerprint(NonZeroU32::MIN)),
+            resource: None,
+            namespace: NamespaceBucket::OF_SESSIONS,
+            source: session.origin.address.map(ClientNetwork::of),
+            at,
+            end: RequestEnd::Session(how),
+        }
+    }
+
     /// Orders the outcomes of one request or one lease. There are several only after a merge.
     pub(crate) fn recency(&self) -> impl Ord + use<> {
         match self.end {
             RequestEnd::Lease { how, token, .. } => (self.at, Some(token), how != LeaseEnd::Expired),
+            RequestEnd::Session(how) => (self.at, None, how != SessionEnd::Expired),
             RequestEnd::TimedOut | RequestEnd::Cancelled => (self.at, None, false),
         }
     }
@@ -132,8 +162,11 @@ struct PackedOutcome {
 /// The codes of how a request ended, for `end_and_time`. A lower code is an index into [`LeaseEnd::ALL`].
 const TIMED_OUT: usize = LeaseEnd::ALL.len();
 const CANCELLED: usize = TIMED_OUT + 1;
+/// This code and higher ones, less this, are indexes into [`SessionEnd::ALL`].
+const SESSION: usize = CANCELLED + 1;
 
-const _: () = assert!(size_of::<PackedOutcome>() <= 48 && (CANCELLED + 1) * CHUNK <= 1 << u16::BITS);
+const _: () =
+    assert!(size_of::<PackedOutcome>() <= 48 && (SESSION + SessionEnd::ALL.len()) * CHUNK <= 1 << u16::BITS);
 
 /// Up to [`CHUNK`] outcomes. Those of one entry have the same time, which is kept once.
 #[derive(Clone, Debug, Default)]
@@ -152,6 +185,7 @@ impl OutcomeChunk {
             RequestEnd::Lease { how, token, lease } => (how as usize, (token, lease)),
             RequestEnd::TimedOut => (TIMED_OUT, no_lease),
             RequestEnd::Cancelled => (CANCELLED, no_lease),
+            RequestEnd::Session(how) => (SESSION + how as usize, no_lease),
         };
         if self.times.last() != Some(&at) {
             self.times.push(at);
@@ -182,6 +216,7 @@ impl OutcomeChunk {
         let end = match usize::from(end_and_time) / CHUNK {
             TIMED_OUT => RequestEnd::TimedOut,
             CANCELLED => RequestEnd::Cancelled,
+            code @ SESSION.. => RequestEnd::Session(SessionEnd::ALL[code - SESSION]),
             how => RequestEnd::Lease { how: LeaseEnd::ALL[how], token, lease },
         };
         let at = self.times[usize::from(end_and_time) % CHUNK];
@@ -260,7 +295,10 @@ mod tests {
         let mut queue = OutcomeQueue { oldest_number: u32::MAX - 8_000, ..OutcomeQueue::default() };
         let mut kept = VecDeque::new();
         let ends = LeaseEnd::ALL.map(|how| RequestEnd::Lease { how, token: Revision::MAX.token(), lease: 7 });
-        let ends = ends.into_iter().chain([RequestEnd::TimedOut, RequestEnd::Cancelled]);
+        let ends = ends
+            .into_iter()
+            .chain([RequestEnd::TimedOut, RequestEnd::Cancelled])
+            .chain(SessionEnd::ALL.map(RequestEnd::Session));
         for (step, end) in (0..20_000).zip(ends.cycle()) {
             // The first 10,000 outcomes have distinct times; later ones share theirs.
             let at = ClusterTime::from_ms(if step < 10_000 { step } else { step / 3 });

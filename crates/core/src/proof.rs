@@ -41,7 +41,9 @@ impl LockTable {
         let own = outcomes.filter(|outcome| caller.is_none_or(|caller| outcome.request.is_of(caller)));
         match own.max_by_key(OutcomeRecord::recency).map(|outcome| outcome.end) {
             Some(RequestEnd::Lease { how, .. }) => NotHolder::Ended(how),
-            Some(RequestEnd::TimedOut | RequestEnd::Cancelled) | None => NotHolder::UnknownLease,
+            Some(RequestEnd::TimedOut | RequestEnd::Cancelled | RequestEnd::Session(_)) | None => {
+                NotHolder::UnknownLease
+            }
         }
     }
 }

@@ -8,6 +8,7 @@ mod acquire;
 use crate::closure::ClosureView;
 use crate::event::Event;
 use crate::key::{KeyRefusal, KeyReply};
+use crate::session::{SessionChange, SessionReply};
 use alloc::vec::Vec;
 use kunci_types::{Attempt, FencingToken, InvalidPolicy, OutOfPolicy, Owner, ResourceName, Revision};
 
@@ -25,6 +26,8 @@ pub struct AppliedEntry {
     pub answers: Vec<WaiterAnswer>,
     /// What happened, in order of revision.
     pub events: Vec<Event>,
+    /// The native sessions that began or ended, in that order.
+    pub sessions: Vec<SessionChange>,
     /// How many steps the entry took: one for each command, and one for each change that time caused. Every `place` is smaller.
     pub steps: u32,
     /// How many leases were renewed with less than a third of their TTL left.
@@ -76,6 +79,8 @@ pub enum Reply {
     Open(OpenReply),
     /// To a request about keys.
     Keys(Result<KeyReply, KeyRefusal>),
+    /// To a command about native sessions.
+    Session(SessionReply),
     /// To a takeover.
     TakeOver,
     /// To a policy change.

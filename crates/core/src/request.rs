@@ -5,7 +5,7 @@ use crate::request_key::RequestKey;
 use alloc::boxed::Box;
 use kunci_types::{
     Attempt, ClientAddress, ClientNetwork, ClusterTime, FencingToken, LeaseId, LockDelay, LockSet, Metadata,
-    Owner, Revision, Ttl,
+    Owner, Revision, SessionId, Ttl,
 };
 use triomphe::Arc;
 
@@ -43,6 +43,8 @@ pub(crate) struct LeaseTerms {
     pub(crate) owner: Owner,
     /// The TTL of the grant; a renewal may choose another.
     pub(crate) ttl: Ttl,
+    /// The native session that the wait and the lease end with.
+    pub(crate) session: Option<SessionId>,
     pub(crate) lock_delay: LockDelay,
     pub(crate) metadata: Option<Metadata>,
     pub(crate) lease_id: LeaseId,

@@ -4,7 +4,7 @@ use crate::broken::broken;
 use crate::maps::Tagged;
 use core::cmp::Ordering;
 use core::fmt;
-use kunci_types::{Caller, LeaseId, RequestId};
+use kunci_types::{Caller, LeaseId, RequestId, SecretHash};
 use triomphe::ThinArc;
 use twox_hash::XxHash3_64;
 
@@ -49,6 +49,11 @@ impl RequestKey {
     pub(crate) fn of_transfer(to: &Caller, request_id: &RequestId, from: LeaseId) -> Self {
         let from = u128::from_be_bytes(*from.as_bytes());
         Self::from_log(&alloc::format!("{}{SEPARATOR}{from:x}", Self::new(to, request_id).as_str()))
+    }
+
+    /// The identity under which the end of the session with this secret is remembered. No caller's request has it.
+    pub(crate) fn of_session(secret: SecretHash) -> Self {
+        Self::from_log(&alloc::format!("s{SEPARATOR}{:x}", u128::from_be_bytes(*secret.as_bytes())))
     }
 
     pub(crate) fn from_log(text: &str) -> Self {

@@ -9,7 +9,8 @@ use crate::codec::key_record::{read_key, read_session, write_key, write_session}
 use crate::codec::record::{
     read_holding, read_outcome, read_waiter, write_holding, write_outcome, write_waiter,
 };
-use crate::codec::{ByteReader, ByteWriter, DecodeError, SNAPSHOT_FORMAT};
+use crate::codec::session::{read_native_session, write_native_session};
+use crate::codec::{ByteReader, ByteWriter, DecodeError, SNAPSHOT_FORMAT, SNAPSHOT_FORMAT_WITHOUT_SESSIONS};
 use crate::head::Head;
 use crate::holding::Holding;
 use crate::key::record::{KeyRecord, SessionRecord};
@@ -35,6 +36,7 @@ const ACCESS: u8 = 5;
 const OUTCOMES: u8 = 6;
 const SESSIONS: u8 = 7;
 const KEYS: u8 = 8;
+const NATIVE_SESSIONS: u8 = 9;
 
 /// The state at one instant. A snapshot shares the table's structure, so taking one is O(1); later changes copy only
 /// the pieces that they touch.
@@ -78,7 +80,7 @@ impl Snapshot {
     /// The state's bytes in chunks. Equal states have equal chunks, and each chunk can be read on its own.
     pub fn chunks(&self) -> impl Iterator<Item = Vec<u8>> + '_ {
         let mut head = chunk(HEAD);
-        head.u8(SNAPSHOT_FORMAT);
+        head.u8(if self.head.has_had_sessions { SNAPSHOT_FORMAT } else { SNAPSHOT_FORMAT_WITHOUT_SESSIONS });
         write_head(&mut head, &self.head);
         head.mode(self.access.mode);
         head.u64(self.access.revision.get());
@@ -89,7 +91,8 @@ impl Snapshot {
         // Only waiters are encoded: a restore rebuilds the record of a granted request from its lease.
         let mut waiters = once(&self.records).flat_map(StoredRecords::all_waiters);
         let mut outcomes = self.records.outcomes.iter();
-        let mut sessions = Box::new(self.records.sessions.into_iter().map(|(_, session)| session));
+        let (mut sessions, mut native_sessions) =
+            (self.records.etcd_sessions(), self.records.native_sessions());
         let mut keys = self.records.all_keys();
         once(head.bytes)
             .chain(from_fn(move || fill(ACCESS, &mut access, |writer, change| write_change(writer, &change))))
@@ -99,6 +102,7 @@ impl Snapshot {
                 fill(OUTCOMES, &mut outcomes, |writer, outcome| write_outcome(writer, &outcome))
             }))
             .chain(from_fn(move || fill(SESSIONS, &mut sessions, write_session)))
+            .chain(from_fn(move || fill(NATIVE_SESSIONS, &mut native_sessions, write_native_session)))
             .chain(from_fn(move || fill(KEYS, &mut keys, write_key)))
             .chain(once([END].to_vec()))
     }
@@ -186,13 +190,17 @@ impl Restore {
         let kind = reader.u8("snapshot chunk")?;
         match (kind, &mut self.begun) {
             (HEAD, None) => self.begun = Some(read_beginning(&mut reader)?),
-            (ACCESS | HOLDINGS | WAITERS | OUTCOMES | SESSIONS | KEYS, Some((table, _))) => {
+            (
+                ACCESS | HOLDINGS | WAITERS | OUTCOMES | SESSIONS | NATIVE_SESSIONS | KEYS,
+                Some((table, _)),
+            ) => {
                 while !reader.bytes.is_empty() {
                     match kind {
                         ACCESS => table.access.restore(read_change(&mut reader)?),
                         HOLDINGS => table.restore_holding(&read_holding(&mut reader)?)?,
                         WAITERS => table.restore_waiter(read_waiter(&mut reader)?)?,
                         SESSIONS => table.restore_session(read_session(&mut reader)?)?,
+                        NATIVE_SESSIONS => table.restore_session(read_native_session(&mut reader)?)?,
                         KEYS => table.restore_key(read_key(&mut reader)?)?,
                         _ => table.store.push_outcome(read_outcome(&mut reader)?),
                     }
@@ -282,10 +290,10 @@ impl LockTable {
 
 fn read_beginning(reader: &mut ByteReader<'_>) -> Result<(LockTable, RecordCounts), DecodeError> {
     let found = reader.u8("snapshot format")?;
-    if found != SNAPSHOT_FORMAT {
+    if !(SNAPSHOT_FORMAT_WITHOUT_SESSIONS..=SNAPSHOT_FORMAT).contains(&found) {
         return Err(DecodeError::UnknownFormat { what: "a snapshot", found, known: SNAPSHOT_FORMAT });
     }
-    let head: Head = read_head(reader)?;
+    let head = Head { has_had_sessions: found == SNAPSHOT_FORMAT, ..read_head(reader)? };
     let access = AccessState::begin(reader.mode()?, reader.revision()?);
     let mut counts = RecordCounts::default();
     for count in &mut counts {

@@ -19,6 +19,8 @@ const RESOURCE_BYTES: u64 = 416;
 const JOINT_BYTES: u64 = 1_152;
 /// The extra bytes of a waiter over its lease, for each resource. It is charged for a whole queue, since it may be alone in it.
 const QUEUE_BYTES: u64 = 832;
+/// The place of a lease or a waiter in the index of its session.
+const IN_SESSION_BYTES: u64 = 96;
 /// A key and its places in the indexes, without texts.
 const KEY_BYTES: u64 = 896;
 /// How often a name may be stored: in the record, in its namespace's usage counter, and in an index key left by an earlier
@@ -36,7 +38,7 @@ pub(crate) fn of_delay(terms: &LeaseTerms) -> u64 {
 
 /// A current lease with its request.
 pub(crate) fn of_lease(terms: &LeaseTerms) -> u64 {
-    of_delay(terms) + OUTCOME_BYTES
+    of_delay(terms) + OUTCOME_BYTES + terms.session.map_or(0, |_| IN_SESSION_BYTES)
 }
 
 /// A request that waits.

@@ -9,6 +9,7 @@
 mod index;
 mod key_index;
 mod outcome_index;
+mod session_index;
 mod slots;
 pub(crate) mod usage;
 
@@ -19,6 +20,7 @@ use crate::maps::{NameTrie, SharedVec};
 use crate::outcome::{OutcomeQueue, OutcomeRecord};
 use crate::request::{RequestRecord, Waiter};
 use crate::request_key::RequestKey;
+use alloc::boxed::Box;
 use alloc::collections::btree_set;
 use alloc::vec::Vec;
 use immutable_chunkmap::map::MapS;
@@ -109,17 +111,18 @@ impl RecordStore {
 
     /// Adds, replaces or removes a session.
     pub(crate) fn set_session(&mut self, id: SessionId, new: Option<SessionRecord>) {
-        if let Some(old) = self.records.sessions.get(&id) {
-            self.index.session(old, Delta::Out);
-        }
+        self.index.replace_session(self.records.sessions.get(&id), new.as_ref());
         match new {
             Some(new) => {
-                self.index.session(&new, Delta::In);
                 self.records.sessions.insert_cow(id, new);
             }
             None => {
                 // Invariant I10: a key's session must exist, or nothing would ever end the key.
                 assert!(self.keys_of(id).len() == 0, "I10: session {id} ends before its keys");
+                assert!(
+                    self.index.sessions.counts_of(id) == (0, 0),
+                    "I10: session {id} ends before its requests"
+                );
                 self.records.sessions.remove_cow(&id);
             }
         }
@@ -204,6 +207,10 @@ impl RecordStore {
 
     pub(crate) fn session(&self, id: SessionId) -> Option<&SessionRecord> {
         self.records.sessions.get(&id)
+    }
+
+    pub(crate) fn etcd_session(&self, id: SessionId) -> Option<&SessionRecord> {
+        self.session(id).filter(|session| session.native().is_none())
     }
 
     /// The names of a session's keys, in their order.
@@ -304,6 +311,21 @@ impl StoredRecords {
         self.occupied_from("").filter_map(|(resource, occupants)| Some((resource, occupants.holdings()?)))
     }
 
+    /// The sessions of the etcd protocol, in order of id.
+    pub(crate) fn etcd_sessions(&self) -> impl Iterator<Item = &SessionRecord> {
+        self.all_sessions().filter(|session| session.native().is_none())
+    }
+
+    /// The native sessions, in order of id.
+    pub(crate) fn native_sessions(&self) -> impl Iterator<Item = &SessionRecord> {
+        self.all_sessions().filter(|session| session.native().is_some())
+    }
+
+    /// The map's iterator is large, so it is boxed.
+    fn all_sessions(&self) -> impl Iterator<Item = &SessionRecord> {
+        Box::new(self.sessions.into_iter().map(|(_, session)| session))
+    }
+
     /// Every key, in order of name.
     pub(crate) fn all_keys(&self) -> impl Iterator<Item = &KeyRecord> {
         self.occupied_from("").filter_map(|(_, occupants)| occupants.key().map(|key| &**key))
@@ -313,7 +335,7 @@ impl StoredRecords {
         let mut index = Index::default();
         self.all_holdings().for_each(|holding| index.replace_holding(None, Some(holding)));
         self.all_keys().for_each(|key| index.key(key, Delta::In));
-        self.sessions.into_iter().for_each(|(_, session)| index.session(session, Delta::In));
+        self.all_sessions().for_each(|session| index.replace_session(None, Some(session)));
         self.requests.iter().for_each(|(_, record)| index.request(record, Delta::In));
         self.outcomes.iter().for_each(|outcome| index.usage.outcome(&outcome, Delta::In));
         index

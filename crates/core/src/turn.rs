@@ -86,7 +86,14 @@ impl View<'_> {
     /// The key or the oldest lease, as reported to refused clients.
     pub(crate) fn holder_of(&self, occupants: &Occupants, queue_length: u64) -> Option<HeldBy> {
         match occupants {
-            Occupants::Leases(holdings) => holdings.held_by(self.now(), queue_length),
+            Occupants::Leases(holdings) => {
+                let mut held_by = holdings.held_by(self.now(), queue_length)?;
+                // Only a lease in a session needs its terms, which are rarely in the CPU cache.
+                if self.session_lease_count() > 0 {
+                    held_by.remaining_ms = self.end_of_holding(holdings.oldest_lease()?).ms_since(self.now());
+                }
+                Some(held_by)
+            }
             Occupants::Key(key) => {
                 let HeldView { owner: holder, token, mode, remaining_ms, .. } = self.held_key(key);
                 Some(HeldBy { holder, token, mode, remaining_ms, holder_count: 1, queue_length })

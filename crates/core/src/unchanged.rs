@@ -40,8 +40,9 @@ impl View<'_> {
     fn refuse_try(&self, acquire: &Acquire) -> Option<AcquireRefusal> {
         let request = RequestKey::new(&acquire.caller, &acquire.request_id);
         let resource = self.first_blocked(&request, &acquire.locks)?;
-        let is_refused_otherwise =
-            self.check_policy(acquire).is_err() || self.other_mode(&acquire.locks).is_some();
+        let is_refused_otherwise = self.check_policy(acquire).is_err()
+            || self.other_mode(&acquire.locks).is_some()
+            || acquire.session.is_some_and(|claim| self.check_session(&claim).is_err());
         if is_refused_otherwise || self.remembers(&request) || self.is_anything_due() {
             return None;
         }

@@ -249,9 +249,9 @@ impl<'a> View<'a> {
             token: holding.token,
             fence_epoch: lease.fence_epoch,
             mode: holding.terms.locks.mode(),
-            remaining_ms: holding.until.ms_since(self.now),
+            remaining_ms: self.end_of_holding(holding).ms_since(self.now),
             held_ms: self.now.ms_since(lease.granted_at),
-            ttl_ms: lease.ttl.as_ms(),
+            ttl_ms: self.ttl_of_lease(holding).as_ms(),
             metadata: holding.terms.metadata.clone(),
             of: ViewOf::Lease,
         })
@@ -323,7 +323,7 @@ impl LockTable {
         self.store.index().usage.keys
     }
 
-    /// How many sessions there are.
+    /// How many sessions there are, native or of the etcd protocol.
     pub fn session_count(&self) -> u64 {
         self.store.index().usage.sessions.total
     }

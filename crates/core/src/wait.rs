@@ -3,12 +3,12 @@
 use crate::effects::Effects;
 use crate::event::{ResourceChange, Span, SpanOf};
 use crate::outcome::{OutcomeRecord, RequestEnd};
-use crate::reply::{AcquireReply, Repeated, WaitEnd};
+use crate::reply::{AcquireRefusal, AcquireReply, Repeated, WaitEnd};
 use crate::request::{Attachment, RequestRecord, Returnable, Waiter};
 use crate::store::RequestState;
 use crate::table::LockTable;
 use alloc::boxed::Box;
-use kunci_types::ClusterTime;
+use kunci_types::{ClusterTime, SessionEnd, SessionFault};
 
 /// Why a wait ends without a grant.
 #[derive(Clone, Copy)]
@@ -16,6 +16,7 @@ pub(crate) enum WaitFailure {
     TimedOut,
     Cancelled,
     Dropped,
+    SessionEnded(SessionEnd),
 }
 
 impl WaitFailure {
@@ -36,7 +37,9 @@ impl LockTable {
         let (now, terms) = (self.now(), &waiter.terms);
         let (change, how, end) = match failure {
             WaitFailure::TimedOut => (ResourceChange::TimedOut, WaitEnd::TimedOut, RequestEnd::TimedOut),
-            WaitFailure::Cancelled => (ResourceChange::Cancelled, WaitEnd::Cancelled, RequestEnd::Cancelled),
+            WaitFailure::Cancelled | WaitFailure::SessionEnded(_) => {
+                (ResourceChange::Cancelled, WaitEnd::Cancelled, RequestEnd::Cancelled)
+            }
             WaitFailure::Dropped => (ResourceChange::Dropped, WaitEnd::Dropped, RequestEnd::Cancelled),
         };
         self.add_events(
@@ -51,7 +54,13 @@ impl LockTable {
         };
         self.store.set_request(&terms.request, state);
         if let Some(attempt) = waiter.attempt() {
-            effects.answer(attempt, AcquireReply::Refused(end.refusal(Repeated::No)), self.head.revision);
+            let refusal = match failure {
+                WaitFailure::SessionEnded(how) => AcquireRefusal::Session(SessionFault::Ended(how)),
+                WaitFailure::TimedOut | WaitFailure::Cancelled | WaitFailure::Dropped => {
+                    end.refusal(Repeated::No)
+                }
+            };
+            effects.answer(attempt, AcquireReply::Refused(refusal), self.head.revision);
         }
     }
 

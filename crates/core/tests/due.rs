@@ -42,6 +42,7 @@ fn acquire(number: usize, locks: impl Into<LockSet>, wait: Wait) -> Command {
         metadata: None,
         lease_id: lease_id(number),
         attempt: Attempt::new(number as u64),
+        session: None,
     })
 }
 
@@ -165,7 +166,8 @@ fn no_command_meets_a_lease_past_its_end() {
             other => panic!("{other:?}"),
         };
     let (forced, retried) = (token(&mut table, last - 2), token(&mut table, last - 3));
-    let release = Release { resource: name(last - 1), proof: proof(last - 1), close_for: None };
+    let release =
+        Release { resource: name(last - 1), proof: proof(last - 1), close_for: None, session: None };
     let force = ForceRelease { resource: name(last - 2), token: forced, reason: Reason::from_log("why") };
     let commands = vec![
         acquire(last + 1, name(last), Wait::Try),
@@ -198,7 +200,8 @@ fn a_resource_that_is_released_goes_to_nobody_whose_wait_is_over() {
     waits.push(acquire(patient, name(0), Wait::UpToMs(9_000)));
     at(&mut table, 0, waits);
     table.set_due_max(1);
-    let release = Release { resource: name(0), proof: Proof::LeaseId(lease_id(0)), close_for: None };
+    let release =
+        Release { resource: name(0), proof: Proof::LeaseId(lease_id(0)), close_for: None, session: None };
     let applied = at(&mut table, 5_000, vec![Command::Release(release)]);
     assert_eq!(applied.answers.len(), over + 1);
     assert_eq!(granted(&applied), [patient]);

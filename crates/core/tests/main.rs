@@ -4,4 +4,5 @@ mod due;
 mod measures;
 mod replay;
 mod seen_at;
+mod sessions;
 mod shares;

@@ -40,6 +40,7 @@ impl Locks {
             metadata: None,
             lease_id: LeaseId::from_bytes(lease_id),
             attempt: Attempt::new(self.acquired),
+            session: None,
         };
         self.at(ms, Command::Acquire(acquire))
     }
@@ -71,7 +72,8 @@ fn an_entry_says_how_long_what_it_ends_has_lasted() {
     assert_eq!(spans(&locks.acquire(1_000, "r")), []);
     assert_eq!(spans(&locks.acquire(2_000, "r")), []);
     assert_eq!(spans(&locks.acquire(3_000, "r")), []);
-    let release = Release { resource: ResourceName::from_log("r"), proof: proof(1), close_for: None };
+    let release =
+        Release { resource: ResourceName::from_log("r"), proof: proof(1), close_for: None, session: None };
     let released = locks.at(4_500, Command::Release(release));
     let span = |ms, of| Span { ms, of };
     let held = span(3_500, SpanOf::Lease(LeaseEnd::Released));

@@ -5,7 +5,7 @@
 //! actual output to the transcripts instead of comparing it.
 #![expect(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "a test fails by panicking")]
 
-mod harness;
+pub(crate) mod harness;
 mod kept;
 
 use harness::names::Names;

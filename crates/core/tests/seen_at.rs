@@ -20,6 +20,7 @@ fn acquire(owner: &str, number: u8) -> Command {
         metadata: None,
         lease_id: LeaseId::from_bytes([number; 16]),
         attempt: Attempt::new(number.into()),
+        session: None,
     })
 }
 

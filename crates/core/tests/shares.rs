@@ -50,6 +50,7 @@ impl Fixture {
                 metadata: None,
                 lease_id: LeaseId::from_bytes(u128::from(number).to_be_bytes()),
                 attempt: Attempt::new(number),
+                session: None,
             })
         });
         match reply {

@@ -17,12 +17,13 @@ use kunci_core::command::{Command, Proof};
 use kunci_core::event::Event;
 use kunci_core::key::KeyRequest;
 use kunci_core::reply::NotHolder;
+use kunci_core::session::SessionCommand;
 use kunci_core::view::View;
 use kunci_core::{FEATURE_LEVEL_FIRST, LockTable, RequestKey};
 use kunci_process::BoxedStream;
 use kunci_process::timeout;
 use kunci_transport::{CallsFrom, ClusterId, EndpointGuard, PeerConnection, Purpose};
-use kunci_types::{AgreementName, NodeId, RaftTerm, ResourceName, Revision};
+use kunci_types::{AgreementName, NodeId, RaftTerm, ResourceName, Revision, SessionId};
 use std::io;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -77,6 +78,7 @@ impl Replica {
                 matches!(asked.request, KeyRequest::BeginSession { .. })
                     || locks.any(|put| state.table.view().key(&put.name).is_none())
             }
+            Command::Session(command) => matches!(command, SessionCommand::Begin(_)),
             _ => false,
         })
     }
@@ -141,6 +143,21 @@ impl Replica {
             machine.holders.listen(state.table.proven(resource, proof)?, to);
             Ok(())
         })
+    }
+
+    /// As [`Self::tell_end`], for every lease that a native session has or will have. Nothing is sent for an unknown session.
+    pub fn tell_ends_in(&self, id: SessionId, to: &LeaseEndSender) {
+        let machine = &self.parts.machine;
+        machine.view(|state| {
+            if state.table.is_session_open(id) {
+                machine.holders.listen_to_session(id, to);
+            }
+        });
+    }
+
+    /// The addresses at which the members serve clients, and each change of them.
+    pub fn client_addresses(&self) -> watch::Receiver<Vec<String>> {
+        self.parts.roster.client_addresses()
     }
 
     /// The last `limit` kept events of a resource and of the closures (maintenance blocks) that cover it, oldest first.

@@ -197,13 +197,13 @@ impl Machine {
             self.measures.apply.record_time(ended.saturating_duration_since(began));
             self.measures.applied(&applied, bytes.0.len());
         }
-        let AppliedEntry { mut replies, answers, events, .. } = applied;
+        let AppliedEntry { mut replies, answers, events, sessions, .. } = applied;
         let is_awaited = proposer.is_some();
         if let Some(proposer) = proposer {
             let waiting = self.pending_calls.register_queued(&entry.commands, &replies);
             drop(proposer.send(AppliedHere { waiting, during: began..ended }));
         }
-        self.holders.tell(&events);
+        self.holders.tell(&events, &sessions);
         self.events.add(&events);
         let is_of_other_leader = is_new && id.leader_id.term != self.own_term.load(Ordering::Relaxed);
         match &self.observer {
@@ -213,7 +213,7 @@ impl Machine {
             Some(observer) => {
                 let is_needed = is_awaited || !is_of_other_leader;
                 let replies = if is_needed { replies.clone() } else { std::mem::take(&mut replies) };
-                let what = ObservedContent::Commands { entry, replies, events };
+                let what = ObservedContent::Commands { entry, replies, events, sessions };
                 observer.applied(ObservedEntry { index, cluster_time: now, what });
             }
             None => {}

@@ -22,6 +22,7 @@ fn release_of(number: u64, on: u64) -> Command {
         resource: resource(on),
         proof: Proof::LeaseId(acquire(number).lease_id),
         close_for: None,
+        session: None,
     })
 }
 

@@ -36,6 +36,7 @@ mod openapi;
 mod policy;
 mod query;
 mod routes;
+mod sessions;
 mod socket;
 mod terraform;
 

@@ -12,6 +12,7 @@ mod connections;
 mod ends;
 mod lines;
 mod measured;
+mod members;
 mod order;
 mod output;
 mod proof;

@@ -22,6 +22,7 @@ mod read;
 mod refusal;
 mod rejections;
 mod renew;
+mod session;
 mod view;
 mod without_proof;
 
@@ -178,6 +179,11 @@ impl Service {
         let position =
             |answered: &Result<LogAnswer<Reply>, _>| Some(answered.as_ref().ok()?.position.to_string());
         trace::commit(proposed, position).await.map_err(|refusal| self.undecided(refusal))
+    }
+
+    fn without_randomness(&self, error: &std::io::Error) -> Box<Refused> {
+        tracing::error!(%error, "the system gives no randomness for an id");
+        self.refuse(Problem::new(Code::Overloaded, "this node has no randomness for an id right now"))
     }
 
     fn undecided(&self, refusal: Refusal) -> Box<Refused> {

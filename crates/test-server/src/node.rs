@@ -136,6 +136,7 @@ impl TestNode {
             lease_id: LeaseId::from_bytes(draw()?),
             // This acquire never queues, so its attempt id is never used.
             attempt: Attempt::new(0),
+            session: None,
         };
         let token = match self.propose(Command::Acquire(acquire)).await? {
             Reply::Acquire(AcquireReply::Granted(grant)) => grant.token,

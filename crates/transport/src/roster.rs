@@ -7,6 +7,7 @@ use kunci_types::NodeId;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
+use tokio::sync::watch;
 use tokio::time::Instant;
 
 /// A member counts as having clients for this long after it forwarded a call.
@@ -38,6 +39,8 @@ pub struct Roster {
     inner: Arc<Mutex<KnownMembers>>,
     /// The setting `peers` of a priority cluster; `None` in a quorum cluster.
     peers: Option<Arc<Peers>>,
+    /// Where the members serve clients, as far as that is known.
+    client_addresses: watch::Sender<Vec<String>>,
 }
 
 #[derive(Debug, Default)]
@@ -59,7 +62,7 @@ impl Roster {
         let at = |(id, peer): (NodeId, &str)| (id, Member { peer: peer.to_owned(), ..Member::default() });
         let members = peers.iter().flat_map(Peers::iter).map(at).collect();
         let known = KnownMembers { members, ..KnownMembers::default() };
-        Self { inner: Arc::new(Mutex::new(known)), peers: peers.map(Arc::new) }
+        Self { inner: Arc::new(Mutex::new(known)), peers: peers.map(Arc::new), ..Self::default() }
     }
 
     /// The nodes of a priority cluster; `None` in a quorum.
@@ -69,8 +72,23 @@ impl Roster {
 
     /// Stores what a member reports about itself, except the peer address, which comes from `peers`.
     pub fn describe(&self, node_id: NodeId, said: Member) {
-        if let Some(member) = self.known().members.get_mut(&node_id) {
+        let mut known = self.known();
+        if let Some(member) = known.members.get_mut(&node_id) {
             *member = Member { peer: std::mem::take(&mut member.peer), ..said };
+        }
+        self.publish_addresses(&known);
+    }
+
+    /// The addresses at which the members serve clients, and each change of them.
+    pub fn client_addresses(&self) -> watch::Receiver<Vec<String>> {
+        self.client_addresses.subscribe()
+    }
+
+    fn publish_addresses(&self, known: &KnownMembers) {
+        let addresses =
+            || known.members.values().map(|member| &member.address).filter(|address| !address.is_empty());
+        if !self.client_addresses.borrow().iter().eq(addresses()) {
+            self.client_addresses.send_replace(addresses().cloned().collect());
         }
     }
 
@@ -85,6 +103,7 @@ impl Roster {
         known.heard.retain(|id, _| members.contains_key(id));
         known.called.retain(|id, _| members.contains_key(id));
         known.members = members;
+        self.publish_addresses(&known);
     }
 
     /// Stores the largest node id that was ever given out.

@@ -75,8 +75,8 @@ impl fmt::Debug for KeyValue {
     }
 }
 
-/// The name of a session, which etcd calls a lease id: 64 bits, not all zero. It is no secret: etcd's lock recipe puts it
-/// into the names of keys.
+/// The name of a session, native or etcd's (which calls it a lease id): 64 bits, not all zero. It is no secret: etcd's lock recipe
+/// puts it into the names of keys.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct SessionId(NonZeroU64);
 
@@ -84,6 +84,11 @@ impl SessionId {
     /// The id with these bits; `None` for 0, which means "no session" on the wire.
     pub fn new(bits: u64) -> Option<Self> {
         NonZeroU64::new(bits).map(Self)
+    }
+
+    /// The id with these bits, and the highest one set.
+    pub fn with_highest_bit(bits: u64) -> Self {
+        Self(NonZeroU64::MIN.saturating_add((1 << 63) - 1) | bits)
     }
 
     /// Its bits.

@@ -19,6 +19,7 @@ mod origin;
 mod policy;
 mod raft;
 mod scope;
+mod session;
 mod time;
 mod token;
 mod visible;
@@ -39,9 +40,11 @@ pub use origin::{ClientAddress, ClientNetwork, Origin, WallTime};
 pub use policy::{InvalidPolicy, OutOfPolicy, Policy};
 pub use raft::{LogIndex, NodeId, RaftTerm};
 pub use scope::ResourceScope;
+pub use session::{SecretHash, SessionSecret};
 pub use time::{CloseFor, ClusterTime, LockDelay, Ttl, Wait};
 pub use token::{FencingToken, InvalidToken, Revision};
 pub use visible::{Escaped, Quoted, Visible, is_hidden};
 pub use words::{
-    AgreementName, AuditKind, EventName, LeaseEnd, LimitName, ModeName, NodeRole, ProofFault, WaitEnd,
+    AgreementName, AuditKind, EventName, LeaseEnd, LimitName, ModeName, NodeRole, ProofFault, SessionEnd,
+    SessionFault, WaitEnd,
 };

@@ -82,6 +82,62 @@ words! {
 }
 
 words! {
+    /// How a native session ended.
+    SessionEnd {
+        /// By its holder.
+        Released = "released",
+        /// Its TTL passed without a keep.
+        Expired = "expired",
+        /// By an operator.
+        Forced = "forced",
+        /// By its guardian, after all its processes had exited.
+        Exited = "exited",
+    }
+}
+
+impl SessionEnd {
+    /// How the session's leases end with it.
+    pub const fn of_leases(self) -> LeaseEnd {
+        match self {
+            Self::Released => LeaseEnd::Released,
+            Self::Expired | Self::Exited => LeaseEnd::Expired,
+            Self::Forced => LeaseEnd::Forced,
+        }
+    }
+}
+
+/// Why a request that names a native session was refused.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SessionFault {
+    /// The session has ended.
+    Ended(SessionEnd),
+    /// The session has another secret.
+    WrongSecret,
+    /// No session has this id, and none is remembered.
+    Unknown,
+}
+
+impl SessionFault {
+    /// Its name, as the `reason` of an error.
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::Ended(SessionEnd::Released) => "session_released",
+            Self::Ended(SessionEnd::Expired) => "session_expired",
+            Self::Ended(SessionEnd::Forced) => "session_forced",
+            Self::Ended(SessionEnd::Exited) => "session_exited",
+            Self::WrongSecret => "wrong_secret",
+            Self::Unknown => "unknown_session",
+        }
+    }
+
+    /// Reads the `reason` of an error; `None` if it isn't about a session.
+    pub fn parse(word: &str) -> Option<Self> {
+        let mut all = SessionEnd::ALL.map(Self::Ended).into_iter().chain([Self::WrongSecret, Self::Unknown]);
+        all.find(|fault| fault.as_str() == word)
+    }
+}
+
+words! {
     /// The mode of a lock, without its numbers.
     ModeName {
         /// One holder.

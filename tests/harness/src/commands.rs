@@ -21,6 +21,7 @@ pub fn acquire(number: u64) -> Acquire {
         metadata: None,
         lease_id: LeaseId::from_bytes(u128::from(number + 1).to_be_bytes()),
         attempt: Attempt::new(number),
+        session: None,
     }
 }
 

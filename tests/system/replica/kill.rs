@@ -55,8 +55,12 @@ async fn process_to_kill() {
         if number % 3 == 0 {
             let resource = ResourceName::parse(&format!("r/{number}")).unwrap();
             let lease_id = LeaseId::from_bytes(u128::from(number + 1).to_be_bytes());
-            let release =
-                Command::Release(Release { resource, proof: Proof::LeaseId(lease_id), close_for: None });
+            let release = Command::Release(Release {
+                resource,
+                proof: Proof::LeaseId(lease_id),
+                close_for: None,
+                session: None,
+            });
             let reply = replica.propose(release).await.unwrap().value;
             assert_eq!(reply, Reply::Release(ReleaseReply::Released(Repeated::No)));
             writeln!(out, "released {number} {token}").unwrap();

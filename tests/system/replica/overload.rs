@@ -18,7 +18,7 @@ async fn an_overloaded_node_refuses_at_once_and_still_takes_renewals() {
     let name = |text| ResourceName::parse(text).unwrap();
     let stale = || {
         let proof = Proof::LeaseId(LeaseId::from_bytes([9; 16]));
-        Command::Release(Release { resource: name("other"), proof, close_for: None })
+        Command::Release(Release { resource: name("other"), proof, close_for: None, session: None })
     };
     // On this one thread nothing is proposed until all of these have been submitted.
     let flood: Vec<_> = (0..70_000).map(|_| replica.propose(stale())).collect();

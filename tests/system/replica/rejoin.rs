@@ -37,8 +37,14 @@ async fn write(replica: &Replica, first: u64, count: u64) {
 async fn grow_log(replica: &Replica, bytes: u64) {
     let resource = ResourceName::parse(&"x".repeat(256)).unwrap();
     let proof = Proof::LeaseId(LeaseId::from_bytes([9; 16]));
-    let release =
-        || Command::Release(Release { resource: resource.clone(), proof: proof.clone(), close_for: None });
+    let release = || {
+        Command::Release(Release {
+            resource: resource.clone(),
+            proof: proof.clone(),
+            close_for: None,
+            session: None,
+        })
+    };
     let proposals = (0..bytes.div_ceil(256)).map(|_| replica.propose(release()));
     for outcome in futures::future::join_all(proposals).await {
         outcome.unwrap();

@@ -145,6 +145,7 @@ fn asked(number: u64, call: u64, wait: Wait, ttl: Ttl) -> Command {
         metadata: None,
         lease_id: lease_id(number, call),
         attempt: Attempt::new(number * 16 + call),
+        session: None,
     })
 }
 
@@ -160,6 +161,7 @@ pub(crate) fn release(number: u64, call: u64) -> Command {
         resource: name(number),
         proof: Proof::LeaseId(lease_id(number, call)),
         close_for: None,
+        session: None,
     })
 }
 

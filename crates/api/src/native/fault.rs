@@ -28,7 +28,9 @@ pub enum LineFault {
     #[error("the line isn't UTF-8: percent-encode what is no text")]
     NotUtf8,
     /// A letter that is no operation.
-    #[error("the line begins with no operation: expected one of A, N, R, C, X, Q, H, P and a space")]
+    #[error(
+        "the line begins with no operation: expected one of A, N, R, C, X, Q, B, K, I, F, G, H, P and a space"
+    )]
     UnknownOp,
     /// The head of an HTTP request.
     #[error("this is the native protocol, not HTTP: a connection keeps the protocol that it began with")]

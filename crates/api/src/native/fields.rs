@@ -1,5 +1,6 @@
 //! Splits a line into its fields, which have one space between them, and parses their values.
 
+use super::client_line::SessionOp;
 use super::coding;
 use super::fault::LineFault;
 use super::request::{Op, Tag};
@@ -8,13 +9,40 @@ use std::borrow::Cow;
 
 /// The fields of a line that haven't been read yet.
 pub(super) struct LineFields<'a> {
-    op: Op,
+    op: AnyOp,
     rest: Option<&'a str>,
+}
+
+/// The operation whose syntax an error shows.
+#[derive(Clone, Copy)]
+pub(super) enum AnyOp {
+    Lock(Op),
+    Session(SessionOp),
+}
+
+impl AnyOp {
+    fn missing(self, field: &'static str) -> LineFault {
+        match self {
+            Self::Lock(op) => LineFault::Missing { op, field },
+            Self::Session(op) => {
+                LineFault::Value { field, text: format!("the field is missing: expected `{}`", op.form()) }
+            }
+        }
+    }
+
+    fn unknown(self) -> LineFault {
+        match self {
+            Self::Lock(op) => LineFault::Unknown { op },
+            Self::Session(op) => {
+                LineFault::Value { field: "line", text: format!("unknown field: expected `{}`", op.form()) }
+            }
+        }
+    }
 }
 
 impl<'a> LineFields<'a> {
     /// The fields after the operation.
-    pub(super) fn new(op: Op, rest: Option<&'a str>) -> Self {
+    pub(super) fn new(op: AnyOp, rest: Option<&'a str>) -> Self {
         Self { op, rest }
     }
 
@@ -33,14 +61,14 @@ impl<'a> LineFields<'a> {
 
     /// The next field, which has to be there.
     pub(super) fn expect(&mut self, field: &'static str) -> Result<&'a str, LineFault> {
-        self.next().filter(|text| !text.is_empty()).ok_or(LineFault::Missing { op: self.op, field })
+        self.next().filter(|text| !text.is_empty()).ok_or_else(|| self.op.missing(field))
     }
 
     /// Fails if the line has another field.
     pub(super) fn end(mut self) -> Result<(), LineFault> {
         match self.next() {
             None => Ok(()),
-            Some(_) => Err(LineFault::Unknown { op: self.op }),
+            Some(_) => Err(self.op.unknown()),
         }
     }
 
@@ -56,7 +84,7 @@ impl<'a> LineFields<'a> {
             let found = named.and_then(|(name, value)| {
                 Some((names.iter().zip(&mut values).find(|(known, _)| **known == name)?, value))
             });
-            let Some(((name, place), value)) = found else { return Err(LineFault::Unknown { op: self.op }) };
+            let Some(((name, place), value)) = found else { return Err(self.op.unknown()) };
             if place.replace(value).is_some() {
                 return Err(LineFault::Twice { field: name });
             }

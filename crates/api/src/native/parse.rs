@@ -3,12 +3,14 @@
 //! Every error names the field at fault. Percent-decoding allocates only for a field that is encoded.
 
 use super::LINE_BYTES_MAX;
+use super::client_line::{ClientLine, SessionOp, named_proof, session_request};
 use super::fault::{BadLine, LineFault};
-use super::fields::{LineFields, ms, split, take_tag, text, whole};
+use super::fields::{AnyOp, LineFields, ms, split, take_tag, text, whole};
 use super::request::{Acquire, Hello, Line, Op, Request, Secret, Subject, WaitFor};
 use crate::lease_id::parse_lease_id;
 use crate::mode::lock_mode;
 use crate::request::Proof;
+use crate::session::{SessionProof, TTL_BESIDE_SESSION};
 use crate::transfer::TransferArguments;
 use kunci_types::{
     CallerName, CloseFor, FencingToken, InvalidLockSet, InvalidText, LeaseId, LockDelay, LockMode, LockSet,
@@ -22,31 +24,47 @@ impl Line {
     /// [`BadLine`] if the line is too long, empty, not UTF-8, or has a missing or malformed field. It holds the
     /// fault, and the parts that the response echoes.
     pub fn parse(bytes: &[u8]) -> Result<Self, BadLine> {
-        let bytes = bytes.strip_suffix(b"\r").unwrap_or(bytes);
-        let at_fault = |why| BadLine { subject: None, tag: None, why };
-        if bytes.len() > LINE_BYTES_MAX {
-            return Err(at_fault(LineFault::TooLong));
-        }
-        if bytes.is_empty() {
-            return Err(at_fault(LineFault::Empty));
-        }
-        let line = str::from_utf8(bytes).map_err(|_| at_fault(LineFault::NotUtf8))?;
-        let (line, tag) = take_tag(line).map_err(at_fault)?;
-        let at_fault = |why| BadLine { subject: None, tag, why };
-        let (letter, rest) = split(line);
-        let Some(op) = Op::of(letter) else {
-            return Err(at_fault(if is_http(line) { LineFault::Http } else { LineFault::UnknownOp }));
-        };
-        let mut fields = LineFields::new(op, rest);
-        let key =
-            if op.has_key() { Some(fields.expect("key").and_then(key).map_err(at_fault)?) } else { None };
-        let subject = Subject { op, key: key.clone() };
-        match request(op, key, fields) {
-            Ok(request) => Ok(Self { request, tag }),
-            Err(why) => Err(BadLine { subject: Some(subject), tag, why }),
+        match client_line(bytes)? {
+            ClientLine::Lock(line, None) => Ok(line),
+            ClientLine::Lock(Self { request, tag }, Some(_)) => {
+                let subject = request.subject();
+                Err(BadLine { why: LineFault::Unknown { op: subject.op }, subject: Some(subject), tag })
+            }
+            ClientLine::Session(_, tag) => Err(BadLine { subject: None, tag, why: LineFault::UnknownOp }),
         }
     }
 }
+
+pub(super) fn client_line(bytes: &[u8]) -> Result<ClientLine, BadLine> {
+    let bytes = bytes.strip_suffix(b"\r").unwrap_or(bytes);
+    let at_fault = |why| BadLine { subject: None, tag: None, why };
+    if bytes.len() > LINE_BYTES_MAX {
+        return Err(at_fault(LineFault::TooLong));
+    }
+    if bytes.is_empty() {
+        return Err(at_fault(LineFault::Empty));
+    }
+    let line = str::from_utf8(bytes).map_err(|_| at_fault(LineFault::NotUtf8))?;
+    let (line, tag) = take_tag(line).map_err(at_fault)?;
+    let at_fault = |why| BadLine { subject: None, tag, why };
+    let (letter, rest) = split(line);
+    let Some(op) = Op::of(letter) else {
+        let unknown = || at_fault(if is_http(line) { LineFault::Http } else { LineFault::UnknownOp });
+        let op = SessionOp::of_letter(letter).ok_or_else(unknown)?;
+        let request = session_request(op, LineFields::new(AnyOp::Session(op), rest)).map_err(at_fault)?;
+        return Ok(ClientLine::Session(request, tag));
+    };
+    let mut fields = LineFields::new(AnyOp::Lock(op), rest);
+    let key = if op.has_key() { Some(fields.expect("key").and_then(key).map_err(at_fault)?) } else { None };
+    let subject = Subject { op, key: key.clone() };
+    match request(op, key, fields) {
+        Ok((request, session)) => Ok(ClientLine::Lock(Line { request, tag }, session)),
+        Err(why) => Err(BadLine { subject: Some(subject), tag, why }),
+    }
+}
+
+/// A request, and the session that it names.
+type InSession = (Request, Option<SessionProof>);
 
 /// Whether the line is an HTTP request line or a `Host` header.
 fn is_http(line: &str) -> bool {
@@ -54,13 +72,13 @@ fn is_http(line: &str) -> bool {
     is_host || line.rsplit_once(' ').is_some_and(|(_, version)| version.starts_with("HTTP/"))
 }
 
-fn request(op: Op, key: Option<ResourceName>, mut fields: LineFields<'_>) -> Result<Request, LineFault> {
+fn request(op: Op, key: Option<ResourceName>, mut fields: LineFields<'_>) -> Result<InSession, LineFault> {
     let request = match (op, key) {
-        (Op::Hello, _) => return hello(fields).map(Request::Hello),
-        (Op::Acquire, Some(key)) => return acquire(key, fields).map(Request::Acquire),
-        (Op::Cancel, Some(key)) => return cancel(key, fields),
+        (Op::Hello, _) => return Ok((Request::Hello(hello(fields)?), None)),
+        (Op::Acquire, Some(key)) => return acquire(key, fields),
+        (Op::Cancel, Some(key)) => return Ok((cancel(key, fields)?, None)),
         (Op::Release, Some(key)) => return release(key, fields),
-        (Op::Transfer, Some(key)) => return transfer(key, fields).map(Request::Transfer),
+        (Op::Transfer, Some(key)) => return Ok((Request::Transfer(transfer(key, fields)?), None)),
         (Op::Ping, _) => Request::Ping,
         (Op::Renew, Some(key)) => {
             let lease_id = lease_id(fields.expect("lease_id")?)?;
@@ -71,7 +89,7 @@ fn request(op: Op, key: Option<ResourceName>, mut fields: LineFields<'_>) -> Res
         (op, None) => return Err(LineFault::Missing { op, field: "key" }),
     };
     fields.end()?;
-    Ok(request)
+    Ok((request, None))
 }
 
 fn hello(mut fields: LineFields<'_>) -> Result<Hello, LineFault> {
@@ -89,11 +107,8 @@ fn cancel(key: ResourceName, mut fields: LineFields<'_>) -> Result<Request, Line
     Ok(Request::Cancel { key, request_id, owner: given.map(owner).transpose()? })
 }
 
-fn acquire(key: ResourceName, mut fields: LineFields<'_>) -> Result<Acquire, LineFault> {
-    let ttl = match fields.expect("lease_s")? {
-        "-" => None,
-        raw => Some(Ttl::from_ms(ms("lease_s", raw)?)),
-    };
+fn acquire(key: ResourceName, mut fields: LineFields<'_>) -> Result<InSession, LineFault> {
+    let ttl = ttl_or_default(fields.expect("lease_s")?)?;
     let wait = match fields.expect("wait_s")? {
         "try" => WaitFor::Once,
         raw => match ms("wait_s", raw)? {
@@ -101,10 +116,14 @@ fn acquire(key: ResourceName, mut fields: LineFields<'_>) -> Result<Acquire, Lin
             ms => WaitFor::UpToMs(ms),
         },
     };
-    let [id, given, delay, word, permits, also] =
-        fields.named(["req", "owner", "delay", "mode", "permits", "also"])?;
+    let [id, given, delay, word, permits, also, session, secret] =
+        fields.named(["req", "owner", "delay", "mode", "permits", "also", "session", "secret"])?;
+    let session = named_proof(session, secret)?;
+    if session.is_some() && ttl.is_some() {
+        return Err(value("lease_s", &TTL_BESIDE_SESSION));
+    }
     let delay = delay.map(|raw| ms("delay", raw)).transpose()?.unwrap_or(0);
-    Ok(Acquire {
+    let acquire = Acquire {
         locks: locks(key.clone(), mode(word, permits)?, also)?,
         key,
         ttl,
@@ -112,7 +131,12 @@ fn acquire(key: ResourceName, mut fields: LineFields<'_>) -> Result<Acquire, Lin
         request_id: id.map(|raw| request_id("req", raw)).transpose()?,
         owner: given.map(owner).transpose()?,
         lock_delay: LockDelay::from_ms(delay),
-    })
+    };
+    Ok((Request::Acquire(acquire), session))
+}
+
+pub(super) fn ttl_or_default(raw: &str) -> Result<Option<Ttl>, LineFault> {
+    if raw == "-" { Ok(None) } else { ms("lease_s", raw).map(|ms| Some(Ttl::from_ms(ms))) }
 }
 
 fn mode(word: Option<&str>, permits: Option<&str>) -> Result<LockMode, LineFault> {
@@ -130,11 +154,11 @@ fn locks(key: ResourceName, mode: LockMode, also: Option<&str>) -> Result<LockSe
     })
 }
 
-fn release(key: ResourceName, mut fields: LineFields<'_>) -> Result<Request, LineFault> {
+fn release(key: ResourceName, mut fields: LineFields<'_>) -> Result<InSession, LineFault> {
     let proof = proof(fields.expect("lease_id")?)?;
-    let [close] = fields.named(["close"])?;
+    let [close, session, secret] = fields.named(["close", "session", "secret"])?;
     let close_for = close.map(|raw| ms("close", raw)).transpose()?.map(CloseFor::from_ms);
-    Ok(Request::Release { key, proof, close_for })
+    Ok((Request::Release { key, proof, close_for }, named_proof(session, secret)?))
 }
 
 fn transfer(resource: ResourceName, mut fields: LineFields<'_>) -> Result<TransferArguments, LineFault> {
@@ -164,7 +188,7 @@ fn key(raw: &str) -> Result<ResourceName, LineFault> {
     ResourceName::parse(&text("key", raw)?).map_err(at("key"))
 }
 
-fn owner(raw: &str) -> Result<Owner, LineFault> {
+pub(super) fn owner(raw: &str) -> Result<Owner, LineFault> {
     Owner::parse(&text("owner", raw)?).map_err(at("owner"))
 }
 

@@ -4,7 +4,7 @@ use super::LINE_BYTES_MAX;
 use super::answer::{Answer, At, Ended, Outcome, Welcome};
 use super::fields::{split, take_tag, text, whole};
 use super::refusal::{field_there, of_code, of_operation};
-use super::request::{Op, Subject};
+use super::request::{Op, Subject, Tag};
 use crate::code::Applied;
 use crate::grant::{CancelBody, GrantBody, ReleaseBody, RenewBody};
 use crate::problem::Problem;
@@ -22,7 +22,7 @@ pub struct BadAnswer {
 /// Most responses have at most this many fields.
 const FIELDS_MOSTLY: usize = 8;
 
-fn bad(what: &'static str) -> BadAnswer {
+pub(super) fn bad(what: &'static str) -> BadAnswer {
     BadAnswer { what }
 }
 
@@ -32,31 +32,46 @@ impl Answer {
     /// # Errors
     /// [`BadAnswer`] if the line is too long or not UTF-8, or a part of it is missing or malformed.
     pub fn parse(bytes: &[u8]) -> Result<Self, BadAnswer> {
-        let bytes = bytes.strip_suffix(b"\r").unwrap_or(bytes);
-        if bytes.len() > LINE_BYTES_MAX {
-            return Err(bad("the end of the line"));
-        }
-        let line = str::from_utf8(bytes).map_err(|_| bad("text"))?;
-        let (line, tag) = take_tag(line).map_err(|_| bad("the tag"))?;
-        let (letter, rest) = split(line);
-        let (op, rest) = split(rest.ok_or(bad("the operation"))?);
-        let (subject, rest) = match op {
-            "?" => (None, rest),
-            letter => {
-                let op = Op::of(letter).ok_or(bad("the operation"))?;
-                let (key, rest) = if op.has_key() {
-                    let (raw, rest) = split(rest.ok_or(bad("the key"))?);
-                    (Some(key(raw)?), rest)
-                } else {
-                    (None, rest)
-                };
-                (Some(Subject { op, key }), rest)
-            }
-        };
-        let named = Named::of(rest.unwrap_or_default());
-        let outcome = outcome(letter, subject.as_ref(), &named)?;
-        Ok(Self { subject, outcome, at: named.at()?, tag })
+        let (letter, rest, tag) = begin(bytes)?;
+        answer(letter, rest, tag).map(|(answer, _)| answer)
     }
+}
+
+/// Splits a line into its first letter, the rest, and its tag.
+pub(super) fn begin(bytes: &[u8]) -> Result<(&str, &str, Option<Tag>), BadAnswer> {
+    let bytes = bytes.strip_suffix(b"\r").unwrap_or(bytes);
+    if bytes.len() > LINE_BYTES_MAX {
+        return Err(bad("the end of the line"));
+    }
+    let line = str::from_utf8(bytes).map_err(|_| bad("text"))?;
+    let (line, tag) = take_tag(line).map_err(|_| bad("the tag"))?;
+    let (letter, rest) = split(line);
+    Ok((letter, rest.ok_or(bad("the operation"))?, tag))
+}
+
+/// Reads the parts that [`begin`] returned, and gives the named fields too.
+pub(super) fn answer<'a>(
+    letter: &str,
+    rest: &'a str,
+    tag: Option<Tag>,
+) -> Result<(Answer, Named<'a>), BadAnswer> {
+    let (op, rest) = split(rest);
+    let (subject, rest) = match op {
+        "?" => (None, rest),
+        letter => {
+            let op = Op::of(letter).ok_or(bad("the operation"))?;
+            let (key, rest) = if op.has_key() {
+                let (raw, rest) = split(rest.ok_or(bad("the key"))?);
+                (Some(key(raw)?), rest)
+            } else {
+                (None, rest)
+            };
+            (Some(Subject { op, key }), rest)
+        }
+    };
+    let named = Named::of(rest.unwrap_or_default());
+    let outcome = outcome(letter, subject.as_ref(), &named)?;
+    Ok((Answer { subject, outcome, at: named.at()?, tag }, named))
 }
 
 fn key(raw: &str) -> Result<ResourceName, BadAnswer> {
@@ -64,7 +79,11 @@ fn key(raw: &str) -> Result<ResourceName, BadAnswer> {
     ResourceName::parse(&text).map_err(|_| bad("the key"))
 }
 
-fn outcome(letter: &str, subject: Option<&Subject>, named: &Named<'_>) -> Result<Outcome, BadAnswer> {
+pub(super) fn outcome(
+    letter: &str,
+    subject: Option<&Subject>,
+    named: &Named<'_>,
+) -> Result<Outcome, BadAnswer> {
     let op = subject.map(|subject| subject.op);
     let outcome = match letter {
         "A" => Outcome::Granted(GrantBody {
@@ -123,16 +142,16 @@ fn outcome(letter: &str, subject: Option<&Subject>, named: &Named<'_>) -> Result
 }
 
 /// The `name=value` fields of an answer, in their order.
-struct Named<'a>(Vec<(&'a str, &'a str)>);
+pub(super) struct Named<'a>(Vec<(&'a str, &'a str)>);
 
 impl<'a> Named<'a> {
-    fn of(fields: &'a str) -> Self {
+    pub(super) fn of(fields: &'a str) -> Self {
         let mut named = Vec::with_capacity(FIELDS_MOSTLY);
         named.extend(fields.split(' ').filter_map(|field| field.split_once('=')));
         Self(named)
     }
 
-    fn raw(&self, name: &str) -> Option<&'a str> {
+    pub(super) fn raw(&self, name: &str) -> Option<&'a str> {
         self.0.iter().find(|(known, _)| *known == name).map(|(_, value)| *value)
     }
 
@@ -141,23 +160,23 @@ impl<'a> Named<'a> {
         Ok(decoded.map(String::from))
     }
 
-    fn text(&self, name: &'static str) -> Result<String, BadAnswer> {
+    pub(super) fn text(&self, name: &'static str) -> Result<String, BadAnswer> {
         self.text_if(name)?.ok_or(bad(name))
     }
 
-    fn number_if(&self, name: &'static str) -> Result<Option<u64>, BadAnswer> {
+    pub(super) fn number_if(&self, name: &'static str) -> Result<Option<u64>, BadAnswer> {
         self.raw(name).map(|raw| whole(name, raw).map_err(|_| bad(name))).transpose()
     }
 
-    fn number(&self, name: &'static str) -> Result<u64, BadAnswer> {
+    pub(super) fn number(&self, name: &'static str) -> Result<u64, BadAnswer> {
         self.number_if(name)?.ok_or(bad(name))
     }
 
-    fn flag(&self, name: &str) -> bool {
+    pub(super) fn flag(&self, name: &str) -> bool {
         self.raw(name) == Some("true")
     }
 
-    fn at(&self) -> Result<At, BadAnswer> {
+    pub(super) fn at(&self) -> Result<At, BadAnswer> {
         let parts = self.raw("at").and_then(|raw| raw.split_once('.'));
         let at = parts
             .and_then(|(index, place)| Some(At { index: index.parse().ok()?, place: place.parse().ok()? }));

@@ -4,7 +4,7 @@
 use super::request::Op;
 use crate::code::{Applied, Code};
 use crate::problem::Problem;
-use kunci_types::{LeaseEnd, ProofFault};
+use kunci_types::{LeaseEnd, ProofFault, SessionFault};
 
 /// The most bytes of an error's `detail` before percent-encoding, so that the line stays within the protocol's length limit.
 const DETAIL_BYTES_MAX: usize = 512;
@@ -12,8 +12,9 @@ const DETAIL_BYTES_MAX: usize = 512;
 const TEXTS_BYTES_MAX: usize = 768;
 
 /// The request fields whose names differ: the name in the native protocol, and the one in JSON.
-const FIELDS: [(&str, &str); 6] = [
+const FIELDS: [(&str, &str); 7] = [
     ("lease_s", "leaseDurationMs"),
+    ("lease_s", "ttlMs"),
     ("wait_s", "waitTimeoutMs"),
     ("delay", "lockDelayMs"),
     ("key", "resource"),
@@ -54,9 +55,10 @@ fn code_of_reason(reason: &str) -> Option<Code> {
 /// Adds the fields that an error of this operation has over HTTP and not in the native protocol, such as `acquired: false`.
 pub(super) fn of_operation(op: Option<Op>, problem: Problem) -> Problem {
     let no = (problem.applied == Applied::No).then_some(false);
+    let is_of_session = problem.reason.as_deref().and_then(SessionFault::parse).is_some();
     match op {
         // Only a retry of an acquire can find its lease ended, so this is a repeated response.
-        Some(Op::Acquire) if problem.code == Code::LeaseEnded => {
+        Some(Op::Acquire) if problem.code == Code::LeaseEnded && !is_of_session => {
             Problem { acquired: no, repeated: Some(true), ..problem }
         }
         Some(Op::Acquire) => Problem { acquired: no, ..problem },

@@ -3,6 +3,7 @@
 use super::{coding, seconds};
 use crate::lease_id::with_lease_id_text;
 use crate::request::Proof;
+use crate::session::SessionProof;
 use crate::transfer::TransferArguments;
 use kunci_types::{
     CallerName, CloseFor, LeaseId, LockDelay, LockMode, LockSet, Owner, RequestId, ResourceName, Ttl,
@@ -62,10 +63,12 @@ impl Op {
         match self {
             Self::Acquire => {
                 "A <key> <lease_s or -> <wait_s> [req=<id>] [owner=<id>] [delay=<s>] \
-                 [mode=shared or permits=<k>/<n> or also=<key>,<key>] [#<n>]"
+                 [mode=shared or permits=<k>/<n> or also=<key>,<key>] [session=<id> secret=<secret>] [#<n>]"
             }
             Self::Renew => "N <key> <lease_id> [lease_s] [#<n>]",
-            Self::Release => "R <key> <lease_id or token=<n>,owner=<id>> [close=<s>] [#<n>]",
+            Self::Release => {
+                "R <key> <lease_id or token=<n>,owner=<id>> [close=<s>] [session=<id> secret=<secret>] [#<n>]"
+            }
             Self::Cancel => "C <key> <request_id> [owner=<id>] [#<n>]",
             Self::Transfer => "X <key> <lease_id> [lease_s] owner=<id> [caller=<name>] [req=<id>] [#<n>]",
             Self::Status => "Q <key> [#<n>]",
@@ -245,21 +248,40 @@ impl Line {
     /// Appends the line and its line break. Without the break it has at most [`super::LINE_BYTES_MAX`] bytes, except for
     /// a hello with a secret of more than 1 KiB, and an acquire of several resources with long names.
     pub fn write(&self, out: &mut Vec<u8>) {
+        self.write_in(None, out);
+    }
+
+    /// As [`Self::write`], for an acquire or a release that names a session.
+    pub fn write_in(&self, session: Option<&SessionProof>, out: &mut Vec<u8>) {
         let mut writer = Writer { out };
         writer.request(&self.request);
-        if let Some(tag) = self.tag {
-            writer.word("#");
-            coding::decimal(tag.get(), writer.out);
+        if let Some(proof) = session {
+            writer.proof([" session=", " secret="], proof);
         }
-        writer.out.push(b'\n');
+        writer.end(self.tag);
     }
 }
 
-struct Writer<'a> {
-    out: &'a mut Vec<u8>,
+pub(super) struct Writer<'a> {
+    pub(super) out: &'a mut Vec<u8>,
 }
 
 impl Writer<'_> {
+    pub(super) fn end(&mut self, tag: Option<Tag>) {
+        if let Some(tag) = tag {
+            self.word("#");
+            coding::decimal(tag.get(), self.out);
+        }
+        self.out.push(b'\n');
+    }
+
+    pub(super) fn ttl_or_default(&mut self, ttl: Option<Ttl>) {
+        match ttl {
+            Some(ttl) => self.seconds(" ", ttl.as_ms()),
+            None => self.word("-"),
+        }
+    }
+
     fn request(&mut self, request: &Request) {
         let Subject { op, key } = request.subject();
         self.out.extend_from_slice(op.letter().as_bytes());
@@ -290,10 +312,7 @@ impl Writer<'_> {
     }
 
     fn acquire(&mut self, acquire: &Acquire) {
-        match acquire.ttl {
-            Some(ttl) => self.seconds(" ", ttl.as_ms()),
-            None => self.word("-"),
-        }
+        self.ttl_or_default(acquire.ttl);
         match acquire.wait {
             WaitFor::Once => self.word("try"),
             WaitFor::AsLongAsAllowed => self.word("0"),
@@ -338,7 +357,7 @@ impl Writer<'_> {
         self.text_if(" req=", transfer.request_id.as_ref().map(RequestId::as_str));
     }
 
-    fn word(&mut self, word: &str) {
+    pub(super) fn word(&mut self, word: &str) {
         self.out.push(b' ');
         self.out.extend_from_slice(word.as_bytes());
     }
@@ -348,12 +367,12 @@ impl Writer<'_> {
         seconds::write(ms, self.out);
     }
 
-    fn text(&mut self, before: &str, text: &str) {
+    pub(super) fn text(&mut self, before: &str, text: &str) {
         self.out.extend_from_slice(before.as_bytes());
         coding::encode(text, self.out);
     }
 
-    fn text_if(&mut self, before: &str, text: Option<&str>) {
+    pub(super) fn text_if(&mut self, before: &str, text: Option<&str>) {
         if let Some(text) = text {
             self.text(before, text);
         }

@@ -6,6 +6,7 @@ use super::refusal::{code_and_reason, field_here, short_detail};
 use super::request::{Op, Subject, Tag};
 use crate::code::{Applied, Code};
 use crate::problem::Problem;
+use crate::session_body::SessionGrant;
 use crate::view::ListedBody;
 
 /// The fields of a grant's line. They are borrowed, so that a server can write the line without an allocation.
@@ -30,9 +31,14 @@ pub struct GrantLine<'a> {
 impl Answer {
     /// Appends the line and its line break.
     pub fn write(&self, out: &mut Vec<u8>) {
+        self.write_in(None, out);
+    }
+
+    pub(super) fn write_in(&self, session: Option<SessionGrant>, out: &mut Vec<u8>) {
         let op = self.subject.as_ref().map(|subject| subject.op);
         begin_line(out, self.outcome.letter(op), self.subject.as_ref());
         self.outcome.write(op, out);
+        write_session(session, out);
         end_line(out, self.at, self.tag);
     }
 }
@@ -40,8 +46,21 @@ impl Answer {
 impl GrantLine<'_> {
     /// Appends the line and its line break, as an [`Answer`] with [`Outcome::Granted`] does.
     pub fn write(&self, subject: &Subject, at: At, tag: Option<Tag>, out: &mut Vec<u8>) {
+        self.write_in(None, subject, at, tag, out);
+    }
+
+    /// As [`Self::write`], with the fields of a grant in a session.
+    pub fn write_in(
+        &self,
+        session: Option<SessionGrant>,
+        subject: &Subject,
+        at: At,
+        tag: Option<Tag>,
+        out: &mut Vec<u8>,
+    ) {
         begin_line(out, "A", Some(subject));
         self.write_fields(out);
+        write_session(session, out);
         end_line(out, at, tag);
     }
 
@@ -56,6 +75,13 @@ impl GrantLine<'_> {
     }
 }
 
+fn write_session(session: Option<SessionGrant>, out: &mut Vec<u8>) {
+    if let Some(SessionGrant { lost_count, end_age_ms }) = session {
+        number(out, "lost", lost_count);
+        number(out, "end_age_ms", end_age_ms);
+    }
+}
+
 fn begin_line(out: &mut Vec<u8>, letter: &str, subject: Option<&Subject>) {
     out.extend_from_slice(letter.as_bytes());
     let Some(Subject { op, key }) = subject else { return word(out, "?") };
@@ -66,7 +92,7 @@ fn begin_line(out: &mut Vec<u8>, letter: &str, subject: Option<&Subject>) {
     }
 }
 
-fn end_line(out: &mut Vec<u8>, at: At, tag: Option<Tag>) {
+pub(super) fn end_line(out: &mut Vec<u8>, at: At, tag: Option<Tag>) {
     number(out, "at", at.index);
     out.push(b'.');
     coding::decimal(at.place.into(), out);
@@ -98,7 +124,7 @@ impl Outcome {
         }
     }
 
-    fn write(&self, op: Option<Op>, out: &mut Vec<u8>) {
+    pub(super) fn write(&self, op: Option<Op>, out: &mut Vec<u8>) {
         match self {
             Self::Granted(grant) => GrantLine {
                 fencing_token: grant.fencing_token,
@@ -200,17 +226,17 @@ fn write_error(op: Option<Op>, problem: &Problem, out: &mut Vec<u8>) {
     text(out, "detail", short_detail(problem));
 }
 
-fn word(out: &mut Vec<u8>, word: &str) {
+pub(super) fn word(out: &mut Vec<u8>, word: &str) {
     out.push(b' ');
     out.extend_from_slice(word.as_bytes());
 }
 
-fn name(out: &mut Vec<u8>, name: &str) {
+pub(super) fn name(out: &mut Vec<u8>, name: &str) {
     word(out, name);
     out.push(b'=');
 }
 
-fn text(out: &mut Vec<u8>, field: &str, text: &str) {
+pub(super) fn text(out: &mut Vec<u8>, field: &str, text: &str) {
     name(out, field);
     coding::encode(text, out);
 }
@@ -221,7 +247,7 @@ fn text_if(out: &mut Vec<u8>, field: &str, value: Option<&str>) {
     }
 }
 
-fn number(out: &mut Vec<u8>, field: &str, number: u64) {
+pub(super) fn number(out: &mut Vec<u8>, field: &str, number: u64) {
     name(out, field);
     coding::decimal(number, out);
 }
@@ -233,7 +259,7 @@ fn number_if(out: &mut Vec<u8>, field: &str, value: Option<u64>) {
 }
 
 /// Writes a flag only if it is set.
-fn flag(out: &mut Vec<u8>, field: &str, is_set: bool) {
+pub(super) fn flag(out: &mut Vec<u8>, field: &str, is_set: bool) {
     if is_set {
         name(out, field);
         out.extend_from_slice(b"true");

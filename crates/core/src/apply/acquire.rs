@@ -20,6 +20,9 @@ impl LockTable {
         acquire: &Acquire,
         address: Option<ClientAddress>,
     ) -> AcquireReply {
+        if let Some(Err(fault)) = acquire.session.map(|claim| self.check_session(&claim)) {
+            return AcquireReply::Refused(AcquireRefusal::Session(fault));
+        }
         let request = RequestKey::new(&acquire.caller, &acquire.request_id);
         let is_repeated = |terms: &LeaseTerms| {
             terms.locks == acquire.locks && terms.arguments == RetryFingerprint::of_acquire(acquire)
@@ -90,6 +93,7 @@ impl LockTable {
             locks: acquire.locks.clone(),
             owner: acquire.owner.clone(),
             ttl,
+            session: acquire.session.map(|claim| claim.id),
             lock_delay: acquire.lock_delay,
             metadata: acquire.metadata.clone(),
             lease_id: acquire.lease_id,
@@ -112,8 +116,13 @@ impl LockTable {
     /// The TTL of an acquire whose arguments the policy allows.
     pub(crate) fn check_policy(&self, acquire: &Acquire) -> Result<Ttl, OutOfPolicy> {
         let policy = &self.head.policy;
-        let ttl = acquire.ttl.unwrap_or(Ttl::from_ms(policy.ttl_ms_default));
-        policy.check_ttl(ttl)?;
+        let of_session = acquire.session.and_then(|claim| self.store.session(claim.id));
+        let ttl = if let Some(session) = of_session {
+            session.countdown.ttl
+        } else {
+            let ttl = acquire.ttl.unwrap_or(Ttl::from_ms(policy.ttl_ms_default));
+            policy.check_ttl(ttl).map(|()| ttl)?
+        };
         policy.check_wait(acquire.wait)?;
         policy.check_lock_delay(acquire.lock_delay)?;
         Ok(ttl)

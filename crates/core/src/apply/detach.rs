@@ -12,7 +12,7 @@ impl LockTable {
         if let Some(lease) = self.store.lease_of(&detach.request)
             && matches!(lease.current().delivery, GrantDelivery::Pending { attempt, .. } if attempt == detach.attempt)
         {
-            return DetachReply::Granted(lease.grant(self.now(), Repeated::No));
+            return DetachReply::Granted(self.grant_of(lease, Repeated::No));
         }
         let waiter =
             self.store.waiter(&detach.request).filter(|waiter| waiter.attempt() == Some(detach.attempt));

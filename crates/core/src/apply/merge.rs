@@ -5,6 +5,7 @@
 //! stays.
 
 mod holders;
+mod sessions;
 
 use crate::access::AccessState;
 use crate::closure::{CLOSURES_MAX, ClosureRecord};
@@ -60,6 +61,9 @@ impl LockTable {
                 all.iter().for_each(|theirs| self.merge_holding(effects, theirs, shift));
             }
             MergePart::Sessions(all) => all.iter().for_each(|theirs| self.merge_session(theirs, shift)),
+            MergePart::NativeSessions(all) => {
+                all.iter().for_each(|theirs| self.merge_native_session(effects, theirs, shift));
+            }
             MergePart::Keys(all) => all.iter().for_each(|theirs| self.merge_key(effects, theirs, shift)),
             MergePart::Access(mode, changed, records) => {
                 if *changed > self.access.revision {
@@ -84,7 +88,7 @@ impl LockTable {
     fn merge_session(&mut self, theirs: &SessionRecord, shift: TimeShift) {
         let Some(countdown) = shift.countdown(theirs.countdown) else { return };
         let session = match self.store.session(theirs.id) {
-            Some(own) if own.countdown.until >= countdown.until => return,
+            Some(own) if own.native().is_some() || own.countdown.until >= countdown.until => return,
             Some(own) => SessionRecord { countdown, ..own.clone() },
             None => SessionRecord { countdown, began_at: shift.time(theirs.began_at), ..theirs.clone() },
         };

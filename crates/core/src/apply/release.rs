@@ -18,7 +18,11 @@ impl LockTable {
         {
             return ReleaseReply::OutOfPolicy(out_of_policy);
         }
-        self.end_lease(effects, &lease, LeaseEnding::Released(release.close_for));
+        let ending = LeaseEnding::Released(release.close_for);
+        match release.session.filter(|claim| lease.session() == Some(claim.id)) {
+            Some(claim) if self.check_session(&claim).is_ok() => self.end_own_lease(effects, &lease, ending),
+            Some(_) | None => self.end_lease(effects, &lease, ending),
+        }
         self.hand_off(effects, &lease.terms.locks);
         ReleaseReply::Released(Repeated::No)
     }

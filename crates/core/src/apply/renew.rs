@@ -3,10 +3,11 @@
 
 use crate::command::{Renew, Renewal};
 use crate::effects::Effects;
-use crate::holding::{Grace, GrantDelivery, HoldingKind, Lease};
+use crate::holding::{Grace, GrantDelivery, Holding, HoldingKind, Lease};
 use crate::reply::{HoldLimit, LeaseEnd, NotHolder, RenewReply};
 use crate::table::LockTable;
 use alloc::vec::Vec;
+use kunci_types::{SessionId, Ttl};
 
 impl LockTable {
     pub(super) fn renew(&mut self, effects: &mut Effects, renew: &Renew) -> Vec<RenewReply> {
@@ -25,6 +26,9 @@ impl LockTable {
         };
         if let Some(Err(out_of_policy)) = renewal.ttl.map(|ttl| self.head.policy.check_ttl(ttl)) {
             return RenewReply::OutOfPolicy(out_of_policy);
+        }
+        if let Some(id) = holding.session() {
+            return self.renew_in_session(&holding.clone(), id, renewal.ttl);
         }
         let (now, before, lease) = (self.now(), holding.until, holding.current());
         let ttl = renewal.ttl.unwrap_or(lease.ttl);
@@ -51,10 +55,31 @@ impl LockTable {
         if until != before {
             self.check_deadline(&renewed);
         }
+        self.renewed(&renewed, hold_limit)
+    }
+
+    /// Keeps the lease's whole session, for a script that knows only the lease id.
+    fn renew_in_session(&mut self, holding: &Holding, id: SessionId, ttl: Option<Ttl>) -> RenewReply {
+        if let Some(ending) = &self.session_in_use(id).1.ending {
+            return RenewReply::NotHolder(NotHolder::Ended(ending.name().of_leases()));
+        }
+        if holding.until <= self.now() {
+            return RenewReply::NotHolder(NotHolder::Ended(LeaseEnd::Expired));
+        }
+        let lease = Lease { delivery: GrantDelivery::Confirmed, ..holding.current() };
+        self.put_holding(&holding.with(holding.until, HoldingKind::Lease(lease)));
+        let kept_until = self.now().plus_ms(self.keep_session(id, ttl).remaining_ms);
+        self.renewed(
+            holding,
+            if kept_until > lease.hold_until { HoldLimit::Reached } else { HoldLimit::NotReached },
+        )
+    }
+
+    fn renewed(&self, lease: &Holding, hold_limit: HoldLimit) -> RenewReply {
         let queue_lengths =
-            renewed.terms.locks.resources().iter().map(|resource| self.store.queue_length(resource));
+            lease.terms.locks.resources().iter().map(|resource| self.store.queue_length(resource));
         RenewReply::Renewed {
-            remaining_ms: until.ms_since(now),
+            remaining_ms: self.end_of_holding(lease).ms_since(self.now()),
             hold_limit,
             queue_length: queue_lengths.max().unwrap_or(0),
         }

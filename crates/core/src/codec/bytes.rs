@@ -124,6 +124,11 @@ impl<'a> ByteReader<'a> {
         Ok(u8::from_be_bytes(self.array(what)?))
     }
 
+    /// Takes the next byte if it is `tag`, and returns whether it was.
+    pub(crate) fn take_tag(&mut self, tag: u8) -> bool {
+        self.bytes.strip_prefix(&[tag]).map(|rest| self.bytes = rest).is_some()
+    }
+
     pub(crate) fn u32(&mut self, what: &'static str) -> Result<u32, DecodeError> {
         Ok(u32::from_be_bytes(self.array(what)?))
     }

@@ -1,13 +1,14 @@
 //! Encodes and decodes commands. Each kind of command has a tag number, which is never reused for another kind.
 
 use super::bytes::{ByteReader, ByteWriter, DecodeError};
-use super::{access, key_request, merge, policy};
+use super::{access, key_request, merge, policy, session};
 use crate::command::{
     Abandon, Acquire, AskKeys, Cancel, CloseResources, Command, Departure, Detach, ForceRelease,
     OpenResources, Proof, RaiseFeatureLevel, RaiseRevision, Release, Renew, Renewal, RequestIdFrom,
     SetPolicy, Transfer,
 };
 use crate::request_key::RequestKey;
+use crate::session::SessionClaim;
 use kunci_types::{RequestId, Wait};
 
 const ACQUIRE: u8 = 1;
@@ -28,8 +29,14 @@ const OPEN_CLOSURE: u8 = 15;
 const OPEN_RESOURCE: u8 = 16;
 const KEYS: u8 = 17;
 const MERGE: u8 = 18;
+const SESSION: u8 = 19;
+/// A claim to a session, which an acquire or a release follows.
+const IN_SESSION: u8 = 20;
 
 pub(super) fn write(writer: &mut ByteWriter, command: &Command) {
+    if let Some(claim) = command.session_of_lease() {
+        session::write_claim(writer, IN_SESSION, claim);
+    }
     match command {
         Command::Acquire(acquire) => write_acquire(writer, acquire),
         Command::Renew(renew) => {
@@ -72,6 +79,10 @@ pub(super) fn write(writer: &mut ByteWriter, command: &Command) {
         Command::Close(close) => write_close(writer, close),
         Command::Open(open) => write_open(writer, open),
         Command::Keys(asked) => write_keys(writer, asked),
+        Command::Session(command) => {
+            writer.u8(SESSION);
+            session::write(writer, command);
+        }
         Command::TakeOver => writer.u8(TAKE_OVER),
         Command::SetPolicy(set) => {
             writer.u8(SET_POLICY);
@@ -180,13 +191,11 @@ fn write_proof(writer: &mut ByteWriter, proof: &Proof) {
 
 pub(super) fn read(reader: &mut ByteReader<'_>) -> Result<Command, DecodeError> {
     Ok(match reader.u8("command")? {
-        ACQUIRE => Command::Acquire(read_acquire(reader)?),
+        ACQUIRE => Command::Acquire(read_acquire(reader, None)?),
+        IN_SESSION => read_in_session(reader)?,
+        SESSION => Command::Session(session::read(reader)?),
         RENEW => Command::Renew(Renew { leases: reader.list("leases", read_renewal)? }),
-        RELEASE => Command::Release(Release {
-            resource: reader.resource()?,
-            proof: read_proof(reader)?,
-            close_for: reader.close_for()?,
-        }),
+        RELEASE => Command::Release(read_release(reader, None)?),
         CANCEL => Command::Cancel(Cancel {
             resource: reader.resource()?,
             caller: reader.caller()?,
@@ -243,7 +252,25 @@ pub(super) fn read(reader: &mut ByteReader<'_>) -> Result<Command, DecodeError> 
     })
 }
 
-fn read_acquire(reader: &mut ByteReader<'_>) -> Result<Acquire, DecodeError> {
+fn read_in_session(reader: &mut ByteReader<'_>) -> Result<Command, DecodeError> {
+    let claim = Some(session::read_claim(reader)?);
+    match reader.u8("command in a session")? {
+        ACQUIRE => read_acquire(reader, claim).map(Command::Acquire),
+        RELEASE => read_release(reader, claim).map(Command::Release),
+        found => Err(DecodeError::Meaningless { what: "command in a session", found: found.into() }),
+    }
+}
+
+fn read_release(reader: &mut ByteReader<'_>, session: Option<SessionClaim>) -> Result<Release, DecodeError> {
+    Ok(Release {
+        resource: reader.resource()?,
+        proof: read_proof(reader)?,
+        close_for: reader.close_for()?,
+        session,
+    })
+}
+
+fn read_acquire(reader: &mut ByteReader<'_>, session: Option<SessionClaim>) -> Result<Acquire, DecodeError> {
     let (locks, caller) = (reader.locks()?, reader.caller()?);
     Ok(Acquire {
         locks,
@@ -258,6 +285,7 @@ fn read_acquire(reader: &mut ByteReader<'_>) -> Result<Acquire, DecodeError> {
         metadata: reader.metadata()?,
         lease_id: reader.lease_id()?,
         attempt: reader.attempt()?,
+        session,
     })
 }
 

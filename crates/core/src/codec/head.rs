@@ -52,6 +52,7 @@ pub(crate) fn read_head(reader: &mut ByteReader<'_>) -> Result<Head, DecodeError
         closures: read_closures(reader)?,
         policy: policy::read(reader)?,
         policy_revision: reader.revision()?,
+        has_had_sessions: false,
     })
 }
 

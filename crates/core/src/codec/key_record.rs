@@ -3,6 +3,7 @@
 use super::bytes::{ByteReader, ByteWriter, DecodeError};
 use crate::holding::Grace;
 use crate::key::record::{Countdown, KeyEnd, KeyRecord, SessionRecord};
+use crate::session::record::SessionKind;
 
 pub(crate) fn write_key(writer: &mut ByteWriter, key: &KeyRecord) {
     writer.resource(&key.name);
@@ -51,7 +52,13 @@ pub(crate) fn write_session(writer: &mut ByteWriter, session: &SessionRecord) {
 
 pub(crate) fn read_session(reader: &mut ByteReader<'_>) -> Result<SessionRecord, DecodeError> {
     let (id, countdown) = (reader.session()?, read_countdown(reader)?);
-    Ok(SessionRecord { id, countdown, began_at: reader.time()?, origin: reader.origin()? })
+    Ok(SessionRecord {
+        id,
+        countdown,
+        began_at: reader.time()?,
+        origin: reader.origin()?,
+        kind: SessionKind::Etcd,
+    })
 }
 
 fn write_countdown(writer: &mut ByteWriter, countdown: Countdown) {

@@ -6,6 +6,7 @@ use super::head::{read_closure, write_closure};
 use super::key_record::{read_key, read_session, write_key, write_session};
 use super::policy;
 use super::record::{read_holding, write_holding};
+use super::session::{read_native_session, write_native_session};
 use crate::merge::{Merge, MergePart};
 use alloc::boxed::Box;
 
@@ -15,6 +16,7 @@ const HOLDINGS: u8 = 2;
 const SESSIONS: u8 = 3;
 const KEYS: u8 = 4;
 const ACCESS: u8 = 5;
+const NATIVE_SESSIONS: u8 = 6;
 
 pub(super) fn write(writer: &mut ByteWriter, merge: &Merge) {
     writer.time(merge.then);
@@ -37,6 +39,10 @@ pub(super) fn write(writer: &mut ByteWriter, merge: &Merge) {
             writer.u8(SESSIONS);
             writer.list(sessions, write_session);
         }
+        MergePart::NativeSessions(sessions) => {
+            writer.u8(NATIVE_SESSIONS);
+            writer.list(sessions, write_native_session);
+        }
         MergePart::Keys(keys) => {
             writer.u8(KEYS);
             writer.list(keys, write_key);
@@ -57,6 +63,7 @@ pub(super) fn read(reader: &mut ByteReader<'_>) -> Result<Merge, DecodeError> {
         CLOSURES => MergePart::Closures(reader.list("closures", read_closure)?),
         HOLDINGS => MergePart::Holdings(reader.list("holdings", read_holding)?),
         SESSIONS => MergePart::Sessions(reader.list("sessions", read_session)?),
+        NATIVE_SESSIONS => MergePart::NativeSessions(reader.list("sessions", read_native_session)?),
         KEYS => MergePart::Keys(reader.list("keys", read_key)?),
         ACCESS => MergePart::Access(reader.mode()?, reader.revision()?, reader.list("access", read_change)?),
         found => return Err(DecodeError::Meaningless { what: "part of a merge", found: found.into() }),

@@ -7,8 +7,11 @@ use crate::outcome::{NamespaceBucket, OutcomeRecord, RequestEnd};
 use crate::request::{Attachment, LeaseTerms, Returnable, Waiter};
 use crate::request_key::{RequestDigest, RequestKey};
 use core::num::NonZeroU32;
-use kunci_types::{ClientNetwork, LeaseEnd};
+use kunci_types::{ClientNetwork, LeaseEnd, SessionEnd};
 use triomphe::Arc;
+
+/// In the terms of a request, this tag and a session id may come before the resources, none of whose tags has this value.
+const IN_SESSION: u8 = 0x80;
 
 pub(crate) fn write_holding(writer: &mut ByteWriter, holding: &Holding) {
     write_terms(writer, &holding.terms);
@@ -112,6 +115,10 @@ pub(crate) fn write_outcome(writer: &mut ByteWriter, outcome: &OutcomeRecord) {
         }
         RequestEnd::TimedOut => writer.u8(1),
         RequestEnd::Cancelled => writer.u8(2),
+        RequestEnd::Session(how) => {
+            writer.u8(3);
+            writer.u8(how as u8);
+        }
     }
 }
 
@@ -136,6 +143,7 @@ pub(crate) fn read_outcome(reader: &mut ByteReader<'_>) -> Result<OutcomeRecord,
             },
             1 => RequestEnd::TimedOut,
             2 => RequestEnd::Cancelled,
+            3 => RequestEnd::Session(reader.one_of("end of a session", &SessionEnd::ALL)?),
             found => return Err(DecodeError::Meaningless { what: "request end", found: found.into() }),
         },
     })
@@ -144,6 +152,9 @@ pub(crate) fn read_outcome(reader: &mut ByteReader<'_>) -> Result<OutcomeRecord,
 fn write_terms(writer: &mut ByteWriter, terms: &LeaseTerms) {
     writer.text(terms.request.as_str());
     writer.u32(terms.arguments.0.get());
+    if let Some(id) = terms.session {
+        writer.tagged(IN_SESSION, id.get());
+    }
     writer.locks(&terms.locks);
     writer.owner(&terms.owner);
     writer.u64(terms.ttl.as_ms());
@@ -159,6 +170,7 @@ fn read_terms(reader: &mut ByteReader<'_>) -> Result<Arc<LeaseTerms>, DecodeErro
         request: RequestKey::from_log(reader.text("request")?),
         arguments: read_fingerprint(reader)?
             .ok_or(DecodeError::Meaningless { what: "fingerprint", found: 0 })?,
+        session: reader.take_tag(IN_SESSION).then(|| reader.session()).transpose()?,
         locks: reader.locks()?,
         owner: reader.owner()?,
         ttl: reader.ttl()?,

@@ -5,6 +5,7 @@ use super::{KeyRequest, KeySelection, Put, RANGE_NAMES_MAX};
 use crate::broken::broken;
 use crate::effects::Effects;
 use crate::event::{EventKind, KeyChange, KeyStates, Requester, ResourceChange, Span, SpanOf};
+use crate::session::record::SessionKind;
 use crate::table::LockTable;
 use crate::view::WITHOUT_END_MS;
 use alloc::vec::Vec;
@@ -135,7 +136,10 @@ impl LockTable {
             return 0;
         }
         effects.step();
-        self.end_session(effects, id, KeyEnding::Expired)
+        match session.kind {
+            SessionKind::Etcd => self.end_session(effects, id, KeyEnding::Expired),
+            SessionKind::Native(_) => self.native_session_is_due(effects, id),
+        }
     }
 
     /// Ends the key with this name, or its session, if the time is over.
@@ -149,7 +153,7 @@ impl LockTable {
     }
 
     fn catch_up_session(&mut self, effects: &mut Effects, id: SessionId) {
-        if self.store.session(id).is_some_and(|session| session.countdown.until <= self.now()) {
+        if self.store.etcd_session(id).is_some_and(|session| session.countdown.until <= self.now()) {
             self.session_is_due(effects, id);
         }
     }

@@ -8,6 +8,7 @@ use super::{
     RANGE_NAMES_MAX, SESSION_KEYS_MAX, TRANSACTION_SIZE_MAX, Transaction, TransactionOutcome,
 };
 use crate::obstacle::OverLimit;
+use crate::session::record::SessionKind;
 use crate::view::View;
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -54,9 +55,9 @@ impl View<'_> {
                 KeyDecision::Unchanged(KeyReply::Session(self.session_view(session, keys)))
             }),
             KeyRequest::ListSessions => {
-                let sessions = self.store.records().sessions.into_iter();
-                let own = sessions.filter(|(_, session)| !is_of_other(&session.origin, caller));
-                Ok(KeyDecision::Unchanged(KeyReply::Sessions(own.map(|(id, _)| *id).collect())))
+                let sessions = self.store.records().etcd_sessions();
+                let own = sessions.filter(|session| !is_of_other(&session.origin, caller));
+                Ok(KeyDecision::Unchanged(KeyReply::Sessions(own.map(|session| session.id).collect())))
             }
         }
     }
@@ -68,8 +69,14 @@ impl View<'_> {
         self.check_room_for_session(origin).map_err(KeyRefusal::OverLimit)?;
         let (now, policy) = (self.now(), self.policy());
         let ttl = Ttl::from_ms(ttl.as_ms().max(policy.ttl_ms_min).min(policy.longest_key_life_ms(0)));
-        let countdown = Countdown::start(now, ttl);
-        Ok(KeyDecision::PutSession(SessionRecord { id, countdown, began_at: now, origin: origin.clone() }))
+        let (countdown, kind) = (Countdown::start(now, ttl), SessionKind::Etcd);
+        Ok(KeyDecision::PutSession(SessionRecord {
+            id,
+            countdown,
+            began_at: now,
+            origin: origin.clone(),
+            kind,
+        }))
     }
 
     fn keep_alive<'r>(&self, session: &SessionRecord) -> KeyDecision<'r> {

@@ -23,7 +23,8 @@ impl<'a> View<'a> {
         match self.store.occupants(name)? {
             Occupants::Key(key) => Some(self.key_view(key)),
             Occupants::Leases(holdings) => {
-                Some(KeyView::of_holding(name, holdings.oldest_lease()?, self.now()))
+                let lease = holdings.oldest_lease()?;
+                Some(KeyView::of_holding(name, lease, self.end_of_holding(lease).ms_since(self.now())))
             }
         }
     }
@@ -61,9 +62,9 @@ impl<'a> View<'a> {
         countdown.end(&self.head).ms_since(self.now())
     }
 
-    /// The session with this id, unless it is another caller's.
+    /// The etcd session with this id, unless it is another caller's.
     pub(crate) fn session_of(&self, id: SessionId, caller: Option<&CallerName>) -> Option<&'a SessionRecord> {
-        self.table().store.session(id).filter(|session| !is_of_other(&session.origin, caller))
+        self.table().store.etcd_session(id).filter(|session| !is_of_other(&session.origin, caller))
     }
 
     pub(crate) fn session_view(&self, session: &SessionRecord, keys: Vec<ResourceName>) -> SessionView {

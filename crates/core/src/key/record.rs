@@ -3,6 +3,7 @@
 use super::{KeyView, ViewOf};
 use crate::head::Head;
 use crate::holding::{Grace, Holding};
+use crate::session::record::{NativeSession, SessionKind};
 use alloc::format;
 use kunci_types::{
     CallerName, ClusterTime, FencingToken, KeyValue, Origin, Owner, ResourceName, Revision, SessionId, Ttl,
@@ -32,13 +33,23 @@ pub(crate) enum KeyEnd {
     Never,
 }
 
-/// A session. The index knows its keys.
+/// A session. The indexes know its keys, or its leases and waiters.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct SessionRecord {
     pub(crate) id: SessionId,
     pub(crate) countdown: Countdown,
     pub(crate) began_at: ClusterTime,
     pub(crate) origin: Origin,
+    pub(crate) kind: SessionKind,
+}
+
+impl SessionRecord {
+    pub(crate) fn native(&self) -> Option<&NativeSession> {
+        match &self.kind {
+            SessionKind::Native(native) => Some(native),
+            SessionKind::Etcd => None,
+        }
+    }
 }
 
 /// The lifetime of a key since its last put, or of a session since its last keep-alive.
@@ -112,9 +123,8 @@ impl KeyView {
     }
 
     /// A lease as clients of keys see it, with the time that it has left.
-    pub(crate) fn of_holding(name: &ResourceName, lease: &Holding, now: ClusterTime) -> Self {
-        let remaining_ms = Some(lease.until.ms_since(now));
-        Self { remaining_ms, ..Self::of_lease(name, &lease.terms.owner, lease.token) }
+    pub(crate) fn of_holding(name: &ResourceName, lease: &Holding, remaining_ms: u64) -> Self {
+        Self { remaining_ms: Some(remaining_ms), ..Self::of_lease(name, &lease.terms.owner, lease.token) }
     }
 }
 

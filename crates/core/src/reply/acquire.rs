@@ -1,7 +1,8 @@
 //! Replies to an acquire: a grant, or what stands in its way.
 
 use crate::obstacle::{Obstacle, OverLimit};
-use kunci_types::{FencingToken, LeaseEnd, LeaseId, LockMode, OutOfPolicy, ResourceName};
+use crate::session::GrantInSession;
+use kunci_types::{FencingToken, LeaseEnd, LeaseId, LockMode, OutOfPolicy, ResourceName, SessionFault};
 
 /// Whether an answer was given before.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -30,6 +31,8 @@ pub struct Grant {
     pub ttl_ms: u64,
     /// Whether the grant was answered before.
     pub repeated: Repeated,
+    /// What a lease in a session has besides.
+    pub session: Option<GrantInSession>,
 }
 
 /// The answer to an acquire.
@@ -73,6 +76,8 @@ pub enum AcquireRefusal {
     },
     /// The request id belongs to a request with other arguments.
     RequestIdReused,
+    /// The session isn't the caller's, or has ended.
+    Session(SessionFault),
     /// An argument breaks the policy.
     OutOfPolicy(OutOfPolicy),
     /// A limit of the policy is reached.

@@ -3,6 +3,7 @@
 //! One function for each kind of record says what it has in the indexes, both to put that in and to take it out.
 
 use super::key_index::KeyIndex;
+use super::session_index::SessionIndex;
 use super::usage::{Delta, Usage};
 use crate::holding::Holding;
 use crate::key::record::{KeyEnd, KeyRecord, SessionRecord};
@@ -25,6 +26,7 @@ pub(crate) struct Index {
     /// The current leases that aren't exclusive, by lease id. Their resource can have many holders, so it doesn't identify them.
     pub(crate) joint_leases: BTreeSet<(LeaseId, FencingToken)>,
     pub(crate) keys: KeyIndex,
+    pub(crate) sessions: SessionIndex,
     pub(crate) usage: Usage,
 }
 
@@ -65,6 +67,7 @@ impl Index {
                 continue;
             }
             self.usage.holding(holding, delta);
+            self.sessions.holding(holding, delta);
             if holding.lease().is_some() && !terms.locks.mode().is_exclusive() {
                 delta.add(&mut self.joint_leases, (terms.lease_id, *token));
             }
@@ -79,14 +82,26 @@ impl Index {
         self.usage.key(key, delta);
     }
 
-    pub(super) fn session(&mut self, session: &SessionRecord, delta: Delta) {
-        self.keys.session(session, delta);
-        self.usage.sessions.count_origin(&session.origin, delta);
+    /// Updates the indexes for a changed session. A keep changes only its deadline.
+    pub(super) fn replace_session(&mut self, old: Option<&SessionRecord>, new: Option<&SessionRecord>) {
+        let is_kept = old.zip(new).is_some_and(|(old, new)| old.kind == new.kind && old.origin == new.origin);
+        for (session, delta) in [(old, Delta::Out), (new, Delta::In)] {
+            let Some(session) = session else { continue };
+            self.keys.session(session, delta);
+            if is_kept {
+                continue;
+            }
+            self.usage.sessions.count_origin(&session.origin, delta);
+            if let Some(native) = session.native() {
+                self.sessions.session(session.id, native, delta);
+            }
+        }
     }
 
     pub(super) fn request(&mut self, record: &RequestRecord, delta: Delta) {
         self.usage.request(record, delta);
         let Some(waiter @ Waiter { terms, place, .. }) = record.waiter() else { return };
+        self.sessions.waiter(waiter, delta);
         delta.set(&mut self.waits, (waiter.due(), *place), terms);
         for resource in terms.locks.resources() {
             let mut entry = match self.queues.entry(resource.clone()) {

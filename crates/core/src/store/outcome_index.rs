@@ -35,7 +35,7 @@ impl OutcomeKey {
     fn all_of(outcome: &OutcomeRecord) -> impl Iterator<Item = Self> + use<> {
         let of_lease = match outcome.end {
             RequestEnd::Lease { token, lease, .. } => Some([Self::Lease(lease), Self::Token(token)]),
-            RequestEnd::TimedOut | RequestEnd::Cancelled => None,
+            RequestEnd::TimedOut | RequestEnd::Cancelled | RequestEnd::Session(_) => None,
         };
         core::iter::once(Self::Request(outcome.request)).chain(of_lease.into_iter().flatten())
     }

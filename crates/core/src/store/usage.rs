@@ -155,7 +155,7 @@ impl Delta {
     }
 
     /// Counts one more or one less, and returns whether any is left.
-    fn count(self, count: &mut u64) -> bool {
+    pub(super) fn count(self, count: &mut u64) -> bool {
         self.count_by(count, 1)
     }
 

@@ -3,7 +3,7 @@
 //! An entry takes renewals first, then the other commands; each in order of arrival, or with a fair share for each caller when
 //! there are too many (`fair_queue`). A few entries are in flight at a time; commands that arrive meanwhile form the next. The
 //! queues are bounded, and a command beyond the bound is refused at once. Acquires that waited too long here are handled by
-//! `late`, and commands that would all change nothing by `read`. A command is never delayed to wait for others.
+//! `late`, and commands that would all change nothing by `read`. Only the keep of a session is delayed to wait for others.
 
 use crate::agreement::{Agreement, WrittenEntry};
 use crate::config::{BatchLimits, ReplicaConfig};
@@ -20,16 +20,22 @@ use kunci_core::command::{Command, Entry, Provenance};
 use kunci_core::reply::{AcquireReply, Reply};
 use kunci_types::ClusterTime;
 use std::sync::Arc;
+use std::time::Duration;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
+use tokio::time::Instant;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
 /// An entry that is full of renewals still takes other commands, up to its maximum weight divided by this. No quota limits
 /// renewals, and a flood of them must not keep out all acquires and releases.
 const OTHERS_MIN_OF: usize = 8;
 
+/// Keeps of sessions form an entry of their own at most this often. An entry costs as much as some fifty keeps.
+const KEEPS_EVERY: Duration = Duration::from_millis(20);
+
 /// The queue of commands to propose.
 pub(crate) struct Batcher {
     renewals: Arc<FairQueue>,
+    keeps: Arc<FairQueue>,
     others: Arc<FairQueue>,
     machine: Arc<Machine>,
     /// Ends the loop.
@@ -47,6 +53,7 @@ impl Batcher {
         let BatchLimits { entry_weight_max, entries_in_flight, .. } = config.batch;
         assert!(entry_weight_max > 0 && entries_in_flight > 0, "no command would ever be proposed");
         let renewals = Arc::new(FairQueue::new(config.batch.renewals_waiting_max));
+        let keeps = Arc::new(FairQueue::new(config.batch.renewals_waiting_max));
         let others = Arc::new(FairQueue::new(config.queued_commands_max));
         let end = CancellationToken::new();
         let forming = BatchLoop {
@@ -54,20 +61,25 @@ impl Batcher {
             leadership: Arc::clone(leadership),
             agreement,
             renewals: Arc::clone(&renewals),
+            keeps: Arc::clone(&keeps),
             others: Arc::clone(&others),
+            keeps_due: kunci_process::now(),
             limits: config.batch,
             last_stamp: (0, ClusterTime::START),
             changing: Arc::default(),
             end: end.clone(),
         };
         kunci_process::spawn(forming.run());
-        Self { renewals, others, machine: Arc::clone(machine), _end: end.drop_guard() }
+        Self { renewals, keeps, others, machine: Arc::clone(machine), _end: end.drop_guard() }
     }
 
     /// Queues a proposal, or refuses it at once.
     pub(crate) fn submit(&self, proposal: Proposal) {
-        let is_renewal = proposal.commands.iter().all(Command::is_renewal);
-        let queue = if is_renewal { &self.renewals } else { &self.others };
+        let queue = match &proposal.commands[..] {
+            [one] if one.is_keep() => &self.keeps,
+            all if all.iter().all(Command::is_renewal) => &self.renewals,
+            _ => &self.others,
+        };
         match queue.push(&proposal.origin.clone(), proposal) {
             Ok(()) => {}
             Err((NotQueued::Full, proposal)) => {
@@ -80,7 +92,7 @@ impl Batcher {
 
     /// How many commands wait to be proposed: renewals, and others.
     pub(crate) fn queued(&self) -> (usize, usize) {
-        (self.renewals.len(), self.others.len())
+        (self.renewals.len() + self.keeps.len(), self.others.len())
     }
 }
 
@@ -89,7 +101,10 @@ struct BatchLoop {
     leadership: Arc<Leadership>,
     agreement: Agreement,
     renewals: Arc<FairQueue>,
+    keeps: Arc<FairQueue>,
     others: Arc<FairQueue>,
+    /// Until then, keeps only go along with other commands.
+    keeps_due: Instant,
     limits: BatchLimits,
     /// When the last entry was proposed: how often this node had taken over as leader, and the cluster time.
     last_stamp: (u64, ClusterTime),
@@ -116,24 +131,36 @@ impl BatchLoop {
             }
         }
         // The waiting callers get an "outcome unknown" error.
-        drop((self.renewals.close(), self.others.close()));
+        drop((self.renewals.close(), self.keeps.close(), self.others.close()));
     }
 
     /// Waits for a command, then takes all others that wait, up to the bound of an entry.
     async fn gather(&mut self) -> Option<Vec<Proposal>> {
+        let keeps_are_due = async {
+            self.keeps.ready().await;
+            if kunci_process::now() < self.keeps_due {
+                kunci_process::sleep_until(self.keeps_due).await;
+            }
+        };
         tokio::select! {
             biased;
             () = self.end.cancelled() => return None,
             () = self.renewals.ready() => {}
             () = self.others.ready() => {}
             () = self.leadership.time_is_due.notified() => {}
+            () = keeps_are_due => {}
         }
         // Tasks that are ready to run may submit further commands.
         tokio::task::yield_now().await;
         let weight_max = self.limits.entry_weight_max;
-        let mut gathered = self.renewals.take(weight_max);
-        let weight: usize = gathered.iter().map(Proposal::weight).sum();
         let others_min = weight_max.div_ceil(OTHERS_MIN_OF);
+        // Keeps take at most half of an entry, so that renewals have room too.
+        let mut gathered = self.keeps.take(weight_max.div_ceil(2));
+        if !gathered.is_empty() && gathered.len() < weight_max.div_ceil(2) {
+            self.keeps_due = kunci_process::now() + KEEPS_EVERY;
+        }
+        gathered.extend(self.renewals.take(weight_max - gathered.len()));
+        let weight: usize = gathered.iter().map(Proposal::weight).sum();
         let others = self.others.take(weight_max.saturating_sub(weight).max(others_min));
         // Take renewals again: another thread may have just submitted a renewal and then one of `others`, which must not overtake
         // it.

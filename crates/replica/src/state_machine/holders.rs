@@ -3,7 +3,8 @@
 //! Only current leases have listeners here. A holder without a listener learns of the end at its next renewal.
 
 use kunci_core::event::{Event, EventKind, ResourceChange};
-use kunci_types::FencingToken;
+use kunci_core::session::SessionChange;
+use kunci_types::{FencingToken, SessionId};
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::mpsc;
@@ -20,36 +21,61 @@ const ROOM_KEPT: usize = 4_096;
 /// The listeners for the ends of leases.
 #[derive(Debug, Default)]
 pub(crate) struct Holders {
-    listening: Mutex<HashMap<FencingToken, Listeners>>,
+    listening: Mutex<HashMap<Watched, Listeners>>,
+}
+
+/// One lease, or all leases of a session.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+enum Watched {
+    Lease(FencingToken),
+    Session(SessionId),
 }
 
 impl Holders {
     /// Sends the end of the current lease with this token to `to`.
     pub(crate) fn listen(&self, token: FencingToken, to: &LeaseEndSender) {
+        self.add(Watched::Lease(token), to);
+    }
+
+    /// Sends the ends of the leases of a session that hasn't ended to `to`.
+    pub(crate) fn listen_to_session(&self, id: SessionId, to: &LeaseEndSender) {
+        self.add(Watched::Session(id), to);
+    }
+
+    fn add(&self, watched: Watched, to: &LeaseEndSender) {
         let mut listening = self.listening();
-        let [newest, older] = listening.entry(token).or_default();
+        let [newest, older] = listening.entry(watched).or_default();
         if !newest.iter().chain(older.iter()).any(|listener| listener.same_channel(to)) {
             *older = newest.replace(to.clone());
         }
     }
 
-    /// Sends the ends of leases to their listeners, and removes these. A holder that released its lease isn't notified. Of a
-    /// lease on several resources, only the first event is sent.
-    pub(crate) fn tell(&self, events: &[Event]) {
+    /// Sends the ends of leases to their listeners, and removes the listeners of all that has ended. A holder that released its
+    /// lease isn't notified. Of a lease on several resources, only the first event is sent. Of an ended session, only the leases
+    /// that end in the same entry are reported.
+    pub(crate) fn tell(&self, events: &[Event], sessions: &[SessionChange]) {
         let mut listening = self.listening();
+        let mut last = None;
         for event in events {
             if listening.is_empty() {
                 break;
             }
-            let Some((token, by)) = end(event) else { continue };
-            let Some(listeners) = listening.remove(&token) else { continue };
+            let Some((token, by)) = end(event).filter(|(token, _)| last.replace(*token) != Some(*token))
+            else {
+                continue;
+            };
+            let of_lease = listening.remove(&Watched::Lease(token));
             if by == LeaseEndCause::Others {
-                let event = Arc::new(event.clone());
-                for listener in listeners.into_iter().flatten() {
+                let of_session = session_of(event).and_then(|id| listening.get(&Watched::Session(id)));
+                let mut shared = None;
+                for listener in of_lease.iter().chain(of_session).flatten().flatten() {
                     // The connection may be gone already.
-                    let _ = listener.send(Arc::clone(&event));
+                    let _ = listener.send(Arc::clone(shared.get_or_insert_with(|| Arc::new(event.clone()))));
                 }
             }
+        }
+        for ended in sessions.iter().filter(|change| change.ending.is_some()) {
+            listening.remove(&Watched::Session(ended.id));
         }
         if listening.is_empty() && listening.capacity() > ROOM_KEPT {
             *listening = HashMap::new();
@@ -61,10 +87,15 @@ impl Holders {
         self.listening().clear();
     }
 
-    fn listening(&self) -> MutexGuard<'_, HashMap<FencingToken, Listeners>> {
+    fn listening(&self) -> MutexGuard<'_, HashMap<Watched, Listeners>> {
         // Each operation leaves the map consistent, so a poisoned lock is no reason to stop.
         self.listening.lock().unwrap_or_else(PoisonError::into_inner)
     }
+}
+
+fn session_of(event: &Event) -> Option<SessionId> {
+    let EventKind::Resource { requester, .. } = &event.kind else { return None };
+    requester.session()
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -106,7 +137,12 @@ mod tests {
     fn happened(change: ResourceChange) -> Event {
         let (resource, owner) = (ResourceName::parse("r").unwrap(), Owner::parse("o").unwrap());
         let request = RequestKey::new(&Caller::Unproven(owner.clone()), &RequestId::from_log("q"));
-        let requester = Requester::Request { request, lease_id: LeaseId::from_bytes([0; 16]), address: None };
+        let requester = Requester::Request {
+            request,
+            lease_id: LeaseId::from_bytes([0; 16]),
+            address: None,
+            session: None,
+        };
         let kind =
             EventKind::Resource { resource, owner, mode: LockMode::Exclusive, change, span: None, requester };
         Event { revision: Revision::new(9).unwrap(), at: ClusterTime::START, place: 0, kind }
@@ -122,11 +158,14 @@ mod tests {
         }
         holders.listen(token(3), &other);
         let expired = happened(ResourceChange::Expired { token: token(1) });
-        holders.tell(&[
-            happened(ResourceChange::Released { token: token(2), closed_ms: None }),
-            expired.clone(),
-            expired,
-        ]);
+        holders.tell(
+            &[
+                happened(ResourceChange::Released { token: token(2), closed_ms: None }),
+                expired.clone(),
+                expired,
+            ],
+            &[],
+        );
         assert_eq!(
             at_mine.try_recv().unwrap().kind,
             happened(ResourceChange::Expired { token: token(1) }).kind
@@ -148,7 +187,7 @@ mod tests {
                 at
             })
             .collect();
-        holders.tell(&[happened(ResourceChange::Abandoned { token: token(1) })]);
+        holders.tell(&[happened(ResourceChange::Abandoned { token: token(1) })], &[]);
         let notified: Vec<bool> = heard.iter_mut().map(|at| at.try_recv().is_ok()).collect();
         assert_eq!(notified, [false, true, true]);
     }

@@ -5,6 +5,7 @@ use crate::raft_types::StoredMembership;
 use kunci_core::command::{Command, Entry};
 use kunci_core::event::Event;
 use kunci_core::reply::{Placed, Reply};
+use kunci_core::session::SessionChange;
 use kunci_transport::ClusterId;
 use kunci_types::{ClusterTime, LogIndex, NodeId, Origin};
 use std::collections::BTreeSet;
@@ -65,6 +66,8 @@ pub enum ObservedContent {
         replies: Vec<Placed<Reply>>,
         /// What happened, in order of revision.
         events: Vec<Event>,
+        /// The native sessions that began or ended.
+        sessions: Vec<SessionChange>,
     },
     /// A new membership.
     Members {

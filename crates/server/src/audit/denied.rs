@@ -78,6 +78,7 @@ pub(super) fn refused(command: &Command, origin: &Origin, why: Option<Refusal>) 
         Command::SetPolicy(_) => (Action::Policy, (None, None, None)),
         Command::ChangeAccess(_) => (Action::Access, (None, None, None)),
         Command::Detach(_)
+        | Command::Session(_)
         | Command::Abandon(_)
         | Command::TakeOver
         | Command::RaiseRevision(_)

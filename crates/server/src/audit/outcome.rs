@@ -6,7 +6,7 @@ use kunci_core::reply::{
     CloseReply, ForceReleaseReply, LeaseEnd, NotHolder, Obstacle, ReleaseReply, RenewReply, Repeated,
     SetPolicyReply, TransferReply,
 };
-use kunci_types::{FencingToken, ProofFault};
+use kunci_types::{FencingToken, ProofFault, SessionFault};
 
 /// The requested operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -71,6 +71,11 @@ impl DenialReason {
         }
     }
 
+    fn of_session(fault: SessionFault) -> Self {
+        let code = if let SessionFault::Ended(_) = fault { Code::LeaseEnded } else { Code::NotHolder };
+        Self { reason: Some(fault.as_str()), ..Self::of(code) }
+    }
+
     fn ended(how: LeaseEnd, token: Option<FencingToken>) -> Self {
         Self { reason: Some(how.as_str()), token, ..Self::of(Code::LeaseEnded) }
     }
@@ -99,6 +104,7 @@ fn not_granted(refusal: &AcquireRefusal) -> Option<DenialReason> {
         AcquireRefusal::Superseded => DenialReason::of(Code::Superseded),
         AcquireRefusal::LeaseEnded { how, token } => DenialReason::ended(*how, Some(*token)),
         AcquireRefusal::RequestIdReused => DenialReason::of(Code::RequestIdReused),
+        AcquireRefusal::Session(fault) => DenialReason::of_session(*fault),
         AcquireRefusal::OutOfPolicy(_) => DenialReason::of(Code::OutOfPolicy),
         AcquireRefusal::OverLimit(_) => DenialReason::of(Code::OverLimit),
     })

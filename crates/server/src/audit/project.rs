@@ -104,7 +104,7 @@ impl Projector {
         self.entry.set(&mut self.times, seen.index, wall_ms, seen.cluster_time.as_ms());
         let mut page = EntryContext { into, index: seen.index, number: 0, lines: 0, projector: self };
         match &seen.what {
-            ObservedContent::Commands { entry, replies, events } => {
+            ObservedContent::Commands { entry, replies, events, .. } => {
                 page.commands(entry, replies, events);
             }
             ObservedContent::Members { voters, learners } => {

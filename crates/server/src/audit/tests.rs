@@ -38,7 +38,12 @@ impl Fixture {
             ..Entry::new(ClusterTime::from_ms(self.index * 10), commands)
         };
         let applied = self.table.apply(&entry);
-        let what = ObservedContent::Commands { entry, replies: applied.replies, events: applied.events };
+        let what = ObservedContent::Commands {
+            entry,
+            replies: applied.replies,
+            events: applied.events,
+            sessions: applied.sessions,
+        };
         ObservedEntry { index: LogIndex::new(self.index), cluster_time: self.table.now(), what }
     }
 
@@ -48,7 +53,8 @@ impl Fixture {
         let resource = name(&format!("r{}", self.index));
         let proof = Proof::LeaseId(lease(a));
         let renewal = Renewal { resource: resource.clone(), proof: proof.clone(), ttl: None };
-        let release = Command::Release(Release { resource: resource.clone(), proof, close_for: None });
+        let release =
+            Command::Release(Release { resource: resource.clone(), proof, close_for: None, session: None });
         self.apply(vec![
             Command::Renew(Renew { leases: vec![renewal] }),
             acquire(&resource, a, Wait::Try),
@@ -84,6 +90,7 @@ fn acquire(resource: &ResourceName, number: u64, wait: Wait) -> Command {
         metadata: None,
         lease_id: lease(number),
         attempt: Attempt::new(number),
+        session: None,
     })
 }
 

@@ -6,10 +6,7 @@ use super::context::{HandlerContext, PeerClosed};
 use super::input::Resource;
 use crate::service::{CallSource, Change, Changed};
 use axum::extract::Request;
-use kunci_api::{
-    AcquireArguments, AcquireRequest, AcquireSeveralRequest, Code, GrantBody, Problem, QueuedBody,
-};
-use kunci_types::RequestId;
+use kunci_api::{AcquireRequest, AcquireSeveralRequest, Code, GrantBody, Problem, QueuedBody};
 
 /// Acquire a resource, or queue for it.
 ///
@@ -35,8 +32,8 @@ pub(super) async fn acquire(
 ) -> Answer {
     let drawn = request.extensions().get().and_then(PassedOn::request_id);
     let body: AcquireRequest = context.json(request).await?;
-    let asked = body.read(resource).map_err(|invalid| context.service.refuse(invalid))?;
-    serve(&context, asked, drawn, &gone, &from).await
+    let asked = body.read(resource).and_then(|asked| Ok(Change::Acquire(asked, drawn, body.session()?)));
+    serve(&context, asked.map_err(|invalid| context.service.refuse(invalid))?, &gone, &from).await
 }
 
 /// Acquire up to 16 resources under one lease, all or none, or queue for them.
@@ -60,15 +57,14 @@ pub(super) async fn acquire_several(
 ) -> Answer {
     let drawn = request.extensions().get().and_then(PassedOn::request_id);
     let body: AcquireSeveralRequest = context.json(request).await?;
-    let asked = body.read().map_err(|invalid| context.service.refuse(invalid))?;
-    serve(&context, asked, drawn, &gone, &from).await
+    let asked = body.read().and_then(|asked| Ok(Change::Acquire(asked, drawn, body.session()?)));
+    serve(&context, asked.map_err(|invalid| context.service.refuse(invalid))?, &gone, &from).await
 }
 
 /// Holds an acquire open until its answer.
 pub(super) async fn serve(
     context: &HandlerContext,
-    asked: AcquireArguments,
-    drawn: Option<RequestId>,
+    acquire: Change,
     gone: &PeerClosed,
     from: &CallSource,
 ) -> Answer {
@@ -79,7 +75,7 @@ pub(super) async fn serve(
     let service = &context.service;
     // If the client has closed its connection, the call is dropped: the queue skips its waiter, and its grant counts as
     // undelivered.
-    match service.change(Change::Acquire(asked, drawn), from).await {
+    match service.change(acquire, from).await {
         Changed::Queued(waiting) => {
             let request_id = waiting.request_id.clone();
             tokio::select! {

@@ -135,7 +135,7 @@ mod tests {
     async fn granted(service: &Service, name: &str) -> Response {
         let asked = parse::<kunci_api::AcquireRequest>(br#"{"clientId":"a"}"#).unwrap();
         let asked = asked.read(resource(name).unwrap()).unwrap();
-        let granted = service.change(Change::Acquire(asked, None), &CallSource::default()).await;
+        let granted = service.change(Change::Acquire(asked, None, None), &CallSource::default()).await;
         let Changed::Granted(lease) = granted else { panic!("not granted") };
         grant(lease)
     }

@@ -56,8 +56,8 @@ pub(super) async fn release(
     request: Request,
 ) -> Answer {
     let body: ReleaseRequest = context.json(request).await?;
-    let asked = body.read().map_err(|invalid| context.service.refuse(invalid))?;
-    change(&context, Change::Release(resource, asked), &from).await
+    let asked = body.read().and_then(|asked| Ok(Change::Release(resource, asked, body.session()?)));
+    change(&context, asked.map_err(|invalid| context.service.refuse(invalid))?, &from).await
 }
 
 /// Release your own lease: the same as `POST /locks/{resource}/release`.
@@ -277,7 +277,7 @@ pub(super) async fn expiring(context: HandlerContext, from: CallSource, RawQuery
     ok(context.service.expiring(limit, &from).await)
 }
 
-fn page(limit: Option<&str>) -> Result<usize, Invalid> {
+pub(super) fn page(limit: Option<&str>) -> Result<usize, Invalid> {
     let limit = limit.map_or(Ok(PAGE_DEFAULT), |text| number("limit", text, 1, PAGE_MAX))?;
     Ok(usize::try_from(limit).unwrap_or(usize::MAX))
 }

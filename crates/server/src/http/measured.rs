@@ -39,6 +39,7 @@ fn op(method: &Method, path: &str) -> Option<RequestOperation> {
         "/locks/{resource}/acquire" | "/acquire" => Some(RequestOperation::Acquire),
         "/locks/{resource}/renew" => Some(RequestOperation::Renew),
         "/leases/renew" => Some(RequestOperation::RenewMany),
+        "/sessions/{sessionId}/keep" => Some(RequestOperation::Keep),
         "/locks/{resource}/release" => Some(RequestOperation::Release),
         "/locks/{resource}/cancel" => Some(RequestOperation::Cancel),
         "/locks/{resource}/transfer" => Some(RequestOperation::Transfer),

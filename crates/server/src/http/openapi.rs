@@ -4,6 +4,7 @@ mod shapes;
 
 use super::{
     access, acquire, audit, backup, closures, cluster, events, health, init, leases, locks, metrics, policy,
+    sessions,
 };
 use http::HeaderName;
 use http::header::CONTENT_TYPE;
@@ -38,6 +39,14 @@ use utoipa::OpenApi;
         closures::open_resource,
         leases::renew_many,
         leases::report_fencing_rejection,
+        sessions::begin_session,
+        sessions::keep_session,
+        sessions::session_tokens,
+        sessions::end_session,
+        sessions::end_guarded,
+        sessions::force_end,
+        sessions::sessions,
+        sessions::session_status,
         events::events,
         policy::policy,
         policy::change_policy,
@@ -67,7 +76,7 @@ use utoipa::OpenApi;
         metrics::metrics,
         openapi,
     ),
-    components(schemas(kunci_api::GrantBody, kunci_api::Problem))
+    components(schemas(kunci_api::GrantBody, kunci_api::Problem, kunci_api::SessionGrant))
 )]
 struct Document;
 

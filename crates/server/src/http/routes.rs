@@ -8,7 +8,7 @@ use super::history::of_this_cluster;
 use super::query::parameters;
 use super::{
     access, acquire, audit, backup, closures, cluster, dashboard, events, health, init, leases, locks,
-    metrics, openapi, policy, terraform,
+    metrics, openapi, policy, sessions, terraform,
 };
 use axum::Router;
 use axum::extract::{Request, State};
@@ -42,6 +42,12 @@ pub(super) fn router(shared: HttpConnections) -> Router {
         .route("/closures", asked(get(closures::closures)))
         .route("/closures/{id}", asked(put(closures::put_closure).delete(closures::delete_closure)))
         .route("/leases/renew", post(leases::renew_many).route_layer(large))
+        .route("/sessions", asked(post(sessions::begin_session)))
+        .route("/sessions/{sessionId}/keep", asked(post(sessions::keep_session)))
+        .route("/sessions/{sessionId}/leases", asked(post(sessions::session_tokens)))
+        .route("/sessions/{sessionId}/end", asked(post(sessions::end_session)))
+        .route("/sessions/{sessionId}/force-end", asked(post(sessions::force_end)))
+        .route("/guards/end", asked(post(sessions::end_guarded)))
         .route("/policy", asked(get(policy::policy).put(policy::change_policy)))
         .route("/access", asked(get(access::access)))
         .route("/access/mode", asked(put(access::put_mode)))
@@ -67,6 +73,8 @@ pub(super) fn router(shared: HttpConnections) -> Router {
         .route_layer(from_fn_with_state(shared.clone(), without_parameters))
         .route("/locks", asked(get(locks::list)))
         .route("/locks/{resource}/history", asked(get(locks::history)))
+        .route("/sessions", asked(get(sessions::sessions)))
+        .route("/sessions/{sessionId}", asked(get(sessions::session_status)))
         .route("/hot", asked(get(locks::hot)))
         .route("/expiring", asked(get(locks::expiring)))
         .route("/access/callers/{caller}", asked(put(access::put_caller).delete(access::delete_caller)))

@@ -8,7 +8,7 @@ use super::answer::{Answer, answer, ok};
 use super::context::{HandlerContext, PeerClosed};
 use super::input::{Resource, undeclared};
 use super::query::parameters;
-use crate::service::{CallSource, Refused, Stamped};
+use crate::service::{CallSource, Change, Refused, Stamped};
 use axum::extract::Request;
 use axum::response::IntoResponse as _;
 use http::header::ALLOW;
@@ -90,7 +90,7 @@ pub(super) async fn terraform(
         let detail = format!("{BEST_EFFORT}; {BEST_EFFORT_FIX} bestEffort=true in the lock's address");
         context.refuse(Problem::new(Code::BestEffort, detail))
     } else {
-        match serve(&context, lock, None, &gone, &from).await {
+        match serve(&context, Change::Acquire(lock, None, None), &gone, &from).await {
             Ok(granted) => return Ok(granted),
             Err(refusal) => refusal,
         }

@@ -14,6 +14,8 @@ pub(crate) enum RequestOperation {
     Renew,
     /// One call about many renewals.
     RenewMany,
+    /// A keep of a session.
+    Keep,
     /// A release.
     Release,
     /// A cancel.
@@ -58,10 +60,11 @@ pub(crate) enum RequestOutcome {
 }
 
 impl RequestOperation {
-    pub(super) const ALL: [Self; 8] = [
+    pub(super) const ALL: [Self; 9] = [
         Self::Acquire,
         Self::Renew,
         Self::RenewMany,
+        Self::Keep,
         Self::Release,
         Self::Cancel,
         Self::Transfer,
@@ -74,6 +77,7 @@ impl RequestOperation {
             Self::Acquire => "acquire",
             Self::Renew => "renew",
             Self::RenewMany => "renew_many",
+            Self::Keep => "keep",
             Self::Release => "release",
             Self::Cancel => "cancel",
             Self::Transfer => "transfer",
@@ -216,6 +220,7 @@ fn is_usual(op: RequestOperation, outcome: RequestOutcome) -> bool {
         | RequestOperation::Cancel
         | RequestOperation::Transfer
         | RequestOperation::ForceRelease
+        | RequestOperation::Keep
         | RequestOperation::Read => outcome == RequestOutcome::Done,
     }
 }

@@ -5,8 +5,8 @@ use super::order::AnswerSlot;
 use super::route::refused;
 use crate::service::{CallSource, Changed, GrantedLease, Refused, Service, Stamped};
 use futures::future::BoxFuture;
-use kunci_api::native::{Hello, LineFault, Outcome, Request, VERSION, Welcome};
-use kunci_api::{Code, Problem, is_best_effort};
+use kunci_api::native::{Hello, LineFault, Outcome, Request, VERSION_WITH_SESSIONS, Welcome};
+use kunci_api::{Code, Problem, SessionBody, SessionRequest, is_best_effort};
 use kunci_replica::{Lead, Position};
 use kunci_types::Owner;
 use std::time::Duration;
@@ -26,6 +26,7 @@ pub(super) struct CallProgress {
 /// How a request ended.
 pub(super) enum CallEnd {
     Granted(GrantedLease),
+    Session(Box<Stamped<SessionBody>>),
     Other(Outcome, Position),
 }
 
@@ -108,11 +109,26 @@ pub(super) fn without_cluster(shared: &NativeConnections, request: &Request) -> 
         | Request::Release { .. }
         | Request::Cancel { .. }
         | Request::Transfer(_)
-        | Request::Status { .. } => {
-            let Refused { problem, position } = *shared.refuse_without_cluster();
-            CallEnd::at((problem.into(), position))
-        }
+        | Request::Status { .. } => no_cluster(shared),
     }
+}
+
+/// The error of a node without a cluster.
+pub(super) fn no_cluster(shared: &NativeConnections) -> CallEnd {
+    let Refused { problem, position } = *shared.refuse_without_cluster();
+    CallEnd::at((problem.into(), position))
+}
+
+/// Carries out a request about a session.
+pub(super) async fn about_session(
+    service: Service,
+    request: SessionRequest,
+    from: CallSource,
+) -> Option<CallEnd> {
+    Some(match service.session_request(request, &from).await {
+        Ok(body) => CallEnd::Session(Box::new(body)),
+        Err(why) => CallEnd::at(refused(&service, *why).await),
+    })
 }
 
 /// The answer to a line that can't be parsed.
@@ -148,7 +164,7 @@ fn welcome(shared: &NativeConnections, hello: &Hello, caller: Option<String>) ->
         Lead::Nobody { .. } => None,
     });
     let outcome = Outcome::Welcome(Welcome {
-        version: hello.version.min(VERSION),
+        version: hello.version.min(VERSION_WITH_SESSIONS),
         cluster: service.map(|service| service.cluster_id().to_string()),
         leader: leader.filter(|native| !native.is_empty()),
         caller,

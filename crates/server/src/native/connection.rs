@@ -9,7 +9,8 @@ use super::connections::{NativeConnections, at};
 use super::ends::Ends;
 use super::lines::{LineBuffer, READ_BYTES};
 use super::measured::measured;
-use super::order::{AnswerOrder, AnswerSlot, DueAnswer};
+use super::members::MemberWatch;
+use super::order::{AnswerOrder, AnswerSlot, DueAnswer, Echo};
 use super::output::NativeOutput;
 use super::proof::ProofWatch;
 use super::route::changed;
@@ -18,8 +19,8 @@ use crate::streams::ClientStream;
 use futures::FutureExt as _;
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
-use kunci_api::native::{Answer, Line, Outcome, Subject, Tag};
-use kunci_api::{Code, Problem};
+use kunci_api::native::{Answer, ClientLine, Outcome, ServerLine, SessionAnswer, SessionOp, Subject, Tag};
+use kunci_api::{Code, Problem, SessionBody};
 use kunci_process::sleep_until;
 use kunci_replica::{Lead, Position};
 use kunci_types::ClientAddress;
@@ -83,7 +84,7 @@ struct Connection<'a, S> {
     is_drained: bool,
     bad_lines: u32,
     /// A request that is held back until there is a leader, and its deadline.
-    held: Option<(Line, Instant)>,
+    held: Option<(ClientLine, Instant)>,
     changes: Option<watch::Receiver<Lead>>,
     calls: FuturesUnordered<Call>,
     /// The requests that will be started once all lines of this turn are taken.
@@ -92,6 +93,7 @@ struct Connection<'a, S> {
     output: NativeOutput,
     /// Notifications about this connection's leases that ended without a release.
     ends: Ends,
+    members: MemberWatch,
     /// Watches whether the peer's credentials are still valid.
     proof: ProofWatch,
     wait_ends: WaitEnds,
@@ -122,6 +124,7 @@ impl<'a, S: ClientStream> Connection<'a, S> {
             order: AnswerOrder::default(),
             output: NativeOutput::default(),
             ends: Ends::default(),
+            members: MemberWatch::default(),
             proof: ProofWatch::default(),
             wait_ends: WaitEnds { left: CancellationToken::new(), stop: shared.stop.clone() },
             stopping: None,
@@ -169,6 +172,7 @@ impl<'a, S: ClientStream> Connection<'a, S> {
                     self.output.push(&news);
                     self.check_unread()?;
                 }
+                line = self.members.next(self.shared, &self.peer.source) => self.output.push_line(&line),
                 ready = poll_fn(|cx| stream.poll_writable(cx)), if self.output.len() > 0 => ready?,
                 () = changed(self.changes.as_mut()), if self.held.is_some() => {}
                 () = self.proof.lost(self.shared, &self.peer.source) => self.proof_ended(),
@@ -193,7 +197,7 @@ impl<'a, S: ClientStream> Connection<'a, S> {
     }
 
     /// Queues a response that is already known, in its proper order.
-    fn answer(&mut self, subject: Subject, tag: Option<Tag>, end: CallEnd) {
+    fn answer(&mut self, subject: Echo, tag: Option<Tag>, end: CallEnd) {
         let place = self.order.enter(subject, tag).since(self.read_at);
         self.answer_due(place, Some(end));
     }
@@ -203,20 +207,40 @@ impl<'a, S: ClientStream> Connection<'a, S> {
         let mut due = self.order.end(place, end);
         while let Some(DueAnswer { subject, tag, end }) = due {
             due = if tag.is_none() { self.order.next_due(&subject) } else { None };
-            match end {
-                Some(CallEnd::Granted(lease)) => {
-                    self.ends.of_grant(self.shared, &subject, lease.answer.value.lease_id);
+            match (subject, end) {
+                (Echo::Lock(subject), Some(CallEnd::Granted(lease))) => {
+                    self.ends.of_grant(self.shared, &subject, &lease.answer.value);
                     self.output.push_grant(&subject, tag, lease);
                 }
-                Some(CallEnd::Other(outcome, position)) => self.say(Some(subject), tag, (outcome, position)),
-                None => {}
+                (Echo::Lock(subject), Some(CallEnd::Other(outcome, position))) => {
+                    self.say(Some(subject), tag, (outcome, position))
+                }
+                (Echo::Session(op), Some(CallEnd::Session(answer))) => {
+                    self.ends.of_session(self.shared, &answer.body);
+                    self.say_of_session(op, tag, Ok(answer.body), answer.position);
+                }
+                (Echo::Session(op), Some(CallEnd::Other(outcome, position))) => {
+                    self.say_of_session(op, tag, Err(outcome), position)
+                }
+                (_, end) => debug_assert!(end.is_none(), "L2: a request has the answer of another kind"),
             }
         }
+    }
+
+    fn say_of_session(
+        &mut self,
+        op: SessionOp,
+        tag: Option<Tag>,
+        outcome: Result<SessionBody, Outcome>,
+        position: Position,
+    ) {
+        self.output.push_line(&ServerLine::Session(SessionAnswer { op, outcome, at: at(position), tag }));
     }
 
     fn say(&mut self, subject: Option<Subject>, tag: Option<Tag>, (outcome, position): (Outcome, Position)) {
         self.proof.of_answer(self.shared, subject.as_ref(), &outcome);
         self.ends.of_answer(&outcome);
+        self.members.of_answer(&outcome);
         self.output.push(&Answer { subject, outcome, at: at(position), tag });
     }
 

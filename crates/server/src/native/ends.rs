@@ -2,9 +2,11 @@
 
 use super::connections::{NativeConnections, at};
 use kunci_api::native::{Answer, Ended, Op, Outcome, Request, Subject, VERSION_WITH_ENDS};
+use kunci_api::{SessionBody, parse_session_id};
 use kunci_core::event::Event;
+use kunci_core::reply::Grant;
 use kunci_replica::LeaseEndSender;
-use kunci_types::{LeaseId, ResourceName};
+use kunci_types::{LeaseId, ResourceName, SessionId};
 use std::sync::Arc;
 use tokio::sync::mpsc;
 
@@ -26,9 +28,26 @@ impl Ends {
     }
 
     /// Listens for the end of a lease that this connection was granted. A transfer's grant is for the new owner.
-    pub(super) fn of_grant(&mut self, shared: &NativeConnections, subject: &Subject, lease_id: LeaseId) {
-        if let Some(key) = subject.key.as_ref().filter(|_| subject.op != Op::Transfer) {
-            self.listen(shared, key, lease_id);
+    pub(super) fn of_grant(&mut self, shared: &NativeConnections, subject: &Subject, grant: &Grant) {
+        if let Some(session) = grant.session {
+            self.listen_to_session(shared, session.id);
+        } else if let Some(key) = subject.key.as_ref().filter(|_| subject.op != Op::Transfer) {
+            self.listen(shared, key, grant.lease_id);
+        }
+    }
+
+    /// Listens for the ends of the leases of a session that this connection has begun or kept.
+    pub(super) fn of_session(&mut self, shared: &NativeConnections, body: &SessionBody) {
+        if let SessionBody::Kept(kept) = body
+            && let Ok(id) = parse_session_id("session", &kept.session_id)
+        {
+            self.listen_to_session(shared, id);
+        }
+    }
+
+    fn listen_to_session(&mut self, shared: &NativeConnections, id: SessionId) {
+        if let (Self::Subscribed(to, _), Some(service)) = (self, shared.service.get()) {
+            service.tell_ends_in(id, to);
         }
     }
 

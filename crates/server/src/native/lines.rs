@@ -3,7 +3,7 @@
 //! A line's length is checked before the line is buffered, and an idle connection keeps no buffer.
 
 use crate::streams::ClientStream;
-use kunci_api::native::{BadLine, LINE_BYTES_MAX, Line, LineFault};
+use kunci_api::native::{BadLine, ClientLine, LINE_BYTES_MAX, LineFault};
 use std::io;
 
 /// How much is read at a time: more than the longest line.
@@ -22,7 +22,7 @@ pub(super) struct LineBuffer {
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum ReceivedLine {
     /// A request.
-    Line(Line),
+    Line(ClientLine),
     /// A line that can't be read.
     Bad(BadLine),
     /// More of a line that was refused as too long, and that still doesn't end.
@@ -56,7 +56,7 @@ impl LineBuffer {
                     if std::mem::take(&mut self.is_too_long) {
                         continue;
                     }
-                    let line = Line::parse(rest.get(..end).unwrap_or_default());
+                    let line = ClientLine::parse(rest.get(..end).unwrap_or_default());
                     return Some(line.map_or_else(ReceivedLine::Bad, ReceivedLine::Line));
                 }
                 // One more byte is allowed, for a `\r` before the line feed.
@@ -109,7 +109,8 @@ mod tests {
         lines.bytes.extend_from_slice(bytes);
         let all = std::iter::from_fn(|| lines.next());
         all.map(|came| match came {
-            ReceivedLine::Line(line) => format!("{:?}", line.request.subject().op),
+            ReceivedLine::Line(ClientLine::Lock(line, _)) => format!("{:?}", line.request.subject().op),
+            ReceivedLine::Line(other) => format!("{other:?}"),
             ReceivedLine::Bad(bad) => bad.to_string(),
             ReceivedLine::MoreOfTheSame => "more".to_owned(),
         })

@@ -3,23 +3,30 @@
 //! Untagged requests with the same operation and key are answered in the order in which they came. A tagged request is answered
 //! as soon as it ends.
 
-use kunci_api::native::{Op, Subject, Tag};
+use kunci_api::native::{SessionOp, Subject, Tag};
 use std::collections::hash_map::Entry;
 use std::collections::{BTreeMap, HashMap};
 use std::ops::Range;
 use tokio::time::Instant;
 
+/// What a response repeats of its request.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(super) enum Echo {
+    Lock(Subject),
+    Session(SessionOp),
+}
+
 /// The unanswered requests of one connection, with the results of those that must wait for an earlier one.
 #[derive(Debug)]
 pub(super) struct AnswerOrder<T> {
-    lanes: HashMap<Subject, Lane<T>>,
+    lanes: HashMap<Echo, Lane<T>>,
     count: usize,
 }
 
 /// The place of a request in this order.
 #[derive(Debug)]
 pub(super) struct AnswerSlot {
-    subject: Subject,
+    subject: Echo,
     turn: Turn,
     began: Option<Instant>,
 }
@@ -35,9 +42,9 @@ impl AnswerSlot {
         self.began
     }
 
-    /// The requested operation.
-    pub(super) fn op(&self) -> Op {
-        self.subject.op
+    /// What was requested.
+    pub(super) fn subject(&self) -> &Echo {
+        &self.subject
     }
 }
 
@@ -59,7 +66,7 @@ struct Lane<T> {
 /// A request whose turn it is to be answered.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct DueAnswer<T> {
-    pub(super) subject: Subject,
+    pub(super) subject: Echo,
     pub(super) tag: Option<Tag>,
     pub(super) end: T,
 }
@@ -77,7 +84,7 @@ impl<T> AnswerOrder<T> {
     }
 
     /// Adds a request.
-    pub(super) fn enter(&mut self, subject: Subject, tag: Option<Tag>) -> AnswerSlot {
+    pub(super) fn enter(&mut self, subject: Echo, tag: Option<Tag>) -> AnswerSlot {
         self.count += 1;
         if let Some(tag) = tag {
             return AnswerSlot { subject, turn: Turn::AtOnce(tag), began: None };
@@ -109,7 +116,7 @@ impl<T> AnswerOrder<T> {
     }
 
     /// The next untagged request with this subject, if its result has waited for the one that was just answered.
-    pub(super) fn next_due(&mut self, subject: &Subject) -> Option<DueAnswer<T>> {
+    pub(super) fn next_due(&mut self, subject: &Echo) -> Option<DueAnswer<T>> {
         let Entry::Occupied(mut entry) = self.lanes.entry(subject.clone()) else { return None };
         let lane = entry.get_mut();
         if lane.open.is_empty() {
@@ -126,10 +133,11 @@ impl<T> AnswerOrder<T> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use kunci_api::native::Op;
     use kunci_types::ResourceName;
 
-    fn subject(op: Op, key: &str) -> Subject {
-        Subject { op, key: Some(ResourceName::parse(key).unwrap()) }
+    fn subject(op: Op, key: &str) -> Echo {
+        Echo::Lock(Subject { op, key: Some(ResourceName::parse(key).unwrap()) })
     }
 
     fn ends(order: &mut AnswerOrder<u32>, place: AnswerSlot, end: u32) -> Vec<u32> {

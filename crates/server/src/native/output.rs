@@ -3,7 +3,7 @@
 use super::connections::at;
 use crate::service::GrantedLease;
 use crate::streams::ClientStream;
-use kunci_api::native::{Answer, Outcome, Subject, Tag};
+use kunci_api::native::{Answer, Outcome, ServerLine, Subject, Tag};
 use kunci_replica::UndeliveredGrant;
 use std::collections::VecDeque;
 use std::io;
@@ -39,10 +39,17 @@ impl NativeOutput {
         answer.write(&mut self.bytes);
     }
 
+    /// Appends a line about a session or about the members.
+    pub(super) fn push_line(&mut self, line: &ServerLine) {
+        line.write(&mut self.bytes);
+    }
+
     /// Appends a grant. It counts as delivered once the whole line is in the socket. If the connection ends before that, the
     /// cluster ends the undelivered lease.
     pub(super) fn push_grant(&mut self, subject: &Subject, tag: Option<Tag>, lease: GrantedLease) {
-        lease.with_line(|line| line.write(subject, at(lease.answer.position), tag, &mut self.bytes));
+        lease.with_line(|line| {
+            line.write_in(lease.session, subject, at(lease.answer.position), tag, &mut self.bytes)
+        });
         if let Some(delivery) = lease.delivery {
             self.grants.push_back((self.before + self.bytes.len() as u64, delivery));
         }
@@ -119,7 +126,7 @@ mod tests {
     async fn push_grant(output: &mut NativeOutput, service: &Service, name: &str) {
         let asked = parse::<kunci_api::AcquireRequest>(br#"{"clientId":"a"}"#).unwrap();
         let asked = asked.read(resource(name).unwrap()).unwrap();
-        let granted = service.change(Change::Acquire(asked, None), &CallSource::default()).await;
+        let granted = service.change(Change::Acquire(asked, None, None), &CallSource::default()).await;
         let Changed::Granted(lease) = granted else { panic!("not granted") };
         output.push_grant(&Subject { op: Op::Acquire, key: Some(resource(name).unwrap()) }, None, lease);
     }

@@ -25,17 +25,17 @@ pub(super) enum RequestRoute {
     Elsewhere(Box<(Outcome, Position)>),
 }
 
-/// Decides where a request goes. `waited` is its deadline, if it was already held back to wait for a leader.
+/// Decides where a request goes; `request` is `None` for one about a session. `waited` is its deadline, if it was already held back to wait for a leader.
 pub(super) fn route_of(
     service: &Service,
-    request: &Request,
+    request: Option<&Request>,
     peer: &Peer,
     waited: Option<Instant>,
 ) -> RequestRoute {
     match service.lead() {
         Lead::Here => RequestRoute::Here,
         Lead::At { address, .. } => {
-            RequestRoute::Elsewhere(Box::new(moved(service, request_id(request), address)))
+            RequestRoute::Elsewhere(Box::new(moved(service, request.and_then(request_id), address)))
         }
         Lead::Nobody { why, since } => {
             // A leader that comes and goes doesn't extend the deadline.
@@ -43,8 +43,11 @@ pub(super) fn route_of(
             if why != NoLead::Removed && kunci_process::now() < until {
                 return RequestRoute::Later(until);
             }
-            let problem = Problem { request_id: request_id(request), ..Service::without_leader(why) };
-            record_denied(service, request, peer, problem.code);
+            let problem =
+                Problem { request_id: request.and_then(request_id), ..Service::without_leader(why) };
+            if let Some(request) = request {
+                record_denied(service, request, peer, problem.code);
+            }
             let Refused { problem, position } = *service.refuse(problem);
             RequestRoute::Elsewhere(Box::new((problem.into(), position)))
         }

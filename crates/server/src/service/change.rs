@@ -2,9 +2,10 @@
 
 use super::changed::{Changed, Submission};
 use super::draw::{ATTEMPT_BYTES, ID_BYTES, RandomBlock};
+use super::session::claim_of;
 use super::{AdmittedCall, CallKind, CallSource, Service, core_proof};
 use crate::trace;
-use kunci_api::{AcquireArguments, Cancelled, Code, Problem, ReleaseArguments, TransferArguments};
+use kunci_api::{AcquireArguments, Cancelled, ReleaseArguments, SessionProof, TransferArguments};
 use kunci_core::command::{Acquire, Cancel, Command, Release, RequestIdFrom, Transfer};
 use kunci_replica::Decision;
 use kunci_types::{Caller, RequestId, ResourceName, ResourceScope};
@@ -15,9 +16,9 @@ use std::slice;
 pub enum Change {
     /// Take a resource, or queue for it. An acquire without a request id gets the second field, if another node has generated an
     /// id for it, or else a new one.
-    Acquire(AcquireArguments, Option<RequestId>),
+    Acquire(AcquireArguments, Option<RequestId>, Option<SessionProof>),
     /// Release a lease for its holder.
-    Release(ResourceName, ReleaseArguments),
+    Release(ResourceName, ReleaseArguments, Option<SessionProof>),
     /// Take a request out of the queue, or make sure that it never enters it. When its grant came first, the answer is that grant.
     Cancel(ResourceName, Cancelled),
     /// End a lease, and answer with the grant of the next one.
@@ -29,11 +30,7 @@ impl Service {
     pub async fn change(&self, change: Change, from: &CallSource) -> Changed {
         let mut random = match RandomBlock::draw(change.random_bytes()) {
             Ok(random) => random,
-            Err(error) => {
-                tracing::error!(%error, "the system gives no randomness for a lease id");
-                let detail = "this node has no randomness for a lease id right now";
-                return Changed::Refused(self.refuse(Problem::new(Code::Overloaded, detail)));
-            }
+            Err(error) => return Changed::Refused(self.without_randomness(&error)),
         };
         let (kind, scopes) = change.needs();
         let admitted = match self.admit_for_all(from, kind, scopes).await {
@@ -87,8 +84,8 @@ impl Change {
     /// The kind of call, and the scopes in which it needs its right.
     fn needs(&self) -> (CallKind, impl Iterator<Item = ResourceScope>) {
         let (kind, resources) = match self {
-            Self::Acquire(asked, _) => (CallKind::Acquire, asked.locks.resources()),
-            Self::Release(resource, _) => (CallKind::Release, slice::from_ref(resource)),
+            Self::Acquire(asked, ..) => (CallKind::Acquire, asked.locks.resources()),
+            Self::Release(resource, ..) => (CallKind::Release, slice::from_ref(resource)),
             Self::Cancel(resource, _) => (CallKind::Cancel, slice::from_ref(resource)),
             Self::Transfer(asked) => (CallKind::Transfer, slice::from_ref(&asked.resource)),
         };
@@ -99,7 +96,7 @@ impl Change {
     fn random_bytes(&self) -> usize {
         let of_request_id = |given: &Option<RequestId>| if given.is_some() { 0 } else { ID_BYTES };
         match self {
-            Self::Acquire(asked, _) => ID_BYTES + ATTEMPT_BYTES + of_request_id(&asked.request_id),
+            Self::Acquire(asked, ..) => ID_BYTES + ATTEMPT_BYTES + of_request_id(&asked.request_id),
             Self::Transfer(asked) => ID_BYTES + of_request_id(&asked.request_id),
             Self::Release(..) | Self::Cancel(..) => 0,
         }
@@ -108,7 +105,7 @@ impl Change {
     /// What the error of a change that isn't admitted needs.
     fn unadmitted(self, random: &mut RandomBlock) -> Submission {
         match self {
-            Self::Acquire(asked, drawn) => Submission::Acquire(
+            Self::Acquire(asked, drawn, _) => Submission::Acquire(
                 asked.locks,
                 asked.request_id.or(drawn).unwrap_or_else(|| random.request_id()),
             ),
@@ -126,6 +123,7 @@ impl Change {
             Self::Acquire(
                 AcquireArguments { locks, owner, request_id, ttl, wait, lock_delay, metadata },
                 drawn,
+                session,
             ) => {
                 let request_id_from =
                     if request_id.is_some() { RequestIdFrom::Client } else { RequestIdFrom::Server };
@@ -145,11 +143,13 @@ impl Change {
                     metadata,
                     lease_id,
                     attempt,
+                    session: session.as_ref().map(claim_of),
                 };
                 (Command::Acquire(acquire), submission)
             }
-            Self::Release(resource, ReleaseArguments { proof, close_for }) => {
-                let release = Release { resource, proof: core_proof(proof, admitted), close_for };
+            Self::Release(resource, ReleaseArguments { proof, close_for }, session) => {
+                let session = session.as_ref().map(claim_of);
+                let release = Release { resource, proof: core_proof(proof, admitted), close_for, session };
                 (Command::Release(release), Submission::Release)
             }
             Self::Cancel(resource, Cancelled { owner, request_id }) => {

@@ -3,7 +3,10 @@
 use super::{AdmittedCall, CallKind, Outcome, Refused, Service, Stamped, not_released, refusal};
 use crate::{trace, wall_clock};
 use kunci_api::native::GrantLine;
-use kunci_api::{Applied, CancelBody, Code, GrantBody, Problem, QueuedBody, ReleaseBody, with_lease_id_text};
+use kunci_api::{
+    AnyGrantBody, Applied, CancelBody, Code, GrantBody, Problem, QueuedBody, ReleaseBody, SessionGrant,
+    with_lease_id_text,
+};
 use kunci_core::reply::{AcquireReply, CancelReply, Grant, ReleaseReply, Repeated, Reply, TransferReply};
 use kunci_replica::{Decision, LogAnswer, QueuedCall, Refusal, UndeliveredGrant};
 use kunci_types::{LockSet, RequestId, ResourceName};
@@ -34,6 +37,8 @@ pub struct GrantedLease {
     pub request_id: RequestId,
     /// Only an acquire has this. Unless it is marked as delivered, the cluster ends the lease after the waiter grace.
     pub delivery: Option<UndeliveredGrant>,
+    /// The further fields of a grant in a session.
+    pub session: Option<SessionGrant>,
 }
 
 /// An acquire that waits in the queue. Dropping it says that the client has disconnected, so the queue skips its waiter.
@@ -92,7 +97,7 @@ impl Service {
                     answer.value.token.revision() <= answer.revision,
                     "S2: a token is newer than its answer"
                 );
-                Changed::Granted(GrantedLease { answer, request_id, delivery: Some(delivery) })
+                self.granted(answer, request_id, Some(delivery))
             }
             (Decision::Queued(call), Submission::Acquire(locks, request_id)) => {
                 let admitted = admitted.about(CallKind::Acquire, locks.resources());
@@ -120,10 +125,19 @@ impl Service {
         }
     }
 
+    fn granted(
+        &self,
+        answer: LogAnswer<Grant>,
+        request_id: RequestId,
+        delivery: Option<UndeliveredGrant>,
+    ) -> Changed {
+        let session = answer.value.session.map(|session| self.session_grant(session));
+        Changed::Granted(GrantedLease { answer, request_id, delivery, session })
+    }
+
     fn replied(&self, submission: &Submission, answer: &LogAnswer<Reply>) -> Result<Changed, Box<Refused>> {
         let granted = |grant: &Grant, request_id: &RequestId| {
-            let answer = answer.clone().map(|_| *grant);
-            Ok(Changed::Granted(GrantedLease { answer, request_id: request_id.clone(), delivery: None }))
+            Ok(self.granted(answer.clone().map(|_| *grant), request_id.clone(), None))
         };
         let problem = match (submission, &answer.value) {
             (Submission::Acquire(locks, _), Reply::Acquire(AcquireReply::Refused(refused))) => {
@@ -205,8 +219,8 @@ impl GrantedLease {
     }
 
     /// The body of the HTTP response.
-    pub(crate) fn body(&self) -> GrantBody {
-        self.with_line(|line| GrantBody {
+    pub(crate) fn body(&self) -> AnyGrantBody {
+        let grant = self.with_line(|line| GrantBody {
             acquired: true,
             lease_id: line.lease_id.to_owned(),
             fencing_token: line.fencing_token,
@@ -217,6 +231,7 @@ impl GrantedLease {
             request_id: line.request_id.to_owned(),
             repeated: line.repeated,
             revision: Some(self.answer.revision.get()),
-        })
+        });
+        AnyGrantBody { grant, session: self.session }
     }
 }

@@ -32,6 +32,11 @@ impl Service {
         self.replica.lead_changes()
     }
 
+    /// The addresses at which the members serve clients, and each change of them.
+    pub(crate) fn client_addresses(&self) -> watch::Receiver<Vec<String>> {
+        self.replica.client_addresses()
+    }
+
     /// A new connection to another member, for calls that are forwarded to it.
     ///
     /// # Errors

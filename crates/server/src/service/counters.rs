@@ -2,7 +2,7 @@
 
 use super::rejections::Rejections;
 use crate::wall_clock;
-use kunci_api::{Code, Problem};
+use kunci_api::{Code, LIMIT_LEASES_PER_SESSION, LIMIT_WAITERS_PER_SESSION, Problem};
 use kunci_core::access::AccessRefusal;
 use kunci_replica::measures::Counter;
 use kunci_types::LimitName;
@@ -12,7 +12,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 #[derive(Debug)]
 pub struct Counters {
     refusals: Vec<AtomicU64>,
-    limits: [AtomicU64; LimitName::ALL.len()],
+    limits: Vec<AtomicU64>,
     pub(super) rejections: Rejections,
     /// Backups that were sent whole.
     pub(crate) backups: Counter,
@@ -26,7 +26,7 @@ impl Default for Counters {
         let refusals = Code::ALL.iter().map(|_| AtomicU64::new(0)).collect();
         Self {
             refusals,
-            limits: Default::default(),
+            limits: limit_names().map(|_| AtomicU64::new(0)).collect(),
             rejections: Rejections::default(),
             backups: Counter::default(),
             last_backup_ms: AtomicU64::new(0),
@@ -71,8 +71,8 @@ impl Counters {
     pub(super) fn count_limit(&self, problem: &Problem) {
         let storage = (problem.code == Code::StorageLow).then_some(LimitName::Storage.as_str());
         let Some(limit) = problem.limit.as_deref().or(storage) else { return };
-        let at = LimitName::parse(limit).map(|name| name as usize);
-        debug_assert!(at.is_some(), "{limit} is no LimitName, and nobody would see that it was hit");
+        let at = limit_names().position(|name| name == limit);
+        debug_assert!(at.is_some(), "{limit} is no known limit, and nobody would see that it was hit");
         if let Some(count) = at.and_then(|at| self.limits.get(at)) {
             count.fetch_add(1, Ordering::Relaxed);
         }
@@ -80,10 +80,7 @@ impl Counters {
 
     /// Each limit with how often it was the reason for an error.
     pub(crate) fn limits(&self) -> impl Iterator<Item = (&'static str, u64)> {
-        LimitName::ALL
-            .into_iter()
-            .map(LimitName::as_str)
-            .zip(self.limits.iter().map(|count| count.load(Ordering::Relaxed)))
+        limit_names().zip(self.limits.iter().map(|count| count.load(Ordering::Relaxed)))
     }
 
     /// Each code with how often a call was refused with it.
@@ -95,4 +92,11 @@ impl Counters {
     pub fn fencing_rejections(&self) -> u64 {
         self.rejections.taken()
     }
+}
+
+fn limit_names() -> impl Iterator<Item = &'static str> {
+    LimitName::ALL
+        .map(LimitName::as_str)
+        .into_iter()
+        .chain([LIMIT_LEASES_PER_SESSION, LIMIT_WAITERS_PER_SESSION])
 }

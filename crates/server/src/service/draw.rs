@@ -1,16 +1,17 @@
-//! Generates lease ids, request ids and attempt numbers.
+//! Generates lease ids, request ids, session ids and attempt numbers.
 //!
 //! The values of one batch come from one call of the system's CSPRNG. None is kept for later, so that a forked or cloned process
 //! repeats nothing.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use kunci_types::{Attempt, LeaseId, RequestId};
+use kunci_types::{Attempt, LeaseId, RequestId, SessionId};
 use std::io;
 
 /// The bytes of a lease id, and of a request id before it is encoded.
 pub(super) const ID_BYTES: usize = 16;
 pub(super) const ATTEMPT_BYTES: usize = 8;
+pub(super) const SESSION_ID_BYTES: usize = 8;
 
 /// Random bytes, of which each is used once.
 pub(super) struct RandomBlock(Vec<u8>);
@@ -34,6 +35,11 @@ impl RandomBlock {
 
     pub(super) fn attempt(&mut self) -> Attempt {
         Attempt::new(u64::from_ne_bytes(self.take()))
+    }
+
+    /// The highest bit is set, so that every id has 16 digits.
+    pub(super) fn session_id(&mut self) -> SessionId {
+        SessionId::with_highest_bit(u64::from_ne_bytes(self.take()))
     }
 
     pub(super) fn request_id(&mut self) -> RequestId {

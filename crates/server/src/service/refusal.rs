@@ -1,7 +1,10 @@
 //! Converts each reason for which the state machine refuses a request to the API's error code and fields.
 
 use crate::audit::code_of_limit;
-use kunci_api::{Code, ModeFields, PolicyBody, Problem, TOKEN_NOT_IN_FORCE};
+use kunci_api::{
+    Code, LIMIT_LEASES_PER_SESSION, LIMIT_WAITERS_PER_SESSION, ModeFields, PolicyBody, Problem,
+    TOKEN_NOT_IN_FORCE,
+};
 use kunci_core::access::{AccessNeed, AccessRefusal, CallerProof, ProvenCaller};
 use kunci_core::reply::{
     AccessLimit, AcquireRefusal, ChangeAccessRefusal, HeldBy, LeaseEnd, NotHolder, Obstacle, OverLimit,
@@ -10,7 +13,7 @@ use kunci_core::reply::{
 use kunci_replica::{LogAnswer, Position, Refusal};
 use kunci_types::{
     AccessRight, Credentials, FencingToken, InvalidPolicy, LimitName, LockMode, OutOfPolicy, ProofFault,
-    Quoted, ResourceName, ResourceScope, Revision,
+    Quoted, ResourceName, ResourceScope, Revision, SessionEnd, SessionFault,
 };
 
 /// An error, and its position in the order of all effects, by which a recorded history of calls can be checked.
@@ -68,6 +71,7 @@ pub(super) fn acquire(refusal: &AcquireRefusal, only: Option<&ResourceName>) -> 
         // This refusal comes from the remembered outcome of an earlier call, so it is always a repeat.
         AcquireRefusal::LeaseEnded { how, token } => repeated(lease_ended(*how, Some(*token)), Repeated::Yes),
         AcquireRefusal::RequestIdReused => request_id_reused(),
+        AcquireRefusal::Session(fault) => session(*fault),
         AcquireRefusal::OutOfPolicy(out) => out_of_policy(*out),
         AcquireRefusal::OverLimit(limit) => over_limit(*limit),
     }
@@ -153,6 +157,38 @@ pub(super) fn lease_ended(how: LeaseEnd, token: Option<FencingToken>) -> Problem
     }
 }
 
+pub(super) fn session(fault: SessionFault) -> Problem {
+    let (code, detail) = match fault {
+        SessionFault::Ended(SessionEnd::Released) => {
+            (Code::LeaseEnded, "its holder has ended the session: begin a new one")
+        }
+        SessionFault::Ended(SessionEnd::Expired) => {
+            (Code::LeaseEnded, "the session has expired, and its leases with it: begin a new one")
+        }
+        SessionFault::Ended(SessionEnd::Forced) => {
+            (Code::LeaseEnded, "an operator has ended the session and its leases: begin a new one")
+        }
+        SessionFault::Ended(SessionEnd::Exited) => {
+            (Code::LeaseEnded, "its guardian has ended the session, because its processes had exited")
+        }
+        SessionFault::WrongSecret => {
+            (Code::NotHolder, "the session has another secret: expected the one that began it")
+        }
+        SessionFault::Unknown => {
+            (Code::NotHolder, "no session has this id: it has ended, or never began in this cluster")
+        }
+    };
+    Problem { reason: Some(fault.as_str().to_owned()), ..Problem::new(code, detail) }
+}
+
+/// The error for a session's TTL, which has the bounds of a lease's.
+pub(super) fn session_ttl(out: OutOfPolicy) -> Problem {
+    Problem {
+        field: Some("ttlMs".to_owned()),
+        ..out_of_policy(OutOfPolicy { what: "session duration", ..out })
+    }
+}
+
 pub(super) fn request_id_reused() -> Problem {
     let detail = "the request id belongs to a request with other arguments; draw a new one for each acquire";
     Problem::new(Code::RequestIdReused, detail)
@@ -214,7 +250,19 @@ pub(super) fn out_of_policy(out: OutOfPolicy) -> Problem {
 }
 
 pub(super) fn over_limit(limit: OverLimit) -> Problem {
+    let of_session = |name: &str, what: &str, max: u64| Problem {
+        limit: Some(name.to_owned()),
+        max: Some(max),
+        ..Problem::new(
+            Code::OverLimit,
+            format!("the session has {max} {what}, which is its limit: use another session too"),
+        )
+    };
     let (field, what, max) = match limit {
+        OverLimit::LeasesOfSession { max } => {
+            return of_session(LIMIT_LEASES_PER_SESSION, "leases and waiters", max);
+        }
+        OverLimit::WaitersOfSession { max } => return of_session(LIMIT_WAITERS_PER_SESSION, "waiters", max),
         OverLimit::WaitersOfResource { max } => {
             (LimitName::WaitersPerResource, "waiters of the resource", max)
         }
@@ -245,6 +293,8 @@ pub(super) fn over_limit(limit: OverLimit) -> Problem {
             format!("there are {max} {what}, which is the policy's limit")
         }
         OverLimit::KeysOfSession { .. }
+        | OverLimit::LeasesOfSession { .. }
+        | OverLimit::WaitersOfSession { .. }
         | OverLimit::LeasesOfCaller { .. }
         | OverLimit::WaitersOfCaller { .. } => {
             format!("there are {max} {what}, which is its limit")

@@ -27,7 +27,12 @@ impl Service {
         let Reply::Cancel(reply) = answered.value else { return Err(self.astray(&answered)) };
         let problem = match reply {
             CancelReply::Granted(grant) => {
-                let release = Release { resource, proof: Proof::LeaseId(grant.lease_id), close_for: None };
+                let release = Release {
+                    resource,
+                    proof: Proof::LeaseId(grant.lease_id),
+                    close_for: None,
+                    session: None,
+                };
                 return self.released(&self.propose(Command::Release(release), &admitted).await?);
             }
             CancelReply::LeaseEnded { how: LeaseEnd::Released, .. } => {

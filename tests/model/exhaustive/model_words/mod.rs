@@ -81,6 +81,7 @@ impl Bound {
             metadata: None,
             lease_id: lease_id(request, call),
             attempt: attempt(request, call),
+            session: None,
         })
     }
 
@@ -91,7 +92,7 @@ impl Bound {
 
     fn release(&self, fixture: &Fixture, request: usize, close_for: Option<CloseFor>) -> Command {
         let (resource, proof) = (self.named(request), Proof::LeaseId(granted(fixture, request)));
-        Command::Release(Release { resource, proof, close_for })
+        Command::Release(Release { resource, proof, close_for, session: None })
     }
 
     /// Transfers the lease to its own owner, because the checker identifies a request by its owner.

@@ -128,6 +128,7 @@ impl EntryDraw<'_> {
             metadata: None,
             lease_id: LeaseId::from_bytes(u128::from(number).to_be_bytes()),
             attempt: Attempt::new(number),
+            session: None,
         }
     }
 

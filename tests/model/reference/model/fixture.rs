@@ -39,6 +39,7 @@ impl Fixture {
                 resource: shown.resource(reference),
                 proof: shown.proof(reference),
                 close_for: ms.map(CloseFor::from_ms),
+                session: None,
             }),
             Step::Cancel { whose, resource } => {
                 let request = self.request(whose, reference);
@@ -128,6 +129,7 @@ impl Fixture {
             metadata: asked.meta.then(|| Metadata::parse("m").unwrap()),
             lease_id: self.draw(),
             attempt: Attempt::new(0),
+            session: None,
         };
         if request == self.requests.len() {
             self.requests.push((new.clone(), 0));

@@ -113,6 +113,7 @@ impl Reference {
             remaining_ms: lease.until - self.now,
             ttl_ms: lease.terms.ttl,
             repeated,
+            session: None,
         }
     }
 

@@ -233,6 +233,7 @@ impl Reference {
                     request: terms.request.clone(),
                     lease_id: terms.id,
                     address: terms.address,
+                    session: None,
                 },
             });
         }

@@ -137,6 +137,7 @@ pub(crate) fn acquire(client: u8, wait: Wait) -> Acquire {
         metadata: None,
         lease_id: LeaseId::from_bytes([client; 16]),
         attempt: Attempt::new(client.into()),
+        session: None,
     }
 }
 
@@ -145,7 +146,7 @@ pub(crate) fn proof(client: u8) -> Proof {
 }
 
 pub(crate) fn release(client: u8) -> Command {
-    Command::Release(Release { resource: resource(), proof: proof(client), close_for: None })
+    Command::Release(Release { resource: resource(), proof: proof(client), close_for: None, session: None })
 }
 
 pub(crate) fn renew(client: u8) -> Command {

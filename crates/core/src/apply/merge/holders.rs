@@ -51,6 +51,10 @@ impl LockTable {
             }
             return;
         };
+        // A lease ends with its session, whichever side has ended that.
+        if terms.session.is_some_and(|id| !self.is_session_open(id) || self.is_session_over(id)) {
+            return;
+        }
         let lease = Lease {
             granted_at: shift.time(lease.granted_at),
             hold_until: shift.time(lease.hold_until),
@@ -113,7 +117,7 @@ impl LockTable {
         self.catch_up_resource(effects, &theirs.name);
         let end = match theirs.end {
             KeyEnd::Time(countdown) => shift.countdown(countdown).map(KeyEnd::Time),
-            KeyEnd::Session(id) => self.store.session(id).map(|_| theirs.end),
+            KeyEnd::Session(id) => self.store.etcd_session(id).map(|_| theirs.end),
             KeyEnd::Never => Some(KeyEnd::Never),
         };
         let Some(end) = end else { return };

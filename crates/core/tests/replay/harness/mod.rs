@@ -5,4 +5,5 @@ pub(crate) mod keys;
 pub(crate) mod names;
 pub(crate) mod parse;
 pub(crate) mod reading;
+pub(crate) mod sessions;
 pub(crate) mod show;

@@ -35,6 +35,7 @@ fn command(text: &str, table: &LockTable, names: &mut Names) -> Command {
             resource: resource(words[0]),
             proof: proof(words[1], names),
             close_for: close_for(words, "close"),
+            session: super::sessions::named(words),
         }),
         "transfer" => Command::Transfer(transfer(words, names)),
         "close" => Command::Close(CloseResources {
@@ -74,6 +75,9 @@ fn command(text: &str, table: &LockTable, names: &mut Names) -> Command {
         "access" => Command::ChangeAccess(super::access::change(words)),
         "txn" => Command::Keys(super::keys::transaction(words)),
         "session" => Command::Keys(super::keys::about_session(words)),
+        "begin" | "keep" | "end" | "exited" | "force-end" => {
+            Command::Session(super::sessions::command(verb, words))
+        }
         "take-over" => Command::TakeOver,
         "policy" => Command::SetPolicy(SetPolicy {
             replaces: revision(option(words, "replaces").expect("replaces=")),
@@ -111,6 +115,7 @@ fn acquire(words: &[&str], names: &mut Names) -> Acquire {
         lease_id: names.lease_id(&call),
         attempt: names.attempt(&call),
         request_id,
+        session: super::sessions::named(words),
     }
 }
 
@@ -199,7 +204,7 @@ fn policy(words: &[&str], current: &Policy) -> Policy {
     policy
 }
 
-fn option<'a>(words: &[&'a str], name: &str) -> Option<&'a str> {
+pub(crate) fn option<'a>(words: &[&'a str], name: &str) -> Option<&'a str> {
     words.iter().find_map(|word| word.strip_prefix(name)?.strip_prefix('='))
 }
 

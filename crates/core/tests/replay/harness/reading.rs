@@ -7,7 +7,7 @@ use kunci_core::view::{HeldView, ListedResource, ResourceStatus, WaiterView};
 use std::fmt::Write;
 
 /// `? status <resource>`, `? holders <resource> <limit>`, `? queue <resource>`, `? list <prefix> <after> <limit>`,
-/// `? hot <limit>`, `? expiring <limit>`, `? closures`, `? may <who> <right> <scope>`, `? totals`.
+/// `? hot <limit>`, `? expiring <limit>`, `? closures`, `? sessions`, `? may <who> <right> <scope>`, `? totals`.
 pub(crate) fn read(table: &LockTable, reading: &str) -> String {
     let words: Vec<&str> = reading.split(' ').collect();
     let view = table.view();
@@ -26,6 +26,7 @@ pub(crate) fn read(table: &LockTable, reading: &str) -> String {
         ["expiring", limit] => list(&view.expiring(limit.parse().unwrap())),
         ["closures"] => view.closures().iter().map(closure).collect(),
         ["may", who, right, about] => vec![super::access::may(table, who, right, about)],
+        ["sessions"] => super::sessions::all(table),
         ["bytes"] => vec![table.state_bytes().to_string()],
         ["totals"] => {
             let (held, waiters, requests) = (table.held_count(), table.waiter_count(), table.request_count());

@@ -28,6 +28,9 @@ pub(crate) fn applied(entry: &Entry, applied: &AppliedEntry, names: &Names) -> S
         let call = names.of_attempt(answer.attempt);
         writeln!(output, "   call {call} -> {} [{place} r{revision}]", acquire(value, names)).unwrap();
     }
+    for change in &applied.sessions {
+        writeln!(output, "   {}", super::sessions::change(change)).unwrap();
+    }
     for event in &applied.events {
         writeln!(output, "   {}", show_event(event)).unwrap();
     }
@@ -89,6 +92,7 @@ fn reply(reply: &Reply, names: &Names) -> String {
             ForceReleaseReply::NotHeld => "refused: not held".to_owned(),
         },
         Reply::Keys(reply) => super::keys::reply(reply),
+        Reply::Session(reply) => super::sessions::reply(reply),
         Reply::TakeOver => "taken over".to_owned(),
         Reply::Merge(reply) => format!("{reply:?}").to_lowercase(),
         Reply::SetPolicy(reply) => match reply {
@@ -126,6 +130,7 @@ fn refusal(refusal: &AcquireRefusal) -> String {
         AcquireRefusal::Superseded => "superseded".to_owned(),
         AcquireRefusal::LeaseEnded { how, token } => format!("lease {} token={token}", end(*how)),
         AcquireRefusal::RequestIdReused => "request id reused".to_owned(),
+        AcquireRefusal::Session(fault) => fault.as_str().to_owned(),
         AcquireRefusal::OutOfPolicy(out_of_policy) => out_of_policy.to_string(),
         AcquireRefusal::OverLimit(limit) => over_limit(*limit),
     }
@@ -168,13 +173,17 @@ fn cancel(reply: &CancelReply, names: &Names) -> String {
 fn show_grant(grant: &Grant, names: &Names) -> String {
     assert!(grant.remaining_ms > 0, "no grant is over when it is answered");
     format!(
-        "granted token={} lease={} left={} ttl={}{}{}{}",
+        "granted token={} lease={} left={} ttl={}{}{}{}{}",
         grant.token,
         names.of_lease(&grant.lease_id),
         grant.remaining_ms,
         grant.ttl_ms,
         show_mode(grant.mode),
         epoch(grant.fence_epoch, grant.token),
+        grant
+            .session
+            .map(|session| format!(" lost={} end_age={}", session.losses.leases, session.end_age_ms))
+            .unwrap_or_default(),
         again(grant.repeated)
     )
 }
@@ -215,13 +224,15 @@ pub(crate) fn over_limit(limit: OverLimit) -> String {
         OverLimit::WaitersOfCaller { max } => ("waiters of the caller", max),
         OverLimit::Sessions { max } => ("sessions", max),
         OverLimit::KeysOfSession { max } => ("keys of the session", max),
+        OverLimit::LeasesOfSession { max } => ("leases of the session", max),
+        OverLimit::WaitersOfSession { max } => ("waiters of the session", max),
         OverLimit::StateBytes { max } => ("bytes", max),
         OverLimit::CancelBytes { max } => ("bytes of cancels", max),
     };
     format!("over limit, {of} at most {max}")
 }
 
-fn again(repeated: Repeated) -> &'static str {
+pub(crate) fn again(repeated: Repeated) -> &'static str {
     match repeated {
         Repeated::No => "",
         Repeated::Yes => " again",

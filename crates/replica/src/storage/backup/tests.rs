@@ -80,7 +80,7 @@ fn a_backup_of_an_older_or_a_newer_release_names_that_release() {
     };
     let format = kunci_core::SNAPSHOT_FORMAT;
     for (found, wanted) in [
-        (with(1, format - 1), format!("in format {}", format - 1)),
+        (with(1, 4), "in format 4".to_owned()),
         (with(1, format + 1), format!("in format {}", format + 1)),
         (with(9, 200), "at feature level 200".to_owned()),
     ] {

@@ -39,7 +39,12 @@ async fn modes_transfers_and_closures_are_recorded_and_found() {
         transfer(2, 4),
         Command::Close(CloseResources { id, scope: ResourceScope::Prefix("db/".into()), reason, close_for }),
         transfer(4, 5),
-        Command::Release(Release { resource: pool.clone(), proof: Proof::LeaseId(lease(1)), close_for }),
+        Command::Release(Release {
+            resource: pool.clone(),
+            proof: Proof::LeaseId(lease(1)),
+            close_for,
+            session: None,
+        }),
         Command::Open(OpenResources::Resource(pool)),
     ]));
     audit.applied(fixture.apply(Vec::new()));

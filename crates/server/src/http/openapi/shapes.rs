@@ -17,6 +17,8 @@ const IDENTITY: &str = r"^(dns|uri|email):[^\x00-\x1f\x7f-\x9f]*[^\x00-\x20\x7f-
 const ADDRESS: &str = r"^([A-Za-z0-9._-]{1,253}|\[[0-9a-f:.]+\]):([1-9][0-9]{0,3}|[1-5][0-9]{4}|6[0-4][0-9]{3}|65[0-4][0-9]{2}|655[0-2][0-9]|6553[0-5])$";
 /// Milliseconds since 1970, or a time since then in RFC 3339.
 const TIME: &str = r"^([0-9]{1,15}|(19[7-9][0-9]|[2-8][0-9]{3})-(0[1-9]|1[0-2])-(0[1-9]|1[0-9]|2[0-8])T([01][0-9]|2[0-3]):[0-5][0-9]:[0-5][0-9](\.[0-9]{1,9})?Z)$";
+/// 1 to 16 hexadecimal digits, not beginning with zero.
+const SESSION_ID: &str = "^[1-9a-f][0-9a-f]{0,15}$";
 /// The largest integer that every JSON parser reads exactly.
 const NUMBER_MAX: u64 = (1 << 53) - 1;
 /// The paths that list all their responses themselves.
@@ -82,6 +84,7 @@ pub(super) fn complete(document: &mut Value) {
     });
     complete_access(document);
     complete_kinds(document);
+    complete_sessions(document);
 }
 
 /// Adds the `default` response where an operation declares none, and gives every error response its body, a `Problem`.
@@ -127,6 +130,24 @@ fn complete_kinds(document: &mut Value) {
     for (_, call) in members(document["paths"].get_mut("/closures/{id}")) {
         items(call.get_mut("parameters")).for_each(|id| id["schema"] = name(128));
     }
+}
+
+/// Adds the fields of a grant in a session, and which fields of a request go with a session.
+fn complete_sessions(document: &mut Value) {
+    let schemas = &mut document["components"]["schemas"];
+    let of_session =
+        schemas.as_object_mut().and_then(|schemas| schemas.remove("SessionGrant")).unwrap_or_default();
+    extend(&mut schemas["GrantBody"]["properties"], of_session["properties"].clone());
+    for request in ["AcquireRequest", "AcquireSeveralRequest", "ReleaseRequest"] {
+        schemas[request]["dependentRequired"] =
+            json!({ "sessionId": ["sessionSecret"], "sessionSecret": ["sessionId"] });
+    }
+    for request in ["AcquireRequest", "AcquireSeveralRequest"] {
+        schemas[request]["not"] = json!({ "required": ["sessionId", "leaseDurationMs"] });
+    }
+    let after =
+        items(document["paths"]["/sessions"]["get"].get_mut("parameters")).find(|one| one["name"] == "after");
+    after.into_iter().for_each(|after| after["schema"]["pattern"] = SESSION_ID.into());
 }
 
 /// Adds how a client proves who it is, and the form of a rule.
@@ -197,7 +218,10 @@ fn shape(name: &str, schema: &mut Value) {
             json!({ "minLength": 1, "maxLength": 128, "pattern": NAME })
         }
         "reason" | "note" if is_text => json!({ "minLength": 1, "maxLength": 256, "pattern": NAME }),
-        "leaseId" if is_text => json!({ "pattern": "^[A-Za-z0-9_-]{21}[AQgw]$" }),
+        "sessionId" if is_text => json!({ "pattern": SESSION_ID }),
+        "leaseId" | "secret" | "sessionSecret" | "guard" if is_text => {
+            json!({ "pattern": "^[A-Za-z0-9_-]{21}[AQgw]$" })
+        }
         "id" | "tokenId" if is_text => json!({ "pattern": "^[0-9a-f]{16}$" }),
         "sha256" => json!({ "pattern": "^[0-9a-f]{64}$" }),
         "right" => json!({ "enum": rights }),

@@ -1,16 +1,21 @@
 //! Takes requests from a connection's input, a limited number at a time, and starts, delays or refuses each.
 
 use super::Connection;
-use crate::native::calls::{CallEnd, alone, hello_from, pong, unreadable, until_end, without_cluster};
+use crate::native::calls::{
+    CallEnd, about_session, alone, hello_from, no_cluster, pong, unreadable, until_end, without_cluster,
+};
 use crate::native::lines::ReceivedLine;
-use crate::native::order::AnswerSlot;
+use crate::native::order::{AnswerSlot, Echo};
 use crate::native::proof::ProofWatch;
 use crate::native::route::{RequestRoute, route_of};
 use crate::service::{Change, Refused, Service};
 use crate::streams::ClientStream;
 use crate::trace::Trace;
-use kunci_api::native::{Acquire, BadLine, Hello, Line, Request, Subject, Tag, WaitFor};
-use kunci_api::{AcquireArguments, Cancelled, Code, Problem, Proof, ReleaseArguments, Renewed};
+use kunci_api::native::{Acquire, BadLine, ClientLine, Hello, Line, Request, SessionOp, Tag, WaitFor};
+use kunci_api::{
+    AcquireArguments, Cancelled, Code, Problem, Proof, ReleaseArguments, Renewed, SessionProof,
+    SessionRequest,
+};
 use kunci_types::{Owner, Wait};
 use tokio::time::Instant;
 
@@ -54,19 +59,23 @@ impl<S: ClientStream> Connection<'_, S> {
     }
 
     /// Starts a request. `waited` is its deadline, if it was already held back to wait for a leader.
-    fn take(&mut self, line: Line, waited: Option<Instant>) {
-        let Line { request, tag } = line;
-        let subject = request.subject();
-        if let (ProofWatch::Unwelcomed, Request::Acquire(_)) = (&self.proof, &request) {
+    fn take(&mut self, line: ClientLine, waited: Option<Instant>) {
+        let (subject, request, tag) = match &line {
+            ClientLine::Lock(Line { request, tag }, _) => {
+                (Echo::Lock(request.subject()), Some(request), *tag)
+            }
+            ClientLine::Session(request, tag) => (Echo::Session(SessionOp::of(request)), None, *tag),
+        };
+        if let (ProofWatch::Unwelcomed, Some(Request::Acquire(_))) = (&self.proof, request) {
             return self.refuse_unwelcomed(subject, tag);
         }
-        if subject.key.is_some()
+        if !matches!(request, Some(Request::Hello(_) | Request::Ping))
             && let Some(service) = self.shared.service.get()
         {
-            match route_of(service, &request, &self.peer, waited) {
+            match route_of(service, request, &self.peer, waited) {
                 RequestRoute::Here => {}
                 RequestRoute::Later(until) => {
-                    self.held = Some((Line { request, tag }, until));
+                    self.held = Some((line, until));
                     self.changes.get_or_insert_with(|| {
                         let mut changes = service.lead_changes();
                         // The leader may have changed just before this subscription, so check once more.
@@ -79,7 +88,7 @@ impl<S: ClientStream> Connection<'_, S> {
             }
         }
         self.changes = None;
-        if let Request::Hello(Hello { token: Some(token), .. }) = &request {
+        if let Some(Request::Hello(Hello { token: Some(token), .. })) = request {
             // Start the pending batch first, so that earlier requests run with the credentials that the client had then.
             self.go();
             self.peer.source.credentials =
@@ -88,16 +97,42 @@ impl<S: ClientStream> Connection<'_, S> {
         }
         self.proof.begin(self.shared, &self.peer.source);
         let place = self.order.enter(subject, tag).since(self.read_at);
-        self.ends.of_request(self.shared, &request);
         let shared = self.shared;
-        match shared.service.get() {
-            Some(service) => self.begin(service, place, request),
-            None => self.answer_due(place, Some(without_cluster(shared, &request))),
+        match (shared.service.get(), line) {
+            (Some(service), ClientLine::Lock(Line { request, .. }, session)) => {
+                self.ends.of_request(shared, &request);
+                self.begin(service, place, request, session);
+            }
+            (Some(service), ClientLine::Session(request, _)) => {
+                self.begin_about_session(service, place, request)
+            }
+            (None, ClientLine::Lock(line, _)) => {
+                self.answer_due(place, Some(without_cluster(shared, &line.request)))
+            }
+            (None, ClientLine::Session(..)) => self.answer_due(place, Some(no_cluster(shared))),
         }
     }
 
+    fn begin_about_session(&mut self, service: &Service, place: AnswerSlot, mut request: SessionRequest) {
+        match &mut request {
+            SessionRequest::Begin { owner, .. } => {
+                owner.get_or_insert_with(|| self.peer.name.clone());
+            }
+            // Start the pending batch first, so that the end doesn't overtake a release that keeps its resource closed.
+            SessionRequest::End(_) => self.go(),
+            SessionRequest::Keep(_) | SessionRequest::List(..) | SessionRequest::EndGuarded(_) => {}
+        }
+        self.calls.push(alone(place, about_session(service.clone(), request, self.peer.source.clone())));
+    }
+
     /// Adds a request to the batch, or starts it alone.
-    fn begin(&mut self, service: &Service, place: AnswerSlot, request: Request) {
+    fn begin(
+        &mut self,
+        service: &Service,
+        place: AnswerSlot,
+        request: Request,
+        session: Option<SessionProof>,
+    ) {
         let trace = self.followed(&request);
         let owner = |given: Option<Owner>| given.unwrap_or_else(|| self.peer.name.clone());
         let expected = || LINES_AT_ONCE.min(1 + self.lines.count());
@@ -112,10 +147,11 @@ impl<S: ClientStream> Connection<'_, S> {
                 Change::Acquire(
                     AcquireArguments { locks, owner, request_id, ttl, wait, lock_delay, metadata: None },
                     None,
+                    session,
                 )
             }
             Request::Release { key, proof, close_for } => {
-                Change::Release(key, ReleaseArguments { proof, close_for })
+                Change::Release(key, ReleaseArguments { proof, close_for }, session)
             }
             Request::Cancel { key, request_id, owner: given } => {
                 Change::Cancel(key, Cancelled { owner: owner(given), request_id })
@@ -172,7 +208,7 @@ impl<S: ClientStream> Connection<'_, S> {
         let BadLine { subject, tag, why } = bad;
         let end = unreadable(self.shared, &why);
         match subject {
-            Some(subject) => self.answer(subject, tag, CallEnd::at(end)),
+            Some(subject) => self.answer(Echo::Lock(subject), tag, CallEnd::at(end)),
             None => self.say(None, tag, end),
         }
         if why.ends_connection() {
@@ -194,7 +230,7 @@ impl<S: ClientStream> Connection<'_, S> {
 
     /// Refuses an acquire of a client whose hello was refused, and which so wasn't told that the cluster is best effort (may give
     /// a lock two holders). Once its access token is valid, the connection is closed, so that the client reconnects and is told.
-    fn refuse_unwelcomed(&mut self, subject: Subject, tag: Option<Tag>) {
+    fn refuse_unwelcomed(&mut self, subject: Echo, tag: Option<Tag>) {
         let proven =
             self.shared.service.get().and_then(|service| service.proven_here(&self.peer.source.credentials));
         if proven.is_some() {

@@ -84,7 +84,7 @@ impl Service {
     }
 
     /// One scope in which the client's caller may lock.
-    fn lock_scope(&self, source: &CallSource) -> Option<ResourceScope> {
+    pub(in crate::service) fn lock_scope(&self, source: &CallSource) -> Option<ResourceScope> {
         let access = self.replica.access();
         let state = &access.borrow().state;
         state.scopes_of(&state.prove(&source.credentials)?.name, AccessRight::Lock).into_iter().next()

@@ -272,5 +272,6 @@ fn acquire(number: u64) -> Acquire {
         metadata: Some(Metadata::parse(&"m".repeat(1_000)).unwrap()),
         lease_id: LeaseId::from_bytes(u128::from(number + 1).to_be_bytes()),
         attempt: Attempt::new(number + 1),
+        session: None,
     }
 }
