@@ -32,13 +32,15 @@ const STEPS: [&str; 16] = [
 ];
 
 /// What `--full` adds.
-const FULL_STEPS: [&str; 13] = [
+const FULL_STEPS: [&str; 15] = [
     "cargo xtask system model exhaustive::",
     sim::MORE_SEEDS,
     "cargo xtask system long-faults",
     "cargo xtask upgrade",
     "cargo xtask zombie --without-fence --expect-loss",
+    "cargo xtask conformance --sessions",
     "cargo xtask conformance soak",
+    "cargo xtask conformance soak --sessions",
     "cargo xtask foreign",
     "cargo xtask openapi",
     "cargo xtask recipes",

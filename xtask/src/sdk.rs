@@ -50,13 +50,13 @@ pub(crate) fn check_against(repo: &Repo, kunci: &Path, only: &[String]) -> anyho
     Ok(())
 }
 
-/// Builds the harness and runs it with `arguments`. With none it runs the scenarios with all libraries, and `soak` takes all
-/// libraries too unless a driver is named.
+/// Builds the harness and runs it with `arguments`. With none, or only `--sessions`, it runs the scenarios with all libraries.
+/// `soak` takes all libraries too unless a driver is named.
 pub(crate) fn conformance(repo: &Repo, arguments: &[String]) -> anyhow::Result<()> {
     let arguments: Vec<_> = arguments.iter().map(String::as_str).collect();
     let start = match arguments[..] {
-        [] => [&SCENARIOS[..], &[WORKER_DRIVER]].concat(),
-        ["soak"] | ["soak", "--seed", _] => arguments,
+        [] | ["--sessions"] => [&SCENARIOS[..], &arguments, &[WORKER_DRIVER]].concat(),
+        ["soak"] | ["soak", "--sessions"] | ["soak", "--seed", _] => arguments,
         _ => return harness(repo, &arguments),
     };
     for driver in DRIVERS {

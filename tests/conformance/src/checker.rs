@@ -3,6 +3,7 @@
 mod client_steps;
 mod cluster_steps;
 mod connect;
+mod traffic_steps;
 
 use crate::driver::Driver;
 use crate::log::SharedLog;
@@ -11,19 +12,27 @@ use crate::proxy::LineProxy;
 use crate::script::{LETTERS, Scenario, ScriptStep};
 use crate::wait::latency;
 use anyhow::{Context, ensure};
-use connect::ConnectOptions;
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Duration;
+use tokio::time::Instant;
 
 /// How long the cluster may take to reach an expected state.
 const SETTLES_WITHIN: Duration = Duration::from_secs(2);
 
-pub(crate) struct ScenarioChecker<'a> {
+/// How the scenarios are run with one library.
+#[derive(Clone, Copy)]
+pub(crate) struct CheckerSettings<'a> {
     /// The shell command of the driver.
-    command: &'a str,
+    pub(crate) command: &'a str,
     /// How much later than the scenario says something may happen.
-    room: Duration,
+    pub(crate) room: Duration,
+    /// Every client uses sessions.
+    pub(crate) has_sessions: bool,
+}
+
+pub(crate) struct ScenarioChecker<'a> {
+    settings: CheckerSettings<'a>,
     log: &'a SharedLog,
     /// The driver of each client, by the client's letter in the scenario. `proxies` and `errors` have the same keys.
     drivers: BTreeMap<&'a str, Driver>,
@@ -34,6 +43,10 @@ pub(crate) struct ScenarioChecker<'a> {
     largest_token: u64,
     /// The fields of the answer to the last transfer.
     transferred: Option<String>,
+    /// When the last step on the cluster or the network ended.
+    changed_at: Instant,
+    /// The driver that was killed last, and when. It is kept so that its guardian can finish.
+    killed: Option<(Driver, Instant)>,
     nodes: NodeProcesses,
 }
 
@@ -41,17 +54,26 @@ impl<'a> ScenarioChecker<'a> {
     /// Runs the steps until one has an unexpected answer.
     pub(crate) async fn scenarios(
         kunci: &Path,
-        command: &'a str,
+        settings: CheckerSettings<'a>,
         scenario: &Scenario<'a>,
-        room: Duration,
         log: &'a SharedLog,
     ) -> anyhow::Result<()> {
         let (options, steps) = cluster_options(&scenario.steps)?;
         let nodes = NodeProcesses::form(kunci, options).await.context("form the cluster")?;
-        let (drivers, proxies, errors, transferred) = Default::default();
-        let largest_token = options.token_floor;
-        let mut checker =
-            Self { command, room, log, drivers, proxies, errors, largest_token, transferred, nodes };
+        let (drivers, proxies, errors, transferred, killed) = Default::default();
+        let (largest_token, changed_at) = (options.token_floor, Instant::now());
+        let mut checker = Self {
+            settings,
+            log,
+            drivers,
+            proxies,
+            errors,
+            largest_token,
+            transferred,
+            changed_at,
+            killed,
+            nodes,
+        };
         checker.begin(steps).await?;
         for step in steps {
             log.note(step.line);
@@ -71,7 +93,7 @@ impl<'a> ScenarioChecker<'a> {
             let Some(first) = steps.iter().find(|step| step.words.first() == Some(&letter)) else { continue };
             self.proxies.insert(letter, LineProxy::start(self.nodes.addresses, Some(self.log.of(letter)))?);
             if first.words[1..] != ["connects"] {
-                let answer = self.connect(letter, ConnectOptions::default()).await?;
+                let answer = self.connect(letter, None).await?;
                 ensure!(answer == "connected", "{letter} doesn't connect: found `{answer}`");
             }
         }
@@ -82,7 +104,7 @@ impl<'a> ScenarioChecker<'a> {
         for (letter, proxy) in &self.proxies {
             ensure!(proxy.faults().drops.is_none(), "the answer that {letter} was to lose never came");
         }
-        for driver in self.drivers.into_values() {
+        for mut driver in self.drivers.into_values() {
             driver.kill().await?;
         }
         Ok(())
@@ -90,7 +112,7 @@ impl<'a> ScenarioChecker<'a> {
 
     /// Sends a command that may take `within` plus the tolerance, and returns the first word of the answer.
     async fn ask(&mut self, letter: &'a str, command: &str, within: Duration) -> anyhow::Result<String> {
-        let within = within + latency(self.room);
+        let within = within + latency(self.settings.room);
         let answer = self.driver(letter)?.ask(command, within).await?;
         if let Some(fields) = answer.strip_prefix("transferred ") {
             self.transferred = Some(fields.to_owned());

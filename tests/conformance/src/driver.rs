@@ -2,8 +2,10 @@
 
 use crate::log::SharedLog;
 use crate::nodes::send_signal;
+use crate::wait::SETUP_WITHIN;
 use anyhow::{Context, ensure};
-use rustix::process::Signal;
+use rustix::process::{Pid, PidfdFlags, Signal, pidfd_open, pidfd_send_signal};
+use std::os::fd::OwnedFd;
 use std::process::Stdio;
 use std::time::Duration;
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
@@ -11,21 +13,66 @@ use tokio::process::{Child, ChildStdin, Command};
 use tokio::sync::mpsc;
 use tokio::time::timeout;
 
+/// The environment variable by which a guardian tells its program about itself.
+const GUARD_VARIABLE: &str = "KUNCI_GUARD";
+
 /// A running driver. Dropping it kills the process.
 pub(crate) struct Driver {
+    /// The driver, or its guardian if it has one.
     process: Child,
+    guarded: Option<GuardedProcess>,
     input: ChildStdin,
     output: mpsc::UnboundedReceiver<String>,
     log: SharedLog,
 }
 
+/// A driver that is its guardian's child. Dropping it kills the process.
+struct GuardedProcess {
+    /// The guardian may reap the driver at any time, after which a process id could name another process.
+    pidfd: OwnedFd,
+    /// The value of `KUNCI_GUARD`.
+    guard: String,
+}
+
+impl Drop for GuardedProcess {
+    fn drop(&mut self) {
+        let _ = pidfd_send_signal(&self.pidfd, Signal::KILL);
+    }
+}
+
 impl Driver {
     /// Starts a shell command. Its standard error goes to the log.
     pub(crate) fn start(command: &str, log: SharedLog) -> anyhow::Result<Self> {
-        let mut shell = Command::new("sh");
-        shell.arg("-c").arg(format!("exec {command}")).kill_on_drop(true);
+        Self::spawn(Command::new("sh").env_remove(GUARD_VARIABLE), &format!("exec {command}"), log)
+    }
+
+    /// The same, as the program of this guardian.
+    pub(crate) async fn start_under(
+        mut guardian: Command,
+        command: &str,
+        log: SharedLog,
+    ) -> anyhow::Result<Self> {
+        let script = format!("echo $$ ${GUARD_VARIABLE}; exec {command}");
+        let mut driver = Self::spawn(guardian.arg("sh"), &script, log)?;
+        let line = driver.read(SETUP_WITHIN).await.context("start the guardian")?;
+        let (pid, guard) =
+            line.split_once(' ').with_context(|| format!("the guardian sets no {GUARD_VARIABLE}"))?;
+        let pid = Pid::from_raw(pid.parse()?).context("the driver has no process id")?;
+        driver.guarded =
+            Some(GuardedProcess { pidfd: pidfd_open(pid, PidfdFlags::empty())?, guard: guard.to_owned() });
+        Ok(driver)
+    }
+
+    /// Starts a shell command with a copy of this driver's `KUNCI_GUARD`, but not as a descendant of its guardian.
+    pub(crate) fn start_beside(&self, command: &str, log: SharedLog) -> anyhow::Result<Self> {
+        let guard = &self.guarded.as_ref().context("that client has no guardian")?.guard;
+        Self::spawn(Command::new("sh").env(GUARD_VARIABLE, guard), &format!("exec {command}"), log)
+    }
+
+    fn spawn(shell: &mut Command, script: &str, log: SharedLog) -> anyhow::Result<Self> {
+        shell.arg("-c").arg(script).kill_on_drop(true);
         shell.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
-        let mut process = shell.spawn().with_context(|| format!("start `{command}`"))?;
+        let mut process = shell.spawn().with_context(|| format!("start `{script}`"))?;
         let input = process.stdin.take().context("the driver has no input")?;
         let mut stdout = BufReader::new(process.stdout.take().context("the driver has no output")?).lines();
         let mut stderr = BufReader::new(process.stderr.take().context("the driver has no errors")?).lines();
@@ -42,7 +89,7 @@ impl Driver {
                 errors.note(&format!("! {line}"));
             }
         });
-        Ok(Self { process, input, output, log })
+        Ok(Self { process, guarded: None, input, output, log })
     }
 
     /// Sends a command and returns the answer.
@@ -63,13 +110,18 @@ impl Driver {
         line.with_context(|| format!("no answer within {within:?}"))?.context("the driver has ended")
     }
 
+    /// Sends a signal to the driver, never to its guardian.
     pub(crate) fn signal(&self, signal: Signal) -> anyhow::Result<()> {
-        send_signal(&self.process, signal)
+        match &self.guarded {
+            Some(driver) => Ok(pidfd_send_signal(&driver.pidfd, signal)?),
+            None => send_signal(&self.process, signal),
+        }
     }
 
-    /// Kills the process. Fails if it has ended by itself, as after a crash in the background.
-    pub(crate) async fn kill(mut self) -> anyhow::Result<()> {
+    /// Kills the process. Fails if it has ended by itself, as after a crash in the background. A guardian goes on until
+    /// `self` is dropped.
+    pub(crate) async fn kill(&mut self) -> anyhow::Result<()> {
         ensure!(self.process.try_wait()?.is_none(), "the driver has ended");
-        Ok(self.process.kill().await?)
+        if self.guarded.is_some() { self.signal(Signal::KILL) } else { Ok(self.process.kill().await?) }
     }
 }

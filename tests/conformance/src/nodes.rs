@@ -11,8 +11,11 @@ use tempfile::TempDir;
 use tokio::net::TcpStream;
 use tokio::process::Child;
 
-/// The number of nodes. The node with index `i` has the id `i + 1`.
+/// The number of members. The node with index `i` has the id `i + 1`.
 pub(crate) const NODES: usize = 3;
+
+/// The addresses of a cluster: those of its first members, and then those of their replacements.
+pub(crate) const ADDRESSES: usize = 2 * NODES;
 
 /// How a cluster is formed.
 #[derive(Clone, Copy, Default)]
@@ -28,9 +31,11 @@ pub(crate) struct ClusterOptions {
 /// A cluster. Dropping it kills its nodes and removes their data.
 pub(crate) struct NodeProcesses {
     pub(crate) operator: ClusterOperator,
-    pub(crate) addresses: [SocketAddr; NODES],
+    pub(crate) addresses: [SocketAddr; ADDRESSES],
+    /// The index of each member.
+    pub(crate) members: [usize; NODES],
     pub(crate) options: ClusterOptions,
-    processes: [Option<Child>; NODES],
+    processes: [Option<Child>; ADDRESSES],
     folder: TempDir,
 }
 
@@ -41,23 +46,46 @@ impl NodeProcesses {
         let folder = tempfile::tempdir_in("/dev/shm").or_else(|_| tempfile::tempdir())?;
         // With a loopback address of its own, a node finds its ports free when it starts again.
         let host = Ipv4Addr::new(127, rand::random_range(1..255), rand::random(), rand::random_range(1..255));
-        let addresses = [17400, 17410, 17420].map(|port| SocketAddr::from((host, port)));
-        let operator = ClusterOperator::new(kunci, folder.path(), &addresses, options.is_secure);
+        let addresses = [17400, 17410, 17420, 17430, 17440, 17450].map(|port| SocketAddr::from((host, port)));
+        let operator = ClusterOperator::new(kunci, folder.path(), &addresses[..NODES], options.is_secure);
         if options.is_secure {
             operator.make_certificates(host.into()).await?;
         }
-        let mut nodes = Self { operator, addresses, options, processes: Default::default(), folder };
+        let members = std::array::from_fn(|index| index);
+        let mut nodes = Self { operator, addresses, members, options, processes: Default::default(), folder };
         nodes.form_anew().await?;
         Ok(nodes)
     }
 
     /// Kills the nodes, removes their data, and forms another cluster at the same addresses.
     pub(crate) async fn rebuild(&mut self) -> anyhow::Result<()> {
-        for index in 0..NODES {
+        for index in self.members {
             self.kill(index).await?;
             fs::remove_dir_all(self.file(&format!("node-{index}")))?;
         }
         self.form_anew().await
+    }
+
+    /// Kills each member, and replaces it with a node at a new address. The leader is last, so no old member ever redirects a
+    /// client to a new one.
+    pub(crate) async fn replace_members(&mut self) -> anyhow::Result<()> {
+        ensure!(self.members[0] < NODES, "the members were replaced before, and no address is left");
+        let leader = self.operator.leader().await?;
+        for (old, new) in (1..=NODES).map(|offset| (leader + offset) % NODES).zip(NODES..) {
+            self.kill(old).await?;
+            self.members[old] = new;
+            self.start_missing().await?;
+            self.operator.insist(&format!("cluster replace {} {}", old + 1, self.peer(new))).await?;
+            self.operator.use_endpoints(&self.members.map(|index| self.addresses[index]));
+        }
+        Ok(())
+    }
+
+    /// The other two members, beginning with the one after this node.
+    pub(crate) fn others(&self, index: usize) -> anyhow::Result<[usize; 2]> {
+        let place =
+            self.members.iter().position(|member| *member == index).context("the node is no member")?;
+        Ok([1, 2].map(|offset| self.members[(place + offset) % NODES]))
     }
 
     async fn form_anew(&mut self) -> anyhow::Result<()> {
@@ -73,12 +101,13 @@ impl NodeProcesses {
 
     /// Starts every node that doesn't run, and returns when all accept connections.
     pub(crate) async fn start_missing(&mut self) -> anyhow::Result<()> {
-        for index in 0..NODES {
+        for index in self.members {
             if self.processes[index].is_none() {
                 self.processes[index] = Some(self.start(index)?);
             }
         }
-        for (index, address) in self.addresses.into_iter().enumerate() {
+        for index in self.members {
+            let address = self.addresses[index];
             let listens = until_ok(SETUP_WITHIN, async || Ok(TcpStream::connect(address).await?)).await;
             listens.with_context(|| {
                 let log = fs::read_to_string(self.log(index)).unwrap_or_default();

@@ -1,13 +1,18 @@
 //! A proxy between one driver and the nodes, which injects network faults.
 //!
-//! It rewrites redirects so that they lead through the proxy again, and never changes the outcome in an answer.
+//! It rewrites redirects and lists of members so that they lead through the proxy again, and never changes the outcome in an answer.
+
+mod older;
+mod traffic;
+
+pub(crate) use older::OlderCluster;
 
 use crate::log::SharedLog;
-use crate::nodes::NODES;
+use crate::nodes::ADDRESSES;
+use older::RequestFate;
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::net::tcp::{ReadHalf, WriteHalf};
@@ -15,6 +20,7 @@ use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until};
+use traffic::ClientTraffic;
 
 /// The listen backlog. It is large because all clients of a soak test connect at the same moment.
 const BACKLOG: u32 = 4_096;
@@ -28,31 +34,39 @@ pub(crate) struct LinkFaults {
     pub(crate) delay: Duration,
     /// A connection breaks when this number changes.
     pub(crate) cuts: u64,
+    /// When this number changes, the node's side of a connection is reset. The client's side stays open, and hears nothing.
+    pub(crate) resets: u64,
     /// The index of a node whose connections break at once.
     pub(crate) unreachable: Option<usize>,
-    /// The next answer that begins with this text is lost.
-    pub(crate) drops: Option<&'static str>,
+    /// The next answer that begins with one of these texts is lost.
+    pub(crate) drops: Option<&'static [&'static str]>,
+    /// All requests that begin with one of these letters are lost.
+    pub(crate) lost_requests: Vec<char>,
+    /// All notifications that a lease has ended are lost.
+    pub(crate) loses_notifications: bool,
+    /// Imitates a cluster without sessions.
+    pub(crate) older: Option<OlderCluster>,
     /// Imitates a newer server: each answer gets an unknown field, and is followed by an unknown line.
     pub(crate) is_newer: bool,
 }
 
-/// One listener for each node. Dropping it ends all its connections.
+/// One listener for each node, also for those that join later. Dropping it ends all its connections.
 pub(crate) struct LineProxy {
     routes: Arc<ProxyRoutes>,
     _listeners: JoinSet<()>,
 }
 
 struct ProxyRoutes {
-    nodes: [SocketAddr; NODES],
+    nodes: [SocketAddr; ADDRESSES],
     own: Vec<SocketAddr>,
     faults: watch::Sender<LinkFaults>,
-    requests: AtomicUsize,
+    traffic: watch::Sender<ClientTraffic>,
     log: Option<SharedLog>,
 }
 
 impl LineProxy {
     /// Listens at the nodes' host, so that a client of another scenario never finds one of these ports.
-    pub(crate) fn start(nodes: [SocketAddr; NODES], log: Option<SharedLog>) -> io::Result<Self> {
+    pub(crate) fn start(nodes: [SocketAddr; ADDRESSES], log: Option<SharedLog>) -> io::Result<Self> {
         let listen = |node: &SocketAddr| {
             let socket = TcpSocket::new_v4()?;
             socket.bind(SocketAddr::new(node.ip(), 0))?;
@@ -60,8 +74,8 @@ impl LineProxy {
         };
         let listeners = nodes.iter().map(listen).collect::<io::Result<Vec<_>>>()?;
         let own = listeners.iter().map(TcpListener::local_addr).collect::<io::Result<_>>()?;
-        let faults = watch::Sender::default();
-        let routes = Arc::new(ProxyRoutes { nodes, own, faults, requests: AtomicUsize::new(0), log });
+        let (faults, traffic) = Default::default();
+        let routes = Arc::new(ProxyRoutes { nodes, own, faults, traffic, log });
         let accepting =
             listeners.into_iter().enumerate().map(|(node, listener)| routes.clone().accept(node, listener));
         Ok(Self { _listeners: accepting.collect(), routes })
@@ -80,11 +94,13 @@ impl LineProxy {
         self.routes.faults.borrow().clone()
     }
 
-    /// How many lines the client has sent.
-    pub(crate) fn requests(&self) -> usize {
-        self.routes.requests.load(Ordering::Relaxed)
+    pub(crate) fn traffic(&self) -> ClientTraffic {
+        self.routes.traffic.borrow().clone()
     }
 }
+
+/// A line with its end, and when it is to arrive.
+type TimedLine = (Instant, String);
 
 impl ProxyRoutes {
     async fn accept(self: Arc<Self>, node: usize, listener: TcpListener) {
@@ -97,35 +113,47 @@ impl ProxyRoutes {
 
     async fn carry(self: Arc<Self>, node: usize, mut client: TcpStream) -> io::Result<()> {
         let mut faults = self.faults.subscribe();
-        let cuts = faults.borrow().cuts;
+        let LinkFaults { cuts, resets, .. } = *faults.borrow();
         let mut server = TcpStream::connect(self.nodes[node]).await?;
         client.set_nodelay(true)?;
         server.set_nodelay(true)?;
         let ((from_client, to_client), (from_server, to_server)) = (client.split(), server.split());
+        let (requests, answers) = (mpsc::unbounded_channel(), mpsc::unbounded_channel());
+        let refusals = answers.0.downgrade();
+        let ends = |faults: &LinkFaults| faults.cuts != cuts || faults.unreachable == Some(node);
         tokio::select! {
             biased;
-            _ = faults.wait_for(|faults| faults.cuts != cuts || faults.unreachable == Some(node)) => {}
-            () = self.one_way(from_client, to_server, |line| Some(self.request(node, line))) => {}
-            () = self.one_way(from_server, to_client, |line| self.answer(node, line)) => {}
+            _ = faults.wait_for(|faults| ends(faults) || faults.resets != resets) => {}
+            () = self.one_way(from_client, to_server, requests, |line| self.request(node, line, &refusals)) => {}
+            () = self.one_way(from_server, to_client, answers, |line| self.answer(node, line)) => {}
+        }
+        if faults.borrow().resets != resets {
+            server.set_zero_linger()?;
+            drop(server);
+            self.note(node, "is reset", "");
+            let mut nowhere = tokio::io::sink();
+            tokio::select! {
+                _ = faults.wait_for(ends) => {}
+                _ = tokio::io::copy(&mut client, &mut nowhere) => {}
+            }
         }
         self.note(node, "closed", "");
         Ok(())
     }
 
-    /// Forwards lines in one direction until the connection ends. `treat` returns a line's delay and the text
-    /// to deliver, or `None` to drop it.
+    /// Forwards lines in one direction until the connection ends. `treat` returns what to deliver, or `None` to drop the line.
     async fn one_way(
         &self,
         from: ReadHalf<'_>,
         mut to: WriteHalf<'_>,
-        treat: impl Fn(&str) -> Option<(Duration, String)>,
+        (sent, mut under_way): (mpsc::UnboundedSender<TimedLine>, mpsc::UnboundedReceiver<TimedLine>),
+        treat: impl Fn(&str) -> Option<TimedLine>,
     ) {
-        let (sent, mut under_way) = mpsc::unbounded_channel();
         let reading = async move {
             let mut lines = BufReader::new(from).lines();
             while let Ok(Some(line)) = lines.next_line().await {
-                if let Some((delay, line)) = treat(&line) {
-                    let _ = sent.send((Instant::now() + delay, line));
+                if let Some(line) = treat(&line) {
+                    let _ = sent.send(line);
                 }
             }
         };
@@ -146,32 +174,48 @@ impl ProxyRoutes {
         tokio::join!(reading, writing);
     }
 
-    fn request(&self, node: usize, line: &str) -> (Duration, String) {
+    fn request(
+        &self,
+        node: usize,
+        line: &str,
+        refusals: &mpsc::WeakUnboundedSender<TimedLine>,
+    ) -> Option<TimedLine> {
+        self.traffic.send_modify(|traffic| traffic.note_request(line));
+        if line.starts_with(&self.faults.borrow().lost_requests[..]) {
+            self.note(node, "is asked in vain", line);
+            return None;
+        }
         self.note(node, "is asked", line);
-        self.requests.fetch_add(1, Ordering::Relaxed);
-        (Duration::ZERO, format!("{line}\n"))
+        let older = self.faults.borrow().older;
+        match older.map_or_else(|| RequestFate::Forward(line.to_owned()), |older| older.treat(line)) {
+            RequestFate::Forward(line) => Some((Instant::now(), line + "\n")),
+            RequestFate::Refuse(line) => {
+                let _ = refusals.upgrade()?.send(self.answer(node, &line)?);
+                None
+            }
+        }
     }
 
-    fn answer(&self, node: usize, line: &str) -> Option<(Duration, String)> {
-        if self
-            .faults
-            .send_if_modified(|faults| faults.drops.take_if(|head| line.starts_with(*head)).is_some())
-        {
+    fn answer(&self, node: usize, line: &str) -> Option<TimedLine> {
+        let is_meant = |heads: &mut &[&str]| heads.iter().any(|head| line.starts_with(head));
+        let is_dropped = self.faults.send_if_modified(|faults| faults.drops.take_if(is_meant).is_some());
+        let faults = self.faults.borrow();
+        if is_dropped || (faults.loses_notifications && line.starts_with("L ")) {
             self.note(node, "answers in vain", line);
             return None;
         }
         self.note(node, "answers", line);
+        self.traffic.send_modify(|traffic| traffic.note_answer(line));
         let mut line = format!("{line}\n");
-        if line.starts_with(['M', 'W']) {
+        if line.starts_with(['M', 'W', 'U']) {
             for (node, own) in self.nodes.iter().zip(&self.own) {
-                line = line.replace(&format!(" leader={node}"), &format!(" leader={own}"));
+                line = line.replace(&node.to_string(), &own.to_string());
             }
         }
-        let faults = self.faults.borrow();
         if faults.is_newer {
             line = line.replace(" at=", " later=a%20b at=") + "Z ? later=1 at=1.0\n";
         }
-        Some((faults.delay, line))
+        Some((Instant::now() + faults.delay, line))
     }
 
     fn note(&self, node: usize, event: &str, line: &str) {
@@ -181,10 +225,31 @@ impl ProxyRoutes {
     }
 }
 
+/// The rest of the word in `line` that begins with `start`.
+fn field<'a>(line: &'a str, start: &str) -> Option<&'a str> {
+    line.split(' ').find_map(|word| word.strip_prefix(start))
+}
+
 /// Passes connections on to `node` byte for byte, one at a time, so that a client reaches it under another name.
 pub(crate) async fn forward(listener: TcpListener, node: SocketAddr) -> io::Result<()> {
     loop {
         let (mut client, _) = listener.accept().await?;
         let _ = tokio::io::copy_bidirectional(&mut client, &mut TcpStream::connect(node).await?).await;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn members_are_reached_through_the_proxy_also_those_that_join_later() {
+        let nodes = std::array::from_fn(|node| format!("127.0.0.1:174{node}0").parse().unwrap());
+        let proxy = LineProxy::start(nodes, None).unwrap();
+        let members = |of: &[SocketAddr]| format!("U ? members={},{} at=1.0", of[0], of[ADDRESSES - 1]);
+
+        let (_, line) = proxy.routes.answer(0, &members(&nodes)).unwrap();
+
+        assert_eq!(line.trim_end(), members(proxy.addresses()));
     }
 }

@@ -1,8 +1,9 @@
 //! Runs all scenarios with each driver, and reports the failures. A failed scenario is never retried.
 
-use crate::checker::ScenarioChecker;
+use crate::checker::{CheckerSettings, ScenarioChecker};
 use crate::log::SharedLog;
-use crate::script;
+use crate::script::{self, Scenario};
+use crate::wait::checks_latency;
 use anyhow::ensure;
 use clap::Args;
 use futures::StreamExt as _;
@@ -31,27 +32,36 @@ pub(crate) struct ScenariosArguments {
     /// late.
     #[arg(long, value_name = "N", env = "KUNCI_ROOM", default_value = "1")]
     room: u32,
+    /// Turn on sessions for every client. The steps that ask for the length of a queue are skipped.
+    #[arg(long)]
+    sessions: bool,
 }
 
 pub(crate) async fn run(kunci: &Path, arguments: &ScenariosArguments) -> anyhow::Result<()> {
-    let ScenariosArguments { drivers, only, jobs, room } = arguments;
+    let ScenariosArguments { drivers, only, jobs, room, sessions } = arguments;
     let mut scenarios = script::read(script::SCRIPT)?;
     scenarios.retain(|scenario| only.is_empty() || only.iter().any(|text| scenario.name.contains(text)));
     ensure!(!scenarios.is_empty(), "no scenario has {only:?} in its name; see docs/conformance.txt");
 
     let pairs = drivers.iter().flat_map(|driver| scenarios.iter().map(move |scenario| (driver, scenario)));
-    let runs = futures::stream::iter(pairs).map(async |(driver, scenario)| {
+    let check = async |(driver, scenario): (&String, &Scenario)| {
         let (began_at, log) = (Instant::now(), SharedLog::new());
-        let outcome = ScenarioChecker::scenarios(kunci, driver, scenario, ROOM * *room, &log).await;
+        let settings = CheckerSettings { command: driver, room: ROOM * *room, has_sessions: *sessions };
+        let outcome = ScenarioChecker::scenarios(kunci, settings, scenario, &log).await;
         let title = format!("{:5.1} s  {driver}: {}", began_at.elapsed().as_secs_f64(), scenario.name);
         match &outcome {
             Ok(()) => println!("ok     {title}"),
             Err(error) => println!("FAILED {title}\n{log}{error:#}\n"),
         }
         outcome.err().map(|error| format!("{driver}: {}: {error:#}", scenario.name))
-    });
-    let failures: Vec<String> =
-        runs.buffer_unordered(jobs.get()).filter_map(async |failure| failure).collect().await;
+    };
+    let (alone, together): (Vec<_>, Vec<_>) =
+        pairs.partition(|(_, scenario)| checks_latency() && scenario.measures_hand_off());
+    let mut failures: Vec<String> = Vec::new();
+    for (pairs, jobs) in [(together, jobs.get()), (alone, 1)] {
+        let runs = futures::stream::iter(pairs).map(&check).buffer_unordered(jobs);
+        failures.extend(runs.collect::<Vec<_>>().await.into_iter().flatten());
+    }
 
     let passed = drivers.len() * scenarios.len() - failures.len();
     println!("conformance: {passed} passed, {} failed", failures.len());

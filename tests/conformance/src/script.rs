@@ -15,6 +15,13 @@ pub(crate) struct Scenario<'a> {
     pub(crate) steps: Vec<ScriptStep<'a>>,
 }
 
+impl Scenario<'_> {
+    /// Whether it measures a time so short that other scenarios on the same machine would disturb it.
+    pub(crate) fn measures_hand_off(&self) -> bool {
+        self.steps.iter().any(|step| step.words.first() == Some(&"hand-off"))
+    }
+}
+
 /// One line: words, fields such as `ttl=3s`, and after `->` the answers that are right.
 pub(crate) struct ScriptStep<'a> {
     /// The line's number, from 1.
@@ -54,6 +61,11 @@ impl<'a> ScriptStep<'a> {
     /// Whether this answer is right. A step without an answer expects the empty text.
     pub(crate) fn expects(&self, answer: &str) -> bool {
         self.expected.unwrap_or_default().split(" | ").any(|expected| expected == answer)
+    }
+
+    /// The first answer that is right.
+    pub(crate) fn first_expected(&self) -> &'a str {
+        self.expected.and_then(|expected| expected.split(" | ").next()).unwrap_or_default()
     }
 
     /// Fails unless `found` is one of the expected answers.

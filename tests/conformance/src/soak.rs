@@ -3,7 +3,7 @@
 use crate::belief::{self, HolderBelief};
 use crate::driver::Driver;
 use crate::log::SharedLog;
-use crate::nodes::{ClusterOptions, NodeProcesses, endpoints};
+use crate::nodes::{ClusterOptions, NODES, NodeProcesses, endpoints};
 use crate::proxy::LineProxy;
 use crate::wait::{SETUP_WITHIN, checks_latency, until_ok};
 use anyhow::{Context, ensure};
@@ -31,6 +31,9 @@ pub(crate) struct SoakArguments {
     /// The seed from which the clients draw their locks and how long they work.
     #[arg(long, value_name = "N", default_value = "1")]
     seed: u64,
+    /// Turn on sessions for every client.
+    #[arg(long)]
+    sessions: bool,
 }
 
 /// One process with half of a driver's clients.
@@ -47,26 +50,28 @@ pub(crate) async fn run(kunci: &Path, arguments: &SoakArguments) -> anyhow::Resu
     result.inspect_err(|_| println!("{log}run it again with: {}", replay_command(arguments)))
 }
 
-fn replay_command(SoakArguments { drivers, clients, seed }: &SoakArguments) -> String {
+fn replay_command(SoakArguments { drivers, clients, seed, sessions }: &SoakArguments) -> String {
     let quoted = |driver: &String| format!("'{}'", driver.replace('\'', r"'\''"));
     let drivers = drivers.iter().map(quoted).collect::<Vec<_>>().join(" ");
-    format!("cargo xtask conformance soak --seed {seed} --clients {clients} {drivers}")
+    let sessions = if *sessions { " --sessions" } else { "" };
+    format!("cargo xtask conformance soak{sessions} --seed {seed} --clients {clients} {drivers}")
 }
 
 async fn soak(
     kunci: &Path,
-    SoakArguments { drivers, clients, seed }: &SoakArguments,
+    SoakArguments { drivers, clients, seed, sessions }: &SoakArguments,
     log: &SharedLog,
 ) -> anyhow::Result<()> {
     let mut nodes = NodeProcesses::form(kunci, ClusterOptions::default()).await?;
     let keys = (drivers.len() * clients).div_ceil(CLIENTS_PER_RESOURCE);
-    let load = format!("clients={} keys={keys} time={}", clients.div_ceil(2), LASTS.as_millis());
+    let option = if *sessions { " sessions=true" } else { "" };
+    let load = format!("clients={} keys={keys} time={}{option}", clients.div_ceil(2), LASTS.as_millis());
     let mut processes = Vec::new();
     let mut seeds = StdRng::seed_from_u64(*seed);
     for (index, command) in drivers.iter().chain(drivers).enumerate() {
         let proxy = LineProxy::start(nodes.addresses, None)?;
         let mut driver = Driver::start(command, log.of(command))?;
-        let (endpoints, seed) = (endpoints(proxy.addresses()), seeds.random_range(0..i32::MAX));
+        let (endpoints, seed) = (endpoints(&proxy.addresses()[..NODES]), seeds.random_range(0..i32::MAX));
         driver.send(&format!("soak endpoints={endpoints} owner=p{index} {load} seed={seed}")).await?;
         processes.push(SoakProcess { command, driver, proxy });
     }
@@ -75,13 +80,14 @@ async fn soak(
     cause_faults(&mut nodes, &processes).await?;
     let calm_since_ns = monotonic_ns()?;
     let mut beliefs = Vec::new();
-    for SoakProcess { command, driver, .. } in &mut processes {
+    for SoakProcess { command, driver, proxy } in &mut processes {
         loop {
             match driver.read(LASTS).await.with_context(|| command.to_owned())?.as_str() {
                 "done" => break,
                 line => beliefs.push(HolderBelief::read(command, line)?),
             }
         }
+        ensure!(!sessions || !proxy.traffic().sessions.is_empty(), "{command} has begun no session");
     }
 
     belief::check(&mut beliefs)?;

@@ -1,15 +1,15 @@
 //! Runs the steps that act on the network, the nodes or the cluster.
 
+use super::traffic_steps::request_letter;
 use super::{SETTLES_WITHIN, ScenarioChecker};
-use crate::nodes::NODES;
 use crate::operator::TOKEN_FILE;
-use crate::proxy::LinkFaults;
+use crate::proxy::{LinkFaults, OlderCluster};
 use crate::script::{ScriptStep, seconds};
 use crate::wait::{latency, until_ok};
-use anyhow::{bail, ensure};
+use anyhow::{Context, bail, ensure};
 use rustix::process::Signal;
 use std::fs;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 /// An access token of the right form that no cluster has made.
 const UNKNOWN_TOKEN: &str = "kunci_0000000000000000_AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA";
@@ -20,13 +20,26 @@ impl ScenarioChecker<'_> {
         let operator = &mut self.nodes.operator;
         match step.words[..] {
             ["holder" | "holders" | "waiters" | "grants" | "locks", ..] => {
-                return until_ok(SETTLES_WITHIN + latency(self.room), async || {
+                return until_ok(SETTLES_WITHIN + latency(self.settings.room), async || {
                     let found = self.look(&step.words).await?;
                     step.check(&found).map(|()| found)
                 })
                 .await;
             }
             ["pass", time] => sleep(seconds(time)?).await,
+            ["hand-off", "within", time] => {
+                let took = self.killed.as_ref().context("no client was killed")?.1.elapsed();
+                ensure!(took <= latency(seconds(time)?), "found {took:.1?}");
+            }
+            ["operator", "ends", "session", "of", letter] => {
+                let (id, _) = self
+                    .proxy(letter)?
+                    .traffic()
+                    .sessions
+                    .pop()
+                    .context("the client has begun no session")?;
+                self.nodes.operator.end_session(&id).await?;
+            }
             ["operator", "ends", resource] => operator.force_release(resource).await?,
             ["operator", "closes", resource] => {
                 drop(operator.run(&format!("close {resource} --reason conformance")).await?);
@@ -38,9 +51,10 @@ impl ScenarioChecker<'_> {
             ["certificate", "changes"] => operator.rotate_certificate().await?,
             ["caller", "removed"] => drop(operator.run("access caller remove worker").await?),
             ["rebuilt"] => self.nodes.rebuild().await?,
-            ["quorum", "back"] => self.start_missing().await?,
+            ["members", "replaced"] => self.nodes.replace_members().await?,
+            ["quorum" | "node", "back"] => self.start_missing().await?,
             ["nodes", "restart"] => {
-                for index in 0..NODES {
+                for index in self.nodes.members {
                     self.nodes.kill(index).await?;
                 }
                 self.start_missing().await?;
@@ -48,6 +62,7 @@ impl ScenarioChecker<'_> {
             ["leader" | "quorum", _] => self.leader_step(&step.words).await?,
             _ => self.network_step(&step.words)?,
         }
+        self.changed_at = Instant::now();
         Ok(String::new())
     }
 
@@ -76,7 +91,7 @@ impl ScenarioChecker<'_> {
 
     async fn leader_step(&mut self, words: &[&str]) -> anyhow::Result<()> {
         let leader = self.nodes.operator.leader().await?;
-        let (next, third) = ((leader + 1) % NODES, (leader + 2) % NODES);
+        let [next, third] = self.nodes.others(leader)?;
         match words {
             ["leader", "changes"] => {
                 let is_cut_off = self.proxies.values().any(|proxy| proxy.faults().unreachable == Some(next));
@@ -98,24 +113,39 @@ impl ScenarioChecker<'_> {
         match *words {
             ["silent", ref letters @ ..] => self.change(letters, |faults| faults.is_silent = true),
             ["cut"] => self.change(&[], |faults| faults.cuts += 1),
+            ["reset", letter] => self.change(&[letter], |faults| faults.resets += 1),
+            ["older", "version", letter] => {
+                self.change(&[letter], |faults| faults.older = Some(OlderCluster::Version))
+            }
+            ["older", "level", letter] => {
+                self.change(&[letter], |faults| faults.older = Some(OlderCluster::Level))
+            }
             ["newer", "version"] => self.change(&[], |faults| faults.is_newer = true),
             ["back"] => self.change(&[], |faults| {
-                *faults = LinkFaults { cuts: faults.cuts, drops: faults.drops, ..LinkFaults::default() };
+                let LinkFaults { cuts, resets, drops, older, .. } = *faults;
+                *faults = LinkFaults { cuts, resets, drops, older, ..LinkFaults::default() };
             }),
             ["slow", time, ref letters @ ..] => {
                 let delay = seconds(time)?;
                 self.change(letters, |faults| faults.delay = delay)
             }
+            ["drops", letter, "every", "notification"] => {
+                self.change(&[letter], |faults| faults.loses_notifications = true)
+            }
+            ["drops", letter, "every", operation] => {
+                let first = request_letter(operation)?;
+                self.change(&[letter], |faults| faults.lost_requests.push(first))
+            }
             ["drops", letter, "answer", operation] => {
                 // Only the answer of a request that took effect is lost: a redirect or an error gets through.
-                let head = match operation {
-                    "acquire" => "A A ",
-                    "renew" => "N N ",
-                    "release" => "R R ",
-                    "transfer" => "A X ",
+                let heads: &[&str] = match operation {
+                    "acquire" => &["A A "],
+                    "renew" => &["N N ", "K K "],
+                    "release" => &["R R "],
+                    "transfer" => &["A X "],
                     _ => bail!("found `{operation}`, expected acquire, renew, release or transfer"),
                 };
-                self.change(&[letter], |faults| faults.drops = Some(head))
+                self.change(&[letter], |faults| faults.drops = Some(heads))
             }
             _ => bail!("expected a step that the top of docs/conformance.txt lists"),
         }

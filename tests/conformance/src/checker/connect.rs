@@ -2,39 +2,35 @@
 
 use super::ScenarioChecker;
 use crate::driver::Driver;
-use crate::nodes::{NODES, endpoints};
+use crate::nodes::endpoints;
 use crate::operator::{CERT_FILE, KEY_FILE, TOKEN_FILE};
 use crate::proxy;
+use crate::script::ScriptStep;
 use crate::wait::SETUP_WITHIN;
-use anyhow::bail;
+use anyhow::{Context, bail};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use std::net::SocketAddr;
 use tokio::net::TcpListener;
 use tokio::task::JoinSet;
 
-/// The fields of the step `connects`.
-#[derive(Clone, Copy, Default)]
-pub(super) struct ConnectOptions<'a> {
-    pub(super) to: Option<&'a str>,
-    pub(super) with: Option<&'a str>,
-    pub(super) best_effort: Option<&'a str>,
-}
-
 impl<'a> ScenarioChecker<'a> {
-    /// Starts a new driver process for the client with this letter, and returns its answer to `connect`.
+    /// Starts a new driver process for the client with this letter, and returns its answer to `connect`. The options are the
+    /// fields of `step`, if the scenario has the step `connects`.
     pub(super) async fn connect(
         &mut self,
         letter: &'a str,
-        options: ConnectOptions<'_>,
+        step: Option<&ScriptStep<'_>>,
     ) -> anyhow::Result<String> {
+        let option = |name| step?.field(name);
         let is_secure = self.nodes.options.is_secure;
         // The fault proxy can't read encrypted lines, so a TLS client connects to the nodes directly.
-        let all = if is_secure { &self.nodes.addresses } else { self.proxy(letter)?.addresses() };
+        let of_nodes = if is_secure { &self.nodes.addresses } else { self.proxy(letter)?.addresses() };
+        let all = &self.nodes.members.map(|index| of_nodes[index])[..];
         let dead = SocketAddr::new(all[0].ip(), 1);
         let mut forwarding = JoinSet::new();
-        let addresses = match options.to {
+        let addresses = match option("to") {
             None => all.to_vec(),
-            Some("follower") => vec![all[(self.nodes.operator.leader().await? + 1) % NODES]],
+            Some("follower") => vec![of_nodes[self.nodes.others(self.nodes.operator.leader().await?)?[0]]],
             Some("dead") => vec![dead],
             Some("dead,all") => [&[dead], all].concat(),
             Some("other_name") => {
@@ -47,7 +43,7 @@ impl<'a> ScenarioChecker<'a> {
                 bail!("found `to={other}`, expected one that the top of docs/conformance.txt lists")
             }
         };
-        let files: &[(&str, &str)] = match options.with {
+        let files: &[(&str, &str)] = match option("with") {
             None if !is_secure => &[],
             None => &[("ca", "ca.pem"), ("token_file", TOKEN_FILE)],
             Some("certificate") => &[("ca", "ca.pem"), ("cert", CERT_FILE), ("cert_key", KEY_FILE)],
@@ -64,8 +60,22 @@ impl<'a> ScenarioChecker<'a> {
             command +=
                 &format!(" {field}={}", utf8_percent_encode(&path.to_string_lossy(), NON_ALPHANUMERIC));
         }
-        command.extend(options.best_effort.map(|value| format!(" best_effort={value}")));
-        self.drivers.insert(letter, Driver::start(self.command, self.log.of(letter))?);
+        let sessions = self.settings.has_sessions.then_some("true");
+        for (name, usual) in [("best_effort", None), ("discover", None), ("sessions", sessions)] {
+            command.extend(option(name).or(usual).map(|value| format!(" {name}={value}")));
+        }
+        let (shell, log) = (self.settings.command, self.log.of(letter));
+        let driver = match option("guard") {
+            None => Driver::start(shell, log)?,
+            Some("true") => Driver::start_under(self.nodes.operator.guardian(), shell, log).await?,
+            Some(other) => {
+                let guarded = self.drivers.get(other);
+                guarded
+                    .with_context(|| format!("found `guard={other}`, expected true or a client that runs"))?
+                    .start_beside(shell, log)?
+            }
+        };
+        self.drivers.insert(letter, driver);
         self.ask(letter, &command, SETUP_WITHIN).await
     }
 }

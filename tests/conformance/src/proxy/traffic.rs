@@ -1,0 +1,36 @@
+//! Counts what one client has sent, and notes the renewals and sessions that its answers show.
+
+use super::field;
+use std::collections::BTreeMap;
+use tokio::time::Instant;
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct ClientTraffic {
+    /// How many lines the client has sent, by the letter of their operation.
+    pub(crate) requests: BTreeMap<char, usize>,
+    /// The id of each session, and when it was begun. The newest is last.
+    pub(crate) sessions: Vec<(String, Instant)>,
+    /// How many keeps have succeeded.
+    pub(crate) keeps: u32,
+    /// When a keep last succeeded.
+    pub(crate) kept_at: Option<Instant>,
+    /// When the renewal of a single lease last succeeded.
+    pub(crate) renewed_at: Option<Instant>,
+}
+
+impl ClientTraffic {
+    pub(super) fn note_request(&mut self, line: &str) {
+        *self.requests.entry(line.chars().next().unwrap_or_default()).or_default() += 1;
+    }
+
+    pub(super) fn note_answer(&mut self, line: &str) {
+        match (line.get(..4), field(line, "session=")) {
+            (Some("N N "), _) => self.renewed_at = Some(Instant::now()),
+            (Some("K K "), _) => (self.keeps, self.kept_at) = (self.keeps + 1, Some(Instant::now())),
+            (Some("B B "), Some(id)) if self.sessions.iter().all(|(known, _)| known != id) => {
+                self.sessions.push((id.to_owned(), Instant::now()));
+            }
+            _ => {}
+        }
+    }
+}
