@@ -127,6 +127,8 @@ final class Driver {
         .ifPresent(file -> builder.certificate(Path.of(file), Path.of(command.text("cert_key"))));
     command.find("token_file").map(Path::of).ifPresent(builder::accessTokenFile);
     command.find("best_effort").map("true"::equals).ifPresent(builder::bestEffort);
+    command.find("sessions").map("true"::equals).ifPresent(builder::sessions);
+    command.find("discover").map("true"::equals).ifPresent(builder::discover);
     client = builder.connect(command.text("endpoints"));
     return "connected";
   }

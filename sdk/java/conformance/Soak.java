@@ -24,6 +24,7 @@ final class Soak {
     SplittableRandom seeded = new SplittableRandom(command.number("seed"));
     for (int i = 0; i < command.number("clients"); i++) {
       Client.Builder builder = Client.builder().owner(command.text("owner") + "-" + i);
+      command.find("sessions").map("true"::equals).ifPresent(builder::sessions);
       SplittableRandom random = seeded.split();
       clients.add(
           () -> {

@@ -1,5 +1,6 @@
 package kunci.client;
 
+import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.OptionalLong;
@@ -15,9 +16,51 @@ sealed interface Answer {
     return this instanceof Refused refused && refused.code.equals("unauthenticated");
   }
 
+  /** Whether this refusal says that the request's session is over. */
+  default boolean endsSession() {
+    if (!(this instanceof Refused refused) || ending().isEmpty()) {
+      return false;
+    }
+    String reason = refused.texts.getOrDefault("reason", "");
+    return reason.startsWith("session_")
+        || reason.equals("unknown_session")
+        || reason.equals("wrong_secret");
+  }
+
+  /** Whether this answer to a begin says that the node or its cluster has no sessions. */
+  default boolean deniesSessions() {
+    return this instanceof Refused refused
+        && (refused.code.equals("not_enabled") || refused.code.equals("invalid"));
+  }
+
   /** The token is the lease's own, and the epoch is what a fence is shown. */
-  record Granted(long token, long epoch, Secret leaseId, long ttlMs, boolean isRepeated)
+  record Granted(
+      long token,
+      long epoch,
+      Secret leaseId,
+      long ttlMs,
+      boolean isRepeated,
+      Optional<InSession> inSession)
       implements Answer {}
+
+  /** The session's count of lost leases at a grant, and its age at that lease's hold limit. */
+  record InSession(long lostCount, long endAgeMs) {}
+
+  /** The answer to a begin or a keep. */
+  record Kept(String session, long ttlMs, long ageMs, long lostCount) implements Answer {}
+
+  /** A page of a session's grant tokens, in ascending order. */
+  record Listed(List<Long> tokens, boolean hasMore) implements Answer {
+    /** Zero for an empty page. */
+    long last() {
+      return tokens.isEmpty() ? 0 : tokens.get(tokens.size() - 1);
+    }
+  }
+
+  record SessionEnded() implements Answer {}
+
+  /** A server's list of the cluster's members, which answers no request. */
+  record Members(List<Endpoint> addresses) implements Answer {}
 
   record Renewed(long ttlMs, boolean isFinal, long queueLength) implements Answer {}
 

@@ -4,12 +4,14 @@ import static kunci.client.Coding.bad;
 
 import java.net.ProtocolException;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.OptionalLong;
+import java.util.regex.Pattern;
 
 /**
  * An answer and the tag of its request, as read from a line. Fields that a later version adds are
@@ -19,6 +21,7 @@ record AnswerLine(OptionalLong tag, Answer answer) {
   static final int BYTES_MAX = 4_096;
 
   private static final long TOKEN_MAX = (1L << 53) - 1;
+  private static final Pattern SESSION_ID = Pattern.compile("[0-9a-f]{1,16}");
   private static final List<String> REFUSAL_TEXTS = List.of("detail", "reason", "holder");
   private static final List<String> REFUSAL_NUMBERS =
       List.of("retry_ms", "delay_ms", "min_ms", "max_ms", "token", "ttl_ms", "queue");
@@ -30,11 +33,11 @@ record AnswerLine(OptionalLong tag, Answer answer) {
       throw bad("the result");
     }
     char result = (char) bytes[0];
-    if ("ARNCQTHMWPLE".indexOf(result) < 0) {
+    if ("ARNCQTHMWPLEBKIFU".indexOf(result) < 0) {
       return Optional.empty();
     }
     String line = Coding.utf8("its text", bytes, end);
-    if ("ANRXCQHP?".indexOf(bytes[2]) < 0 || (end > 3 && bytes[3] != ' ')) {
+    if ("ANRXCQHPBKIF?".indexOf(bytes[2]) < 0 || (end > 3 && bytes[3] != ' ')) {
       throw bad("the operation");
     }
     int last = line.lastIndexOf(' ') + 1;
@@ -61,7 +64,21 @@ record AnswerLine(OptionalLong tag, Answer answer) {
               fields.epoch(),
               fields.leaseId(),
               fields.number("ttl_ms"),
-              fields.flag("repeated"));
+              fields.flag("repeated"),
+              fields.inSession());
+      case 'B', 'K' ->
+          new Answer.Kept(
+              fields.sessionId(),
+              fields.number("ttl_ms"),
+              fields.number("age_ms"),
+              fields.number("lost"));
+      case 'I' -> new Answer.Listed(fields.tokens(), fields.flag("more"));
+      case 'F' -> new Answer.SessionEnded();
+      case 'U' ->
+          new Answer.Members(
+              fields.list("members").stream()
+                  .flatMap(address -> Endpoint.parse(address).stream())
+                  .toList());
       case 'N' ->
           new Answer.Renewed(
               fields.number("ttl_ms"), fields.flag("final"), fields.numberOr("queue", 0));
@@ -150,6 +167,34 @@ record AnswerLine(OptionalLong tag, Answer answer) {
         throw bad("lease");
       }
       return new Secret(text);
+    }
+
+    /** Returns the items of a value with commas, as they are in the line. */
+    List<String> list(String name) {
+      String raw = raw(name);
+      return raw == null ? List.of() : List.of(raw.split(",", -1));
+    }
+
+    List<Long> tokens() throws ProtocolException {
+      List<Long> tokens = new ArrayList<>();
+      for (String digits : list("tokens")) {
+        tokens.add(Coding.number("tokens", digits));
+      }
+      return tokens;
+    }
+
+    String sessionId() throws ProtocolException {
+      String text = text("session");
+      if (!SESSION_ID.matcher(text).matches()) {
+        throw bad("session");
+      }
+      return text;
+    }
+
+    Optional<Answer.InSession> inSession() throws ProtocolException {
+      return raw("end_age_ms") == null
+          ? Optional.empty()
+          : Optional.of(new Answer.InSession(number("lost"), number("end_age_ms")));
     }
 
     Status status() throws ProtocolException {

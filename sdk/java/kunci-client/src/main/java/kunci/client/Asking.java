@@ -5,8 +5,8 @@ import java.util.function.BiConsumer;
 import java.util.function.Consumer;
 
 /**
- * Retries an acquire under one request id until a server decides it or the retry timeout ends. It
- * runs on the loop.
+ * Retries an acquire under one request id, or a begin, until a server decides it or the retry
+ * timeout ends. It runs on the loop.
  */
 final class Asking {
   /** A server refuses a try that it couldn't propose within this time. */
@@ -27,13 +27,14 @@ final class Asking {
   /** With the decision, {@code onDecided} learns whether an earlier try may still take effect. */
   Asking(
       Core core,
-      Request.Acquire request,
+      Request request,
+      Wait queue,
       BiConsumer<Outcome.Decided, Certainty> onDecided,
       Consumer<KunciException> onError) {
     this.onDecided = onDecided;
     this.onError = onError;
-    boolean isTry = request.queue() instanceof Wait.Try;
-    long wait = request.queue() instanceof Wait.UpTo upTo ? upTo.nanos() : Nanos.FOREVER;
+    boolean isTry = queue instanceof Wait.Try;
+    long wait = queue instanceof Wait.UpTo upTo ? upTo.nanos() : Nanos.FOREVER;
     patience = new Patience(core.patience);
     decidedBy = Loop.now() + (isTry ? 0 : wait) + core.patience;
     round =

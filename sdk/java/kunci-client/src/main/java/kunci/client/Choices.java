@@ -12,9 +12,11 @@ record Choices(
     Duration lockDelay,
     Duration renewEvery,
     String requestId,
-    Claim claim) {
+    Claim claim,
+    boolean mayUseSession) {
   static final Choices DEFAULT =
-      new Choices(Duration.ofSeconds(30), null, null, Duration.ZERO, null, null, Claim.EXCLUSIVE);
+      new Choices(
+          Duration.ofSeconds(30), null, null, Duration.ZERO, null, null, Claim.EXCLUSIVE, true);
 
   /** A lock to acquire, checked. Without a request id, each request gets a fresh one. */
   record Wanted(
@@ -23,15 +25,18 @@ record Choices(
       String owner,
       String requestId,
       Timing timing,
-      long lockDelay) {
+      long lockDelay,
+      boolean mayUseSession) {
     /** The first resource by name, which stands for all in later requests. */
     String resource() {
       return resources.get(0);
     }
 
-    Request.Acquire request(Wait wait) {
+    /** The session may be null. */
+    Request.Acquire request(Wait wait, SessionProof session) {
       String id = Objects.requireNonNullElseGet(requestId, Names::freshRequestId);
-      return new Request.Acquire(resources, claim, timing.ttl(), wait, id, owner, lockDelay);
+      return new Request.Acquire(
+          resources, claim, timing.ttl(), wait, id, owner, lockDelay, session);
     }
 
     /** Whether another call, even of another process, may hold the same grant. */
@@ -41,31 +46,38 @@ record Choices(
   }
 
   Choices withTtl(Duration value) {
-    return new Choices(value, waitUpTo, owner, lockDelay, renewEvery, requestId, claim);
+    return new Choices(
+        value, waitUpTo, owner, lockDelay, renewEvery, requestId, claim, mayUseSession);
   }
 
   Choices withWait(Duration value) {
-    return new Choices(ttl, value, owner, lockDelay, renewEvery, requestId, claim);
+    return new Choices(ttl, value, owner, lockDelay, renewEvery, requestId, claim, mayUseSession);
   }
 
   Choices withOwner(String value) {
-    return new Choices(ttl, waitUpTo, value, lockDelay, renewEvery, requestId, claim);
+    return new Choices(
+        ttl, waitUpTo, value, lockDelay, renewEvery, requestId, claim, mayUseSession);
   }
 
   Choices withLockDelay(Duration value) {
-    return new Choices(ttl, waitUpTo, owner, value, renewEvery, requestId, claim);
+    return new Choices(ttl, waitUpTo, owner, value, renewEvery, requestId, claim, mayUseSession);
   }
 
   Choices withRenewEvery(Duration value) {
-    return new Choices(ttl, waitUpTo, owner, lockDelay, value, requestId, claim);
+    return new Choices(ttl, waitUpTo, owner, lockDelay, value, requestId, claim, mayUseSession);
   }
 
   Choices withRequestId(String value) {
-    return new Choices(ttl, waitUpTo, owner, lockDelay, renewEvery, value, claim);
+    return new Choices(ttl, waitUpTo, owner, lockDelay, renewEvery, value, claim, mayUseSession);
   }
 
   Choices withClaim(Claim value) {
-    return new Choices(ttl, waitUpTo, owner, lockDelay, renewEvery, requestId, value);
+    return new Choices(
+        ttl, waitUpTo, owner, lockDelay, renewEvery, requestId, value, mayUseSession);
+  }
+
+  Choices withoutSession() {
+    return new Choices(ttl, waitUpTo, owner, lockDelay, renewEvery, requestId, claim, false);
   }
 
   Wanted check(List<String> resources, String clientOwner) {
@@ -80,7 +92,8 @@ record Choices(
         owner == null ? clientOwner : Names.owner(owner),
         requestId == null ? null : Names.requestId(requestId),
         checkTiming(),
-        Nanos.of("lockDelay", lockDelay));
+        Nanos.of("lockDelay", lockDelay),
+        mayUseSession && requestId == null);
   }
 
   Timing checkTiming() {

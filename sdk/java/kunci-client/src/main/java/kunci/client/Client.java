@@ -5,6 +5,7 @@ import java.time.Duration;
 import java.util.Collection;
 import java.util.List;
 import java.util.Objects;
+import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Supplier;
 
@@ -112,7 +113,7 @@ public final class Client implements AutoCloseable {
 
   /**
    * Ends every acquire with {@link ErrorKind#CLOSED}, and waits for the cancels and releases that
-   * are under way, which take 5 s each at most.
+   * are under way, which take 5 s each at most. It ends the sessions that have no lock.
    *
    * <p>It releases no held lock, so that work under way keeps its lock. The client's threads and
    * connections end with its last lock.
@@ -132,6 +133,8 @@ public final class Client implements AutoCloseable {
     private String owner;
     private Duration patience = Duration.ofSeconds(5);
     private boolean bestEffort;
+    private Optional<Boolean> sessions = Optional.empty();
+    private boolean discover = true;
     private Path ca;
     private Path certificate;
     private Path key;
@@ -165,6 +168,28 @@ public final class Client implements AutoCloseable {
      */
     public Builder bestEffort(boolean isAllowed) {
       this.bestEffort = isAllowed;
+      return this;
+    }
+
+    /**
+     * Keeps all locks with the same TTL in one session, so that one request renews them all. They
+     * become uncertain and lost together. The default is true under {@code kunci guard}, which ends
+     * the sessions when the process has exited, and false otherwise.
+     *
+     * <p>Adopted locks, locks with a {@link LockRequest#requestId} and locks on a cluster without
+     * sessions are still renewed singly.
+     */
+    public Builder sessions(boolean isOn) {
+      this.sessions = Optional.of(isOn);
+      return this;
+    }
+
+    /**
+     * Sets whether the client also connects to the other members that the nodes name, so that it
+     * outlives the replacement of the nodes that it was given. The default is true.
+     */
+    public Builder discover(boolean isOn) {
+      this.discover = isOn;
       return this;
     }
 
@@ -248,6 +273,7 @@ public final class Client implements AutoCloseable {
                   TextFile.locate("ca", ca),
                   TextFile.locate("certificate", certificate),
                   TextFile.locate("key", key));
+      Optional<Secret> guard = Guardian.guard();
       return new Client(
           Core.start(
               new Core.Settings(
@@ -257,7 +283,10 @@ public final class Client implements AutoCloseable {
                   bestEffort,
                   tls,
                   accessToken.get(),
-                  clock)));
+                  clock,
+                  sessions.orElse(guard.isPresent()),
+                  guard.orElse(null),
+                  discover)));
     }
   }
 }

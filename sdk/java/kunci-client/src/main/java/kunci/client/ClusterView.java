@@ -18,15 +18,18 @@ final class ClusterView {
 
   /**
    * Notes a welcome. A node of another cluster than the connected ones is refused, because its
-   * locks are other locks.
+   * locks are other locks. A learned address never leads to another cluster.
+   *
+   * @return whether the client has moved to another cluster
    */
-  void welcomed(Answer.Welcome welcome) throws ProtocolException {
+  boolean welcomed(Link link, Answer.Welcome welcome) throws ProtocolException {
     String found =
         welcome
             .cluster()
             .orElseThrow(() -> new ProtocolException("the node belongs to no cluster yet"));
-    if (cluster != null && !cluster.equals(found)) {
-      if (!connected.isEmpty()) {
+    boolean isOther = cluster != null && !cluster.equals(found);
+    if (isOther) {
+      if (link.isLearned || !connected.isEmpty()) {
         throw new ProtocolException(
             "it belongs to cluster " + found + ", the others to " + cluster);
       }
@@ -34,6 +37,7 @@ final class ClusterView {
     }
     cluster = found;
     leader = welcome.leader().flatMap(Endpoint::parse).orElse(leader);
+    return isOther;
   }
 
   void up(Link link) {

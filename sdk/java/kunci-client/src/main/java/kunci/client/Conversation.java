@@ -45,6 +45,10 @@ final class Conversation implements Connection.Listener {
   private final Connection connection;
   private final Secret shown;
   private final boolean refusesAcquires;
+
+  /** The protocol version of the welcome, or zero if the node refused the hello. */
+  private final long version;
+
   private final Map<Long, Call> unanswered = new LinkedHashMap<>();
 
   /** Refusals of the access token, which wait until its file has been read. */
@@ -71,12 +75,17 @@ final class Conversation implements Connection.Listener {
         greeting instanceof Answer.Welcome welcome
             && welcome.isBestEffort()
             && !core.allowsBestEffort;
+    version = greeting instanceof Answer.Welcome welcome ? welcome.version() : 0;
     answersWithin = 2 * (heardAt - connection.wroteAt());
     watch = core.loop.timer(this::look);
   }
 
   boolean isDoubted() {
     return isDoubted;
+  }
+
+  boolean lacksSessions() {
+    return version > 0 && version < 3;
   }
 
   /** Writes as many of the link's calls as the server and the socket take. */
@@ -117,6 +126,12 @@ final class Conversation implements Connection.Listener {
       answered(line.tag().getAsLong(), line.answer());
     } else if (line.answer() instanceof Answer.Ended ended) {
       core.keeper.ended(ended);
+    } else if (line.answer() instanceof Answer.Members members) {
+      // Only a welcome proves the cluster, and the client may have left that of a retired
+      // connection.
+      if (version > 0 && phase != Phase.RETIRED) {
+        core.links.membersAre(members.addresses());
+      }
     } else if (line.answer() instanceof Answer.Refused refused) {
       // A refusal without a tag is about the whole connection.
       throw new ProtocolException(refused.words());
@@ -151,7 +166,9 @@ final class Conversation implements Connection.Listener {
       if (call == null) {
         return false;
       }
-      if (refusesAcquires && call.request() instanceof Request.Acquire) {
+      if (refusesAcquires
+          && (call.request() instanceof Request.Acquire
+              || call.request() instanceof Request.Begin)) {
         call.answered(new Answer.Withheld());
         continue;
       }

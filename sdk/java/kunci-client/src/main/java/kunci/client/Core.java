@@ -31,6 +31,7 @@ final class Core {
   final Loop loop = new Loop();
   final Links links;
   final Keeper keeper;
+  final Sessions sessions;
 
   /** The results that a close waits for. */
   private final Set<CompletableFuture<?>> underWay = ConcurrentHashMap.newKeySet();
@@ -43,6 +44,10 @@ final class Core {
   private final Runnable stopIfDone = this::stopIfDone;
   private volatile boolean isClosed;
 
+  /** When the last close began, in the loop's time. */
+  private long closedAt;
+
+  /** The guard is null without a guardian. */
   record Settings(
       List<Endpoint> endpoints,
       String owner,
@@ -50,7 +55,10 @@ final class Core {
       boolean allowsBestEffort,
       Tls tls,
       AccessToken accessToken,
-      Clock clock) {}
+      Clock clock,
+      boolean usesSessions,
+      Secret guard,
+      boolean discovers) {}
 
   private Core(Settings settings) {
     owner = settings.owner;
@@ -59,8 +67,9 @@ final class Core {
     tls = settings.tls;
     accessToken = settings.accessToken;
     clock = settings.clock;
-    links = new Links(this, settings.endpoints);
+    links = new Links(this, settings);
     keeper = new Keeper(this);
+    sessions = new Sessions(this, settings);
   }
 
   static Core start(Settings settings) {
@@ -166,6 +175,7 @@ final class Core {
     loop.offer(
         () -> {
           isClosed = true;
+          closedAt = Loop.now();
           closers.add(settled);
           List.copyOf(acquires)
               .forEach(acquire -> acquire.completeExceptionally(Errors.closed(Certainty.UNKNOWN)));
@@ -181,8 +191,18 @@ final class Core {
     }
   }
 
+  private boolean isBusy() {
+    return !underWay.isEmpty() || !acquires.isEmpty();
+  }
+
   private void stopIfDone() {
-    if (!underWay.isEmpty() || !acquires.isEmpty()) {
+    if (isBusy()) {
+      return;
+    }
+    // The ends of sessions get only the time that the releases of a close have left.
+    long left = closers.isEmpty() ? Nanos.FOREVER : closedAt + Insisting.BUDGET - Loop.now();
+    sessions.endUnused(Nanos.clamp(left, 0, Session.END_WITHIN));
+    if (isBusy()) {
       return;
     }
     if (keeper.isEmpty()) {

@@ -44,6 +44,15 @@ final class Errors {
         "the lock was granted, and no server has answered since");
   }
 
+  static KunciException keepRefused() {
+    return new KunciException(
+        ErrorKind.UNAVAILABLE,
+        Certainty.UNKNOWN,
+        Retry.ANYTIME,
+        "a server refused to extend the lock's session: check the client's access token, and try"
+            + " again");
+  }
+
   static KunciException unreachable(Certainty certainty, String why) {
     return new KunciException(
         ErrorKind.UNREACHABLE,

@@ -8,6 +8,11 @@ package kunci.client;
  * @param lost why it is lost, or null
  */
 record Facts(long deadline, long doubtAt, boolean isFailing, boolean isFinal, Loss lost) {
+  /** The facts of a lease that is lost, whatever its times were. */
+  static Facts of(Loss loss) {
+    return new Facts(0, 0, false, false, loss);
+  }
+
   /** Returns why the lease is lost at that time, or null. */
   Loss lossAt(long now) {
     if (lost != null || now < deadline) {

@@ -63,8 +63,8 @@ public final class HeldLock implements AutoCloseable {
 
   /**
    * Returns how many requests were waiting at the last renewal, so that a holder can decide to
-   * release early. It is zero before the first renewal. For a lock on several resources, it is the
-   * longest queue.
+   * release early. It is zero before the first renewal, and always in a session. For a lock on
+   * several resources, it is the longest queue.
    */
   public long queueLength() {
     return holding.queueLength;
@@ -170,6 +170,10 @@ public final class HeldLock implements AutoCloseable {
    *
    * <p>It waits for a server, for 10 s at most, when the lease has to be extended.
    *
+   * <p>Acquire such a lock {@link LockRequest#withoutSession}. A lock in a session is released at
+   * {@code atMost} too, but if this process ends first, it lasts as long as the session. So there
+   * {@code atLeast} must be within the TTL, and zero under a guardian.
+   *
    * @param atLeast the lease lasts this long without this process, as far as the policy's longest
    *     TTL and its maximum hold time allow
    * @param atMost after this time the client releases the lock, which is lost with {@link
@@ -195,7 +199,8 @@ public final class HeldLock implements AutoCloseable {
    * doesn't end this wait. A second call has the outcome of the first.
    *
    * @throws LockLostException at once, when the lock was lost before
-   * @throws KunciException when no server confirmed the release; then the lease expires
+   * @throws KunciException when no server confirmed the release; then the lease expires, or in a
+   *     session the client goes on releasing it in the background
    */
   public void release() {
     Futures.join(giveBack());

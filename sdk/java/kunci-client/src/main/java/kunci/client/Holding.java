@@ -24,6 +24,9 @@ final class Holding {
   final Timing timing;
   final boolean mayBeRepeated;
 
+  /** Null for a lease that is renewed singly. Only the loop may call its methods. */
+  final Session session;
+
   /** Completes with the loss, or empty at a release. */
   final CompletableFuture<Optional<Loss>> lost = new CompletableFuture<>();
 
@@ -41,7 +44,13 @@ final class Holding {
   private final AtomicReference<CountDownLatch> nextChange =
       new AtomicReference<>(new CountDownLatch(1));
 
-  Holding(long key, Choices.Wanted wanted, Answer.Granted grant, Clock clock, Facts first) {
+  Holding(
+      long key,
+      Choices.Wanted wanted,
+      Answer.Granted grant,
+      Session session,
+      Clock clock,
+      Facts first) {
     this.key = key;
     this.resource = wanted.resource();
     this.resources = wanted.resources();
@@ -51,6 +60,7 @@ final class Holding {
     this.token = grant.token();
     this.epoch = grant.epoch();
     this.leaseId = grant.leaseId();
+    this.session = session;
     this.clock = clock;
     this.facts = new AtomicReference<>(first);
   }
@@ -89,17 +99,28 @@ final class Holding {
     }
   }
 
-  /** Takes the renewer's facts, unless the lock has ended. */
-  void publish(Facts next) {
+  /** Takes the renewer's facts, unless the lock has ended. Returns why it had ended, or null. */
+  Loss publish(Facts next) {
     if (next.lost() != null) {
-      lose(next.lost());
-      return;
+      return end(next.lost(), Optional.of(next.lost()));
     }
-    facts.updateAndGet(known -> known.lost() == null ? next : known);
+    Loss before = facts.updateAndGet(known -> known.lost() == null ? next : known).lost();
     if (next.isFinal()) {
       finalRenewal.complete(Optional.of(Duration.ofNanos(remaining())));
     }
     signalChange();
+    return before;
+  }
+
+  /** Whether the lock was released or transferred. */
+  boolean isGivenUp() {
+    Loss loss = facts.get().lost();
+    return loss == Loss.RELEASED || loss == Loss.TRANSFERRED;
+  }
+
+  /** The resource stays closed until {@code close} after the grant. */
+  Request.Release release(long close) {
+    return new Request.Release(resource, leaseId, close, session == null ? null : session.proof());
   }
 
   void noteQueue(Renewal renewal) {

@@ -8,7 +8,7 @@ import java.util.function.Consumer;
  * runs on the loop.
  */
 final class Insisting {
-  private static final long BUDGET = 5 * Nanos.SECOND;
+  static final long BUDGET = 5 * Nanos.SECOND;
   private static final long ANSWER_WITHIN = Nanos.SECOND;
 
   private final Patience patience = new Patience(BUDGET);

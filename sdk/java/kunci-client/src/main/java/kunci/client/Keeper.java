@@ -8,7 +8,6 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.NavigableSet;
-import java.util.Objects;
 import java.util.OptionalLong;
 import java.util.TreeSet;
 import java.util.concurrent.CompletableFuture;
@@ -17,7 +16,8 @@ import java.util.function.Consumer;
 
 /**
  * Keeps all locks of a client, on the loop: it sends the renewals that the {@link Renewer} names,
- * publishes what becomes of them, and releases.
+ * publishes what becomes of them, and releases. To the renewer a {@link Session} is one lease, and
+ * its locks are unknown until they are final.
  */
 final class Keeper {
   /** Timers stand still during a suspend, so the clock is read this often while a lock is held. */
@@ -26,6 +26,11 @@ final class Keeper {
   private final Core core;
   private final Renewer renewer = new Renewer();
   private final Map<Long, Kept> kept = new HashMap<>();
+  private final Map<Long, Session> sessions = new HashMap<>();
+
+  /** The locks by their grant tokens. A repeated request gives two locks one token. */
+  private final Map<Long, List<Holding>> byToken = new HashMap<>();
+
   private final NavigableSet<Kept> bounded =
       new TreeSet<>(
           Comparator.<Kept>comparingLong(lock -> lock.holding.endsAt)
@@ -55,36 +60,51 @@ final class Keeper {
     alarm = core.loop.timer(look);
   }
 
+  long nextKey() {
+    return ++lastKey;
+  }
+
   HeldLock keep(Choices.Wanted wanted, Answer.Granted grant, Renewal.Renewed time) {
-    long key = ++lastKey;
-    Facts facts =
-        renewer.keep(
-            key, wanted.timing(), time, ThreadLocalRandom.current().nextInt(Lease.JITTER_MAX + 1));
-    HeldLock lock = new HeldLock(core, new Holding(key, wanted, grant, core.clock, facts));
+    long key = nextKey();
+    Facts facts = schedule(key, wanted.timing(), time);
+    HeldLock lock = add(new Holding(key, wanted, grant, null, core.clock, facts));
     lock.holding.noteQueue(time);
-    kept.put(key, new Kept(lock, garbage));
     publish(new Renewer.Change(key, facts));
-    wake();
     return lock;
+  }
+
+  Facts keep(Session session, Renewal.Renewed time) {
+    sessions.put(session.key, session);
+    return schedule(session.key, session.timing, time);
+  }
+
+  HeldLock keepInSession(
+      Choices.Wanted wanted, Answer.Granted grant, Session session, Facts facts) {
+    return add(new Holding(nextKey(), wanted, grant, session, core.clock, facts));
+  }
+
+  /** Gives a lock of a session its own, final time. */
+  void keepUntilLimit(Holding holding, Renewal.Renewed time) {
+    publish(new Renewer.Change(holding.key, schedule(holding.key, holding.timing, time)));
   }
 
   void release(Holding holding, long close, CompletableFuture<Void> done) {
     forget(holding);
-    Releases.release(core, new Request.Release(holding.resource, holding.leaseId, close), done);
+    Releases.release(core, holding.release(close), done);
   }
 
   /** See {@link HeldLock#keepBetween}. */
   void bound(Holding holding, long atLeast, long atMost, CompletableFuture<Void> done) {
     holding.checkNotLost();
+    if (holding.session != null) {
+      boundInSession(holding, atLeast, atMost, done);
+      return;
+    }
     Kept lock = kept.get(holding.key);
     long now = core.clock.now();
     // An earlier upper bound may have cut the lease so short that the next renewal is too late.
     boolean needsRenewal = atLeast > holding.remaining() || now + atMost > holding.endsAt;
-    bounded.remove(lock);
-    holding.endsAt = now + atMost;
-    lock.bounds = new Bounds(holding.timing, now + atLeast, holding.endsAt);
-    bounded.add(lock);
-    wake();
+    setBounds(lock, now + atLeast, now + atMost);
     if (!needsRenewal) {
       done.complete(null);
       return;
@@ -104,13 +124,15 @@ final class Keeper {
 
   /** A server reported, unasked, that a lease has ended. */
   void ended(Answer.Ended ended) {
-    kept.values().stream()
-        .map(lock -> lock.holding)
-        .filter(
-            holding ->
-                holding.token == ended.token() && holding.resources.contains(ended.resource()))
-        .toList()
-        .forEach(holding -> toldLate(holding, new Renewal.Ended(ended.how())));
+    for (Holding holding : List.copyOf(byToken.getOrDefault(ended.token(), List.of()))) {
+      if (holding.resources.contains(ended.resource())) {
+        lose(holding, ended.how());
+      }
+    }
+  }
+
+  void lose(Holding holding, Loss how) {
+    publish(new Renewer.Change(holding.key, Facts.of(how)));
   }
 
   void wake() {
@@ -126,6 +148,85 @@ final class Keeper {
     renewer.giveUp().forEach(this::publish);
   }
 
+  /** Sends one try of a renewal or a keep, and adds it to the rounds that may be answered. */
+  void tryOnce(Request request, Timing timing, List<Round> rounds, Consumer<Outcome> listener) {
+    Round round = new Round(core, request, timing.answerWithin(), listener);
+    rounds.removeIf(earlier -> !earlier.awaitsAnswer());
+    rounds.add(round);
+    round.tryNext();
+  }
+
+  /** Takes the result of a try that the renewer has named, and then those of late answers. */
+  Consumer<Renewal> resultsOfTry(long key) {
+    return new Consumer<>() {
+      private boolean isLate;
+
+      @Override
+      public void accept(Renewal renewal) {
+        if (isLate) {
+          toldLate(key, renewal);
+        } else {
+          isLate = true;
+          renewer.told(key, renewal, core.clock.now()).ifPresent(Keeper.this::publish);
+          wake();
+        }
+      }
+    };
+  }
+
+  void toldLate(long key, Renewal renewal) {
+    renewer.toldLate(key, renewal, core.clock.now()).ifPresent(this::publish);
+    wake();
+  }
+
+  private Facts schedule(long key, Timing timing, Renewal.Renewed time) {
+    wake();
+    return renewer.keep(
+        key, timing, time, ThreadLocalRandom.current().nextInt(Lease.JITTER_MAX + 1));
+  }
+
+  private HeldLock add(Holding holding) {
+    HeldLock lock = new HeldLock(core, holding);
+    kept.put(holding.key, new Kept(lock, garbage));
+    byToken.computeIfAbsent(holding.token, token -> new ArrayList<>(1)).add(holding);
+    return lock;
+  }
+
+  private void setBounds(Kept lock, long keptUntil, long endsAt) {
+    bounded.remove(lock);
+    lock.holding.endsAt = endsAt;
+    lock.bounds = new Bounds(lock.holding.timing, keptUntil, endsAt);
+    bounded.add(lock);
+    wake();
+  }
+
+  /** Only a keep extends such a lease, by the session's TTL, and a guardian may end it any time. */
+  private void boundInSession(
+      Holding holding, long atLeast, long atMost, CompletableFuture<Void> done) {
+    long now = core.clock.now();
+    long longest = core.sessions.guard == null ? holding.timing.ttl() : 0;
+    Runnable decide =
+        () -> {
+          Loss loss = holding.loss();
+          if (loss != null) {
+            done.completeExceptionally(new LockLostException(holding.resource, loss));
+          } else if (atLeast > longest) {
+            done.completeExceptionally(
+                Errors.invalid(
+                    "atLeast is %s: expected at most %s for a lock in this session; acquire it withoutSession()"
+                        .formatted(Nanos.text(atLeast), Nanos.text(longest))));
+          } else {
+            setBounds(kept.get(holding.key), now + atLeast, now + atMost);
+            done.complete(null);
+          }
+        };
+    if (atLeast > holding.remaining()) {
+      holding.session.keepNow(done, decide);
+    } else {
+      decide.run();
+    }
+  }
+
   private void look() {
     long now = core.clock.now();
     while (!bounded.isEmpty() && bounded.first().holding.endsAt <= now) {
@@ -133,7 +234,13 @@ final class Keeper {
     }
     Renewer.Due due = renewer.due(now);
     due.changed().forEach(this::publish);
-    due.renew().stream().map(kept::get).filter(Objects::nonNull).forEach(this::renew);
+    for (long key : due.renew()) {
+      if (sessions.containsKey(key)) {
+        sessions.get(key).keep();
+      } else if (kept.containsKey(key)) {
+        renew(kept.get(key));
+      }
+    }
     while (garbage.poll() instanceof Kept lock) {
       if (lock.bounds == null && lock.holding.loss() == null) {
         core.workers.warn(
@@ -155,31 +262,19 @@ final class Keeper {
   }
 
   private void renew(Kept lock) {
-    Round round =
-        new Round(
-            core,
-            renewalOf(lock),
-            lock.holding.timing.answerWithin(),
-            new Consumer<>() {
-              private boolean isLate;
-
-              @Override
-              public void accept(Outcome outcome) {
-                if (lock.bounds != null && outcome instanceof Outcome.Decided decided) {
-                  lock.bounds.learnFrom(decided.answer());
-                }
-                Renewal renewal = Renewal.of(outcome, core.links.count());
-                if (isLate) {
-                  toldLate(lock.holding, renewal);
-                } else {
-                  told(lock.holding, renewal);
-                }
-                isLate = true;
-              }
-            });
-    lock.renewals.removeIf(earlier -> !earlier.awaitsAnswer());
-    lock.renewals.add(round);
-    round.tryNext();
+    Consumer<Renewal> results = resultsOfTry(lock.holding.key);
+    tryOnce(
+        renewalOf(lock),
+        lock.holding.timing,
+        lock.renewals,
+        outcome -> {
+          if (lock.bounds != null && outcome instanceof Outcome.Decided decided) {
+            lock.bounds.learnFrom(decided.answer());
+          }
+          Renewal renewal = Renewal.of(outcome, core.links.count());
+          lock.holding.noteQueue(renewal);
+          results.accept(renewal);
+        });
   }
 
   private Request renewalOf(Kept lock) {
@@ -191,7 +286,9 @@ final class Keeper {
   }
 
   private void extended(Holding holding, Outcome.Decided decided, CompletableFuture<Void> done) {
-    toldLate(holding, Renewal.of(decided, core.links.count()));
+    Renewal renewal = Renewal.of(decided, core.links.count());
+    holding.noteQueue(renewal);
+    toldLate(holding.key, renewal);
     Loss loss = holding.loss();
     if (loss != null) {
       done.completeExceptionally(new LockLostException(holding.resource, loss));
@@ -202,19 +299,12 @@ final class Keeper {
     }
   }
 
-  private void told(Holding holding, Renewal renewal) {
-    holding.noteQueue(renewal);
-    renewer.told(holding.key, renewal, core.clock.now()).ifPresent(this::publish);
-    wake();
-  }
-
-  private void toldLate(Holding holding, Renewal renewal) {
-    holding.noteQueue(renewal);
-    renewer.toldLate(holding.key, renewal, core.clock.now()).ifPresent(this::publish);
-    wake();
-  }
-
   private void publish(Renewer.Change change) {
+    Session session = sessions.get(change.key());
+    if (session != null) {
+      session.publish(change.facts());
+      return;
+    }
     Kept lock = kept.get(change.key());
     if (lock == null) {
       return;
@@ -225,8 +315,7 @@ final class Keeper {
       holding.publish(change.facts());
     }
     Loss loss = holding.loss();
-    boolean isBeingGivenUp =
-        (loss == Loss.RELEASED || loss == Loss.TRANSFERRED) && change.facts().lost() == null;
+    boolean isBeingGivenUp = holding.isGivenUp() && change.facts().lost() == null;
     if (loss == null || isBeingGivenUp) {
       return;
     }
@@ -245,8 +334,23 @@ final class Keeper {
       renewer.forget(holding.key);
       bounded.remove(lock);
       lock.renewals.forEach(Round::cancel);
+      List<Holding> sameToken = byToken.get(holding.token);
+      sameToken.remove(holding);
+      if (sameToken.isEmpty()) {
+        byToken.remove(holding.token);
+      }
+      if (holding.session != null) {
+        holding.session.remove(holding);
+      }
       wake();
       core.stopWhenDone();
     }
+  }
+
+  /** Stops keeping a session. */
+  void forget(Session session) {
+    sessions.remove(session.key);
+    renewer.forget(session.key);
+    wake();
   }
 }

@@ -61,8 +61,7 @@ public sealed class KunciException extends RuntimeException
     return retryAfter;
   }
 
-  KunciException withUnknownOutcome() {
-    return new KunciException(
-        kind, Certainty.UNKNOWN, retry, retryAfter.toNanos(), code, getMessage());
+  KunciException with(Certainty outcome) {
+    return new KunciException(kind, outcome, retry, retryAfter.toNanos(), code, getMessage());
   }
 }

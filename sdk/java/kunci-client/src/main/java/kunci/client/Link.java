@@ -32,9 +32,19 @@ final class Link {
   }
 
   final Endpoint endpoint;
+
+  /**
+   * Whether the address comes from a list of members, so that it may be out of this client's reach.
+   */
+  final boolean isLearned;
+
   private final Core core;
   private final Set<Call> waiters = new LinkedHashSet<>();
   private final Set<Call> others = new LinkedHashSet<>();
+
+  /** These go first, because all locks of a session wait for one of them. */
+  private final Set<Call> keeps = new LinkedHashSet<>();
+
   private final Runnable flush = this::flush;
   private final Loop.Timer retry;
 
@@ -47,8 +57,9 @@ final class Link {
   private String lastFailure;
   private long notBefore;
 
-  Link(Core core, Endpoint endpoint) {
+  Link(Core core, Endpoint endpoint, boolean isLearned) {
     this.core = core;
+    this.isLearned = isLearned;
     this.endpoint = endpoint;
     retry = core.loop.timer(this::connect);
   }
@@ -58,6 +69,14 @@ final class Link {
       return conversation.isDoubted() ? Health.DOWN : Health.UP;
     }
     return opening != null ? Health.CONNECTING : Health.DOWN;
+  }
+
+  boolean isConnected() {
+    return conversation != null;
+  }
+
+  boolean lacksSessions() {
+    return conversation != null && conversation.lacksSessions();
   }
 
   /** Returns why the last connection failed, or null. */
@@ -90,6 +109,9 @@ final class Link {
   /** The next call for a connection with so many unanswered ones, or null. */
   Call next(int unanswered) {
     Set<Call> queue = others.isEmpty() && unanswered < UNANSWERED_FOR_WAITER_MAX ? waiters : others;
+    if (!keeps.isEmpty()) {
+      queue = keeps;
+    }
     if (queue.isEmpty() || unanswered >= UNANSWERED_MAX) {
       return null;
     }
@@ -104,6 +126,13 @@ final class Link {
       notBefore = Loop.now() + RETRY_AT_ONCE_EVERY;
       opening = new Opening(core, this);
       opening.begin();
+    }
+  }
+
+  /** Makes a broken connection again now, unless that was just tried. */
+  void hurry() {
+    if (conversation == null && Loop.now() >= notBefore) {
+      connect();
     }
   }
 
@@ -127,7 +156,11 @@ final class Link {
   void broke(Conversation broken, String why) {
     if (broken == conversation) {
       down(why);
+      if (isLearned) {
+        failQueued();
+      }
       flushSoon();
+      core.links.hurryLearned();
     }
   }
 
@@ -144,6 +177,9 @@ final class Link {
     conversation = null;
     lastFailure = why;
     core.links.view.down(this);
+    if (isLearned) {
+      core.links.followMembersSoon();
+    }
     if (opening == null) {
       retry.ringAfter(RETRY_EVERY);
     }
@@ -160,7 +196,7 @@ final class Link {
   private void flush() {
     if (conversation != null) {
       conversation.flush();
-    } else if (opening == null && !(waiters.isEmpty() && others.isEmpty())) {
+    } else if (opening == null && !(keeps.isEmpty() && waiters.isEmpty() && others.isEmpty())) {
       if (Loop.now() >= notBefore) {
         connect();
       } else {
@@ -170,13 +206,17 @@ final class Link {
   }
 
   private void failQueued() {
-    List<Call> queued = Stream.concat(others.stream(), waiters.stream()).toList();
+    List<Call> queued = Stream.of(keeps, others, waiters).flatMap(Set::stream).toList();
+    keeps.clear();
     others.clear();
     waiters.clear();
     queued.forEach(call -> call.failed(Certainty.NOT_APPLIED, lastFailure));
   }
 
   private Set<Call> queueOf(Call call) {
+    if (call.request().keepsSession()) {
+      return keeps;
+    }
     boolean mayWait =
         call.request() instanceof Request.Acquire acquire && !(acquire.queue() instanceof Wait.Try);
     return mayWait ? waiters : others;

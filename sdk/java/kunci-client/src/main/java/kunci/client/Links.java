@@ -1,5 +1,6 @@
 package kunci.client;
 
+import java.net.ProtocolException;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.Comparator;
@@ -10,18 +11,26 @@ import java.util.stream.Collectors;
 
 /** The connections of one client, and the choice among them. It belongs to the loop. */
 final class Links {
-  /** The most addresses that are learned from redirects. A cluster has fewer members. */
-  private static final int LEARNED_MAX = 16;
+  /** The most addresses from redirects, and the most learned ones. A cluster has fewer members. */
+  private static final int ADDED_MAX = 16;
 
   final ClusterView view = new ClusterView();
   private final Core core;
   private final List<Endpoint> given;
+  private final boolean discovers;
   private final List<Link> links = new ArrayList<>();
+  private final Runnable followMembers = this::followMembers;
+
+  /** The newest list of members. */
+  private List<Endpoint> members = List.of();
+
   private CompletableFuture<Void> connected = CompletableFuture.completedFuture(null);
   private int turn;
 
-  Links(Core core, List<Endpoint> endpoints) {
+  Links(Core core, Core.Settings settings) {
     this.core = core;
+    discovers = settings.discovers();
+    List<Endpoint> endpoints = settings.endpoints();
     // A second connection to a single server survives the end of the first.
     given = endpoints.size() == 1 ? Collections.nCopies(2, endpoints.get(0)) : endpoints;
   }
@@ -48,20 +57,55 @@ final class Links {
   }
 
   int count() {
-    return links.size();
+    int count = 0;
+    for (Link link : links) {
+      count += takesRequests(link) ? 1 : 0;
+    }
+    return count;
+  }
+
+  boolean hasNodeWithoutSessions() {
+    return links.stream().anyMatch(Link::lacksSessions);
+  }
+
+  /** Checks the cluster of a new connection. */
+  void welcomed(Link link, Answer.Welcome welcome) throws ProtocolException {
+    if (view.welcomed(link, welcome)) {
+      // No learned connection is up, or the client would have stayed. So this drops them all.
+      members = List.of();
+      followMembers();
+    }
+  }
+
+  void membersAre(List<Endpoint> addresses) {
+    if (discovers) {
+      members = addresses;
+      followMembersSoon();
+    }
+  }
+
+  void followMembersSoon() {
+    core.loop.atEndOfTurn(followMembers);
+  }
+
+  /** Reconnects to the learned addresses if no connection is up. No request does it for them. */
+  void hurryLearned() {
+    if (links.stream().noneMatch(link -> link.health() == Link.Health.UP)) {
+      links.stream().filter(link -> link.isLearned).forEach(Link::hurry);
+    }
   }
 
   /**
    * The best connection that wasn't tried: the leader's, then working ones in turn, broken ones
    * last.
    */
-  Optional<Link> pick(List<Link> tried) {
+  Optional<Link> pick(Request request, List<Link> tried) {
     start();
     List<Link> best = new ArrayList<>();
     int bestRank = Integer.MAX_VALUE;
     for (Link link : links) {
       int rank = 2 * link.health().ordinal() + (view.isLeader(link.endpoint) ? 0 : 1);
-      if (rank <= bestRank && !tried.contains(link)) {
+      if (rank <= bestRank && takesRequests(link) && !tried.contains(link)) {
         if (rank < bestRank) {
           best.clear();
         }
@@ -69,9 +113,14 @@ final class Links {
         bestRank = rank;
       }
     }
+    if (best.isEmpty() || best.get(0).health() != Link.Health.UP) {
+      hurryLearned();
+    }
+    // Two connections would carry more waiters than a session may have.
+    boolean takesFirst = request instanceof Request.Acquire acquire && acquire.session() != null;
     return best.isEmpty()
         ? Optional.empty()
-        : Optional.of(best.get(Math.floorMod(turn++, best.size())));
+        : Optional.of(best.get(takesFirst ? 0 : Math.floorMod(turn++, best.size())));
   }
 
   /** The connection to the leader that a redirect named, unless that node was tried. */
@@ -82,24 +131,48 @@ final class Links {
     return links.stream()
         .filter(link -> link.endpoint.equals(leader))
         .min(Comparator.comparing(Link::health))
-        .or(() -> Optional.of(learn(leader)));
+        .or(() -> Optional.of(addLeader(leader)));
   }
 
-  private Link learn(Endpoint leader) {
-    if (links.size() >= given.size() + LEARNED_MAX) {
-      core.loop.atEndOfTurn(links.remove(given.size())::close);
+  private static boolean takesRequests(Link link) {
+    return !link.isLearned || link.isConnected();
+  }
+
+  private Link addLeader(Endpoint leader) {
+    List<Link> earlier = links.stream().skip(given.size()).filter(link -> !link.isLearned).toList();
+    if (earlier.size() >= ADDED_MAX) {
+      drop(earlier.get(0));
     }
-    return add(leader);
+    return add(new Link(core, leader, /* isLearned= */ false));
+  }
+
+  /** Drops the learned addresses that are neither members nor connected, and adds new members. */
+  private void followMembers() {
+    links.stream()
+        .filter(link -> !takesRequests(link) && !members.contains(link.endpoint))
+        .toList()
+        .forEach(this::drop);
+    long room = ADDED_MAX - links.stream().filter(link -> link.isLearned).count();
+    members.stream()
+        .distinct()
+        .filter(member -> links.stream().noneMatch(link -> link.endpoint.equals(member)))
+        .limit(room)
+        .toList()
+        .forEach(member -> add(new Link(core, member, /* isLearned= */ true)));
+  }
+
+  private void drop(Link link) {
+    links.remove(link);
+    core.loop.atEndOfTurn(link::close);
   }
 
   private void start() {
     if (links.isEmpty()) {
-      given.forEach(this::add);
+      given.forEach(endpoint -> add(new Link(core, endpoint, /* isLearned= */ false)));
     }
   }
 
-  private Link add(Endpoint endpoint) {
-    Link link = new Link(core, endpoint);
+  private Link add(Link link) {
     links.add(link);
     link.connect();
     return link;

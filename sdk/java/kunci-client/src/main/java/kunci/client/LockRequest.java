@@ -99,6 +99,15 @@ public final class LockRequest {
   }
 
   /**
+   * Gives the lock a lease of its own, also when the client uses {@linkplain
+   * Client.Builder#sessions sessions}. No guardian ends such a lease, and {@link
+   * HeldLock#keepBetween} can extend it beyond its TTL.
+   */
+  public LockRequest withoutSession() {
+    return with(choices.withoutSession());
+  }
+
+  /**
    * Waits for the lock.
    *
    * @throws KunciException when the wait is over, no server is available, or an option is invalid

@@ -30,10 +30,10 @@ public enum Loss {
   /** Reads a server's reason. */
   static Loss read(String reason) {
     return switch (reason) {
-      case "expired" -> EXPIRED;
-      case "forced" -> FORCED;
+      case "expired", "session_expired", "session_exited" -> EXPIRED;
+      case "forced", "session_forced" -> FORCED;
       case "abandoned" -> ABANDONED;
-      case "released" -> RELEASED;
+      case "released", "session_released" -> RELEASED;
       case "transferred" -> TRANSFERRED;
       default -> UNKNOWN;
     };

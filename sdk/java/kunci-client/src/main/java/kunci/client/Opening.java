@@ -67,7 +67,7 @@ final class Opening implements Connection.Listener {
   @Override
   public void received(AnswerLine line) throws ProtocolException {
     if (line.answer() instanceof Answer.Welcome welcome) {
-      core.links.view.welcomed(welcome);
+      core.links.welcomed(link, welcome);
       handOver(welcome);
     } else if (line.answer().isUnauthenticated() && !isReadingToken) {
       isReadingToken = true;
@@ -137,6 +137,8 @@ final class Opening implements Connection.Listener {
     }
     if (isReplaced && connection.hasRoom()) {
       sayHello();
+    } else if (link.isLearned) {
+      broke("it refused the hello, so its cluster is unknown");
     } else {
       // The node refuses each request of a client that it doesn't know, and so tells callers why.
       handOver(refusal);

@@ -13,10 +13,16 @@ sealed interface Request {
   /** The line without its tag. It may have secrets in it. */
   String text();
 
+  /** Whether a deadline depends on this request, which is about a whole session. */
+  default boolean keepsSession() {
+    return this instanceof Keep || this instanceof ListLeases;
+  }
+
   default byte[] line(long tag) {
     return (text() + " #" + tag + "\n").getBytes(UTF_8);
   }
 
+  /** The session may be null. A lease in a session has the TTL of that session. */
   record Acquire(
       List<String> resources,
       Claim claim,
@@ -24,10 +30,15 @@ sealed interface Request {
       Wait queue,
       String requestId,
       String owner,
-      long lockDelay)
+      long lockDelay,
+      SessionProof session)
       implements Request {
     String resource() {
       return resources.get(0);
+    }
+
+    Release releaseOf(Answer.Granted grant) {
+      return new Release(resource(), grant.leaseId(), 0, session);
     }
 
     @Override
@@ -35,9 +46,10 @@ sealed interface Request {
       String limit = queue instanceof Wait.UpTo upTo ? seconds(upTo.nanos()) : "0";
       String wait = queue instanceof Wait.Try ? "try" : limit;
       String delay = lockDelay < Nanos.MILLI ? "" : " delay=" + seconds(lockDelay);
-      String subject = "A " + encode(resource()) + " " + seconds(ttl) + " " + wait;
+      String duration = session == null ? seconds(ttl) : "-";
+      String subject = "A " + encode(resource()) + " " + duration + " " + wait;
       String names = " req=" + encode(requestId) + " owner=" + encode(owner);
-      return subject + names + delay + claim.field() + also();
+      return subject + names + delay + claim.field() + also() + SessionProof.fields(session);
     }
 
     private String also() {
@@ -59,16 +71,18 @@ sealed interface Request {
     }
   }
 
-  /** The resource stays closed until {@code close} after the grant. */
-  record Release(String resource, Secret leaseId, long close) implements Request {
-    Release(String resource, Secret leaseId) {
-      this(resource, leaseId, 0);
+  /** The resource stays closed until {@code close} after the grant. The session may be null. */
+  record Release(String resource, Secret leaseId, long close, SessionProof session)
+      implements Request {
+    Release withoutClose() {
+      return new Release(resource, leaseId, 0, session);
     }
 
     @Override
     public String text() {
       String text = "R " + encode(resource) + " " + leaseId.reveal();
-      return close < Nanos.MILLI ? text : text + " close=" + seconds(close);
+      String closed = close < Nanos.MILLI ? "" : " close=" + seconds(close);
+      return text + closed + SessionProof.fields(session);
     }
   }
 
@@ -103,11 +117,42 @@ sealed interface Request {
     }
   }
 
-  /** The access token may be null. Version 2 brings the reports of ended leases. */
+  /** The guard may be null. */
+  record Begin(Secret secret, long ttl, String owner, Secret guard) implements Request {
+    @Override
+    public String text() {
+      String text = "B " + secret.reveal() + " " + seconds(ttl) + " owner=" + encode(owner);
+      return guard == null ? text : text + " guard=" + guard.reveal();
+    }
+  }
+
+  record Keep(SessionProof session) implements Request {
+    @Override
+    public String text() {
+      return "K " + session.arguments();
+    }
+  }
+
+  /** Asks for the grant tokens above {@code after}, which is zero for the first page. */
+  record ListLeases(SessionProof session, long after) implements Request {
+    @Override
+    public String text() {
+      return "I " + session.arguments() + (after == 0 ? "" : " after=" + after);
+    }
+  }
+
+  record End(SessionProof session) implements Request {
+    @Override
+    public String text() {
+      return "F " + session.arguments();
+    }
+  }
+
+  /** The access token may be null. Version 3 brings sessions and the addresses of the members. */
   record Hello(Secret accessToken) implements Request {
     @Override
     public String text() {
-      return accessToken == null ? "H 2" : "H 2 token=" + encode(accessToken.reveal());
+      return accessToken == null ? "H 3" : "H 3 token=" + encode(accessToken.reveal());
     }
   }
 

@@ -36,6 +36,9 @@ final class Round {
   /** A late refusal, which counts if the next try has no answer; or null. */
   private Outcome.Decided lateRefusal;
 
+  /** Why the last try failed that wasn't on a learned connection, or null. */
+  private String lastFailure;
+
   private long triedAt;
   private boolean wasCutShort;
 
@@ -51,7 +54,7 @@ final class Round {
   void tryNext() {
     triedAt = Loop.now();
     core.links
-        .pick(tried)
+        .pick(request, tried)
         .ifPresentOrElse(link -> send(link, 0), () -> end(new Outcome.NoneLeft()));
   }
 
@@ -133,6 +136,8 @@ final class Round {
       }
       if (answer instanceof Answer.Moved moved) {
         redirected(moved.leader());
+      } else if (request instanceof Request.Begin && answer.deniesSessions()) {
+        decided(answer);
       } else {
         Outcome.Passing.of(answer).ifPresentOrElse(this::refused, () -> decided(answer));
       }
@@ -146,7 +151,7 @@ final class Round {
         end(
             isLeaderGone
                 ? Outcome.Passing.noLeader("redirected, and " + why, SUCCEEDED_AFTER)
-                : new Outcome.Failed(certainty, why));
+                : failure(certainty, why));
       }
     }
 
@@ -154,13 +159,21 @@ final class Round {
     public void isLate(String why) {
       if (this == current) {
         core.links.view.isLate(link.endpoint);
-        end(new Outcome.Failed(Certainty.UNKNOWN, why));
+        end(failure(Certainty.UNKNOWN, why));
       }
     }
 
     void timedOut() {
       link.doubt(beganAt);
       isLate("no answer from " + link.endpoint + " within " + Nanos.text(answerWithin));
+    }
+
+    /** The failure of a learned address must not hide that of an address which the user knows. */
+    private Outcome failure(Certainty certainty, String why) {
+      if (!link.isLearned) {
+        lastFailure = why;
+      }
+      return new Outcome.Failed(certainty, lastFailure == null ? why : lastFailure);
     }
 
     private void redirected(String address) {
@@ -194,7 +207,9 @@ final class Round {
         core.links.view.leads(link.endpoint);
       }
       var decided = new Outcome.Decided(answer, sentAt);
-      boolean endsLease = request instanceof Request.Renew && answer.ending().isPresent();
+      boolean endsLease =
+          (request instanceof Request.Renew || request.keepsSession())
+              && answer.ending().isPresent();
       if (this == current) {
         end(decided);
       } else if (isWithheld || (answer instanceof Answer.Refused && !endsLease)) {

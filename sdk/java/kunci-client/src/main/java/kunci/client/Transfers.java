@@ -1,6 +1,7 @@
 package kunci.client;
 
 import java.time.Duration;
+import java.util.Optional;
 import java.util.OptionalLong;
 import java.util.concurrent.CompletableFuture;
 
@@ -12,7 +13,7 @@ final class Transfers {
   static void transfer(
       Core core, Holding holding, Request.Transfer request, CompletableFuture<Transferred> result) {
     core.keeper.forget(holding);
-    var release = new Request.Release(holding.resource, holding.leaseId);
+    var release = holding.release(0);
     Duration ttl = Duration.ofNanos(request.ttl().orElse(holding.timing.ttl()));
     var decision = new CompletableFuture<Answer>();
     decision.whenComplete(
@@ -73,7 +74,7 @@ final class Transfers {
   private static KunciException refusal(Answer answer, Throwable end) {
     boolean isRuledOut =
         end == null || (end instanceof LockLostException lost && lost.reason() != Loss.TRANSFERRED);
-    return isRuledOut ? Errors.of(answer) : Errors.of(answer).withUnknownOutcome();
+    return isRuledOut ? Errors.of(answer) : Errors.of(answer).with(Certainty.UNKNOWN);
   }
 
   /** Checks values from another process. They promise no remaining time. */
@@ -85,6 +86,6 @@ final class Transfers {
           "the lease id or a token is malformed: pass on all that transfer returned, unchanged");
     }
     return new Answer.Granted(
-        lease.grantToken(), lease.token(), new Secret(lease.leaseId()), 0, false);
+        lease.grantToken(), lease.token(), new Secret(lease.leaseId()), 0, false, Optional.empty());
   }
 }

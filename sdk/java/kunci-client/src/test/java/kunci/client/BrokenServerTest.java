@@ -11,6 +11,7 @@ import java.io.IOException;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
@@ -77,12 +78,15 @@ class BrokenServerTest {
             false,
             null,
             AccessToken.none(),
-            BootClock.SYSTEM);
+            BootClock.SYSTEM,
+            false,
+            null,
+            true);
     Core core = Core.start(settings);
     CompletableFuture<Integer> count =
         core.submit(
             result -> {
-              core.links.pick(List.of());
+              core.links.pick(new Request.Ping(), List.of());
               IntStream.range(2, 50)
                   .forEach(
                       host -> core.links.follow(new Endpoint("127.0.0." + host, 1), List.of()));
@@ -157,6 +161,32 @@ class BrokenServerTest {
         lock.cancel(true);
       }
       assertTrue(node.count("R r " + LEASE) > 0);
+    }
+  }
+
+  @Test
+  void inASessionARefusedReleaseIsRepeatedAndLosesOnlyARefusedClose() throws Exception {
+    var releases = new AtomicInteger();
+    FakeNode.Script script =
+        line ->
+            switch (line.charAt(0)) {
+              case 'H' -> "W H version=3 cluster=one";
+              case 'B' -> "B B session=a1 ttl_ms=3600000 age_ms=0 lost=0";
+              case 'A' -> FakeNode.usual(line) + " lost=0 end_age_ms=86400000";
+              case 'R' ->
+                  switch (releases.incrementAndGet()) {
+                    case 1 -> "E R r code=rate_limited applied=no";
+                    case 2 -> "E R r code=out_of_policy applied=no";
+                    default -> FakeNode.usual(line);
+                  };
+              default -> FakeNode.usual(line);
+            };
+    try (FakeNode node = new FakeNode(script);
+        Client client = Client.builder().sessions(true).connect(node.endpoint())) {
+      HeldLock lock = client.lock("r").ttl(Duration.ofHours(1)).acquire();
+      assertThrows(KunciException.class, () -> lock.releaseAndStayClosed(Duration.ofSeconds(9)));
+      eventually(() -> node.count("R r " + LEASE + " session=a1 secret=") > 0);
+      assertEquals(2, node.count("R r " + LEASE + " close=9 session=a1 secret="));
     }
   }
 

@@ -75,10 +75,12 @@ class WireTest {
                   waitOf(values.get("wait")),
                   values.get("request_id"),
                   values.get("owner"),
-                  time(values.get("lock_delay_ms")));
+                  time(values.get("lock_delay_ms")),
+                  null);
           case "renew" -> new Request.Renew(resource, leaseId, ttl);
           case "release" ->
-              new Request.Release(resource, leaseId, time(values.getOrDefault("close_ms", "0")));
+              new Request.Release(
+                  resource, leaseId, time(values.getOrDefault("close_ms", "0")), null);
           case "transfer" ->
               new Request.Transfer(
                   resource,

@@ -30,6 +30,9 @@ import net.javacrumbs.shedlock.core.SimpleLock;
  * during the task, a lease that is shorter than this time is extended first, as far as the policy's
  * longest TTL allows.
  *
+ * <p>Each lock has a lease of its own, also when the client uses sessions, because both times must
+ * hold after the process has ended.
+ *
  * <p>No lock outlasts the policy's maximum hold time (24 h by default). ShedLock can't stop a task,
  * so a task that is cut off from the cluster for longer than the TTL goes on without its lock; the
  * client logs that. An extension doesn't change the TTL.
@@ -73,6 +76,7 @@ public final class KunciLockProvider implements ExtensibleLockProvider {
         client
             .lock(prefix + times.getName())
             .ttl(Collections.min(List.of(ttlMax, longest)))
+            .withoutSession()
             .tryAcquire();
     Optional<SimpleLock> taken = Optional.empty();
     try {

@@ -42,7 +42,8 @@ class KunciLockProviderTest extends AbstractExtensibleLockProviderIntegrationTes
 
   KunciLockProviderTest(TestServer kunci) {
     this.kunci = kunci;
-    client = kunci.client();
+    // The provider's locks stay outside sessions, so this covers a client without them too.
+    client = kunci.client(options -> options.sessions(true));
     provider = new KunciLockProvider(client, "shedlock/", ofSeconds(10));
     kunci.freeze();
     ClockProvider.setClock(Clock.fixed(Instant.EPOCH, ZoneOffset.UTC));

@@ -22,6 +22,8 @@ import kunci.client.junit.TestServer;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
+import org.junit.jupiter.params.ParameterizedClass;
+import org.junit.jupiter.params.provider.ValueSource;
 import org.springframework.integration.leader.Context;
 import org.springframework.integration.leader.DefaultCandidate;
 import org.springframework.integration.support.leader.LockRegistryLeaderInitiator;
@@ -31,6 +33,8 @@ import org.springframework.integration.support.leader.LockRegistryLeaderInitiato
  * every wait.
  */
 @ExtendWith(KunciExtension.class)
+@ParameterizedClass(name = "sessions={0}")
+@ValueSource(booleans = {false, true})
 class KunciLockRegistryTest {
   private final ExecutorService other = Executors.newSingleThreadExecutor();
   private final TestServer kunci;
@@ -38,9 +42,9 @@ class KunciLockRegistryTest {
   private final KunciLockRegistry registry;
   private final KunciLock lock;
 
-  KunciLockRegistryTest(TestServer kunci) {
+  KunciLockRegistryTest(boolean hasSessions, TestServer kunci) {
     this.kunci = kunci;
-    client = kunci.client();
+    client = kunci.client(options -> options.sessions(hasSessions));
     registry = new KunciLockRegistry(client, "app/");
     lock = registry.obtain("r");
   }

@@ -1,0 +1,39 @@
+package kunci.client;
+
+import java.util.function.Predicate;
+
+/**
+ * Repeats a release or a cancel once a second for as long as its session is kept, because a lease
+ * in such a session never expires. It runs on the loop, and no close waits for it.
+ */
+final class Repeating {
+  private static final long EVERY = Nanos.SECOND;
+
+  private final Core core;
+  private final SessionProof session;
+  private final Predicate<Answer> settles;
+  private final Round round;
+
+  private Repeating(Core core, Request request, SessionProof session, Predicate<Answer> settles) {
+    this.core = core;
+    this.session = session;
+    this.settles = settles;
+    round = new Round(core, request, EVERY, this::tried);
+  }
+
+  /** Goes on until {@code settles} accepts an answer. It does nothing if the session is null. */
+  static void start(Core core, Request request, SessionProof session, Predicate<Answer> settles) {
+    if (core.sessions.isKept(session)) {
+      new Repeating(core, request, session, settles).round.beginAnewAfter(Round.PAUSE);
+    }
+  }
+
+  private void tried(Outcome outcome) {
+    if (!core.sessions.isKept(session)
+        || (outcome instanceof Outcome.Decided decided && settles.test(decided.answer()))) {
+      round.cancel();
+    } else {
+      round.beginAnewAfter(Math.max(0, round.triedAt() + EVERY - Loop.now()));
+    }
+  }
+}

@@ -1,0 +1,73 @@
+package kunci.client;
+
+import java.util.HashMap;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+
+/** The sessions of one client, one for each timing in use. It belongs to the loop. */
+final class Sessions {
+  /** How long no begin is sent after a cluster has said that it has no sessions. */
+  private static final long FALLBACK_LASTS = 60 * Nanos.SECOND;
+
+  /** Null without a guardian. */
+  final Secret guard;
+
+  private final Core core;
+  private final boolean isOn;
+  private final Map<Timing, Session> current = new HashMap<>();
+  private final Set<SessionProof> begun = new HashSet<>();
+  private long fallbackEndsAt = Long.MIN_VALUE;
+
+  Sessions(Core core, Core.Settings settings) {
+    this.core = core;
+    isOn = settings.usesSessions();
+    guard = settings.guard();
+  }
+
+  /** Returns the session for an acquire, perhaps not yet begun; or null if it gets none. */
+  Session of(Timing timing) {
+    if (!isOn || core.links.hasNodeWithoutSessions()) {
+      return null;
+    }
+    Session session = current.get(timing);
+    if (session != null && !session.isOver()) {
+      return session;
+    }
+    if (core.clock.now() < fallbackEndsAt) {
+      return null;
+    }
+    session = new Session(core, timing);
+    current.put(timing, session);
+    return session;
+  }
+
+  /** Whether a session is still kept, so that its leases don't expire. False for null. */
+  boolean isKept(SessionProof session) {
+    return begun.contains(session);
+  }
+
+  void began(Session session) {
+    begun.add(session.proof());
+  }
+
+  void remove(Session session) {
+    current.remove(session.timing, session);
+    begun.remove(session.proof());
+  }
+
+  /** Notes that the cluster has no sessions. */
+  void fallBack() {
+    fallbackEndsAt = core.clock.now() + FALLBACK_LASTS;
+  }
+
+  /** Ends the sessions without a lock or an acquire, and waits this long for each answer. */
+  void endUnused(long within) {
+    for (Session session : List.copyOf(current.values())) {
+      if (session.isUnused() && !session.isOver()) {
+        session.end(within);
+      }
+    }
+  }
+}
