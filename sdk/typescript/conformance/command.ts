@@ -30,6 +30,10 @@ export class Command {
     return this.#fields.has(name) ? this.number(name) : undefined;
   }
 
+  flagIf(name: string): boolean | undefined {
+    return this.#fields.has(name) ? this.text(name) === "true" : undefined;
+  }
+
   list(name: string): string[] {
     return this.#raw(name).split(",").map(decodeURIComponent);
   }

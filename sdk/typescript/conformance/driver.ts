@@ -33,6 +33,8 @@ const verbs: Record<string, (command: Command) => string | Promise<string>> = {
       key: command.textIf("cert_key"),
       accessTokenFile: command.textIf("token_file"),
       bestEffort: command.textIf("best_effort") === "true",
+      sessions: command.flagIf("sessions"),
+      discover: command.flagIf("discover"),
       clock,
       renewOn,
     });

@@ -12,7 +12,8 @@ export async function soak(command: Command): Promise<string> {
 }
 
 async function repeat(command: Command, index: number, endsAt: number): Promise<void> {
-  const options = { endpoints: command.list("endpoints"), owner: `${command.text("owner")}-${index}` };
+  const owner = `${command.text("owner")}-${index}`;
+  const options = { endpoints: command.list("endpoints"), owner, sessions: command.flagIf("sessions") };
   const randomInt = seeded(`${command.text("seed")} ${index}`);
   let client: Client | undefined;
   while (performance.now() < endsAt) {

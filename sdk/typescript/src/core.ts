@@ -93,7 +93,7 @@ export class Core {
   async #finish(): Promise<void> {
     // This is read first, because the wait doesn't include the release of a lock that ends during it.
     const isLast = this.#heldCount === 0;
-    await this.engine.settled();
+    await this.engine.finish();
     if (isLast) await this.engine.stop();
   }
 }

@@ -1,6 +1,6 @@
 // The library's errors. Each says whether the request took effect, and whether to try again.
 
-import type { Ending, Loss } from "./lease/state.js";
+import type { Loss } from "./lease/state.js";
 
 /**
  * What went wrong.
@@ -128,7 +128,7 @@ export function timedOut(): KunciError {
   return new KunciError(message, { kind: "timed_out", certainty: "not_applied", retry: "anytime" });
 }
 
-export function leaseEnded(how: Ending): KunciError {
+export function leaseEnded(how: Loss): KunciError {
   const message = `the lease ended before it could be handed out: ${LOSS_IN_WORDS[how]}`;
   return new KunciError(message, { kind: "lease_ended", certainty: "not_applied", retry: "anytime" });
 }

@@ -58,7 +58,10 @@ export class HeldLock implements AsyncDisposable {
     return this.#holding.names.token;
   }
 
-  /** How many requests waited at the last renewal, in the longest of the lock's queues; 0 before the first. */
+  /**
+   * How many requests waited at the last renewal, in the longest of the lock's queues. It is 0 before the first
+   * renewal, and always in a session.
+   */
   get queueLength(): number {
     return this.#holding.queueLength;
   }
@@ -136,7 +139,8 @@ export class HeldLock implements AsyncDisposable {
    * @throws {@link LockLostError} when the lock had been lost or transferred before.
    * @throws {@link KunciError} of the kind `invalid` when `closeMs` is malformed, and the lock stays held; or when the
    * time exceeds the policy's limit, and the lock was released without it.
-   * @throws {@link KunciError} when no server confirmed the release. The lease expires then.
+   * @throws {@link KunciError} when no server confirmed the release. The lease expires then; in a session, the client
+   * repeats the release in the background.
    */
   async release(options?: ReleaseOptions): Promise<void> {
     const closeMs = options === undefined ? 0 : closeMsOf(options);

@@ -132,7 +132,8 @@ export class Holding {
     } catch (error) {
       if (!isFirst) return undefined;
       if (error instanceof LockLostError) return error;
-      warn(`the lock on ${this.names.resource} wasn't released, and has to expire: ${messageOf(error)}`);
+      const next = this.names.session ? "the client goes on trying" : "has to expire";
+      warn(`the lock on ${this.names.resource} wasn't released, and ${next}: ${messageOf(error)}`);
     }
     return undefined;
   }

@@ -6,6 +6,7 @@ import { join, resolve } from "node:path";
 import { CLOCK_STEP_MS } from "./clock.js";
 import type { LockSpec, Settings } from "./engine/engine.js";
 import { invalid } from "./errors.js";
+import { guardOfAncestor } from "./guardian.js";
 import { timingOf } from "./lease/timing.js";
 import { parseEndpoints } from "./links/endpoints.js";
 import type { TlsFiles } from "./links/tls.js";
@@ -39,6 +40,17 @@ export interface ClientOptions {
    * environment variable `KUNCI_BEST_EFFORT` (`1`, `true`, `0` or `false`), and without it `false`.
    */
   readonly bestEffort?: boolean | undefined;
+  /**
+   * Whether locks with the same TTL share a session, which one request renews. A lock with a
+   * {@link TryOptions.requestId}, an adopted lock and the locks of an older cluster are still renewed singly. The
+   * default is `true` in a program that runs under `kunci guard`, and otherwise `false`.
+   */
+  readonly sessions?: boolean | undefined;
+  /**
+   * Whether to connect to the cluster's other members too, as its nodes name them. The client then keeps working when
+   * the nodes of {@link endpoints} are replaced. The default is `true`.
+   */
+  readonly discover?: boolean | undefined;
   /** The path of a PEM file with the CA certificates that signed the nodes' certificates. It turns TLS 1.3 on. */
   readonly ca?: string | undefined;
   /** The path of this client's certificate, in PEM. It needs {@link ca} and {@link key}. */
@@ -155,6 +167,8 @@ const CLIENT_NAMES: Names<ClientOptions & Abortable> = {
   patienceMs: true,
   throughOutagesMs: true,
   bestEffort: true,
+  sessions: true,
+  discover: true,
   ca: true,
   certificate: true,
   key: true,
@@ -190,6 +204,7 @@ export function settingsOf(options: ClientOptions): Settings {
     throw invalid("both accessToken and accessTokenFile are set: use one of them");
   }
   if (renewOn !== "loop" && renewOn !== "worker") throw invalid(`renewOn is ${renewOn}: expected loop or worker`);
+  const guard = guardOfAncestor(process.env.KUNCI_GUARD);
   return {
     addresses: parseEndpoints(
       options.endpoints ?? (process.env.KUNCI_ENDPOINTS || ENDPOINTS_DEFAULT),
@@ -199,6 +214,9 @@ export function settingsOf(options: ClientOptions): Settings {
     patienceMs: checkMs("patienceMs", options.patienceMs ?? PATIENCE_MS_DEFAULT),
     outageMs: checkMs("throughOutagesMs", options.throughOutagesMs ?? 0),
     allowsBestEffort: bestEffortOf(options),
+    usesSessions: checkFlag("sessions", options.sessions) ?? guard !== undefined,
+    guard,
+    discovers: checkFlag("discover", options.discover) ?? true,
     tls: tlsFilesOf(options),
     accessToken,
     accessTokenFile: accessTokenFile === undefined ? undefined : pathOf("accessTokenFile", accessTokenFile),
@@ -281,8 +299,14 @@ function checkObject<Options extends object>(
   }
 }
 
-function modeOf({ shared = false, permits }: ModeOptions): Mode | undefined {
-  if (typeof shared !== "boolean") throw invalid(`shared is of type ${typeof shared}: expected true or false`);
+/** A string such as "false" would otherwise turn an option on. */
+function checkFlag(option: string, value: boolean | undefined): boolean | undefined {
+  if (value === undefined || typeof value === "boolean") return value;
+  throw invalid(`${option} is of type ${typeof value}: expected true or false`);
+}
+
+function modeOf({ shared, permits }: ModeOptions): Mode | undefined {
+  checkFlag("shared", shared);
   if (permits === undefined) return shared ? "shared" : undefined;
   if (shared) throw invalid("both shared and permits are set: use one of them");
   const { count, of } = { ...permits };
@@ -291,9 +315,8 @@ function modeOf({ shared = false, permits }: ModeOptions): Mode | undefined {
 }
 
 function bestEffortOf({ bestEffort }: ClientOptions): boolean {
-  if (typeof bestEffort === "boolean") return bestEffort;
-  // A string such as "false" would otherwise turn it on.
-  if (bestEffort !== undefined) throw invalid(`bestEffort is of type ${typeof bestEffort}: expected true or false`);
+  const chosen = checkFlag("bestEffort", bestEffort);
+  if (chosen !== undefined) return chosen;
   const word = process.env.KUNCI_BEST_EFFORT?.trim().toLowerCase() || "0";
   if (word === "1" || word === "true") return true;
   if (word === "0" || word === "false") return false;

@@ -102,7 +102,7 @@ function underPressure(peer: "reads" | "never reads") {
     write: (_bytes, _encoding, done) => peer === "reads" && done(),
     highWaterMark: peer === "reads" ? 2 ** 30 : 2 ** 14,
   });
-  const events = { opened() {}, drained() {}, silent() {}, leaseEnded() {}, closed() {} };
+  const events = { opened() {}, drained() {}, silent() {}, leaseEnded() {}, members() {}, closed() {} };
   const token = new AccessToken({ accessToken: undefined, accessTokenFile: undefined });
   const connection = new Connection(socket as Socket, token, events);
   socket.emit("data", Buffer.from("W H version=2 at=1.0 #0\n"));

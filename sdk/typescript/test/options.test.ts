@@ -25,6 +25,8 @@ test("options of a client that can't work are refused with the reason, and witho
     ...["a", "a:0", "a:65536", "::1:7400", "[a]:1"].map((endpoints): [unknown, RegExp] => [{ endpoints }, /host:port/]),
     [{ patienceMs: NaN }, /patienceMs is NaN/],
     [{ bestEffort: "false" }, /expected true or false/],
+    [{ sessions: "false" }, /sessions is of type string: expected true or false/],
+    [{ discover: 0 }, /discover is of type number: expected true or false/],
     [{ renewOn: "thread" }, /expected loop or worker/],
     [{ certificate: "a", key: "b" }, /certificate needs TLS/],
     [{ ca: "a", key: "b" }, /set both/],

@@ -3,18 +3,16 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { fakeNode, GRANT, type Heard } from "./support/fake-node.js";
-import { ENGINES, runNode } from "./support/helpers.js";
-
-async function run(source: string, node: { endpoint?: string }): Promise<string> {
-  const program = `import { Client } from "kunci-client"; ${source}`;
-  return (await runNode(["--expose-gc", "--input-type=module", "--eval", program], node)).stdout.trim();
-}
+import { ENGINES, runProgram } from "./support/helpers.js";
 
 for (const renewOn of ENGINES) {
   const connect = `const client = await Client.connect({ renewOn: "${renewOn}" });`;
 
   test(`a finished program ends, with an open client and a held lock (${renewOn})`, async (t) => {
-    assert.equal(await run(`${connect} console.log((await client.acquire("r")).state);`, await fakeNode(t)), "held");
+    assert.equal(
+      await runProgram(`${connect} console.log((await client.acquire("r")).state);`, await fakeNode(t)),
+      "held",
+    );
   });
 
   test(`a program lives while it waits for a loss, and until its request is taken back (${renewOn})`, async (t) => {
@@ -33,7 +31,7 @@ for (const renewOn of ENGINES) {
       clock.leap(10_001);
       console.log(await lock.lost());
       await client.acquire("busy", { signal: AbortSignal.timeout(50) }).catch(() => {});`;
-    assert.equal(await run(source, node), "forced");
+    assert.equal(await runProgram(source, node), "forced");
     assert.match(node.heard("R")[0]?.line ?? "", /^R busy /);
   });
 }
@@ -53,7 +51,7 @@ test("a closed client leaves no timer and no socket", async (t) => {
     await client.close();
     for (let turn = 0; turn < 3; turn++) await new Promise(setImmediate);
     console.log(String([before, left()]));`;
-  assert.equal(await run(source, node), "true,true,false,false");
+  assert.equal(await runProgram(source, node), "true,true,false,false");
 });
 
 test("a forgotten lock is reported, and stays held", async (t) => {
@@ -64,7 +62,7 @@ test("a forgotten lock is reported, and stays held", async (t) => {
     await client.acquire("forgotten").then(() => {});
     const collecting = setInterval(gc, 50);
     process.on("warning", ({ message }) => [console.log(message), clearInterval(collecting)]);`;
-  assert.match(await run(source, node), /^the lock on forgotten was dropped without a release.*$/);
+  assert.match(await runProgram(source, node), /^the lock on forgotten was dropped without a release.*$/);
   assert.ok(node.heard("R").every(({ line }) => line.startsWith("R released")));
 });
 
@@ -78,5 +76,5 @@ test("a listener that throws stops no renewal", async () => {
     await server.lose(one);
     for (let step = 0; step < 3; step++) await server.advance(110_000);
     console.log(other.state);`;
-  assert.equal(await run(source, {}), "thrown\nheld");
+  assert.equal(await runProgram(source, {}), "thrown\nheld");
 });

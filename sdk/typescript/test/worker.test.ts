@@ -6,11 +6,7 @@ import { once } from "node:events";
 import { test } from "node:test";
 import { TestServer } from "../src/testing.js";
 import { fakeNode } from "./support/fake-node.js";
-import { KUNCI, until, warningsOf } from "./support/helpers.js";
-
-function blockTheLoop(ms: number): void {
-  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
-}
+import { blockTheLoop, KUNCI, until, warningsOf } from "./support/helpers.js";
 
 test("a loop that is blocked past the TTL keeps its lock with a worker, and knows of its loss without", async (t) => {
   const server = await TestServer.forTest(t);

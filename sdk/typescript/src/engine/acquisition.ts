@@ -3,36 +3,37 @@
 import type { Cancellation } from "../cancellation.js";
 import { bestEffort, KunciError, leaseEnded, timedOut, wrongAnswer } from "../errors.js";
 import { deadlineOf, type Term } from "../lease/lease.js";
+import { lossAt } from "../lease/state.js";
 import type { Links } from "../links/links.js";
-import { type Decided, Round } from "../links/round.js";
+import { Round } from "../links/round.js";
 import { steadyNow } from "../timers.js";
-import type { GrantNames } from "../wire/answer.js";
-import { BEST_EFFORT, errorOf, PAUSE_MS } from "../wire/refusal.js";
-import { checkLength, type Wait } from "../wire/request.js";
-import type { KeptLease, LockSpec, Settings } from "./engine.js";
-import { type Keeper, renewalOf } from "./keeper.js";
+import type { Grant, GrantNames } from "../wire/answer.js";
+import { BEST_EFFORT, errorOf, PAUSE_MS, sessionEndingOf } from "../wire/refusal.js";
+import { type AcquireRequest, checkLength, hasRoomForSession, type Wait } from "../wire/request.js";
+import { answerWithinMs, decide } from "./decide.js";
+import type { KeptLease, LeaseNames, LockSpec, Settings } from "./engine.js";
+import { renewalOf } from "./keeper.js";
+import type { Leases } from "./leases.js";
 import { Patience } from "./patience.js";
 import { randomRequestId } from "./request-id.js";
-
-/** How long the answer to a try may take. A server refuses one that it couldn't propose within 2 s. */
-const ANSWER_WITHIN_MS = 2_000;
-/** How long the answer may take after the wait. */
-const WAITED_ANSWER_WITHIN_MS = 5_000;
-/** A try that took this long has reached a server. */
-const WAITED_LONG_MS = 1_000;
+import type { Session } from "./session.js";
+import type { Sessions } from "./sessions.js";
 
 export interface AcquireContext {
   readonly settings: Settings;
   readonly links: Links;
-  readonly keeper: Keeper;
+  readonly leases: Leases;
+  readonly sessions: Sessions;
+  release(names: LeaseNames): Promise<void>;
   /** Cancels a request in the background, and releases its grant unless the caller chose the id. */
-  takeBack(spec: LockSpec, requestId: string): void;
+  takeBack(spec: LockSpec, request: AcquireRequest): void;
 }
 
 export class Acquisition {
   readonly #context: AcquireContext;
   readonly #spec: LockSpec;
   readonly #cancellation: Cancellation;
+  #hasLostSession = false;
 
   constructor(context: AcquireContext, spec: LockSpec, cancellation: Cancellation) {
     this.#context = context;
@@ -44,10 +45,10 @@ export class Acquisition {
   async run(): Promise<KeptLease> {
     const { clock } = this.#context.links;
     const beganAt = clock.now();
-    for (let askedAt = beganAt; ; askedAt = clock.now()) {
-      const result = await this.#ask(restOf(this.#spec.wait, askedAt - beganAt));
+    for (let askedAt = beganAt, requests = 1; ; askedAt = clock.now(), requests++) {
+      const result = await this.#askAnew(restOf(this.#spec.wait, askedAt - beganAt));
       if (!(result instanceof KunciError)) return result;
-      if (!this.#mayBeginAnew(result)) throw result;
+      if (!this.#mayBeginAnew(result, requests)) throw result;
       if (clock.now() - askedAt < PAUSE_MS) await this.#cancellation.sleep(PAUSE_MS);
     }
   }
@@ -56,84 +57,87 @@ export class Acquisition {
   async adopt(grant: GrantNames, renewed: Term): Promise<KeptLease> {
     const term = this.#isExact(renewed) ? renewed : await this.#renewAtOnce(grant);
     if (term instanceof KunciError) throw term;
-    return this.#context.keeper.keep(this.#spec, grant, term);
+    return this.#context.leases.keep(this.#spec, grant, term);
   }
 
   /** Returns whether a refusal ends only its request id, and not the wait as a whole. */
-  #mayBeginAnew({ kind }: KunciError): boolean {
+  #mayBeginAnew({ kind }: KunciError, requests: number): boolean {
     const { wait, requestId } = this.#spec;
-    if (wait === "try" || requestId !== undefined) return false;
+    if (requestId !== undefined) return false;
+    if (wait === "try") return kind === "lease_ended" && this.#hasLostSession && requests === 1;
     // The lease was granted while no connection was up, or the policy's longest wait is over.
     return kind === "lease_ended" || (kind === "timed_out" && wait === Infinity);
   }
 
-  /** Asks under one request id. Returns the lease or the server's refusal, and throws if there is neither. */
-  async #ask(wait: Wait): Promise<KeptLease | KunciError> {
-    const { links, keeper, settings } = this.#context;
+  /** Asks under a new request id. Returns the lease or the server's refusal, and throws if there is neither. */
+  #askAnew(wait: Wait): Promise<KeptLease | KunciError> {
     const { resource, owner, timing, lockDelayMs, mode, also, requestId = randomRequestId() } = this.#spec;
-    const request = {
-      op: "A",
-      resource,
-      owner,
-      requestId,
-      ttlMs: timing.ttlMs,
-      wait,
-      lockDelayMs,
-      mode,
-      also,
-    } as const;
+    const { ttlMs } = timing;
+    const request = { op: "A", resource, owner, requestId, ttlMs, wait, lockDelayMs, mode, also } as const;
     if (also) checkLength(request);
-    const round = new Round(links, request, wait === "try" ? ANSWER_WITHIN_MS : wait + WAITED_ANSWER_WITHIN_MS);
+    // Another process may repeat an id that the program chose, and couldn't keep this client's session.
+    const wantsSession = this.#context.settings.usesSessions && this.#spec.requestId === undefined;
+    return wantsSession && (!also || hasRoomForSession(request)) ? this.#askInSession(request) : this.#ask(request);
+  }
+
+  async #askInSession(request: AcquireRequest): Promise<KeptLease | KunciError> {
+    const { sessions, links } = this.#context;
+    const askedAt = links.clock.now();
+    const session = await sessions.get(this.#spec.timing, this.#cancellation);
+    // The begin counts towards the wait, but even the shortest wait gets a free resource.
+    const waitedMs = Math.floor(links.clock.now() - askedAt);
+    const wait = request.wait === "try" ? "try" : Math.max(request.wait - waitedMs, 1);
+    if (!session) return this.#ask({ ...request, wait });
+    if (session instanceof KunciError) {
+      this.#hasLostSession = session.kind === "lease_ended";
+      return session;
+    }
+    const result = await session.during(() => this.#ask({ ...request, wait, session: session.proof }, session));
+    this.#hasLostSession = session.loss !== undefined;
+    return result;
+  }
+
+  async #ask(request: AcquireRequest, session?: Session): Promise<KeptLease | KunciError> {
+    const { links, settings } = this.#context;
+    const { wait } = request;
+    const round = new Round(links, request, answerWithinMs(wait));
     const patience = new Patience(settings.patienceMs);
-    let lease: KeptLease | undefined;
+    let isKeptOrReleased = false;
     try {
-      const { outcome, sentAt } = await this.#decide(round, patience, wait);
+      const { outcome, sentAt } = await decide({ round, patience, wait, cancellation: this.#cancellation }, settings);
       if (outcome === BEST_EFFORT) return bestEffort(patience.certainty);
       if (outcome.type !== "refused" || outcome.certainty === "unknown") patience.certainty = "unknown";
-      if (outcome.type === "refused") return errorOf(outcome);
+      if (outcome.type === "refused") {
+        const how = sessionEndingOf(outcome);
+        if (how) session?.lose(how);
+        return errorOf(outcome);
+      }
       if (outcome.type !== "granted") throw wrongAnswer();
-      const granted = { sentAt, remainingMs: outcome.remainingMs, isFinal: false };
-      const term = this.#isExact(granted) ? granted : await this.#renewAtOnce(outcome);
-      if (term instanceof KunciError) return term;
-      lease = keeper.keep(this.#spec, outcome, term);
+      const lease = session ? this.#join(outcome, session) : await this.#keep(outcome, sentAt);
+      isKeptOrReleased = session !== undefined || !(lease instanceof KunciError);
       return lease;
     } finally {
       round.end();
       // Even after a refusal, an earlier try without an answer may still reach a server.
-      if (!lease && patience.certainty === "unknown") this.#context.takeBack(this.#spec, requestId);
+      if (!isKeptOrReleased && patience.certainty === "unknown") this.#context.takeBack(this.#spec, request);
     }
   }
 
-  /** Repeats the request until a server has decided it. */
-  async #decide(round: Round, patience: Patience, wait: Wait): Promise<Decided> {
-    const { patienceMs, outageMs } = this.#context.settings;
-    // A single slow try may have been a wait in the queue, but all tries together have a limit.
-    const giveUpAt = steadyNow() + (wait === "try" ? 0 : wait) + patienceMs + outageMs;
-    // All connections can break at one moment although the servers are there, so each is made once more.
-    let mayBeCut = true;
-    for (;;) {
-      const triedAt = steadyNow();
-      const attempt = await round.attempt(this.#cancellation).catch((reason: unknown) => {
-        // The caller has gone during a try.
-        patience.certainty = "unknown";
-        throw reason;
-      });
-      if (attempt.type === "decided") return attempt;
-      const now = steadyNow();
-      const mayHaveArrived = attempt.type === "passing" || (attempt.type === "failed" && attempt.mayBeSent);
-      if (mayHaveArrived && now - triedAt >= WAITED_LONG_MS) {
-        patience.waited();
-        mayBeCut = true;
-      }
-      if (attempt.type !== "none_left") patience.note(attempt);
-      if (attempt.type === "failed") continue;
-      if (now >= giveUpAt) throw patience.error();
-      if (attempt.type === "passing") mayBeCut = true;
-      else if (mayBeCut && patience.certainty === "unknown") mayBeCut = false;
-      else patience.outlast(outageMs, now);
-      round.beginAnew();
-      await this.#cancellation.sleep(attempt.type === "passing" ? patience.pauseAfter(attempt, now) : PAUSE_MS);
-    }
+  async #keep(grant: Grant, sentAt: number): Promise<KeptLease | KunciError> {
+    const granted = { sentAt, remainingMs: grant.remainingMs, isFinal: false };
+    const term = this.#isExact(granted) ? granted : await this.#renewAtOnce(grant);
+    return term instanceof KunciError ? term : this.#context.leases.keep(this.#spec, grant, term);
+  }
+
+  /** Gives the lease the deadline of its session, or releases it if that has passed. */
+  #join(grant: Grant, session: Session): KeptLease | KunciError {
+    const { leases, links } = this.#context;
+    if (!grant.inSession) throw wrongAnswer();
+    const lease = leases.join(this.#spec, { ...grant, ...grant.inSession }, session);
+    const loss = lossAt(lease.facts, links.clock.now());
+    if (!loss) return lease;
+    void this.#context.release(lease.names);
+    return leaseEnded(loss);
   }
 
   /** After a wait the client doesn't know when the lease began, and a repeated grant may have little left. */

@@ -8,13 +8,16 @@ import type { LinkSettings } from "../links/links.js";
 import type { Status } from "../status.js";
 import type { Transferred } from "../transferred.js";
 import type { GrantNames } from "../wire/answer.js";
-import type { Mode, Recipient, Wait } from "../wire/request.js";
+import type { Mode, Recipient, SessionProof, Wait } from "../wire/request.js";
 
 /** The checked options of a client. */
 export interface Settings extends LinkSettings {
   readonly owner: string;
   readonly patienceMs: number;
   readonly outageMs: number;
+  readonly usesSessions: boolean;
+  /** The secret with which this process's guardian ends its sessions. */
+  readonly guard: string | undefined;
 }
 
 /** The checked options of an acquire. */
@@ -38,16 +41,26 @@ export interface LeaseNames extends GrantNames {
   readonly also: LockSpec["also"];
   readonly owner: string;
   readonly ttlMs: number;
+  readonly session: SessionProof | undefined;
 }
 
 export function resourcesOf({ resource, also = [] }: LeaseNames): string[] {
   return [resource, ...also];
 }
 
+/** The facts of a session, which are those of its leases too. */
+export interface SessionFacts {
+  readonly facts: LeaseFacts;
+  /** The engine calls this after each change of the facts. */
+  onChange?: () => void;
+}
+
 /** A lease that the engine renews. */
 export interface KeptLease {
   readonly names: LeaseNames;
   readonly facts: LeaseFacts;
+  /** The session whose facts the lease has now. Once it is final or lost, it has its own. */
+  readonly follows?: SessionFacts | undefined;
   /** How many waited at the last renewal. */
   readonly queueLength: number;
   /** The engine calls this when the state may have changed. It must not call back into the engine. */
@@ -66,10 +79,10 @@ export interface Engine {
   release(names: LeaseNames, closeMs?: number): Promise<void>;
   /** Stops renewing a lease, and transfers it within 5 s. After a refusal it releases the lease. */
   transfer(names: LeaseNames, to: Recipient): Promise<Transferred>;
-  /** Stops renewing a lease. */
+  /** Stops renewing a lease. For a lease in a session, this means that the program has seen its deadline pass. */
   forget(key: number): void;
-  /** Waits for the releases and cancellations that are under way. */
-  settled(): Promise<void>;
+  /** Waits for the releases and cancellations that are under way, and then ends the sessions that hold no lock. */
+  finish(): Promise<void>;
   /** Reads the clock at once, because a test has moved it. */
   wake(): Promise<void>;
   /** Waits for the results of the renewals that are under way. */

@@ -1,75 +1,79 @@
-// Gives the renewer a clock and a network: one timer and the renewals for all leases of a client.
+// Gives the renewer a clock and a network: one timer and the renewals for all leases and sessions of a client.
 
 import { clearTimeout } from "node:timers";
 import type { Renewal, Term } from "../lease/lease.js";
 import { Renewer } from "../lease/renewer.js";
-import type { LeaseFacts } from "../lease/state.js";
+import type { LeaseFacts, Loss } from "../lease/state.js";
 import type { Timing } from "../lease/timing.js";
 import type { Links } from "../links/links.js";
-import { type Attempt, Round } from "../links/round.js";
+import { type Attempt, type Decided, Round } from "../links/round.js";
 import { Tasks } from "../tasks.js";
 import { startTimer } from "../timers.js";
-import type { GrantNames, LeaseEnded } from "../wire/answer.js";
 import { endingOf } from "../wire/refusal.js";
-import { type KeptLease, type LockSpec, resourcesOf } from "./engine.js";
+import type { LeaderRequest } from "../wire/request.js";
 
 /** Timers stand still during a suspend, so the clock is read this often while a lock is held. */
 const TICK_MS = 250;
 
-interface Kept extends KeptLease {
-  facts: LeaseFacts;
-  queueLength: number;
+/** What one request renews: a lease or a session. */
+export interface Renewable {
+  /** From {@link Keeper.newKey}. */
+  readonly key: number;
   readonly timing: Timing;
-  /** All renewals of the lease, from the first one on. */
-  round?: Round;
+  readonly renewal: LeaderRequest;
+  /** The keeper calls this before each renewal, and sends none after `true`. */
+  endIfIdle?(): boolean;
+  /** Returns what a try to renew means. */
+  read(attempt: Attempt): Renewal | Promise<Renewal>;
+  /** The keeper calls this when the facts have changed. */
+  note(facts: LeaseFacts): void;
 }
 
 export class Keeper {
   readonly renewals = new Tasks();
-  readonly #links: Links;
+  readonly links: Links;
   readonly #renewer = new Renewer();
-  readonly #kept = new Map<number, Kept>();
+  readonly #kept = new Map<number, Renewable>();
+  /** Each round has all renewals of its key, from the first one on. */
+  readonly #rounds = new Map<number, Round>();
   #lastKey = 0;
   #timer: NodeJS.Timeout | undefined;
   #ringsAt = Infinity;
 
   constructor(links: Links) {
-    this.#links = links;
+    this.links = links;
   }
 
-  keep({ resource, also, owner, timing }: LockSpec, { leaseId, token, epoch }: GrantNames, term: Term): KeptLease {
-    const key = ++this.#lastKey;
-    const { sentAt, remainingMs, isFinal, queueLength = 0 } = term;
+  newKey(): number {
+    return ++this.#lastKey;
+  }
+
+  /** Returns the first facts. */
+  keep(kept: Renewable, { sentAt, remainingMs, isFinal }: Term): LeaseFacts {
+    const { key, timing } = kept;
     const facts = this.#renewer.keep(key, { sentAt, remainingMs, isFinal, timing, jitter: Math.random() * 1_000 });
-    const names = { key, resource, also, owner, leaseId, token, epoch, ttlMs: timing.ttlMs };
-    const kept = { names, facts, queueLength, timing };
     this.#kept.set(key, kept);
     this.#setTimer();
-    return kept;
+    return facts;
   }
 
-  /** No renewal of the lease is sent after this. */
+  /** No renewal is sent for the key after this. */
   forget(key: number): void {
     this.#renewer.forget(key);
-    this.#kept.get(key)?.round?.end();
+    this.#rounds.get(key)?.end();
+    this.#rounds.delete(key);
     this.#kept.delete(key);
   }
 
-  /** Notes the leases that servers have reported as ended. */
-  ended(reports: readonly LeaseEnded[]): void {
-    const byToken = new Map(reports.map((report) => [report.token, report]));
-    for (const [key, { names }] of this.#kept) {
-      const report = byToken.get(names.token);
-      if (!report || !resourcesOf(names).includes(report.resource)) continue;
-      this.#publish(key, this.#renewer.ended(key, report.how));
-    }
+  lose(key: number, how: Loss): void {
+    this.#publish(key, this.#renewer.ended(key, how));
   }
 
   /** Sends the renewals that are due, and publishes what time has changed. */
   look(): void {
     clearTimeout(this.#timer);
     this.#ringsAt = Infinity;
-    const { renew, changed } = this.#renewer.due(this.#links.clock.now());
+    const { renew, changed } = this.#renewer.due(this.links.clock.now());
     for (const key of renew) void this.renewals.add(this.#renew(key));
     for (const [key, facts] of changed) this.#publish(key, facts);
     this.#setTimer();
@@ -82,37 +86,30 @@ export class Keeper {
 
   async #renew(key: number): Promise<void> {
     const kept = this.#kept.get(key);
-    if (!kept) return;
-    kept.round ??= this.#roundOf(kept);
-    kept.round.beginAnew();
-    const renewal = renewalOf(await kept.round.attempt(), this.#links.count);
-    this.#noteQueue(key, renewal);
-    this.#publish(key, this.#renewer.told(key, renewal, this.#links.clock.now()));
+    if (!kept || kept.endIfIdle?.()) return;
+    const round = this.#rounds.get(key) ?? this.#newRound(kept);
+    round.beginAnew();
+    const renewal = await kept.read(await round.attempt());
+    this.#publish(key, this.#renewer.told(key, renewal, this.links.clock.now()));
   }
 
-  #roundOf({ names: { key, resource, leaseId }, timing }: Kept): Round {
-    const round = new Round(this.#links, { op: "N", resource, leaseId }, timing.answerWithinMs);
-    round.onLate = (decided) => {
-      const renewal = renewalOf(decided, this.#links.count);
-      this.#noteQueue(key, renewal);
-      this.#publish(key, this.#renewer.toldLate(key, renewal, this.#links.clock.now()));
-    };
+  #newRound(kept: Renewable): Round {
+    const round = new Round(this.links, kept.renewal, kept.timing.answerWithinMs);
+    round.onLate = (decided) => void this.renewals.add(this.#answeredLate(kept, decided));
+    this.#rounds.set(kept.key, round);
     return round;
   }
 
-  #noteQueue(key: number, renewal: Renewal): void {
-    const kept = this.#kept.get(key);
-    if (!kept || renewal.type !== "renewed" || renewal.queueLength === kept.queueLength) return;
-    kept.queueLength = renewal.queueLength ?? 0;
-    kept.onChange?.();
+  async #answeredLate(kept: Renewable, decided: Decided): Promise<void> {
+    const renewal = await kept.read(decided);
+    this.#publish(kept.key, this.#renewer.toldLate(kept.key, renewal, this.links.clock.now()));
   }
 
   #publish(key: number, facts: LeaseFacts | undefined): void {
     const kept = this.#kept.get(key);
     if (kept && facts) {
-      kept.facts = facts;
       if (facts.lost) this.forget(key);
-      kept.onChange?.();
+      kept.note(facts);
     }
     this.#setTimer();
   }
@@ -121,7 +118,7 @@ export class Keeper {
   #setTimer(): void {
     const { wakeAt } = this.#renewer;
     if (wakeAt >= this.#ringsAt) return;
-    const now = this.#links.clock.now();
+    const now = this.links.clock.now();
     clearTimeout(this.#timer);
     this.#ringsAt = Math.min(wakeAt, now + TICK_MS);
     this.#timer = startTimer(this.#ringsAt - now, () => this.look());

@@ -12,22 +12,29 @@ import { keepAlive, steadyNow, TimeLimit } from "../timers.js";
 import type { Transferred } from "../transferred.js";
 import type { GrantNames, LeaseEnded, Outcome } from "../wire/answer.js";
 import { endingOf, errorOf, PAUSE_MS } from "../wire/refusal.js";
-import type { LeaseProof, LockRequest, Recipient } from "../wire/request.js";
+import type { AcquireRequest, LockRequest, Recipient, ReleaseRequest, SessionProof } from "../wire/request.js";
 import { type AcquireContext, Acquisition } from "./acquisition.js";
+import { type CleanUp, cleanUp, releaseOf, repeatAfter } from "./clean-up.js";
 import { type Engine, type KeptLease, type LeaseNames, type LockSpec, resourcesOf, type Settings } from "./engine.js";
 import { Keeper } from "./keeper.js";
+import { Leases } from "./leases.js";
 import { Patience } from "./patience.js";
 import { randomRequestId } from "./request-id.js";
+import { Sessions } from "./sessions.js";
 
 /** How long a release, a transfer, an adoption, a cancel or a status is repeated. */
 const BUDGET_MS = 5_000;
 /** How long the answer to one of them may take. */
 const ANSWER_WITHIN_MS = 1_000;
+/** How long closing a client may take: a cancel, and the release of the grant that it returns. */
+const CLOSE_WITHIN_MS = 2 * BUDGET_MS;
 
 export class LoopEngine implements Engine, AcquireContext {
   readonly settings: Settings;
   readonly links: Links;
-  readonly keeper: Keeper;
+  readonly leases: Leases;
+  readonly sessions: Sessions;
+  readonly #keeper: Keeper;
   readonly #background = new Tasks();
   readonly #reports: LeaseEnded[] = [];
   #isStopped = false;
@@ -35,7 +42,9 @@ export class LoopEngine implements Engine, AcquireContext {
   constructor(settings: Settings, clock: Clock) {
     this.settings = settings;
     this.links = new Links(settings, clock, (report) => this.#leaseEnded(report));
-    this.keeper = new Keeper(this.links);
+    this.#keeper = new Keeper(this.links);
+    this.leases = new Leases(this.#keeper);
+    this.sessions = new Sessions(settings, this.#keeper);
   }
 
   connected(): Promise<void> {
@@ -62,59 +71,70 @@ export class LoopEngine implements Engine, AcquireContext {
   }
 
   release(names: LeaseNames, closeMs = 0): Promise<void> {
-    this.forget(names.key);
-    return this.#background.add(keepAlive(this.#release(names, closeMs)));
+    this.leases.remove(names.key);
+    return this.#background.add(keepAlive(this.#release(releaseOf(names, closeMs))));
   }
 
   transfer(names: LeaseNames, to: Recipient): Promise<Transferred> {
-    this.forget(names.key);
+    this.leases.remove(names.key);
     return this.#background.add(keepAlive(this.#transfer(names, to)));
   }
 
-  takeBack(spec: LockSpec, requestId: string): void {
-    void this.#background.add(keepAlive(this.#takeBack(spec, requestId)));
+  takeBack(spec: LockSpec, request: AcquireRequest): void {
+    void this.#background.add(keepAlive(this.#takeBack(spec, request)));
   }
 
   forget(key: number): void {
-    this.keeper.forget(key);
+    this.leases.forget(key);
   }
 
+  /** Waits for the releases and cancellations that are under way. */
   settled(): Promise<void> {
     return this.#background.settled();
   }
 
+  async finish(): Promise<void> {
+    const giveUpAt = steadyNow() + CLOSE_WITHIN_MS;
+    // These are chosen first, because the wait doesn't include the release of a lock that ends during it.
+    const { unused } = this.sessions;
+    await this.settled();
+    await Promise.all(unused.map((session) => session.end(giveUpAt - steadyNow())));
+  }
+
   async wake(): Promise<void> {
-    this.keeper.look();
+    this.#keeper.look();
   }
 
   renewed(): Promise<void> {
-    return this.keeper.renewals.settled();
+    return this.#keeper.renewals.settled();
   }
 
   async stop(): Promise<void> {
     this.#isStopped = true;
-    this.keeper.stop();
+    this.#keeper.stop();
     this.links.close();
     await this.settled();
   }
 
-  /** One read may bring a grant and the end of its lease. So reports wait until the keeper has the lease. */
+  /** One read may bring a grant and the end of its lease. So reports wait until the engine has the lease. */
   #leaseEnded(report: LeaseEnded): void {
-    if (this.#reports.push(report) === 1) setImmediate(() => this.keeper.ended(this.#reports.splice(0)));
+    if (this.#reports.push(report) === 1) setImmediate(() => this.leases.ended(this.#reports.splice(0)));
   }
 
-  async #release({ resource, leaseId }: LeaseProof, closeMs = 0): Promise<void> {
-    const outcome = await this.#insist({ op: "R", resource, leaseId, closeMs });
+  async #release(request: ReleaseRequest): Promise<void> {
+    const outcome = await this.#insistOrCleanUp(request, request, request.session);
     if (outcome.type === "released") return;
-    const error = failureOf(resource, outcome);
+    const error = failureOf(request.resource, outcome);
     // The policy allows no such time. The lease goes on, and nobody renews it.
-    if (closeMs > 0 && error.kind === "invalid") await this.#release({ resource, leaseId });
+    if (request.closeMs > 0 && error.kind === "invalid") await this.#release({ ...request, closeMs: 0 });
+    else this.#cleanUp(repeatAfter(request, outcome), request.session);
     throw error;
   }
 
   async #transfer(names: LeaseNames, to: Recipient): Promise<Transferred> {
     const { resource, leaseId } = names;
-    const outcome = await this.#insist({ op: "X", resource, leaseId, ...to, requestId: randomRequestId() });
+    const request = { op: "X", resource, leaseId, ...to, requestId: randomRequestId() } as const;
+    const outcome = await this.#insistOrCleanUp(request, releaseOf(names), names.session);
     if (outcome.type === "granted") {
       return {
         resources: resourcesOf(names),
@@ -128,7 +148,7 @@ export class LoopEngine implements Engine, AcquireContext {
     const error = failureOf(resource, outcome);
     if (error instanceof LockLostError) throw error;
     try {
-      await this.#release(names);
+      await this.#release(releaseOf(names));
     } catch (failure) {
       // Only a release that succeeds shows that no earlier try without an answer has taken effect.
       const message = `${error.message}; the release after that has failed too: ${messageOf(failure)}`;
@@ -137,17 +157,37 @@ export class LoopEngine implements Engine, AcquireContext {
     throw error;
   }
 
-  async #takeBack({ resource, owner, requestId: chosenId }: LockSpec, requestId: string): Promise<void> {
+  async #takeBack({ requestId: chosenId }: LockSpec, acquire: AcquireRequest): Promise<void> {
+    const { resource, owner, requestId, session } = acquire;
+    const cancel = { op: "C", resource, owner, requestId } as const;
     try {
-      const outcome = await this.#insist({ op: "C", resource, owner, requestId });
-      if (outcome.type === "refused" && !endingOf(outcome)) throw errorOf(outcome);
+      const outcome = await this.#insistOrCleanUp(cancel, cancel, session);
+      if (outcome.type === "refused" && !endingOf(outcome)) {
+        this.#cleanUp(cancel, session);
+        throw errorOf(outcome);
+      }
       // A repeat of a chosen id, even by another process, may hold this grant already.
       if (outcome.type !== "granted" || chosenId !== undefined) return;
-      await this.#release({ resource, leaseId: outcome.leaseId });
+      await this.#release(releaseOf({ resource, leaseId: outcome.leaseId, session }));
     } catch (error) {
-      if (this.#isStopped || error instanceof LockLostError) return;
+      if (this.#isStopped || error instanceof LockLostError || this.sessions.find(session)) return;
       warn(`a request for ${resource} wasn't cancelled, and its grant would have to expire: ${messageOf(error)}`);
     }
+  }
+
+  /** A lease in a session doesn't expire, so `last` goes on in the background if no server decides `request`. */
+  async #insistOrCleanUp(request: LockRequest, last: CleanUp, session: SessionProof | undefined): Promise<Outcome> {
+    try {
+      return await this.#insist(request);
+    } catch (error) {
+      this.#cleanUp(last, session);
+      throw error;
+    }
+  }
+
+  #cleanUp(request: CleanUp | undefined, proof: SessionProof | undefined): void {
+    const session = this.sessions.find(proof);
+    if (request && session) void cleanUp(request, session, this.links);
   }
 
   /** Repeats a request until a server decides it, or the budget is spent. */

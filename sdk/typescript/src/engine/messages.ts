@@ -13,7 +13,7 @@ export interface WorkerData {
 
 /** A call of the engine's method of that name, which gets one reply. */
 export type Order =
-  | { readonly type: "connected" | "settled" | "wake" | "renewed" }
+  | { readonly type: "connected" | "settled" | "finish" | "wake" | "renewed" }
   | { readonly type: "acquire"; readonly spec: LockSpec }
   | { readonly type: "adopt"; readonly spec: LockSpec; readonly grant: GrantNames }
   | { readonly type: "status"; readonly resource: string }
@@ -37,6 +37,7 @@ export type FromWorker =
 export interface SharedLease {
   readonly names: LeaseNames;
   readonly memory: SharedArrayBuffer;
+  readonly sessionMemory: SharedArrayBuffer | undefined;
 }
 
 /** A message keeps neither the class of an error nor its own fields. */

@@ -13,7 +13,7 @@ export class Patience {
   #refusedSince: number | undefined;
   #aloneSince: number | undefined;
   #lastPassing: Passing | undefined;
-  #lastFailure = "no answer has come";
+  #lastFailure: Failed | undefined;
 
   constructor(limitMs: number) {
     this.#limitMs = limitMs;
@@ -22,7 +22,8 @@ export class Patience {
   note(attempt: Failed | Passing): void {
     if (attempt.type === "failed") {
       if (attempt.mayBeSent) this.certainty = "unknown";
-      this.#lastFailure = attempt.why;
+      // The program can act on the failure of an address that it gave, so a learned one doesn't replace that.
+      if (!attempt.isLearned || this.#lastFailure?.isLearned !== false) this.#lastFailure = attempt;
     } else {
       if (attempt.refusal.certainty === "unknown") this.certainty = "unknown";
       this.#aloneSince = undefined;
@@ -49,12 +50,12 @@ export class Patience {
   /** Every connection has failed. Throws unless another pause fits into `outageMs`. */
   outlast(outageMs: number, now: number): void {
     this.#aloneSince ??= now;
-    if (now - this.#aloneSince + PAUSE_MS >= outageMs) throw unreachable(this.#lastFailure, this.certainty);
+    if (now - this.#aloneSince + PAUSE_MS >= outageMs) throw this.#unreachable(this.certainty);
   }
 
   /** Returns the error for when the time is up. */
   error(certainty = this.certainty): KunciError {
-    if (!this.#lastPassing) return unreachable(this.#lastFailure, certainty);
+    if (!this.#lastPassing) return this.#unreachable(certainty);
     const { refusal, afterMs } = this.#lastPassing;
     const message = `no decision within ${this.#limitMs} ms: ${detailOf(refusal)}`;
     return new KunciError(message, {
@@ -64,5 +65,9 @@ export class Patience {
       retry: "after",
       retryAfterMs: afterMs,
     });
+  }
+
+  #unreachable(certainty: Certainty): KunciError {
+    return unreachable(this.#lastFailure?.why ?? "no answer has come", certainty);
   }
 }

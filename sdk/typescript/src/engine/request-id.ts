@@ -1,4 +1,4 @@
-// Request ids of 128 random bits.
+// Request ids and the secrets of sessions: 128 random bits.
 
 import { randomFillSync } from "node:crypto";
 

@@ -1,11 +1,11 @@
-// The facts of a lease in shared memory. A thread whose event loop is blocked gets no messages, but it can read
-// here what the worker thread has renewed or lost meanwhile.
+// The facts of a lease or a session in shared memory. A thread whose event loop is blocked gets no messages, but it
+// can read here what the worker thread has renewed or lost meanwhile.
 
 import { ENDINGS, type LeaseFacts, type Loss } from "../lease/state.js";
 import type { KeptLease } from "./engine.js";
 
 const LOSSES: readonly (Loss | undefined)[] = [undefined, "deadline", "hold_limit", "client_gone", ...ENDINGS];
-const CELL = { deadline: 0, doubtAt: 1, isFailing: 2, isFinal: 3, lost: 4, queueLength: 5 } as const;
+const CELL = { deadline: 0, doubtAt: 1, isFailing: 2, isFinal: 3, lost: 4, queueLength: 5, isWritten: 6 } as const;
 const BYTES = Object.keys(CELL).length * BigInt64Array.BYTES_PER_ELEMENT;
 
 /**
@@ -21,7 +21,9 @@ export class SharedFacts {
     this.#cells = new BigInt64Array(memory);
   }
 
-  write({ facts, queueLength }: KeptLease): void {
+  /** Nothing is written for a lease while it has the facts of its session. */
+  write({ facts, queueLength, follows }: Pick<KeptLease, "facts" | "queueLength" | "follows">): void {
+    if (follows) return;
     const store = (cell: number, value: number | boolean) => Atomics.store(this.#cells, cell, BigInt(value));
     store(CELL.lost, LOSSES.indexOf(facts.lost));
     store(CELL.deadline, Math.floor(facts.deadline));
@@ -29,14 +31,18 @@ export class SharedFacts {
     store(CELL.isFailing, facts.isFailing);
     store(CELL.isFinal, facts.isFinal);
     store(CELL.queueLength, queueLength);
+    store(CELL.isWritten, true);
   }
 
   get queueLength(): number {
     return Number(Atomics.load(this.#cells, CELL.queueLength));
   }
 
-  read(): LeaseFacts {
+  read(session?: SharedFacts): LeaseFacts {
     const load = (cell: number) => Number(Atomics.load(this.#cells, cell));
+    // The session is read first, because the facts of a lease are written before a keep that doesn't extend it.
+    const inherited = session?.read();
+    if (inherited && load(CELL.isWritten) === 0) return inherited;
     return {
       deadline: load(CELL.deadline),
       doubtAt: load(CELL.doubtAt),

@@ -80,8 +80,8 @@ export class WorkerEngine implements Engine {
     this.#post({ type: "forget", key });
   }
 
-  async settled(): Promise<void> {
-    await Promise.allSettled([this.#order({ type: "settled" }), this.#background.settled()]);
+  async finish(): Promise<void> {
+    await Promise.allSettled([this.#order({ type: "finish" }), this.#background.settled()]);
   }
 
   async wake(): Promise<void> {
@@ -99,8 +99,9 @@ export class WorkerEngine implements Engine {
     await this.#worker.terminate();
   }
 
-  #keep({ names, memory }: SharedLease): KeptLease {
+  #keep({ names, memory, sessionMemory }: SharedLease): KeptLease {
     const shared = new SharedFacts(memory);
+    const session = sessionMemory && new SharedFacts(sessionMemory);
     const isGone = () => this.#whyGone !== undefined;
     const lease = {
       names,
@@ -108,7 +109,7 @@ export class WorkerEngine implements Engine {
         return shared.queueLength;
       },
       get facts(): LeaseFacts {
-        const facts = shared.read();
+        const facts = shared.read(session);
         return isGone() && !facts.lost ? { ...facts, lost: "client_gone" } : facts;
       },
     };

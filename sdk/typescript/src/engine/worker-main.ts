@@ -5,7 +5,7 @@ import { Cancellation } from "../cancellation.js";
 import { systemClock } from "../clock.js";
 import { closed, KunciError } from "../errors.js";
 import { TestClock } from "../testing/test-clock.js";
-import type { KeptLease } from "./engine.js";
+import type { KeptLease, SessionFacts } from "./engine.js";
 import { LoopEngine } from "./loop-engine.js";
 import {
   type FromWorker,
@@ -21,6 +21,7 @@ const { settings, testClock } = workerData as WorkerData;
 const running = new Map<number, Cancellation>();
 /** Changes gather here while the main thread hasn't seen the last ones, so a blocked one gets one message. */
 const changedKeys = new Set<number>();
+const sessionMemories = new WeakMap<SessionFacts, SharedArrayBuffer>();
 let areChangesSeen = true;
 let engine: LoopEngine | undefined;
 
@@ -86,7 +87,18 @@ function share(lease: KeptLease): SharedLease {
     changedKeys.add(lease.names.key);
     postChanges();
   };
-  return { names: lease.names, memory: shared.memory };
+  return { names: lease.names, memory: shared.memory, sessionMemory: lease.follows && shareSession(lease.follows) };
+}
+
+/** All leases of a session read the same memory, so a keep is one write. */
+function shareSession(session: SessionFacts): SharedArrayBuffer {
+  const known = sessionMemories.get(session);
+  if (known) return known;
+  const shared = new SharedFacts();
+  session.onChange = () => shared.write({ facts: session.facts, queueLength: 0 });
+  session.onChange();
+  sessionMemories.set(session, shared.memory);
+  return shared.memory;
 }
 
 function postChanges(): void {

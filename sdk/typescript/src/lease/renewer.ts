@@ -3,7 +3,7 @@
 
 import { type Granted, Lease, type Renewal } from "./lease.js";
 import { Schedule } from "./schedule.js";
-import type { Ending, LeaseFacts } from "./state.js";
+import type { LeaseFacts, Loss } from "./state.js";
 
 /** The most renewals under way at once. A connection carries 4,096 requests at most. */
 export const RENEWALS_UNDER_WAY_MAX = 1_024;
@@ -67,8 +67,8 @@ export class Renewer {
     return this.#change(key, (lease) => lease.answered(renewal, now));
   }
 
-  /** Notes that the server reported the end of a lease. */
-  ended(key: number, how: Ending): LeaseFacts | undefined {
+  /** Notes the end of a lease that no renewal has reported. */
+  ended(key: number, how: Loss): LeaseFacts | undefined {
     return this.#change(key, (lease) => lease.lose(how));
   }
 

@@ -2,7 +2,7 @@
 
 import type { TimeLimit } from "../timers.js";
 import type { Outcome } from "../wire/answer.js";
-import type { LockRequest } from "../wire/request.js";
+import type { LeaderRequest } from "../wire/request.js";
 
 /** What a caller hears. After `late` it should ask another node, and may still hear one of the others. */
 export type CallEvent =
@@ -10,14 +10,14 @@ export type CallEvent =
   | { readonly type: "not_sent" | "no_answer" | "late"; readonly why: string };
 
 export class Call {
-  readonly request: LockRequest;
+  readonly request: LeaderRequest;
   limit: TimeLimit | undefined;
   /** Takes the call out of the queue or the connection that has it now. */
   remove: (() => void) | undefined;
   #listener: ((event: CallEvent) => void) | undefined;
   #isLate = false;
 
-  constructor(request: LockRequest, listener: (event: CallEvent) => void) {
+  constructor(request: LeaderRequest, listener: (event: CallEvent) => void) {
     this.request = request;
     this.#listener = listener;
   }

@@ -8,9 +8,15 @@ const LATE_ANSWERS_MAX = 2;
 
 export class ClusterView {
   readonly #connected = new Set<Link>();
+  readonly #onOtherCluster: () => void;
   #id: string | undefined;
   #leader: string | undefined;
   #lateAnswers = 0;
+
+  /** `onOtherCluster` is called when the client takes a cluster for its own, in place of any earlier one. */
+  constructor(onOtherCluster: () => void) {
+    this.#onOtherCluster = onOtherCluster;
+  }
 
   get leader(): string | undefined {
     return this.#leader;
@@ -20,9 +26,11 @@ export class ClusterView {
   admit(link: Link, { cluster, leader }: Welcome): string | undefined {
     if (cluster === undefined) return "the node belongs to no cluster yet";
     if (cluster !== this.#id) {
-      if (this.#connected.size > 0) return `it belongs to cluster ${cluster}, the others to ${this.#id}`;
+      const staysHere = this.#connected.size > 0 || link.isLearned;
+      if (staysHere) return `it belongs to cluster ${cluster}, the others to ${this.#id}`;
       this.#id = cluster;
       this.#leader = undefined;
+      this.#onOtherCluster();
     }
     this.#connected.add(link);
     this.#leader = leader ?? this.#leader;

@@ -42,6 +42,8 @@ export interface ConnectionEvents {
   /** A ping wasn't answered. The connection goes on, because the network may only be slow. */
   silent(): void;
   leaseEnded(ended: LeaseEnded): void;
+  /** The node has named the addresses of its cluster's members. */
+  members(addresses: readonly string[]): void;
   closed(why: string): void;
 }
 
@@ -188,6 +190,8 @@ export class Connection {
       call.finish({ type: "answered", outcome: this.#explained(outcome) });
     } else if (outcome.type === "ended") {
       this.#events.leaseEnded(outcome);
+    } else if (outcome.type === "members") {
+      this.#events.members(outcome.addresses);
     } else if (outcome.type === "refused") {
       // A refusal without a tag is about the whole connection.
       this.close(detailOf(outcome));

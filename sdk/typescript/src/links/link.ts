@@ -32,12 +32,16 @@ export interface LinkContext {
   /** A link has come up or gone down. */
   changed(): void;
   leaseEnded(ended: LeaseEnded): void;
+  /** A node of the client's cluster has named the addresses of the members. */
+  members(addresses: readonly string[]): void;
 }
 
 export class Link {
   readonly address: Address;
   /** The reason for the last failure. */
   why = "";
+  /** Whether the address is from a list of members. Such an address may be out of the client's reach. */
+  isLearned = false;
   readonly #context: LinkContext;
   /** Acquires have their own queues, so that none of them delays a renewal, and none that waits delays a try. */
   readonly #waits = new Set<Call>();
@@ -46,8 +50,8 @@ export class Link {
   /** The current connection, the one that is being opened, and the retired ones. */
   readonly #connections = new Set<Connection>();
   #current: Connection | undefined;
-  /** This follows from the welcome of the current connection. */
-  #refusesAcquires = false;
+  /** The welcome of the current connection. A client that the node doesn't know has none. */
+  #welcome: Welcome | undefined;
   /** A try to connect: first its dial, then the connection that waits for its welcome. */
   #opening: Cancellation | Connection | undefined;
   #notBefore = 0;
@@ -65,10 +69,21 @@ export class Link {
     return this.#opening ? "connecting" : "down";
   }
 
+  /** The protocol version of the node, while the connection is up. */
+  get version(): number | undefined {
+    return this.health === "up" ? this.#welcome?.version : undefined;
+  }
+
+  /** Tries to connect as a call would, without one that has to wait for it. */
+  connectSoon(): void {
+    if (!this.#current && steadyNow() >= this.#notBefore) void this.#open();
+  }
+
   /** Sends a call, which is late after `withinMs`. The caller hears nothing before this has returned. */
   send(call: Call, withinMs: number): void {
     const acquires = call.mayWait ? this.#waits : this.#tries;
-    const queue = call.request.op === "A" ? acquires : this.#others;
+    // A begin is the first step of an acquire.
+    const queue = call.request.op === "A" || call.request.op === "B" ? acquires : this.#others;
     queue.add(call);
     call.remove = () => queue.delete(call);
     if (withinMs < Infinity) {
@@ -107,7 +122,7 @@ export class Link {
   }
 
   #flush(): void {
-    if (this.#current && this.#refusesAcquires) {
+    if (this.#current && this.#welcome?.isBestEffort && !this.#context.allowsBestEffort) {
       for (const call of [...this.#tries, ...this.#waits]) call.finish({ type: "answered", outcome: BEST_EFFORT });
     }
     if (this.#current) this.#current.send(this.#others, this.#tries, this.#waits);
@@ -143,6 +158,9 @@ export class Link {
       drained: () => this.#planFlush(),
       silent: () => void this.#open(),
       leaseEnded: (ended) => this.#context.leaseEnded(ended),
+      members: (addresses) => {
+        if (connection === this.#current && this.#welcome) this.#context.members(addresses);
+      },
       closed: (why) => this.#closed(connection, why),
     });
     this.#connections.add(connection);
@@ -150,14 +168,15 @@ export class Link {
   }
 
   #opened(connection: Connection, welcome: Welcome | undefined): void {
-    const objection = welcome && this.#context.cluster.admit(this, welcome);
+    const withoutWelcome = this.isLearned ? "the node doesn't know this client, and names no cluster" : undefined;
+    const objection = welcome ? this.#context.cluster.admit(this, welcome) : withoutWelcome;
     if (objection) {
       connection.close(objection);
       return;
     }
     const replaced = this.#current;
     this.#current = connection;
-    this.#refusesAcquires = welcome?.isBestEffort === true && !this.#context.allowsBestEffort;
+    this.#welcome = welcome;
     this.#opening = undefined;
     replaced?.retire();
     this.#planFlush();
@@ -169,7 +188,8 @@ export class Link {
     if (connection === this.#current) {
       this.#dropCurrent();
       this.#rest(`the connection to ${this.address.text} broke: ${why}`);
-      this.#planFlush();
+      if (this.isLearned) this.#failCalls();
+      else this.#planFlush();
     } else if (connection === this.#opening && connection.hasOldToken) {
       // The calls that wait shouldn't fail for a token that the program has replaced in time.
       this.#opening = undefined;

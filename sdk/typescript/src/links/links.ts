@@ -7,10 +7,11 @@ import { AccessToken, type AccessTokenSource } from "./access-token.js";
 import { ClusterView } from "./cluster-view.js";
 import { type Address, parseAddress } from "./endpoints.js";
 import { type Health, Link, type LinkContext } from "./link.js";
+import { Members } from "./members.js";
 import { Tls, type TlsFiles } from "./tls.js";
 
-/** The most addresses that are learned from redirects. A cluster has fewer members. */
-const LEARNED_MAX = 16;
+/** The most addresses that are taken from redirects. A cluster has fewer members. */
+const REDIRECTED_MAX = 16;
 /** The smallest rank is chosen. A node that doesn't lead has one more. */
 const RANKS: Record<Health, number> = { up: 0, connecting: 2, down: 4 };
 
@@ -18,27 +19,37 @@ export interface LinkSettings extends AccessTokenSource {
   readonly addresses: readonly Address[];
   readonly tls: TlsFiles | undefined;
   readonly allowsBestEffort: boolean;
+  /** Whether to connect to the members that nodes name. */
+  readonly discovers: boolean;
 }
 
 export class Links {
-  readonly cluster = new ClusterView();
+  readonly cluster = new ClusterView(() => this.#members.forget());
   readonly clock: Clock;
   readonly #context: LinkContext;
+  /** The links to the given addresses, and then those that redirects have added. */
   readonly #links: Link[];
+  readonly #members = new Members((address) => this.#linkToLearn(address));
   readonly #givenCount: number;
   #turn = 0;
   #onChange: (() => void) | undefined;
 
   constructor(settings: LinkSettings, clock: Clock, leaseEnded: (ended: LeaseEnded) => void) {
-    const { addresses, tls, allowsBestEffort } = settings;
+    const { addresses, tls, allowsBestEffort, discovers } = settings;
     this.clock = clock;
     this.#context = {
       tls: tls && new Tls(tls),
       accessToken: new AccessToken(settings),
       allowsBestEffort,
       cluster: this.cluster,
-      changed: () => this.#onChange?.(),
+      changed: () => {
+        this.#members.update();
+        this.#onChange?.();
+      },
       leaseEnded,
+      members: (listed) => {
+        if (discovers) this.#members.listed(listed);
+      },
     };
     // A second connection to a single server survives the end of the first.
     const given = addresses.length === 1 ? [...addresses, ...addresses] : addresses;
@@ -47,7 +58,12 @@ export class Links {
   }
 
   get count(): number {
-    return this.#links.length;
+    return this.#usable.length;
+  }
+
+  /** Returns whether a node whose connection is up speaks an older protocol than `version`. */
+  hasNodeBelow(version: number): boolean {
+    return this.#usable.some((link) => (link.version ?? version) < version);
   }
 
   /** Resolves once a server has answered on one connection, and rejects when each has failed. */
@@ -66,18 +82,28 @@ export class Links {
 
   /** Returns the leader's link, else the working ones in turn, and a broken one only if there is no other. */
   pick(tried: readonly Link[]): Link | undefined {
-    return this.#best(this.#links.filter((link) => !tried.includes(link)));
+    const usable = this.#usable;
+    if (!usable.some(isUp)) for (const link of this.#members.links) link.connectSoon();
+    return this.#best(usable.filter((link) => !tried.includes(link)));
   }
 
   /** Returns the link to the leader that a redirect named, unless it was tried or its address is none. */
   follow(leader: string, tried: readonly Link[]): Link | undefined {
     this.cluster.leads(leader);
     const leads = (link: Link) => link.address.text === leader;
-    return tried.some(leads) ? undefined : (this.#best(this.#links.filter(leads)) ?? this.#learn(leader));
+    if (tried.some(leads)) return undefined;
+    return this.#best(this.#links.filter(leads)) ?? this.#members.links.find(leads) ?? this.#add(leader);
   }
 
   close(): void {
+    this.#members.forget();
     for (const link of this.#links) link.close();
+  }
+
+  /** A learned address may be out of reach, so it counts only while its connection is up. */
+  get #usable(): readonly Link[] {
+    const learned = this.#members.links;
+    return learned.length === 0 ? this.#links : [...this.#links, ...learned.filter(isUp)];
   }
 
   #best(links: Link[]): Link | undefined {
@@ -87,12 +113,23 @@ export class Links {
     return equals.length > 1 ? equals[this.#turn++ % equals.length] : equals[0];
   }
 
-  #learn(leader: string): Link | undefined {
+  #add(leader: string): Link | undefined {
     const address = parseAddress(leader);
     if (!address) return undefined;
-    if (this.count >= this.#givenCount + LEARNED_MAX) this.#links.splice(this.#givenCount, 1)[0]?.close();
+    if (this.#links.length >= this.#givenCount + REDIRECTED_MAX) this.#links.splice(this.#givenCount, 1)[0]?.close();
     const link = new Link(address, this.#context);
     this.#links.push(link);
     return link;
   }
+
+  /** Returns a new link, or hands over the one that a redirect has added. A given address needs none. */
+  #linkToLearn(address: Address): Link | undefined {
+    const index = this.#links.findIndex((link) => link.address.text === address.text);
+    if (index < 0) return new Link(address, this.#context);
+    return index < this.#givenCount ? undefined : this.#links.splice(index, 1)[0];
+  }
+}
+
+function isUp(link: Link): boolean {
+  return link.health === "up";
 }

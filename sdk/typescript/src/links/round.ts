@@ -3,7 +3,7 @@
 import type { Cancellation } from "../cancellation.js";
 import type { Outcome } from "../wire/answer.js";
 import { BEST_EFFORT, PAUSE_MS, pauseOf, type Refusal } from "../wire/refusal.js";
-import type { LockRequest } from "../wire/request.js";
+import type { LeaderRequest } from "../wire/request.js";
 import { Call, type CallEvent } from "./call.js";
 import type { Link } from "./link.js";
 import type { Links } from "./links.js";
@@ -32,6 +32,8 @@ export interface Failed {
   readonly type: "failed";
   readonly why: string;
   readonly mayBeSent: boolean;
+  /** Whether it went to an address that the client has learned from a list of members. */
+  readonly isLearned: boolean;
 }
 
 export type Attempt = Decided | Passing | Failed | { readonly type: "none_left" };
@@ -47,7 +49,7 @@ export class Round {
   /** If this is set, it gets the late decisions. Otherwise one of them ends the current or the next try. */
   onLate: ((decided: Decided) => void) | undefined;
   readonly #links: Links;
-  readonly #request: LockRequest;
+  readonly #request: LeaderRequest;
   readonly #withinMs: number;
   #tried: Link[] = [];
   #current: Call | undefined;
@@ -56,7 +58,7 @@ export class Round {
   #resolve: ((attempt: Attempt) => void) | undefined;
 
   /** The next connection is tried when an answer takes longer than `withinMs`. */
-  constructor(links: Links, request: LockRequest, withinMs: number) {
+  constructor(links: Links, request: LeaderRequest, withinMs: number) {
     this.#links = links;
     this.#request = request;
     this.#withinMs = withinMs;
@@ -106,6 +108,7 @@ export class Round {
 
   #heard(call: Call, hop: Hop, event: CallEvent): void {
     const { cluster } = this.#links;
+    const { isLearned } = hop.link;
     this.#current = undefined;
     if (event.type === "answered") {
       if (event.outcome.type === "moved") this.#follow(event.outcome.leader, hop.redirects + 1);
@@ -113,11 +116,11 @@ export class Round {
     } else if (event.type === "late") {
       cluster.answersLate(hop.link.address.text);
       if (this.#lateCalls.push(call) > LATE_CALLS_MAX) this.#lateCalls.shift()?.withdraw();
-      this.#settle({ type: "failed", why: event.why, mayBeSent: true });
+      this.#settle({ type: "failed", why: event.why, mayBeSent: true, isLearned });
     } else {
       cluster.leadsNoMore(hop.link.address.text);
       const mayBeSent = event.type === "no_answer";
-      if (mayBeSent || hop.redirects === 0) this.#settle({ type: "failed", why: event.why, mayBeSent });
+      if (mayBeSent || hop.redirects === 0) this.#settle({ type: "failed", why: event.why, mayBeSent, isLearned });
       else this.#settle(noLeader(`redirected, and ${event.why}`, ELECTION_MS));
     }
   }
@@ -145,13 +148,18 @@ export class Round {
   /** Tells a decision from a passing refusal, and notes what the answer says about the leader. */
   #check({ link, sentAt }: Hop, outcome: Outcome): Decided | Passing {
     const { cluster } = this.#links;
-    const afterMs = outcome.type === "refused" ? pauseOf(outcome) : undefined;
+    const afterMs = outcome.type === "refused" ? this.#pauseAfter(outcome) : undefined;
     if (outcome.type !== "refused" || afterMs === undefined) {
       if (outcome !== BEST_EFFORT) cluster.leads(link.address.text);
       return { type: "decided", outcome, sentAt };
     }
     if (outcome.code === "no_leader" || outcome.code === "no_quorum") cluster.leadsNoMore(link.address.text);
     return { type: "passing", refusal: outcome, afterMs };
+  }
+
+  /** Nobody waits for a cluster to enable sessions, because locks work without them. */
+  #pauseAfter(refusal: Refusal): number | undefined {
+    return this.#request.op === "B" && refusal.code === "not_enabled" ? undefined : pauseOf(refusal);
   }
 
   #settle(attempt: Attempt): void {

@@ -1,10 +1,10 @@
 // Parses and validates the server's answers. `docs/wire.txt` has the rules.
 
-import { type Ending, isEnding } from "../lease/state.js";
+import type { Ending } from "../lease/state.js";
 import type { Status } from "../status.js";
-import { isLeaseId } from "../validate.js";
+import { isLeaseId, isToken } from "../validate.js";
 import { decode, Fields, malformed, wholeNumber, wordAt } from "./fields.js";
-import type { Refusal } from "./refusal.js";
+import { endingNamed, type Refusal } from "./refusal.js";
 
 export interface GrantNames {
   /** The lease's own token. */
@@ -18,6 +18,25 @@ export interface Grant extends GrantNames {
   readonly type: "granted";
   readonly remainingMs: number;
   readonly isRepeated: boolean;
+  /** Only a grant in a session has this. */
+  readonly inSession: SessionGrant | undefined;
+}
+
+export interface SessionGrant {
+  /** The session's {@link SessionKept.lostCount} at the grant. */
+  readonly lostCount: number;
+  /** The age of the session at which the lease reaches its hold limit. */
+  readonly endAgeMs: number;
+}
+
+/** The answer to a begin or a keep. */
+export interface SessionKept {
+  readonly type: "kept";
+  readonly sessionId: string;
+  readonly remainingMs: number;
+  readonly ageMs: number;
+  /** It changes whenever a lease of the session ends other than by its holder's release. */
+  readonly lostCount: number;
 }
 
 export interface Welcome {
@@ -40,12 +59,15 @@ export type Outcome =
   | Grant
   | Welcome
   | LeaseEnded
+  | SessionKept
   | Refusal
   | { readonly type: "renewed"; readonly remainingMs: number; readonly isFinal: boolean; readonly queueLength: number }
   | { readonly type: "released"; readonly isRepeated: boolean }
   | { readonly type: "status"; readonly status: Status }
   | { readonly type: "moved"; readonly leader: string }
-  | { readonly type: "cancelled" | "pong" };
+  | { readonly type: "listed"; readonly tokens: readonly number[]; readonly hasMore: boolean }
+  | { readonly type: "members"; readonly addresses: readonly string[] }
+  | { readonly type: "cancelled" | "session_ended" | "pong" };
 
 export interface Answer {
   /** The operation that is answered, or `?`. */
@@ -62,6 +84,7 @@ interface Result {
 }
 
 const LOCK_OPS = "ANRCQX";
+const SESSION_OPS = "BKIF";
 
 const RESULTS: Record<string, Result> = {
   A: { ops: "ACX", read: grant },
@@ -74,11 +97,16 @@ const RESULTS: Record<string, Result> = {
   T: { ops: "A", read: () => noGrant("timed_out", "the wait is over; ask with a longer wait") },
   H: { ops: "A", read: (fields) => ({ ...noGrant("held", "the resource is held"), current: currentLease(fields) }) },
   Q: { ops: "Q", read: (fields) => ({ type: "status", status: status(fields) }) },
-  M: { ops: LOCK_OPS, read: (fields) => ({ type: "moved", leader: fields.text("leader") }) },
+  B: { ops: "B", read: sessionKept },
+  K: { ops: "K", read: sessionKept },
+  I: { ops: "I", read: listed },
+  F: { ops: "F", read: () => ({ type: "session_ended" }) },
+  M: { ops: LOCK_OPS + SESSION_OPS, read: (fields) => ({ type: "moved", leader: fields.text("leader") }) },
   W: { ops: "H", read: welcome },
   P: { ops: "P", read: () => ({ type: "pong" }) },
   L: { ops: "?", read: leaseEnded },
-  E: { ops: `${LOCK_OPS}HP?`, read: refusal },
+  U: { ops: "?", read: (fields) => ({ type: "members", addresses: fields.list("members") }) },
+  E: { ops: `${LOCK_OPS}${SESSION_OPS}HP?`, read: refusal },
 };
 
 /** Reads a line without its end. Returns nothing for a result of a later version, and throws `BadAnswer`. */
@@ -104,7 +132,22 @@ function grant(fields: Fields): Grant {
   const remainingMs = fields.number("ttl_ms");
   const token = fields.token();
   const epoch = fields.tokenIf("epoch") ?? token;
-  return { type: "granted", token, epoch, leaseId, remainingMs, isRepeated: fields.flag("repeated") };
+  const endAgeMs = fields.numberIf("end_age_ms");
+  const inSession = endAgeMs === undefined ? undefined : { lostCount: fields.number("lost"), endAgeMs };
+  return { type: "granted", token, epoch, leaseId, remainingMs, isRepeated: fields.flag("repeated"), inSession };
+}
+
+function sessionKept(fields: Fields): SessionKept {
+  const sessionId = fields.text("session");
+  // The session id goes into later requests as it is.
+  if (!/^[0-9a-f]{1,16}$/.test(sessionId)) return malformed("session");
+  const remainingMs = fields.number("ttl_ms");
+  return { type: "kept", sessionId, remainingMs, ageMs: fields.number("age_ms"), lostCount: fields.number("lost") };
+}
+
+function listed(fields: Fields): Outcome {
+  const tokens = fields.list("tokens").map((raw) => wholeNumber("tokens", raw));
+  return tokens.every(isToken) ? { type: "listed", tokens, hasMore: fields.flag("more") } : malformed("tokens");
 }
 
 function renewed(fields: Fields): Outcome {
@@ -149,8 +192,7 @@ function welcome(fields: Fields): Welcome {
 }
 
 function leaseEnded(fields: Fields): LeaseEnded {
-  const reason = fields.text("reason");
-  const how = isEnding(reason) ? reason : "unknown";
+  const how = endingNamed(fields.text("reason"));
   return { type: "ended", resource: fields.text("key"), token: fields.token(), how };
 }
 

@@ -38,6 +38,11 @@ export class Fields {
     return token === undefined || isToken(token) ? token : malformed(name);
   }
 
+  /** A list that is left out is empty. */
+  list(name: string): string[] {
+    return this.textIf(name)?.split(",") ?? [];
+  }
+
   flag(name: string): boolean {
     return this.#raw(name) === "true";
   }

@@ -41,6 +41,16 @@ const CODES: readonly (readonly [ErrorKind, string])[] = [
 
 const KINDS = new Map(CODES.flatMap(([kind, codes]) => codes.split(" ").map((code) => [code, kind])));
 
+/** The reasons which say that a session is over, and what that means for its leases. */
+const SESSION_ENDINGS = new Map<string | undefined, Ending>([
+  ["session_expired", "expired"],
+  ["session_exited", "expired"],
+  ["session_forced", "forced"],
+  ["session_released", "released"],
+  ["unknown_session", "unknown"],
+  ["wrong_secret", "unknown"],
+]);
+
 /** Any other code decides if nothing was applied. Otherwise the request is repeated to find out. */
 function kindOf({ code, certainty }: Refusal): ErrorKind {
   return KINDS.get(code) ?? (certainty === "unknown" ? "unavailable" : "refused");
@@ -54,8 +64,16 @@ export function pauseOf(refusal: Refusal): number | undefined {
 /** Returns how a lease ended, when the refusal says that it has. */
 export function endingOf(refusal: Refusal): Ending | undefined {
   if (kindOf(refusal) !== "lease_ended") return undefined;
-  const word = refusal.code === "lease_ended" ? refusal.reason : refusal.code;
-  return isEnding(word) ? word : "unknown";
+  return endingNamed(refusal.code === "lease_ended" ? refusal.reason : refusal.code);
+}
+
+export function endingNamed(word: string | undefined): Ending {
+  return isEnding(word) ? word : (SESSION_ENDINGS.get(word) ?? "unknown");
+}
+
+/** Returns how the leases of a session ended, when the refusal says that the session is over. */
+export function sessionEndingOf({ reason }: Refusal): Ending | undefined {
+  return SESSION_ENDINGS.get(reason);
 }
 
 export function detailOf({ code, detail }: Refusal): string {

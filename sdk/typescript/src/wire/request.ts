@@ -5,13 +5,21 @@ import type { Permits } from "../options.js";
 import { LINE_BYTES_MAX } from "./lines.js";
 
 /** The version of the native protocol that this client speaks. */
-const VERSION = 2;
+const VERSION = 3;
 
 /** How long to queue: not at all, or for so many milliseconds, which may be `Infinity`. */
 export type Wait = "try" | number;
 
 /** How a lock is held that isn't exclusive. */
 export type Mode = "shared" | Permits;
+
+export interface SessionProof {
+  readonly id: string;
+  readonly secret: string;
+}
+
+/** No session adds more to a line than this one. */
+const LONGEST_SESSION: SessionProof = { id: "f".repeat(16), secret: "s".repeat(22) };
 
 export interface AcquireRequest {
   readonly op: "A";
@@ -24,6 +32,8 @@ export interface AcquireRequest {
   readonly mode?: Mode | undefined;
   /** The other resources of a request for several. */
   readonly also?: readonly string[] | undefined;
+  /** In a session, the lease has the session's TTL. */
+  readonly session?: SessionProof | undefined;
 }
 
 /** Who gets a transferred lease, and with which TTL. */
@@ -38,18 +48,48 @@ export interface LeaseProof {
   readonly leaseId: string;
 }
 
+export interface ReleaseRequest extends LeaseProof {
+  readonly op: "R";
+  readonly closeMs: number;
+  readonly session?: SessionProof | undefined;
+}
+
+export interface CancelRequest {
+  readonly op: "C";
+  readonly resource: string;
+  readonly owner: string;
+  readonly requestId: string;
+}
+
 /** Acquire, renew (`N`), release (`R`), transfer (`X`), cancel (`C`) or status (`Q`). Repeating any of them is safe. */
 export type LockRequest =
   | AcquireRequest
   | (LeaseProof & { readonly op: "N"; readonly ttlMs?: number })
-  | (LeaseProof & { readonly op: "R"; readonly closeMs: number })
+  | ReleaseRequest
   | (LeaseProof & Recipient & { readonly op: "X"; readonly requestId: string })
-  | { readonly op: "C"; readonly resource: string; readonly owner: string; readonly requestId: string }
+  | CancelRequest
   | { readonly op: "Q"; readonly resource: string };
 
-/** A request about a lock, a hello (`H`) or a ping (`P`). */
+interface BeginRequest {
+  readonly op: "B";
+  readonly secret: string;
+  readonly ttlMs: number;
+  readonly owner: string;
+  readonly guard: string | undefined;
+}
+
+/** Begin, keep (`K`), end (`F`) or list (`I`). Repeating any of them is safe. */
+type SessionRequest =
+  | BeginRequest
+  | { readonly op: "K" | "F"; readonly session: SessionProof }
+  | { readonly op: "I"; readonly session: SessionProof; readonly after: number | undefined };
+
+/** A request that the leader answers. */
+export type LeaderRequest = LockRequest | (SessionRequest & { readonly resource?: undefined });
+
+/** A request to the leader, a hello (`H`) or a ping (`P`). */
 export type Request =
-  | LockRequest
+  | LeaderRequest
   | { readonly op: "H"; readonly accessToken: string | undefined }
   | { readonly op: "P" };
 
@@ -59,24 +99,34 @@ export function formatRequest(request: Request, tag: number): string {
 
 /** Throws unless a node would read the line. Only the names of several resources can make it too long. */
 export function checkLength(request: AcquireRequest): void {
-  const bytes = Buffer.byteLength(formatRequest(request, Number.MAX_SAFE_INTEGER).trimEnd());
+  const bytes = bytesOf(request);
   if (bytes <= LINE_BYTES_MAX) return;
   throw invalid(`the names make a request of ${bytes} bytes, and ${LINE_BYTES_MAX} fit: use fewer or shorter names`);
+}
+
+export function hasRoomForSession(request: AcquireRequest): boolean {
+  return bytesOf({ ...request, session: LONGEST_SESSION }) <= LINE_BYTES_MAX;
+}
+
+function bytesOf(request: AcquireRequest): number {
+  return Buffer.byteLength(formatRequest(request, Number.MAX_SAFE_INTEGER).trimEnd());
 }
 
 function fieldsOf(request: Request): string {
   switch (request.op) {
     case "A": {
-      const { resource, ttlMs, wait, requestId, owner, lockDelayMs } = request;
+      const { resource, ttlMs, wait, requestId, owner, lockDelayMs, session } = request;
       const waitField = wait === "try" ? wait : seconds(wait === Infinity ? 0 : wait);
       const delay = lockDelayMs > 0 ? ` delay=${seconds(lockDelayMs)}` : "";
-      const named = `req=${encode(requestId)} owner=${encode(owner)}${delay}${kindOf(request)}`;
-      return ` ${encode(resource)} ${seconds(ttlMs)} ${waitField} ${named}`;
+      const named = `req=${encode(requestId)} owner=${encode(owner)}${delay}${kindOf(request)}${sessionOf(session)}`;
+      return ` ${encode(resource)} ${session ? "-" : seconds(ttlMs)} ${waitField} ${named}`;
     }
     case "N":
       return `${proofOf(request)}${ttlOf(request.ttlMs)}`;
-    case "R":
-      return request.closeMs > 0 ? `${proofOf(request)} close=${seconds(request.closeMs)}` : proofOf(request);
+    case "R": {
+      const close = request.closeMs > 0 ? ` close=${seconds(request.closeMs)}` : "";
+      return `${proofOf(request)}${close}${sessionOf(request.session)}`;
+    }
     case "X": {
       const caller = request.caller === undefined ? "" : ` caller=${encode(request.caller)}`;
       const named = `owner=${encode(request.owner)}${caller} req=${encode(request.requestId)}`;
@@ -86,6 +136,17 @@ function fieldsOf(request: Request): string {
       return ` ${encode(request.resource)} ${encode(request.requestId)} owner=${encode(request.owner)}`;
     case "Q":
       return ` ${encode(request.resource)}`;
+    case "B": {
+      const guard = request.guard === undefined ? "" : ` guard=${request.guard}`;
+      return ` ${request.secret} ${seconds(request.ttlMs)} owner=${encode(request.owner)}${guard}`;
+    }
+    case "K":
+    case "F":
+      return ` ${request.session.id} ${request.session.secret}`;
+    case "I": {
+      const after = request.after === undefined ? "" : ` after=${request.after}`;
+      return ` ${request.session.id} ${request.session.secret}${after}`;
+    }
     case "H":
       return request.accessToken === undefined ? ` ${VERSION}` : ` ${VERSION} token=${encode(request.accessToken)}`;
     case "P":
@@ -101,6 +162,10 @@ function kindOf({ mode, also }: AcquireRequest): string {
 
 function proofOf({ resource, leaseId }: LeaseProof): string {
   return ` ${encode(resource)} ${leaseId}`;
+}
+
+function sessionOf(session: SessionProof | undefined): string {
+  return session ? ` session=${session.id} secret=${session.secret}` : "";
 }
 
 function ttlOf(ttlMs: number | undefined): string {

@@ -50,11 +50,16 @@ export async function fakeNode(t: TestContext, script: Script = {}, server: Serv
     endpoint,
     sockets,
     heard: (op: string) => all.filter((heard) => heard.op === op),
-    async client(options: ClientOptions = {}) {
-      const client = await Client.connect({ endpoints: endpoint, ...options });
-      t.after(() => Client.coreOf(client).destroy());
-      return client;
-    },
+    client: connectFor(t, endpoint),
+  };
+}
+
+/** Returns a function that connects a client, which lives until the test ends. */
+export function connectFor(t: TestContext, endpoint: string) {
+  return async (options: ClientOptions = {}) => {
+    const client = await Client.connect({ endpoints: endpoint, ...options });
+    t.after(() => Client.coreOf(client).destroy());
+    return client;
   };
 }
 

@@ -58,6 +58,10 @@ export function work({ signal }: { signal: AbortSignal }): Promise<void> {
   return sleep(60_000, undefined, { signal });
 }
 
+export function blockTheLoop(ms: number): void {
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
+}
+
 /** Collects the process warnings of a test. */
 export function warningsOf(t: TestContext): string[] {
   const warnings: string[] = [];
@@ -78,4 +82,10 @@ export function runNode(args: string[], { endpoint = "", cwd = PROJECT }) {
   // With NODE_TEST_CONTEXT, a child would report its tests in the runner's own format.
   const env = { ...process.env, KUNCI_ENDPOINTS: endpoint, NODE_TEST_CONTEXT: undefined, NO_COLOR: "1" };
   return promisify(execFile)(process.execPath, args, { cwd, env, timeout: 120_000, killSignal: "SIGKILL" });
+}
+
+/** Runs a module that has `Client`, and returns its output. */
+export async function runProgram(source: string, node: { endpoint?: string }): Promise<string> {
+  const program = `import { Client } from "kunci-client"; ${source}`;
+  return (await runNode(["--expose-gc", "--input-type=module", "--eval", program], node)).stdout.trim();
 }

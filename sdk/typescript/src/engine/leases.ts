@@ -1,0 +1,73 @@
+// The leases that a client holds, by their keys and by their tokens.
+
+import type { Term } from "../lease/lease.js";
+import type { GrantNames, LeaseEnded, SessionGrant } from "../wire/answer.js";
+import { type KeptLease, type LockSpec, resourcesOf } from "./engine.js";
+import { HeldLease, type LeaseContext } from "./held-lease.js";
+import type { Keeper } from "./keeper.js";
+import type { Session } from "./session.js";
+
+export class Leases implements LeaseContext {
+  readonly keeper: Keeper;
+  readonly #byKey = new Map<number, HeldLease>();
+  /** A program that repeats a request id has the same lease twice. */
+  readonly #byToken = new Map<number, readonly HeldLease[]>();
+
+  constructor(keeper: Keeper) {
+    this.keeper = keeper;
+  }
+
+  /** Adds a lease that is renewed by itself. */
+  keep(spec: LockSpec, grant: GrantNames, term: Term): KeptLease {
+    return this.#add(spec, grant, term);
+  }
+
+  /** Adds a lease that its session keeps. */
+  join(spec: LockSpec, grant: GrantNames & SessionGrant, session: Session): KeptLease {
+    const lease = this.#add(spec, grant, session);
+    session.add(lease, grant);
+    return lease;
+  }
+
+  /** No renewal of the lease is sent after this. In a session, the caller has to release it. */
+  remove(key: number): void {
+    const lease = this.#byKey.get(key);
+    if (!lease) return;
+    const { token } = lease.names;
+    const others = this.#byToken.get(token)?.filter((other) => other !== lease) ?? [];
+    if (others.length > 0) this.#byToken.set(token, others);
+    else this.#byToken.delete(token);
+    this.#byKey.delete(key);
+    this.keeper.forget(key);
+    lease.session?.remove(lease);
+  }
+
+  /**
+   * Lets a lease expire. The program's thread may see a session's deadline pass just before a keep extends it.
+   * The whole session is lost then, because further keeps would hold this lease for nobody.
+   */
+  forget(key: number): void {
+    this.#byKey.get(key)?.follows?.lose("deadline");
+    this.remove(key);
+  }
+
+  /** Notes the leases that servers have reported as ended. */
+  ended(reports: readonly LeaseEnded[]): void {
+    for (const { token, resource, how } of reports) {
+      for (const lease of this.#byToken.get(token) ?? []) {
+        if (resourcesOf(lease.names).includes(resource)) lease.lose(how);
+      }
+    }
+  }
+
+  #add({ resource, also, owner, timing }: LockSpec, grant: GrantNames, start: Term | Session): HeldLease {
+    const key = this.keeper.newKey();
+    const { leaseId, token, epoch } = grant;
+    const session = "proof" in start ? start.proof : undefined;
+    const names = { key, resource, also, owner, leaseId, token, epoch, ttlMs: timing.ttlMs, session };
+    const lease = new HeldLease(this, names, timing, start);
+    this.#byKey.set(key, lease);
+    this.#byToken.set(token, [...(this.#byToken.get(token) ?? []), lease]);
+    return lease;
+  }
+}

@@ -1,0 +1,25 @@
+// Asks which leases a session has, page by page.
+
+import type { Links } from "../links/links.js";
+import { type Attempt, Round } from "../links/round.js";
+import type { Session } from "./session.js";
+
+/** Returns the grant tokens of all its leases, or the try that didn't bring a page. */
+export async function listTokens(session: Session, links: Links): Promise<Set<number> | Attempt> {
+  const tokens = new Set<number>();
+  let after: number | undefined;
+  while (!session.loss) {
+    const round = new Round(links, { op: "I", session: session.proof, after }, session.timing.answerWithinMs);
+    let attempt = await round.attempt();
+    while (attempt.type === "failed" && !session.loss) attempt = await round.attempt();
+    round.end();
+    if (attempt.type !== "decided" || attempt.outcome.type !== "listed") return attempt;
+    for (const token of attempt.outcome.tokens) tokens.add(token);
+    if (!attempt.outcome.hasMore) return tokens;
+    const last = attempt.outcome.tokens.at(-1) ?? 0;
+    // A page that doesn't move on would be asked for again and again.
+    if (last <= (after ?? 0)) return attempt;
+    after = last;
+  }
+  return { type: "none_left" };
+}
