@@ -90,7 +90,7 @@ impl Drop for Open<'_> {
 /// A grant, and the request that it belongs to.
 struct GrantedRequest<'a> {
     open: Open<'a>,
-    grant: Box<GrantBody>,
+    grant: Box<kunci_api::AnyGrantBody>,
     sent_at: Moment,
 }
 
@@ -104,7 +104,7 @@ pub(crate) fn acquire<'a>(core: &'a Core, wanted: &'a LockSpec) -> BoxFuture<'a,
         let _room = asking.room_to_wait().await?;
         loop {
             let GrantedRequest { open, grant, sent_at } = asking.next().await?;
-            let handed_out = hand_out(core, wanted, &grant, sent_at).await?;
+            let handed_out = hand_out(core, wanted, &grant.grant, sent_at).await?;
             open.close();
             match handed_out {
                 Ok(lock) => return Ok(lock),
@@ -126,7 +126,7 @@ pub(crate) async fn grant(core: &Core, wanted: &LockSpec) -> Result<GrantBody, E
         let mut asking = AcquireLoop { leaves_unknown: true, ttl, ..asking };
         let GrantedRequest { open, grant, .. } = asking.next().await?;
         open.close();
-        Ok(*grant)
+        Ok(grant.grant)
     };
     until_closed(core, acquiring).await
 }
@@ -234,19 +234,22 @@ impl<'a> AcquireLoop<'a> {
     }
 
     fn request(&self, request_id: &RequestId, wait: Wait) -> Request {
-        Request::Acquire(AcquireOne {
-            locks: self.wanted.locks.clone(),
-            owner: self.wanted.owner.clone(),
-            request_id: request_id.clone(),
-            ttl: self.ttl,
-            wait: match wait {
-                Wait::Try => WaitFor::Once,
-                Wait::UpTo(wait) => WaitFor::UpToMs(as_ms(wait).max(1)),
-                Wait::NoLimit => WaitFor::AsLongAsAllowed,
+        Request::Acquire(
+            AcquireOne {
+                locks: self.wanted.locks.clone(),
+                owner: self.wanted.owner.clone(),
+                request_id: request_id.clone(),
+                ttl: self.ttl,
+                wait: match wait {
+                    Wait::Try => WaitFor::Once,
+                    Wait::UpTo(wait) => WaitFor::UpToMs(as_ms(wait).max(1)),
+                    Wait::NoLimit => WaitFor::AsLongAsAllowed,
+                },
+                lock_delay: LockDelay::from_ms(as_ms(self.wanted.lock_delay)),
+                metadata: self.wanted.metadata.clone(),
             },
-            lock_delay: LockDelay::from_ms(as_ms(self.wanted.lock_delay)),
-            metadata: self.wanted.metadata.clone(),
-        })
+            None,
+        )
     }
 }
 

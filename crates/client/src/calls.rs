@@ -52,7 +52,11 @@ impl Calls {
         self.0.core()
     }
 
-    async fn ask<T>(&self, request: &Request, hoped: impl FnOnce(Decision) -> Option<T>) -> Result<T, Error> {
+    pub(crate) async fn ask<T>(
+        &self,
+        request: &Request,
+        hoped: impl FnOnce(Decision) -> Option<T>,
+    ) -> Result<T, Error> {
         decide::decided(self.core(), request).await?.0.expect(hoped)
     }
 
@@ -95,7 +99,7 @@ impl Calls {
     /// # Errors
     /// As [`LockRequest::acquire`] if the request waits, and as [`LockRequest::try_acquire`] if it doesn't.
     pub async fn acquire(&self, acquire: AcquireOne) -> Result<GrantBody, Error> {
-        self.ask(&Request::Acquire(acquire), Decision::granted).await
+        self.ask(&Request::Acquire(acquire, None), Decision::granted).await
     }
 
     /// Renews a lease once.
@@ -113,7 +117,7 @@ impl Calls {
     /// [`LeaseEnded`](crate::ErrorKind::LeaseEnded) if the lease has ended or the proof names no current lease, and
     /// the [common errors](crate::Error#common-errors).
     pub async fn release(&self, resource: ResourceName, proof: Proof) -> Result<ReleaseBody, Error> {
-        self.ask(&Request::Release { resource, proof, close: None }, Decision::released).await
+        self.ask(&Request::Release { resource, proof, close: None, session: None }, Decision::released).await
     }
 
     /// Releases a lease, and keeps the resource closed to new grants until `after_grant` has passed since the
@@ -129,7 +133,7 @@ impl Calls {
         after_grant: Duration,
     ) -> Result<ReleaseBody, Error> {
         let close = Some(CloseFor::from_ms(as_ms(after_grant)));
-        self.ask(&Request::Release { resource, proof, close }, Decision::released).await
+        self.ask(&Request::Release { resource, proof, close, session: None }, Decision::released).await
     }
 
     /// Transfers a lease to another holder. Nobody renews the new lease.
@@ -157,7 +161,7 @@ impl Calls {
     pub async fn cancel(&self, resource: ResourceName, cancelled: Cancelled) -> Result<CancelAnswer, Error> {
         let answer = |decision| match decision {
             Decision::Cancelled(body) => Some(CancelAnswer::Cancelled(body)),
-            Decision::Granted(grant) => Some(CancelAnswer::Granted(*grant)),
+            Decision::Granted(grant) => Some(CancelAnswer::Granted(grant.grant)),
             _ => None,
         };
         self.ask(&Request::Cancel { resource, cancelled }, answer).await

@@ -116,7 +116,7 @@ pub(crate) async fn repeat(
 /// Cancels an acquire that was refused while an earlier attempt may still reach a server. Otherwise that attempt could get a
 /// grant that nobody waits for.
 fn forestall(core: &Core, request: &Request, decision: &Decision, unclaimed: UnclaimedGrant) {
-    let (Request::Acquire(acquire), Decision::Refused(_)) = (request, decision) else { return };
+    let (Request::Acquire(acquire, _), Decision::Refused(_)) = (request, decision) else { return };
     let AcquireOne { locks, owner, request_id, .. } = acquire.clone();
     let resource = locks.first().clone();
     // If the background task is gone, the connections end too, and so do the requests on them.
@@ -127,8 +127,8 @@ fn forestall(core: &Core, request: &Request, decision: &Decision, unclaimed: Unc
 /// ends a series of slow attempts that each look like a wait in the queue. `None` for a wait without limit.
 fn decided_by(core: &Core, request: &Request) -> Option<Moment> {
     let wait = match request {
-        Request::Acquire(AcquireOne { wait: WaitFor::AsLongAsAllowed, .. }) => return None,
-        Request::Acquire(AcquireOne { wait: WaitFor::UpToMs(ms), .. }) => Duration::from_millis(*ms),
+        Request::Acquire(AcquireOne { wait: WaitFor::AsLongAsAllowed, .. }, _) => return None,
+        Request::Acquire(AcquireOne { wait: WaitFor::UpToMs(ms), .. }, _) => Duration::from_millis(*ms),
         _ => Duration::ZERO,
     };
     Some(core.clock.now().plus(wait).plus(core.patience).plus(core.outage))
@@ -136,11 +136,11 @@ fn decided_by(core: &Core, request: &Request) -> Option<Moment> {
 
 fn answer_within(request: &Request) -> Option<Duration> {
     match request {
-        Request::Acquire(AcquireOne { wait: WaitFor::UpToMs(ms), .. }) => {
+        Request::Acquire(AcquireOne { wait: WaitFor::UpToMs(ms), .. }, _) => {
             Some(Duration::from_millis(*ms).saturating_add(WAITED_ANSWER_WITHIN))
         }
         // The connection itself notices when the server is gone.
-        Request::Acquire(AcquireOne { wait: WaitFor::AsLongAsAllowed, .. }) => None,
+        Request::Acquire(AcquireOne { wait: WaitFor::AsLongAsAllowed, .. }, _) => None,
         Request::Call(call) => Some(call.answer_within()),
         _ => Some(ANSWER_WITHIN),
     }

@@ -5,15 +5,18 @@ use crate::request::Request;
 use crate::state::Ending;
 use bytes::Bytes;
 use http::StatusCode;
-use kunci_api::native;
-use kunci_api::{CancelAnswer, CancelBody, Code, GrantBody, Problem, ReleaseBody, RenewBody, StatusBody};
+use kunci_api::native::{self, SessionOp};
+use kunci_api::{
+    AnyGrantBody, CancelAnswer, CancelBody, Code, GrantBody, Problem, ReleaseBody, RenewBody, SessionBody,
+    SessionGrant, StatusBody,
+};
 use serde::de::DeserializeOwned;
 
 /// A server's decision about a request.
 #[derive(Clone, Debug)]
 pub(crate) enum Decision {
     /// The resource is the caller's.
-    Granted(Box<GrantBody>),
+    Granted(Box<AnyGrantBody>),
     /// The lease has its full time again.
     Renewed(RenewBody),
     /// The holder released the lease.
@@ -22,6 +25,8 @@ pub(crate) enum Decision {
     Cancelled(CancelBody),
     /// The status of the resource.
     Status(Box<StatusBody>),
+    /// The answer to a request about a session.
+    Session(Box<SessionBody>),
     /// The body of the answer to a call that only HTTP has.
     Body(Bytes),
     /// The request was refused.
@@ -37,11 +42,12 @@ pub(crate) enum Answered {
     Moved(String),
 }
 
-impl From<native::Outcome> for Answered {
-    fn from(outcome: native::Outcome) -> Self {
+impl Answered {
+    /// Reads the outcome of a native line. A grant in a session has the further fields `session`.
+    pub(crate) fn of(outcome: native::Outcome, session: Option<SessionGrant>) -> Self {
         use native::Outcome;
         Self::Decided(match outcome {
-            Outcome::Granted(body) => Decision::Granted(Box::new(body)),
+            Outcome::Granted(grant) => Decision::Granted(Box::new(AnyGrantBody { grant, session })),
             Outcome::Released(body) => Decision::Released(body),
             Outcome::Renewed(body) => Decision::Renewed(body),
             Outcome::Cancelled { body, .. } => Decision::Cancelled(body),
@@ -65,22 +71,30 @@ impl Decision {
         if !status.is_success() {
             return Ok(Some(Self::Refused(Box::new(refusal(status, &body)))));
         }
+        let alone = |grant| Self::Granted(Box::new(AnyGrantBody { grant, session: None }));
         Ok(Some(match request {
-            Request::Acquire(_) if status == StatusCode::ACCEPTED => return Ok(None),
-            Request::Acquire(_) | Request::Transfer(_) => Self::Granted(json(&body)?),
+            Request::Acquire(..) if status == StatusCode::ACCEPTED => return Ok(None),
+            Request::Acquire(_, Some(_)) => Self::Granted(json(&body)?),
+            Request::Acquire(_, None) | Request::Transfer(_) => alone(json(&body)?),
             Request::Renew(_) => Self::Renewed(json(&body)?),
             Request::Release { .. } => Self::Released(json(&body)?),
             Request::Status { .. } => Self::Status(json(&body)?),
             Request::Cancel { .. } => match json(&body)? {
                 CancelAnswer::Cancelled(body) => Self::Cancelled(body),
-                CancelAnswer::Granted(grant) => Self::Granted(Box::new(grant)),
+                CancelAnswer::Granted(grant) => alone(grant),
             },
+            Request::Session(request) => Self::Session(Box::new(match SessionOp::of(request) {
+                SessionOp::Begin | SessionOp::Keep => SessionBody::Kept(json(&body)?),
+                SessionOp::List => SessionBody::Tokens(json(&body)?),
+                SessionOp::End => SessionBody::Ended(json(&body)?),
+                SessionOp::EndGuarded => SessionBody::GuardEnded(json(&body)?),
+            })),
             Request::Call(_) => Self::Body(body),
         }))
     }
 
     pub(crate) fn granted(self) -> Option<GrantBody> {
-        if let Self::Granted(body) = self { Some(*body) } else { None }
+        if let Self::Granted(body) = self { Some(body.grant) } else { None }
     }
 
     pub(crate) fn renewed(self) -> Option<RenewBody> {
@@ -89,6 +103,10 @@ impl Decision {
 
     pub(crate) fn released(self) -> Option<ReleaseBody> {
         if let Self::Released(body) = self { Some(body) } else { None }
+    }
+
+    pub(crate) fn of_session(self) -> Option<SessionBody> {
+        if let Self::Session(body) = self { Some(*body) } else { None }
     }
 
     /// The expected answer, or an error for any other.

@@ -145,7 +145,7 @@ impl HttpServer {
     /// Repeats the call until the server has decided, because a server answers a waiting call after 20 s. Also returns
     /// the id of the cluster.
     pub(crate) async fn ask(&self, request: &Request) -> Result<(Decision, Option<String>), CallError> {
-        let needs_quorum = !self.takes_best_effort && matches!(request, Request::Acquire(_));
+        let needs_quorum = !self.takes_best_effort && request.needs_quorum();
         loop {
             let longest_wait_ms = self.longest_wait_ms.load(Ordering::Relaxed);
             let response =
@@ -310,7 +310,7 @@ fn cluster_of(response: &Response<Incoming>) -> Option<String> {
 
 /// Whether a wait without a limit was refused because the policy allows a shorter one.
 fn waits_too_long(request: &Request, problem: &Problem, longest_wait_ms: u64) -> bool {
-    let Request::Acquire(acquire) = request else { return false };
+    let Request::Acquire(acquire, _) = request else { return false };
     acquire.wait == WaitFor::AsLongAsAllowed
         && problem.code == Code::OutOfPolicy
         && problem.field.as_deref() == Some("waitTimeoutMs")

@@ -56,6 +56,7 @@ mod release;
 mod renew;
 mod renewer;
 mod request;
+mod session_calls;
 mod shared;
 mod state;
 mod status;

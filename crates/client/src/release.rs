@@ -44,7 +44,7 @@ pub(crate) async fn release(links: &Links, lease: &LeaseNames) -> Result<(), Err
 
 async fn release_with(links: &Links, lease: &LeaseNames, close: Option<CloseFor>) -> Result<(), Error> {
     let proof = Proof::LeaseId(lease.lease_id);
-    let request = Request::Release { resource: lease.resource.clone(), proof, close };
+    let request = Request::Release { resource: lease.resource.clone(), proof, close, session: None };
     match insist(links, &request).await? {
         Decision::Released(_) => Ok(()),
         Decision::Refused(problem) => match ending(&problem) {
@@ -63,7 +63,7 @@ pub(crate) async fn take_back(links: &Links, request: &OpenRequest) {
     let cancel = Request::Cancel { resource: resource.clone(), cancelled };
     let released = match insist(links, &cancel).await {
         Ok(Decision::Granted(_)) if unclaimed == UnclaimedGrant::Leave => Ok(()),
-        Ok(Decision::Granted(grant)) => match parse_lease_id(&grant.lease_id) {
+        Ok(Decision::Granted(grant)) => match parse_lease_id(&grant.grant.lease_id) {
             Ok(lease_id) => release(links, &LeaseNames { resource: resource.clone(), lease_id }).await,
             Err(_) => Err(Error::astray()),
         },

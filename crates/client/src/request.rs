@@ -2,11 +2,11 @@
 
 use crate::error::Error;
 use crate::http::HttpCall;
-use crate::wire;
-use kunci_api::native::{self, LINE_BYTES_MAX, WaitFor};
+use kunci_api::native::{self, ClientLine, LINE_BYTES_MAX, Line, Tag, WaitFor};
 use kunci_api::{
-    AcquireArguments, AcquireRequest, AcquireSeveralRequest, CancelRequest, Cancelled, LeaseTransferRequest,
-    Proof, ReleaseArguments, ReleaseRequest, RenewRequest, Renewed, TransferArguments,
+    AcquireArguments, AcquireRequest, AcquireSeveralRequest, BeginSessionRequest, CancelRequest, Cancelled,
+    EndGuardedRequest, LeaseTransferRequest, OwnSessionRequest, Proof, ReleaseArguments, ReleaseRequest,
+    RenewRequest, Renewed, SessionProof, SessionRequest, SessionTokensRequest, TransferArguments,
 };
 use kunci_types::{CloseFor, LockDelay, LockSet, Metadata, Owner, RequestId, ResourceName, Ttl, Wait};
 use std::time::Duration;
@@ -19,8 +19,8 @@ const WAITED_ANSWER_WITHIN: Duration = Duration::from_secs(5);
 /// One request, for either protocol.
 #[derive(Clone, Debug)]
 pub(crate) enum Request {
-    /// Take a resource, or queue for it.
-    Acquire(AcquireOne),
+    /// Take a resource, or queue for it. In a session, the acquire has no TTL of its own.
+    Acquire(AcquireOne, Option<SessionProof>),
     /// Set a lease back to its full time.
     Renew(Renewed),
     /// End a lease.
@@ -31,6 +31,8 @@ pub(crate) enum Request {
         proof: Proof,
         /// How long after the grant the resource stays closed.
         close: Option<CloseFor>,
+        /// The lease's session, if its holder releases it.
+        session: Option<SessionProof>,
     },
     /// End a lease, and grant a new one to another owner. It has a request id, so that it can be repeated.
     Transfer(TransferArguments),
@@ -46,6 +48,8 @@ pub(crate) enum Request {
         /// The resource.
         resource: ResourceName,
     },
+    /// Begin, keep, list or end a session.
+    Session(SessionRequest),
     /// A call that only HTTP has.
     Call(HttpCall),
 }
@@ -73,18 +77,24 @@ impl Request {
     /// Whether the request changes nothing, so that its outcome can't be unknown.
     pub(crate) fn is_read(&self) -> bool {
         match self {
-            Self::Status { .. } => true,
+            Self::Status { .. } | Self::Session(SessionRequest::List(..)) => true,
             Self::Call(call) => call.is_read(),
             _ => false,
         }
     }
 
+    /// Whether a priority cluster has to refuse it, unless the client accepts best effort.
+    pub(crate) fn needs_quorum(&self) -> bool {
+        matches!(self, Self::Acquire(..) | Self::Session(SessionRequest::Begin { .. }))
+    }
+
     /// Whether the native protocol can carry it.
     pub(crate) fn fits_a_line(&self) -> bool {
         match self {
-            Self::Acquire(acquire) => acquire.metadata.is_none(),
+            Self::Acquire(acquire, _) => acquire.metadata.is_none(),
             Self::Renew(renewed) => matches!(renewed.proof, Proof::LeaseId(_)),
             Self::Release { .. } | Self::Transfer(_) | Self::Cancel { .. } | Self::Status { .. } => true,
+            Self::Session(_) => true,
             Self::Call(_) => false,
         }
     }
@@ -92,10 +102,10 @@ impl Request {
     /// Refuses names that are too long for one line: a node would close the connection, and so fail all other
     /// requests on it.
     pub(crate) fn check_line_length(&self) -> Result<(), Error> {
-        let is_several = matches!(self, Self::Acquire(acquire) if acquire.locks.is_several());
+        let is_several = matches!(self, Self::Acquire(acquire, _) if acquire.locks.is_several());
         let mut line = Vec::new();
-        if is_several && let Some(request) = self.clone().into_line() {
-            wire::write(request, u64::MAX, &mut line);
+        if is_several && let Some(request) = self.clone().into_line(u64::MAX) {
+            request.write(&mut line);
         }
         match line.len() {
             0..=LINE_BYTES_MAX => Ok(()),
@@ -106,12 +116,17 @@ impl Request {
     }
 
     /// The request as a native line; `None` if the native protocol can't carry it.
-    pub(crate) fn into_line(self) -> Option<native::Request> {
+    pub(crate) fn into_line(self, tag: u64) -> Option<ClientLine> {
         if !self.fits_a_line() {
             return None;
         }
-        Some(match self {
-            Self::Acquire(acquire) => native::Request::Acquire(native::Acquire {
+        let tag = Some(Tag::new(tag));
+        let session = match &self {
+            Self::Acquire(_, session) | Self::Release { session, .. } => *session,
+            _ => None,
+        };
+        let request = match self {
+            Self::Acquire(acquire, _) => native::Request::Acquire(native::Acquire {
                 key: acquire.locks.first().clone(),
                 locks: acquire.locks,
                 ttl: acquire.ttl,
@@ -123,7 +138,7 @@ impl Request {
             Self::Renew(Renewed { resource: key, proof: Proof::LeaseId(lease_id), ttl }) => {
                 native::Request::Renew { key, lease_id, ttl }
             }
-            Self::Release { resource: key, proof, close } => {
+            Self::Release { resource: key, proof, close, .. } => {
                 native::Request::Release { key, proof, close_for: close }
             }
             Self::Transfer(transfer) => native::Request::Transfer(transfer),
@@ -131,21 +146,26 @@ impl Request {
                 native::Request::Cancel { key, request_id, owner: Some(owner) }
             }
             Self::Status { resource: key } => native::Request::Status { key },
+            Self::Session(request) => return Some(ClientLine::Session(request, tag)),
             Self::Renew(_) | Self::Call(_) => return None,
-        })
+        };
+        Some(ClientLine::Lock(Line { request, tag }, session))
     }
 
     /// The call over HTTP. A wait without a limit of its own waits for `longest_wait_ms` there.
     pub(crate) fn call(&self, longest_wait_ms: u64) -> HttpCall {
         let post = |resource: &ResourceName, verb: &str| format!("{}/{verb}", lock_path(resource));
         match self {
-            Self::Acquire(acquire) => acquire.call(longest_wait_ms),
+            Self::Acquire(acquire, session) => acquire.call(session.as_ref(), longest_wait_ms),
             Self::Renew(renewed) => {
                 HttpCall::post(post(&renewed.resource, "renew"), &RenewRequest::from(renewed)).heard_late()
             }
-            Self::Release { resource, proof, close } => {
+            Self::Release { resource, proof, close, session } => {
                 let release = ReleaseArguments { proof: proof.clone(), close_for: *close };
-                HttpCall::post(post(resource, "release"), &ReleaseRequest::from(&release))
+                HttpCall::post(
+                    post(resource, "release"),
+                    &ReleaseRequest::from(&release).in_session(session.as_ref()),
+                )
             }
             Self::Transfer(transfer) => {
                 HttpCall::post(post(&transfer.resource, "transfer"), &LeaseTransferRequest::from(transfer))
@@ -154,13 +174,14 @@ impl Request {
                 HttpCall::post(post(resource, "cancel"), &CancelRequest::from(cancelled))
             }
             Self::Status { resource } => HttpCall::get(lock_path(resource)),
+            Self::Session(request) => session_call(request),
             Self::Call(call) => call.clone(),
         }
     }
 }
 
 impl AcquireOne {
-    fn call(&self, longest_wait_ms: u64) -> HttpCall {
+    fn call(&self, session: Option<&SessionProof>, longest_wait_ms: u64) -> HttpCall {
         let wait = match self.wait {
             WaitFor::Once => Wait::Try,
             WaitFor::UpToMs(ms) => Wait::UpToMs(ms),
@@ -180,14 +201,36 @@ impl AcquireOne {
             Wait::UpToMs(ms) => Duration::from_millis(ms).min(HELD_OPEN),
         };
         let call = if self.locks.is_several() {
-            HttpCall::post("/acquire", &AcquireSeveralRequest::from(&asked))
+            HttpCall::post("/acquire", &AcquireSeveralRequest::from(&asked).in_session(session))
         } else {
             HttpCall::post(
                 format!("{}/acquire", lock_path(self.locks.first())),
-                &AcquireRequest::from(&asked),
+                &AcquireRequest::from(&asked).in_session(session),
             )
         };
         call.within(waits + WAITED_ANSWER_WITHIN)
+    }
+}
+
+fn session_call(request: &SessionRequest) -> HttpCall {
+    let path = |proof: &SessionProof, verb: &str| format!("/sessions/{}/{verb}", proof.id);
+    match request {
+        SessionRequest::Begin { secret, ttl, owner, guard } => {
+            // This client always names its owner. Without one, the server refuses the call and names the field.
+            let body =
+                owner.as_ref().map(|owner| BeginSessionRequest::new(secret, owner, *ttl, guard.as_ref()));
+            HttpCall::post("/sessions", &body)
+        }
+        SessionRequest::Keep(proof) => {
+            HttpCall::post(path(proof, "keep"), &OwnSessionRequest::new(&proof.secret)).heard_late()
+        }
+        SessionRequest::List(proof, after) => {
+            HttpCall::post(path(proof, "leases"), &SessionTokensRequest::new(&proof.secret, *after))
+        }
+        SessionRequest::End(proof) => {
+            HttpCall::post(path(proof, "end"), &OwnSessionRequest::new(&proof.secret))
+        }
+        SessionRequest::EndGuarded(guard) => HttpCall::post("/guards/end", &EndGuardedRequest::new(guard)),
     }
 }
 

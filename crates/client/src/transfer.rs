@@ -99,7 +99,7 @@ impl TransferOrder {
 async fn transfer(links: &Links, request: TransferArguments, locks: LockSet) -> Result<GrantedLease, Error> {
     let old = LeaseNames { resource: request.resource.clone(), lease_id: request.lease_id };
     let problem = match insist(links, &Request::Transfer(request)).await? {
-        Decision::Granted(grant) => return GrantedLease::read(locks, &grant),
+        Decision::Granted(grant) => return GrantedLease::read(locks, &grant.grant),
         Decision::Refused(problem) => *problem,
         _ => return Err(Error::astray()),
     };

@@ -2,6 +2,8 @@
 //!
 //! The next release may change any of this. Programs use the crate's root.
 
+pub mod guard;
+
 pub use crate::access::{AskedRight, LeasesOfCaller};
 pub use crate::backup::BackupStream;
 pub use crate::calls::{Calls, PageRequest};

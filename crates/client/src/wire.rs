@@ -2,7 +2,7 @@
 
 use crate::decision::Decision;
 use crate::state::{Ending, LeaseEnded};
-use kunci_api::native::{self, Answer, Hello, Line, Outcome, Request, Secret, Tag, VERSION};
+use kunci_api::native::{self, Hello, Line, Request, Secret, ServerLine, Tag, VERSION};
 use kunci_api::{Applied, BEST_EFFORT_FIX, Code, Problem};
 use std::time::Duration;
 
@@ -14,7 +14,7 @@ pub(crate) const PAUSE: Duration = Duration::from_millis(200);
 pub(crate) const SUCCEEDED_AFTER: Duration = Duration::from_millis(50);
 
 /// The letters with which a response can begin, as far as this version knows them.
-const RESULTS: &[u8] = b"ARNCQTHMWPLE";
+const RESULTS: &[u8] = b"ARNCQTHMWPLEBKIFGU";
 
 /// The first request on every connection.
 pub(crate) fn hello(token: Option<Secret>) -> Request {
@@ -26,10 +26,10 @@ pub(crate) fn write(request: Request, tag: u64, out: &mut Vec<u8>) {
     Line { request, tag: Some(Tag::new(tag)) }.write(out);
 }
 
-/// Reads an answer and the tag of its request; `None` for a result of a later version, which is skipped.
-pub(crate) fn read(line: &[u8]) -> Result<Option<(Option<u64>, Outcome)>, String> {
-    match (Answer::parse(line), line) {
-        (Ok(answer), _) => Ok(Some((answer.tag.map(Tag::get), answer.outcome))),
+/// Reads a line from a server; `None` for a result of a later version, which is skipped.
+pub(crate) fn read(line: &[u8]) -> Result<Option<ServerLine>, String> {
+    match (ServerLine::parse(line), line) {
+        (Ok(line), _) => Ok(Some(line)),
         (Err(_), [result @ b'A'..=b'Z', b' ', ..]) if !RESULTS.contains(result) => Ok(None),
         (Err(bad), _) => Err(bad.to_string()),
     }

@@ -9,6 +9,7 @@
 pub mod files;
 pub mod text_file;
 
+mod ancestors;
 mod boot;
 mod clock;
 mod current;
@@ -23,6 +24,7 @@ mod slots;
 mod task;
 mod time;
 
+pub use ancestors::ProcessIdentity;
 pub use boot::{Alarm, BootClock, boot_now};
 pub use host::Host;
 pub use inline::{poll_tasks_inline, wake_inline};

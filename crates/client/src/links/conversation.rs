@@ -7,10 +7,10 @@ use super::link::{Late, LinkOutcome, LinkRequest, LinkStatus, Reply};
 use crate::access_secret::AccessSecret;
 use crate::call_error::CallError;
 use crate::connector::NodeConnector;
-use crate::decision::Answered;
+use crate::decision::{Answered, Decision};
 use crate::timing::LATE_ANSWER_WITHIN;
 use crate::wire;
-use kunci_api::native::{Outcome, Request, Secret};
+use kunci_api::native::{Answer, Outcome, Request, Secret, ServerLine, SessionAnswer, Tag};
 use kunci_api::{Code, Problem};
 use kunci_process::BoxedStream;
 use kunci_process::{sleep_until, timeout};
@@ -134,19 +134,21 @@ impl Conversation {
                 return Err("closed before a welcome".to_owned());
             }
             let read = this.lines.take_all(|line| match wire::read(line) {
-                Ok(Some((_, Outcome::Welcome(said)))) => {
+                Ok(Some(ServerLine::Lock(Answer { outcome: Outcome::Welcome(said), .. }, _))) => {
                     this.carries_acquires = connector.takes_best_effort || !said.is_best_effort();
                     welcome = Some(Some(Welcome { cluster: said.cluster, leader: said.leader }));
                     Ok(())
                 }
-                Ok(Some((_, Outcome::Refused(problem)))) if problem.code == Code::Unauthenticated => {
+                Ok(Some(ServerLine::Lock(Answer { outcome: Outcome::Refused(problem), .. }, _)))
+                    if problem.code == Code::Unauthenticated =>
+                {
                     welcome = Some(None);
                     Ok(())
                 }
-                Ok(Some((_, Outcome::Refused(problem)))) => {
+                Ok(Some(ServerLine::Lock(Answer { outcome: Outcome::Refused(problem), .. }, _))) => {
                     Err(ConversationEnd::broken(wire::detail(&problem)))
                 }
-                Ok(None) => Ok(()),
+                Ok(None | Some(ServerLine::Members(..))) => Ok(()),
                 Ok(Some(_)) => Err(ConversationEnd::broken("another answer than a welcome")),
                 Err(error) => Err(ConversationEnd::broken(error)),
             });
@@ -280,16 +282,16 @@ impl Conversation {
             self.busy_since = kunci_process::now();
         }
         let LinkRequest { request, reply } = order;
-        let Some(request) = request.into_line() else {
+        if !self.carries_acquires && request.needs_quorum() {
+            let refused = Answered::Decided(Decision::Refused(Box::new(Problem::best_effort())));
+            return LinkRequest::answer(reply, LinkOutcome::Answered(refused));
+        }
+        let Some(line) = request.into_line(self.last_tag + 1) else {
             let why = "only HTTP can carry this".into();
             return LinkRequest::answer(reply, LinkOutcome::Failed(CallError::NotSent(why)));
         };
-        if !self.carries_acquires && matches!(request, Request::Acquire(_)) {
-            let refused = Answered::from(Outcome::from(Problem::best_effort()));
-            return LinkRequest::answer(reply, LinkOutcome::Answered(refused));
-        }
         self.last_tag += 1;
-        wire::write(request, self.last_tag, &mut self.unwritten);
+        line.write(&mut self.unwritten);
         self.unanswered.insert(self.last_tag, reply);
     }
 
@@ -303,23 +305,35 @@ impl Conversation {
     fn answers(&mut self) -> Result<(), ConversationEnd> {
         let Self { lines, unanswered, cluster_view, secret, shown, .. } = self;
         lines.take_all(|line| {
-            let Some(answer) = wire::read(line).map_err(ConversationEnd::broken)? else { return Ok(()) };
-            match answer {
+            let (tag, answered) = match wire::read(line).map_err(ConversationEnd::broken)? {
+                None | Some(ServerLine::Members(..)) => return Ok(()),
+                Some(ServerLine::Lock(Answer { outcome: Outcome::Ended(ended), tag: None, .. }, _)) => {
+                    cluster_view.has_ended(wire::ended(&ended));
+                    return Ok(());
+                }
+                Some(ServerLine::Lock(answer, session)) => {
+                    (answer.tag, Answered::of(answer.outcome, session))
+                }
+                Some(ServerLine::Session(SessionAnswer { outcome, tag, .. })) => match outcome {
+                    Ok(body) => (tag, Answered::Decided(Decision::Session(Box::new(body)))),
+                    Err(outcome) => (tag, Answered::of(outcome, None)),
+                },
+            };
+            match (tag.map(Tag::get), answered) {
                 // Nothing was applied, and a new connection sends the newer access token.
-                (_, Outcome::Refused(problem))
+                (_, Answered::Decided(Decision::Refused(problem)))
                     if problem.code == Code::Unauthenticated && secret.has_replaced(shown.as_ref()) =>
                 {
                     return Err(ConversationEnd::broken("its access token was replaced"));
                 }
                 (Some(OWN_TAG), _) => {}
-                (Some(tag), outcome) => {
+                (Some(tag), answered) => {
                     if let Some(reply) = unanswered.remove(&tag) {
-                        let _ = reply.send(LinkOutcome::Answered(outcome.into()));
+                        let _ = reply.send(LinkOutcome::Answered(answered));
                     }
                 }
-                (None, Outcome::Ended(ended)) => cluster_view.has_ended(wire::ended(&ended)),
                 // An error response without a tag is about the whole connection, which is closed then.
-                (None, Outcome::Refused(problem)) => {
+                (None, Answered::Decided(Decision::Refused(problem))) => {
                     return Err(ConversationEnd::broken(wire::detail(&problem)));
                 }
                 (None, _) => {}

@@ -4,7 +4,7 @@ use super::*;
 use crate::error::{Certainty, Error, ErrorKind, Retry};
 use crate::grant::GrantedLease;
 use crate::status::{Sharing, Status};
-use kunci_api::native::{Acquire, WaitFor};
+use kunci_api::native::{Acquire, Outcome, WaitFor};
 use kunci_api::{ListedBody, Proof, TransferArguments, parse_lease_id};
 use kunci_types::{
     CallerName, CloseFor, LockDelay, LockMode, LockSet, Owner, Permits, RequestId, ResourceName, Ttl,
@@ -25,7 +25,10 @@ fn each_request_is_written_as_its_line() {
 fn each_line_is_read_with_its_meaning() {
     for (line, record) in pairs("read ", "means ") {
         let found = match read(&bytes(line)) {
-            Ok(Some((tag, outcome))) => format!("{} | tag={}", meaning(outcome), or_none(tag)),
+            Ok(Some(ServerLine::Lock(answer, _))) => {
+                format!("{} | tag={}", meaning(answer.outcome), or_none(answer.tag.map(Tag::get)))
+            }
+            Ok(Some(other)) => format!("{other:?}"),
             Ok(None) => "ignored".to_owned(),
             Err(_) => "bad".to_owned(),
         };
