@@ -47,10 +47,11 @@ func (c *Client) acquire(ctx context.Context, p *plan) (*Lock, *Error) {
 		return nil, err
 	}
 	defer done()
-	for {
+	for first := true; ; first = false {
 		askedAt := c.clock.Now()
 		lock, err := c.request(ctx, *p)
-		if err == nil || !p.goesOnAfter(err) {
+		// Even a try goes on once in a new session, since it has learned nothing about the resource.
+		if err == nil || !(p.goesOnAfter(err) || first && err.sessionLost) {
 			return lock, err
 		}
 		if c.clock.Now()-askedAt < wire.Pause {
@@ -85,6 +86,11 @@ func (c *Client) request(ctx context.Context, p plan) (lock *Lock, err *Error) {
 	if err := c.roomToWait(ctx, &p); err != nil {
 		return nil, err
 	}
+	if err := c.enterSession(ctx, &p); err != nil {
+		c.leaveRoom(p.Try)
+		return nil, err
+	}
+	defer c.keeper.leave(p.session)
 	tries := newPatience(c.patience)
 	reply, err := c.decide(ctx, &p.Request, &tries)
 	if reply.Answer == links.BestEffortRefusal {
@@ -97,11 +103,11 @@ func (c *Client) request(ctx context.Context, p plan) (lock *Lock, err *Error) {
 		c.leaveRoom(p.Try)
 		return lock, err
 	}
-	cancel, try := p.cancel(), p.Try
+	cancel, try, s := p.cancel(), p.Try, p.session
 	c.life.background(func() {
 		defer c.leaveRoom(try)
 		// Under the caller's id, a repeat of the request may hold the grant by now, even in another process.
-		c.takeBack(cancel, drawn)
+		c.takeBack(cancel, s, drawn)
 	})
 	return nil, err
 }
@@ -119,6 +125,9 @@ func (p *plan) cancel() *wire.Request {
 }
 
 func (c *Client) handOut(ctx context.Context, p *plan, reply links.Reply) (_ *Lock, err *Error) {
+	if p.session != nil {
+		return c.handOutInSession(ctx, p, reply)
+	}
 	if !reply.IsUsableGrant() {
 		return nil, refused(reply.Answer)
 	}

@@ -18,6 +18,8 @@ type Client struct {
 	patience time.Duration
 	clock    Clock
 	logger   *slog.Logger
+	sessions bool
+	guard    *string // empty without a guardian; behind a pointer, which package fmt doesn't follow
 	pool     *links.Pool
 	keeper   *keeper
 	life     *lifetime
@@ -29,7 +31,10 @@ type Client struct {
 //
 // The error is [ErrInvalid] for a setting that can't be used, and [ErrUnreachable] when every
 // endpoint has failed. An access token that the cluster doesn't know fails each request, not Connect.
-func Connect(ctx context.Context, config Config) (*Client, error) {
+func Connect(ctx context.Context, config Config) (*Client, error) { return ConnectWith(ctx, config) }
+
+// ConnectWith is like [Connect], and also takes [Sessions] and [Discover].
+func ConnectWith(ctx context.Context, config Config, opts ...ClientOption) (*Client, error) {
 	connections, err := config.complete()
 	if err != nil {
 		return nil, invalid(err)
@@ -38,6 +43,12 @@ func Connect(ctx context.Context, config Config) (*Client, error) {
 		return nil, interrupted(ctx, NotApplied)
 	}
 	c := &Client{owner: config.Owner, patience: config.Patience, clock: config.Clock, logger: config.Logger}
+	guard := findGuard()
+	o := clientOptions{sessions: guard != "", discover: true}
+	for _, set := range opts {
+		set(&o)
+	}
+	c.sessions, c.guard, connections.Discover = o.sessions, &guard, o.discover
 	c.waiting = make(chan struct{}, waitingMax)
 	c.keeper = newKeeper(c)
 	connections.Ended = c.keeper.ended
@@ -66,11 +77,13 @@ func (c *Client) ClusterID() string { return c.pool.Cluster() }
 // done, which takes at most 10 s each. Call it before the program exits, or they may not be sent.
 //
 // Close doesn't release held locks, and the client keeps renewing them. The client's connections and goroutines end
-// with its last lock, or before Close returns if it has none.
+// with its last lock, or before Close returns if it has none. Close ends each session that has no lock, which takes
+// at most 1 s more.
 //
 // Close may be called again. Its error is always nil.
 func (c *Client) Close() error {
 	c.life.close()
+	c.keeper.endUnusedSessions()
 	return nil
 }
 

@@ -7,12 +7,10 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
 	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -28,7 +26,7 @@ var (
 	fileContent = regexp.MustCompile(`-----BEGIN|^\s*kunci_[0-9a-f]{16}_`)
 )
 
-// A Config has the settings of a [Client]. Only Endpoints is required.
+// A Config has the settings of a [Client]. Only Endpoints is required. [ConnectWith] takes further ones.
 type Config struct {
 	// Endpoints are addresses of nodes, each as host:port. One is enough to find the leader; with several, the client
 	// keeps working when a node fails. An address may begin with http://, or with https:// if CAFile is set, but the
@@ -65,6 +63,23 @@ type Config struct {
 	// Clock is for tests, and package kuncitest sets it. The default is SystemClock.
 	Clock Clock
 }
+
+// A ClientOption is a setting of a [Client] for [ConnectWith].
+type ClientOption func(*clientOptions)
+
+// clientOptions aren't fields of Config, because a new field would break its unkeyed literals.
+type clientOptions struct{ sessions, discover bool }
+
+// Sessions sets whether locks belong to sessions. The client then begins one session for each [TTL] and [RenewEvery]
+// in use, and one request renews all its locks. They become uncertain together, and are lost together when the
+// session ends. The default is true if the process runs under `kunci guard`, and otherwise false.
+//
+// Some locks are still renewed singly: those with a [RequestID], adopted ones, and all on a cluster that is too old.
+func Sessions(on bool) ClientOption { return func(o *clientOptions) { o.sessions = on } }
+
+// Discover sets whether the client also connects to the members that the cluster names, so that it keeps working when
+// all nodes of Config.Endpoints are replaced. A member that can't be reached delays no request. The default is true.
+func Discover(on bool) ClientOption { return func(o *clientOptions) { o.discover = on } }
 
 // A Clock measures the time of a client's leases. It must be safe for concurrent use.
 type Clock interface {
@@ -127,7 +142,7 @@ func (c *Config) addresses() (addresses []string, err error) {
 		case strings.Contains(endpoint, "://") || strings.Contains(endpoint, "@"):
 			// A URL may have a password in it, so it isn't repeated.
 			return nil, errors.New("an endpoint is a URL, and this client speaks the native protocol only: " + expected)
-		case !isAddress(endpoint):
+		case !wire.IsAddress(endpoint):
 			return nil, fmt.Errorf("endpoint %q isn't an address: %s", endpoint, expected)
 		default:
 			addresses = append(addresses, endpoint)
@@ -137,15 +152,6 @@ func (c *Config) addresses() (addresses []string, err error) {
 		return nil, errors.New("found no address in Config.Endpoints: " + expected)
 	}
 	return addresses, nil
-}
-
-func isAddress(endpoint string) bool {
-	host, port, err := net.SplitHostPort(endpoint)
-	if err != nil || host == "" || strings.ContainsAny(host, " ,/@") {
-		return false
-	}
-	number, err := strconv.ParseUint(port, 10, 16)
-	return err == nil && number > 0
 }
 
 // resolvePaths expands ~/, because no shell does that for a path from a configuration file. It refuses a secret that

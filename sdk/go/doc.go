@@ -3,7 +3,8 @@
 // [Connect] returns a [Client], and [Client.Do] runs a function under a lock. [Client.Acquire] and
 // [Client.TryAcquire] return the [Lock] itself, [Client.AcquireAll] takes several, and [Client.Election]
 // elects a leader. [Shared] and [Permits] let a resource have many holders, and [Lock.Transfer] hands a
-// lock to another process. Package [kunci.example/kunci-client/kuncitest] has a server for tests.
+// lock to another process. With [Sessions], one request renews many locks. Package
+// [kunci.example/kunci-client/kuncitest] has a server for tests.
 //
 // # What holding a lock means
 //

@@ -78,8 +78,9 @@ type Error struct {
 	Reason    Reason        // with ErrLost and ErrLeaseEnded: how the lease ended
 	Status    Status        // with ErrHeld: who holds the resource
 
-	detail string
-	causes []error
+	detail      string
+	causes      []error
+	sessionLost bool // the acquire failed because its session is over
 }
 
 // Error returns a one-line message. It never contains a lease id or an access token.
@@ -168,6 +169,12 @@ func leaseEnded(reason Reason) *Error {
 	}
 }
 
+func sessionLost(reason Reason) *Error {
+	err := leaseEnded(reason)
+	err.sessionLost = true
+	return err
+}
+
 func bestEffort(certainty Certainty) *Error {
 	return &Error{
 		Kind: ErrRefused, Code: links.BestEffortRefusal.Code, Certainty: certainty, Retry: RetryNever,
@@ -209,7 +216,7 @@ func refused(answer *wire.Answer) *Error {
 	case "cancelled":
 		err.Kind = ErrCancelled
 	case "lease_ended", "not_holder":
-		err.Kind, err.Reason = ErrLeaseEnded, Reason(answer.Ending())
+		err.Kind, err.Reason, err.sessionLost = ErrLeaseEnded, Reason(answer.Ending()), answer.EndsSession()
 	case "invalid", "out_of_policy":
 		err.Kind, err.Retry = ErrInvalid, RetryNever
 	default:

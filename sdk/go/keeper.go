@@ -3,6 +3,7 @@
 package kunci
 
 import (
+	"context"
 	"math/rand/v2"
 	"sync"
 	"time"
@@ -21,7 +22,7 @@ const (
 )
 
 // A keeper keeps all locks of one client. It runs no code of the program, and has goroutines only
-// for the renewals under way.
+// for the renewals under way, and for other requests of sessions.
 type keeper struct {
 	client   *Client
 	renewing sync.WaitGroup
@@ -36,6 +37,10 @@ type keeper struct {
 	recentEnds []leaseEnd
 	timer      *time.Timer // calls wake; nil while none is set
 	timerAt    time.Duration
+
+	sessions      map[renewer.Key]*session    // those that are kept
+	byTiming      map[renewer.Timing]*session // the same, and those that are being begun
+	noBeginBefore time.Duration
 }
 
 // A grantName is how a node names a lease when it reports its end.
@@ -51,37 +56,34 @@ type leaseEnd struct {
 }
 
 func newKeeper(c *Client) *keeper {
-	return &keeper{client: c, locks: map[renewer.Key]*Lock{}, byToken: map[uint64]*Lock{}}
+	return &keeper{
+		client: c, locks: map[renewer.Key]*Lock{}, byToken: map[uint64]*Lock{},
+		sessions: map[renewer.Key]*session{}, byTiming: map[renewer.Timing]*session{},
+	}
 }
 
 // keep renews the lock from now on.
 func (k *keeper) keep(l *Lock, grant renewer.Renewed) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.client.life.addLocks(1)
-	k.lastKey++
-	l.key = k.lastKey
-	k.locks[l.key] = l
-	l.sameToken, k.byToken[l.token] = k.byToken[l.token], l
-	l.update(k.renewer.Keep(l.key, l.timing, grant, rand.IntN(renewer.JitterMax+1)))
-	for _, end := range k.recentEnds {
-		if end.grantName == l.grantName && end.heardAt >= grant.SentAt {
-			k.publish(k.renewer.End(l.key, end.reason))
-		}
-	}
+	k.scheduleLock(l, grant)
+	k.add(l, grant.SentAt)
 	k.setTimer(k.client.clock.Now())
 }
 
-// giveUp ends the lock for its release or transfer. It returns the loss if that came first.
+// giveUp ends the lock for its release or transfer. It returns the loss if that came first. Otherwise the caller
+// leaves the lock's session afterwards, so that the session's end doesn't overtake the request.
 func (k *keeper) giveUp(l *Lock, reason Reason) *Error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.refresh(l)
+	k.refresh(&l.facts)
 	if loss := l.loss(); loss != nil {
 		return loss
 	}
-	l.givenUp = true
-	k.publish(k.renewer.End(l.key, string(reason)))
+	if l.givenUp = true; l.session != nil {
+		l.session.calls++
+	}
+	k.end(l, string(reason))
 	return nil
 }
 
@@ -94,7 +96,7 @@ func (k *keeper) ended(report *wire.Answer) {
 	for l := k.byToken[end.token]; l != nil; l = l.sameToken {
 		if l.grantName == end.grantName {
 			known = true
-			k.publish(k.renewer.End(l.key, end.reason))
+			k.end(l, end.reason)
 		}
 	}
 	if !known {
@@ -111,59 +113,106 @@ func (k *keeper) wake() {
 
 // stop is called when no lock is left, and none can come.
 func (k *keeper) stop() {
+	k.endUnusedSessions()
 	k.mu.Lock()
 	k.stopTimer()
 	k.mu.Unlock()
 	k.renewing.Wait()
 }
 
+// A renewable is an entry of the renewer: a lock or a session.
+type renewable interface {
+	// tell passes the outcome of one try to the renewer.
+	tell(told toldFunc, reply links.Reply, err error)
+}
+
 // renew waits for the result of one try, and after a failure for its late answer.
-func (k *keeper) renew(l *Lock, round *links.Round) {
+func (k *keeper) renew(entry renewable, ttl time.Duration, round *links.Round) {
 	defer k.renewing.Done()
 	defer round.Close()
 	reply, err := round.Try()
-	k.tell(k.renewer.Told, l, l.renewalResult(reply, err))
+	entry.tell(k.renewer.Told, reply, err)
 	if err == nil {
 		return
 	}
 	// An answer that takes longer than the TTL extends nothing.
-	if reply, ok := round.Late(l.timing.TTL); ok {
-		k.tell(k.renewer.ToldLate, l, l.renewalResult(reply, nil))
+	if reply, ok := round.Late(ttl); ok {
+		entry.tell(k.renewer.ToldLate, reply, nil)
 	}
 }
 
 type toldFunc func(renewer.Key, renewer.Result, time.Duration) []renewer.Change
 
-func (k *keeper) tell(told toldFunc, l *Lock, result renewer.Result) {
+func (l *Lock) tell(told toldFunc, reply links.Reply, err error) {
+	k, result := l.client.keeper, l.renewalResult(reply, err)
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	now := k.refresh(l)
+	now := k.refresh(&l.facts)
 	k.publish(told(l.key, result, now))
 	k.setTimer(now)
 }
 
 // renewalResult says what the outcome of a try means for the lease, and notes how many wait.
 func (l *Lock) renewalResult(reply links.Reply, err error) renewer.Result {
+	if err != nil || reply.Result != wire.Renewed {
+		return l.client.notRenewed(reply, err)
+	}
+	l.queueLength.Store(int64(reply.Queue))
+	return renewer.Renewed{SentAt: reply.SentAt, Remaining: reply.Remaining, Final: reply.Final}
+}
+
+// notRenewed says what an error or an unwanted answer means for a lease or a session.
+func (c *Client) notRenewed(reply links.Reply, err error) renewer.Result {
 	switch {
 	case err != nil:
 		_, undecided := err.(*links.UndecidedError)
-		return renewer.Failed{Connections: l.client.pool.Len(), Refused: undecided}
-	case reply.Result == wire.Renewed:
-		l.queueLength.Store(int64(reply.Queue))
-		return renewer.Renewed{SentAt: reply.SentAt, Remaining: reply.Remaining, Final: reply.Final}
+		return renewer.Failed{Connections: c.pool.Len(), Refused: undecided}
 	case reply.Ending() != "":
 		return renewer.Ended{Reason: reply.Ending()}
 	default:
-		return renewer.Failed{Connections: l.client.pool.Len(), Refused: true}
+		return renewer.Failed{Connections: c.pool.Len(), Refused: true}
 	}
 }
 
 // The callers of the following methods hold k.mu.
 
-// refresh brings the lock up to the time that it returns, without waiting for the timer.
-func (k *keeper) refresh(l *Lock) time.Duration {
+// schedule gives the renewer a new entry.
+func (k *keeper) schedule(timing renewer.Timing, grant renewer.Renewed) (renewer.Key, renewer.Facts) {
+	k.lastKey++
+	return k.lastKey, k.renewer.Keep(k.lastKey, timing, grant, rand.IntN(renewer.JitterMax+1))
+}
+
+func (k *keeper) scheduleLock(l *Lock, grant renewer.Renewed) {
+	key, facts := k.schedule(l.timing, grant)
+	l.key, k.locks[key] = key, l
+	l.update(facts)
+}
+
+// add counts a new lock, and ends it if a node has reported its end since askedAt.
+func (k *keeper) add(l *Lock, askedAt time.Duration) {
+	k.client.life.addLocks(1)
+	l.sameToken, k.byToken[l.token] = k.byToken[l.token], l
+	for _, end := range k.recentEnds {
+		if end.grantName == l.grantName && end.heardAt >= askedAt {
+			k.end(l, end.reason)
+		}
+	}
+}
+
+// end makes a lock lost, unless it is lost already.
+func (k *keeper) end(l *Lock, reason string) {
+	if l.key != 0 {
+		k.publish(k.renewer.End(l.key, reason))
+	} else if facts := l.facts; facts.Loss == "" {
+		facts.Loss = reason
+		k.update(l, facts)
+	}
+}
+
+// refresh brings the facts of a lock or a session up to the time that it returns, without waiting for the timer.
+func (k *keeper) refresh(facts *renewer.Facts) time.Duration {
 	now := k.client.clock.Now()
-	if l.facts.Loss == "" && (l.facts.LossAt(now) != "" || l.facts.UncertainAt(now) != l.facts.Failing) {
+	if facts.Loss == "" && (facts.LossAt(now) != "" || facts.UncertainAt(now) != facts.Failing) {
 		k.runDue(now)
 	}
 	return now
@@ -173,27 +222,46 @@ func (k *keeper) runDue(now time.Duration) {
 	due, changes := k.renewer.Due(now)
 	k.publish(changes)
 	for _, key := range due {
-		l := k.locks[key]
-		// The round starts here, not in its goroutine, so that the nearest deadline is sent first.
-		round := k.client.pool.Start(l.context(), l.request(wire.Renew), l.timing.AnswerWithin)
-		k.renewing.Add(1)
-		go k.renew(l, round)
+		if l := k.locks[key]; l != nil {
+			k.startRenewal(l.context(), l, l.request(wire.Renew), l.timing)
+		} else if s := k.sessions[key]; s.isUnused() && now-s.usedAt >= s.timing.TTL {
+			k.endSession(s)
+		} else {
+			k.startRenewal(s.ctx, s, s.request(wire.Keep), s.timing)
+		}
 	}
 	k.stopTimer()
 	k.setTimer(now)
 }
 
+func (k *keeper) startRenewal(ctx context.Context, entry renewable, request *wire.Request, timing renewer.Timing) {
+	// The round starts here, not in its goroutine, so that the nearest deadline is sent first.
+	round := k.client.pool.Start(ctx, request, timing.AnswerWithin)
+	k.renewing.Add(1)
+	go k.renew(entry, timing.TTL, round)
+}
+
 func (k *keeper) publish(changes []renewer.Change) {
 	for _, change := range changes {
-		l := k.locks[change.Key]
-		if l.update(change.Facts); l.facts.Loss != "" {
-			k.remove(l)
+		if l := k.locks[change.Key]; l != nil {
+			k.update(l, change.Facts)
+		} else if s := k.sessions[change.Key]; s != nil {
+			k.updateSession(s, change.Facts)
 		}
+	}
+}
+
+func (k *keeper) update(l *Lock, facts renewer.Facts) {
+	if l.update(facts); facts.Loss != "" {
+		k.remove(l)
 	}
 }
 
 func (k *keeper) remove(l *Lock) {
 	delete(k.locks, l.key)
+	if l.session != nil {
+		l.session.remove(l)
+	}
 	if before := k.byToken[l.token]; before != l {
 		for before.sameToken != l {
 			before = before.sameToken

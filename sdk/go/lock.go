@@ -25,8 +25,10 @@ type Lock struct {
 	leaseID *string // behind a pointer, which package fmt doesn't follow
 	owner   string
 	timing  renewer.Timing
-	key     renewer.Key
+	key     renewer.Key     // zero while the lock has the facts of its session
 	values  context.Context // the acquire's
+	session *session        // nil if the lease is renewed singly
+	endAge  time.Duration   // the session's age at the lease's hold limit
 
 	releaseOnce sync.Once
 	releaseErr  *Error
@@ -34,8 +36,10 @@ type Lock struct {
 
 	// The keeper's mutex guards the rest.
 	facts     renewer.Facts
-	givenUp   bool  // Release or Transfer came before any loss
-	sameToken *Lock // the next in the keeper's list for this token
+	givenUp   bool   // Release or Transfer came before any loss
+	sameToken *Lock  // the next in the keeper's list for this token
+	place     int    // its index among the session's locks
+	lostCount uint64 // the session's count at which the lease was last known to be current
 
 	// Most locks are released before anybody asks for these, so they are made on demand.
 	ctx     context.Context
@@ -48,7 +52,7 @@ type Lock struct {
 func (c *Client) newLock(p *plan, leaseID string, token, epoch uint64) *Lock {
 	l := &Lock{
 		grantName: grantName{p.Key, token}, epoch: epoch, client: c, leaseID: &leaseID,
-		owner: p.Owner, timing: p.timing,
+		owner: p.Owner, timing: p.timing, session: p.session,
 	}
 	if p.Kind != nil {
 		l.also = p.Kind.Also
@@ -84,7 +88,8 @@ func (l *Lock) Token() uint64 { return l.epoch }
 func (l *Lock) GrantToken() uint64 { return l.token }
 
 // QueueLength returns how many requests were waiting at the last renewal, so that a holder can decide to release early.
-// It is zero before the first renewal. For a lock on several resources, it is the longest queue.
+// It is zero before the first renewal, and always in a session. For a lock on several resources, it is the longest
+// queue.
 func (l *Lock) QueueLength() int { return int(l.queueLength.Load()) }
 
 // LeaseID returns the proof of ownership. Anyone who has it can renew and release the lock.
@@ -180,7 +185,7 @@ type snapshot struct {
 func (l *Lock) look() snapshot {
 	l.client.keeper.mu.Lock()
 	defer l.client.keeper.mu.Unlock()
-	now := l.client.keeper.refresh(l)
+	now := l.client.keeper.refresh(&l.facts)
 	s := snapshot{Held, l.facts.RemainingAt(now), l.loss(), l.facts.Final, l.givenUp}
 	if s.loss != nil {
 		s.state = Lost
@@ -199,7 +204,7 @@ func (l *Lock) cancelAtEnd(cancel context.CancelCauseFunc) {
 }
 
 func (l *Lock) request(op wire.Op) *wire.Request {
-	return &wire.Request{Op: op, Key: l.resource, LeaseID: *l.leaseID}
+	return &wire.Request{Op: op, Key: l.resource, LeaseID: *l.leaseID, Session: l.session.name()}
 }
 
 // The callers of the following methods hold the keeper's mutex.

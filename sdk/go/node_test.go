@@ -104,10 +104,10 @@ func (n *node) await(op string, count int) {
 	eventually(n.t, "the node got "+op, func() bool { return len(n.got(op)) >= count })
 }
 
-func (n *node) client(config kunci.Config) (client *kunci.Client) {
+func (n *node) client(config kunci.Config, opts ...kunci.ClientOption) (client *kunci.Client) {
 	config.Endpoints, config.Clock = append(config.Endpoints, n.address), &n.clock
 	eventually(n.t, "the client is connected", func() bool {
-		client, _ = kunci.Connect(background, config)
+		client, _ = kunci.ConnectWith(background, config, opts...)
 		return client != nil
 	})
 	n.t.Cleanup(func() {

@@ -65,6 +65,8 @@ func trying(opts []Option) []Option {
 type plan struct {
 	wire.Request // without a RequestID, each request gets a fresh one
 	timing       renewer.Timing
+	singly       bool     // the lock can't belong to a session
+	session      *session // of the request under way; nil outside a session
 }
 
 func (c *Client) plan(resource string, opts []Option) (plan, *Error) {
@@ -78,7 +80,7 @@ func (c *Client) plan(resource string, opts []Option) (plan, *Error) {
 	err := cmp.Or(wire.CheckResource(resource), wire.CheckID("owner", o.owner),
 		checkTime("TTL", o.ttl), checkTime("lock-delay", o.lockDelay), checkMode(o.mode))
 	if o.requestID != nil {
-		p.RequestID = *o.requestID
+		p.RequestID, p.singly = *o.requestID, true
 		err = cmp.Or(err, wire.CheckID("request id", p.RequestID))
 	}
 	if o.wait != nil {

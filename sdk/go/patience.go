@@ -47,7 +47,9 @@ func (p *patience) note(err error) {
 	maybeApplied := false
 	switch err := err.(type) {
 	case *links.NoAnswerError:
-		p.noAnswer, maybeApplied = err, err.MaybeSent
+		if maybeApplied = err.MaybeSent; !err.Listed || p.noAnswer == links.ErrNoneLeft {
+			p.noAnswer = err
+		}
 	case *links.UndecidedError:
 		p.undecided, maybeApplied = err, err.MaybeApplied
 	}
@@ -82,7 +84,7 @@ func (p *patience) over() *Error {
 	}
 }
 
-// decide repeats an acquire until a node decides it, every connection has failed, or p is over.
+// decide repeats an acquire or a begin until a node decides it, every connection has failed, or p is over.
 func (c *Client) decide(ctx context.Context, request *wire.Request, p *patience) (links.Reply, *Error) {
 	// A wait without limit has neither bound: its connection notices when the node is gone.
 	var each, all time.Duration
@@ -136,6 +138,11 @@ func (c *Client) decide(ctx context.Context, request *wire.Request, p *patience)
 
 // insist repeats a request until a node decides it, for 5 s at most.
 func (c *Client) insist(ctx context.Context, request *wire.Request) (links.Reply, *Error) {
+	return c.insistEvery(ctx, request, wire.Pause)
+}
+
+// insistEvery is insist with the pause that follows a refusal, or a failure of every connection.
+func (c *Client) insistEvery(ctx context.Context, request *wire.Request, pause time.Duration) (links.Reply, *Error) {
 	giveUpAt := time.Now().Add(insistFor)
 	round := c.pool.Start(ctx, request, insistAnswerWithin)
 	defer round.Close()
@@ -151,7 +158,7 @@ func (c *Client) insist(ctx context.Context, request *wire.Request) (links.Reply
 		p.note(err)
 		if _, tryNext := err.(*links.NoAnswerError); !tryNext {
 			round.Again()
-			sleep(limited, wire.Pause)
+			sleep(limited, pause)
 		}
 		switch {
 		case limited.Err() == nil:
@@ -162,6 +169,13 @@ func (c *Client) insist(ctx context.Context, request *wire.Request) (links.Reply
 		}
 	}
 	return reply, nil
+}
+
+// try sends a request once, and follows its redirects.
+func (c *Client) try(ctx context.Context, request *wire.Request, within time.Duration) (links.Reply, error) {
+	round := c.pool.Start(ctx, request, within)
+	defer round.Close()
+	return round.Try()
 }
 
 // sleep returns after d, or when ctx ends.

@@ -9,12 +9,16 @@ import (
 	"kunci.example/kunci-client/internal/wire"
 )
 
+// repeatEvery is the pause between the tries of a release or a cancel that has failed for 5 s.
+const repeatEvery = time.Second
+
 // Release ends the lock's context and its renewals, and waits until a node has confirmed the release,
 // for 5 s at most. It takes no context, because it is needed most when the caller's has ended. Further
 // calls return the result of the first, so it can be deferred and also be called for its error.
 //
 // It returns [ErrLost] at once if the lock was lost before. After [ErrUnreachable] or
-// [ErrUnavailable], the lease expires by itself.
+// [ErrUnavailable], the lease expires by itself. A lease in a session doesn't expire, so the client
+// repeats its release in the background.
 func (l *Lock) Release() error { return l.ReleaseAndStayClosed(0) }
 
 // ReleaseAndStayClosed is like [Lock.Release], but the lease still blocks conflicting requests until d after it was
@@ -27,7 +31,7 @@ func (l *Lock) ReleaseAndStayClosed(d time.Duration) error {
 	l.releaseOnce.Do(func() {
 		release := l.request(wire.Release)
 		release.Close = d
-		l.releaseErr = l.giveUp(ReasonReleased, release, func() *Error { return l.client.release(release) })
+		l.releaseErr = l.giveUp(ReasonReleased, release, func() *Error { return l.client.release(release, l.session) })
 	})
 	return l.releaseErr.orNil()
 }
@@ -43,21 +47,23 @@ func (l *Lock) giveUp(reason Reason, release *wire.Request, tell func() *Error) 
 	}
 	loss := c.keeper.giveUp(l, reason)
 	if loss == nil {
+		defer c.keeper.leave(l.session)
 		return tell()
 	}
 	if loss.Certainty == Unknown {
-		c.releaseInBackground(*release)
+		c.releaseInBackground(*release, l.session)
 	}
 	return loss
 }
 
 // releaseInBackground is for a lease that the cluster may still count as current, and that would keep
 // others waiting.
-func (c *Client) releaseInBackground(request wire.Request) {
-	c.life.background(func() { c.release(&request) })
+func (c *Client) releaseInBackground(request wire.Request, s *session) {
+	c.life.background(func() { c.release(&request, s) })
 }
 
-func (c *Client) release(request *wire.Request) *Error {
+// release ends a lease. s is its session, or nil.
+func (c *Client) release(request *wire.Request, s *session) *Error {
 	reply, err := c.insist(context.Background(), request)
 	switch {
 	case err != nil:
@@ -70,19 +76,56 @@ func (c *Client) release(request *wire.Request) *Error {
 	}
 	if err.Kind == ErrInvalid && request.Close > 0 {
 		request.Close = 0
-		c.release(request)
+		c.release(request, s)
+	} else if c.repeat(*request, s) {
+		c.warn("a lock wasn't released yet; the client keeps trying", request.Key, err)
 	} else {
 		c.warn("a lock wasn't released; its lease will expire", request.Key, err)
 	}
 	return err
 }
 
-// takeBack cancels a request. With releaseGrant it releases a grant that came first.
-func (c *Client) takeBack(cancel *wire.Request, releaseGrant bool) {
+// takeBack cancels a request. With releaseGrant it releases a grant that came first. s is the request's session, or nil.
+func (c *Client) takeBack(cancel *wire.Request, s *session, releaseGrant bool) {
 	reply, err := c.insist(context.Background(), cancel)
-	if err != nil {
+	switch {
+	case err != nil && c.repeat(*cancel, s):
+		c.warn("a request wasn't cancelled yet; the client keeps trying", cancel.Key, err)
+	case err != nil:
 		c.warn("a request wasn't cancelled; if it was granted, its lease will expire", cancel.Key, err)
-	} else if releaseGrant && reply.IsUsableGrant() {
-		c.release(&wire.Request{Op: wire.Release, Key: cancel.Key, LeaseID: reply.LeaseID})
+	case releaseGrant && reply.IsUsableGrant():
+		c.release(releaseOf(reply.Answer, s), s)
+	case !leavesNothing(reply.Answer):
+		c.repeat(*cancel, s)
 	}
+}
+
+// repeat sends a release or a cancel in the background until nothing of it is left at the cluster, because a lease
+// doesn't expire while its session is kept. It reports false, and sends nothing, if s is nil or over.
+func (c *Client) repeat(request wire.Request, s *session) bool {
+	return s != nil && c.keeper.during(s, func() {
+		for sleep(s.ctx, repeatEvery); s.ctx.Err() == nil; {
+			reply, err := c.insistEvery(s.ctx, &request, repeatEvery)
+			switch {
+			case err != nil:
+			case leavesNothing(reply.Answer):
+				return
+			case request.Op == wire.Cancel && reply.IsUsableGrant():
+				request = *releaseOf(reply.Answer, s)
+			case request.Close > 0 && refused(reply.Answer).Kind == ErrInvalid:
+				request.Close = 0
+			default:
+				sleep(s.ctx, repeatEvery)
+			}
+		}
+	})
+}
+
+// leavesNothing reports whether the answer to a release or a cancel says that no lease and no waiter is left.
+func leavesNothing(answer *wire.Answer) bool {
+	return answer.Result == wire.Released || answer.Result == wire.Cancelled || answer.Ending() != ""
+}
+
+func releaseOf(grant *wire.Answer, s *session) *wire.Request {
+	return &wire.Request{Op: wire.Release, Key: grant.Key, LeaseID: grant.LeaseID, Session: s.name()}
 }

@@ -17,6 +17,11 @@ import (
 
 const resourcesMax = 16
 
+var longestSession = wire.Session{
+	ID:     strings.Repeat("0", wire.SessionIDBytesMax),
+	Secret: secretEncoding.EncodeToString(make([]byte, wire.SecretBytes)),
+}
+
 // AcquireAll is like [Client.Acquire] for one exclusive lock on 1 to 16 different resources, in any order. It waits in
 // all their queues at once, and gets all or none. The lock has one token, and is renewed, released and lost as a whole.
 // The request must fit into a line of 4,096 bytes.
@@ -51,6 +56,13 @@ func (c *Client) planAll(resources []string, opts []Option) (plan, *Error) {
 		return plan{}, invalid(errors.New("a lock on several resources is exclusive: leave out Shared and Permits"))
 	}
 	p.Kind = &wire.Kind{Also: resources[1:]}
+	// Names that leave no room for a session in the line still get their lock.
+	inSession := p.Request
+	inSession.Session = &longestSession
+	if checkLine(inSession) == nil {
+		return p, nil
+	}
+	p.singly = true
 	return p, checkLine(p.Request)
 }
 

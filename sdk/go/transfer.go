@@ -89,7 +89,7 @@ func (l *Lock) transfer(request *wire.Request) (Transferred, *Error) {
 	reply, err := l.client.insist(context.Background(), request)
 	switch {
 	case err != nil:
-		l.client.releaseInBackground(*l.request(wire.Release))
+		l.client.releaseInBackground(*l.request(wire.Release), l.session)
 		return Transferred{}, err
 	case reply.IsUsableGrant():
 		return Transferred{
@@ -100,7 +100,7 @@ func (l *Lock) transfer(request *wire.Request) (Transferred, *Error) {
 		return Transferred{}, lost(l.resource, Reason(reply.Ending()), NotApplied)
 	}
 	// An earlier try without an answer may have taken effect. Only another end of the old lease rules that out.
-	refusal, end := refused(reply.Answer), l.client.release(l.request(wire.Release))
+	refusal, end := refused(reply.Answer), l.client.release(l.request(wire.Release), l.session)
 	if end != nil && (end.Kind != ErrLost || end.Reason == ReasonTransferred) {
 		refusal.Certainty = Unknown
 	}

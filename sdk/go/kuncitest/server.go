@@ -109,15 +109,21 @@ func (s *Server) Client() *kunci.Client {
 // the access token unless config has one.
 func (s *Server) ClientWith(config kunci.Config) *kunci.Client {
 	s.t.Helper()
+	return s.Connect(config)
+}
+
+// Connect is like [Server.ClientWith], and also takes the options of [kunci.ConnectWith].
+func (s *Server) Connect(config kunci.Config, opts ...kunci.ClientOption) *kunci.Client {
+	s.t.Helper()
 	config.Endpoints, config.Clock = []string{s.Endpoint}, s.clock
 	if config.AccessToken == "" && config.AccessTokenFile == "" {
 		config.AccessToken = s.AccessToken
 	}
-	client, err := kunci.Connect(context.Background(), config)
+	client, err := kunci.ConnectWith(context.Background(), config, opts...)
 	// A busy machine may be slower than the client's own time limits.
 	for began := time.Now(); errors.Is(err, kunci.ErrUnreachable) && time.Since(began) < limit; {
 		time.Sleep(time.Second)
-		client, err = kunci.Connect(context.Background(), config)
+		client, err = kunci.ConnectWith(context.Background(), config, opts...)
 	}
 	if err != nil {
 		s.t.Fatalf("kuncitest: connect: %v", err)

@@ -71,11 +71,11 @@ func (p *driver) play(c command) (word string, err error) {
 	ctx, key := context.Background(), c.text("key")
 	switch s := p.slot(key); c.verb {
 	case "connect":
-		p.client, err = kunci.Connect(ctx, kunci.Config{
+		p.client, err = kunci.ConnectWith(ctx, kunci.Config{
 			Endpoints: c.list("endpoints"), Owner: c.text("owner"), Clock: p.clock,
 			CAFile: c.text("ca"), CertFile: c.text("cert"), KeyFile: c.text("cert_key"),
 			AccessTokenFile: c.text("token_file"), BestEffort: c.text("best_effort") == "true",
-		})
+		}, c.clientOptions()...)
 		return "connected", err
 	case "acquire":
 		return s.keep(p.client.Acquire(ctx, key, c.options()...))

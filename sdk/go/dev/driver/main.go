@@ -103,6 +103,18 @@ func (c command) options() (opts []kunci.Option) {
 	return opts
 }
 
+func (c command) clientOptions() (opts []kunci.ClientOption) {
+	for name := range c.fields {
+		switch name {
+		case "sessions":
+			opts = append(opts, kunci.Sessions(c.text(name) == "true"))
+		case "discover":
+			opts = append(opts, kunci.Discover(c.text(name) == "true"))
+		}
+	}
+	return opts
+}
+
 func must[T any](value T, err error) T {
 	if err != nil {
 		log.Fatal(err)

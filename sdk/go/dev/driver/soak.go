@@ -25,9 +25,9 @@ func soak(c command) error {
 	defer cancel()
 	return together(c.number("clients"), func(i int) error {
 		config := kunci.Config{Endpoints: c.list("endpoints"), Owner: fmt.Sprintf("%s-%d", c.text("owner"), i)}
-		client, err := kunci.Connect(ctx, config)
+		client, err := kunci.ConnectWith(ctx, config, c.clientOptions()...)
 		for errors.Is(err, kunci.ErrUnreachable) && sleep(ctx, pauseAfterError) == nil {
-			client, err = kunci.Connect(ctx, config)
+			client, err = kunci.ConnectWith(ctx, config, c.clientOptions()...)
 		}
 		if err != nil {
 			return err

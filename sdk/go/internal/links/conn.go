@@ -24,8 +24,8 @@ const (
 
 var errAstray = errors.New("it answered another request than was asked; check that it is a kunci node")
 
-// BestEffortRefusal is what a connection answers by itself, in place of sending an acquire to a cluster
-// without a quorum.
+// BestEffortRefusal is what a connection answers by itself, in place of sending an acquire or a begin to a
+// cluster without a quorum.
 var BestEffortRefusal = &wire.Answer{Result: wire.Refused, Details: &wire.Details{Code: "best_effort"}}
 
 // A conn has a goroutine that reads and one that writes, so no caller ever blocks on a socket.
@@ -120,7 +120,7 @@ func (c *conn) appendQueued(lines []byte) []byte {
 			call.finish(nil, err)
 			continue
 		}
-		if call.round.request.Op == wire.Acquire && c.refusesAcquires() {
+		if op := call.round.request.Op; (op == wire.Acquire || op == wire.Begin) && c.refusesAcquires() {
 			call.finish(BestEffortRefusal, nil)
 			continue
 		}
@@ -165,6 +165,8 @@ func (c *conn) read() error {
 		case answer.Tagged:
 		case answer.Result == wire.Ended:
 			c.pool.config.Ended(answer)
+		case answer.Result == wire.Members:
+			c.pool.learn(c, answer.Addresses)
 		case answer.Result == wire.Refused:
 			// A refusal without a tag is about the whole connection.
 			return errors.New(answer.Explain())

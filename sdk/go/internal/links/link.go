@@ -32,6 +32,8 @@ type link struct {
 	stop    context.CancelFunc
 	wanted  signal // a call needs a connection
 
+	origin    origin
+	hurried   bool // the next try is due although no call waits
 	health    health
 	conn      *conn     // takes the calls; nil between two connections
 	err       error     // the last failure
@@ -89,9 +91,11 @@ func (l *link) adopt(s *stream) (*conn, error) {
 	l.pool.mu.Lock()
 	defer l.pool.mu.Unlock()
 	if s.welcome != nil {
-		if err := l.pool.welcomed(s.welcome); err != nil {
+		if err := l.pool.welcomed(l.origin, s.welcome); err != nil {
 			return nil, err
 		}
+	} else if l.origin == listed {
+		return nil, errors.New("the node doesn't know this client, and may belong to another cluster")
 	}
 	l.conn, l.health, l.notBefore = startConn(l, s), up, time.Time{}
 	l.pool.settled.raise()
@@ -119,9 +123,13 @@ func (l *link) serve(c *conn) error {
 func (l *link) failed(err error, triedAt time.Time) {
 	l.pool.mu.Lock()
 	defer l.pool.mu.Unlock()
+	broke := l.conn != nil
 	l.conn, l.health, l.err, l.notBefore = nil, down, err, triedAt.Add(retryAtOnceEvery)
 	l.pool.settled.raise()
-	if !time.Now().Before(l.notBefore) && l.ctx.Err() == nil {
+	if l.pool.matchMembers(); broke {
+		l.pool.hurryIfAllDown()
+	}
+	if !time.Now().Before(l.notBefore) && l.ctx.Err() == nil && l.counts() {
 		l.wanted.raise()
 		return
 	}
@@ -143,8 +151,8 @@ func (l *link) rest() bool {
 		case <-l.wanted:
 		}
 		l.pool.mu.Lock()
-		if over = over || l.queue.first != nil; over {
-			l.health = connecting
+		if over = over || l.hurried || l.queue.first != nil; over {
+			l.health, l.hurried = connecting, false
 		}
 		l.pool.mu.Unlock()
 	}

@@ -93,11 +93,11 @@ func TestLinksTakeTurnsAfterTwoLateAnswersOfTheLeader(t *testing.T) {
 func TestAnotherClusterIsLeftOutOnlyWhileThisOneIsConnected(t *testing.T) {
 	welcome := &wire.Answer{Details: &wire.Details{Cluster: "new"}}
 	p := &Pool{cluster: "old", links: []*link{{conn: new(conn)}}}
-	if p.welcomed(welcome) == nil {
+	if p.welcomed(given, welcome) == nil {
 		t.Error("two clusters are connected")
 	}
 	p.links[0].conn = nil
-	if err := p.welcomed(welcome); err != nil || p.Cluster() != "new" {
+	if err := p.welcomed(given, welcome); err != nil || p.Cluster() != "new" {
 		t.Errorf("got cluster %s and %v, want the new one", p.Cluster(), err)
 	}
 }
@@ -112,5 +112,23 @@ func TestLearnedAddressesAreBounded(t *testing.T) {
 	p.mu.Unlock()
 	if p.Len() != learnedMax {
 		t.Errorf("got %d links, want %d", p.Len(), learnedMax)
+	}
+}
+
+func TestListedAddressesAreBoundedAndDroppedOnlyWhileTheyAreDown(t *testing.T) {
+	p := NewPool(Config{})
+	defer p.Close()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.links = []*link{{address: "up", origin: listed, conn: new(conn)}}
+	for i := range 2 * learnedMax {
+		p.members = append(p.members, fmt.Sprint("without a port ", i))
+	}
+	if p.matchMembers(); len(p.links) != learnedMax {
+		t.Errorf("got %d links, want %d", len(p.links), learnedMax)
+	}
+	p.members = nil
+	if p.matchMembers(); len(p.links) != 1 || p.links[0].address != "up" {
+		t.Errorf("got %d links, want only the one that is up", len(p.links))
 	}
 }

@@ -17,9 +17,6 @@ import (
 	"kunci.example/kunci-client/internal/wire"
 )
 
-// learnedMax bounds the addresses that are learned from redirects. A cluster has fewer members.
-const learnedMax = 16
-
 // A Config says where the nodes are, and how to reach them.
 type Config struct {
 	Addresses []string             // each host:port, all different
@@ -29,6 +26,7 @@ type Config struct {
 	Ended     func(*wire.Answer)   // gets each L line; it must not block
 
 	BestEffort bool // acquires may go to a cluster without a quorum
+	Discover   bool // connect to the members that nodes list
 }
 
 // A Pool has all connections of one client. It is safe for concurrent use.
@@ -41,7 +39,8 @@ type Pool struct {
 	spare   sync.Pool // closed rounds, with their channels and timers
 
 	mu      sync.Mutex
-	links   []*link // those of the given addresses, then the learned ones
+	links   []*link  // those of the given addresses, then the learned ones
+	members []string // the newest list of the members' addresses
 	turn    uint
 	cluster string
 	leader  string // its address, where it is known
@@ -63,7 +62,7 @@ func NewPool(config Config) *Pool {
 func (p *Pool) Connect(ctx context.Context) error {
 	p.mu.Lock()
 	for _, address := range p.config.Addresses {
-		p.add(address)
+		p.add(address, given)
 	}
 	p.mu.Unlock()
 	for {
@@ -86,11 +85,11 @@ func (p *Pool) connected() (settled bool, err error) {
 		if l.conn != nil {
 			return true, nil
 		}
-		if l.err != nil {
+		if l.err != nil && l.origin == given {
 			failures = append(failures, l.err)
 		}
 	}
-	return len(failures) == len(p.links), failures
+	return len(failures) == len(p.config.Addresses), failures
 }
 
 // Close ends all connections, and returns when their goroutines have ended. No round may be in use.
@@ -99,11 +98,25 @@ func (p *Pool) Close() {
 	p.running.Wait()
 }
 
-// Len returns the number of links.
-func (p *Pool) Len() int {
+// Len returns the number of links that a request may try.
+func (p *Pool) Len() (count int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return len(p.links)
+	for _, l := range p.links {
+		if l.counts() {
+			count++
+		}
+	}
+	return count
+}
+
+// HasNodeBelow reports whether a connected node speaks an older version of the protocol.
+func (p *Pool) HasNodeBelow(version uint64) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return slices.ContainsFunc(p.links, func(l *link) bool {
+		return l.conn != nil && l.conn.welcome != nil && l.conn.welcome.Version < version
+	})
 }
 
 // Cluster returns the id of the cluster that sent the last welcome.
@@ -123,8 +136,8 @@ func (p *Pool) spawn(f func()) {
 
 // The callers of the following methods hold p.mu.
 
-func (p *Pool) add(address string) *link {
-	l := &link{pool: p, address: address, health: connecting, wanted: newSignal()}
+func (p *Pool) add(address string, from origin) *link {
+	l := &link{pool: p, address: address, origin: from, health: connecting, wanted: newSignal()}
 	l.ctx, l.stop = context.WithCancel(p.ctx)
 	p.links = append(p.links, l)
 	p.spawn(l.run)
@@ -134,10 +147,11 @@ func (p *Pool) add(address string) *link {
 // pick returns the best link that wasn't tried, or nil: the leader's, then the working ones in turn,
 // and a broken one only when there is no other.
 func (p *Pool) pick(tried []*link) *link {
+	p.hurryIfAllDown()
 	best := make([]*link, 0, 8)
 	for _, l := range p.links {
 		switch {
-		case slices.Contains(tried, l):
+		case !l.counts() || slices.Contains(tried, l):
 		case len(best) == 0 || p.prefers(l, best[0]):
 			best = append(best[:0], l)
 		case !p.prefers(best[0], l):
@@ -173,24 +187,25 @@ func (p *Pool) follow(leader string, tried []*link) *link {
 	if best != nil {
 		return best
 	}
-	if given := len(p.config.Addresses); len(p.links) >= given+learnedMax {
-		p.links[given].stop()
-		p.links = slices.Delete(p.links, given, given+1)
+	if p.isFull() {
+		oldest := p.links[len(p.config.Addresses)]
+		p.drop(func(l *link) bool { return l == oldest })
 	}
-	return p.add(leader)
+	return p.add(leader, redirected)
 }
 
 // welcomed refuses a node of another cluster while one of this cluster is connected, because its
-// locks are other locks.
-func (p *Pool) welcomed(welcome *wire.Answer) error {
+// locks are other locks. Only a given address can lead the client to another cluster.
+func (p *Pool) welcomed(from origin, welcome *wire.Answer) error {
 	if welcome.Cluster == "" {
 		return errors.New("the node belongs to no cluster yet")
 	}
 	if p.cluster != "" && p.cluster != welcome.Cluster {
-		if slices.ContainsFunc(p.links, func(l *link) bool { return l.conn != nil }) {
+		if from != given || slices.ContainsFunc(p.links, func(l *link) bool { return l.conn != nil }) {
 			return fmt.Errorf("it belongs to cluster %s, the others to %s", welcome.Cluster, p.cluster)
 		}
-		p.leader = ""
+		p.leader, p.members = "", nil
+		p.drop(func(l *link) bool { return l.origin != given })
 	}
 	p.cluster = welcome.Cluster
 	if welcome.Leader != "" {

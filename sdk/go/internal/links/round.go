@@ -27,6 +27,7 @@ var ErrNoneLeft = errors.New("every connection was tried")
 type NoAnswerError struct {
 	Err       error
 	MaybeSent bool // the request may reach a node, and take effect
+	Listed    bool // the address is from a list of members, so the error says less to the program's user
 }
 
 func (e *NoAnswerError) Error() string { return e.Err.Error() }
@@ -260,21 +261,25 @@ func (r *Round) settle(c *call) (Reply, error) {
 		return Reply{}, &UndecidedError{c.answer.Code, c.answer.Explain(), c.answer.MaybeApplied, c.answer.Pause()}
 	case r.ctx.Err() != nil:
 		c.withdraw()
-		return Reply{}, &NoAnswerError{fmt.Errorf("no answer from %s", c.link.address), c.conn != nil}
+		return Reply{}, c.noAnswer(fmt.Errorf("no answer from %s", c.link.address), c.conn != nil)
 	case c.finished:
 		r.pool.leadsNoMore(c.link.address)
 		if c.conn == nil && c.redirects > 0 {
 			return Reply{}, noLeader("redirected, and "+c.err.Error(), electedAfter)
 		}
-		return Reply{}, &NoAnswerError{c.err, c.conn != nil}
+		return Reply{}, c.noAnswer(c.err, c.conn != nil)
 	case c.err != nil:
 		r.pool.wasLate(c.link.address)
 		r.slow = append(r.slow, c)
-		return Reply{}, &NoAnswerError{c.err, true}
+		return Reply{}, c.noAnswer(c.err, true)
 	default:
 		r.current = c
 		return Reply{}, nil
 	}
+}
+
+func (c *call) noAnswer(err error, maybeSent bool) error {
+	return &NoAnswerError{err, maybeSent, c.link.origin == listed}
 }
 
 func (r *Round) redirect(c *call) error {

@@ -5,6 +5,7 @@ package wire
 import (
 	"cmp"
 	"fmt"
+	"strings"
 	"time"
 )
 
@@ -32,6 +33,11 @@ const (
 	Pong      Result = 'P'
 	Ended     Result = 'L'
 	Refused   Result = 'E'
+	Begun     Result = 'B'
+	Kept      Result = 'K'
+	Listed    Result = 'I'
+	Finished  Result = 'F' // the answer to End
+	Members   Result = 'U'
 )
 
 // An Answer has the fields of all results. One that its line doesn't have is zero.
@@ -49,6 +55,9 @@ type Answer struct {
 	Remaining    time.Duration
 	Queue        int
 
+	LostCount uint64        // changes when a lease of the session ends other than by its holder's release
+	EndAge    time.Duration // of a grant in a session: the session's age at the lease's hold limit
+
 	*Details // never nil; all grants, renewals and releases share one, which must not be changed
 }
 
@@ -64,7 +73,13 @@ type Details struct {
 
 	Version         uint64
 	Cluster, Leader string
-	BestEffort      bool // the cluster serves without a quorum
+	BestEffort      bool     // the cluster serves without a quorum
+	Addresses       []string // of the members, without the malformed ones
+
+	SessionID string
+	Age       time.Duration // of the session
+	Tokens    []uint64      // one page of the session's leases
+	More      bool          // another page follows
 
 	Code, Detail string
 	MaybeApplied bool
@@ -100,8 +115,11 @@ func isToken(n uint64) bool { return 1 <= n && n <= tokenMax }
 // sent again after [Answer.Pause].
 func (a *Answer) Passing() bool {
 	switch a.Code {
-	case "no_leader", "no_quorum", "overloaded", "storage_low", "peer_unreachable", "not_enabled", "superseded":
+	case "no_leader", "no_quorum", "overloaded", "storage_low", "peer_unreachable", "superseded":
 		return true
+	case "not_enabled":
+		// A client does without sessions, and doesn't wait for the cluster to enable them.
+		return a.Op != Begin
 	case "invalid", "out_of_policy", "tls_required", "unauthenticated", "forbidden", "held", "lock_delay",
 		"timed_out", "cancelled", "lease_ended", "not_holder", "request_id_reused", "over_limit", "rate_limited",
 		"other_mode", "closed", "waiters_ahead":
@@ -120,11 +138,24 @@ func (a *Answer) Ending() string {
 	switch ended := a.Result == Ended || a.Code == "lease_ended"; {
 	case ended && isEnding(a.reason):
 		return a.reason
+	case ended && sessionEndings[a.reason] != "":
+		return sessionEndings[a.reason]
 	case ended || a.Code == "not_holder":
 		return "unknown"
 	default:
 		return ""
 	}
+}
+
+// sessionEndings maps the end of a session to the end of its leases.
+var sessionEndings = map[string]string{
+	"session_expired": "expired", "session_exited": "expired", "session_forced": "forced", "session_released": "released",
+}
+
+// EndsSession reports whether the answer says that the request's session can't be used any more.
+func (a *Answer) EndsSession() bool {
+	return a.Ending() != "" &&
+		(strings.HasPrefix(a.reason, "session_") || a.reason == "unknown_session" || a.reason == "wrong_secret")
 }
 
 func isEnding(word string) bool {

@@ -23,7 +23,7 @@ func Parse(line string) (*Answer, error) {
 		return nil, unreadable("the result")
 	}
 	a := &Answer{Details: &noDetails}
-	if !strings.Contains("ANRCQTHMWPLE", line[:1]) {
+	if !strings.Contains("ANRCQTHMWPLEBKIFU", line[:1]) {
 		return a, nil
 	}
 	p := parser{rest: line[2:]}
@@ -62,7 +62,7 @@ func (p *parser) subject(a *Answer) {
 		p.rest = p.rest[:i]
 	}
 	op := p.next()
-	if p.check(len(op) == 1 && strings.Contains("ANRXCQHP?", op), "the operation"); p.fault != "" {
+	if p.check(len(op) == 1 && strings.Contains("ANRXCQHPBKIF?", op), "the operation"); p.fault != "" {
 		return
 	}
 	if a.Op = Op(op[0]); a.Op.hasKey() {
@@ -77,10 +77,29 @@ func (p *parser) fields(a *Answer) {
 		p.require("token", "lease", "ttl_ms")
 		a.Token, a.LeaseID, a.Remaining = p.number("token"), p.text("lease"), p.time("ttl_ms")
 		a.Epoch, a.Repeated = cmp.Or(p.number("epoch"), a.Token), p.is("repeated", "true")
+		if a.EndAge = p.time("end_age_ms"); a.EndAge > 0 {
+			a.LostCount = p.number("lost")
+		}
+	case Begun, Kept:
+		p.require("session", "ttl_ms", "age_ms", "lost")
+		a.SessionID, a.Remaining, a.Age = p.text("session"), p.time("ttl_ms"), p.time("age_ms")
+		a.LostCount, a.Repeated = p.number("lost"), p.is("repeated", "true")
+		p.check(a.SessionID != "" && len(a.SessionID) <= SessionIDBytesMax, "session")
+	case Listed:
+		for _, raw := range p.list("tokens") {
+			a.Tokens = append(a.Tokens, p.whole("tokens", raw))
+		}
+		a.More = p.is("more", "true")
+	case Members:
+		for _, raw := range p.list("members") {
+			if address, err := url.PathUnescape(raw); err == nil && IsAddress(address) {
+				a.Addresses = append(a.Addresses, address)
+			}
+		}
 	case Renewed:
 		p.require("ttl_ms")
 		a.Remaining, a.Final, a.Queue = p.time("ttl_ms"), p.is("final", "true"), p.count("queue")
-	case Released:
+	case Released, Finished:
 		a.Repeated = p.is("already", "true")
 	case Status:
 		a.Held = p.is("held", "true")
@@ -174,6 +193,14 @@ func (p *parser) is(name, value string) bool {
 func (p *parser) text(name string) string {
 	raw, _ := p.find(name)
 	return p.decode(name, raw)
+}
+
+// list returns the items of a field, still encoded.
+func (p *parser) list(name string) []string {
+	if raw, _ := p.find(name); raw != "" {
+		return strings.Split(raw, ",")
+	}
+	return nil
 }
 
 func (p *parser) number(name string) uint64 {

@@ -16,8 +16,15 @@ const (
 	// TimeMax is far above every limit of a policy, and low enough that sums of times don't overflow.
 	TimeMax = 10 * 365 * 24 * time.Hour
 
-	// version 2 has the L line.
-	version = "2"
+	// SessionsVersion is the first version of the protocol that has sessions.
+	SessionsVersion = 3
+	// SecretBytes is how many random bytes the secret of a session has, and a guard.
+	SecretBytes = 16
+	// SessionIDBytesMax is the longest id of a session.
+	SessionIDBytesMax = 16
+
+	// version 2 has the L line, and version 3 has sessions and the U line.
+	version = "3"
 )
 
 // An Op is the letter of a request.
@@ -34,18 +41,25 @@ const (
 	Hello    Op = 'H'
 	Ping     Op = 'P'
 
+	Begin Op = 'B' // a session
+	Keep  Op = 'K'
+	List  Op = 'I'
+	End   Op = 'F'
+
 	noOp Op = '?' // in an answer: the line is about no request, or the node couldn't read it
 )
 
-func (op Op) hasKey() bool { return op != Hello && op != Ping && op != noOp }
+func (op Op) hasKey() bool {
+	return op == Acquire || op == Renew || op == Release || op == Transfer || op == Cancel || op == Query
+}
 
 // A Request has the fields of all operations. Each uses its own.
 type Request struct {
 	Op  Op
 	Key string // the resource
 
-	Owner, RequestID string        // Acquire, Cancel, Transfer
-	TTL              time.Duration // Acquire; Renew and Transfer: zero keeps that of the lease
+	Owner, RequestID string        // Acquire, Cancel, Transfer; Begin has only an owner
+	TTL              time.Duration // Acquire without Session, Begin; Renew and Transfer: zero keeps that of the lease
 	LockDelay        time.Duration // Acquire
 	Try              bool          // Acquire: don't wait at all
 	Wait             time.Duration // Acquire without Try: at least 1 ms, or zero for no limit
@@ -54,6 +68,15 @@ type Request struct {
 	Close            time.Duration // Release: until how long after the grant the resource stays closed
 	Caller           string        // Transfer: empty for the client's own
 	AccessToken      string        // Hello
+	Session          *Session      // Begin, Keep, List, End; Acquire and Release: nil outside a session
+	After            uint64        // List: the last token of the page before, or zero
+}
+
+// A Session has the values that name a session in requests.
+type Session struct {
+	ID     string // Begin has none
+	Secret string
+	Guard  string // Begin: empty without a guardian
 }
 
 // A Kind says how an acquire differs from that of one exclusive lock. It does so in one way only.
@@ -71,7 +94,11 @@ func (r *Request) Append(b []byte, tag uint64) []byte {
 	}
 	switch r.Op {
 	case Acquire:
-		b = appendSeconds(b, " ", r.TTL)
+		if r.Session == nil {
+			b = appendSeconds(b, " ", r.TTL)
+		} else {
+			b = append(b, " -"...)
+		}
 		if r.Try {
 			b = append(b, " try"...)
 		} else {
@@ -81,12 +108,14 @@ func (r *Request) Append(b []byte, tag uint64) []byte {
 		b = appendText(b, " owner=", r.Owner)
 		b = appendSecondsIfAny(b, " delay=", r.LockDelay)
 		b = r.Kind.append(b)
+		b = r.Session.appendNamed(b)
 	case Renew:
 		b = appendText(b, " ", r.LeaseID)
 		b = appendSecondsIfAny(b, " ", r.TTL)
 	case Release:
 		b = appendText(b, " ", r.LeaseID)
 		b = appendSecondsIfAny(b, " close=", r.Close)
+		b = r.Session.appendNamed(b)
 	case Transfer:
 		b = appendText(b, " ", r.LeaseID)
 		b = appendSecondsIfAny(b, " ", r.TTL)
@@ -98,6 +127,19 @@ func (r *Request) Append(b []byte, tag uint64) []byte {
 	case Cancel:
 		b = appendText(b, " ", r.RequestID)
 		b = appendText(b, " owner=", r.Owner)
+	case Begin:
+		b = appendText(b, " ", r.Session.Secret)
+		b = appendSeconds(b, " ", r.TTL)
+		b = appendText(b, " owner=", r.Owner)
+		if r.Session.Guard != "" {
+			b = appendText(b, " guard=", r.Session.Guard)
+		}
+	case Keep, List, End:
+		b = appendText(b, " ", r.Session.ID)
+		b = appendText(b, " ", r.Session.Secret)
+		if r.After > 0 {
+			b = strconv.AppendUint(append(b, " after="...), r.After, 10)
+		}
 	case Hello:
 		b = appendText(b, " ", version)
 		if r.AccessToken != "" {
@@ -106,6 +148,13 @@ func (r *Request) Append(b []byte, tag uint64) []byte {
 	}
 	b = strconv.AppendUint(append(b, " #"...), tag, 10)
 	return append(b, '\n')
+}
+
+func (s *Session) appendNamed(b []byte) []byte {
+	if s == nil {
+		return b
+	}
+	return appendText(appendText(b, " session=", s.ID), " secret=", s.Secret)
 }
 
 func (k *Kind) append(b []byte) []byte {

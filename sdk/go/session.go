@@ -1,0 +1,250 @@
+// This file begins sessions, lets acquires use them, and ends those that aren't needed any more.
+
+package kunci
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/base64"
+	"fmt"
+	"time"
+
+	"kunci.example/kunci-client/internal/links"
+	"kunci.example/kunci-client/internal/renewer"
+	"kunci.example/kunci-client/internal/wire"
+)
+
+const (
+	// beginAgainAfter is how long the client does without sessions after a cluster has said that it has none.
+	beginAgainAfter = time.Minute
+	// endWithin is the time for the one try to end a session. If that fails, the session expires.
+	endWithin = time.Second
+)
+
+var secretEncoding = base64.RawURLEncoding
+
+// A session keeps all locks that have one timing. It is one entry of the renewer, and its locks copy its facts.
+type session struct {
+	keeper *keeper
+	timing renewer.Timing
+	begun  chan struct{} // closed when the begin is over
+
+	// These are set before begun is closed. Without proof and err, the cluster has no sessions.
+	err    *Error
+	proof  *wire.Session
+	key    renewer.Key
+	ctx    context.Context // ends with the session
+	cancel context.CancelFunc
+
+	// The keeper's mutex guards the rest.
+	facts  renewer.Facts
+	newest keepAnswer // the one that gave the deadline
+	locks  []*Lock
+	calls  int           // acquires, releases and transfers under way
+	usedAt time.Duration // when a lock or a call last left
+}
+
+// name returns what a request needs to name the session, or nil if s is nil.
+func (s *session) name() *wire.Session {
+	if s == nil {
+		return nil
+	}
+	return s.proof
+}
+
+func (s *session) request(op wire.Op) *wire.Request { return &wire.Request{Op: op, Session: s.proof} }
+
+// enterSession sets the plan's session, unless the lock is to be renewed singly. The time for a begin shortens the
+// plan's wait. Unless it fails, the caller calls leave with that session.
+func (c *Client) enterSession(ctx context.Context, p *plan) *Error {
+	if !c.sessions || p.singly || c.pool.HasNodeBelow(wire.SessionsVersion) {
+		return nil
+	}
+	s, err := c.keeper.enter(p.timing)
+	if s == nil {
+		return err
+	}
+	if err := c.awaitBegin(ctx, s, p); err != nil || s.proof == nil {
+		c.keeper.leave(s)
+		return err
+	}
+	p.session, p.Session = s, s.proof
+	return nil
+}
+
+func (c *Client) awaitBegin(ctx context.Context, s *session, p *plan) *Error {
+	select {
+	case <-s.begun:
+	default:
+		began := c.clock.Now()
+		select {
+		case <-ctx.Done():
+			return interrupted(ctx, NotApplied)
+		case <-s.begun:
+		}
+		// A free resource is granted however short the wait is, so the request is still sent.
+		if !p.spend(c.clock.Now() - began) {
+			p.Wait = time.Millisecond
+		}
+	}
+	if s.err == nil {
+		return nil
+	}
+	// Whatever became of the begin, no acquire was sent.
+	own := *s.err
+	own.Certainty = NotApplied
+	return &own
+}
+
+// enter returns the session for a timing, which may still be beginning, or nil if no session may be begun now.
+func (k *keeper) enter(timing renewer.Timing) (*session, *Error) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if s := k.byTiming[timing]; s != nil && s.proof != nil {
+		k.refresh(&s.facts)
+	}
+	s := k.byTiming[timing]
+	if s == nil {
+		if k.client.clock.Now() < k.noBeginBefore {
+			return nil, nil
+		}
+		// Several acquires share the begin, so the context of none of them ends it.
+		ctx, done, err := k.client.life.call(context.Background())
+		if err != nil {
+			return nil, err
+		}
+		s = &session{keeper: k, timing: timing, begun: make(chan struct{})}
+		k.byTiming[timing] = s
+		go func() {
+			defer done()
+			k.begin(ctx, s)
+		}()
+	}
+	s.calls++
+	return s, nil
+}
+
+// leave ends a call in a session. It does nothing if s is nil.
+func (k *keeper) leave(s *session) {
+	if s == nil {
+		return
+	}
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	s.calls--
+	s.usedAt = k.client.clock.Now()
+}
+
+// begin asks the cluster for the session, and has it kept from then on.
+func (k *keeper) begin(ctx context.Context, s *session) {
+	defer close(s.begun)
+	proof, reply, err := k.client.askForSession(ctx, s.timing.TTL)
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	now := k.client.clock.Now()
+	if err != nil {
+		delete(k.byTiming, s.timing)
+		if err.Code == "not_enabled" || err.Code == "invalid" {
+			k.noBeginBefore = now + beginAgainAfter
+		} else {
+			s.err = err
+		}
+		return
+	}
+	s.proof, s.newest, s.usedAt = proof, keepAnswerOf(reply), now
+	s.ctx, s.cancel = context.WithCancel(context.Background())
+	s.key, s.facts = k.schedule(s.timing, s.newest.Renewed)
+	k.sessions[s.key] = s
+	k.setTimer(now)
+}
+
+func (c *Client) askForSession(ctx context.Context, ttl time.Duration) (*wire.Session, links.Reply, *Error) {
+	var bits [wire.SecretBytes]byte
+	if _, err := rand.Read(bits[:]); err != nil {
+		return nil, links.Reply{}, invalid(fmt.Errorf("generate the secret of a session: %w", err))
+	}
+	secret := secretEncoding.EncodeToString(bits[:])
+	// A begin never waits in a queue, so it has the time limits of a try.
+	begin := &wire.Request{
+		Op: wire.Begin, Session: &wire.Session{Secret: secret, Guard: *c.guard}, TTL: ttl, Owner: c.owner, Try: true,
+	}
+	tries := newPatience(c.patience)
+	reply, err := c.decide(ctx, begin, &tries)
+	switch {
+	case err != nil:
+		return nil, reply, err
+	case reply.Answer == links.BestEffortRefusal:
+		return nil, reply, bestEffort(NotApplied)
+	case reply.Result != wire.Begun:
+		return nil, reply, refused(reply.Answer)
+	default:
+		return &wire.Session{ID: reply.SessionID, Secret: secret}, reply, nil
+	}
+}
+
+// handOutInSession needs no renewal, however long the wait was, because the lock has the session's deadline.
+func (c *Client) handOutInSession(ctx context.Context, p *plan, reply links.Reply) (*Lock, *Error) {
+	if reply.EndsSession() {
+		c.keeper.lose(p.session, reply.Ending())
+	}
+	if !reply.IsUsableGrant() || reply.EndAge == 0 {
+		return nil, refused(reply.Answer)
+	}
+	l := c.newLock(p, reply.LeaseID, reply.Token, reply.Epoch)
+	l.values, l.lostCount, l.endAge = ctx, reply.LostCount, reply.EndAge
+	if err := c.keeper.keepInSession(l, reply.SentAt); err != nil {
+		c.releaseInBackground(*l.request(wire.Release), l.session)
+		return nil, err
+	}
+	return l, nil
+}
+
+// during runs f in the background and reports true, unless the session is over. f has to return when s.ctx ends.
+// Unlike a task, it doesn't delay Close.
+func (k *keeper) during(s *session, f func()) bool {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if s.facts.Loss != "" {
+		return false
+	}
+	k.renewing.Add(1)
+	go func() {
+		defer k.renewing.Done()
+		f()
+	}()
+	return true
+}
+
+// endUnusedSessions ends the sessions without a lock, and waits for the answers.
+func (k *keeper) endUnusedSessions() {
+	var answers []<-chan struct{}
+	k.mu.Lock()
+	for _, s := range k.sessions {
+		if k.refresh(&s.facts); s.facts.Loss == "" && s.isUnused() {
+			answers = append(answers, k.endSession(s))
+		}
+	}
+	k.mu.Unlock()
+	for _, answered := range answers {
+		<-answered
+	}
+}
+
+// The callers of the following methods hold the keeper's mutex.
+
+func (s *session) isUnused() bool { return len(s.locks) == 0 && s.calls == 0 }
+
+// endSession stops keeping a session, and tries once to tell the cluster. The channel is closed after that try.
+func (k *keeper) endSession(s *session) <-chan struct{} {
+	k.publish(k.renewer.End(s.key, string(ReasonReleased)))
+	tried := make(chan struct{})
+	k.renewing.Add(1)
+	go func() {
+		defer k.renewing.Done()
+		defer close(tried)
+		ctx, cancel := context.WithTimeout(context.Background(), endWithin)
+		defer cancel()
+		k.client.try(ctx, s.request(wire.End), 0)
+	}()
+	return tried
+}
