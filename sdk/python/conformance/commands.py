@@ -19,6 +19,7 @@ _CLIENT_OPTIONS = {
     "cert_key": "key",
     "token_file": "access_token_file",
 }
+_SWITCHES = ("best_effort", "sessions", "discover")
 _saying = threading.Lock()
 
 # The command `drop` does this on purpose.
@@ -47,7 +48,10 @@ class Command:
 
     def client_options(self) -> dict[str, Any]:
         texts = {to: self.text(name) for name, to in _CLIENT_OPTIONS.items() if name in self._raw}
-        return {**texts, "best_effort": self._raw.get("best_effort") == "true"}
+        return texts | {name: self._raw[name] == "true" for name in _SWITCHES if name in self._raw}
+
+    def soak_options(self, owner: str) -> dict[str, Any]:
+        return self.client_options() | {"owner": owner}
 
     def options(self) -> dict[str, Any]:
         options: dict[str, Any] = {

@@ -185,7 +185,7 @@ class Driver:
         until = time.monotonic() + command.seconds()
 
         def soak(owner: str) -> None:
-            client = Client(command.text("endpoints"), owner=owner)
+            client = Client(command.text("endpoints"), **command.soak_options(owner))
             random = soak_random(command, owner)
             while time.monotonic() < until:
                 try:

@@ -178,7 +178,7 @@ class Driver:
         until = time.monotonic() + command.seconds()
 
         async def soak(owner: str) -> None:
-            client = AsyncClient(command.text("endpoints"), owner=owner)
+            client = AsyncClient(command.text("endpoints"), **command.soak_options(owner))
             random = soak_random(command, owner)
             while time.monotonic() < until:
                 try:

@@ -71,6 +71,26 @@ def the_child_loses_the_locks_and_the_parent_keeps_them() -> None:
         assert client.status("dropped").holder
 
 
+def the_child_neither_uses_nor_ends_the_session_of_its_parent() -> None:
+    def child() -> None:
+        assert lock.loss is Loss.FORKED
+        shared.acquire("closed", ttl=2).release()
+        shared.close()
+
+    def dying_child() -> None:
+        kept.append(shared.acquire("left", ttl=2))
+
+    with (
+        Client(os.environ["KUNCI_ENDPOINTS"], sessions=True) as shared,
+        shared.lock("r", ttl=2) as lock,
+    ):
+        in_child(child)
+        in_child(dying_child, leave=os._exit)
+        # In the parent's session, the child's lock would never expire.
+        client.acquire("left", wait=30).release()
+        lock.check()
+
+
 def the_child_has_none_of_the_connections() -> None:
     def connections() -> int:
         count = 0

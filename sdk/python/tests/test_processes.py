@@ -14,6 +14,7 @@ PROGRAMS = SDK / "tests" / "programs.py"
     "program",
     [
         "the_child_loses_the_locks_and_the_parent_keeps_them",
+        "the_child_neither_uses_nor_ends_the_session_of_its_parent",
         "the_child_has_none_of_the_connections",
         "a_grandchild_can_use_the_client",
         "forks_are_safe_while_threads_are_busy",

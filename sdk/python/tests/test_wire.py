@@ -156,6 +156,7 @@ def record_of(outcome: wire.Outcome) -> dict[str, object]:
             return {"type": "ended", "token": outcome.token, "ending": ending(outcome)}
         case wire.Refusal():
             return record_of_refusal(outcome)
+    pytest.fail("unknown answer")
 
 
 def record_of_refusal(refusal: wire.Refusal) -> dict[str, object]:

@@ -1,5 +1,6 @@
 """Validates names and addresses. Invalid text is refused, never rewritten."""
 
+import base64
 import os
 import re
 import unicodedata
@@ -13,6 +14,7 @@ ID_BYTES_MAX = 128
 
 _RESOURCES_MAX = 16
 _REQUEST_ID_BYTES = 16
+_SECRET_BYTES = 16
 _CONTROL_OR_SURROGATE = re.compile(r"[\x00-\x1f\x7f-\x9f\ud800-\udfff]")
 _ADDRESS = re.compile(r"(?:\[([0-9a-fA-F:.]+)\]|([\w.-]{1,253})):(\d{1,5})", re.ASCII)
 _URL = re.compile(r"http(s)?://([^/@?#]+)/?", re.IGNORECASE)
@@ -66,6 +68,18 @@ def _is_iterable(given: object) -> bool:
 
 def new_request_id() -> str:
     return os.urandom(_REQUEST_ID_BYTES).hex()
+
+
+def new_secret() -> str:
+    return base64.urlsafe_b64encode(os.urandom(_SECRET_BYTES)).rstrip(b"=").decode()
+
+
+def is_address(text: str) -> bool:
+    try:
+        split_address(text)
+    except Invalid:
+        return False
+    return True
 
 
 def split_address(address: str) -> tuple[str, int]:

@@ -11,6 +11,7 @@ from typing import Literal, NamedTuple, TypeAlias, TypedDict
 from ._clock import MS, SECOND, system_clock
 from ._credentials import AccessToken, Tls
 from ._errors import Invalid
+from ._guardian import find_guard
 from ._names import (
     ID_BYTES_MAX,
     check_endpoints,
@@ -42,6 +43,12 @@ class ClientOptions(TypedDict, total=False):
     best_effort: bool
     """Whether to take locks on a cluster without a quorum, where a lock may get two holders when a
     node dies or the network splits. Default: acquires there raise `Refused`, code `best_effort`."""
+    sessions: bool | None
+    """Whether locks with the same `ttl` and `renew_every` share a session, which one request
+    renews. They become uncertain and lost together, and their `queue_length` stays 0. A lock with
+    a `request_id` and an adopted one are renewed singly. Default: only under `kunci guard`."""
+    discover: bool
+    """Whether to connect also to the members that the cluster names. Default: `True`."""
     ca: str | os.PathLike[str] | None
     """Turns TLS on: the PEM file of the cluster's CA certificate, read for each connection."""
     certificate: str | os.PathLike[str] | None
@@ -87,10 +94,11 @@ class Settings:
         self.addresses = check_endpoints(endpoints, has_tls=options.get("ca") is not None)
         self.owner = _optional_id("the owner", options.get("owner"))
         self.patience = nanoseconds("patience", options.get("patience", _PATIENCE_DEFAULT)) / SECOND
-        self.best_effort = options.get("best_effort", False)
-        # A text such as "false" would otherwise turn it on.
-        if not isinstance(self.best_effort, bool):
-            raise Invalid(f"best_effort is {self.best_effort!r}: expected True or False")
+        self.best_effort = _switch("best_effort", options.get("best_effort", False))
+        self.discover = _switch("discover", options.get("discover", True))
+        self.guard = find_guard()
+        sessions = options.get("sessions")
+        self.sessions = bool(self.guard) if sessions is None else _switch("sessions", sessions)
         self.clock = options.get("clock") or system_clock()
         if not callable(self.clock):
             raise wrong_type("clock", self.clock, "a function that returns nanoseconds")
@@ -229,6 +237,13 @@ def _check_mode(options: LockOptions) -> Mode:
             return k, n
         case found:
             raise Invalid(f"permits is {found!r}: expected (k, n), 1 <= k <= n <= {_PERMITS_MAX}")
+
+
+def _switch(name: str, found: object) -> bool:
+    # A text such as "false" would otherwise turn it on.
+    if not isinstance(found, bool):
+        raise Invalid(f"{name} is {found!r}: expected True or False")
+    return found
 
 
 def _optional_id(what: str, text: str | None) -> str | None:

@@ -26,6 +26,9 @@ class Term(NamedTuple):
     remaining: int
     is_final: bool = False
     queue_length: int = 0
+    # For a session: its age, and the value that changes when others end one of its leases.
+    age: int = 0
+    lost: int = 0
 
 
 class Failure(NamedTuple):

@@ -1,29 +1,33 @@
 """The lines of the native protocol: requests to bytes, and bytes to answers.
 
 `docs/wire.txt` specifies them for all kunci libraries. No `repr` and no error here shows a line,
-because lines hold lease ids and access tokens.
+because lines hold lease ids, secrets and access tokens.
 """
 
 import re
+from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import TypeAlias
 from urllib.parse import unquote_to_bytes
 
+from ._names import is_address
 from ._options import Mode, Wait
 
 LINE_BYTES_MAX = 4_096
 TOKEN_MAX = 2**53 - 1
 LEASE_ENDS = frozenset({"released", "expired", "forced", "abandoned", "transferred"})
+SESSIONS_SINCE_VERSION = 3
 
-_VERSION = 2
+_VERSION = 3
 _TAG_MAX = 2**64 - 1
-_RESULTS = frozenset("ARNCQTHMWPLE")
+_RESULTS = frozenset("ARNCQTHMWPLEBKIFU")
 _OPS_WITH_KEY = frozenset("ANRCQX")
-_OPS_WITHOUT_KEY = frozenset("HP?")
+_OPS_WITHOUT_KEY = frozenset("HPBKIF?")
 _RESERVED = re.compile(r"[\x00-\x20\x7f%=#,]")
 _BADLY_CODED = re.compile(r"[\x00-\x20\x7f=#,]|%(?![0-9a-fA-F]{2})")
 _NUMBER = re.compile(r"0|[1-9][0-9]{0,19}")
 _LEASE_ID = re.compile(r"[A-Za-z0-9_-]{22}")
+_SESSION_ID = re.compile(r"[0-9a-f]{1,16}")
 # The first grant of an exclusive lock, or a release, with a key that needs no decoding.
 _USUAL = re.compile(
     r"(?:A A ([^\x00-\x20\x7f%=#,]+) token=([1-9][0-9]{0,18}) lease=([A-Za-z0-9_-]{22})"
@@ -43,12 +47,24 @@ class Request:
     def is_acquire(self) -> bool:
         return self.text.startswith("A ")
 
+    def is_begin(self) -> bool:
+        return self.text.startswith("B ")
+
     def bytes_max(self) -> int:
         """Returns the length of the line with the longest tag, without its line feed."""
         return len(self.line(_TAG_MAX)) - 1
 
 
+@dataclass(slots=True)
+class Proof:
+    """What a request shows to act in a session."""
+
+    session: str
+    secret: str = field(repr=False)
+
+
 PING = Request(None, "P")
+LONGEST_PROOF = Proof("f" * 16, "A" * 22)
 
 
 def hello(access_token: str | None) -> Request:
@@ -66,6 +82,7 @@ def acquire(
     delay_ms: int,
     mode: Mode,
     also: tuple[str, ...],
+    proof: Proof | None = None,
 ) -> Request:
     wait = _seconds(wait_ms) if isinstance(wait_ms, int) else "try" if wait_ms is Wait.TRY else "0"
     named = f"req={_encode(request_id)} owner={_encode(owner)}"
@@ -75,7 +92,8 @@ def acquire(
         named += f" mode={mode}" if isinstance(mode, str) else f" permits={mode[0]:d}/{mode[1]:d}"
     if also:
         named += f" also={','.join(map(_encode, also))}"
-    return Request(resource, f"A {_encode(resource)} {_seconds(ttl_ms)} {wait} {named}")
+    ttl = "-" if proof else _seconds(ttl_ms)
+    return Request(resource, f"A {_encode(resource)} {ttl} {wait} {named}{_in_session(proof)}")
 
 
 def renew(resource: str, lease_id: str, ttl_ms: int | None = None) -> Request:
@@ -83,9 +101,9 @@ def renew(resource: str, lease_id: str, ttl_ms: int | None = None) -> Request:
     return Request(resource, f"N {_encode(resource)} {lease_id}{ttl}")
 
 
-def release(resource: str, lease_id: str, close_ms: int = 0) -> Request:
+def release(resource: str, lease_id: str, close_ms: int = 0, proof: Proof | None = None) -> Request:
     close = f" close={_seconds(close_ms)}" if close_ms else ""
-    return Request(resource, f"R {_encode(resource)} {lease_id}{close}")
+    return Request(resource, f"R {_encode(resource)} {lease_id}{close}{_in_session(proof)}")
 
 
 def transfer(
@@ -112,6 +130,27 @@ def status(resource: str) -> Request:
     return Request(resource, f"Q {_encode(resource)}")
 
 
+def begin(secret: str, ttl_ms: int, *, owner: str, guard: str | None) -> Request:
+    guarded = "" if guard is None else f" guard={guard}"
+    return Request(None, f"B {secret} {_seconds(ttl_ms)} owner={_encode(owner)}{guarded}")
+
+
+def keep(proof: Proof) -> Request:
+    return Request(None, f"K {proof.session} {proof.secret}")
+
+
+def list_leases(proof: Proof, after: int = 0) -> Request:
+    return Request(None, f"I {proof.session} {proof.secret}" + (f" after={after}" if after else ""))
+
+
+def end(proof: Proof) -> Request:
+    return Request(None, f"F {proof.session} {proof.secret}")
+
+
+def _in_session(proof: Proof | None) -> str:
+    return f" session={proof.session} secret={proof.secret}" if proof else ""
+
+
 @dataclass(slots=True)
 class Granted:
     token: int
@@ -120,6 +159,9 @@ class Granted:
     is_repeated: bool
     # What a fence is shown.
     epoch: int
+    # In a session: its `lost` value at the grant, and its age at this lease's hold limit.
+    lost: int | None = None
+    end_age_ms: int | None = None
 
     def is_usable(self) -> bool:
         """Says whether the tokens are within their bounds, and the lease id may go into a line."""
@@ -164,6 +206,38 @@ class Listed:
 
 
 @dataclass(slots=True)
+class Kept:
+    """The answer to a begin or a keep."""
+
+    session: str
+    ttl_ms: int
+    age_ms: int
+    lost: int
+
+
+@dataclass(slots=True)
+class Page:
+    """The grant tokens of some of a session's leases, in ascending order."""
+
+    tokens: list[int]
+    has_more: bool
+
+
+@dataclass(slots=True)
+class SessionEnded:
+    """The answer to the end of a session."""
+
+    is_repeated: bool
+
+
+@dataclass(slots=True)
+class Members:
+    """The node names the client addresses of its cluster's members, unasked."""
+
+    addresses: list[str]
+
+
+@dataclass(slots=True)
 class Moved:
     leader: str
 
@@ -203,7 +277,20 @@ class Refusal:
 
 
 Outcome: TypeAlias = (
-    Granted | Renewed | Released | Cancelled | Listed | Moved | Welcome | Pong | Ended | Refusal
+    Granted
+    | Renewed
+    | Released
+    | Cancelled
+    | Listed
+    | Moved
+    | Welcome
+    | Pong
+    | Ended
+    | Refusal
+    | Kept
+    | Page
+    | SessionEnded
+    | Members
 )
 
 
@@ -270,6 +357,9 @@ class _Fields(dict[str, str]):
     def number_or(self, name: str, default: int) -> int:
         return self.number(name) if name in self else default
 
+    def parts(self, name: str) -> list[str]:
+        return self[name].split(",") if self.get(name) else []
+
     def flag(self, name: str) -> bool:
         return self.get(name) == "true"
 
@@ -279,7 +369,9 @@ def _outcome(result: str, op: str, fields: _Fields) -> Outcome:
         case "A":
             token, lease_id = fields.number("token"), fields.text("lease")
             epoch = fields.number_or("epoch", token)
-            return Granted(token, lease_id, fields.number("ttl_ms"), fields.flag("repeated"), epoch)
+            ttl_ms, is_repeated = fields.number("ttl_ms"), fields.flag("repeated")
+            lost, end_age_ms = fields.number_if("lost"), fields.number_if("end_age_ms")
+            return Granted(token, lease_id, ttl_ms, is_repeated, epoch, lost, end_age_ms)
         case "R":
             return Released(fields.flag("already"))
         case "N":
@@ -293,6 +385,15 @@ def _outcome(result: str, op: str, fields: _Fields) -> Outcome:
             return Refusal("held", status=_listed(fields, is_held=True))
         case "Q" if fields.get("held") in ("true", "false"):
             return _listed(fields, is_held=fields.flag("held"))
+        case "B" | "K":
+            return _kept(fields)
+        case "I":
+            tokens = [_number("tokens", raw) for raw in fields.parts("tokens")]
+            return Page(tokens, fields.flag("more"))
+        case "F":
+            return SessionEnded(fields.flag("already"))
+        case "U":
+            return _members(fields)
         case "M":
             return Moved(fields.text("leader"))
         case "W":
@@ -309,6 +410,20 @@ def _outcome(result: str, op: str, fields: _Fields) -> Outcome:
         case "E":
             return _refusal(fields)
     raise BadAnswer("the result")
+
+
+def _kept(fields: _Fields) -> Kept:
+    if not _SESSION_ID.fullmatch(session := fields.text("session")):
+        raise BadAnswer("session")
+    return Kept(session, fields.number("ttl_ms"), fields.number("age_ms"), fields.number("lost"))
+
+
+def _members(fields: _Fields) -> Members:
+    addresses = []
+    for raw in fields.parts("members"):
+        with suppress(BadAnswer):
+            addresses.append(_decode("members", raw))
+    return Members(list(filter(is_address, addresses)))
 
 
 def _listed(fields: _Fields, *, is_held: bool) -> Listed:

@@ -9,7 +9,7 @@ from .. import _wire as wire
 from .._credentials import explain
 from .._options import Settings
 from .call import Call, Fate, NoAnswer
-from .refusals import BEST_EFFORT, describe
+from .refusals import BEST_EFFORT, OLD_NODE, describe
 
 # How long an answer is waited for after the client has turned to another connection.
 LATE_ANSWER_WITHIN = 60.0
@@ -40,6 +40,10 @@ class Connection(asyncio.BufferedProtocol):
         # The answer to the hello. After a refusal, the node refuses each request with its reason.
         self.greeting: wire.Welcome | wire.Refusal | None = None
         self.why_closed: str | None = None
+        # The node's version has no sessions.
+        self.is_old = False
+        # The newest list of members, until the link takes it.
+        self.members: list[str] | None = None
         # A ping wasn't answered in time, so the link replaces the connection.
         self.is_silent = False
         self._loop = asyncio.get_running_loop()
@@ -159,6 +163,9 @@ class Connection(asyncio.BufferedProtocol):
         elif answer.tag is None:
             if isinstance(outcome, wire.Ended):
                 self._on_ended(outcome)
+            elif isinstance(outcome, wire.Members):
+                self.members = outcome.addresses
+                self.changed.set()
             elif isinstance(outcome, wire.Refusal):
                 # A refusal without a tag is about the whole connection.
                 self.close(describe(outcome))
@@ -172,8 +179,9 @@ class Connection(asyncio.BufferedProtocol):
         match outcome:
             case wire.Welcome() | wire.Refusal(code="unauthenticated"):
                 self.greeting = outcome
-                is_best_effort = isinstance(outcome, wire.Welcome) and outcome.is_best_effort
-                self._refuses_acquires = is_best_effort and not self._allows_best_effort
+                if isinstance(outcome, wire.Welcome):
+                    self._refuses_acquires = outcome.is_best_effort and not self._allows_best_effort
+                    self.is_old = outcome.version < wire.SESSIONS_SINCE_VERSION
                 self._answers_within = 2 * (self._loop.time() - self._heard_at)
                 self.changed.set()
             case wire.Refusal():
@@ -195,11 +203,13 @@ class Connection(asyncio.BufferedProtocol):
         lines = []
         while self._queue and len(self._unanswered) < _UNANSWERED_MAX:
             tag, call = self._queue.popitem(last=False)
-            if self._refuses_acquires and call.request.is_acquire():
+            if self._refuses_acquires and (call.request.is_acquire() or call.request.is_begin()):
                 call.tell(BEST_EFFORT)
-                continue
-            self._unanswered[tag] = call
-            lines.append(call.request.line(tag))
+            elif self.is_old and call.request.is_begin():
+                call.tell(OLD_NODE)
+            else:
+                self._unanswered[tag] = call
+                lines.append(call.request.line(tag))
         self._transport.write(b"".join(lines))
         self._watch()
 

@@ -5,6 +5,7 @@ Repeating is safe, because each request names a request id or a lease, or only r
 
 import asyncio
 import math
+from collections.abc import Callable
 
 from .. import _wire as wire
 from .._clock import SECOND
@@ -24,7 +25,7 @@ _TRY_ANSWER_WITHIN = 2.0
 _WAITED_ANSWER_WITHIN = 5.0
 # A try that took this long may have waited in the queue.
 _WAITED_LONG = 1.0
-_PAUSE_MAX = 1.0
+PAUSE_MAX = 1.0
 
 
 class Patience:
@@ -57,7 +58,7 @@ class Patience:
             self._refused_since = now
         refused_for = now - self._refused_since
         # The pause grows with the outage, so that a thousand clients don't disturb an election.
-        pause = max(passing.pause, min(refused_for / 4, _PAUSE_MAX))
+        pause = max(passing.pause, min(refused_for / 4, PAUSE_MAX))
         if refused_for + pause >= self.limit:
             raise self.over()
         return pause
@@ -145,3 +146,18 @@ async def insist(links: Links, request: wire.Request) -> wire.Outcome:
             if tries.open_calls:
                 patience.certainty = Certainty.UNKNOWN
             raise patience.over() from None
+
+
+async def persist(
+    links: Links, request: wire.Request, is_enough: Callable[[wire.Outcome], bool]
+) -> wire.Outcome:
+    """Tries a request once a second, until an answer is enough."""
+    tried_at = links.loop.time()
+    with Tries(links, request) as tries:
+        while True:
+            await asyncio.sleep(tried_at + PAUSE_MAX - links.loop.time())
+            tried_at = links.loop.time()
+            tries.begin_round()
+            result = await tries.next(_INSIST_ANSWER_WITHIN)
+            if isinstance(result, Decision) and is_enough(result.outcome):
+                return result.outcome

@@ -12,6 +12,7 @@ from collections.abc import Callable, Coroutine
 from functools import partial
 from typing import Any, TypeVar
 
+from .. import _wire as wire
 from .._errors import KunciError
 from .._options import Recipient, Settings, Wanted
 from .._state import OWN_LOSSES, Loss
@@ -21,6 +22,8 @@ from .lease import Lease
 from .links import Links
 from .reactor import Reactor
 from .release import cancel, release
+from .session import Session
+from .sessions import Sessions, send_end
 from .transfer import transfer
 
 T = TypeVar("T")
@@ -44,9 +47,12 @@ class Engine:
         self.reactor = Reactor.attach(self)
         self.keeper = Keeper(self)
         self.links = Links(settings, self.reactor, self.keeper.on_ended)
+        self.sessions = Sessions(self, settings) if settings.sessions else None
 
     def start_request(
-        self, request: Coroutine[Any, Any, T], on_done: Callable[[asyncio.Task[T]], None]
+        self,
+        request: Coroutine[Any, Any, T],
+        on_done: Callable[[asyncio.Task[T]], None] | None = None,
     ) -> asyncio.Task[T]:
         """Starts work that `close` cancels."""
         task = self.reactor.loop.create_task(request)
@@ -73,7 +79,7 @@ class Engine:
         is_awaited = self._stopping is None and loss is None
         # After the client's own deadline, a release spares others the wait for the server's.
         if self._stopping is None and (loss is None or loss in OWN_LOSSES):
-            chore = release(self.links, lease.resource, lease, close_for)
+            chore = release(self.links, lease.resource, lease, lease.session, close_for)
             self._start_chore(chore, on_done if is_awaited else None)
         self.settle()
         return is_awaited
@@ -93,25 +99,25 @@ class Engine:
     def discard_transferred(self, lease: Transferred) -> None:
         """Starts to release the new lease of a transfer whose caller has gone."""
         if self._stopping is None:
-            self._start_chore(release(self.links, lease.resources[0], lease))
+            self._start_chore(release(self.links, lease.resources[0], lease, None))
 
-    def take_back(self, wanted: Wanted, request_id: str) -> None:
-        """Starts to cancel a request, and to release its grant if there is one.
+    def take_back(self, wanted: Wanted, request_id: str, session: Session | None) -> None:
+        """Starts to cancel a request, and to release its grant if there is one."""
+        owner = wanted.owner or self.owner
+        request = wire.cancel(wanted.resource, request_id=request_id, owner=owner)
+        self._start_chore(cancel(self.links, wanted, request, session))
 
-        A grant under the caller's own request id is left: a repeat, even in another process, may
-        hold it by now, and no server would tell that holder of the release.
-        """
+    def discard_grant(self, wanted: Wanted, grant: wire.Granted, session: Session) -> None:
+        """Starts to release a grant that came too late to be handed out."""
+        self._start_chore(release(self.links, wanted.resource, grant, session))
 
-        async def chore() -> None:
-            resource, owner = wanted.resource, wanted.owner or self.owner
-            grant = await cancel(self.links, resource, request_id=request_id, owner=owner)
-            if grant and wanted.request_id is None:
-                await release(self.links, resource, grant)
-
-        self._start_chore(chore())
+    def end_session(self, session: Session) -> None:
+        """Stops keeping a session that holds no lock, and starts to tell the server."""
+        self.keeper.lose_session(session, Loss.RELEASED)
+        self._start_chore(send_end(self.links, session))
 
     def discard(self, lease: Lease) -> None:
-        """Gives up a lease that never reached its caller, by the rule of `take_back`."""
+        """Gives up a lease that never reached its caller, by the rule of `cancel`."""
         if lease.is_repeatable:
             self._stop_keeping(lease)
             self.settle()
@@ -132,7 +138,10 @@ class Engine:
         """Takes the next step towards the end of a closed engine."""
         if not self.is_closed or self._requests or self._chores:
             return
-        if self._stopping is None and not self.keeper.leases:
+        if unused := [each for each in self.keeper.sessions.values() if not each.leases]:
+            for session in unused:
+                self.end_session(session)
+        elif self._stopping is None and not self.keeper.leases:
             self._stopping = self.reactor.loop.create_task(self._stop())
         elif self._stopping is None or self._stopping.done():
             self._tell_closers()

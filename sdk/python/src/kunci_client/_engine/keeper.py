@@ -1,4 +1,8 @@
-"""Keeps a client's leases: sends the renewals that the renewer asks for, and tells the holders."""
+"""Keeps a client's leases: sends the renewals that the renewer asks for, and tells the holders.
+
+To the renewer, a session is one lease, and a keep is its renewal. A lease in a session has the
+session's facts, and goes to the renewer itself only when it is final.
+"""
 
 import asyncio
 import itertools
@@ -18,7 +22,8 @@ from .._timing import Timing
 from .connection import LATE_ANSWER_WITHIN
 from .lease import End, Lease
 from .links import Links
-from .refusals import Passing, ending
+from .refusals import Passing, astray, ending
+from .session import Session
 from .tries import Decision, Tries
 
 if TYPE_CHECKING:
@@ -37,6 +42,9 @@ class Keeper:
         self._engine, self._loop, self._clock = engine, engine.reactor.loop, engine.clock
         self._renewer = Renewer()
         self.leases: dict[int, Lease] = {}
+        self.sessions: dict[Timing, Session] = {}
+        # What the renewer knows, by its keys.
+        self._planned: dict[int, Lease | Session] = {}
         self._keys = itertools.count()
         # The leases by their own tokens. Acquires with the same request id share a grant.
         self._by_grant: dict[int, list[Lease]] = {}
@@ -54,12 +62,79 @@ class Keeper:
         """Begins to renew a lease, or raises if it has ended since `term` began."""
         if is_repeatable and grant.lease_id in self._renounced:
             raise LeaseEnded(Loss.RELEASED)
+        self._refuse_if_ended(wanted, grant, term.sent_at)
+        key = next(self._keys)
+        lease = self._planned[key] = self._add(
+            key, wanted, grant, self._plan(key, wanted.timing, term)
+        )
+        lease.queue_length, lease.is_repeatable = term.queue_length, is_repeatable
+        return lease
+
+    def keep_in(self, session: Session, wanted: Wanted, grant: wire.Granted, sent_at: int) -> Lease:
+        """Adds a lease to its session, or raises if one of them has ended."""
+        if grant.lost is None or grant.end_age_ms is None:
+            raise astray()
+        self._refuse_if_ended(wanted, grant, sent_at)
+        term, end_age = session.term, grant.end_age_ms * MS
+        loss = self._check(session)
+        if not loss and self._clock() >= wanted.timing.deadline(term.sent_at, end_age - term.age):
+            loss = Loss.HOLD_LIMIT
+        if loss:
+            self._engine.discard_grant(wanted, grant, session)
+            raise LeaseEnded(loss)
+        lease = self._add(next(self._keys), wanted, grant, session.facts)
+        lease.session, lease.current_at, lease.end_age = session, grant.lost, end_age
+        session.leases.add(lease)
+        if end_age < term.age + term.remaining:
+            self._make_final(lease, term, 0)
+        return lease
+
+    def keep_session(self, proof: wire.Proof, timing: Timing, term: Term) -> None:
+        key = next(self._keys)
+        facts = self._plan(key, timing, term)
+        self.sessions[timing] = self._planned[key] = Session(
+            key=key, proof=proof, timing=timing, facts=facts, term=term, used_at=self._clock()
+        )
+
+    def session_for(self, timing: Timing) -> Session | None:
+        session = self.sessions.get(timing)
+        return None if session is None or self._check(session) else session
+
+    def lose_session(self, session: Session, loss: Loss) -> None:
+        """Stops keeping a session, and loses its locks."""
+        if session.facts.loss:
+            return
+        session.end(loss)
+        del self.sessions[session.timing]
+        self._unplan(session.key)
+        if not (leases := list(session.leases)):
+            return
+        now = self._clock()
+        # All are lost before the first holder is told, which takes longer.
+        for lease in leases:
+            own_loss = lease.facts.loss_at(now) if lease.facts.is_final else None
+            lease.facts = lease.facts._replace(loss=own_loss or loss)
+            lease.end(End(own_loss or loss))
+        for lease in leases:
+            self.forget(lease)
+        message = "the lock on %r is lost with its session, and so are %d more: %s"
+        warn(message, leases[0].resource, len(leases) - 1, EXPLANATIONS[loss])
+        self._engine.settle()
+
+    def _check(self, session: Session) -> Loss | None:
+        """Returns why a session is over, by the clock."""
+        if loss := session.facts.loss_at(self._clock()):
+            self.lose_session(session, loss)
+        return loss
+
+    def _refuse_if_ended(self, wanted: Wanted, grant: wire.Granted, sent_at: int) -> None:
         if early := self._early_ends.pop(grant.token, None):
             heard_at, resource, loss = early
             # An older report is from an earlier cluster, which had the same tokens.
-            if heard_at >= term.sent_at and resource in (wanted.resource, *wanted.also):
+            if heard_at >= sent_at and resource in (wanted.resource, *wanted.also):
                 raise LeaseEnded(loss)
-        key, jitter = next(self._keys), int(self._random.random() * JITTER_MAX)
+
+    def _add(self, key: int, wanted: Wanted, grant: wire.Granted, facts: Facts) -> Lease:
         lease = self.leases[key] = Lease(
             engine=self._engine,
             key=key,
@@ -70,29 +145,43 @@ class Keeper:
             grant_token=grant.token,
             lease_id=grant.lease_id,
             timing=wanted.timing,
-            facts=self._renewer.keep(key, wanted.timing, term, jitter),
-            queue_length=term.queue_length,
-            is_repeatable=is_repeatable,
+            facts=facts,
         )
         self._by_grant.setdefault(grant.token, []).append(lease)
-        self._set_timer()
         return lease
+
+    def _plan(self, key: int, timing: Timing, term: Term) -> Facts:
+        facts = self._renewer.keep(key, timing, term, int(self._random.random() * JITTER_MAX))
+        self._set_timer()
+        return facts
+
+    def _unplan(self, key: int) -> None:
+        self._planned.pop(key, None)
+        self._renewer.forget(key)
+        for renewal in self._renewals.pop(key, ()):
+            renewal.cancel()
 
     def forget(self, lease: Lease) -> None:
         """Stops renewing a lease that has ended, and tells its watchers."""
         if self.leases.pop(lease.key, None) is None:
             return
-        self._renewer.forget(lease.key)
+        self._unplan(lease.key)
         self._by_grant[lease.grant_token].remove(lease)
         if not self._by_grant[lease.grant_token]:
             del self._by_grant[lease.grant_token]
-        for renewal in self._renewals.pop(lease.key, ()):
-            renewal.cancel()
+        if lease.session:
+            lease.session.leases.remove(lease)
+            lease.session.used_at = self._clock()
         lease.notify()
         lease.watchers.clear()
 
     def lose(self, lease: Lease, loss: Loss) -> None:
-        self._publish(lease, self._renewer.ended(lease.key, loss))
+        if lease.session and loss is Loss.DEADLINE:
+            # A holder saw the deadline pass just before a keep was applied.
+            self.lose_session(lease.session, loss)
+        elif lease.key in self.leases:
+            facts = self._renewer.ended(lease.key, loss)
+            self._publish(lease, facts or lease.facts._replace(loss=loss))
 
     def renounce(self, ended: Lease, how: Loss) -> None:
         """Ends a grant for each call that shares it, now or later, before its end is sent.
@@ -117,12 +206,21 @@ class Keeper:
     def tick(self) -> None:
         """Publishes what time has changed, and starts the renewals that are due."""
         self.stop_timer()
-        due = self._renewer.due(self._clock())
+        now = self._clock()
+        due = self._renewer.due(now)
         for key, facts in due.changed:
-            self._publish(self.leases[key], facts)
+            # The loss of a session takes its final leases along.
+            if entry := self._planned.get(key):
+                self._publish(entry, facts)
         for key in due.renew:
+            # A closed client ends a session with its last lock.
+            if (entry := self._planned.get(key)) is None:
+                continue
+            if isinstance(entry, Session) and entry.is_idle(now):
+                self._engine.end_session(entry)
+                continue
             renewals = self._renewals.setdefault(key, set())
-            task = self._loop.create_task(self._renew(self.leases[key]))
+            task = self._loop.create_task(self._renew(entry))
             renewals.add(task)
             task.add_done_callback(renewals.discard)
         self._set_timer()
@@ -140,27 +238,80 @@ class Keeper:
             self.stop_timer()
             self._timer = self._loop.call_at(at, self.tick)
 
-    async def _renew(self, lease: Lease) -> None:
+    async def _renew(self, entry: Lease | Session) -> None:
         links, renewer = self._engine.links, self._renewer
-        with Tries(links, wire.renew(lease.resource, lease.lease_id)) as tries:
-            renewal = await renew_once(links, tries, lease.timing)
-            self._note(lease, renewal, renewer.told(lease.key, renewal, self._clock()))
+        if isinstance(entry, Session):
+            request = wire.keep(entry.proof)
+        else:
+            request = wire.renew(entry.resource, entry.lease_id)
+        with Tries(links, request) as tries:
+            renewal = await renew_once(links, tries, entry.timing)
+            renewal = await self._confirm(entry, renewal, entry.timing.answer_within / SECOND)
+            self._note(entry, renewal, renewer.told(entry.key, renewal, self._clock()))
             if not isinstance(renewal, Failure):
                 return
             with suppress(TimeoutError):
                 async with asyncio.timeout(LATE_ANSWER_WITHIN):
                     if (decision := await tries.late()) and (late := _read(decision)):
-                        self._note(lease, late, renewer.told_late(lease.key, late, self._clock()))
+                        # No other try waits for this one, so its list may be slow as well.
+                        renewal = await self._confirm(entry, late, None)
+                        facts = renewer.told_late(entry.key, renewal, self._clock())
+                        self._note(entry, renewal, facts)
 
-    def _note(self, lease: Lease, renewal: Renewal, facts: Facts | None) -> None:
+    async def _confirm(
+        self, entry: Lease | Session, renewal: Renewal, within: float | None
+    ) -> Renewal:
+        """Loses the leases that a session no longer has, before a keep extends their deadline."""
+        if not isinstance(entry, Session) or not isinstance(renewal, Term):
+            return renewal
+        if doubted := [lease for lease in entry.leases if lease.current_at != renewal.lost]:
+            tokens = await entry.list_tokens(self._engine.links, within)
+            if not isinstance(tokens, set):
+                return tokens
+            for lease in doubted:
+                if lease.grant_token in tokens:
+                    lease.current_at = renewal.lost
+                else:
+                    self.lose(lease, Loss.UNKNOWN)
+        return renewal
+
+    def _note(self, entry: Lease | Session, renewal: Renewal, facts: Facts | None) -> None:
         if isinstance(renewal, Term):
-            lease.queue_length = renewal.queue_length
-        self._publish(lease, facts)
+            if isinstance(entry, Lease):
+                entry.queue_length = renewal.queue_length
+            elif facts and not facts.loss:
+                self._apply_hold_limits(entry, renewal)
+        self._publish(entry, facts)
         self._set_timer()
 
-    def _publish(self, lease: Lease, facts: Facts | None) -> None:
+    def _apply_hold_limits(self, session: Session, term: Term) -> None:
+        """Makes the leases final that a keep would extend beyond their hold limits."""
+        if (reach := term.age + term.remaining) <= session.term.age + session.term.remaining:
+            return
+        session.term = term
+        for lease in [lease for lease in session.leases if lease.end_age < reach]:
+            if not lease.facts.is_final:
+                # As with any renewal, the deadline that the lease has stays valid.
+                self._make_final(
+                    lease, term, lease.facts.deadline + lease.timing.margin - term.sent_at
+                )
+
+    def _make_final(self, lease: Lease, term: Term, at_least: int) -> None:
+        final = Term(term.sent_at, max(lease.end_age - term.age, at_least), is_final=True)
+        self._planned[lease.key] = lease
+        self._publish(lease, self._plan(lease.key, lease.timing, final))
+
+    def _publish(self, entry: Lease | Session, facts: Facts | None) -> None:
         if facts is None:
             return
+        if isinstance(entry, Lease):
+            self._tell_holder(entry, facts)
+        elif facts.loss:
+            self.lose_session(entry, facts.loss)
+        else:
+            entry.share(facts, self._clock)
+
+    def _tell_holder(self, lease: Lease, facts: Facts) -> None:
         before, lease.facts = lease.facts, facts
         if facts.loss:
             lease.end(End(facts.loss))
@@ -179,11 +330,17 @@ async def renew_once(links: Links, tries: Tries, timing: Timing) -> Renewal:
     result = await tries.next(timing.answer_within / SECOND)
     if isinstance(result, Decision) and (renewal := _read(result)):
         return renewal
-    return Failure(len(links.all()), is_refusal=isinstance(result, Decision | Passing))
+    return Failure(len(links.usable()), is_refusal=isinstance(result, Decision | Passing))
 
 
 def _read(decision: Decision) -> Term | Loss | None:
     outcome = decision.outcome
     if isinstance(outcome, wire.Renewed):
         return Term(decision.sent_at, outcome.ttl_ms * MS, outcome.is_final, outcome.queue)
+    if isinstance(outcome, wire.Kept):
+        return term_of(outcome, decision.sent_at)
     return ending(outcome)
+
+
+def term_of(kept: wire.Kept, sent_at: int) -> Term:
+    return Term(sent_at, kept.ttl_ms * MS, age=kept.age_ms * MS, lost=kept.lost)

@@ -16,6 +16,7 @@ from .._timing import Timing
 
 if TYPE_CHECKING:
     from .engine import Engine
+    from .session import Session
 
 
 class End(NamedTuple):
@@ -42,9 +43,14 @@ class Lease:
     lease_id: str
     timing: Timing
     facts: Facts
-    queue_length: int
+    queue_length: int = 0
     # The caller has the request id or a `Transferred`, so another call can get the same grant.
-    is_repeatable: bool
+    is_repeatable: bool = False
+    session: "Session | None" = None
+    # In a session: its `lost` value when this lease was last known to be current, and its age at
+    # this lease's hold limit.
+    current_at: int = 0
+    end_age: int = 0
     # The engine sets this when the release or the transfer begins.
     is_given_back: bool = False
     # The engine calls these after each change. They are the library's own, and never block.

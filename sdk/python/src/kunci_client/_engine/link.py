@@ -15,6 +15,7 @@ from .call import Call, Fate, NoAnswer
 from .connection import Connection
 from .dial import CONNECT_WITHIN, LOOKUP_WITHIN, Dialer
 from .reactor import Reactor
+from .refusals import describe
 from .view import ClusterView
 
 # How long TLS and the welcome may take. A server that only accepts doesn't count as one.
@@ -37,9 +38,17 @@ class Link:
     """One connection after another to one address."""
 
     def __init__(
-        self, address: str, settings: Settings, view: ClusterView, reactor: Reactor
+        self,
+        address: str,
+        settings: Settings,
+        view: ClusterView,
+        reactor: Reactor,
+        *,
+        is_learned: bool,
     ) -> None:
         self.address = address
+        # The address is from a list of members, and may be unreachable from here.
+        self._is_learned = is_learned
         self.tags = itertools.count(1)
         self.why_down = f"{address} isn't connected"
         self.is_before_first_lookup = True
@@ -59,6 +68,17 @@ class Link:
         if self._serving is not None:
             return Health.UP if self._serving.is_healthy() else Health.DOWN
         return Health.CONNECTING if self._wanted.is_set() else Health.DOWN
+
+    def is_connected(self) -> bool:
+        return self._serving is not None
+
+    def is_old(self) -> bool:
+        """Says whether it is connected to a node whose version has no sessions."""
+        return self._serving is not None and self._serving.is_old
+
+    def wake_unless_just_failed(self) -> None:
+        if self._loop.time() >= self._refuses_until:
+            self.wake()
 
     def wake(self) -> None:
         """Ends the rest after a failure."""
@@ -104,8 +124,12 @@ class Link:
                 self.why_down = f"the connection to {self.address} broke: {why}"
                 # A connection that has worked for a while may be made again at once.
                 self._refuses_until = began_at + _RETRY_AT_ONCE_EVERY
+                self._view.on_change()
                 if self._loop.time() < self._refuses_until:
                     self._fail_queued()
+                elif self._is_learned:
+                    # No call is sent to it while it is down, so none would end its rest.
+                    continue
             if not self._queue:
                 await self._rest()
 
@@ -127,6 +151,7 @@ class Link:
                 connection.serve(self._queue)
                 while connection.why_closed is None and not connection.is_silent:
                     connection.changed.clear()
+                    self._take_members(connection)
                     await connection.changed.wait()
                 if connection.why_closed is not None:
                     return connection.why_closed
@@ -141,6 +166,12 @@ class Link:
             self._serving = None
             self._view.links_up -= 1
             self._view.leads_no_more(self.address)
+
+    def _take_members(self, connection: Connection) -> None:
+        members, connection.members = connection.members, None
+        # Only a welcome has passed the check of the cluster id.
+        if members is not None and isinstance(connection.greeting, wire.Welcome):
+            self._view.has_members(members)
 
     async def _open(self) -> Connection:
         """Returns a connection whose hello was answered, or raises `ConnectionError`."""
@@ -187,7 +218,10 @@ class Link:
         if connection.greeting is None:
             raise ConnectionError(connection.why_closed)
         if isinstance(connection.greeting, wire.Welcome):
-            self._view.admit(self.address, connection.greeting)
+            self._view.admit(self.address, connection.greeting, is_learned=self._is_learned)
+        elif self._is_learned:
+            # The node may be another cluster's, and would refuse requests that others accept.
+            raise ConnectionError(describe(connection.greeting))
 
     def _fail_queued(self) -> None:
         while self._queue:

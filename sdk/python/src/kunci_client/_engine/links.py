@@ -11,47 +11,52 @@ from .reactor import Reactor
 from .refusals import unreachable
 from .view import ClusterView
 
-# The most addresses that are learned from redirects. A cluster has fewer members.
+# The most addresses from redirects, and the most from lists of members. No cluster has more.
 _LEARNED_MAX = 16
 
 
 class Links:
-    """The links to the given addresses, and to those that redirects name."""
+    """The links to the given addresses, and to those that redirects and lists of members name."""
 
     def __init__(
         self, settings: Settings, reactor: Reactor, on_ended: Callable[[wire.Ended], None]
     ) -> None:
-        self.view = ClusterView(on_ended)
+        self.view = ClusterView(on_ended, self._follow_members)
         self.loop, self.clock = reactor.loop, settings.clock
         self._settings, self._reactor = settings, reactor
         # A second connection to a single server survives the end of the first.
         self._given = settings.addresses * (2 if len(settings.addresses) == 1 else 1)
         self._links: list[Link] = []
+        # The links to members that have no other. Each counts only while it is up.
+        self._learned: dict[str, Link] = {}
         self._turn = 0
 
-    def all(self) -> list[Link]:
-        """Returns the links. The first call starts them."""
+    def usable(self) -> list[Link]:
+        """Returns the links that count. The first call starts those to the given addresses."""
         if not self._links:
             self._links = [self._start(address) for address in self._given]
-        return self._links
+        return self._links + [link for link in self._learned.values() if link.health() is Health.UP]
+
+    def has_old_node(self) -> bool:
+        return any(link.is_old() for link in self.usable())
 
     async def connect(self) -> None:
         """Returns when one link is up, and raises `Unreachable` when each has failed."""
-        trying = self.all()
+        trying = self.usable()
         if any(link.health() is Health.UP for link in trying):
             return
-        for link in trying:
+        for link in self._all():
             link.wake()
         while trying := [link for link in trying if link.health() is Health.CONNECTING]:
             self.view.link_settled.clear()
             await self.view.link_settled.wait()
-            if any(link.health() is Health.UP for link in self._links):
+            if any(link.health() is Health.UP for link in self._all()):
                 return
         raise unreachable("; ".join(sorted({link.why_down for link in self._links})))
 
     async def first_lookup(self) -> None:
         """Waits for a new client's name lookups, so that they don't use up a request's time."""
-        while any(link.is_before_first_lookup for link in self.all()):
+        while any(link.is_before_first_lookup for link in self.usable()):
             if self.view.links_up:
                 return
             self.view.link_settled.clear()
@@ -61,13 +66,16 @@ class Links:
         """Returns the best untried link: the leader's, working ones in turn, a broken one last."""
         best: list[Link] = []
         best_rank = math.inf
-        for link in self.all():
+        for link in self.usable():
             if link not in tried:
                 rank = 2 * link.health() + (link.address != self.view.leader)
                 if rank < best_rank:
                     best, best_rank = [link], rank
                 elif rank == best_rank:
                     best.append(link)
+        if not best or best[0].health() is not Health.UP:
+            for link in self._learned.values():
+                link.wake_unless_just_failed()
         if not best:
             return None
         self._turn += 1
@@ -78,7 +86,7 @@ class Links:
         self.view.leads(leader)
         if any(link.address == leader for link in tried):
             return None
-        if known := [link for link in self._links if link.address == leader]:
+        if known := [link for link in self._all() if link.address == leader]:
             return min(known, key=Link.health)
         if len(self._links) >= len(self._given) + _LEARNED_MAX:
             self._links.pop(len(self._given)).close()
@@ -86,9 +94,24 @@ class Links:
         return self._links[-1]
 
     async def close(self) -> None:
-        for link in self._links:
+        for link in self._all():
             link.close()
-        await asyncio.gather(*(link.task for link in self._links), return_exceptions=True)
+        await asyncio.gather(*(link.task for link in self._all()), return_exceptions=True)
 
-    def _start(self, address: str) -> Link:
-        return Link(address, self._settings, self.view, self._reactor)
+    def _all(self) -> list[Link]:
+        return [*self._links, *self._learned.values()]
+
+    def _follow_members(self) -> None:
+        """Drops the links to former members once they are down, and starts links to new ones."""
+        if not self._settings.discover:
+            return
+        for address, link in list(self._learned.items()):
+            if address not in self.view.members and not link.is_connected():
+                self._learned.pop(address).close()
+        for address in self.view.members:
+            is_new = all(link.address != address for link in self._all())
+            if is_new and len(self._learned) < _LEARNED_MAX:
+                self._learned[address] = self._start(address, is_learned=True)
+
+    def _start(self, address: str, *, is_learned: bool = False) -> Link:
+        return Link(address, self._settings, self.view, self._reactor, is_learned=is_learned)

@@ -23,6 +23,8 @@ PAUSE = 0.2
 
 # What a connection answers by itself, in place of sending an acquire to a cluster without a quorum.
 BEST_EFFORT = wire.Refusal("best_effort", "")
+# And in place of sending a begin to a node whose version has no sessions.
+OLD_NODE = wire.Refusal("not_enabled", "")
 
 NO_LEADER = {"no_leader", "no_quorum"}
 _PASSING = NO_LEADER | {"overloaded", "storage_low", "peer_unreachable", "not_enabled"}
@@ -42,6 +44,13 @@ _DECIDING = _TAKEN | {
     "request_id_reused",
     "over_limit",
     "rate_limited",
+}
+# The reasons for which a session is over, and what each means for its locks.
+_SESSION_ENDS = {
+    "session_expired": Loss.EXPIRED,
+    "session_exited": Loss.EXPIRED,
+    "session_forced": Loss.FORCED,
+    "session_released": Loss.RELEASED,
 }
 
 
@@ -68,10 +77,22 @@ def ending(outcome: wire.Outcome) -> Loss | None:
     """Returns how a lease ended, if the answer says that it has."""
     match outcome:
         case wire.Ended(reason=reason) | wire.Refusal(code="lease_ended", reason=reason):
-            return Loss(reason) if reason in wire.LEASE_ENDS else Loss.UNKNOWN
+            if reason in wire.LEASE_ENDS:
+                return Loss(reason)
+            return _SESSION_ENDS.get(reason or "", Loss.UNKNOWN)
         case wire.Refusal(code="not_holder"):
             return Loss.UNKNOWN
     return None
+
+
+def session_ending(outcome: wire.Outcome) -> Loss | None:
+    """Returns how a session ended, if the answer to an acquire in it says that it has."""
+    reason = (outcome.reason or "") if isinstance(outcome, wire.Refusal) else ""
+    is_about_session = reason.startswith("session_") or reason in (
+        "unknown_session",
+        "wrong_secret",
+    )
+    return ending(outcome) if is_about_session else None
 
 
 def describe(refusal: wire.Refusal) -> str:

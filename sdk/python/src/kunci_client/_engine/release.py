@@ -1,22 +1,31 @@
-"""Releases leases, and cancels requests that may have been granted. Nothing here raises."""
+"""Releases leases, and cancels requests that may have been granted. Nothing here raises.
+
+A lease in a session doesn't expire while the session is kept. So there, a release or a cancel that
+fails is repeated in the background.
+"""
 
 from .. import _wire as wire
 from .._clock import MS
 from .._errors import Invalid, KunciError, LockLost
 from .._log import warn
+from .._options import Wanted
 from .._transferred import Transferred
-from .decide import insist
+from .decide import insist, persist
 from .lease import Lease
 from .links import Links
 from .refusals import ending, error_of
+from .session import Session
+
+_Releasable = Lease | wire.Granted | Transferred
 
 
 async def release(
-    links: Links, resource: str, lease: Lease | wire.Granted | Transferred, close_for: int = 0
+    links: Links, resource: str, lease: _Releasable, session: Session | None, close_for: int = 0
 ) -> KunciError | None:
     """Releases a lease within 5 s, or returns why not."""
     try:
-        outcome = await insist(links, wire.release(resource, lease.lease_id, close_for // MS))
+        request = wire.release(resource, lease.lease_id, close_for // MS, _proof(session))
+        outcome = await insist(links, request)
         if isinstance(outcome, wire.Released):
             return None
         if loss := ending(outcome):
@@ -25,20 +34,62 @@ async def release(
     except KunciError as error:
         if close_for and isinstance(error, Invalid):
             # The policy allows no such time. The lease goes on, and nobody renews it.
-            return await release(links, resource, lease) or error.with_traceback(None)
-        warn("the lock on %r wasn't released, so its lease will expire: %s", resource, str(error))
+            return await release(links, resource, lease, session) or error.with_traceback(None)
+        then = "its lease will expire"
+        if session and not session.facts.loss:
+            then = "the client keeps trying"
+            session.while_kept(_release_later(links, resource, lease, session, close_for))
+        warn("the lock on %r wasn't released, so %s: %s", resource, then, str(error))
         return error.with_traceback(None)
 
 
+async def _release_later(
+    links: Links, resource: str, lease: _Releasable, session: Session, close_for: int
+) -> None:
+    request = wire.release(resource, lease.lease_id, close_for // MS, session.proof)
+
+    def is_close_refused(outcome: wire.Outcome) -> bool:
+        return close_for > 0 and isinstance(error_of(outcome), Invalid)
+
+    outcome = await persist(links, request, lambda it: _is_answer(it) or is_close_refused(it))
+    if is_close_refused(outcome):
+        await _release_later(links, resource, lease, session, 0)
+
+
 async def cancel(
-    links: Links, resource: str, *, request_id: str, owner: str
-) -> wire.Granted | None:
-    """Cancels a request within 5 s, and returns its grant if that came first."""
+    links: Links, wanted: Wanted, request: wire.Request, session: Session | None
+) -> None:
+    """Sends a cancel for 5 s, and releases the request's grant if that came first.
+
+    A grant under the caller's own request id is left: a repeat, even in another process, may hold
+    it by now, and no server would tell that holder of the release.
+    """
+
+    async def release_grant(outcome: wire.Outcome) -> None:
+        if isinstance(outcome, wire.Granted) and outcome.is_usable() and not wanted.request_id:
+            await release(links, wanted.resource, outcome, session)
+
+    async def cancel_later() -> None:
+        await release_grant(await persist(links, request, _is_answer))
+
     try:
-        outcome = await insist(links, wire.cancel(resource, request_id=request_id, owner=owner))
+        outcome = await insist(links, request)
+        if session and not _is_answer(outcome):
+            raise error_of(outcome)
     except KunciError as error:
-        warn(
-            "a request for %r wasn't cancelled, so any grant will expire: %s", resource, str(error)
-        )
-        return None
-    return outcome if isinstance(outcome, wire.Granted) and outcome.is_usable() else None
+        then = "any grant will expire"
+        if session and not session.facts.loss:
+            then = "the client keeps trying"
+            session.while_kept(cancel_later())
+        warn("a request for %r wasn't cancelled, so %s: %s", wanted.resource, then, str(error))
+    else:
+        await release_grant(outcome)
+
+
+def _is_answer(outcome: wire.Outcome) -> bool:
+    """Says whether a release or a cancel has done all that it can."""
+    return not isinstance(outcome, wire.Refusal) or ending(outcome) is not None
+
+
+def _proof(session: Session | None) -> wire.Proof | None:
+    return session.proof if session else None

@@ -26,6 +26,8 @@ async def transfer(links: Links, lease: Lease, to: Recipient) -> Transferred | K
     try:
         outcome = await insist(links, request)
     except KunciError as undecided:
+        if lease.session:
+            lease.session.while_kept(release(links, lease.resource, lease, lease.session))
         return undecided.with_traceback(None)
     if isinstance(outcome, wire.Granted) and outcome.is_usable():
         return Transferred(
@@ -40,6 +42,6 @@ async def transfer(links: Links, lease: Lease, to: Recipient) -> Transferred | K
         return lease.lost_by(loss)
     error = error_of(outcome)
     # Only a release that succeeds shows that no earlier try without an answer has taken effect.
-    if await release(links, lease.resource, lease):
+    if await release(links, lease.resource, lease, lease.session):
         error.certainty = Certainty.UNKNOWN
     return error

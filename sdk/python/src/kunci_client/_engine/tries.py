@@ -10,7 +10,7 @@ from .call import Call, Fate, NoAnswer
 from .link import Link
 from .links import Links
 from .reactor import resolve
-from .refusals import BEST_EFFORT, NO_LEADER, PAUSE, Passing, passing
+from .refusals import BEST_EFFORT, NO_LEADER, OLD_NODE, PAUSE, Passing, passing
 
 # The members notice the end of the leader's process too, and elect another in about this time.
 _SUCCESSOR_AFTER = 0.05
@@ -139,12 +139,16 @@ class Tries:
 
     def _judge(self, call: Call, outcome: wire.Outcome) -> Decision | Passing:
         """Returns whether an answer decides, and notes what it says about the leader."""
-        if passes := passing(outcome):
+        if outcome is BEST_EFFORT or outcome is OLD_NODE:
+            return Decision(outcome, call.sent_at)
+        # A client doesn't wait for a cluster to enable sessions.
+        if (passes := passing(outcome)) and not (
+            passes.refusal.code == "not_enabled" and call.request.is_begin()
+        ):
             if passes.refusal.code in NO_LEADER:
                 self._links.view.leads_no_more(call.link.address)
             return passes
-        if outcome is not BEST_EFFORT:
-            self._links.view.leads(call.link.address)
+        self._links.view.leads(call.link.address)
         return Decision(outcome, call.sent_at)
 
 

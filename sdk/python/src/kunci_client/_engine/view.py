@@ -1,4 +1,4 @@
-"""What a client knows about its cluster: its id, and which node leads."""
+"""What a client knows about its cluster: its id, its members, and which node leads."""
 
 import asyncio
 from collections.abc import Callable
@@ -13,8 +13,13 @@ _LATE_MAX = 2
 class ClusterView:
     """The knowledge that all links of a client share."""
 
-    def __init__(self, on_ended: Callable[[wire.Ended], None]) -> None:
+    def __init__(
+        self, on_ended: Callable[[wire.Ended], None], on_change: Callable[[], None]
+    ) -> None:
         self.on_ended = on_ended
+        # This is called when there is a new list of members, and when a connection has ended.
+        self.on_change = on_change
+        self.members: list[str] = []
         self.leader: str | None = None
         self.links_up = 0
         # This is set whenever a link has come up or failed.
@@ -22,18 +27,24 @@ class ClusterView:
         self._cluster: str | None = None
         self._late = 0
 
-    def admit(self, address: str, welcome: wire.Welcome) -> None:
+    def admit(self, address: str, welcome: wire.Welcome, *, is_learned: bool) -> None:
         """Notes a welcome. Raises for a node of another cluster, whose locks are other locks."""
         found = welcome.cluster
         if found is None:
             raise ConnectionError("the node belongs to no cluster yet")
         if self._cluster not in (None, found):
-            warn("%s belongs to cluster %r, and not to %r", address, found, self._cluster)
-            if self.links_up:
+            if not is_learned:
+                warn("%s belongs to cluster %r, and not to %r", address, found, self._cluster)
+            if self.links_up or is_learned:
                 raise ConnectionError(f"its cluster is {found!r}, the others' {self._cluster!r}")
             self.leader = None
+            self.has_members([])
         self._cluster = found
         self.leader = welcome.leader or self.leader
+
+    def has_members(self, addresses: list[str]) -> None:
+        self.members = addresses
+        self.on_change()
 
     def leads(self, address: str) -> None:
         self.leader, self._late = address, 0

@@ -1,0 +1,82 @@
+"""One session, whose keeps stand in for the renewals of all its leases."""
+
+import asyncio
+from collections.abc import Coroutine
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING, Any
+
+from .. import _wire as wire
+from .._clock import Clock
+from .._renewer import Failure, Term
+from .._state import Facts, Loss, State
+from .._timing import Timing
+from .links import Links
+from .refusals import Passing, ending
+from .tries import Decision, Tries
+
+if TYPE_CHECKING:
+    from .lease import Lease
+
+
+@dataclass(slots=True, eq=False, repr=False, kw_only=True)
+class Session:
+    # The renewer knows sessions and leases by keys of one series.
+    key: int
+    proof: wire.Proof
+    timing: Timing
+    facts: Facts
+    # The newest keep that was applied, or the begin.
+    term: Term
+    # When a lease or an acquire last left it.
+    used_at: int
+    leases: set["Lease"] = field(default_factory=set)
+    acquires: int = 0
+    _tasks: set[asyncio.Task[Any]] = field(default_factory=set)
+
+    def is_idle(self, now: int) -> bool:
+        return not self.leases and not self.acquires and now - self.used_at >= self.timing.ttl
+
+    def while_kept(self, work: Coroutine[Any, Any, object]) -> None:
+        """Starts work that the session's end makes needless. Nobody waits for it."""
+        if self.facts.loss:
+            work.close()
+            return
+        task = asyncio.create_task(work)
+        self._tasks.add(task)
+        task.add_done_callback(self._tasks.discard)
+
+    def end(self, loss: Loss) -> None:
+        self.facts = self.facts._replace(loss=loss)
+        for task in self._tasks:
+            task.cancel()
+
+    def share(self, facts: Facts, clock: Clock) -> None:
+        """Gives new facts to the leases that aren't final, and tells their watchers if needed."""
+        before, self.facts = self.facts, facts
+        for lease in self.leases:
+            if not lease.facts.is_final:
+                lease.facts = facts
+        # The clock is read last, because a holder may have seen the old facts until now.
+        now = clock()
+        if not before.state_at(now) is facts.state_at(now) is State.HELD:
+            for lease in self.leases:
+                lease.notify()
+
+    async def list_tokens(self, links: Links, within: float | None) -> set[int] | Failure | Loss:
+        """Returns the grant tokens of the leases that the server counts. Each page gets one try."""
+        tokens: set[int] = set()
+        after = 0
+        while True:
+            with Tries(links, wire.list_leases(self.proof, after)) as tries:
+                result = await tries.next(within)
+            page = result.outcome if isinstance(result, Decision) else None
+            if page and (loss := ending(page)):
+                return loss
+            if not isinstance(page, wire.Page):
+                return Failure(len(links.usable()), isinstance(result, Decision | Passing))
+            tokens.update(page.tokens)
+            if not page.has_more:
+                return tokens
+            if (last := max(page.tokens, default=0)) <= after:
+                return Failure(len(links.usable()), is_refusal=True)
+            after = last

@@ -1,0 +1,105 @@
+"""Finds the session for an acquire, begins one if there is none, and ends unused ones."""
+
+import asyncio
+import copy
+from contextlib import suppress
+from typing import TYPE_CHECKING
+
+from .. import _wire as wire
+from .._clock import MS, SECOND
+from .._errors import Certainty, KunciError, Unavailable
+from .._names import new_secret
+from .._options import Settings, Wait
+from .._timing import Timing
+from .decide import PAUSE_MAX, Patience, decide
+from .keeper import term_of
+from .links import Links
+from .refusals import BEST_EFFORT, PAUSE, best_effort, ending, error_of, unreachable
+from .session import Session
+from .tries import Tries
+
+if TYPE_CHECKING:
+    from .engine import Engine
+
+# After a cluster has said that it has no sessions, it isn't asked again for this long.
+_ASK_AGAIN_AFTER = 60 * SECOND
+# How long the end of a session is waited for. Without it, the session expires.
+_END_WITHIN = 1.0
+
+
+class Sessions:
+    def __init__(self, engine: "Engine", settings: Settings) -> None:
+        self._engine, self._guard = engine, settings.guard
+        self._beginning: dict[Timing, asyncio.Task[KunciError | None]] = {}
+        self._refused_at: int | None = None
+
+    async def find(self, timing: Timing) -> Session | None:
+        """Returns the session for this timing, or `None` if the cluster has no sessions."""
+        engine, now = self._engine, self._engine.links.loop.time
+        give_up_at = now() + engine.patience
+        error: KunciError | None = None
+        while not engine.links.has_old_node():
+            if session := engine.keeper.session_for(timing):
+                return session
+            if self._refused_at is not None:
+                if engine.clock() - self._refused_at < _ASK_AGAIN_AFTER:
+                    break
+                self._refused_at = None
+            with suppress(TimeoutError):
+                async with asyncio.timeout_at(give_up_at if error else None):
+                    error = await asyncio.shield(self._shared_begin(timing))
+            # An acquire that joined a failing begin late has the rest of its own retry timeout.
+            if error and not (isinstance(error, Unavailable) and now() + PAUSE_MAX < give_up_at):
+                raise copy.copy(error)
+        return None
+
+    def _shared_begin(self, timing: Timing) -> asyncio.Task[KunciError | None]:
+        if timing not in self._beginning:
+            self._beginning[timing] = self._engine.start_request(self._try_begin(timing))
+        return self._beginning[timing]
+
+    async def _try_begin(self, timing: Timing) -> KunciError | None:
+        try:
+            await self._begin(timing)
+        except KunciError as error:
+            # Whatever became of the begin, no lock was asked for.
+            error.certainty = Certainty.NOT_APPLIED
+            return error
+        finally:
+            del self._beginning[timing]
+        return None
+
+    async def _begin(self, timing: Timing) -> None:
+        engine, links = self._engine, self._engine.links
+        await links.first_lookup()
+        give_up_at = links.loop.time() + engine.patience
+        while True:
+            secret = new_secret()
+            request = wire.begin(secret, timing.ttl // MS, owner=engine.owner, guard=self._guard)
+            decision = await decide(links, request, Wait.TRY, Patience(engine.patience))
+            match outcome := decision.outcome:
+                case wire.Kept():
+                    term = term_of(outcome, decision.sent_at)
+                    if engine.clock() < timing.deadline(term.sent_at, term.remaining):
+                        engine.keeper.keep_session(
+                            wire.Proof(outcome.session, secret), timing, term
+                        )
+                        return
+                case wire.Refusal(code="not_enabled" | "invalid"):
+                    self._refused_at = engine.clock()
+                    return
+                case _ if outcome is BEST_EFFORT:
+                    raise best_effort(Certainty.NOT_APPLIED)
+                case _ if not ending(outcome):
+                    raise error_of(outcome)
+            # The session was over before its answer came.
+            if links.loop.time() >= give_up_at:
+                raise unreachable("no session was begun within its ttl")
+            await asyncio.sleep(PAUSE)
+
+
+async def send_end(links: Links, session: Session) -> None:
+    """Tries once to end a session that holds no lock."""
+    with suppress(TimeoutError), Tries(links, wire.end(session.proof)) as tries:
+        async with asyncio.timeout(_END_WITHIN):
+            await tries.next(None)
