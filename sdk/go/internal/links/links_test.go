@@ -132,3 +132,14 @@ func TestListedAddressesAreBoundedAndDroppedOnlyWhileTheyAreDown(t *testing.T) {
 		t.Errorf("got %d links, want only the one that is up", len(p.links))
 	}
 }
+
+func TestAListedLinkIsTriedAndCountedOnlyWhileItIsUp(t *testing.T) {
+	member := &link{origin: listed, health: connecting}
+	p := &Pool{links: []*link{{health: down}, member}}
+	if p.pick(p.links[:1]) != nil || p.Len() != 1 {
+		t.Error("a request would wait for the member to connect")
+	}
+	if member.health = up; p.pick(nil) != member || p.Len() != 2 {
+		t.Error("the member isn't used although it is up")
+	}
+}
