@@ -109,24 +109,6 @@ impl ClusterOperator {
         self.run(&format!("force-release {resource} --token {token} --reason conformance")).await.map(drop)
     }
 
-    pub(crate) async fn end_session(&self, id: &str) -> anyhow::Result<()> {
-        use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-        let node = self.endpoints.split(',').next().context("the cluster has no address")?;
-        let body = r#"{"reason":"conformance"}"#;
-        let head = format!(
-            "Host: {node}\r\nConnection: close\r\nContent-Type: application/json\r\nContent-Length: {}",
-            body.len()
-        );
-        let mut stream = tokio::net::TcpStream::connect(node).await?;
-        stream
-            .write_all(format!("POST /sessions/{id}/force-end HTTP/1.1\r\n{head}\r\n\r\n{body}").as_bytes())
-            .await?;
-        let mut answer = String::new();
-        timeout(SETUP_WITHIN, stream.read_to_string(&mut answer)).await??;
-        ensure!(answer.starts_with("HTTP/1.1 200"), "the session wasn't ended: {answer}");
-        Ok(())
-    }
-
     /// Makes the cluster's authority, one certificate for all nodes, one for `worker`, and a second authority that the cluster
     /// doesn't trust.
     pub(crate) async fn make_certificates(&self, host: IpAddr) -> anyhow::Result<()> {

@@ -38,7 +38,7 @@ impl ScenarioChecker<'_> {
                     .sessions
                     .pop()
                     .context("the client has begun no session")?;
-                self.nodes.operator.end_session(&id).await?;
+                self.nodes.operator.run(&format!("sessions end {id} --reason conformance")).await?;
             }
             ["operator", "ends", resource] => operator.force_release(resource).await?,
             ["operator", "closes", resource] => {
