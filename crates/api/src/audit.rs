@@ -1,15 +1,21 @@
-//! The records of the audit log. None has a lease id, a request id, metadata or the value of a key.
+//! The records of the audit log. None has a lease id, a request id, a session's secret, metadata or the value of a key.
 
 use kunci_types::AuditKind;
 use serde::{Deserialize, Serialize};
+use std::ops::Deref;
 use utoipa::ToSchema;
 
-/// The `kind` of the record that a leader writes when it begins to send a backup. [`AuditKind`] has the other kinds.
+/// The `kind` of the record that a leader writes when it begins to send a backup. [`AuditKind`] has most other kinds.
 pub const AUDIT_BACKUP: &str = "backup";
+/// The `kind` of the record of a native session's beginning.
+pub const AUDIT_SESSION_BEGAN: &str = "session_began";
+/// The `kind` of the record of a native session's end.
+pub const AUDIT_SESSION_ENDED: &str = "session_ended";
 
 /// Every kind of record that this release writes.
 pub fn audit_kinds() -> Vec<&'static str> {
-    AuditKind::ALL.map(AuditKind::as_str).into_iter().chain([AUDIT_BACKUP]).collect()
+    let more = [AUDIT_BACKUP, AUDIT_SESSION_BEGAN, AUDIT_SESSION_ENDED];
+    AuditKind::ALL.map(AuditKind::as_str).into_iter().chain(more).collect()
 }
 
 macro_rules! record {
@@ -20,8 +26,8 @@ macro_rules! record {
         pub struct AuditRecord {
             /// What happened: `granted`, `renewed`, `released`, `expired`, `forced`, `abandoned`, `transferred`, `closed`,
             /// `opened`, `denied`, `policy_changed`, `access_changed`, `revision_raised`, `members_changed`,
-            /// `level_raised`, `backup`; and about the log itself: `log` (a file begins), `gap` (something isn't
-            /// recorded), `covered` (everything up to `toIndex` is recorded).
+            /// `level_raised`, `backup`, `session_began`, `session_ended`; and about the log itself: `log` (a file begins),
+            /// `gap` (something isn't recorded), `covered` (everything up to `toIndex` is recorded).
             pub kind: String,
             /// The wall clock of the leader that formed the log entry (RFC 3339, UTC), or else of this node.
             #[schema(format = DateTime)]
@@ -110,7 +116,50 @@ record! {
     node_id: u64;
 }
 
+/// One line of the audit log, about a session or not.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct AnyAuditRecord {
+    /// The fields that aren't about sessions.
+    #[serde(flatten)]
+    pub record: AuditRecord,
+    /// The native session that it is about, or that its lease or request belongs to.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub session_id: Option<String>,
+    /// For `session_ended`: `released` by its holder, `expired`, `forced` by an operator, or `exited`, as its guardian reported.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub end: Option<String>,
+}
+
+impl Deref for AnyAuditRecord {
+    type Target = AuditRecord;
+
+    fn deref(&self) -> &AuditRecord {
+        &self.record
+    }
+}
+
 /// Records of one node's audit log, newest first.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+#[schema(as = AuditBody)]
+pub struct AnyAuditBody {
+    /// The records, newest first.
+    pub records: Vec<AnyAuditRecord>,
+    /// Pass this as `before` for older records. Left out when all records were looked at.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub next: Option<String>,
+    /// How many bytes of the audit log were searched.
+    pub scanned_bytes: u64,
+    /// The revision of this node's state.
+    pub revision: u64,
+}
+
+/// An [`AnyAuditBody`] without the fields about sessions.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct AuditBody {

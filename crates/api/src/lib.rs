@@ -48,7 +48,10 @@ pub use access_view::{
 };
 pub use acquire::{AcquireArguments, AcquireRequest, AcquireSeveralRequest};
 pub use agreement::{BEST_EFFORT, BEST_EFFORT_FIX, is_best_effort};
-pub use audit::{AUDIT_BACKUP, AuditBody, AuditRecord, audit_kinds};
+pub use audit::{
+    AUDIT_BACKUP, AUDIT_SESSION_BEGAN, AUDIT_SESSION_ENDED, AnyAuditBody, AnyAuditRecord, AuditBody,
+    AuditRecord, audit_kinds,
+};
 pub use body::parse;
 pub use closure::{
     CloseArguments, CloseRequest, ClosedBody, ClosureBody, ClosuresBody, OpenedBody, closure_id,

@@ -1,7 +1,7 @@
 //! The audit log: who acquired, renewed, released and was denied which lock, as JSON lines in files of this node.
 //!
 //! The records come from the committed log, and from the requests that this node refused by itself. The audit log never delays a
-//! lock, and never contains a lease id, a request id or metadata. Where records are missing, a gap record says so.
+//! lock, and never contains a lease id, a request id, a secret or metadata. Where records are missing, a gap record says so.
 //!
 //! `Audit` receives each applied entry and puts it in the `queue`. The `writer` thread lets `project` make lines of it, and
 //! appends those to the `files`. `read` and `search` serve queries.
@@ -145,23 +145,17 @@ impl Audit {
 
     /// Records a request that this node denied without an entry in the replicated log.
     pub(crate) fn denied(&self, denied: Denied) {
-        self.queue_denied(Some(denied));
+        self.queue.push_denied(denied, None);
     }
 
     /// Records a request for a lock that isn't available now. Clients poll, so not all of them are recorded.
     pub(crate) fn refused_try(&self, denied: Denied) {
-        self.queue.push_refused_try(denied);
+        self.queue.push_refused_try(denied, None);
     }
 
     /// Records that a client is being sent a backup of this revision.
     pub(crate) fn backup(&self, origin: Origin, revision: u64) {
         self.queue.push_backup(origin, revision);
-    }
-
-    fn queue_denied(&self, denied: Option<Denied>) {
-        if let Some(denied) = denied {
-            self.queue.push_denied(denied);
-        }
     }
 
     /// Waits at most `within` for the writer to write what is queued. Nothing is accepted after that.
@@ -232,12 +226,14 @@ impl Observer for Audit {
     }
 
     fn answered(&self, command: &Command, origin: &Origin, reply: &Reply) {
-        if let Some(denied) = denied::answered(command, origin, reply) {
-            self.refused_try(denied);
+        if let Some((denied, session)) = denied::answered(command, origin, reply) {
+            self.queue.push_refused_try(denied, session);
         }
     }
 
     fn refused(&self, command: &Command, origin: &Origin, why: Option<Refusal>) {
-        self.queue_denied(denied::refused(command, origin, why));
+        if let Some((denied, session)) = denied::refused(command, origin, why) {
+            self.queue.push_denied(denied, session);
+        }
     }
 }

@@ -1,12 +1,15 @@
 //! Builds the audit records of requests that this node denied by itself, without an entry in the replicated log.
 
 use super::outcome::{self, Action};
-use super::project::{ShownProof, of_proof, of_scope, of_transfer};
+use super::project::{
+    ShownProof, Subject, of_acquire, of_cancel, of_proof, of_release, of_scope, of_session_command,
+    of_transfer,
+};
 use kunci_api::Code;
 use kunci_core::command::{Command, OpenResources};
 use kunci_core::reply::{AcquireRefusal, AcquireReply, Reply};
 use kunci_replica::Refusal;
-use kunci_types::{AccessTokenId, FencingToken, LeaseId, Origin, Owner, ResourceName};
+use kunci_types::{AccessTokenId, FencingToken, LeaseId, Origin, Owner, ResourceName, SessionId};
 
 /// A request that this node denied by itself.
 #[derive(Clone, Debug)]
@@ -25,12 +28,15 @@ pub(crate) struct Denied {
     pub(crate) reason: Option<&'static str>,
 }
 
+/// A denial, and the session that its request named, if that is known.
+pub(super) type DeniedInSession = (Denied, Option<SessionId>);
+
 /// The record of a non-waiting acquire that found its resource blocked, and was refused without a log entry.
-pub(super) fn answered(command: &Command, origin: &Origin, reply: &Reply) -> Option<Denied> {
+pub(super) fn answered(command: &Command, origin: &Origin, reply: &Reply) -> Option<DeniedInSession> {
     let (Command::Acquire(acquire), Reply::Acquire(reply)) = (command, reply) else { return None };
     let AcquireReply::Refused(AcquireRefusal::Blocked { resource, .. }) = reply else { return None };
     let why = outcome::acquire(reply)?;
-    Some(Denied {
+    let denied = Denied {
         action: Action::Acquire,
         outcome: why.code.as_str(),
         resource: Some(resource.clone()),
@@ -40,12 +46,13 @@ pub(super) fn answered(command: &Command, origin: &Origin, reply: &Reply) -> Opt
         origin: origin.clone(),
         access_token: None,
         reason: why.reason,
-    })
+    };
+    Some((denied, of_acquire(acquire).session))
 }
 
 /// The record of a command that wasn't proposed. There is none if the outcome is unknown, because the log has the command if it
 /// took effect, and none for the server's own commands.
-pub(super) fn refused(command: &Command, origin: &Origin, why: Option<Refusal>) -> Option<Denied> {
+pub(super) fn refused(command: &Command, origin: &Origin, why: Option<Refusal>) -> Option<DeniedInSession> {
     let outcome = match why {
         None => Code::TimedOut,
         // The server retries the command, and records it only if the retries fail.
@@ -57,28 +64,27 @@ pub(super) fn refused(command: &Command, origin: &Origin, why: Option<Refusal>) 
         Some(Refusal::OutcomeUnknown) => return None,
     };
     // Of many resources or leases, only the first is recorded.
-    let (action, (resource, owner, shown)) = match command {
-        Command::Acquire(acquire) => {
-            (Action::Acquire, (Some(acquire.locks.first()), Some(&acquire.owner), None))
-        }
+    let (action, Subject { resource, owner, shown, session }) = match command {
+        Command::Acquire(acquire) => (Action::Acquire, of_acquire(acquire)),
         Command::Renew(renew) => {
             let first = renew.leases.first()?;
             (Action::Renew, of_proof(&first.resource, &first.proof))
         }
-        Command::Release(release) => (Action::Release, of_proof(&release.resource, &release.proof)),
-        Command::Cancel(cancel) => (Action::Cancel, (Some(&cancel.resource), cancel.caller.owner(), None)),
+        Command::Release(release) => (Action::Release, of_release(release)),
+        Command::Cancel(cancel) => (Action::Cancel, of_cancel(cancel)),
         Command::ForceRelease(force) => {
-            (Action::ForceRelease, (Some(&force.resource), None, Some(ShownProof::Token(force.token))))
+            let shown = Some(ShownProof::Token(force.token));
+            (Action::ForceRelease, Subject { shown, ..Subject::of(&force.resource) })
         }
         Command::Transfer(transfer) => (Action::Transfer, of_transfer(transfer)),
         Command::Close(close) => (Action::Close, of_scope(&close.scope)),
         Command::Open(OpenResources::Closure { scope, .. }) => (Action::Open, of_scope(scope)),
-        Command::Open(OpenResources::Resource(resource)) => (Action::Open, (Some(resource), None, None)),
-        Command::Keys(asked) => (Action::Acquire, (Some(&asked.request.puts().next()?.name), None, None)),
-        Command::SetPolicy(_) => (Action::Policy, (None, None, None)),
-        Command::ChangeAccess(_) => (Action::Access, (None, None, None)),
+        Command::Open(OpenResources::Resource(resource)) => (Action::Open, Subject::of(resource)),
+        Command::Keys(asked) => (Action::Acquire, Subject::of(&asked.request.puts().next()?.name)),
+        Command::Session(command) => of_session_command(command),
+        Command::SetPolicy(_) => (Action::Policy, Subject::NONE),
+        Command::ChangeAccess(_) => (Action::Access, Subject::NONE),
         Command::Detach(_)
-        | Command::Session(_)
         | Command::Abandon(_)
         | Command::TakeOver
         | Command::RaiseRevision(_)
@@ -90,7 +96,7 @@ pub(super) fn refused(command: &Command, origin: &Origin, why: Option<Refusal>) 
         Some(ShownProof::LeaseId(lease_id)) => (None, Some(lease_id)),
         None => (None, None),
     };
-    Some(Denied {
+    let denied = Denied {
         action,
         outcome: outcome.as_str(),
         resource: resource.cloned(),
@@ -100,5 +106,6 @@ pub(super) fn refused(command: &Command, origin: &Origin, why: Option<Refusal>) 
         origin: origin.clone(),
         access_token: None,
         reason: None,
-    })
+    };
+    Some((denied, session))
 }

@@ -6,7 +6,7 @@ use super::project::quoted;
 use super::read::{Forward, text_in_head};
 use super::search::contains;
 use super::tail::ms_of;
-use kunci_api::AuditRecord;
+use kunci_api::AnyAuditRecord;
 use kunci_types::{AuditKind, LeaseEnd};
 use std::io;
 
@@ -14,9 +14,9 @@ use std::io;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct HeldAt {
     /// The grant of the lease that was current then; of several, the oldest.
-    pub grant: Option<AuditRecord>,
+    pub grant: Option<AnyAuditRecord>,
     /// The end of that lease. If nobody held the resource then, the end of the previous lease.
-    pub end: Option<AuditRecord>,
+    pub end: Option<AnyAuditRecord>,
     /// The other leases that were current then, shared or with permits, oldest first.
     pub others: Vec<AuditedLease>,
     /// Why the answer may be wrong: something that isn't recorded may have changed it.
@@ -33,20 +33,20 @@ pub enum Doubt {
     /// Older files were deleted or cut down to selected lines, and the complete files don't show who held the resource.
     OlderAreGone,
     /// This gap may hide a grant or an end.
-    Gap(Box<AuditRecord>),
+    Gap(Box<AnyAuditRecord>),
 }
 
 /// The records of one lease.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AuditedLease {
     /// Its grant.
-    pub grant: AuditRecord,
+    pub grant: AnyAuditRecord,
     /// Its end, if that is recorded.
-    pub end: Option<AuditRecord>,
+    pub end: Option<AnyAuditRecord>,
 }
 
 struct Gap {
-    record: AuditRecord,
+    record: AnyAuditRecord,
     /// How many records of the resource come before it.
     behind: usize,
     from_ms: u64,
@@ -71,7 +71,7 @@ impl HeldAt {
             let line = line?;
             let is_gap = is_whole && is_of_kind(&line, AuditKind::Gap);
             if is_gap || contains(&line, &sought) {
-                let Ok(record) = serde_json::from_slice::<AuditRecord>(&line) else { continue };
+                let Ok(record) = serde_json::from_slice::<AnyAuditRecord>(&line) else { continue };
                 if is_gap {
                     let from_ms = newest.as_deref().and_then(ms_of).unwrap_or(0);
                     gaps.push(Gap { record, behind: count, from_ms });
@@ -117,12 +117,12 @@ impl HeldAt {
 }
 
 /// Whether the record shows that no other lease was current: its lease is exclusive, or the first of overlapping leases.
-fn is_alone(record: &AuditRecord) -> bool {
+fn is_alone(record: &AnyAuditRecord) -> bool {
     record.mode.is_none() || record.fence_epoch == record.fencing_token
 }
 
 /// Applies a record if it begins or ends a lease, and returns whether it does.
-fn take(leases: &mut Vec<AuditedLease>, record: &AuditRecord) -> bool {
+fn take(leases: &mut Vec<AuditedLease>, record: &AnyAuditRecord) -> bool {
     match record.kind.as_str() {
         kind if kind == AuditKind::Granted.as_str() => {
             leases.push(AuditedLease { grant: record.clone(), end: None });
@@ -132,10 +132,11 @@ fn take(leases: &mut Vec<AuditedLease>, record: &AuditRecord) -> bool {
             match leases.iter_mut().rev().find(of) {
                 Some(lease) => lease.end = Some(record.clone()),
                 // The lease's grant was in a file that has been deleted.
-                None => leases.push(AuditedLease {
-                    grant: AuditRecord { wall_time: "1970-01-01T00:00:00Z".to_owned(), ..record.clone() },
-                    end: Some(record.clone()),
-                }),
+                None => {
+                    let mut grant = record.clone();
+                    grant.record.wall_time = "1970-01-01T00:00:00Z".to_owned();
+                    leases.push(AuditedLease { grant, end: Some(record.clone()) });
+                }
             }
         }
         _ => return false,
@@ -143,7 +144,7 @@ fn take(leases: &mut Vec<AuditedLease>, record: &AuditRecord) -> bool {
     true
 }
 
-fn is_by(record: &AuditRecord, at_ms: u64) -> bool {
+fn is_by(record: &AnyAuditRecord, at_ms: u64) -> bool {
     ms_of(&record.wall_time).is_some_and(|ms| ms <= at_ms)
 }
 
@@ -178,7 +179,7 @@ mod tests {
 
     #[test]
     fn who_held_it_is_whose_lease_had_begun_and_not_ended() {
-        let owner = |at| held(STORY, at).grant.and_then(|grant| grant.owner);
+        let owner = |at| held(STORY, at).grant.and_then(|grant| grant.record.owner);
         assert_eq!(owner("04"), None);
         assert_eq!(owner("05").as_deref(), Some("a"));
         assert_eq!(owner("09:59").as_deref(), Some("a"));

@@ -1,7 +1,7 @@
 //! Writes one audit record as a line of JSON. It writes field by field, because there are many thousands of lines a second.
 
 use super::dates;
-use kunci_types::{AuditKind, ClientAddress, LeaseId, LogIndex};
+use kunci_types::{AuditKind, ClientAddress, LeaseId, LogIndex, SessionId};
 use std::io::Write as _;
 use std::net::IpAddr;
 use twox_hash::XxHash3_64;
@@ -86,8 +86,8 @@ impl<'a> AuditLine<'a> {
     }
 
     /// Begins the line of a log entry's record, with its position: the entry's index, and `number` within that entry.
-    pub(super) fn of_entry(into: &'a mut Vec<u8>, entry: &EntryText, kind: AuditKind, number: u32) -> Self {
-        push_kind(into, kind.as_str());
+    pub(super) fn of_entry(into: &'a mut Vec<u8>, entry: &EntryText, kind: &str, number: u32) -> Self {
+        push_kind(into, kind);
         into.extend_from_slice(&entry.before_number);
         push_number(into, number.into());
         into.extend_from_slice(&entry.after_number);
@@ -154,6 +154,13 @@ impl<'a> AuditLine<'a> {
             std::array::from_fn(|at| DIGITS[(hash >> (60 - 4 * at) & 15) as usize]);
         self.into.extend_from_slice(&digits);
         self.into.push(b'"');
+    }
+
+    pub(super) fn session(&mut self, id: Option<SessionId>) {
+        let Some(id) = id else { return };
+        self.name("sessionId");
+        // Writing to a `Vec` can't fail.
+        let _ = write!(self.into, "\"{id}\"");
     }
 
     /// A value that is JSON already.
@@ -223,7 +230,7 @@ mod tests {
         let mut bytes = Vec::new();
         let mut entry = EntryText::default();
         entry.set(&mut TimeText::default(), LogIndex::new(u64::MAX), 1_700_000_000_007, 5);
-        let mut line = AuditLine::of_entry(&mut bytes, &entry, AuditKind::Granted, 0);
+        let mut line = AuditLine::of_entry(&mut bytes, &entry, AuditKind::Granted.as_str(), 0);
         line.number("fencingToken", 0);
         line.text("resource", "a\"\\\u{1}é");
         line.address(Some(std::net::SocketAddr::from(([10, 0, 0, 1], 80)).into()));

@@ -6,6 +6,7 @@ use kunci_core::reply::{
     CloseReply, ForceReleaseReply, LeaseEnd, NotHolder, Obstacle, ReleaseReply, RenewReply, Repeated,
     SetPolicyReply, TransferReply,
 };
+use kunci_core::session::SessionReply;
 use kunci_types::{FencingToken, ProofFault, SessionFault};
 
 /// The requested operation.
@@ -161,6 +162,15 @@ pub(super) fn force_release(reply: &ForceReleaseReply) -> Option<DenialReason> {
         ForceReleaseReply::NotHeld => "not_held",
     };
     Some(DenialReason { reason: Some(reason), ..DenialReason::of(Code::NotHolder) })
+}
+
+pub(super) fn session(reply: &SessionReply) -> Option<DenialReason> {
+    match reply {
+        SessionReply::Kept(_) | SessionReply::Ended(_) | SessionReply::GuardEnded(_) => None,
+        SessionReply::Fault(fault) => Some(DenialReason::of_session(*fault)),
+        SessionReply::OutOfPolicy(_) => Some(DenialReason::of(Code::OutOfPolicy)),
+        SessionReply::OverLimit(_) => Some(DenialReason::of(Code::OverLimit)),
+    }
 }
 
 pub(super) fn set_policy(reply: &SetPolicyReply) -> Option<DenialReason> {

@@ -4,6 +4,9 @@
 //! the same on every node and after every restart. A record that a setting leaves out still uses up its number.
 
 mod events;
+mod sessions;
+
+pub(super) use sessions::of_session_command;
 
 use super::Renewals;
 use super::denied::Denied;
@@ -11,15 +14,16 @@ use super::line::{AuditLine, EntryText, TimeText, push_text};
 use super::now_ms;
 use super::outcome::{self, Action, DenialReason};
 use kunci_api::PolicyBody;
-use kunci_core::command::{AccessChange, Command, Entry, Proof, Transfer};
+use kunci_core::command::{AccessChange, Acquire, Cancel, Command, Entry, Proof, Release, Transfer};
 use kunci_core::event::Event;
 use kunci_core::reply::{
     AcquireRefusal, AcquireReply, Placed, RaiseRevisionReply, RenewReply, Reply, SetPolicyReply,
 };
+use kunci_core::session::SessionChange;
 use kunci_replica::{ObservedContent, ObservedEntry};
 use kunci_types::{
     AuditKind, CallerName, FencingToken, LeaseId, LogIndex, NodeId, Origin, Owner, ResourceName,
-    ResourceScope, RoleName,
+    ResourceScope, RoleName, SessionId,
 };
 
 /// The place of a record: index of its log entry, number in that.
@@ -44,6 +48,12 @@ struct EntryContext<'a> {
     lines: u64,
 }
 
+/// The changes of an entry whose lines aren't written yet, each list in the order of its steps.
+struct Changes<'a> {
+    events: &'a [Event],
+    sessions: &'a [SessionChange],
+}
+
 impl Projector {
     pub(super) fn new(renewals: Renewals) -> Self {
         Self { renewals, times: TimeText::default(), entry: EntryText::default(), after: None }
@@ -65,7 +75,13 @@ impl Projector {
     }
 
     /// Writes the line for a request that this node denied without a log entry.
-    pub(super) fn denied(&mut self, into: &mut Vec<u8>, node_id: NodeId, denied: &Denied) {
+    pub(super) fn denied(
+        &mut self,
+        into: &mut Vec<u8>,
+        node_id: NodeId,
+        denied: &Denied,
+        session: Option<SessionId>,
+    ) {
         let mut line = self.own(into, AuditKind::Denied);
         line.text("action", denied.action.as_str());
         line.text("outcome", denied.outcome);
@@ -76,6 +92,7 @@ impl Projector {
             line.number("fencingToken", token.get());
         }
         line.lease(denied.lease_id);
+        line.session(session);
         line.text_if("accessToken", denied.access_token.map(|id| id.to_string()).as_deref());
         line.text_if("reason", denied.reason);
         line.number("nodeId", node_id.get());
@@ -104,8 +121,8 @@ impl Projector {
         self.entry.set(&mut self.times, seen.index, wall_ms, seen.cluster_time.as_ms());
         let mut page = EntryContext { into, index: seen.index, number: 0, lines: 0, projector: self };
         match &seen.what {
-            ObservedContent::Commands { entry, replies, events, .. } => {
-                page.commands(entry, replies, events);
+            ObservedContent::Commands { entry, replies, events, sessions } => {
+                page.commands(entry, replies, Changes { events, sessions });
             }
             ObservedContent::Members { voters, learners } => {
                 page.line(AuditKind::MembersChanged, |line| {
@@ -127,6 +144,10 @@ impl Projector {
 impl EntryContext<'_> {
     /// Writes the next record, unless it is there already.
     fn line(&mut self, kind: AuditKind, fill: impl FnOnce(&mut AuditLine<'_>)) {
+        self.line_of_kind(kind.as_str(), fill);
+    }
+
+    fn line_of_kind(&mut self, kind: &str, fill: impl FnOnce(&mut AuditLine<'_>)) {
         let at = (self.index, self.number);
         self.number = self.number.saturating_add(1);
         if self.projector.after.is_some_and(|after| at <= after) {
@@ -139,25 +160,37 @@ impl EntryContext<'_> {
     }
 
     /// Writes the records of an entry's commands in the order of execution: for each command its events, then its denial.
-    fn commands(&mut self, entry: &Entry, replies: &[Placed<Reply>], events: &[Event]) {
+    fn commands(&mut self, entry: &Entry, replies: &[Placed<Reply>], mut changes: Changes<'_>) {
         let mut order: Vec<(u32, usize)> =
             replies.iter().enumerate().map(|(at, reply)| (reply.place, at)).collect();
         order.sort_unstable();
-        let mut events = events.iter().peekable();
         for (place, at) in order {
-            while let Some(event) = events.next_if(|event| event.place < place) {
-                self.event(event, &Origin::UNKNOWN);
-            }
+            self.changes(&mut changes, |step| step < place, &Origin::UNKNOWN);
             let origin = entry.provenance.origin(at);
-            while let Some(event) = events.next_if(|event| event.place == place) {
-                self.event(event, origin);
-            }
+            self.changes(&mut changes, |step| step == place, origin);
             if let (Some(command), Some(reply)) = (entry.commands.get(at), replies.get(at)) {
                 self.reply(command, reply, origin);
             }
         }
-        for event in events {
-            self.event(event, &Origin::UNKNOWN);
+        self.changes(&mut changes, |_| true, &Origin::UNKNOWN);
+    }
+
+    /// Writes the records of the next changes, as long as their step `is_due`. In one step, a session ends before its leases do.
+    fn changes(&mut self, changes: &mut Changes<'_>, is_due: impl Fn(u32) -> bool, asked_by: &Origin) {
+        loop {
+            let event = changes.events.split_first().filter(|(event, _)| is_due(event.place));
+            if let Some((change, rest)) = changes.sessions.split_first()
+                && is_due(change.place)
+                && event.is_none_or(|(event, _)| change.place <= event.place)
+            {
+                changes.sessions = rest;
+                self.session_change(change, asked_by);
+            } else if let Some((event, rest)) = event {
+                changes.events = rest;
+                self.event(event, asked_by);
+            } else {
+                return;
+            }
         }
     }
 
@@ -169,7 +202,7 @@ impl EntryContext<'_> {
                     AcquireReply::Refused(AcquireRefusal::Blocked { resource, .. }) => resource,
                     _ => acquire.locks.first(),
                 };
-                let subject = (Some(resource), Some(&acquire.owner), None);
+                let subject = Subject { resource: Some(resource), ..of_acquire(acquire) };
                 // For an acquire, the authenticated caller's name is in the command.
                 let origin = Origin { caller: acquire.caller.proven().cloned(), address: origin.address };
                 self.denied(Action::Acquire, revision, subject, &origin, outcome::acquire(reply));
@@ -184,17 +217,15 @@ impl EntryContext<'_> {
                 }
             }
             (Command::Release(release), Reply::Release(reply)) => {
-                let subject = of_proof(&release.resource, &release.proof);
-                self.denied(Action::Release, revision, subject, origin, outcome::release(reply));
+                self.denied(Action::Release, revision, of_release(release), origin, outcome::release(reply));
             }
             (Command::Cancel(cancel), Reply::Cancel(reply)) => {
-                let subject = (Some(&cancel.resource), cancel.caller.owner(), None);
-                self.denied(Action::Cancel, revision, subject, origin, outcome::cancel(reply));
+                self.denied(Action::Cancel, revision, of_cancel(cancel), origin, outcome::cancel(reply));
             }
             (Command::ForceRelease(force), Reply::ForceRelease(reply)) => {
                 let why =
                     outcome::force_release(reply).map(|why| DenialReason { token: Some(force.token), ..why });
-                let subject = (Some(&force.resource), None, None);
+                let subject = Subject::of(&force.resource);
                 self.denied(Action::ForceRelease, revision, subject, origin, why);
             }
             (Command::Transfer(transfer), Reply::Transfer(reply)) => {
@@ -208,6 +239,9 @@ impl EntryContext<'_> {
             }
             (Command::Close(close), Reply::Close(reply)) => {
                 self.denied(Action::Close, revision, of_scope(&close.scope), origin, outcome::close(reply));
+            }
+            (Command::Session(command), Reply::Session(reply)) => {
+                self.session_reply(command, reply, revision, origin);
             }
             _ => self.reply_about_cluster(command, reply, origin),
         }
@@ -227,7 +261,7 @@ impl EntryContext<'_> {
                         line.json("policy", policy.as_deref().unwrap_or("{}"));
                     });
                 }
-                self.denied(Action::Policy, revision, (None, None, None), origin, why);
+                self.denied(Action::Policy, revision, Subject::NONE, origin, why);
             }
             (Command::ChangeAccess(change), Reply::ChangeAccess(reply)) => {
                 let why = outcome::change_access(reply);
@@ -240,7 +274,7 @@ impl EntryContext<'_> {
                         line.json("changes", &serde_json::to_string(&changes).unwrap_or_default());
                     });
                 }
-                self.denied(Action::Access, revision, (None, None, None), origin, why);
+                self.denied(Action::Access, revision, Subject::NONE, origin, why);
             }
             (Command::RaiseRevision(_), Reply::RaiseRevision(RaiseRevisionReply::Raised)) => {
                 self.line(AuditKind::RevisionRaised, |line| {
@@ -293,8 +327,22 @@ impl EntryContext<'_> {
     }
 }
 
-/// The subject of a command: the resource, and the lease that its proof names.
-pub(super) type Subject<'a> = (Option<&'a ResourceName>, Option<&'a Owner>, Option<ShownProof>);
+/// The subject of a command: the resource, the owner, the lease that its proof names, and the session.
+#[derive(Clone, Copy)]
+pub(super) struct Subject<'a> {
+    pub(super) resource: Option<&'a ResourceName>,
+    pub(super) owner: Option<&'a Owner>,
+    pub(super) shown: Option<ShownProof>,
+    pub(super) session: Option<SessionId>,
+}
+
+impl<'a> Subject<'a> {
+    pub(super) const NONE: Self = Self { resource: None, owner: None, shown: None, session: None };
+
+    pub(super) fn of(resource: &'a ResourceName) -> Self {
+        Self { resource: Some(resource), ..Self::NONE }
+    }
+}
 
 /// The lease that a proof names.
 #[derive(Clone, Copy)]
@@ -304,27 +352,39 @@ pub(super) enum ShownProof {
 }
 
 pub(super) fn of_proof<'a>(resource: &'a ResourceName, proof: &'a Proof) -> Subject<'a> {
-    match proof {
-        Proof::LeaseId(lease_id) => (Some(resource), None, Some(ShownProof::LeaseId(*lease_id))),
-        Proof::OwnerToken { owner, token, .. } => {
-            (Some(resource), Some(owner), Some(ShownProof::Token(*token)))
-        }
-    }
+    let (owner, shown) = match proof {
+        Proof::LeaseId(lease_id) => (None, ShownProof::LeaseId(*lease_id)),
+        Proof::OwnerToken { owner, token, .. } => (Some(owner), ShownProof::Token(*token)),
+    };
+    Subject { owner, shown: Some(shown), ..Subject::of(resource) }
+}
+
+pub(super) fn of_acquire(acquire: &Acquire) -> Subject<'_> {
+    let session = acquire.session.map(|claim| claim.id);
+    Subject { owner: Some(&acquire.owner), session, ..Subject::of(acquire.locks.first()) }
+}
+
+pub(super) fn of_release(release: &Release) -> Subject<'_> {
+    Subject { session: release.session.map(|claim| claim.id), ..of_proof(&release.resource, &release.proof) }
+}
+
+pub(super) fn of_cancel(cancel: &Cancel) -> Subject<'_> {
+    Subject { owner: cancel.caller.owner(), ..Subject::of(&cancel.resource) }
 }
 
 pub(super) fn of_transfer(transfer: &Transfer) -> Subject<'_> {
-    (Some(&transfer.resource), None, Some(ShownProof::LeaseId(transfer.lease_id)))
+    Subject { shown: Some(ShownProof::LeaseId(transfer.lease_id)), ..Subject::of(&transfer.resource) }
 }
 
 pub(super) fn of_scope(scope: &ResourceScope) -> Subject<'_> {
     match scope {
-        ResourceScope::Resource(resource) => (Some(resource), None, None),
-        ResourceScope::Prefix(_) => (None, None, None),
+        ResourceScope::Resource(resource) => Subject::of(resource),
+        ResourceScope::Prefix(_) => Subject::NONE,
     }
 }
 
 fn about(line: &mut AuditLine<'_>, subject: Subject<'_>, origin: &Origin, token: Option<FencingToken>) {
-    let (resource, owner, shown) = subject;
+    let Subject { resource, owner, shown, session } = subject;
     line.text_if("resource", resource.map(ResourceName::as_str));
     line.text_if("owner", owner.map(Owner::as_str));
     from(line, origin);
@@ -335,6 +395,7 @@ fn about(line: &mut AuditLine<'_>, subject: Subject<'_>, origin: &Origin, token:
     if let Some(ShownProof::LeaseId(lease_id)) = shown {
         line.lease(Some(lease_id));
     }
+    line.session(session);
 }
 
 fn from(line: &mut AuditLine<'_>, origin: &Origin) {

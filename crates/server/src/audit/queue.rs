@@ -4,9 +4,9 @@
 //! space only while a node starts.
 
 use super::denial_budget::DenialBudget;
-use super::denied::Denied;
+use super::denied::{Denied, DeniedInSession};
 use kunci_replica::{ObservedContent, ObservedEntry};
-use kunci_types::{LogIndex, NodeId, Origin};
+use kunci_types::{LogIndex, NodeId, Origin, SessionId};
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
@@ -28,7 +28,7 @@ pub(super) enum AuditInput {
     Covered { index: LogIndex },
     Skipped { index: LogIndex },
     Follows { index: LogIndex },
-    Denied(Box<Denied>),
+    Denied(Box<DeniedInSession>),
     Backup { origin: Origin, revision: u64 },
 }
 
@@ -159,7 +159,7 @@ impl Queue {
         }
     }
 
-    pub(super) fn push_denied(&self, denied: Denied) {
+    pub(super) fn push_denied(&self, denied: Denied, session: Option<SessionId>) {
         let now = kunci_process::now();
         let mut waiting = self.waiting();
         if !waiting.denied.take(&denied.origin, now) {
@@ -168,15 +168,15 @@ impl Queue {
             return;
         }
         drop(waiting);
-        self.push(AuditInput::Denied(Box::new(denied)), 1);
+        self.push(AuditInput::Denied(Box::new((denied, session))), 1);
     }
 
     /// Queues the record of a refused non-waiting acquire. Polling is ordinary use, so those beyond the budget are dropped
     /// without a gap record, which would make it uncertain who held a lock.
-    pub(super) fn push_refused_try(&self, denied: Denied) {
+    pub(super) fn push_refused_try(&self, denied: Denied, session: Option<SessionId>) {
         let has_room = self.waiting().tries.take(&denied.origin, kunci_process::now());
         if has_room {
-            self.push(AuditInput::Denied(Box::new(denied)), 1);
+            self.push(AuditInput::Denied(Box::new((denied, session))), 1);
         }
     }
 
@@ -266,10 +266,12 @@ impl Queue {
     }
 }
 
-/// The weight of an entry: its commands and events. Each makes at most one record, except a renewal of many leases.
+/// The weight of an entry: its commands and changes. Each makes at most one record, except a renewal of many leases.
 fn weight_of(seen: &ObservedEntry) -> usize {
     match &seen.what {
-        ObservedContent::Commands { entry, events, .. } => entry.commands.len().max(events.len()),
+        ObservedContent::Commands { entry, events, sessions, .. } => {
+            entry.commands.len().max(events.len() + sessions.len())
+        }
         ObservedContent::Members { .. } => 1,
     }
 }
@@ -341,7 +343,7 @@ mod tests {
     fn a_flood_of_refusals_is_recorded_in_part_and_counted() {
         let queue = Queue::default();
         for _ in 0..PER_CLIENT_MAX + 7 {
-            queue.push_denied(Denied {
+            let denied = Denied {
                 access_token: None,
                 reason: None,
                 action: super::super::outcome::Action::Acquire,
@@ -351,7 +353,8 @@ mod tests {
                 token: None,
                 lease_id: None,
                 origin: Origin::UNKNOWN,
-            });
+            };
+            queue.push_denied(denied, None);
         }
         queue.push_seen(members(LogIndex::new(1)));
         let mut denied = 0;

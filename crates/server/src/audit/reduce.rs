@@ -1,12 +1,14 @@
 //! Reduces old audit files before they are removed: selected lines are copied to one "reduced" file. So a flood of grants doesn't
 //! displace the records of forced releases and policy changes.
 //!
-//! Records are grouped by kind, and denials by action and outcome. Each group gets the same share of the reduced file, and what
-//! one doesn't need goes to the others. Grants, releases and renewals are one group, of which only the newest line is kept.
+//! Records are grouped by kind, denials by action and outcome, and ends of sessions by how. Each group gets the same share of the
+//! reduced file, and what one doesn't need goes to the others. Grants, releases and renewals are one group, of which only the
+//! newest line is kept.
 
 use super::files::{AuditFile, UNSYNCED_BYTES_MAX, reduced_path, remove_replaced, sync_names};
 use super::ordinary::{OrdinaryRuns, RunsByFile, is_ordinary};
 use super::read::{BLOCK_BYTES, read_line, text_in_head};
+use kunci_api::AUDIT_SESSION_ENDED;
 use kunci_types::AuditKind;
 use std::collections::HashMap;
 use std::fs::{self, File, OpenOptions, Permissions};
@@ -118,6 +120,9 @@ impl GroupBytes {
 /// The group of a line; `None` if the line isn't a record.
 fn group_of(line: &[u8]) -> Option<Vec<u8>> {
     let kind = text_in_head(line, b"\"kind\":\"")?;
+    if kind == AUDIT_SESSION_ENDED.as_bytes() {
+        return Some([kind, text_in_head(line, b"\"end\":\"").unwrap_or_default()].join(&b' '));
+    }
     if kind != AuditKind::Denied.as_str().as_bytes() {
         return Some(kind.to_vec());
     }
@@ -193,6 +198,18 @@ mod tests {
         keep(folder.path(), &RunsByFile::new(), 0, 3_000).unwrap();
 
         assert_eq!(lines(folder.path()), [1, 5, 6].map(|place| all[place].as_bytes()));
+    }
+
+    #[test]
+    fn a_flood_of_released_sessions_does_not_displace_a_forced_one() {
+        let folder = tempfile::tempdir().unwrap();
+        let line = |end: &str| format!("{{\"kind\":\"session_ended\",\"end\":\"{end}\"}}\n");
+        let text = line("forced") + &line("expired") + &line("released").repeat(1_000);
+        fs::write(folder.path().join("audit-00000001-x.jsonl"), text).unwrap();
+
+        keep(folder.path(), &RunsByFile::new(), 0, 3_000).unwrap();
+
+        assert_eq!(lines(folder.path())[0], line("forced").trim_end().as_bytes());
     }
 
     #[test]

@@ -7,8 +7,8 @@ use super::line::is_of_kind;
 use super::project::quoted;
 use super::read::{Backward, Forward, text_in_head};
 use super::tail::{ms_of, parse_at};
-use kunci_api::AuditRecord;
-use kunci_types::{AuditKind, LogIndex};
+use kunci_api::AnyAuditRecord;
+use kunci_types::{AuditKind, LogIndex, SessionId};
 use std::io;
 use std::path::Path;
 
@@ -25,6 +25,8 @@ pub struct SearchFilter {
     pub kinds: Vec<String>,
     /// The lease with this token.
     pub token: Option<u64>,
+    /// The session with this id, and its leases.
+    pub session: Option<SessionId>,
     /// Not before this wall time, in ms since 1970.
     pub from_ms: Option<u64>,
     /// Before this wall time, in ms since 1970.
@@ -33,7 +35,7 @@ pub struct SearchFilter {
 
 impl SearchFilter {
     /// Parses a line if it may match. Gap records always match, because the reader must know of them.
-    pub fn read(&self, line: &[u8]) -> Option<AuditRecord> {
+    pub fn read(&self, line: &[u8]) -> Option<AnyAuditRecord> {
         // Most lines are ruled out without being parsed.
         if let Some(resource) = &self.resource
             && !contains(line, &quoted(resource))
@@ -43,11 +45,14 @@ impl SearchFilter {
         {
             return None;
         }
+        if self.session.is_some() && !contains(line, b"\"sessionId\"") && !is_of_kind(line, AuditKind::Gap) {
+            return None;
+        }
         let record = serde_json::from_slice(line).ok()?;
         self.is_met(&record).then_some(record)
     }
 
-    fn is_met(&self, record: &AuditRecord) -> bool {
+    fn is_met(&self, record: &AnyAuditRecord) -> bool {
         let is = |sought: &Option<String>, found: &Option<String>| sought.is_none() || sought == found;
         let wall_ms = ms_of(&record.wall_time);
         let in_time = self.from_ms.is_none_or(|from| wall_ms.is_none_or(|at| at >= from))
@@ -63,12 +68,13 @@ impl SearchFilter {
         kind && in_time
             && self.is_about(record)
             && is(&self.owner, &record.owner)
+            && is(&self.session.map(|id| id.to_string()), &record.session_id)
             && (self.token.is_none() || self.token == record.fencing_token)
     }
 
     /// Whether the record is about a resource that the filter selects, or about the closure (maintenance block) of a prefix that
     /// covers such a resource.
-    fn is_about(&self, record: &AuditRecord) -> bool {
+    fn is_about(&self, record: &AnyAuditRecord) -> bool {
         let closes = |sought: &str| record.prefix.as_ref().is_some_and(|closed| sought.starts_with(closed));
         let named = record.resource.as_ref().or(record.prefix.as_ref());
         let has_prefix = |prefix: &str| closes(prefix) || named.is_some_and(|name| name.starts_with(prefix));
@@ -104,7 +110,7 @@ pub struct Search {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct FoundRecords {
     /// The records, newest first.
-    pub records: Vec<AuditRecord>,
+    pub records: Vec<AnyAuditRecord>,
     /// Where the next search goes on, unless all files were read.
     pub next: Option<String>,
     /// How many bytes were looked through.
@@ -201,7 +207,7 @@ mod tests {
         loop {
             let found = search.run(folder.path()).unwrap();
             assert!(found.records.len() <= 100);
-            seen.extend(found.records.into_iter().map(|record| record.at.unwrap()));
+            seen.extend(found.records.into_iter().map(|record| record.at.clone().unwrap()));
             match found.next {
                 Some(next) => search.before = Some(next),
                 None => break,

@@ -1,6 +1,7 @@
 //! Tests of the audit log on real files, with entries supplied as a replica would.
 
 mod kinds;
+mod sessions;
 
 use super::queue::Queue;
 use super::*;
@@ -29,8 +30,12 @@ impl Fixture {
     }
 
     fn apply(&mut self, commands: Vec<Command>) -> ObservedEntry {
+        self.apply_from(SocketAddr::from(([10, 0, 0, 1], 7)), commands)
+    }
+
+    fn apply_from(&mut self, address: SocketAddr, commands: Vec<Command>) -> ObservedEntry {
         self.index += 1;
-        let from = Origin::at(Some(SocketAddr::from(([10, 0, 0, 1], 7)).into()));
+        let from = Origin::at(Some(address.into()));
         let origins = commands.iter().map(|_| from.clone()).collect();
         let wall = Some(WallTime::from_ms(1_700_000_000_000 + self.index));
         let entry = Entry {
@@ -322,12 +327,10 @@ async fn the_audit_log_of_another_cluster_goes_into_a_folder_of_its_own() {
     }
 
     let found = Search { limit: 1_000, bytes_max: u64::MAX, ..Search::default() }.run(folder.path()).unwrap();
-    let newest = |records: &[AuditRecord]| records.iter().find_map(|record| record.at.clone()).unwrap();
-    assert_eq!(newest(&found.records), "2.4");
+    assert_eq!(found.records.iter().find_map(|record| record.at.as_deref()), Some("2.4"));
     assert!(found.records.is_sorted_by(|newer, older| newer.at >= older.at), "{found:?}");
     let apart = |cluster: &str| folder.path().join(format!("audit-of-{cluster}"));
-    let mut before = records(&apart(clusters[1]));
-    before.reverse();
-    assert_eq!(newest(&before), "5.4");
+    let newest = records(&apart(clusters[1])).into_iter().rev().find_map(|record| record.at);
+    assert_eq!(newest.as_deref(), Some("5.4"));
     assert!(!apart(clusters[0]).exists(), "the files of one other cluster are kept");
 }

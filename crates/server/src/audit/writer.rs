@@ -156,7 +156,8 @@ impl AuditWriter {
                 self.count += 1;
             }
             AuditInput::Denied(denied) => {
-                self.projector.denied(&mut self.lines, self.node_id, &denied);
+                let (denied, session) = *denied;
+                self.projector.denied(&mut self.lines, self.node_id, &denied, session);
                 self.count += 1;
             }
         }

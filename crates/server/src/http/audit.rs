@@ -8,7 +8,7 @@ use super::query::{number, parameters};
 use crate::audit::{Search, SearchFilter, time_ms};
 use crate::service::{CallKind, CallSource, Stamped};
 use axum::extract::RawQuery;
-use kunci_api::{AuditBody, Code, Invalid, Problem, audit_kinds};
+use kunci_api::{AnyAuditBody, Code, Invalid, Problem, audit_kinds, parse_session_id};
 use kunci_types::{Owner, ResourceName, ResourceScope};
 
 /// The default page size.
@@ -31,13 +31,14 @@ const NUMBER_MAX: u64 = (1 << 53) - 1;
         ("owner" = Option<String>, Query, description = "Only of this owner."),
         ("kind" = Option<String>, Query, description = "Only of these kinds, with commas between them."),
         ("token" = Option<u64>, Query, description = "Only of the lease with this fencing token."),
+        ("sessionId" = Option<String>, Query, description = "Only of this session and its leases."),
         ("from" = Option<String>, Query, description = "Not before this wall time: RFC 3339, or milliseconds since 1970."),
         ("to" = Option<String>, Query, description = "Before this wall time."),
         ("before" = Option<String>, Query, description = "Go on where another answer said `next`."),
         ("limit" = Option<u64>, Query, description = "The largest number of results: 1 to 1,000, default 100."),
     ),
     responses(
-        (status = 200, description = "The records; gaps are always among them.", body = AuditBody),
+        (status = 200, description = "The records; gaps are always among them.", body = AnyAuditBody),
         (status = 404, description = "This node keeps no audit log: `not_found`."),
     )
 )]
@@ -59,7 +60,7 @@ pub(super) async fn audit(context: HandlerContext, from: CallSource, RawQuery(qu
     });
     match found.await {
         Ok(Ok(found)) => {
-            let body = AuditBody {
+            let body = AnyAuditBody {
                 records: found.records,
                 next: found.next,
                 scanned_bytes: found.scanned_bytes,
@@ -87,8 +88,9 @@ fn scope_of(sought: &SearchFilter) -> ResourceScope {
 }
 
 fn search(query: Option<&str>) -> Result<Search, Invalid> {
-    let names = ["resource", "prefix", "owner", "kind", "token", "from", "to", "before", "limit"];
-    let [resource, prefix, owner, kind, token, from, to, before, limit] = parameters(query, names)?;
+    let names =
+        ["resource", "prefix", "owner", "kind", "token", "sessionId", "from", "to", "before", "limit"];
+    let [resource, prefix, owner, kind, token, session, from, to, before, limit] = parameters(query, names)?;
     let token = token.map(|text| number("token", &text, 1, NUMBER_MAX)).transpose()?;
     let limit = limit.map_or(Ok(PAGE_DEFAULT), |text| number("limit", &text, 1, PAGE_MAX))?;
     resource.as_deref().map(kunci_api::resource).transpose()?;
@@ -106,6 +108,7 @@ fn search(query: Option<&str>) -> Result<Search, Invalid> {
         owner,
         kinds,
         token,
+        session: session.map(|text| parse_session_id("sessionId", &text)).transpose()?,
         from_ms: from.map(|text| time("from", &text)).transpose()?,
         to_ms: to.map(|text| time("to", &text)).transpose()?,
     };

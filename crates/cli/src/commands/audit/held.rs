@@ -3,7 +3,7 @@
 use super::show;
 use crate::exit::{Exit, Failure};
 use crate::output::Output;
-use kunci_api::AuditRecord;
+use kunci_api::AnyAuditRecord;
 use kunci_server::audit::{AuditFile, Doubt, HeldAt};
 use kunci_types::Quoted;
 use serde::Serialize;
@@ -15,8 +15,8 @@ use std::io;
 struct HeldJson<'a> {
     certain: bool,
     doubts: Vec<DoubtJson<'a>>,
-    end: Option<&'a AuditRecord>,
-    grant: Option<&'a AuditRecord>,
+    end: Option<&'a AnyAuditRecord>,
+    grant: Option<&'a AnyAuditRecord>,
     held: bool,
     newest_record: Option<&'a str>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -27,15 +27,15 @@ struct HeldJson<'a> {
 /// Another lease that held the resource at the same time as the oldest one.
 #[derive(Serialize)]
 struct OtherLeaseJson<'a> {
-    end: Option<&'a AuditRecord>,
-    grant: &'a AuditRecord,
+    end: Option<&'a AnyAuditRecord>,
+    grant: &'a AnyAuditRecord,
 }
 
 /// One reason to doubt the answer.
 #[derive(Serialize)]
 struct DoubtJson<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
-    gap: Option<&'a AuditRecord>,
+    gap: Option<&'a AnyAuditRecord>,
     why: &'static str,
 }
 
@@ -76,7 +76,7 @@ fn doubt(doubt: &Doubt) -> DoubtJson<'_> {
 }
 
 fn text(resource: &str, found: &HeldAt) -> String {
-    let held_by = |grant: &AuditRecord, end: Option<&AuditRecord>| {
+    let held_by = |grant: &AnyAuditRecord, end: Option<&AnyAuditRecord>| {
         let owner = Quoted(grant.owner.as_deref().unwrap_or("an unknown owner"));
         let newest = found.newest.as_deref().unwrap_or("now");
         let end = end.map_or_else(|| format!("and its end isn't recorded up to {newest}"), show::text);

@@ -3,11 +3,11 @@
 use crate::exit::Failure;
 use crate::kinds;
 use crate::output::{Form, Output, quoted};
-use kunci_api::{AuditRecord, EventBody};
+use kunci_api::{AnyAuditRecord, AuditRecord, EventBody};
 use kunci_types::Quoted;
 
 /// Writes one record.
-pub(super) fn record(record: &AuditRecord, output: &Output) -> Result<(), Failure> {
+pub(super) fn record(record: &AnyAuditRecord, output: &Output) -> Result<(), Failure> {
     match output.form() {
         Form::Json => output.line(&serde_json::to_string(record).unwrap_or_default()),
         Form::Human => output.line(&text(record)),
@@ -15,7 +15,7 @@ pub(super) fn record(record: &AuditRecord, output: &Output) -> Result<(), Failur
 }
 
 /// `2026-11-30T03:12:00.123Z  granted  orders/42  worker-7  token 77  from 10.0.0.5:4000`
-pub(super) fn text(record: &AuditRecord) -> String {
+pub(super) fn text(record: &AnyAuditRecord) -> String {
     let mut text = format!("{}  {:<9}", record.wall_time, record.kind);
     let mut add = |part: String| {
         text.push_str("  ");
@@ -24,6 +24,7 @@ pub(super) fn text(record: &AuditRecord) -> String {
     if let Some(action) = &record.action {
         add(format!("{action}: {}", record.outcome.as_deref().unwrap_or("?")));
     }
+    record.end.iter().cloned().for_each(&mut add);
     let scope = kinds::scope(record.resource.as_deref(), record.prefix.as_deref());
     scope.into_iter().chain(record.owner.as_deref().map(quoted)).for_each(&mut add);
     if let Some(caller) = &record.caller {
@@ -38,6 +39,9 @@ pub(super) fn text(record: &AuditRecord) -> String {
     }
     if let Some(lease) = &record.lease_fingerprint {
         add(format!("lease {lease}"));
+    }
+    if let Some(session) = &record.session_id {
+        add(format!("session {session}"));
     }
     if let Some(address) = &record.address {
         add(format!("from {address}"));
@@ -83,7 +87,8 @@ mod tests {
 
     #[test]
     fn changes_are_shown_and_a_reason_forges_no_field() {
-        let record = AuditRecord {
+        let mut record = AnyAuditRecord::default();
+        record.record = AuditRecord {
             changes: Some(vec!["mode open".to_owned(), "role r removed".to_owned()]),
             reason: Some("x)  by admin  (y".to_owned()),
             ..AuditRecord::default()

@@ -35,6 +35,7 @@ impl EntryContext<'_> {
                         line.number("fencingToken", token.get());
                         line.lease(requester.lease_id());
                     }
+                    line.session(requester.session());
                     details(line, change, *mode);
                 });
             }

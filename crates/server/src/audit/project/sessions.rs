@@ -1,0 +1,62 @@
+//! Converts the beginning, the keeps and the end of a native session to lines of the audit log.
+
+use super::{EntryContext, Subject, from};
+use crate::audit::outcome::{self, Action};
+use kunci_api::{AUDIT_SESSION_BEGAN, AUDIT_SESSION_ENDED};
+use kunci_core::reply::Repeated;
+use kunci_core::session::{SessionChange, SessionCommand, SessionEnding, SessionReply};
+use kunci_types::Origin;
+
+impl EntryContext<'_> {
+    /// Writes the line of a session that began or ended. `asked_by` is the client whose command caused it.
+    pub(super) fn session_change(&mut self, change: &SessionChange, asked_by: &Origin) {
+        let SessionChange { id, owner, origin, ttl, ending, .. } = change;
+        // As for a lease, an expiry names the client that began the session, and any other end the one that asked for it.
+        let (kind, origin) = match ending {
+            None => (AUDIT_SESSION_BEGAN, origin),
+            Some(SessionEnding::Expired) => (AUDIT_SESSION_ENDED, origin),
+            Some(_) => (AUDIT_SESSION_ENDED, asked_by),
+        };
+        self.line_of_kind(kind, |line| {
+            line.text("outcome", "done");
+            line.text_if("end", ending.as_ref().map(|ending| ending.name().as_str()));
+            line.text("owner", owner.as_str());
+            from(line, origin);
+            line.session(Some(*id));
+            line.number("ttlMs", ttl.as_ms());
+            if let Some(SessionEnding::Forced(reason)) = ending {
+                line.text("reason", reason.as_str());
+            }
+        });
+    }
+
+    /// Writes the line of a keep or of a denial. A repeated begin is a keep.
+    pub(super) fn session_reply(
+        &mut self,
+        command: &SessionCommand,
+        reply: &SessionReply,
+        revision: u64,
+        origin: &Origin,
+    ) {
+        let (action, subject) = of_session_command(command);
+        if let SessionReply::Kept(kept) = reply
+            && (action == Action::Renew || kept.repeated == Repeated::Yes)
+        {
+            self.renewed(revision, Subject { session: Some(kept.id), ..subject }, origin, kept.remaining_ms);
+        }
+        self.denied(action, revision, subject, origin, outcome::session(reply));
+    }
+}
+
+/// The action of a command, as access control names it too, and its subject. A begin that is denied makes no session, so it has
+/// no id.
+pub(in crate::audit) fn of_session_command(command: &SessionCommand) -> (Action, Subject<'_>) {
+    let (action, owner, session) = match command {
+        SessionCommand::Begin(begin) => (Action::Acquire, Some(&begin.owner), None),
+        SessionCommand::Keep(claim) => (Action::Renew, None, Some(claim.id)),
+        SessionCommand::End(claim) => (Action::Release, None, Some(claim.id)),
+        SessionCommand::EndGuarded(_) => (Action::Release, None, None),
+        SessionCommand::Force { id, .. } => (Action::ForceRelease, None, Some(*id)),
+    };
+    (action, Subject { owner, session, ..Subject::NONE })
+}
