@@ -6,7 +6,7 @@
 use crate::lead::Lead;
 use kunci_core::event::{Event, EventKind, ResourceChange, Span, SpanOf};
 use kunci_core::reply::{AppliedEntry, LeaseEnd, Placed, RenewReply, Reply, WaitEnd};
-use kunci_types::{EventName, ModeName};
+use kunci_types::{EventName, ModeName, SessionEnd};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -143,6 +143,8 @@ pub struct Measures {
     events: [Counter; EventName::ALL.len()],
     /// Grants of each mode, in the order of [`ModeName::ALL`].
     grants: [Counter; ModeName::ALL.len()],
+    /// Native sessions that ended, in the order of [`SessionEnd::ALL`].
+    session_ends: [Counter; SessionEnd::ALL.len()],
     /// Grants to a request that had waited.
     pub handoffs: Counter,
     /// Leases that were renewed in good time.
@@ -189,6 +191,7 @@ impl Default for Measures {
             applied_bytes: Counter::default(),
             events: Default::default(),
             grants: Default::default(),
+            session_ends: Default::default(),
             handoffs: Counter::default(),
             renewed: Counter::default(),
             renewed_late: Counter::default(),
@@ -219,6 +222,8 @@ impl Measures {
         self.applied_bytes.add(bytes as u64);
         self.events(&applied.events);
         self.renewals(&applied.replies, applied.late_renewals.into());
+        let endings = applied.sessions.iter().filter_map(|change| change.ending.as_ref());
+        endings.filter_map(|ending| self.session_ends.get(ending.name() as usize)).for_each(Counter::count);
     }
 
     fn events(&self, events: &[Event]) {
@@ -282,6 +287,11 @@ impl Measures {
     /// Each mode, by its name on the wire, with how many grants were applied.
     pub fn grants_by_mode(&self) -> impl Iterator<Item = (&'static str, u64)> {
         ModeName::ALL.into_iter().map(ModeName::as_str).zip(self.grants.iter().map(Counter::get))
+    }
+
+    /// Each way for a native session to end, by its name, with how many ended so.
+    pub fn sessions_by_end(&self) -> impl Iterator<Item = (&'static str, u64)> {
+        SessionEnd::ALL.into_iter().map(SessionEnd::as_str).zip(self.session_ends.iter().map(Counter::get))
     }
 
     /// Each way for a wait to end, by its name, with how long such waits took.

@@ -50,9 +50,16 @@ impl Service {
         self.replica.local_view(|table| table.view().key(name)).value
     }
 
-    /// How many keys and how many sessions this node's state has.
+    /// How many keys and how many sessions of etcd clients this node's state has.
     pub(crate) fn key_counts(&self) -> (u64, u64) {
-        self.replica.local_view(|table| (table.key_count(), table.session_count())).value
+        let etcd_sessions =
+            |table: &kunci_core::LockTable| table.session_count() - table.native_session_count();
+        self.replica.local_view(|table| (table.key_count(), etcd_sessions(table))).value
+    }
+
+    /// How many native sessions this node's state has, and how many leases in them.
+    pub(crate) fn native_session_counts(&self) -> (u64, u64) {
+        self.replica.local_view(|table| (table.native_session_count(), table.session_lease_count())).value
     }
 
     /// How much of the policy's `stateBytesMax` this node's state uses.

@@ -32,6 +32,21 @@ const ROWS: &[Row] = &[
     Row::gauge("kunci_sessions", &[], "Sessions of etcd clients, which etcd calls leases.", |from, out| {
         from.member.iter().for_each(|member| out.one(member.service.key_counts().1));
     }),
+    Row::gauge("kunci_native_sessions", &[], "Native sessions.", |from, out| {
+        from.member.iter().for_each(|member| out.one(member.service.native_session_counts().0));
+    }),
+    Row::gauge("kunci_native_session_leases", &[], "Leases in native sessions.", |from, out| {
+        from.member.iter().for_each(|member| out.one(member.service.native_session_counts().1));
+    }),
+    Row::counter(
+        "kunci_native_sessions_ended_total",
+        &[label("end", "`released`, `expired`, `forced`, `exited`")],
+        "Native sessions that ended.",
+        |from, out| {
+            let ends = from.member.iter().flat_map(|member| member.service.measures().sessions_by_end());
+            ends.for_each(|(end, count)| out.under(&[("end", end)], count));
+        },
+    ),
     Row::gauge("kunci_closures", &[], "Closures (maintenance blocks) in force.", |from, out| {
         from.member.iter().for_each(|member| out.one(member.readings.closures));
     }),

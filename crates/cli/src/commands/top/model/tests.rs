@@ -254,3 +254,16 @@ fn numbers_of_the_nodes_are_put_together_as_the_page_on_metrics_says() {
     assert_eq!(totals.held, Some(9.0), "every node counts the same leases");
     assert!(totals.acquire.p99_ms.is_some_and(|ms| ms > 9.0 && ms <= 10.0));
 }
+
+#[test]
+fn keeps_of_sessions_count_as_renewals() {
+    let mut model = three(0);
+    let series =
+        [("renew", "done", 4), ("keep", "done", 6), ("keep", "lost", 2)].map(|(op, outcome, count)| {
+            format!("kunci_request_duration_seconds_count{{op=\"{op}\",outcome=\"{outcome}\"}} {count}\n")
+        });
+    let response = Ok((said_by(1, 1), Scrape::read(&series.concat())));
+    model.take(at(2_000), at(2_000), TopUpdate::Node { url: "http://n1:7400".to_owned(), response });
+    let totals = model.totals(at(2_000));
+    assert_eq!((totals.renew.per_second, totals.lost), (Some(6.0), Some(1.0)));
+}

@@ -20,7 +20,7 @@ pub(in crate::commands::top) struct Operation {
 pub(in crate::commands::top) struct Totals {
     /// Acquires, including their waits.
     pub(in crate::commands::top) acquire: Operation,
-    /// Renewals.
+    /// Renewals, and keeps of sessions.
     pub(in crate::commands::top) renew: Operation,
     /// Releases.
     pub(in crate::commands::top) release: Operation,
@@ -28,7 +28,7 @@ pub(in crate::commands::top) struct Totals {
     pub(in crate::commands::top) commit: Operation,
     /// Requests a second that ended in `limited`, `unavailable` or `unknown`.
     pub(in crate::commands::top) failing: Option<f64>,
-    /// Renewals a second that were refused because the lease was over.
+    /// Renewals and keeps a second that were refused because the lease or the session was over.
     pub(in crate::commands::top) lost: Option<f64>,
     /// Leases that expired, per second.
     pub(in crate::commands::top) expired: Option<f64>,
@@ -64,13 +64,16 @@ impl Totals {
                 .iter()
                 .map(move |node| node.per_second(&format!("{REQUESTS}_count"), &[("outcome", outcome)]))
         });
+        let lost_keeps = nodes.iter().map(|node| {
+            node.per_second(&format!("{REQUESTS}_count"), &[("op", "keep"), ("outcome", "lost")])
+        });
         Self {
             acquire: operation(nodes, REQUESTS, &["acquire"]),
-            renew: operation(nodes, REQUESTS, &["renew", "renew_many"]),
+            renew: operation(nodes, REQUESTS, &["renew", "renew_many", "keep"]),
             release: operation(nodes, REQUESTS, &["release"]),
             commit: operation(nodes, "kunci_commit_duration_seconds", &[]),
             failing: sum_of(failing),
-            lost: rate("kunci_renewals_total", "outcome", "lost"),
+            lost: sum_of(lost_keeps.chain([rate("kunci_renewals_total", "outcome", "lost")])),
             expired: rate("kunci_events_total", "kind", EventName::Expired.as_str()),
             fencing: sum_of(nodes.iter().map(|node| node.per_second("kunci_fencing_rejections_total", &[]))),
             held: largest("kunci_leases"),
