@@ -118,9 +118,16 @@ test("a session is replaced once for a try, when it has ended without the client
   assert.equal(await old.lost(), "released");
 });
 
-test("a session fails no acquire that would succeed without it", async (t) => {
-  const client = await (await TestServer.forTest(t)).client({ sessions: true });
-  await client.with("r", { waitMs: 1 }, () => {});
+test("a session keeps no acquire from being sent", async (t) => {
+  const clock = new TestClock();
+  const wire = await relay(t, await TestServer.forTest(t), (line) => {
+    if (line.startsWith("B B ")) clock.leap(1_000);
+    return false;
+  });
+  const client = await wire.client({ sessions: true, clock });
+  // A busy server may let so short a wait time out, even for a free resource.
+  await Promise.allSettled([client.with("r", { waitMs: 500 }, () => {})]);
+  assert.match(wire.sent("A")[0] ?? "", /^A r - 0.001 /);
   // These names leave no room in their line for a session.
   const names = Array.from({ length: 16 }, (_, index) => String(index).padEnd(250, "x"));
   await (await client.acquireAll(names, { owner: "w" })).release();
@@ -167,7 +174,7 @@ test("a blocked loop sees the keeps of its session, and the loss of one lock in 
   const env = { ...process.env, KUNCI_ENDPOINTS: server.endpoint, KUNCI_LEASE_ID: lost.leaseId };
   const giveUpAt = performance.now() + 30_000;
   const blockUntil = (condition: () => boolean) => {
-    while (!condition()) assert.ok(performance.now() < giveUpAt, `waited in vain for ${condition}`);
+    for (; !condition(); blockTheLoop(1)) assert.ok(performance.now() < giveUpAt, `waited in vain for ${condition}`);
   };
 
   execFileSync(KUNCI, ["release", "lost"], { env, stdio: "pipe" });

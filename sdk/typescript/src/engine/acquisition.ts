@@ -84,7 +84,7 @@ export class Acquisition {
     const { sessions, links } = this.#context;
     const askedAt = links.clock.now();
     const session = await sessions.get(this.#spec.timing, this.#cancellation);
-    // The begin counts towards the wait, but even the shortest wait gets a free resource.
+    // The begin counts towards the wait, but the request is sent even if that has used the wait up.
     const waitedMs = Math.floor(links.clock.now() - askedAt);
     const wait = request.wait === "try" ? "try" : Math.max(request.wait - waitedMs, 1);
     if (!session) return this.#ask({ ...request, wait });
