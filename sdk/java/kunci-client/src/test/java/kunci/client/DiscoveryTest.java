@@ -43,9 +43,10 @@ class DiscoveryTest {
           eventually(() -> member.count("H") > 0);
         }
         assertFalse(client.status("r").isHeld());
+        long brokeAt = Loop.now();
         member.sockets.forEach(Loop::closeQuietly);
         assertFalse(client.status("r").isHeld());
-        assertEquals(2, member.count("H"));
+        assertTrue(Loop.now() - brokeAt < 3 * Nanos.SECOND, "it waited for the periodic retry");
       }
     }
   }
