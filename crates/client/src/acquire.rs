@@ -3,9 +3,11 @@
 //! The request is repeated under its request id until the outcome is known. If the caller stops waiting, it is
 //! cancelled.
 
+mod unrenewed;
+
 use crate::client::Core;
 use crate::decide;
-use crate::decision::Decision;
+use crate::decision::{Decision, session_ending};
 use crate::error::{Certainty, Error};
 use crate::grant::GrantedLease;
 use crate::held::HeldLock;
@@ -14,18 +16,23 @@ use crate::links::Round;
 use crate::renew;
 use crate::renewer::{Failure, LeaseTime, Renewal};
 use crate::request::{AcquireOne, Request};
+use crate::session::{Session, SessionUse};
+use crate::sessions::SessionChoice;
 use crate::state::Ending;
 use crate::timing::Timing;
 use crate::wire::PAUSE;
 use futures::future::BoxFuture;
-use kunci_api::GrantBody;
 use kunci_api::native::WaitFor;
+use kunci_api::{AnyGrantBody, GrantBody};
 use kunci_process::Moment;
 use kunci_process::{sleep, timeout};
 use kunci_types::{LockDelay, LockSet, Metadata, Owner, RequestId, Ttl};
 use std::pin::pin;
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::SemaphorePermit;
+
+pub(crate) use unrenewed::grant;
 
 /// The most acquires of a client that wait at the server. A connection carries 4,096 unanswered requests. The rest is kept for
 /// renewals and releases, without which the waiting acquires could never be granted.
@@ -81,8 +88,7 @@ impl Open<'_> {
 impl Drop for Open<'_> {
     fn drop(&mut self) {
         if let Some(request) = self.request.take() {
-            // If the background task is gone, nothing can be cancelled. But then the connection ends too, and so does the wait.
-            let _ = self.orders.send(KeeperCommand::TakeBack(request));
+            request.take_back(self.orders);
         }
     }
 }
@@ -90,45 +96,55 @@ impl Drop for Open<'_> {
 /// A grant, and the request that it belongs to.
 struct GrantedRequest<'a> {
     open: Open<'a>,
-    grant: Box<kunci_api::AnyGrantBody>,
+    grant: Box<AnyGrantBody>,
     sent_at: Moment,
+    session: Option<SessionUse>,
+}
+
+/// Which session the requests of an acquire go into, where the cluster has sessions.
+#[derive(Clone, Copy, Debug)]
+enum SessionPlan {
+    /// None: the lease is renewed singly, or not at all.
+    Outside,
+    /// The client's session for the lock's TTL, if the client uses sessions.
+    Common,
+    /// A new session with this timing for each request.
+    Own(Timing),
 }
 
 /// Acquires a lock. If this is dropped, the request is cancelled, and a grant that came first is released.
-pub(crate) fn acquire<'a>(core: &'a Core, wanted: &'a LockSpec) -> BoxFuture<'a, Result<HeldLock, Error>> {
+pub(crate) fn acquire<'a>(
+    core: &'a Arc<Core>,
+    wanted: &'a LockSpec,
+) -> BoxFuture<'a, Result<HeldLock, Error>> {
     let acquiring = move || async move {
         let mut asking = AcquireLoop::new(core, wanted);
-        if wanted.request_id.is_some() {
-            asking.unclaimed = UnclaimedGrant::Leave;
+        match wanted.request_id {
+            // Another process may repeat the request, and it couldn't name this client's session.
+            Some(_) => asking.unclaimed = UnclaimedGrant::Leave,
+            None => asking.plan = SessionPlan::Common,
         }
         let _room = asking.room_to_wait().await?;
         loop {
-            let GrantedRequest { open, grant, sent_at } = asking.next().await?;
-            let handed_out = hand_out(core, wanted, &grant.grant, sent_at).await?;
+            let GrantedRequest { open, grant, sent_at, session } = asking.next().await?;
+            let is_in_session = session.is_some();
+            let handed_out = match session {
+                Some(session) => {
+                    let lease = GrantedLease::read(wanted.locks.clone(), &grant.grant)?;
+                    let grant = grant.session.ok_or_else(Error::astray)?;
+                    HeldLock::join(core, wanted.owner.clone(), lease, session, grant, sent_at)?
+                }
+                None => hand_out(core, wanted, &grant.grant, sent_at).await?,
+            };
             open.close();
             match handed_out {
                 Ok(lock) => return Ok(lock),
+                Err(_) if is_in_session && asking.goes_on_in_new_session() => {}
                 Err(ending) => asking.begin_anew(Error::lease_ended(ending)).await?,
             }
         }
     };
     Box::pin(until_closed(core, acquiring))
-}
-
-/// Acquires a lease that nobody renews, and returns the server's answer. Without a chosen TTL, the policy's default
-/// counts. If this is dropped, it ends as [`acquire`]
-/// does. A request with an unknown outcome isn't cancelled: the error has its id, and a repeated request with that id
-/// finds out the outcome.
-pub(crate) async fn grant(core: &Core, wanted: &LockSpec) -> Result<GrantBody, Error> {
-    let acquiring = || async {
-        let asking = AcquireLoop::new(core, wanted);
-        let ttl = asking.ttl.filter(|_| wanted.has_ttl);
-        let mut asking = AcquireLoop { leaves_unknown: true, ttl, ..asking };
-        let GrantedRequest { open, grant, .. } = asking.next().await?;
-        open.close();
-        Ok(grant.grant)
-    };
-    until_closed(core, acquiring).await
 }
 
 /// Runs an acquire, unless the client is closed first. It takes a function, because a future that is passed by value is
@@ -146,7 +162,7 @@ pub(crate) async fn until_closed<T, F: Future<Output = Result<T, Error>>>(
 
 /// Sends one request after another, each with its own id, until there is a grant or the wait is over.
 struct AcquireLoop<'a> {
-    core: &'a Core,
+    core: &'a Arc<Core>,
     wanted: &'a LockSpec,
     began_at: Moment,
     asked_at: Moment,
@@ -155,14 +171,26 @@ struct AcquireLoop<'a> {
     unclaimed: UnclaimedGrant,
     /// `None` for the policy's default.
     ttl: Option<Ttl>,
+    plan: SessionPlan,
+    has_lost_session: bool,
 }
 
 impl<'a> AcquireLoop<'a> {
-    fn new(core: &'a Core, wanted: &'a LockSpec) -> Self {
+    fn new(core: &'a Arc<Core>, wanted: &'a LockSpec) -> Self {
         let began_at = core.clock.now();
         let ttl = Some(Ttl::from_ms(as_ms(wanted.timing.ttl)));
         let unclaimed = UnclaimedGrant::Release;
-        Self { core, wanted, began_at, asked_at: began_at, leaves_unknown: false, unclaimed, ttl }
+        Self {
+            core,
+            wanted,
+            began_at,
+            asked_at: began_at,
+            leaves_unknown: false,
+            unclaimed,
+            ttl,
+            plan: SessionPlan::Outside,
+            has_lost_session: false,
+        }
     }
 
     /// Waits until fewer than [`WAITING_MAX`] acquires of this client wait at the server. That time is part of the caller's
@@ -184,31 +212,47 @@ impl<'a> AcquireLoop<'a> {
     /// Returns the next grant.
     async fn next(&mut self) -> Result<GrantedRequest<'a>, Error> {
         loop {
-            let waited = self.asked_at.since(self.began_at);
-            let wait = self.wanted.wait.after(waited).ok_or_else(Error::timed_out)?;
+            self.wait_left().ok_or_else(Error::timed_out)?;
             let request_id = match &self.wanted.request_id {
                 Some(given) => given.clone(),
                 None => self.core.request_ids.next(self.asked_at)?,
             };
+            let session = self.session(&request_id).await?;
+            // Even if the begin of a session has used up the wait, a free resource is granted.
+            let wait = self.wait_left().unwrap_or(Wait::UpTo(Duration::from_millis(1)));
             let request = OpenRequest {
                 resource: self.wanted.locks.first().clone(),
                 owner: self.wanted.owner.clone(),
                 request_id: request_id.clone(),
                 unclaimed: self.unclaimed,
+                session: session.as_deref().cloned(),
             };
             let open = Open { orders: &self.core.orders, request: Some(request) };
-            match decide::repeat(self.core, &self.request(&request_id, wait), self.unclaimed).await {
+            let request = self.request(&request_id, wait, session.as_deref().map(Arc::as_ref));
+            let cancel = |_: &AcquireOne| {
+                open.request.iter().for_each(|request| request.clone().take_back(open.orders))
+            };
+            match decide::repeat(self.core, &request, cancel).await {
                 Ok((Decision::Granted(grant), sent_at)) => {
-                    return Ok(GrantedRequest { open, grant, sent_at });
+                    return Ok(GrantedRequest { open, grant, sent_at, session });
                 }
                 // The server has ended the request, so there is nothing to cancel.
                 Ok((Decision::Refused(problem), _)) => {
                     open.close();
+                    if let Some((session, how)) = session.zip(session_ending(&problem)) {
+                        session.close();
+                        // If the keeper task is gone, the session's locks are lost already.
+                        let _ = self.core.orders.send(KeeperCommand::SessionEnded { key: session.key, how });
+                        if self.goes_on_in_new_session() {
+                            continue;
+                        }
+                    }
                     self.begin_anew(Error::refused(*problem)).await?;
                 }
                 Ok(_) => return Err(Error::astray()),
                 Err(error) if self.leaves_unknown => {
                     open.close();
+                    session.inspect(|session| session.leave());
                     return Err(error.of_request(Some(request_id)));
                 }
                 Err(error) => {
@@ -219,6 +263,37 @@ impl<'a> AcquireLoop<'a> {
                 }
             }
         }
+    }
+
+    /// The rest of the caller's wait; `None` when it is over.
+    fn wait_left(&self) -> Option<Wait> {
+        self.wanted.wait.after(self.asked_at.since(self.began_at))
+    }
+
+    /// The session for the next request. The time that its begin takes is part of the caller's wait.
+    async fn session(&mut self, request_id: &RequestId) -> Result<Option<SessionUse>, Error> {
+        let Some(sessions) = &self.core.sessions else { return Ok(None) };
+        let session = match self.plan {
+            SessionPlan::Outside => return Ok(None),
+            SessionPlan::Common => match sessions.choose(self.core, self.wanted.timing, self.asked_at) {
+                SessionChoice::Made(session) => return Ok(session),
+                SessionChoice::After(beginning) => beginning.await?.map(|session| session.enter()),
+            },
+            SessionPlan::Own(timing) => Box::pin(self.own_session(request_id, timing)).await?,
+        };
+        self.asked_at = self.core.clock.now();
+        Ok(session)
+    }
+
+    /// After its first lost session an acquire goes on at once, even one that only tries. A further loss is treated as a lease
+    /// that has ended.
+    fn goes_on_in_new_session(&mut self) -> bool {
+        let goes_on =
+            self.wanted.request_id.is_none() && !std::mem::replace(&mut self.has_lost_session, true);
+        if goes_on {
+            self.asked_at = self.core.clock.now();
+        }
+        goes_on
     }
 
     /// Prepares to go on under a new request id, unless the error ends the whole wait.
@@ -233,13 +308,13 @@ impl<'a> AcquireLoop<'a> {
         Ok(())
     }
 
-    fn request(&self, request_id: &RequestId, wait: Wait) -> Request {
+    fn request(&self, request_id: &RequestId, wait: Wait, session: Option<&Session>) -> Request {
         Request::Acquire(
             AcquireOne {
                 locks: self.wanted.locks.clone(),
                 owner: self.wanted.owner.clone(),
                 request_id: request_id.clone(),
-                ttl: self.ttl,
+                ttl: self.ttl.filter(|_| session.is_none()),
                 wait: match wait {
                     Wait::Try => WaitFor::Once,
                     Wait::UpTo(wait) => WaitFor::UpToMs(as_ms(wait).max(1)),
@@ -248,7 +323,7 @@ impl<'a> AcquireLoop<'a> {
                 lock_delay: LockDelay::from_ms(as_ms(self.wanted.lock_delay)),
                 metadata: self.wanted.metadata.clone(),
             },
-            None,
+            session.map(|session| session.proof),
         )
     }
 }

@@ -61,7 +61,7 @@ impl Client {
         });
         let (decision, sent_at) = until_closed(core, || decide::decided(core, &request)).await?;
         let time = renew::lease_time(&decision.expect(Decision::renewed)?, sent_at);
-        let lease = GrantedLease { locks, lease_id, grant_token, epoch: token };
+        let lease = GrantedLease { locks, lease_id, grant_token, epoch: token, session: None };
         HeldLock::keep(core, core.owner.clone(), lease, timing, time)
     }
 }

@@ -78,12 +78,12 @@ impl Calls {
     }
 
     /// Acquires a lease that nobody renews. If this is dropped, the request is cancelled. A request with an unknown
-    /// outcome isn't cancelled, and the error has its id.
+    /// outcome isn't cancelled, and the error has its id. Under a guardian, the lease gets a session of its own.
     ///
     /// # Errors
     /// As [`LockRequest::acquire`].
     pub async fn grant(&self, lock: LockRequest) -> Result<GrantBody, Error> {
-        acquire::grant(self.core(), &lock.wanted()?).await
+        acquire::grant(self.0.core(), &lock.wanted()?).await
     }
 
     /// As [`Calls::grant`], but doesn't wait if the resource isn't free.
@@ -91,7 +91,7 @@ impl Calls {
     /// # Errors
     /// As [`LockRequest::try_acquire`].
     pub async fn try_grant(&self, lock: LockRequest) -> Result<GrantBody, Error> {
-        acquire::grant(self.core(), &lock.wanted_at_once()?).await
+        acquire::grant(self.0.core(), &lock.wanted_at_once()?).await
     }
 
     /// Sends one acquire. If this is dropped, the request isn't cancelled.
@@ -148,7 +148,7 @@ impl Calls {
         lease_id: LeaseId,
         to: NextHolder,
     ) -> Result<GrantBody, Error> {
-        let transfer = to.request(LeaseNames { resource, lease_id })?;
+        let transfer = to.request(LeaseNames { resource, lease_id, session: None })?;
         let request_id = transfer.request_id.clone();
         let decided = decide::decided(self.core(), &Request::Transfer(transfer)).await;
         decided.map_err(|error| error.of_request(request_id))?.0.expect(Decision::granted)

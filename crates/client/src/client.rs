@@ -17,6 +17,7 @@ use crate::random::RequestIds;
 use crate::release::insist;
 use crate::renewer::Key;
 use crate::request::Request;
+use crate::sessions::Sessions;
 use crate::status::Status;
 use crate::tls::{Tls, TlsFiles};
 use crate::trouble::Troubles;
@@ -80,6 +81,8 @@ pub(crate) struct Core {
     /// Limits how many acquires wait at the server at once.
     pub(crate) waiting: Semaphore,
     pub(crate) request_ids: RequestIds,
+    /// `None` if every lock is renewed singly.
+    pub(crate) sessions: Option<Sessions>,
     keys: AtomicU64,
 }
 
@@ -91,6 +94,15 @@ impl Core {
 
     pub(crate) fn next_key(&self) -> Key {
         self.keys.fetch_add(1, Ordering::Relaxed)
+    }
+
+    /// Waits until the work in the background is done, and ends the sessions that nothing uses.
+    pub(crate) async fn settle(&self) {
+        let (reply, done) = oneshot::channel();
+        if self.orders.send(KeeperCommand::Settle { reply }).is_ok() {
+            // If the background task is gone, there is no work to wait for.
+            let _ = done.await;
+        }
     }
 }
 
@@ -152,16 +164,13 @@ impl Client {
 
     /// Refuses new locks, ends the acquires that wait, and returns when the work in the background is done: releases of
     /// dropped locks, and cancellations. This takes 10 s at most. Locks that are still held stay held and renewed.
+    /// Sessions without a held lock are ended.
     pub async fn close(&self) {
         self.core.closed.cancel();
         self.core.acquiring.close();
         // An acquire that isn't polled can't end, and must not delay this.
         let _ = timeout(ENDS_WITHIN, self.core.acquiring.wait()).await;
-        let (reply, done) = oneshot::channel();
-        if self.core.orders.send(KeeperCommand::Settle { reply }).is_ok() {
-            // If the background task is gone, there is no work to wait for.
-            let _ = done.await;
-        }
+        self.core.settle().await;
     }
 
     pub(crate) fn core(&self) -> &Arc<Core> {
@@ -182,6 +191,9 @@ pub struct ClientBuilder {
     tls: TlsFiles,
     secret: SecretSource,
     takes_best_effort: bool,
+    /// `None` for on under a guardian, and otherwise off.
+    has_sessions: Option<bool>,
+    discovers: bool,
 }
 
 /// Where the access token is from.
@@ -205,6 +217,8 @@ impl Default for ClientBuilder {
             tls: TlsFiles::default(),
             secret: SecretSource::default(),
             takes_best_effort: false,
+            has_sessions: None,
+            discovers: true,
         }
     }
 }
@@ -243,6 +257,24 @@ impl ClientBuilder {
     /// [`Code::BestEffort`](crate::Code).
     pub fn best_effort(mut self, is_taken: bool) -> Self {
         self.takes_best_effort = is_taken;
+        self
+    }
+
+    /// Keeps all locks of one TTL in a session, with one request in each renewal interval however many they are. They then
+    /// turn uncertain and lost together. The default is on under `kunci guard`, and otherwise off.
+    ///
+    /// A lock with a [request id](LockRequest::request_id) of your own and an adopted lock are still renewed singly. So is
+    /// every lock on a cluster without sessions.
+    pub fn sessions(mut self, is_on: bool) -> Self {
+        self.has_sessions = Some(is_on);
+        self
+    }
+
+    /// Whether the client also connects to the members that the nodes name, so that it can outlive the nodes at its given
+    /// addresses. The default is on. Turn it off if all traffic has to pass a proxy. Calls over HTTP use only the given
+    /// addresses.
+    pub fn discover(mut self, is_on: bool) -> Self {
+        self.discovers = is_on;
         self
     }
 
@@ -322,7 +354,7 @@ impl ClientBuilder {
         let connector = |protocol| {
             let tls = is_tls.then(|| Tls::load(&files, protocol)).transpose().map_err(Error::invalid)?;
             let mut connector = NodeConnector::new(network.clone(), tls, secret.clone());
-            connector.takes_best_effort = self.takes_best_effort;
+            (connector.takes_best_effort, connector.discovers) = (self.takes_best_effort, self.discovers);
             Ok::<_, Error>(connector)
         };
         let over_http = connector(b"http/1.1")?;
@@ -350,6 +382,7 @@ impl ClientBuilder {
                 acquiring: TaskTracker::new(),
                 waiting: Semaphore::new(WAITING_MAX),
                 request_ids: RequestIds::default(),
+                sessions: Sessions::of_option(self.has_sessions),
                 keys: AtomicU64::new(0),
             }),
         })

@@ -16,11 +16,13 @@ pub(crate) struct NodeConnector {
     pub(crate) secret: AccessSecret,
     /// Whether the client takes locks from nodes that serve without a quorum.
     pub(crate) takes_best_effort: bool,
+    /// Whether the client connects to the members that a node names.
+    pub(crate) discovers: bool,
 }
 
 impl NodeConnector {
     pub(crate) fn new(network: Network, tls: Option<Tls>, secret: AccessSecret) -> Self {
-        Self { network, tls: tls.map(Arc::new), secret, takes_best_effort: false }
+        Self { network, tls: tls.map(Arc::new), secret, takes_best_effort: false, discovers: false }
     }
 
     /// Connects to `address`, a `host:port`.

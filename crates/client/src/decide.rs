@@ -5,7 +5,7 @@
 use crate::client::Core;
 use crate::decision::Decision;
 use crate::error::{Certainty, Error};
-use crate::keeper::{KeeperCommand, OpenRequest, UnclaimedGrant};
+use crate::keeper::{OpenRequest, UnclaimedGrant};
 use crate::links::{AttemptOutcome, CallError, Round};
 use crate::patience::{Patience, WAITED_LONG};
 use crate::request::{AcquireOne, Request};
@@ -29,17 +29,22 @@ pub(crate) fn decided<'a>(
     request: &'a Request,
 ) -> BoxFuture<'a, Result<(Decision, Moment), Error>> {
     Box::pin(async move {
-        let decided = repeat(core, request, UnclaimedGrant::Release).await;
+        let decided = repeat(core, request, |acquire| {
+            let AcquireOne { locks, owner, request_id, .. } = acquire.clone();
+            let (resource, unclaimed) = (locks.first().clone(), UnclaimedGrant::Release);
+            OpenRequest { resource, owner, request_id, unclaimed, session: None }.take_back(&core.orders);
+        })
+        .await;
         if request.is_read() { decided.map_err(Error::not_applied) } else { decided }
     })
 }
 
-/// As `decided`. If an acquire is refused after an unanswered attempt, it is also cancelled; `unclaimed` says what becomes of a
-/// grant that came first.
+/// As `decided`. If an acquire is refused after an unanswered attempt, `cancel` is called. Otherwise that attempt could still
+/// reach a server, and get a grant that nobody waits for.
 pub(crate) async fn repeat(
     core: &Core,
     request: &Request,
-    unclaimed: UnclaimedGrant,
+    cancel: impl FnOnce(&AcquireOne),
 ) -> Result<(Decision, Moment), Error> {
     let links = core.links_for(request);
     if !links.are_http() {
@@ -58,7 +63,9 @@ pub(crate) async fn repeat(
             AttemptOutcome::Decided(mut decision, sent_at) => {
                 core.trouble.is_over();
                 if patience.certainty() == Certainty::Unknown {
-                    forestall(core, request, &decision, unclaimed);
+                    if let (Request::Acquire(acquire, _), Decision::Refused(_)) = (request, &decision) {
+                        cancel(acquire);
+                    }
                     // A node sends `best_effort` before it looks for the request id, so an earlier attempt may still have taken
                     // effect.
                     if let Decision::Refused(problem) = &mut decision
@@ -111,16 +118,6 @@ pub(crate) async fn repeat(
             }
         }
     }
-}
-
-/// Cancels an acquire that was refused while an earlier attempt may still reach a server. Otherwise that attempt could get a
-/// grant that nobody waits for.
-fn forestall(core: &Core, request: &Request, decision: &Decision, unclaimed: UnclaimedGrant) {
-    let (Request::Acquire(acquire, _), Decision::Refused(_)) = (request, decision) else { return };
-    let AcquireOne { locks, owner, request_id, .. } = acquire.clone();
-    let resource = locks.first().clone();
-    // If the background task is gone, the connections end too, and so do the requests on them.
-    let _ = core.orders.send(KeeperCommand::TakeBack(OpenRequest { resource, owner, request_id, unclaimed }));
 }
 
 /// The time after which the request isn't repeated any more: its wait plus the client's retry and outage timeouts. This also

@@ -10,6 +10,7 @@ use kunci_api::{
     AnyGrantBody, CancelAnswer, CancelBody, Code, GrantBody, Problem, ReleaseBody, RenewBody, SessionBody,
     SessionGrant, StatusBody,
 };
+use kunci_types::SessionFault;
 use serde::de::DeserializeOwned;
 
 /// A server's decision about a request.
@@ -137,6 +138,11 @@ fn refusal(status: StatusCode, body: &[u8]) -> Problem {
         );
         Problem { status: status.as_u16(), ..Problem::new(code, detail) }
     })
+}
+
+/// How the leases of a session ended, when an error response says that the session is over.
+pub(crate) fn session_ending(problem: &Problem) -> Option<Ending> {
+    SessionFault::parse(problem.reason.as_deref()?).and(ending(problem))
 }
 
 /// How a lease ended, when an error response says that it has.

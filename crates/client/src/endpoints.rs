@@ -76,6 +76,11 @@ impl Endpoints {
     }
 }
 
+/// Whether this is a well-formed `host:port`.
+pub(crate) fn is_host_and_port(address: &str) -> bool {
+    check(address, None).is_ok()
+}
+
 fn check(address: &str, scheme: Option<&str>) -> Result<String, InvalidEndpoints> {
     let bad = |why: &str| Err(InvalidEndpoints(format!("`{address}` {why}; {EXPECTED}")));
     let (authority, path) = match (address.split_once("://"), scheme) {

@@ -2,8 +2,10 @@
 
 use crate::error::Error;
 use crate::keeper::LeaseNames;
+use crate::session::Session;
 use kunci_api::{GrantBody, parse_lease_id};
 use kunci_types::{FencingToken, LeaseId, LockSet};
+use std::sync::Arc;
 
 /// What stays the same for as long as a lease lasts.
 #[derive(Debug)]
@@ -14,6 +16,7 @@ pub(crate) struct GrantedLease {
     pub(crate) grant_token: FencingToken,
     /// The token that the holder sends to a fence.
     pub(crate) epoch: FencingToken,
+    pub(crate) session: Option<Arc<Session>>,
 }
 
 impl GrantedLease {
@@ -24,20 +27,29 @@ impl GrantedLease {
             lease_id: parse_lease_id(&grant.lease_id).map_err(|_| Error::astray())?,
             grant_token: token(grant.fencing_token)?,
             epoch: token(grant.fence_epoch.unwrap_or(grant.fencing_token))?,
+            session: None,
         })
     }
 
-    /// A number from 0 to 1,000 that spreads renewals over time. No two leases of a cluster have the same token, and
-    /// Fibonacci hashing puts neighbouring tokens far apart.
+    /// No two leases of a cluster have the same token, so their renewals are spread over time.
     pub(crate) fn jitter(&self) -> u32 {
-        let fraction = self.grant_token.get().wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 32;
-        u32::try_from((fraction * 1_001) >> 32).unwrap_or_default()
+        jitter(self.grant_token.get())
     }
 
     /// How requests name the lease. Any of its resources stands for all of them.
     pub(crate) fn names(&self) -> LeaseNames {
-        LeaseNames { resource: self.locks.first().clone(), lease_id: self.lease_id }
+        LeaseNames {
+            resource: self.locks.first().clone(),
+            lease_id: self.lease_id,
+            session: self.session.clone(),
+        }
     }
+}
+
+/// A number from 0 to 1,000 that spreads renewals over time. Fibonacci hashing puts neighbouring ids far apart.
+pub(crate) fn jitter(id: u64) -> u32 {
+    let fraction = id.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 32;
+    u32::try_from((fraction * 1_001) >> 32).unwrap_or_default()
 }
 
 #[cfg(test)]
@@ -53,7 +65,7 @@ mod tests {
                 let token = FencingToken::presented(number * step).unwrap();
                 let locks = LockSet::one(ResourceName::parse("r").unwrap(), LockMode::Shared);
                 let (lease_id, epoch) = (LeaseId::from_bytes([0; 16]), FencingToken::presented(1).unwrap());
-                let lease = GrantedLease { locks, lease_id, grant_token: token, epoch };
+                let lease = GrantedLease { locks, lease_id, grant_token: token, epoch, session: None };
                 tenths[lease.jitter() as usize * 10 / 1_001] += 1;
             }
             assert!(tenths.iter().all(|count| (80..=120).contains(count)), "{tenths:?} in steps of {step}");

@@ -5,12 +5,15 @@ use crate::adopt::Transferred;
 use crate::client::Core;
 use crate::error::{Certainty, Error};
 use crate::grant::GrantedLease;
-use crate::keeper::{Keep, KeeperCommand, Orders};
-use crate::renewer::{Granted, Key, LeaseTime};
+use crate::keeper::{Join, Keep, KeeperCommand, LockKey, Orders};
+use crate::renewer::{Granted, LeaseTime};
+use crate::session::SessionUse;
 use crate::shared::Shared;
-use crate::state::{Loss, State};
+use crate::state::{Ending, Loss, State};
 use crate::timing::Timing;
 use crate::transfer::{NextHolder, TransferOrder};
+use kunci_api::SessionGrant;
+use kunci_process::Moment;
 use kunci_types::{CloseFor, FencingToken, LeaseId, Owner, ResourceName};
 use std::fmt;
 use std::future::poll_fn;
@@ -47,7 +50,7 @@ use tokio_util::sync::CancellationToken;
 /// its client's runtime lives, but not beyond the policy's total hold limit.
 #[must_use = "a lock is released when it is dropped"]
 pub struct HeldLock {
-    key: Key,
+    key: LockKey,
     lease: GrantedLease,
     owner: Owner,
     ttl: Duration,
@@ -80,13 +83,39 @@ impl HeldLock {
         time: LeaseTime,
     ) -> Result<Self, Error> {
         let granted = Granted { timing, time, jitter: lease.jitter() };
-        let key = core.next_key();
+        let key = LockKey { token: lease.grant_token.get(), key: core.next_key(), session: None };
         let shared = Arc::new(Shared::new(core.clock.clone(), granted.facts()));
-        let keep =
-            Keep { key, lease: lease.names(), token: lease.grant_token, granted, shared: shared.clone() };
+        let keep = Keep { lock: key, lease: lease.names(), granted, shared: shared.clone() };
         let orders = core.orders.clone();
         orders.send(KeeperCommand::Keep(keep)).map_err(|_| Error::closed(Certainty::Unknown))?;
         Ok(Self { key, lease, owner, ttl: timing.ttl, shared, orders, is_given_back: false })
+    }
+
+    /// Makes a lock of a lease in a session, which has the session's deadline. If the session is lost, releases the lease in
+    /// the background, and returns how the session ended.
+    pub(crate) fn join(
+        core: &Core,
+        owner: Owner,
+        mut lease: GrantedLease,
+        session: SessionUse,
+        grant: SessionGrant,
+        sent_at: Moment,
+    ) -> Result<Result<Self, Ending>, Error> {
+        lease.session = Some(Arc::clone(&session));
+        let key =
+            LockKey { token: lease.grant_token.get(), key: core.next_key(), session: Some(session.key) };
+        let (timing, (facts, newest), orders) = (session.timing, session.current(), core.orders.clone());
+        if let Some(loss) = facts.loss_at(core.clock.now()) {
+            // If the keeper task is gone, the session expires.
+            let _ =
+                orders.send(KeeperCommand::Release { key, lease: lease.names(), close: None, reply: None });
+            return Ok(Err(if let Loss::Ended(how) = loss { how } else { Ending::Expired }));
+        }
+        let facts = newest.final_lease(grant, timing).map_or(facts, |granted| granted.facts());
+        let shared = Arc::new(Shared::new(core.clock.clone(), facts));
+        let join = Join { lock: key, lease: lease.names(), grant, sent_at, shared: shared.clone(), session };
+        orders.send(KeeperCommand::Join(join)).map_err(|_| Error::closed(Certainty::Unknown))?;
+        Ok(Ok(Self { key, lease, owner, ttl: timing.ttl, shared, orders, is_given_back: false }))
     }
 
     /// The locked resource; of several, the first by name.
@@ -127,7 +156,7 @@ impl HeldLock {
     }
 
     /// How many requests waited at the last renewal, so that a holder can release early for them; 0 before the
-    /// first one. Of several resources, the longest queue counts.
+    /// first one. Of several resources, the longest queue counts. It stays 0 in a session.
     pub fn queue_length(&self) -> u64 {
         self.shared.facts().queue_length
     }
@@ -199,7 +228,7 @@ impl HeldLock {
     /// # Errors
     /// - [`Lost`](crate::ErrorKind::Lost) if the lock had been lost before.
     /// - The [common errors](crate::Error#common-errors), if no server confirmed the release. The lease then
-    ///   expires.
+    ///   expires; in a session, the client goes on trying in the background.
     pub async fn release(self) -> Result<(), Error> {
         self.end(None).await
     }
@@ -243,7 +272,12 @@ impl HeldLock {
         let to = to.into();
         let request = to.request(self.lease.names())?;
         let (reply, transferred) = oneshot::channel();
-        let order = Box::new(TransferOrder { request, locks: self.lease.locks.clone(), reply });
+        let order = Box::new(TransferOrder {
+            request,
+            old: self.lease.names(),
+            locks: self.lease.locks.clone(),
+            reply,
+        });
         self.is_given_back = true;
         let sent = self.orders.send(KeeperCommand::Transfer { key: self.key, order });
         sent.map_err(|_| Error::closed(Certainty::NotApplied))?;
@@ -259,7 +293,15 @@ impl HeldLock {
 
     /// Stops renewing without a release: the lock is free when the lease has expired. This is for work that may go on
     /// without this process.
+    ///
+    /// A lease in a session expires with the session: one TTL after the session's other locks and acquires are gone.
+    /// Later acquires use a new session.
     pub fn leave(mut self) {
+        if let Some(session) =
+            self.lease.session.as_ref().filter(|_| !matches!(self.loss(), Some(Loss::Ended(_))))
+        {
+            session.leave();
+        }
         self.is_given_back = true;
         self.shared.end();
         // If the keeper task is gone, the lock isn't renewed anyway.

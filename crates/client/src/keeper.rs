@@ -3,26 +3,32 @@
 //!
 //! The renewer decides when each lease is renewed.
 
+mod sessions;
+
 use crate::clock::LeaseClock;
 use crate::error::Error;
 use crate::links::{Links, Round};
 use crate::release;
 use crate::renew;
 use crate::renewer::{Granted, Key, Renewal, Renewer};
+use crate::session::Session;
 use crate::shared::Shared;
-use crate::state::{Ending, LeaseEnded, LeaseFacts};
+use crate::state::{Ending, LeaseEnded, LeaseFacts, Loss};
 use crate::timing::Timing;
 use crate::transfer::TransferOrder;
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
 use futures::stream::{FuturesUnordered, StreamExt as _};
 use kunci_process::Moment;
-use kunci_types::{CloseFor, FencingToken, LeaseId, Owner, RequestId, ResourceName};
+use kunci_types::{CloseFor, LeaseId, Owner, RequestId, ResourceName};
+use sessions::{KeepResult, ManagedSession};
 use std::collections::{BTreeMap, VecDeque};
 use std::pin::pin;
 use std::sync::Arc;
 use tokio::sync::{mpsc, oneshot};
 use tokio_util::sync::CancellationToken;
+
+pub(crate) use sessions::Join;
 
 /// The most leases for which an HTTP call stays open to learn of their end, since each call needs a connection. For other
 /// leases, the next renewal reports the end.
@@ -39,21 +45,37 @@ const COMMANDS_AT_ONCE: usize = 64;
 pub(crate) enum KeeperCommand {
     /// Renew a granted lease from now on.
     Keep(Keep),
+    /// Keep a session from now on.
+    KeepSession(Arc<Session>),
+    /// Give a lease the state of its session from now on.
+    Join(Join),
+    /// Count a session as lost, because a server said that it is over.
+    SessionEnded { key: Key, how: Ending },
     /// Release a lease, and stop renewing it.
     Release {
-        key: Key,
+        key: LockKey,
         lease: LeaseNames,
         close: Option<CloseFor>,
         reply: Option<oneshot::Sender<Result<(), Error>>>,
     },
     /// Count a lease as lost, and then transfer it.
-    Transfer { key: Key, order: Box<TransferOrder> },
+    Transfer { key: LockKey, order: Box<TransferOrder> },
     /// Stop renewing a lease.
-    Forget { key: Key },
+    Forget { key: LockKey },
     /// Cancel a request whose caller has gone.
     TakeBack(OpenRequest),
-    /// Reply when all work in the background is done.
+    /// Reply when all work in the background is done, and the sessions that nothing uses are ended.
     Settle { reply: oneshot::Sender<()> },
+}
+
+/// What identifies a lock for the keeper. Locks are ordered by token first, because a server reports an end by its token.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct LockKey {
+    /// The grant token.
+    pub(crate) token: u64,
+    pub(crate) key: Key,
+    /// The key of its session.
+    pub(crate) session: Option<Key>,
 }
 
 /// What identifies a lease in a request.
@@ -61,6 +83,7 @@ pub(crate) enum KeeperCommand {
 pub(crate) struct LeaseNames {
     pub(crate) resource: ResourceName,
     pub(crate) lease_id: LeaseId,
+    pub(crate) session: Option<Arc<Session>>,
 }
 
 /// What identifies an acquire that may have reached a server, so that it can be cancelled.
@@ -70,6 +93,15 @@ pub(crate) struct OpenRequest {
     pub(crate) owner: Owner,
     pub(crate) request_id: RequestId,
     pub(crate) unclaimed: UnclaimedGrant,
+    pub(crate) session: Option<Arc<Session>>,
+}
+
+impl OpenRequest {
+    /// Cancels the request in the background.
+    pub(crate) fn take_back(self, orders: &Orders) {
+        // If the keeper is gone, nothing can be cancelled. But then the connections end too, and so do the requests on them.
+        let _ = orders.send(KeeperCommand::TakeBack(self));
+    }
 }
 
 /// What becomes of a grant that came before the cancel of its request.
@@ -83,9 +115,8 @@ pub(crate) enum UnclaimedGrant {
 
 #[derive(Debug)]
 pub(crate) struct Keep {
-    pub(crate) key: Key,
+    pub(crate) lock: LockKey,
     pub(crate) lease: LeaseNames,
-    pub(crate) token: FencingToken,
     pub(crate) granted: Granted,
     pub(crate) shared: Arc<Shared>,
 }
@@ -102,8 +133,8 @@ pub(crate) fn start(links: Links, clock: LeaseClock) -> Orders {
 }
 
 struct ManagedLease {
+    lock: LockKey,
     lease: LeaseNames,
-    token: FencingToken,
     timing: Timing,
     shared: Arc<Shared>,
     /// Made for the first call about the lease. Most leases are released before they need one.
@@ -122,12 +153,15 @@ struct Keeper {
     clock: LeaseClock,
     renewer: Renewer,
     kept: BTreeMap<Key, ManagedLease>,
+    sessions: BTreeMap<Key, ManagedSession>,
+    /// Keeps that are under way, or whose answers are late.
+    keeps: FuturesUnordered<BoxFuture<'static, Option<KeepResult>>>,
     /// Renewals that are under way. The answer for a lease that was released meanwhile is ignored.
     renewals: FuturesUnordered<BoxFuture<'static, Option<(Key, Renewal, Round)>>>,
     /// Renewals that timed out and are repeated on another connection. Their late answers still count.
     late: FuturesUnordered<BoxFuture<'static, Option<(Key, Renewal, Round)>>>,
     /// The open HTTP calls that each wait for the end of a lease. Native connections report an end without a call.
-    ends: FuturesUnordered<BoxFuture<'static, Option<(Key, Ending)>>>,
+    ends: FuturesUnordered<BoxFuture<'static, Option<(LockKey, Ending)>>>,
     /// Reports of ended leases that came before the `Keep` command for that lease, with the times at which they came.
     early_ends: VecDeque<(LeaseEnded, Moment)>,
     /// Releases, transfers and cancellations.
@@ -142,6 +176,8 @@ impl Keeper {
             clock,
             renewer: Renewer::default(),
             kept: BTreeMap::new(),
+            sessions: BTreeMap::new(),
+            keeps: FuturesUnordered::new(),
             renewals: FuturesUnordered::new(),
             late: FuturesUnordered::new(),
             ends: FuturesUnordered::new(),
@@ -167,6 +203,9 @@ impl Keeper {
                     () = &mut rings, if set_for.is_some() => has_rung = true,
                     Some(renewal) = self.renewals.next() => self.record(renewal, Renewer::record),
                     Some(renewal) = self.late.next() => self.record(renewal, Renewer::record_late),
+                    Some(kept) = self.keeps.next(), if !self.keeps.is_empty() => if let Some(kept) = kept {
+                        self.record_keep(kept);
+                    },
                     Some(()) = self.others.next() => {
                         // One read of a connection usually ends many releases.
                         while let Some(Some(())) = self.others.next().now_or_never() {}
@@ -182,6 +221,19 @@ impl Keeper {
                     }
                 }
                 self.look();
+                if self.others.is_empty() && (!is_wanted || !self.settling.is_empty()) {
+                    self.settle();
+                }
+            }
+        }
+    }
+
+    /// Ends the sessions that nothing uses. Once that is done too, replies to those who wait for the background work.
+    fn settle(&mut self) {
+        self.retire_unused_sessions();
+        if self.others.is_empty() {
+            for waits in self.settling.drain(..) {
+                let _ = waits.send(());
             }
         }
     }
@@ -194,6 +246,9 @@ impl Keeper {
     fn handle(&mut self, order: KeeperCommand) {
         match order {
             KeeperCommand::Keep(keep) => self.keep(keep),
+            KeeperCommand::KeepSession(session) => self.keep_session(session),
+            KeeperCommand::Join(join) => self.join(join),
+            KeeperCommand::SessionEnded { key, how } => self.session_ended(key, how),
             KeeperCommand::Forget { key } => self.forget(key),
             KeeperCommand::Release { key, lease, close, reply } => {
                 self.forget(key);
@@ -207,9 +262,11 @@ impl Keeper {
             }
             KeeperCommand::Transfer { key, order } => {
                 if let (Some(facts), Some(kept)) =
-                    (self.renewer.ended(key, Ending::Transferred), self.kept.get(&key))
+                    (self.renewer.ended(key.key, Ending::Transferred), self.kept.get(&key.key))
                 {
                     kept.shared.publish(facts);
+                } else if let Some(joined) = self.take_from_session(key) {
+                    joined.shared.lose(Loss::Ended(Ending::Transferred));
                 }
                 self.forget(key);
                 self.others.push(Box::pin(order.run(self.links.clone())));
@@ -225,28 +282,40 @@ impl Keeper {
     }
 
     fn keep(&mut self, keep: Keep) {
-        let Keep { key, lease, token, granted, shared } = keep;
-        self.renewer.keep(key, &granted);
-        let mut kept = ManagedLease { lease, token, timing: granted.timing, shared, forgotten: None };
-        if self.links.are_http() && self.ends.len() < ENDS_HEARD_MAX {
-            let (links, lease, forgotten) = (self.links.clone(), kept.lease.clone(), kept.forgotten());
-            self.ends.push(Box::pin(async move {
-                let how = forgotten.run_until_cancelled(renew::ended(&links, &lease)).await?;
-                Some((key, how))
-            }));
+        let Keep { lock, lease, granted, shared } = keep;
+        self.renewer.keep(lock.key, &granted);
+        let forgotten = self.listen_for_end(lock, &lease);
+        self.kept.insert(lock.key, ManagedLease { lock, lease, timing: granted.timing, shared, forgotten });
+        self.check_early_ends(lock, granted.time.sent_at);
+    }
+
+    /// Over HTTP, opens a call that waits for the end of the lease. Returns the token that stops the call.
+    fn listen_for_end(&mut self, lock: LockKey, lease: &LeaseNames) -> Option<CancellationToken> {
+        if !self.links.are_http() || self.ends.len() >= ENDS_HEARD_MAX {
+            return None;
         }
-        self.kept.insert(key, kept);
+        let stop = CancellationToken::new();
+        let (links, lease, forgotten) = (self.links.clone(), lease.clone(), stop.clone());
+        self.ends.push(Box::pin(async move {
+            let how = forgotten.run_until_cancelled(renew::ended(&links, &lease)).await?;
+            Some((lock, how))
+        }));
+        Some(stop)
+    }
+
+    /// Applies a report that came before the keeper knew the lease, whose request was sent at `sent_at`.
+    fn check_early_ends(&mut self, lock: LockKey, sent_at: Moment) {
         // A report from before the request is about another lease: a rebuilt cluster may use a token again.
-        let is_it =
-            |(ended, at): &&(LeaseEnded, Moment)| ended.token == token.get() && *at >= granted.time.sent_at;
+        let is_it = |(ended, at): &&(LeaseEnded, Moment)| ended.token == lock.token && *at >= sent_at;
         if let Some((ended, _)) = self.early_ends.iter().find(is_it).copied() {
-            self.ended_so(key, ended.how);
+            self.ended_so(lock, ended.how);
         }
     }
 
-    fn forget(&mut self, key: Key) {
-        self.renewer.forget(key);
-        if let Some(forgotten) = self.kept.remove(&key).and_then(|kept| kept.forgotten) {
+    fn forget(&mut self, lock: LockKey) {
+        self.take_from_session(lock);
+        self.renewer.forget(lock.key);
+        if let Some(forgotten) = self.kept.remove(&lock.key).and_then(|kept| kept.forgotten) {
             forgotten.cancel();
         }
     }
@@ -258,11 +327,15 @@ impl Keeper {
             self.publish(key, facts);
         }
         debug_assert_eq!(
-            self.kept.len(),
+            self.kept.len() + self.sessions.len(),
             self.renewer.count(),
             "a lease isn't renewed, or has no holder to tell"
         );
         for key in due.renew {
+            if self.sessions.contains_key(&key) {
+                self.send_keep(key);
+                continue;
+            }
             debug_assert!(self.kept.contains_key(&key), "lease {key} is due, and its names are unknown");
             let Some(kept) = self.kept.get_mut(&key) else { continue };
             let links = self.links.clone();
@@ -274,11 +347,6 @@ impl Keeper {
                 let renewal = forgotten.run_until_cancelled(renewal).await?;
                 Some((key, renewal, round))
             }));
-        }
-        if self.others.is_empty() {
-            for waits in self.settling.drain(..) {
-                let _ = waits.send(());
-            }
         }
     }
 
@@ -302,27 +370,32 @@ impl Keeper {
 
     /// The server reported, unasked, that a lease has ended.
     fn ended(&mut self, ended: LeaseEnded) {
-        let is_it = |(_, kept): &(&Key, &ManagedLease)| kept.token.get() == ended.token;
-        if let Some(key) = self.kept.iter().find(is_it).map(|(key, _)| *key) {
-            self.ended_so(key, ended.how);
+        let single = || self.kept.values().map(|kept| kept.lock).find(|lock| lock.token == ended.token);
+        if let Some(lock) = self.find_in_sessions(ended.token).or_else(single) {
+            self.ended_so(lock, ended.how);
         } else {
             self.early_ends.push_front((ended, self.clock.now()));
             self.early_ends.truncate(EARLY_ENDS_MAX);
         }
     }
 
-    fn ended_so(&mut self, key: Key, how: Ending) {
-        if let Some(facts) = self.renewer.ended(key, how) {
-            self.publish(key, facts);
+    fn ended_so(&mut self, lock: LockKey, how: Ending) {
+        if let Some(facts) = self.renewer.ended(lock.key, how) {
+            self.publish(lock.key, facts);
+        } else if let Some(joined) = self.take_from_session(lock) {
+            let loss = Loss::Ended(how);
+            joined.shared.lose(loss);
+            tracing::warn!(resource = %joined.lease.resource, %loss, "a lock was lost");
         }
     }
 
+    /// Publishes the new state of an entry of the renewer: a lease or a session.
     fn publish(&mut self, key: Key, facts: LeaseFacts) {
-        let Some(kept) = self.kept.get(&key) else { return };
+        let Some(kept) = self.kept.get(&key) else { return self.publish_session(key, facts) };
         kept.shared.publish(facts);
         if let Some(loss) = facts.lost {
             tracing::warn!(resource = %kept.lease.resource, %loss, "a lock was lost");
-            self.forget(key);
+            self.forget(kept.lock);
         } else if facts.is_final {
             tracing::warn!(resource = %kept.lease.resource, "a lock is near the limit on holding it");
         }

@@ -6,6 +6,7 @@
 mod choice;
 mod cluster_view;
 mod conversation;
+mod discovery;
 mod line;
 mod link;
 mod over_http;
@@ -23,10 +24,10 @@ use cluster_view::ClusterView;
 use futures::future::BoxFuture;
 use futures::stream::{FuturesUnordered, StreamExt as _};
 use kunci_process::Moment;
-use link::{Link, LinkOutcome};
+use link::{Link, LinkOutcome, Source};
 use round::{Timed, late_decision, next_late};
 use std::collections::BTreeSet;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicU32, AtomicUsize, Ordering};
 use std::sync::{Arc, Once, PoisonError, RwLock, RwLockReadGuard};
 use std::time::Duration;
 use tokio::sync::mpsc;
@@ -37,7 +38,7 @@ pub(crate) use round::Round;
 
 /// The most redirects that one request follows before it pauses.
 const REDIRECTS_MAX: usize = 3;
-/// The most addresses that are learned from redirects. A cluster has fewer members.
+/// The most addresses that are learned from redirects and lists of members. A cluster has fewer members.
 const LEARNED_MAX: usize = 16;
 
 /// All connections of one client. A clone is another handle to the same connections. Dropping the last handle ends
@@ -50,7 +51,9 @@ struct LinksState {
     clock: LeaseClock,
     peers: Peers,
     cluster_view: Arc<ClusterView>,
+    /// The connections to the given addresses, and then the learned ones, oldest first.
     links: RwLock<Vec<Arc<Link>>>,
+    next_id: AtomicU32,
     started: Once,
     turn: AtomicUsize,
     stop: CancellationToken,
@@ -61,16 +64,17 @@ struct LinksState {
 /// The servers and their protocol.
 #[derive(Debug)]
 enum Peers {
-    /// The native protocol at each `host:port`. Redirects add others.
+    /// The native protocol at each `host:port`. Redirects and lists of members add others.
     Lines(Vec<String>, NodeConnector),
     /// Over HTTP.
     Http(Vec<HttpServer>),
 }
 
 impl Peers {
-    fn count(&self) -> usize {
+    /// The number of connections to the given addresses. A second connection to a single server survives the end of the first.
+    fn link_count(&self) -> usize {
         match self {
-            Self::Lines(addresses, _) => addresses.len(),
+            Self::Lines(addresses, _) => addresses.len().max(2),
             Self::Http(servers) => servers.len(),
         }
     }
@@ -99,7 +103,13 @@ impl Links {
                 distinct.push(address.clone());
             }
         }
-        Self::new(Peers::Lines(distinct, connector), clock)
+        let links = Self::new(Peers::Lines(distinct, connector.clone()), clock);
+        if connector.discovers {
+            let follow =
+                discovery::follow_members(Arc::downgrade(&links.0), links.0.cluster_view.clone(), connector);
+            kunci_process::spawn(links.0.stop.clone().run_until_cancelled_owned(follow));
+        }
+        links
     }
 
     /// Connections over HTTP. Must be called inside a runtime.
@@ -114,6 +124,7 @@ impl Links {
             peers,
             cluster_view: Arc::default(),
             links: RwLock::default(),
+            next_id: AtomicU32::new(0),
             started: Once::new(),
             turn: AtomicUsize::new(0),
             _stops: stop.clone().drop_guard(),
@@ -132,7 +143,7 @@ impl Links {
     /// # Errors
     /// When every connection failed, with the reason for each.
     pub(crate) async fn any_up(&self) -> Result<(), String> {
-        let links = self.0.all().clone();
+        let links: Vec<_> = self.0.all().iter().filter(|link| !link.is_discovered()).cloned().collect();
         let settling = links.iter().map(|link| Box::pin(link.settled()));
         let mut settling: FuturesUnordered<_> = settling.collect();
         while let Some(health) = settling.next().await {
@@ -145,9 +156,14 @@ impl Links {
         Err(reasons.iter().map(|why| &**why).collect::<Vec<_>>().join("; "))
     }
 
-    /// The number of connections.
+    /// The number of connections that a request may try.
     pub(crate) fn count(&self) -> u32 {
-        u32::try_from(self.0.all().len()).unwrap_or(u32::MAX)
+        u32::try_from(self.0.all().iter().filter(|link| link.takes_requests()).count()).unwrap_or(u32::MAX)
+    }
+
+    /// Whether a connection is up to a node whose protocol version has no sessions.
+    pub(crate) fn reach_older_node(&self) -> bool {
+        self.0.all().iter().any(|link| link.reaches_older_node())
     }
 
     /// Leases that servers reported as ended without being asked. Only the first receiver gets them.
@@ -267,10 +283,8 @@ impl LinksState {
             let mut links = self.links.write().unwrap_or_else(PoisonError::into_inner);
             match &self.peers {
                 Peers::Lines(addresses, connector) => {
-                    // A second connection to a single server survives the end of the first.
-                    let times = if addresses.len() == 1 { 2 } else { 1 };
-                    for address in addresses.iter().cycle().take(addresses.len() * times) {
-                        self.add(&mut links, address, connector);
+                    for address in addresses.iter().cycle().take(self.peers.link_count()) {
+                        self.add(&mut links, address, connector, Source::Named);
                     }
                 }
                 Peers::Http(servers) => {
@@ -291,19 +305,26 @@ impl LinksState {
         if let Some(there) = links.iter().find(|link| *link.address == *address) {
             return there.clone();
         }
-        let given = self.peers.count().max(2);
+        let given = self.peers.link_count();
         if links.len() >= given + LEARNED_MAX {
             // Forgets the oldest learned address. Its connection ends when its last user drops it.
             links.remove(given);
         }
-        self.add(&mut links, address, connector)
+        self.add(&mut links, address, connector, Source::Named)
     }
 
-    fn add(&self, links: &mut Vec<Arc<Link>>, address: &str, connector: &NodeConnector) -> Arc<Link> {
-        let id = links.last().map_or(0, |last| last.id + 1);
+    fn add(
+        &self,
+        links: &mut Vec<Arc<Link>>,
+        address: &str,
+        connector: &NodeConnector,
+        source: Source,
+    ) -> Arc<Link> {
+        let id = self.next_id.fetch_add(1, Ordering::Relaxed);
         let _inside = self.runtime.enter();
         let (connector, cluster_view) = (connector.clone(), self.cluster_view.clone());
-        let link = Arc::new(Link::start(id, address.into(), connector, cluster_view, self.stop.clone()));
+        let link =
+            Arc::new(Link::start(id, address.into(), source, connector, cluster_view, self.stop.clone()));
         links.push(link.clone());
         link
     }
@@ -311,13 +332,18 @@ impl LinksState {
     fn pick(&self, tried: &[LinkId]) -> Option<Arc<Link>> {
         let leader = self.cluster_view.leader();
         let links = self.all();
-        let candidates = links.iter().map(|link| Candidate {
+        let candidates = links.iter().filter(|link| link.takes_requests()).map(|link| Candidate {
             id: link.id,
             health: link.health(),
             leads: leader.as_ref() == Some(&link.address),
         });
-        let id = choose(candidates, tried, self.turn.fetch_add(1, Ordering::Relaxed))?;
-        links.iter().find(|link| link.id == id).cloned()
+        let id = choose(candidates, tried, self.turn.fetch_add(1, Ordering::Relaxed));
+        let chosen = links.iter().find(|link| Some(link.id) == id);
+        if chosen.is_none_or(|link| link.health() != Health::Up) {
+            // No request waits for these, but its next round may find one of them up.
+            links.iter().filter(|link| !link.takes_requests()).for_each(|link| link.connect_soon());
+        }
+        chosen.cloned()
     }
 
     /// The connection to the leader that a redirect named; `None` if this round has tried it.

@@ -1,4 +1,4 @@
-//! Draws request ids from the system's random source, several with one system call.
+//! Draws session secrets and request ids from the system's random source, several ids with one system call.
 //!
 //! There is no generator with a state, which a fork or a cloned machine would copy and go on with. Only the unused ids of
 //! one draw can be copied, and they are thrown away after a millisecond.
@@ -6,7 +6,7 @@
 use crate::error::{Certainty, Error, ErrorKind, Retry};
 use kunci_api::with_lease_id_text;
 use kunci_process::{Moment, fill_random};
-use kunci_types::{LeaseId, RequestId};
+use kunci_types::{LeaseId, RequestId, SessionSecret};
 use std::fmt;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
@@ -49,12 +49,19 @@ impl fmt::Debug for RequestIds {
     }
 }
 
+/// The secret of a new session.
+pub(crate) fn secret() -> Result<SessionSecret, Error> {
+    let mut bits = [0; 16];
+    fill_random(&mut bits).map_err(no_bits)?;
+    Ok(SessionSecret::from_bytes(bits))
+}
+
 fn no_bits(why: impl fmt::Display) -> Error {
     Error::new(
         ErrorKind::NoRandomness,
         Certainty::NotApplied,
         Retry::Anytime,
-        format!("draw a request id: {why}"),
+        format!("draw a request id or a secret: {why}"),
     )
 }
 

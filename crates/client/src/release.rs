@@ -1,4 +1,6 @@
 //! Releases leases, and cancels requests that may have been granted, each within a time limit.
+//!
+//! A lease in a session doesn't expire by itself. So there a release or a cancel that has failed goes on in the background.
 
 use crate::decision::{Decision, ending};
 use crate::error::{Certainty, Error, ErrorKind};
@@ -6,18 +8,22 @@ use crate::keeper::{LeaseNames, OpenRequest, UnclaimedGrant};
 use crate::links::{AttemptOutcome, Links, Round};
 use crate::patience::Patience;
 use crate::request::Request;
+use crate::session::Session;
 use crate::state::Loss;
 use crate::wire::PAUSE;
-use kunci_api::{Cancelled, Proof, parse_lease_id};
+use kunci_api::{Cancelled, Code, Proof, parse_lease_id};
 use kunci_process::{sleep, timeout};
 use kunci_types::CloseFor;
 use std::pin::pin;
+use std::sync::Arc;
 use std::time::Duration;
 
 /// How long a release, a transfer or a cancellation is repeated.
 pub(crate) const BUDGET: Duration = Duration::from_secs(5);
 /// How long the answer to one attempt may take.
 const ANSWER_WITHIN: Duration = Duration::from_secs(1);
+/// How often a release or a cancel in a session is tried after its time limit.
+const REPEAT_EVERY: Duration = Duration::from_secs(1);
 
 /// Releases a lease for its holder. If the policy refuses to keep the resource closed for `close`, the lease is released
 /// without that option, because its holder no longer uses it.
@@ -27,7 +33,8 @@ pub(crate) async fn give_back(
     close: Option<CloseFor>,
 ) -> Result<(), Error> {
     let warn = |error: &Error| {
-        tracing::warn!(resource = %lease.resource, %error, "a lock wasn't released; its lease runs out");
+        let then = if lease.session.is_some() { "the client goes on trying" } else { "its lease runs out" };
+        tracing::warn!(resource = %lease.resource, %error, "a lock wasn't released; {then}");
     };
     match release_with(links, lease, close).await {
         Err(refused) if close.is_some() && *refused.kind() == ErrorKind::Invalid => {
@@ -43,9 +50,14 @@ pub(crate) async fn release(links: &Links, lease: &LeaseNames) -> Result<(), Err
 }
 
 async fn release_with(links: &Links, lease: &LeaseNames, close: Option<CloseFor>) -> Result<(), Error> {
-    let proof = Proof::LeaseId(lease.lease_id);
-    let request = Request::Release { resource: lease.resource.clone(), proof, close, session: None };
-    match insist(links, &request).await? {
+    let request = release_request(lease, close);
+    let decided = insist(links, &request).await;
+    // The caller of a refused `close` releases the lease without it.
+    let is_refused_close = close.is_some() && decided.as_ref().is_ok_and(is_invalid);
+    if !is_refused_close && !decided.as_ref().is_ok_and(is_settled) {
+        repeat_in_session(links, lease.session.as_ref(), request);
+    }
+    match decided? {
         Decision::Released(_) => Ok(()),
         Decision::Refused(problem) => match ending(&problem) {
             Some(ending) => Err(Error::lost(Loss::Ended(ending), Certainty::NotApplied)),
@@ -55,16 +67,38 @@ async fn release_with(links: &Links, lease: &LeaseNames, close: Option<CloseFor>
     }
 }
 
+fn release_request(lease: &LeaseNames, close: Option<CloseFor>) -> Request {
+    let (proof, session) =
+        (Proof::LeaseId(lease.lease_id), lease.session.as_ref().map(|session| session.proof));
+    Request::Release { resource: lease.resource.clone(), proof, close, session }
+}
+
+/// Releases a lease in the background if it is in a session. Any other lease expires.
+pub(crate) fn release_if_in_session(links: &Links, lease: &LeaseNames) {
+    repeat_in_session(links, lease.session.as_ref(), release_request(lease, None));
+}
+
 /// Cancels a request. If it was granted first, releases the grant unless `unclaimed` says to leave it. Each step takes 5 s at
 /// most.
 pub(crate) async fn take_back(links: &Links, request: &OpenRequest) {
-    let OpenRequest { resource, owner, request_id, unclaimed } = request.clone();
+    let OpenRequest { resource, owner, request_id, unclaimed, session } = request.clone();
     let cancelled = Cancelled { owner, request_id };
     let cancel = Request::Cancel { resource: resource.clone(), cancelled };
-    let released = match insist(links, &cancel).await {
+    let decided = insist(links, &cancel).await;
+    if !decided.as_ref().is_ok_and(is_settled) {
+        repeat_in_session(links, session.as_ref(), cancel);
+    }
+    let then = if session.is_some() {
+        "the client goes on trying"
+    } else {
+        "what it may have been granted runs out"
+    };
+    let released = match decided {
         Ok(Decision::Granted(_)) if unclaimed == UnclaimedGrant::Leave => Ok(()),
         Ok(Decision::Granted(grant)) => match parse_lease_id(&grant.grant.lease_id) {
-            Ok(lease_id) => release(links, &LeaseNames { resource: resource.clone(), lease_id }).await,
+            Ok(lease_id) => {
+                release(links, &LeaseNames { resource: resource.clone(), lease_id, session }).await
+            }
             Err(_) => Err(Error::astray()),
         },
         // The request is cancelled, or had ended before.
@@ -72,8 +106,66 @@ pub(crate) async fn take_back(links: &Links, request: &OpenRequest) {
         Err(error) => Err(error),
     };
     if let Err(error) = released {
-        tracing::warn!(%resource, %error, "a request wasn't cancelled; what it may have been granted runs out");
+        tracing::warn!(%resource, %error, "a request wasn't cancelled; {then}");
     }
+}
+
+/// Whether a release or a cancel with this answer needn't be sent again.
+fn is_settled(decision: &Decision) -> bool {
+    match decision {
+        Decision::Released(_) | Decision::Cancelled(_) | Decision::Granted(_) => true,
+        Decision::Refused(problem) => ending(problem).is_some(),
+        _ => false,
+    }
+}
+
+fn is_invalid(decision: &Decision) -> bool {
+    matches!(decision, Decision::Refused(problem) if matches!(problem.code, Code::Invalid | Code::OutOfPolicy))
+}
+
+/// Repeats a release or a cancel in the background, until it is settled or its session is over. Does nothing without a session.
+fn repeat_in_session(links: &Links, session: Option<&Arc<Session>>, mut request: Request) {
+    let Some(session) = session.cloned() else { return };
+    let (links, over) = (links.clone(), session.over.clone());
+    let repeating = async move {
+        let mut round = Round::default();
+        loop {
+            let again_at = sleep(REPEAT_EVERY);
+            round.begin_anew();
+            if let AttemptOutcome::Decided(decision, _) =
+                links.attempt(&request, Some(ANSWER_WITHIN), &mut round).await
+            {
+                if let Some(next) = next_request(&request, &decision, &session) {
+                    (request, round) = (next, Round::default());
+                    continue;
+                }
+                if is_settled(&decision) {
+                    return;
+                }
+            }
+            again_at.await;
+        }
+    };
+    kunci_process::spawn(over.run_until_cancelled_owned(repeating));
+}
+
+/// The release that has to follow an answer: of the grant that a cancel returned, or without a `close` that was refused.
+fn next_request(request: &Request, decision: &Decision, session: &Arc<Session>) -> Option<Request> {
+    let (resource, lease_id) = match (request, decision) {
+        (Request::Cancel { resource, .. }, Decision::Granted(grant)) => {
+            (resource, parse_lease_id(&grant.grant.lease_id).ok()?)
+        }
+        (Request::Release { resource, proof: Proof::LeaseId(lease_id), close: Some(_), .. }, _)
+            if is_invalid(decision) =>
+        {
+            (resource, *lease_id)
+        }
+        _ => return None,
+    };
+    Some(release_request(
+        &LeaseNames { resource: resource.clone(), lease_id, session: Some(session.clone()) },
+        None,
+    ))
 }
 
 /// Repeats a request every 200 ms until a server decides it, for 5 s at most.

@@ -25,18 +25,29 @@ pub(crate) async fn try_once(
     within: Duration,
     round: &mut Round,
 ) -> Renewal {
-    round.begin_anew();
+    debug_assert!(lease.session.is_none(), "a lease in a session is renewed singly");
     let proof = Proof::LeaseId(lease.lease_id);
     let request = Request::Renew(Renewed { resource: lease.resource.clone(), proof, ttl: None });
+    match attempt(links, &request, within, round).await {
+        Ok((decision, sent_at)) => read(&decision, sent_at)
+            .unwrap_or_else(|| Renewal::Failed(Failure::Refused { connections: links.count() })),
+        Err(failure) => Renewal::Failed(failure),
+    }
+}
+
+/// Makes one attempt of a renewal or a keep. Returns the decision, and when its request was sent.
+pub(crate) async fn attempt(
+    links: &Links,
+    request: &Request,
+    within: Duration,
+    round: &mut Round,
+) -> Result<(Decision, Moment), Failure> {
+    round.begin_anew();
     let connections = links.count();
-    match links.attempt(&request, Some(within), round).await {
-        AttemptOutcome::Decided(decision, sent_at) => {
-            read(&decision, sent_at).unwrap_or(Renewal::Failed(Failure::Refused { connections }))
-        }
-        AttemptOutcome::Passing(_) => Renewal::Failed(Failure::Refused { connections }),
-        AttemptOutcome::Failed(_) | AttemptOutcome::NoneLeft => {
-            Renewal::Failed(Failure::NoAnswer { connections })
-        }
+    match links.attempt(request, Some(within), round).await {
+        AttemptOutcome::Decided(decision, sent_at) => Ok((decision, sent_at)),
+        AttemptOutcome::Passing(_) => Err(Failure::Refused { connections }),
+        AttemptOutcome::Failed(_) | AttemptOutcome::NoneLeft => Err(Failure::NoAnswer { connections }),
     }
 }
 

@@ -40,6 +40,26 @@ impl Shared {
         if facts.lost.is_some() { self.end() } else { self.changed.notify_waiters() }
     }
 
+    /// Publishes a state that the lock takes from its session. Returns false instead if the lock's own deadline has passed,
+    /// because its holder may have seen the loss.
+    pub(crate) fn follow(&self, facts: LeaseFacts) -> bool {
+        let mut published = self.published();
+        if published.facts == facts {
+            return true;
+        }
+        if published.facts.loss_at(self.clock.now()).is_some() {
+            return false;
+        }
+        published.facts = facts;
+        drop(published);
+        self.changed.notify_waiters();
+        true
+    }
+
+    pub(crate) fn lose(&self, loss: Loss) {
+        self.publish(LeaseFacts { lost: Some(loss), ..self.facts() });
+    }
+
     /// Marks the lock as released or lost.
     pub(crate) fn end(&self) {
         let mut published = self.published();
@@ -126,6 +146,14 @@ mod tests {
             end(&shared);
             assert!(before.is_cancelled() && shared.over_token().is_cancelled());
         }
+    }
+
+    #[test]
+    fn a_lock_whose_deadline_has_passed_takes_no_later_one_from_its_session() {
+        let shared = held();
+        assert!(shared.follow(LeaseFacts { deadline: Moment::default(), ..HELD }));
+        assert!(!shared.follow(HELD));
+        assert_eq!(shared.state(), State::Lost);
     }
 
     #[test]

@@ -1,7 +1,7 @@
 //! The three states of a lock at its holder, and the reasons for a loss.
 
 use kunci_process::Moment;
-use kunci_types::LeaseEnd;
+use kunci_types::{LeaseEnd, SessionFault};
 use std::fmt;
 use std::time::Duration;
 
@@ -44,9 +44,13 @@ pub enum Ending {
 }
 
 impl Ending {
-    /// Reads the reason that comes with an error response.
+    /// Reads the reason that comes with an error response: how a lease ended, or its session.
     pub(crate) fn read(reason: Option<&str>) -> Self {
-        match reason.and_then(LeaseEnd::parse) {
+        let with_session = || match SessionFault::parse(reason?)? {
+            SessionFault::Ended(how) => Some(how.of_leases()),
+            SessionFault::WrongSecret | SessionFault::Unknown => None,
+        };
+        match reason.and_then(LeaseEnd::parse).or_else(with_session) {
             Some(LeaseEnd::Released) => Self::Released,
             Some(LeaseEnd::Expired) => Self::Expired,
             Some(LeaseEnd::Forced) => Self::Forced,

@@ -7,7 +7,7 @@ use crate::grant::GrantedLease;
 use crate::keeper::LeaseNames;
 use crate::links::Links;
 use crate::random::RequestIds;
-use crate::release::{insist, release};
+use crate::release::{insist, release, release_if_in_session};
 use crate::request::Request;
 use crate::state::{Ending, Loss};
 use kunci_api::TransferArguments;
@@ -79,6 +79,7 @@ impl From<&str> for NextHolder {
 #[derive(Debug)]
 pub(crate) struct TransferOrder {
     pub(crate) request: TransferArguments,
+    pub(crate) old: LeaseNames,
     pub(crate) locks: LockSet,
     pub(crate) reply: oneshot::Sender<Result<GrantedLease, Error>>,
 }
@@ -87,7 +88,7 @@ impl TransferOrder {
     /// Transfers the lease. Releases the old lease if the transfer is refused, and the new one if the caller has gone. Each
     /// step takes 5 s at most.
     pub(crate) async fn run(self, links: Links) {
-        let transferred = transfer(&links, self.request, self.locks).await;
+        let transferred = transfer(&links, self.request, &self.old, self.locks).await;
         if let Err(Ok(unclaimed)) = self.reply.send(transferred)
             && let Err(error) = release(&links, &unclaimed.names()).await
         {
@@ -96,12 +97,19 @@ impl TransferOrder {
     }
 }
 
-async fn transfer(links: &Links, request: TransferArguments, locks: LockSet) -> Result<GrantedLease, Error> {
-    let old = LeaseNames { resource: request.resource.clone(), lease_id: request.lease_id };
-    let problem = match insist(links, &Request::Transfer(request)).await? {
-        Decision::Granted(grant) => return GrantedLease::read(locks, &grant.grant),
-        Decision::Refused(problem) => *problem,
-        _ => return Err(Error::astray()),
+async fn transfer(
+    links: &Links,
+    request: TransferArguments,
+    old: &LeaseNames,
+    locks: LockSet,
+) -> Result<GrantedLease, Error> {
+    let problem = match insist(links, &Request::Transfer(request)).await {
+        Ok(Decision::Granted(grant)) => return GrantedLease::read(locks, &grant.grant),
+        Ok(Decision::Refused(problem)) => *problem,
+        unknown => {
+            release_if_in_session(links, old);
+            return Err(unknown.err().unwrap_or_else(Error::astray));
+        }
     };
     if let Some(ending) = ending(&problem) {
         return Err(Error::lost(Loss::Ended(ending), Certainty::NotApplied));
@@ -109,7 +117,7 @@ async fn transfer(links: &Links, request: TransferArguments, locks: LockSet) -> 
     // An earlier, unanswered attempt may have transferred the lease. The release below shows that it didn't if it succeeds, or
     // finds that the lease ended in another way.
     let refused = Error::refused(problem);
-    Err(match release(links, &old).await.as_ref().map_err(Error::kind) {
+    Err(match release(links, old).await.as_ref().map_err(Error::kind) {
         Ok(()) => refused,
         Err(ErrorKind::Lost(loss)) if *loss != Loss::Ended(Ending::Transferred) => refused,
         Err(_) => refused.unknown(),

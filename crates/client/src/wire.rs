@@ -2,7 +2,7 @@
 
 use crate::decision::Decision;
 use crate::state::{Ending, LeaseEnded};
-use kunci_api::native::{self, Hello, Line, Request, Secret, ServerLine, Tag, VERSION};
+use kunci_api::native::{self, Hello, Line, Request, Secret, ServerLine, Tag, VERSION_WITH_SESSIONS};
 use kunci_api::{Applied, BEST_EFFORT_FIX, Code, Problem};
 use std::time::Duration;
 
@@ -13,12 +13,13 @@ pub(crate) const PAUSE: Duration = Duration::from_millis(200);
 /// time.
 pub(crate) const SUCCEEDED_AFTER: Duration = Duration::from_millis(50);
 
-/// The letters with which a response can begin, as far as this version knows them.
-const RESULTS: &[u8] = b"ARNCQTHMWPLEBKIFGU";
+/// The letters with which a response can begin, as far as this version knows them. `U` is left out: a list of members
+/// that can't be read is no reason to close a connection.
+const RESULTS: &[u8] = b"ARNCQTHMWPLEBKIFG";
 
 /// The first request on every connection.
 pub(crate) fn hello(token: Option<Secret>) -> Request {
-    Request::Hello(Hello { version: VERSION, token })
+    Request::Hello(Hello { version: VERSION_WITH_SESSIONS, token })
 }
 
 /// Appends a request as a line.
@@ -30,6 +31,10 @@ pub(crate) fn write(request: Request, tag: u64, out: &mut Vec<u8>) {
 pub(crate) fn read(line: &[u8]) -> Result<Option<ServerLine>, String> {
     match (ServerLine::parse(line), line) {
         (Ok(line), _) => Ok(Some(line)),
+        // The parser decodes the list of members before it splits it, and so refuses a plain comma.
+        (Err(_), [b'U', b' ', ..]) => {
+            Ok(ServerLine::parse(String::from_utf8_lossy(line).replace(',', "%2C").as_bytes()).ok())
+        }
         (Err(_), [result @ b'A'..=b'Z', b' ', ..]) if !RESULTS.contains(result) => Ok(None),
         (Err(bad), _) => Err(bad.to_string()),
     }

@@ -1,7 +1,9 @@
 //! The integration tests of this crate, as one program.
 
 mod asking;
+mod discovery;
 mod fake;
 mod giving_back;
 mod keeping;
 mod kinds;
+mod sessions;

@@ -1,21 +1,25 @@
-//! What all connections of one client know about the cluster: its id and its leader.
+//! What all connections of one client know about the cluster: its id, its leader and its members.
 //!
 //! A server of another cluster is refused while a server of the client's own cluster is connected.
 
 use super::conversation::Welcome;
+use super::link::Source;
+use crate::endpoints::is_host_and_port;
 use crate::state::LeaseEnded;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
-use tokio::sync::mpsc;
+use tokio::sync::{Notify, mpsc};
 
 /// The most reports of ended leases that wait for the task that renews leases. If a report is dropped, the lease's next renewal
-/// shows the end.
-const ENDED_MAX: usize = 1_024;
+/// shows the end. All leases of a session may be reported at once.
+const ENDED_MAX: usize = 100_000;
 
 #[derive(Debug, Default)]
 pub(super) struct ClusterView {
     facts: Mutex<KnownCluster>,
     /// The receiver of reports about ended leases.
     keeper: OnceLock<mpsc::Sender<LeaseEnded>>,
+    /// Notified when a connection may have to be added or dropped.
+    members_changed: Notify,
 }
 
 #[derive(Debug, Default)]
@@ -26,6 +30,10 @@ struct KnownCluster {
     late: u32,
     /// The number of connections that are up.
     up: usize,
+    /// The addresses in the newest list of members.
+    members: Option<Vec<String>>,
+    /// How often the client has moved to another cluster.
+    moves: u64,
 }
 
 impl ClusterView {
@@ -51,25 +59,60 @@ impl ClusterView {
     /// Notes the cluster that the server at `address` names in its welcome, which is the answer to the client's hello.
     ///
     /// # Errors
-    /// When it belongs to another cluster than the connected servers, because its locks are other locks.
-    pub(super) fn welcomed(&self, address: &str, welcome: Welcome) -> Result<(), String> {
+    /// When it belongs to another cluster than the connected servers, because its locks are other locks. A
+    /// discovered address never takes the client to another cluster.
+    pub(super) fn welcomed(&self, address: &str, source: Source, welcome: Welcome) -> Result<(), String> {
         let mut facts = self.facts();
         let Some(found) = welcome.cluster else {
             return Err("the node belongs to no cluster yet".to_owned());
         };
         if let Some(cluster) = facts.cluster.as_ref().filter(|cluster| **cluster != found) {
+            if source == Source::Discovered {
+                return Err(format!("it belongs to cluster {found}, not to {cluster}"));
+            }
             if facts.up > 0 {
                 tracing::warn!(%address, %cluster, %found, "left out a server of another cluster");
                 return Err(format!("it belongs to cluster {found}, the others to {cluster}"));
             }
             tracing::warn!(%address, %cluster, %found, "the addresses lead to another cluster than before");
-            facts.leader = None;
+            (facts.leader, facts.members, facts.moves) = (None, None, facts.moves + 1);
+            self.members_changed.notify_one();
         }
-        facts.cluster = Some(found);
+        facts.cluster = Some(found.clone());
         if let Some(leader) = welcome.leader {
             facts.leader = Some(leader.into());
         }
+        drop(facts);
+        if let Some(members) = welcome.members {
+            self.has_members(Some(&found), members);
+        }
         Ok(())
+    }
+
+    /// Notes a list of members from a node whose welcome named `cluster`, unless that isn't the client's cluster.
+    pub(super) fn has_members(&self, cluster: Option<&str>, mut members: Vec<String>) {
+        members.retain(|address| is_host_and_port(address));
+        let mut facts = self.facts();
+        if cluster.is_some() && cluster == facts.cluster.as_deref() {
+            facts.members = Some(members);
+            self.members_changed.notify_one();
+        }
+    }
+
+    /// A connection has broken or couldn't be made, so it is dropped if it leads to no member.
+    pub(super) fn has_failed(&self) {
+        self.members_changed.notify_one();
+    }
+
+    /// Waits until a connection may have to be added or dropped. Only one task may wait.
+    pub(super) async fn members_changed(&self) {
+        self.members_changed.notified().await;
+    }
+
+    /// How often the client has moved to another cluster, and the members of the current one if a node has named them.
+    pub(super) fn members(&self) -> (u64, Option<Vec<String>>) {
+        let facts = self.facts();
+        (facts.moves, facts.members.clone())
     }
 
     /// Notes the cluster of a server that answered over HTTP, which has no welcome.
@@ -132,28 +175,43 @@ mod tests {
     use super::*;
 
     fn of(cluster: &str) -> Welcome {
-        Welcome { cluster: Some(cluster.to_owned()), leader: Some("b:1".to_owned()) }
+        Welcome { cluster: Some(cluster.to_owned()), leader: Some("b:1".to_owned()), ..Welcome::default() }
     }
 
     /// A rebuilt cluster under the same addresses counts as a new one, and two clusters are never mixed.
     #[test]
     fn a_server_of_another_cluster_is_left_out_while_one_of_ours_is_connected() {
         let cluster_view = ClusterView::default();
-        cluster_view.welcomed("a:1", of("one")).unwrap();
+        cluster_view.welcomed("a:1", Source::Named, of("one")).unwrap();
         cluster_view.up();
-        let refused = cluster_view.welcomed("b:1", of("two")).unwrap_err();
+        let refused = cluster_view.welcomed("b:1", Source::Named, of("two")).unwrap_err();
         assert!(refused.contains("two") && refused.contains("one"), "{refused}");
         assert_eq!(cluster_view.cluster().as_deref(), Some("one"));
 
         cluster_view.down("a:1");
-        cluster_view.welcomed("b:1", of("two")).unwrap();
+        cluster_view.welcomed("b:1", Source::Named, of("two")).unwrap();
         assert_eq!(cluster_view.cluster().as_deref(), Some("two"));
+    }
+
+    #[test]
+    fn members_count_only_from_the_known_cluster_and_never_take_the_client_to_another() {
+        let cluster_view = ClusterView::default();
+        let list = |text: &str| text.split(',').map(str::to_owned).collect::<Vec<_>>();
+        let members = Some(list("a:1,no port,http://c:1,b:1"));
+        cluster_view.welcomed("a:1", Source::Named, Welcome { members, ..of("one") }).unwrap();
+        cluster_view.has_members(Some("two"), list("x:1"));
+        cluster_view.has_members(None, list("x:1"));
+        assert!(cluster_view.welcomed("b:1", Source::Discovered, of("two")).is_err());
+        assert_eq!(cluster_view.members(), (0, Some(list("a:1,b:1"))));
+
+        cluster_view.welcomed("a:1", Source::Named, of("two")).unwrap();
+        assert_eq!(cluster_view.members(), (1, None));
     }
 
     #[test]
     fn a_leader_is_known_until_its_connection_breaks_or_it_says_otherwise() {
         let cluster_view = ClusterView::default();
-        cluster_view.welcomed("a:1", of("one")).unwrap();
+        cluster_view.welcomed("a:1", Source::Named, of("one")).unwrap();
         assert_eq!(cluster_view.leader().as_deref(), Some("b:1"));
         cluster_view.down("a:1");
         assert_eq!(cluster_view.leader().as_deref(), Some("b:1"));

@@ -71,6 +71,9 @@ impl From<TooLong> for ConversationEnd {
 pub(super) struct Welcome {
     pub(super) cluster: Option<String>,
     pub(super) leader: Option<String>,
+    pub(super) version: u32,
+    /// The members, if their list came in the same read.
+    pub(super) members: Option<Vec<String>>,
 }
 
 pub(super) struct Conversation {
@@ -82,6 +85,8 @@ pub(super) struct Conversation {
     last_tag: u64,
     status: Arc<LinkStatus>,
     cluster_view: Arc<ClusterView>,
+    /// The cluster that the welcome named.
+    cluster: Option<String>,
     secret: AccessSecret,
     /// The access token that this connection began with.
     shown: Option<Secret>,
@@ -116,6 +121,7 @@ impl Conversation {
             last_tag: OWN_TAG,
             status,
             cluster_view,
+            cluster: None,
             shown: connector.secret.current(),
             secret: connector.secret.clone(),
             carries_acquires: true,
@@ -136,7 +142,9 @@ impl Conversation {
             let read = this.lines.take_all(|line| match wire::read(line) {
                 Ok(Some(ServerLine::Lock(Answer { outcome: Outcome::Welcome(said), .. }, _))) => {
                     this.carries_acquires = connector.takes_best_effort || !said.is_best_effort();
-                    welcome = Some(Some(Welcome { cluster: said.cluster, leader: said.leader }));
+                    this.cluster.clone_from(&said.cluster);
+                    let (cluster, leader, version) = (said.cluster, said.leader, said.version);
+                    welcome = Some(Some(Welcome { cluster, leader, version, members: None }));
                     Ok(())
                 }
                 Ok(Some(ServerLine::Lock(Answer { outcome: Outcome::Refused(problem), .. }, _)))
@@ -148,7 +156,13 @@ impl Conversation {
                 Ok(Some(ServerLine::Lock(Answer { outcome: Outcome::Refused(problem), .. }, _))) => {
                     Err(ConversationEnd::broken(wire::detail(&problem)))
                 }
-                Ok(None | Some(ServerLine::Members(..))) => Ok(()),
+                Ok(Some(ServerLine::Members(members, _))) => {
+                    if let Some(Some(welcome)) = &mut welcome {
+                        welcome.members = Some(members);
+                    }
+                    Ok(())
+                }
+                Ok(None) => Ok(()),
                 Ok(Some(_)) => Err(ConversationEnd::broken("another answer than a welcome")),
                 Err(error) => Err(ConversationEnd::broken(error)),
             });
@@ -303,10 +317,14 @@ impl Conversation {
     }
 
     fn answers(&mut self) -> Result<(), ConversationEnd> {
-        let Self { lines, unanswered, cluster_view, secret, shown, .. } = self;
+        let Self { lines, unanswered, cluster_view, cluster, secret, shown, .. } = self;
         lines.take_all(|line| {
             let (tag, answered) = match wire::read(line).map_err(ConversationEnd::broken)? {
-                None | Some(ServerLine::Members(..)) => return Ok(()),
+                None => return Ok(()),
+                Some(ServerLine::Members(members, _)) => {
+                    cluster_view.has_members(cluster.as_deref(), members);
+                    return Ok(());
+                }
                 Some(ServerLine::Lock(Answer { outcome: Outcome::Ended(ended), tag: None, .. }, _)) => {
                     cluster_view.has_ended(wire::ended(&ended));
                     return Ok(());

@@ -9,12 +9,13 @@ use crate::connector::NodeConnector;
 use crate::decision::Answered;
 use crate::http::{HttpServer, OpenConnects};
 use crate::request::Request;
+use kunci_api::native::VERSION_WITH_SESSIONS;
 use kunci_process::{LOOKUP_WITHIN, sleep_until, timeout};
 use std::pin::pin;
-use std::sync::atomic::{AtomicU8, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU8, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
-use tokio::sync::{mpsc, oneshot, watch};
+use tokio::sync::{Notify, mpsc, oneshot, watch};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
@@ -79,6 +80,15 @@ impl LinkRequest {
     }
 }
 
+/// How the client came to know an address.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Source {
+    /// The program or a redirect named it.
+    Named,
+    /// It was in a list of members.
+    Discovered,
+}
+
 /// A handle to one kept connection.
 #[derive(Debug)]
 pub(crate) struct Link {
@@ -104,10 +114,15 @@ pub(super) struct LinkStatus {
     pub(super) turns: watch::Sender<u64>,
     /// The reason for the last failure.
     why: Mutex<Option<Arc<str>>>,
+    is_discovered: AtomicBool,
+    /// Whether the last welcome named a protocol version without sessions.
+    is_older: AtomicBool,
+    /// Notified to end the pause before the next connect.
+    wanted: Notify,
 }
 
 impl LinkStatus {
-    fn new() -> Self {
+    fn new(source: Source) -> Self {
         Self {
             health: AtomicU8::new(Health::Connecting as u8),
             heard: Mutex::new(kunci_process::now()),
@@ -115,7 +130,14 @@ impl LinkStatus {
             doubted: watch::Sender::new(None),
             turns: watch::Sender::new(0),
             why: Mutex::new(None),
+            is_discovered: AtomicBool::new(source == Source::Discovered),
+            is_older: AtomicBool::new(false),
+            wanted: Notify::new(),
         }
+    }
+
+    fn source(&self) -> Source {
+        if self.is_discovered.load(Ordering::Relaxed) { Source::Discovered } else { Source::Named }
     }
 
     fn health(&self) -> Health {
@@ -168,12 +190,13 @@ impl Link {
     pub(super) fn start(
         id: LinkId,
         address: Arc<str>,
+        source: Source,
         connector: NodeConnector,
         cluster_view: Arc<ClusterView>,
         stop: CancellationToken,
     ) -> Self {
         let (orders, to_send) = mpsc::channel(ORDERS_MAX);
-        let status = Arc::new(LinkStatus::new());
+        let status = Arc::new(LinkStatus::new(source));
         let keeper = LinkKeeper { address: address.clone(), connector, cluster_view, status: status.clone() };
         kunci_process::spawn(async move { stop.run_until_cancelled(keeper.run(to_send)).await });
         Self { id, address, orders, status, connects: None }
@@ -187,7 +210,7 @@ impl Link {
         stop: CancellationToken,
     ) -> Self {
         let (orders, to_send) = mpsc::channel(ORDERS_MAX);
-        let (address, status) = (server.url(), Arc::new(LinkStatus::new()));
+        let (address, status) = (server.url(), Arc::new(LinkStatus::new(Source::Named)));
         let connects = Some(server.connects.clone());
         let keeper = HttpLinkKeeper { server, cluster_view, status: status.clone() };
         kunci_process::spawn(async move { stop.run_until_cancelled(keeper.run(to_send)).await });
@@ -196,6 +219,28 @@ impl Link {
 
     pub(super) fn health(&self) -> Health {
         self.status.health()
+    }
+
+    pub(super) fn is_discovered(&self) -> bool {
+        self.status.source() == Source::Discovered
+    }
+
+    pub(super) fn mark_discovered(&self) {
+        self.status.is_discovered.store(true, Ordering::Relaxed);
+    }
+
+    /// Whether a request may choose it. A discovered address may be unreachable from here, so it has to be up.
+    pub(super) fn takes_requests(&self) -> bool {
+        !self.is_discovered() || self.health() == Health::Up
+    }
+
+    pub(super) fn reaches_older_node(&self) -> bool {
+        self.status.is_older.load(Ordering::Relaxed) && self.health() == Health::Up
+    }
+
+    /// Ends the pause before the next connect, as a request would.
+    pub(super) fn connect_soon(&self) {
+        self.status.wanted.notify_waiters();
     }
 
     /// Waits until the connection is up or has failed.
@@ -268,13 +313,14 @@ impl LinkKeeper {
         let mut first = None;
         loop {
             self.status.set(Health::Connecting);
-            let began_at = kunci_process::now();
+            let (began_at, mut has_lasted) = (kunci_process::now(), false);
             let (why, not_before): (Arc<str>, _) = match self.open().await {
                 Ok(conversation) => {
                     self.cluster_view.up();
                     self.status.set(Health::Up);
                     let end = self.converse(conversation, first.take(), &mut orders).await;
                     self.cluster_view.down(&self.address);
+                    has_lasted = kunci_process::now() >= began_at + RETRY_EVERY;
                     match end {
                         ConversationEnd::Unwanted => return,
                         ConversationEnd::Broken(why) | ConversationEnd::Silent(why) => {
@@ -291,12 +337,17 @@ impl LinkKeeper {
             };
             tracing::debug!("{why}");
             self.status.set_down(&why);
+            self.cluster_view.has_failed();
             if not_before > kunci_process::now() {
                 // The requests that waited for this connection fail now, instead of waiting for the next connect.
                 let queued = std::iter::from_fn(|| orders.try_recv().ok());
                 first.take().into_iter().chain(queued).for_each(|order| {
                     order.fail(CallError::NotSent(why.clone()));
                 });
+            }
+            // No request would make a discovered connection connect again, so one that has worked does it by itself.
+            if has_lasted && self.status.source() == Source::Discovered {
+                continue;
             }
             match self.rest(&mut orders, &why, not_before).await {
                 PauseEnd::Over(order) => first = order,
@@ -352,7 +403,11 @@ impl LinkKeeper {
             .await
             .map_err(|_| format!("connected, and no welcome within {WELCOME_WITHIN:?}"))??;
         if let Some(welcome) = welcome {
-            self.cluster_view.welcomed(&self.address, welcome)?;
+            self.status.is_older.store(welcome.version < VERSION_WITH_SESSIONS, Ordering::Relaxed);
+            self.cluster_view.welcomed(&self.address, self.status.source(), welcome)?;
+        } else if self.status.source() == Source::Discovered {
+            // It may be a node of another cluster, which would refuse every request that it is given.
+            return Err("it refuses the client's credentials, and so names no cluster".to_owned());
         }
         Ok(conversation)
     }
@@ -369,6 +424,9 @@ impl LinkKeeper {
             tokio::select! {
                 biased;
                 () = sleep_until(retry_at) => return PauseEnd::Over(None),
+                () = self.status.wanted.notified() => if kunci_process::now() >= not_before {
+                    return PauseEnd::Over(None);
+                },
                 order = orders.recv() => match order {
                     None => return PauseEnd::Unwanted,
                     // A caller that has stopped waiting needs no connection.

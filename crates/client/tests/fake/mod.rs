@@ -35,6 +35,8 @@ pub(crate) enum NodeCondition {
     Unnamed,
     /// It refuses every client as unauthorized.
     Unauthorized,
+    /// It refuses every client as unauthenticated, even its hello.
+    Unauthenticated,
     /// New connections are never made, and existing ones carry nothing.
     Blackhole,
     /// It accepts and says nothing, as a stopped process does.
@@ -81,6 +83,8 @@ pub(crate) struct Fixture {
     pub(crate) fates: VecDeque<(Op, RequestFault)>,
     pub(crate) seen: Vec<ReceivedRequest>,
     pub(crate) cluster: String,
+    /// The addresses that a node names after its welcome.
+    pub(crate) members: Vec<String>,
     /// The replication mode that a welcome names.
     pub(crate) agreement: Option<String>,
     /// Connections are closed by their server after this much time.
@@ -125,6 +129,7 @@ impl Fake {
             fates: VecDeque::new(),
             seen: Vec::new(),
             cluster: "one".to_owned(),
+            members: Vec::new(),
             agreement: None,
             closes_after: None,
             delay: Duration::ZERO,

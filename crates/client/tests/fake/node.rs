@@ -2,7 +2,7 @@
 
 use super::table::{Reply, Table};
 use super::{Fake, NodeCondition, ReceivedRequest, RequestFault};
-use kunci_api::native::{Answer, At, Ended, Line, Outcome, Request, Welcome};
+use kunci_api::native::{Answer, At, Ended, Line, Outcome, Request, ServerLine, Welcome};
 use kunci_api::{Code, Problem};
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader, DuplexStream, split};
 use tokio::sync::mpsc;
@@ -25,6 +25,10 @@ pub(super) async fn serve(fake: Fake, node: String, stream: DuplexStream) {
                 if is_silent(&fake, &node) { continue }
                 let mut bytes = Vec::new();
                 answer.write(&mut bytes);
+                let members = fake.fixture().members.clone();
+                if matches!(answer.outcome, Outcome::Welcome(_)) && !members.is_empty() {
+                    ServerLine::Members(members, answer.at).write(&mut bytes);
+                }
                 let delay = fake.fixture().delay;
                 if !delay.is_zero() {
                     let late = late.clone();
@@ -81,6 +85,10 @@ fn request(fake: &Fake, node: &str, line: Line, answers: &mpsc::UnboundedSender<
     match (&request, weather) {
         (_, NodeCondition::Unauthorized) => {
             reply.send(refused("unauthorized"));
+            return true;
+        }
+        (_, NodeCondition::Unauthenticated) => {
+            reply.send(refused("unauthenticated"));
             return true;
         }
         (Request::Hello(_), _) => {

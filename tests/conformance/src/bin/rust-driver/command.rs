@@ -33,6 +33,11 @@ impl DriverCommand {
         Ok(Duration::from_millis(self.text(name)?.parse()?))
     }
 
+    /// Calls the builder's setter `set` if the command has `true` or `false` in the field `name`.
+    pub(crate) fn set_flag<B>(&self, name: &str, builder: B, set: fn(B, bool) -> B) -> anyhow::Result<B> {
+        Ok(if self.fields.contains_key(name) { set(builder, self.text(name)?.parse()?) } else { builder })
+    }
+
     /// Calls the builder's setter `set` if the command has a duration in the field `name`.
     pub(crate) fn set_time<B>(&self, name: &str, builder: B, set: fn(B, Duration) -> B) -> anyhow::Result<B> {
         Ok(if self.fields.contains_key(name) { set(builder, self.time(name)?) } else { builder })

@@ -4,7 +4,9 @@ use crate::command::DriverCommand;
 use crate::words;
 use anyhow::{Context, bail};
 use kunci_client::unstable::MovableClock;
-use kunci_client::{Client, Error, ErrorKind, HeldLock, LockRequest, NextHolder, State, States};
+use kunci_client::{
+    Client, ClientBuilder, Error, ErrorKind, HeldLock, LockRequest, NextHolder, State, States,
+};
 use serde_json::json;
 use std::collections::BTreeMap;
 use std::rc::{Rc, Weak};
@@ -44,6 +46,8 @@ impl DriverLocks {
             builder = builder.access_token_file(file);
         }
         builder = builder.best_effort(command.optional("best_effort") == Some("true"));
+        builder = command.set_flag("sessions", builder, ClientBuilder::sessions)?;
+        builder = command.set_flag("discover", builder, ClientBuilder::discover)?;
         let client = builder.connect(command.text("endpoints")?.split(',')).await?;
         let (held, transferred, tasks, elections) = Default::default();
         Ok(Self { client, clock, held, transferred, tasks, elections })

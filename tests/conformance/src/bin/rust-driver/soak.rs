@@ -1,7 +1,7 @@
 //! Runs the clients of a soak test, and records when each believed that it held its lock.
 
 use crate::command::DriverCommand;
-use kunci_client::{Client, HeldLock, State};
+use kunci_client::{Client, ClientBuilder, HeldLock, State};
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
 use rustix::time::{ClockId, clock_gettime};
@@ -15,6 +15,7 @@ pub(crate) async fn run(command: &DriverCommand) -> anyhow::Result<()> {
     let mut clients = JoinSet::new();
     for index in 0..command.text("clients")?.parse::<usize>()? {
         let builder = Client::builder().owner(format!("{}-{index}", command.text("owner")?));
+        let builder = command.set_flag("sessions", builder, ClientBuilder::sessions)?;
         let client = builder.build(command.text("endpoints")?.split(','))?;
         clients.spawn(compete(client, keys, end, StdRng::from_rng(&mut seeds)));
     }

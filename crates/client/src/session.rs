@@ -1,0 +1,169 @@
+//! One session of this client: what its acquires, its locks and the keeper task share.
+//!
+//! A keep is the request that extends a session, and with it all its leases.
+
+use crate::clock::LeaseClock;
+use crate::grant::jitter;
+use crate::renewer::{Granted, Key, LeaseTime};
+use crate::state::LeaseFacts;
+use crate::timing::Timing;
+use kunci_api::{KeptBody, SessionGrant, SessionProof};
+use kunci_process::Moment;
+use std::ops::Deref;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+use tokio_util::sync::CancellationToken;
+
+/// What the answer to a begin or a keep says.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Kept {
+    pub(crate) time: LeaseTime,
+    age_ms: u64,
+    /// Changes whenever a lease of the session ends other than by this client's release.
+    pub(crate) lost_count: u64,
+}
+
+impl Kept {
+    /// Reads the answer to a request that was sent at `sent_at`.
+    pub(crate) fn read(body: &KeptBody, sent_at: Moment) -> Self {
+        let remaining = Duration::from_millis(body.remaining_ms);
+        let time = LeaseTime { sent_at, remaining, is_final: false, queue_length: 0 };
+        Self { time, age_ms: body.age_ms, lost_count: body.lost_count }
+    }
+
+    /// A lease of the session as a final one, if it reaches its hold limit before the time of this keep is over.
+    pub(crate) fn final_lease(&self, grant: SessionGrant, timing: Timing) -> Option<Granted> {
+        let remaining = Duration::from_millis(grant.end_age_ms.saturating_sub(self.age_ms));
+        let time = LeaseTime { remaining, is_final: true, ..self.time };
+        (remaining < self.time.remaining.min(timing.ttl)).then_some(Granted { timing, time, jitter: 0 })
+    }
+}
+
+/// A session that has begun.
+#[derive(Debug)]
+pub(crate) struct Session {
+    /// Its entry in the renewer.
+    pub(crate) key: Key,
+    pub(crate) proof: SessionProof,
+    pub(crate) timing: Timing,
+    /// Cancelled when the session is no longer kept.
+    pub(crate) over: CancellationToken,
+    clock: LeaseClock,
+    state: Mutex<SessionState>,
+}
+
+#[derive(Debug)]
+struct SessionState {
+    facts: LeaseFacts,
+    newest: Kept,
+    /// The number of acquires and locks in the session.
+    uses: usize,
+    idle_since: Moment,
+    /// Whether further acquires may use it.
+    is_open: bool,
+    /// Whether it has a lease that must last until it expires, so that the client must not end the session.
+    is_left: bool,
+}
+
+/// What becomes of a session that no acquire and no lock uses.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Retirement {
+    /// The client ends it.
+    End,
+    /// It expires.
+    Expire,
+}
+
+impl Session {
+    pub(crate) fn new(key: Key, proof: SessionProof, timing: Timing, begun: Kept, clock: LeaseClock) -> Self {
+        let facts = Granted { timing, time: begun.time, jitter: 0 }.facts();
+        let state = SessionState {
+            facts,
+            newest: begun,
+            uses: 0,
+            idle_since: clock.now(),
+            is_open: true,
+            is_left: false,
+        };
+        Self { key, proof, timing, over: CancellationToken::new(), clock, state: Mutex::new(state) }
+    }
+
+    fn state(&self) -> MutexGuard<'_, SessionState> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// The session as the renewer takes it: like one lease.
+    pub(crate) fn as_lease(&self) -> Granted {
+        Granted { timing: self.timing, time: self.state().newest.time, jitter: jitter(self.proof.id.get()) }
+    }
+
+    /// The state that its locks have, and the newest keep that this state includes.
+    pub(crate) fn current(&self) -> (LeaseFacts, Kept) {
+        let state = self.state();
+        (state.facts, state.newest)
+    }
+
+    pub(crate) fn publish(&self, facts: LeaseFacts, newest: Kept) {
+        let mut state = self.state();
+        (state.facts, state.newest) = (facts, newest);
+    }
+
+    /// Counts an acquire in the session, even if the session is lost.
+    pub(crate) fn enter(self: &Arc<Self>) -> SessionUse {
+        self.state().uses += 1;
+        SessionUse(self.clone())
+    }
+
+    /// Counts an acquire in the session, unless the session is lost or takes no more acquires.
+    pub(crate) fn enter_if_open(self: &Arc<Self>, now: Moment) -> Option<SessionUse> {
+        let mut state = self.state();
+        (state.is_open && state.facts.loss_at(now).is_none()).then(|| {
+            state.uses += 1;
+            SessionUse(self.clone())
+        })
+    }
+
+    /// Makes later acquires begin another session.
+    pub(crate) fn close(&self) {
+        self.state().is_open = false;
+    }
+
+    /// Notes that a lease stays in the session without a lock. The session is kept only until its other locks are gone, and
+    /// then expires with that lease.
+    pub(crate) fn leave(&self) {
+        let mut state = self.state();
+        (state.is_open, state.is_left) = (false, true);
+    }
+
+    /// Closes the session if nothing has used it for this long. A session that was left doesn't wait for that time.
+    pub(crate) fn retire_if_idle(&self, idle: Duration) -> Option<Retirement> {
+        let mut state = self.state();
+        if state.uses > 0 || (!state.is_left && self.clock.now().since(state.idle_since) < idle) {
+            return None;
+        }
+        state.is_open = false;
+        Some(if state.is_left { Retirement::Expire } else { Retirement::End })
+    }
+}
+
+/// An acquire or a lock in a session. The session isn't idle while this exists.
+#[derive(Debug)]
+pub(crate) struct SessionUse(Arc<Session>);
+
+impl Deref for SessionUse {
+    type Target = Arc<Session>;
+
+    fn deref(&self) -> &Arc<Session> {
+        &self.0
+    }
+}
+
+impl Drop for SessionUse {
+    fn drop(&mut self) {
+        let mut state = self.0.state();
+        state.uses -= 1;
+        if state.uses == 0 {
+            state.idle_since = self.0.clock.now();
+        }
+    }
+}
