@@ -76,10 +76,12 @@ impl AnswerRules {
         Ok(())
     }
 
-    /// Uses the oldest rule that matches a request about these resources.
+    /// Uses the oldest rule that matches a request about these resources. A keep of a session names none, and counts as a
+    /// renewal of every lock.
     pub(crate) fn take(&mut self, op: LockOp, resources: &[ResourceName]) -> Option<AnswerFault> {
         let (at, rule) = self.0.iter_mut().enumerate().find(|(_, rule)| {
-            rule.op == op && rule.resource.as_ref().is_none_or(|resource| resources.contains(resource))
+            let is_about = |resource| resources.is_empty() || resources.contains(resource);
+            rule.op == op && rule.resource.as_ref().is_none_or(is_about)
         })?;
         let fault = rule.fault;
         match NonZeroU64::new(rule.count.get() - 1) {

@@ -14,7 +14,7 @@ use futures::StreamExt as _;
 use http::header::{CONTENT_TYPE, EXPECT, RETRY_AFTER, TRANSFER_ENCODING};
 use http::request::Parts;
 use http::uri::PathAndQuery;
-use http::{Request, StatusCode};
+use http::{Method, Request, StatusCode};
 use hyper::body::Incoming;
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
@@ -91,6 +91,10 @@ async fn answer(request: Request<Incoming>, proxy: Arc<FaultProxy>) -> io::Resul
 
 async fn pass_on(head: Parts, body: Bytes, proxy: Arc<FaultProxy>) -> io::Result<Response> {
     let Some((op, resources)) = requests::lock_request(&head, &body) else {
+        // A begin starts a session's time, so it must not overtake a move of the clock.
+        if head.method == Method::POST && head.uri.path() == "/sessions" {
+            proxy.links.requests_pass().await;
+        }
         return pass_on_other(head, body, proxy).await;
     };
     let request = [format!("{} {} ", head.method, head.uri.path()).as_bytes(), &body].concat();

@@ -13,6 +13,8 @@ mod links;
 mod native;
 mod node;
 mod proxy;
+#[cfg(test)]
+mod session_tests;
 
 use kunci_api::AccessToken;
 use kunci_replica::Replica;

@@ -8,9 +8,11 @@ use crate::answers::{AnswerFault, LockOp, refusal};
 use crate::journal::NotedRequest;
 use crate::locked;
 use crate::proxy::FaultProxy;
-use kunci_api::native::{Answer, At, BadLine, LINE_BYTES_MAX, Line, Op, Request};
-use kunci_api::{Code, Problem};
-use open_requests::OpenRequests;
+use kunci_api::native::{
+    Answer, At, BadLine, ClientLine, LINE_BYTES_MAX, Op, Request, ServerLine, SessionAnswer, SessionOp,
+};
+use kunci_api::{Code, Problem, SessionRequest};
+use open_requests::{Asked, Echo, OpenRequests};
 use std::io;
 use std::pin::pin;
 use std::sync::Mutex;
@@ -45,7 +47,7 @@ pub(crate) async fn serve(
     let relay = LineRelay { proxy, open: Mutex::default(), refused: Notify::new() };
     // The node closes a connection that begins with silence, and a fault may hold back the client's first line. So the proxy
     // sends a ping of its own first.
-    locked(&relay.open).add((Request::Ping.subject(), None), NotedRequest::OF_PROXY)?;
+    locked(&relay.open).add((Asked::Lock(Request::Ping.subject()), None), NotedRequest::OF_PROXY)?;
     to_node.write_all(b"P\n").await?;
 
     let mut requests = pin!(relay.pass_requests(from_client, to_node));
@@ -92,46 +94,76 @@ impl LineRelay<'_> {
 
     /// Notes a line of the client, and says whether the node is to get it.
     async fn take_request(&self, bytes: &[u8]) -> io::Result<bool> {
-        let line = match Line::parse(bytes) {
+        let line = match ClientLine::parse(bytes) {
             Ok(line) => line,
             Err(BadLine { subject: None, .. }) => return Ok(true),
             // The bad line counts as an open request, so that the node's error for it isn't taken for the answer to the next
             // one.
             Err(BadLine { subject: Some(subject), tag, .. }) => {
-                return locked(&self.open).add((subject, tag), NotedRequest::default()).map(|()| true);
+                return locked(&self.open)
+                    .add((Asked::Lock(subject), tag), NotedRequest::default())
+                    .map(|()| true);
             }
         };
-        let subject = line.request.subject();
-        let resources = match &line.request {
-            Request::Acquire(acquire) => acquire.locks.resources(),
-            _ => subject.key.as_slice(),
-        };
-        let noted = match lock_op(subject.op) {
-            Some(op) => self.proxy.note(op, resources, bytes).await,
-            None => NotedRequest::default(),
-        };
+        let (echo, noted) = self.note(&line, bytes).await;
         let Some(AnswerFault::Refuse(code)) = noted.fault else {
-            return locked(&self.open).add((subject, line.tag), noted).map(|()| true);
+            return locked(&self.open).add(echo, noted).map(|()| true);
         };
         let answer = self.refusal(&line, code);
         locked(&self.proxy.journal).answer(&noted, &answer);
-        locked(&self.open).add_answered((subject, line.tag), answer)?;
+        locked(&self.open).add_answered(echo, answer)?;
         self.refused.notify_one();
         Ok(false)
     }
 
-    fn refusal(&self, line: &Line, code: Code) -> Vec<u8> {
-        let request_id = match &line.request {
-            Request::Acquire(acquire) => acquire.request_id.clone().map(String::from),
-            Request::Transfer(transfer) => transfer.request_id.clone().map(String::from),
-            _ => None,
-        };
+    /// Waits until a request may pass. Returns what its response will repeat, and its fault and journal entries.
+    async fn note(&self, line: &ClientLine, bytes: &[u8]) -> (Echo, NotedRequest) {
+        match line {
+            ClientLine::Lock(line, _) => {
+                let subject = line.request.subject();
+                let resources = match &line.request {
+                    Request::Acquire(acquire) => acquire.locks.resources(),
+                    _ => subject.key.as_slice(),
+                };
+                let noted = match lock_op(subject.op) {
+                    Some(op) => self.proxy.note(op, resources, bytes).await,
+                    None => NotedRequest::default(),
+                };
+                ((Asked::Lock(subject), line.tag), noted)
+            }
+            ClientLine::Session(request, tag) => {
+                let noted = if let SessionRequest::Keep(_) = request {
+                    self.proxy.note(LockOp::Renew, &[], bytes).await
+                } else {
+                    // A begin starts a session's time, so it must not overtake a move of the clock.
+                    self.proxy.links.requests_pass().await;
+                    NotedRequest::default()
+                };
+                ((Asked::Session(SessionOp::of(request)), *tag), noted)
+            }
+        }
+    }
+
+    fn refusal(&self, line: &ClientLine, code: Code) -> Vec<u8> {
         let position = self.proxy.service.position();
-        let answer = Answer {
-            subject: Some(line.request.subject()),
-            outcome: Problem { request_id, ..refusal(code) }.into(),
-            at: At { index: position.index.get(), place: position.place },
-            tag: line.tag,
+        let at = At { index: position.index.get(), place: position.place };
+        let answer = match line {
+            ClientLine::Lock(line, _) => {
+                let request_id = match &line.request {
+                    Request::Acquire(acquire) => acquire.request_id.clone().map(String::from),
+                    Request::Transfer(transfer) => transfer.request_id.clone().map(String::from),
+                    _ => None,
+                };
+                let outcome = Problem { request_id, ..refusal(code) }.into();
+                ServerLine::Lock(
+                    Answer { subject: Some(line.request.subject()), outcome, at, tag: line.tag },
+                    None,
+                )
+            }
+            ClientLine::Session(request, tag) => {
+                let (op, outcome) = (SessionOp::of(request), Err(refusal(code).into()));
+                ServerLine::Session(SessionAnswer { op, outcome, at, tag: *tag })
+            }
         };
         let mut bytes = Vec::new();
         answer.write(&mut bytes);
@@ -164,9 +196,14 @@ impl LineRelay<'_> {
 
     /// Matches a line from the node to its open request. Returns the line if it answers no request, as when a lease has ended.
     fn take_answer(&self, line: Vec<u8>) -> Option<Vec<u8>> {
-        if let Ok(Answer { subject: Some(subject), tag, .. }) = Answer::parse(line.trim_ascii_end())
-            && let Some(noted) = locked(&self.open).answer((subject, tag), &line)
-        {
+        let echo = match ServerLine::parse(line.trim_ascii_end()) {
+            Ok(ServerLine::Lock(Answer { subject: Some(subject), tag, .. }, _)) => {
+                (Asked::Lock(subject), tag)
+            }
+            Ok(ServerLine::Session(SessionAnswer { op, tag, .. })) => (Asked::Session(op), tag),
+            _ => return Some(line),
+        };
+        if let Some(noted) = locked(&self.open).answer(echo, &line) {
             locked(&self.proxy.journal).answer(&noted, &line);
             return None;
         }

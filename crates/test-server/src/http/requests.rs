@@ -24,6 +24,7 @@ pub(super) fn lock_request(head: &Parts, body: &[u8]) -> Option<(LockOp, Vec<Res
         ("POST", ["locks", resource, "cancel"]) => (LockOp::Cancel, resource),
         ("POST", ["locks", resource, "transfer"]) => (LockOp::Transfer, resource),
         ("GET", ["locks", resource]) => (LockOp::Status, resource),
+        ("POST", ["sessions", _, "keep"]) => return Some((LockOp::Renew, Vec::new())),
         ("POST", ["acquire"]) => {
             let asked = parse::<AcquireSeveralRequest>(body).ok()?.read().ok()?;
             return Some((LockOp::Acquire, asked.locks.resources().to_vec()));

@@ -4,7 +4,7 @@
 
 use crate::answers::AnswerFault;
 use crate::journal::NotedRequest;
-use kunci_api::native::{Subject, Tag};
+use kunci_api::native::{SessionOp, Subject, Tag};
 use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::io;
 use tokio::time::Instant;
@@ -13,7 +13,14 @@ use tokio::time::Instant;
 const OPEN_MAX: usize = 65_536;
 
 /// The fields that a response repeats from its request, by which the two are matched.
-type Echo = (Subject, Option<Tag>);
+pub(super) type Echo = (Asked, Option<Tag>);
+
+/// The operation of a request, with its key if it has one.
+#[derive(Clone, PartialEq, Eq, Hash)]
+pub(super) enum Asked {
+    Lock(Subject),
+    Session(SessionOp),
+}
 
 enum OpenRequest {
     AtNode(NotedRequest),
