@@ -17,6 +17,8 @@ import { LockView } from "./views/lock";
 import { LocksView } from "./views/locks";
 import { LoginView } from "./views/login";
 import { RatesView } from "./views/rates";
+import { SessionView } from "./views/session";
+import { SessionsView } from "./views/sessions";
 
 export function App() {
   const at = route.value;
@@ -53,6 +55,10 @@ function Current({ at }: { at: Route }) {
       return <EventsView key={at.prefix} prefix={at.prefix} />;
     case "rates":
       return <RatesView />;
+    case "sessions":
+      return <SessionsView after={at.after} />;
+    case "session":
+      return <SessionView key={at.id} id={at.id} after={at.after} />;
     case "login":
       return <LoginView />;
     case "nowhere":
@@ -68,5 +74,6 @@ function Current({ at }: { at: Route }) {
 
 function title(at: Route): string {
   if (at.view === "lock") return plain(at.resource);
+  if (at.view === "session") return `Session ${at.id}`;
   return at.view[0]?.toUpperCase() + at.view.slice(1);
 }

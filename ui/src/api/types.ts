@@ -96,6 +96,7 @@ export interface Detailed extends Moded {
   closedMs?: number;
   closure?: string;
   reason?: string;
+  sessionId?: string;
 }
 
 export interface LockEvent extends Scope, Detailed {
@@ -110,6 +111,32 @@ export interface HistoryBody {
   resource: string;
   events: LockEvent[];
   clusterTimeMs: number;
+  revision: number;
+}
+
+export interface Session {
+  sessionId: string;
+  owner: string;
+  caller?: string;
+  address?: string;
+  ttlMs: number;
+  remainingMs: number;
+  ageMs: number;
+  leaseCount: number;
+  waiterCount: number;
+  /** A guardian ends it when its processes have exited. */
+  guarded: boolean;
+}
+
+export interface SessionsBody {
+  sessions: Session[];
+  next?: string;
+  revision: number;
+}
+
+export interface SessionStatusBody extends Session {
+  leases: { resource: string; fencingToken: number }[];
+  next?: number;
   revision: number;
 }
 

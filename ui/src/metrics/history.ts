@@ -38,12 +38,13 @@ export function start(): void {
   );
 }
 
-export type Labels = Record<string, string>;
+/** The value of each label, or the values that it may have. */
+export type Labels = Record<string, string | string[]>;
 
 function matches(key: string, name: string, labels: Labels): boolean {
   if (!key.startsWith(name)) return false;
   const found = series(key);
-  return found.name === name && Object.entries(labels).every(([label, value]) => found.labels[label] === value);
+  return found.name === name && Object.entries(labels).every(([label, value]) => [value].flat().includes(found.labels[label] ?? ""));
 }
 
 /** The sum of all series of that name with these labels; null when there is none. */

@@ -10,7 +10,8 @@ import { duration, plain } from "./words";
 const THEMES: Theme[] = ["system", "light", "dark"];
 
 export function TopBar() {
-  const view = route.value.view === "lock" ? "locks" : route.value.view;
+  const at = route.value.view;
+  const view = at === "lock" ? "locks" : at === "session" ? "sessions" : at;
   const next = THEMES[(THEMES.indexOf(theme.value) + 1) % THEMES.length] ?? "system";
   return (
     <header class="top">

@@ -20,6 +20,7 @@ export function Details({ of, first = [] }: { of: Detailed; first?: (string | un
     of.fenceEpoch !== undefined && `fence epoch ${of.fenceEpoch}`,
     of.closedMs !== undefined && `closed for ${duration(of.closedMs)}`,
     of.closure !== undefined && `id ${of.closure}`,
+    of.sessionId !== undefined && `session ${of.sessionId}`,
   ].filter((part): part is string => Boolean(part));
   return (
     <>

@@ -10,6 +10,7 @@ export const VIEWS = [
   { key: "4", to: "#/expiring", name: "Expiring" },
   { key: "5", to: "#/events", name: "Events" },
   { key: "6", to: "#/rates", name: "Rates" },
+  { key: "7", to: "#/sessions", name: "Sessions" },
 ];
 
 export const helpIsOpen = signal(false);
@@ -54,11 +55,11 @@ function search(): void {
 }
 
 const KEYS = [
-  ["1 … 6", "switch to a view, in the order of the menu"],
+  ["1 … 7", "switch to a view, in the order of the menu"],
   ["/", "search locks, or filter events"],
   ["Esc", "leave the search field for the first row"],
   ["↓ ↑ or j k", "move between rows; Page Down, Page Up, Home and End too"],
-  ["Enter", "open the lock of a row"],
+  ["Enter", "open the lock or the session of a row"],
   ["Alt ←", "go back to the previous view"],
   ["?", "this help"],
 ];

@@ -72,6 +72,11 @@ export function plain(text: string): string {
   });
 }
 
+/** `deploy at 10.0.0.5:4000`, or as much of it as is known. */
+export function clientName({ caller, address }: { caller?: string; address?: string }): string {
+  return [caller, address].filter((part) => part !== undefined).join(" at ");
+}
+
 /** One word of a shell. */
 export function quoted(text: string): string {
   return /^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", `'\\''`)}'`;

@@ -5,6 +5,8 @@ export type Route =
   | { view: "cluster" | "hot" | "rates" | "expiring" | "login" }
   | { view: "locks" | "events"; prefix: string }
   | { view: "lock"; resource: string }
+  | { view: "sessions"; after: string }
+  | { view: "session"; id: string; after: string }
   | { view: "nowhere"; path: string };
 
 const hash = signal(location.hash);
@@ -17,6 +19,7 @@ export const route = computed<Route>(() => parse(hash.value));
 export function parse(text: string): Route {
   const [path = "", query = ""] = text.replace(/^#/, "").split("?", 2);
   const prefix = new URLSearchParams(query).get("prefix") ?? "";
+  const after = new URLSearchParams(query).get("after") ?? "";
   const [, view = "", rest] = path.split("/", 3);
   switch (view) {
     case "":
@@ -34,6 +37,10 @@ export function parse(text: string): Route {
       const resource = decoded(rest ?? "");
       return resource ? { view, resource } : { view: "nowhere", path: text };
     }
+    case "sessions":
+      return { view, after };
+    case "session":
+      return rest && /^[0-9a-f]{1,16}$/.test(rest) ? { view, id: rest, after } : { view: "nowhere", path: text };
     default:
       return { view: "nowhere", path: text };
   }
@@ -49,6 +56,10 @@ function decoded(text: string): string {
 
 export function toLock(resource: string): string {
   return `#/lock/${encodeURIComponent(resource)}`;
+}
+
+export function toSession(id: string): string {
+  return `#/session/${id}`;
 }
 
 export function toPrefix(view: "locks" | "events", prefix: string): string {

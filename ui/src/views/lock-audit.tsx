@@ -7,6 +7,7 @@ import { Kind } from "../parts/kind";
 import { Rows } from "../parts/rows";
 import { Empty, Foreign } from "../parts/text";
 import { Curl, Failed } from "../parts/view";
+import { clientName } from "../parts/words";
 
 const LIMIT = 100;
 const HEAD = ["time", "event", "owner", "client", "token", "details"];
@@ -67,14 +68,13 @@ export function LockAudit({ resource }: { resource: string }) {
 
 function recordCells(record: AuditRecord | undefined) {
   if (!record) return [];
-  const who = [record.caller, record.address].filter((part) => part !== undefined).join(" at ");
   const missing = record.kind === "gap" ? `${record.missing ?? "some"} records are missing` : "";
   const first = [record.action, record.outcome === "done" ? undefined : record.outcome, missing];
   return [
     record.wallTime.replace("T", " ").slice(0, 19),
     <Kind kind={record.kind} />,
     <Foreign text={record.owner ?? ""} />,
-    <Foreign text={who} />,
+    <Foreign text={clientName(record)} />,
     record.fencingToken ?? "",
     <Details of={record} first={first} />,
   ];

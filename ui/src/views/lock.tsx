@@ -16,6 +16,7 @@ import { usePoll, type Polled } from "../state/poll";
 import { may } from "../state/session";
 import { LockAudit } from "./lock-audit";
 import { LockHolders } from "./lock-holders";
+import { LockSessions } from "./lock-sessions";
 
 const EVERY_MS = 1_000;
 const HISTORY_MAX = 200;
@@ -66,6 +67,7 @@ export function LockView({ resource }: { resource: string }) {
       {!body && <Empty>{status.error ? "" : "Loading…"}</Empty>}
       {body && !hasList && <OnlyHolder body={body} sentAt={sentAt} />}
       {body && hasList && <LockHolders body={body} sentAt={sentAt} onForce={mayForce ? forceOne : null} />}
+      {body?.held && !body.key && <LockSessions resource={resource} />}
       <h2>Waiters {queue.answer && <span class="dim">{count(queue.answer.body.waiters.length)}</span>}</h2>
       <Waiters polled={queue} />
       <h2>

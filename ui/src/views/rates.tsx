@@ -51,7 +51,7 @@ function Plots({ times }: { times: number[] }) {
       form: seconds,
       lines: latency(request, { op: "acquire", outcome: "granted" }),
     },
-    { title: "Renewal latency on this node", about: HERE, form: seconds, lines: latency(request, { op: "renew", outcome: "done" }) },
+    { title: "Renewal latency on this node", about: HERE, form: seconds, lines: latency(request, { op: ["renew", "keep"], outcome: "done" }) },
     { title: "Release latency on this node", about: HERE, form: seconds, lines: latency(request, { op: "release", outcome: "done" }) },
     {
       title: "Commit latency on the leader",

@@ -1,0 +1,129 @@
+// One session: whose it is, which locks it holds, and the way to end it.
+import { useState } from "preact/hooks";
+import { post, Refusal } from "../api/call";
+import type { Session, SessionStatusBody } from "../api/types";
+import { EndDialog } from "../parts/end-dialog";
+import { PageLinks, pagePath } from "../parts/paging";
+import { Rows } from "../parts/rows";
+import { Elapsed, Empty, Fact, Foreign, LockLink, Remaining } from "../parts/text";
+import { View } from "../parts/view";
+import { clientName, count, duration } from "../parts/words";
+import { usePoll } from "../state/poll";
+import { toSession } from "../state/route";
+import { may } from "../state/session";
+
+const EVERY_MS = 1_000;
+
+export function SessionView({ id, after }: { id: string; after: string }) {
+  const path = pagePath(`sessions/${id}`, after);
+  const polled = usePoll<SessionStatusBody>(path, EVERY_MS);
+  const [meant, setMeant] = useState<Session | null>(null);
+  const isGone = polled.error instanceof Refusal && polled.error.problem.code === "not_holder";
+  const answer = isGone ? null : polled.answer;
+  return (
+    <View
+      title={`Session ${id}`}
+      fills
+      {...(isGone ? {} : { seen: { polled, everyMs: EVERY_MS } })}
+      curl={[{ path }]}
+      tools={
+        <>
+          <PageLinks first={toSession(id)} after={after} next={answer?.body.next} />
+          {/* The empty name is covered only by a rule for all resources, which this needs. */}
+          {may("force", "") && (
+            <button type="button" class="danger" disabled={!answer} onClick={() => setMeant(answer?.body ?? null)}>
+              End session…
+            </button>
+          )}
+        </>
+      }
+    >
+      {isGone && (
+        <Empty>
+          This session has ended, or never began in this cluster. <a href="#/sessions">Go to the sessions</a>
+        </Empty>
+      )}
+      {!isGone && !answer && <Empty>{polled.error ? "Could not be loaded." : "Loading…"}</Empty>}
+      {answer && <Facts session={answer.body} sentAt={answer.sentAt} />}
+      {answer && <Leases leases={answer.body.leases} />}
+      {meant && <EndSession session={answer?.body ?? meant} isGone={isGone} onClose={() => setMeant(null)} onDone={polled.again} />}
+    </View>
+  );
+}
+
+function Facts({ session, sentAt }: { session: Session; sentAt: number }) {
+  return (
+    <dl class="facts holder">
+      <Fact name="owner">
+        <Foreign text={session.owner} />
+      </Fact>
+      <Fact name="client">
+        <Foreign text={clientName(session)} /> {session.guarded && <span class="tag">guarded</span>}
+      </Fact>
+      <Fact name="remaining">
+        <Remaining ms={session.remainingMs} sentAt={sentAt} of={session.ttlMs} /> of {duration(session.ttlMs)}
+      </Fact>
+      <Fact name="age">
+        <Elapsed ms={session.ageMs} sentAt={sentAt} />
+      </Fact>
+      <Fact name="leases">{count(session.leaseCount)}</Fact>
+      <Fact name="waiting">{count(session.waiterCount)}</Fact>
+    </dl>
+  );
+}
+
+function Leases({ leases }: Pick<SessionStatusBody, "leases">) {
+  return (
+    <Rows
+      label="Locks of the session"
+      columns="leases"
+      head={["lock", "token"]}
+      count={leases.length}
+      name={(index) => `${leases[index]?.fencingToken}`}
+      cells={(index) => {
+        const lease = leases[index];
+        return lease ? [<LockLink resource={lease.resource} />, lease.fencingToken] : [];
+      }}
+      empty={<Empty>There are no locks here.</Empty>}
+    />
+  );
+}
+
+interface EndSessionProps {
+  session: Session;
+  isGone: boolean;
+  onClose: () => void;
+  onDone: () => void;
+}
+
+function EndSession({ session, isGone, ...handlers }: EndSessionProps) {
+  return (
+    <EndDialog
+      title="End session"
+      noun="session"
+      facts={
+        <>
+          <dt>session</dt>
+          <dd class="mono">{session.sessionId}</dd>
+          <dt>owner</dt>
+          <dd>
+            <Foreign text={session.owner} />
+          </dd>
+          <dt>leases that end</dt>
+          <dd>{count(session.leaseCount)}</dd>
+        </>
+      }
+      isConfirmed={!isGone}
+      end={(reason) => post(`sessions/${session.sessionId}/force-end`, { reason })}
+      doneText="The session was ended, with all its leases."
+      advice="check the session again"
+      {...handlers}
+    >
+      {isGone && (
+        <p class="note bad" role="alert">
+          The session has already ended.
+        </p>
+      )}
+    </EndDialog>
+  );
+}
