@@ -3,6 +3,7 @@
 package kunci_test
 
 import (
+	"context"
 	"strings"
 	"testing"
 
@@ -36,20 +37,28 @@ func TestAMemberThatCannotBeUsedGetsNoRequestAndIsInNoError(t *testing.T) {
 
 func TestTheClientMovesToAnotherClusterOnlyWhenNoMemberIsLeft(t *testing.T) {
 	t.Parallel()
-	member := startNode(t, usual)
-	given := startNode(t, listing(member.address))
+	// Without a leader, the client asks every node in turn.
+	const noLeader, other = "E Q KEY code=no_leader applied=no TAG\n", "W H version=3 cluster=other #0\n"
+	member := startNode(t, script{"Q": noLeader})
+	given := startNode(t, script{"H": listing(member.address)["H"], "Q": noLeader})
 	client := given.client(kunci.Config{})
-	given.follow(script{"H": "W H version=3 cluster=other #0\n", "Q": hangUp})
-	eventually(t, "the member answers, and the other cluster was met", func() bool {
-		_, err := client.Status(background, "r")
-		return err == nil && len(given.got("H")) > 3
+	ctx, cancel := context.WithCancel(background)
+	defer cancel()
+	go func() {
+		for ctx.Err() == nil {
+			client.Status(ctx, "r")
+		}
+	}()
+	member.await("Q", 1)
+
+	hellos := len(given.got("H"))
+	given.follow(script{"H": other, "Q": hangUp})
+	eventually(t, "the client has left the other cluster's node", func() bool {
+		return len(given.got("H")) >= hellos+2 && given.open.Load() == 0
 	})
 	equal(t, client.ClusterID(), "c1")
 
+	given.follow(script{"H": other, "Q": noLeader})
 	member.follow(script{"H": hangUp, "Q": hangUp})
-	given.follow(script{"H": "W H version=3 cluster=other #0\n"})
-	eventually(t, "the client has moved", func() bool {
-		client.Status(background, "r")
-		return client.ClusterID() == "other"
-	})
+	eventually(t, "the client has moved", func() bool { return client.ClusterID() == "other" })
 }

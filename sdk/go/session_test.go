@@ -114,16 +114,27 @@ func TestAListOfSeveralPagesFindsExactlyTheLeasesThatEnded(t *testing.T) {
 
 func TestASessionEndsAfterOneIdleTTLAndTheNextAcquireBeginsAnother(t *testing.T) {
 	t.Parallel()
-	server, client := startWithSessions(t)
+	server, clock := kuncitest.Start(t), new(stillClock)
+	server.Freeze()
+	config := kunci.Config{Endpoints: []string{server.Endpoint}, Clock: clock}
+	client, err := kunci.ConnectWith(background, config, kunci.Sessions(true))
+	equal(t, err, nil)
+	defer client.Close()
+	// The server's time moves first, so each keep gives the session its whole TTL.
+	advance := func() {
+		server.Advance(21 * time.Minute)
+		clock.leap(21 * time.Minute)
+		clock.wake()
+	}
 	equal(t, acquire(t, client, "r").Release(), nil)
 	first := sessions(t, server)[0]
 	for range 2 {
-		server.Advance(21 * time.Minute)
+		advance()
 		eventually(t, "the session is kept", func() bool { return sessions(t, server)[0].RemainingMs == first.RemainingMs })
 	}
-	server.Advance(21 * time.Minute) // the session would last for another 39 minutes
+	advance() // the session would last for another 39 minutes
 	eventually(t, "the session has ended", func() bool { return len(sessions(t, server)) == 0 })
-	equal(t, acquire(t, client, "r").Check(), nil)
+	defer acquire(t, client, "r").Release()
 	equal(t, sessions(t, server)[0].LeaseCount, 1)
 }
 
