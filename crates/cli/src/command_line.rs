@@ -25,6 +25,7 @@ use crate::commands::queue::QueueArgs;
 use crate::commands::release::ReleaseArgs;
 use crate::commands::renew::RenewArgs;
 use crate::commands::repair::RepairArgs;
+use crate::commands::sessions::SessionsArgs;
 use crate::commands::status::StatusArgs;
 use crate::commands::top::TopArgs;
 use crate::commands::transfer::TransferLeaseArgs;
@@ -107,6 +108,8 @@ pub(crate) enum Command {
     /// Show who waits for a resource, in order.
     #[command(after_help = CODES)]
     Queue(QueueArgs),
+    /// List the sessions of clients, show the locks of one, or end one.
+    Sessions(SessionsArgs),
     /// Show the past events of a resource.
     History(HistoryArgs),
     /// Print lock events as they happen.
@@ -206,6 +209,7 @@ impl Command {
             Self::Whoami(args) => args.ask.form(),
             Self::Fence(args) => args.form(),
             Self::Audit(args) => args.form(),
+            Self::Sessions(args) => args.form(),
             Self::Repair(RepairArgs { json: true, .. })
             | Self::Top(TopArgs { json: true, .. })
             | Self::Bench(BenchArgs { json: true, .. }) => Form::Json,

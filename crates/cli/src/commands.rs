@@ -25,6 +25,7 @@ pub(crate) mod queue;
 pub(crate) mod release;
 pub(crate) mod renew;
 pub(crate) mod repair;
+pub(crate) mod sessions;
 pub(crate) mod status;
 pub(crate) mod top;
 pub(crate) mod transfer;

@@ -11,6 +11,7 @@ use clap::Args;
 use clap::builder::PossibleValuesParser;
 use kunci_server::audit::{Backward, Forward, SearchFilter, files_of, now_ms, time_ms};
 use kunci_server::config::{GivenValue, Setting};
+use kunci_types::SessionId;
 use std::io;
 use std::path::{Path, PathBuf};
 
@@ -40,12 +41,16 @@ pub(crate) struct AuditArgs {
     /// Only records of this owner.
     #[arg(long, value_name = "OWNER", allow_hyphen_values = true)]
     owner: Option<String>,
-    /// Only records of this kind, such as granted, released, expired, forced, transferred, closed, denied; may be repeated.
+    /// Only records of this kind, such as granted, released, expired, forced, transferred, closed, denied, session_ended;
+    /// may be repeated.
     #[arg(long, value_name = "KIND", value_parser = PossibleValuesParser::new(kunci_api::audit_kinds()), hide_possible_values = true)]
     kind: Vec<String>,
     /// Only records of the lease with this fencing token.
     #[arg(long, value_name = "N")]
     token: Option<u64>,
+    /// Only records of this session and its leases.
+    #[arg(long, value_name = "ID", value_parser = super::sessions::session_id)]
+    session: Option<SessionId>,
     /// Only records from this time on.
     #[arg(long, value_name = "TIME", value_parser = time)]
     from: Option<u64>,
@@ -61,7 +66,7 @@ pub(crate) struct AuditArgs {
     /// Print who held this resource at the time of --at.
     #[arg(
         long, value_name = "RESOURCE", allow_hyphen_values = true,
-        conflicts_with_all = ["resource", "prefix", "owner", "kind", "token", "from", "to", "last", "follow"]
+        conflicts_with_all = ["resource", "prefix", "owner", "kind", "token", "session", "from", "to", "last", "follow"]
     )]
     held: Option<String>,
     /// The time for --held, which can't be in the future. Without it: now.
@@ -95,6 +100,7 @@ impl AuditArgs {
             owner: self.owner.clone(),
             kinds: self.kind.clone(),
             token: self.token,
+            session: self.session,
             from_ms: self.from,
             to_ms: self.to,
         }

@@ -11,6 +11,7 @@ mod exec;
 mod kept;
 mod secrets;
 mod secure_page;
+mod sessions;
 mod systemd;
 mod tls;
 mod tracing;
