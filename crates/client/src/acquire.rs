@@ -230,7 +230,7 @@ impl<'a> AcquireLoop<'a> {
             let open = Open { orders: &self.core.orders, request: Some(request) };
             let request = self.request(&request_id, wait, session.as_deref().map(Arc::as_ref));
             let cancel = |_: &AcquireOne| {
-                open.request.iter().for_each(|request| request.clone().take_back(open.orders))
+                open.request.iter().for_each(|request| request.clone().take_back(open.orders));
             };
             match decide::repeat(self.core, &request, cancel).await {
                 Ok((Decision::Granted(grant), sent_at)) => {

@@ -321,9 +321,10 @@ async fn the_body_is_not_entered_without_the_lock() {
 /// For an unknown name or a server that refuses every client, the error says so, and the body doesn't run.
 #[tokio::test(start_paused = true)]
 async fn whoever_is_not_let_in_is_told_why_and_enters_nothing() {
-    for (weather, why) in
-        [(NodeCondition::Unnamed, "failed to lookup"), (NodeCondition::Unauthorized, "unauthorized")]
-    {
+    for (weather, why) in [
+        (NodeCondition::Unnamed, "failed to lookup"),
+        (NodeCondition::Rejects("unauthorized"), "unauthorized"),
+    ] {
         // The nodes fail before the client connects.
         let fake = Fake::three();
         fake.all(&weather);

@@ -1,5 +1,7 @@
 //! The members that a node names: when the client connects to them, and that an unreachable one costs nothing.
 
+#![expect(clippy::disallowed_methods, reason = "a test is the real process, with the real clock")]
+
 use crate::fake::{A, B, C, Fake, NodeCondition};
 use kunci_client::{ErrorKind, State};
 use std::time::Duration;
@@ -65,7 +67,7 @@ async fn an_unreachable_member_delays_no_request_and_hides_no_error() {
 async fn a_member_that_refuses_the_hello_gets_no_request() {
     let fake = Fake::three();
     name_members(&fake, &[A, B]);
-    fake.weather(B, NodeCondition::Unauthenticated);
+    fake.weather(B, NodeCondition::Rejects("unauthenticated"));
     let client = fake.builder().connect([A]).await.unwrap();
     sleep(SECOND).await;
     fake.kill(A);

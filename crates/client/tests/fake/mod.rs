@@ -33,10 +33,8 @@ pub(crate) enum NodeCondition {
     Refused,
     /// Its name can't be resolved.
     Unnamed,
-    /// It refuses every client as unauthorized.
-    Unauthorized,
-    /// It refuses every client as unauthenticated, even its hello.
-    Unauthenticated,
+    /// It refuses every line with this code, even a hello.
+    Rejects(&'static str),
     /// New connections are never made, and existing ones carry nothing.
     Blackhole,
     /// It accepts and says nothing, as a stopped process does.

@@ -83,12 +83,8 @@ fn request(fake: &Fake, node: &str, line: Line, answers: &mpsc::UnboundedSender<
         (weather, fate)
     };
     match (&request, weather) {
-        (_, NodeCondition::Unauthorized) => {
-            reply.send(refused("unauthorized"));
-            return true;
-        }
-        (_, NodeCondition::Unauthenticated) => {
-            reply.send(refused("unauthenticated"));
+        (_, NodeCondition::Rejects(code)) => {
+            reply.send(refused(code));
             return true;
         }
         (Request::Hello(_), _) => {
