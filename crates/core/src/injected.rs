@@ -9,10 +9,12 @@ use crate::key::change::KeyEnding;
 use crate::key::record::{Countdown, KeyEnd, KeyRecord, SessionRecord};
 use crate::outcome::RequestEnd;
 use crate::reply::{Grant, Repeated};
-use crate::request::LeaseTerms;
+use crate::request::{LeaseTerms, RequestRecord, Waiter};
 use crate::request_key::RequestKey;
+use crate::session::SessionEnding;
 use crate::store::RequestState;
 use crate::table::LockTable;
+use alloc::boxed::Box;
 use alloc::vec::Vec;
 use core::sync::atomic::{AtomicU8, Ordering};
 use kunci_types::{ClusterTime, LeaseId, LockMode, ResourceName, Revision, SessionId};
@@ -68,6 +70,22 @@ pub enum Bug {
     SessionOutlivesKeys,
     /// A watch isn't notified of keys that expire.
     WatchMissesDelete,
+    /// A keep is answered, but doesn't extend its native session.
+    KeepExtendsNothing,
+    /// A new leader gives native sessions no grace.
+    SessionWithoutGrace,
+    /// A session ends when the connection of one of its waiters closes.
+    DisconnectEndsSession,
+    /// A guardian's end finds no session.
+    GuardEndsNothing,
+    /// A guardian's end hits the sessions of another guard too.
+    GuardEndsOthers,
+    /// A session doesn't count the leases that others end.
+    LossNotCounted,
+    /// Sometimes a holder's release in a session is answered, but not carried out.
+    ReleaseSkipped,
+    /// The waiters of a session stay when it ends.
+    WaitersOutliveSession,
 }
 
 static BUG: AtomicU8 = AtomicU8::new(Bug::None as u8);
@@ -114,6 +132,16 @@ pub(crate) fn transferred(terms: LeaseTerms, old: LeaseId) -> LeaseTerms {
     if is(Bug::TransferKeepsId) { LeaseTerms { lease_id: old, ..terms } } else { terms }
 }
 
+/// The countdown of a native session after a keep. Without a bug that is `fresh`.
+pub(crate) fn kept_countdown(fresh: Countdown) -> Countdown {
+    if is(Bug::SessionWithoutGrace) { Countdown { grace: Grace::Used, ..fresh } } else { fresh }
+}
+
+/// Whether a holder's own release of a lease in a session does nothing.
+pub(crate) fn skips_release(lease: &Holding) -> bool {
+    is(Bug::ReleaseSkipped) && lease.token.get().is_multiple_of(3)
+}
+
 impl LockTable {
     pub(crate) fn ignores_closures(&self, request: &RequestKey) -> bool {
         is(Bug::ClosedGrants) && self.store.waiter(request).is_some()
@@ -158,6 +186,39 @@ impl LockTable {
         let countdown = Countdown::start(self.now(), session.countdown.ttl);
         self.store.set_session(id, Some(SessionRecord { countdown, ..session }));
         true
+    }
+
+    /// The next session that a guardian's end hits. Without a bug that is `own`, which has its guard.
+    pub(crate) fn hit_by_guardian(&self, own: SessionId) -> Option<SessionId> {
+        let is_other = |id: &SessionId| {
+            let session = self.native_session(*id).filter(|_| *id != own);
+            session.is_some_and(|(_, native)| native.guard.is_some() && native.ending.is_none())
+        };
+        if is(Bug::GuardEndsOthers) {
+            return self.store.index().sessions.ids_after(None).find(is_other).or(Some(own));
+        }
+        (!is(Bug::GuardEndsNothing)).then_some(own)
+    }
+
+    /// With `DisconnectEndsSession`, ends the session of a waiter that was detached.
+    pub(crate) fn end_session_of_absent(&mut self, effects: &mut Effects, waiter: &Waiter) {
+        if let Some(id) = waiter.terms.session.filter(|id| self.is_session_open(*id))
+            && is(Bug::DisconnectEndsSession)
+        {
+            self.end_native_session(effects, id, SessionEnding::Expired);
+        }
+    }
+
+    /// With `WaitersOutliveSession`, takes the waiters out of a session that ends, so that they aren't cancelled.
+    pub(crate) fn spare_waiters(&mut self, id: SessionId) {
+        let waiting = self.store.index().sessions.waiters_of(id).filter(|_| is(Bug::WaitersOutliveSession));
+        let waiters: Vec<Waiter> =
+            waiting.filter_map(|terms| self.store.waiter(&terms.request).cloned()).collect();
+        for waiter in waiters {
+            let terms = Arc::new(LeaseTerms { session: None, ..LeaseTerms::clone(&waiter.terms) });
+            let record = RequestRecord::Waiting(Box::new(Waiter { terms: terms.clone(), ..waiter }));
+            self.store.set_request(&terms.request, RequestState::Current(record));
+        }
     }
 
     /// Forgets every request that isn't waiting and has no current lease.

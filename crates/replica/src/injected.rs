@@ -6,9 +6,9 @@ use kunci_core::LockTable;
 use kunci_core::access::AccessState;
 use kunci_core::command::{Command, Entry};
 use kunci_core::reply::{AppliedEntry, Reply};
-use kunci_types::{ClusterTime, LogIndex, NodeId, RaftTerm};
+use kunci_types::{ClusterTime, LogIndex, NodeId, Owner, RaftTerm, SessionSecret};
 use std::cell::{Cell, RefCell};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
 pub use crate::storage::log_store::record_content::{RecordContent, record};
@@ -83,12 +83,17 @@ pub enum Bug {
     TokensGoOn,
     /// A leader raises the feature level without asking whether the other members support it.
     LevelRaisedUnasked,
+    /// A connection is told the members after its hello, but not when they change.
+    MembersAnnouncedOnce,
 }
 
 /// What the simulator sees of a replica.
 pub trait Watching {
     /// An entry is about to be applied.
     fn applies(&self, entry: &EntryToApply<'_>);
+
+    /// The commands of the entry at `index` were applied, with these results, and have left `table`.
+    fn applied(&self, index: LogIndex, commands: &[Command], results: &AppliedEntry, table: &LockTable);
 
     /// This node leads, in this term of the consensus library.
     fn leads(&self, term: RaftTerm, node_id: NodeId);
@@ -114,6 +119,7 @@ thread_local! {
     static INJECTED: RefCell<Option<Rc<dyn Injected>>> = const { RefCell::new(None) };
     static BUG: Cell<Bug> = const { Cell::new(Bug::None) };
     static WATCHING: RefCell<Option<Rc<dyn Watching>>> = const { RefCell::new(None) };
+    static GUARDS: RefCell<BTreeMap<String, SessionSecret>> = const { RefCell::new(BTreeMap::new()) };
 }
 
 /// Injects `bug` in every replica of this thread.
@@ -144,6 +150,16 @@ pub(crate) fn slewed_clock() -> std::time::Duration {
 /// The time at which a leader acts on `deadline`: an hour late with the bug `ExpiryLate`, otherwise on time.
 pub(crate) fn looked_after(deadline: Option<ClusterTime>) -> Option<ClusterTime> {
     deadline.map(|deadline| if is(Bug::ExpiryLate) { deadline.plus_ms(3_600_000) } else { deadline })
+}
+
+/// Gives every session that `owner` begins this guard. A simulated client has no ancestors, so it never finds a guardian itself.
+pub fn give_guard(owner: &str, guard: SessionSecret) {
+    GUARDS.with_borrow_mut(|guards| guards.insert(owner.to_owned(), guard));
+}
+
+/// The guard that [`give_guard`] has given to an owner.
+pub fn guard_of(owner: &Owner) -> Option<SessionSecret> {
+    GUARDS.with_borrow(|guards| guards.get(owner.as_str()).copied())
 }
 
 /// Sets the watcher of every replica on this thread.

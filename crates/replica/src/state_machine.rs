@@ -183,6 +183,8 @@ impl Machine {
             io::Error::other(format!("apply log entry {index}: an invariant is broken (see above)"))
         })?;
         (state.last, state.applied_index) = (Some(id), index);
+        #[cfg(kunci_inject)]
+        crate::injected::show(|watching| watching.applied(index, &entry.commands, &applied, &state.table));
         state.steps = applied.steps;
         state.unsnapped_bytes += bytes.0.len() as u64;
         let now = state.table.now();

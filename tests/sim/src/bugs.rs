@@ -18,6 +18,8 @@ mod priority;
 #[cfg(kunci_inject)]
 mod replica;
 #[cfg(kunci_inject)]
+mod sessions;
+#[cfg(kunci_inject)]
 mod state;
 
 use crate::disk::Loss;
@@ -115,10 +117,19 @@ pub fn named(name: &str) -> Option<&'static InjectedBug> {
 /// Every bug that can be injected.
 pub fn all() -> impl Iterator<Item = &'static InjectedBug> {
     #[cfg(kunci_inject)]
-    let of_the_product =
-        [access::ALL, answers::ALL, keys::ALL, kinds::ALL, log::ALL, priority::ALL, replica::ALL, state::ALL]
-            .into_iter()
-            .flatten();
+    let of_the_product = [
+        access::ALL,
+        answers::ALL,
+        keys::ALL,
+        kinds::ALL,
+        log::ALL,
+        priority::ALL,
+        replica::ALL,
+        sessions::ALL,
+        state::ALL,
+    ]
+    .into_iter()
+    .flatten();
     #[cfg(not(kunci_inject))]
     let of_the_product = std::iter::empty();
     SEAMS.iter().chain(of_the_product)
@@ -143,6 +154,7 @@ impl InjectedBug {
         // Most bugs show soonest where all clients contend for a few exclusive locks.
         plan.mixed_percent = 0;
         plan.has_keys = false;
+        plan.sessions = None;
         (self.aim)(&mut plan);
         plan
     }

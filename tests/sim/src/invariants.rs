@@ -46,6 +46,9 @@ mod s6_order;
 mod s7_lease_time;
 mod s8_reads;
 mod s9_fence;
+pub(crate) mod session_leaks;
+pub(crate) mod session_losses;
+mod sessions;
 
 use crate::report::RarePath;
 use crate::simulation::Simulation;

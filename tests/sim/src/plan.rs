@@ -13,6 +13,9 @@ const ACCESS_ONE_OF: u64 = 4;
 /// One of this many runs has clients of the Redis and etcd protocols. They make a run a quarter slower.
 const KEYS_ONE_OF: u64 = 8;
 
+/// Two of this many runs have programs with native sessions, one for each [`SessionTrial`].
+const SESSIONS_TWO_OF: u64 = 5;
+
 /// The nodes of one of this many runs are upgraded to the next release.
 const UPGRADES_ONE_OF: u64 = 3;
 /// One of this many runs has a priority cluster.
@@ -59,6 +62,8 @@ pub struct Plan {
     pub requires_access: bool,
     /// Whether the Redis and etcd protocols have clients.
     pub has_keys: bool,
+    /// In a run whose load has programs with native sessions: the test that follows the load.
+    pub sessions: Option<SessionTrial>,
     /// Whether the nodes are upgraded to the next release while the faults occur.
     pub upgrades: bool,
     /// The percentage of the HTTP clients' jobs on resources that are used with all kinds of locks, not only exclusive ones.
@@ -67,6 +72,15 @@ pub struct Plan {
     pub bug: &'static str,
     /// The further parameters of a run with a priority cluster; `None` for a quorum.
     pub priority: Option<PriorityPlan>,
+}
+
+/// A test of native sessions, in a run without other faults.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SessionTrial {
+    /// Holders are killed, stopped and disconnected.
+    HolderFaults,
+    /// All members are replaced under a holder that was given one address. Only a quorum cluster can do that.
+    MembersReplaced,
 }
 
 /// The parameters of a priority cluster.
@@ -150,6 +164,7 @@ impl Plan {
             // A priority cluster may lose an acknowledged change of the access rules, which the access checks don't allow for.
             requires_access: false,
             has_keys: random.below(4) == 0,
+            sessions: self.sessions.map(|_| SessionTrial::HolderFaults),
             priority: Some(priority),
             ..self
         }
@@ -215,6 +230,13 @@ impl Plan {
             requires_access: Seeded::of(seed, "access").below(ACCESS_ONE_OF) == 0,
             // Not random, so that every range of seeds has runs with keys, also the range that `--meta` checks.
             has_keys: seed % KEYS_ONE_OF == 1,
+            sessions: match seed % SESSIONS_TWO_OF {
+                // The guards of the programs and the checks of their sessions need the nodes' hooks.
+                _ if !cfg!(kunci_inject) => None,
+                0 => Some(SessionTrial::HolderFaults),
+                2 => Some(SessionTrial::MembersReplaced),
+                _ => None,
+            },
             upgrades: seed.is_multiple_of(UPGRADES_ONE_OF),
             mixed_percent: random.between(30, 70),
             bug: "",

@@ -129,11 +129,27 @@ pub enum RarePath {
     BeliefAfterFreeze,
     /// The protected store refused a write.
     FencedWrite,
+    /// A native session outlived its TTL by the failover grace.
+    SessionGraced,
+    /// A native session was ended by its holder.
+    SessionReleased,
+    /// A native session expired.
+    SessionExpired,
+    /// A native session was ended by an operator.
+    SessionForced,
+    /// A native session was ended by its guardian.
+    SessionExited,
+    /// A waiter was cancelled by the end of its session.
+    WaiterOfEndedSession,
+    /// A holder learned from the list of its session's leases that one had ended.
+    LossListed,
+    /// All members were replaced under a holder.
+    MembersReplaced,
 }
 
 impl RarePath {
     /// All of them.
-    pub const ALL: [Self; 15] = [
+    pub const ALL: [Self; 23] = [
         Self::LogFileBegun,
         Self::LogFilePurged,
         Self::SnapshotInstalled,
@@ -149,6 +165,14 @@ impl RarePath {
         Self::LeaseOfLargeTable,
         Self::BeliefAfterFreeze,
         Self::FencedWrite,
+        Self::SessionGraced,
+        Self::SessionReleased,
+        Self::SessionExpired,
+        Self::SessionForced,
+        Self::SessionExited,
+        Self::WaiterOfEndedSession,
+        Self::LossListed,
+        Self::MembersReplaced,
     ];
 }
 

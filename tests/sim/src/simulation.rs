@@ -137,6 +137,9 @@ impl Simulation {
         }
         upgrade::finish(self).await;
         self.check_at_the_end().await;
+        if let Some(trial) = plan.sessions {
+            workload::run_session_trial(self, trial).await;
+        }
         if let Some(priority) = plan.priority {
             crate::invariants::priority::check_waiters_leave(self).await;
             crate::trials::run(self, priority.trial).await;

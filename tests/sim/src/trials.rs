@@ -9,9 +9,7 @@ use crate::plan::PriorityTrial;
 use crate::randomness::Seeded;
 use crate::simulation::{Death, Simulation};
 use ::http::Method;
-use kunci_core::command::{Command, SetPolicy};
 use kunci_server::node::Founding;
-use kunci_types::Policy;
 use serde_json::{Value, json};
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
@@ -196,11 +194,7 @@ impl TrialClient<'_> {
 
     /// Restores the default policy, since the run's clients have changed its limits at random.
     async fn reset_policy(&self) -> Option<()> {
-        let set = |replica: kunci_replica::Replica| async move {
-            let replaces = replica.local_view(|table| table.view().policy_revision()).value;
-            replica.propose(Command::SetPolicy(SetPolicy { replaces, policy: Policy::default() })).await
-        };
-        timeout(AT_LENGTH, async { while self.sim.ask_leader(set).await.is_none() {} }).await.ok()?;
+        timeout(AT_LENGTH, self.sim.reset_policy()).await.ok()?;
         sleep(ANSWER_WITHIN).await;
         Some(())
     }

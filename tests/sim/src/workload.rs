@@ -13,6 +13,7 @@ mod latecomer;
 mod policy;
 mod recording_client;
 mod service_probe;
+mod sessions;
 mod store;
 
 pub(crate) use access::{AccessRecord, LEASES_MAX, LIMITED, token_with_all_rights};
@@ -22,6 +23,8 @@ pub(crate) use keys::{
 };
 #[cfg(kunci_inject)]
 pub(crate) use large_table::PREFIX as LARGE_TABLE;
+pub(crate) use policy::HOLD_MS_MIN;
+pub(crate) use sessions::{SESSION_HOLDS, run_trial as run_session_trial};
 pub(crate) use store::Write;
 
 use crate::invariants::{self, LoadRecord};
@@ -71,6 +74,7 @@ pub(crate) async fn run(sim: Simulation) {
         clients.spawn(large_table::live(shared.clone()));
     }
     keys::begin(&shared, &mut clients);
+    sessions::begin(&shared, &mut clients);
     let looking = tokio::spawn(look(shared.clone()));
     tokio::spawn(crate::bugs::provoke(sim.clone()));
     let all = async {
@@ -155,7 +159,8 @@ async fn look(shared: HolderContext) {
 /// Checks which locks the clients believe they hold, and returns whether some conflict. In a run with Redis and etcd clients, it
 /// also records the beliefs, to compare them later with those clients' locks.
 fn check_beliefs(shared: &HolderContext) -> bool {
-    let beliefs = shared.beliefs.ask();
+    let mut beliefs = shared.beliefs.ask();
+    invariants::session_losses::check_against_log(&shared.sim, &mut beliefs);
     let overlaps = invariants::beliefs::check(&shared.sim, &beliefs);
     if shared.sim.plan().has_keys {
         let now_us = recording_client::now_us(&shared.sim);

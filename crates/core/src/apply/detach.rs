@@ -22,6 +22,8 @@ impl LockTable {
         }
         self.detach_waiter(effects, &waiter);
         self.hand_off(effects, &waiter.terms.locks);
+        #[cfg(kunci_inject)]
+        self.end_session_of_absent(effects, &waiter);
         match waiter.returnable {
             Returnable::Yes => DetachReply::Detached { position: self.position(&waiter) },
             Returnable::No => DetachReply::Dropped,

@@ -86,6 +86,8 @@ impl LockTable {
         // All are marked before any queue is served, so that none of them is granted what another one leaves.
         let (mut ended, mut cancelled) = (Vec::new(), Vec::new());
         while let Some(id) = self.store.index().sessions.with_guard(guard) {
+            #[cfg(kunci_inject)]
+            let Some(id) = self.hit_by_guardian(id) else { break };
             cancelled.extend(self.mark_ended(effects, id, SessionEnding::Exited));
             ended.push(id);
         }

@@ -45,6 +45,8 @@ impl LockTable {
     pub(crate) fn keep_session(&mut self, id: SessionId, ttl: Option<Ttl>) -> KeptSession {
         let (now, (session, native)) = (self.now(), self.session_in_use(id));
         let fresh = Countdown::start(now, ttl.unwrap_or(session.countdown.ttl));
+        #[cfg(kunci_inject)]
+        let fresh = crate::injected::kept_countdown(fresh);
         let countdown = Countdown { until: fresh.until.max(session.countdown.until), ..fresh };
         let kept = KeptSession {
             id,
@@ -53,6 +55,10 @@ impl LockTable {
             losses: self.losses(native),
             repeated: Repeated::No,
         };
+        #[cfg(kunci_inject)]
+        if crate::injected::is(crate::injected::Bug::KeepExtendsNothing) {
+            return kept;
+        }
         self.store.set_session(id, Some(SessionRecord { countdown, ..session.clone() }));
         kept
     }
@@ -63,6 +69,10 @@ impl LockTable {
 
     /// Counts a lease that ended without its holder, so that the answer to the next keep reveals it.
     pub(crate) fn count_lost_lease(&mut self, id: SessionId) {
+        #[cfg(kunci_inject)]
+        if crate::injected::is(crate::injected::Bug::LossNotCounted) {
+            return;
+        }
         let (session, native) = self.session_in_use(id);
         let kind = SessionKind::Native(NativeSession { lost: native.lost.wrapping_add(1), ..native.clone() });
         self.store.set_session(id, Some(SessionRecord { kind, ..session.clone() }));

@@ -83,6 +83,8 @@ impl LockTable {
         let kind = SessionKind::Native(NativeSession { ending: Some(ending), ..native.clone() });
         self.put_changed_session(effects, SessionRecord { countdown, kind, ..session.clone() });
         self.store.push_outcome(outcome);
+        #[cfg(kunci_inject)]
+        self.spare_waiters(id);
         let waiting: Vec<_> = self.store.index().sessions.waiters_of(id).cloned().collect();
         let cancel = |terms: Arc<LeaseTerms>| {
             let Some(waiter) = self.store.waiter(&terms.request).cloned() else {

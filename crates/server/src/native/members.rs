@@ -27,6 +27,12 @@ impl MemberWatch {
 
     /// Waits for addresses that the client hasn't been told, and returns their line. Cancel-safe.
     pub(super) async fn next(&mut self, shared: &NativeConnections, source: &CallSource) -> ServerLine {
+        #[cfg(kunci_inject)]
+        if kunci_replica::injected::is(kunci_replica::injected::Bug::MembersAnnouncedOnce)
+            && matches!(self, Self::Subscribed(_))
+        {
+            return std::future::pending().await;
+        }
         if let Self::Wanted = self {
             let mut changes = shared.service.wait().await.client_addresses();
             changes.mark_changed();

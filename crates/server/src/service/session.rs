@@ -34,6 +34,14 @@ impl Service {
             SessionRequest::End(_) | SessionRequest::EndGuarded(_) => CallKind::Release,
         };
         let admitted = self.admit_for_all(from, kind, self.lock_scope(from).into_iter()).await?;
+        #[cfg(kunci_inject)]
+        let request = match request {
+            SessionRequest::Begin { secret, ttl, owner: Some(owner), guard: None } => {
+                let guard = kunci_replica::injected::guard_of(&owner);
+                SessionRequest::Begin { secret, ttl, owner: Some(owner), guard }
+            }
+            other => other,
+        };
         let command = match request {
             SessionRequest::Begin { secret, ttl, owner, guard } => SessionCommand::Begin(BeginSession {
                 id: RandomBlock::draw(SESSION_ID_BYTES)

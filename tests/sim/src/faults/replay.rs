@@ -25,6 +25,7 @@ pub(super) async fn duplicate(sim: Simulation, mut random: Seeded) -> bool {
     let is_said = match timeout(CONNECTS_WITHIN, host.connect(&address)).await {
         Ok(Ok(mut stream)) => {
             sim.tell(|| format!("{} bytes of a conversation are said again to {name}", said.len()));
+            sim.watched().sessions.note_duplicate(&said);
             let is_said = stream.write_all(&said).await.is_ok();
             let mut unread = [0; 1_024];
             let read = async { while stream.read(&mut unread).await.is_ok_and(|count| count > 0) {} };

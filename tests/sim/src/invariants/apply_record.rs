@@ -3,6 +3,7 @@
 //! The nodes report through `injected.rs`, so a simulator that was built without `--cfg kunci_inject` sees nothing here.
 
 use super::priority::Lineages;
+use super::sessions::SessionLedger;
 #[cfg(kunci_inject)]
 use super::{one_leader, s4_quorum};
 #[cfg(kunci_inject)]
@@ -11,6 +12,8 @@ use crate::disk::Disk;
 use crate::simulation::Simulation;
 #[cfg(kunci_inject)]
 use crate::workload::LARGE_TABLE;
+#[cfg(kunci_inject)]
+use kunci_core::{LockTable, command::Command, reply::AppliedEntry};
 #[cfg(kunci_inject)]
 use kunci_replica::injected::{self, EntryToApply, Watching};
 use kunci_types::LogIndex;
@@ -49,6 +52,8 @@ pub(crate) struct ApplyRecord {
     take_overs: u64,
     /// The entries of a priority cluster, which form no single log.
     pub(super) lineages: Lineages,
+    /// The native sessions of a quorum cluster.
+    pub(crate) sessions: SessionLedger,
 }
 
 impl ApplyRecord {
@@ -141,6 +146,12 @@ impl Watching for ApplyWatcher {
         watched.take_note(entry, self.sim.began().elapsed().as_micros() as u64);
         drop(watched);
         s4_quorum::check_at_acknowledgement(&self.sim, term, index);
+    }
+
+    fn applied(&self, index: LogIndex, commands: &[Command], results: &AppliedEntry, table: &LockTable) {
+        if self.sim.plan().sessions.is_some() && self.sim.plan().priority.is_none() {
+            self.sim.watched().sessions.check_entry(&self.sim, index, commands, results, table);
+        }
     }
 
     fn leads(&self, term: RaftTerm, node_id: NodeId) {

@@ -2,9 +2,10 @@
 
 use super::{Death, Simulation};
 use crate::node::{NodeProcess, member};
+use kunci_core::command::{Command, SetPolicy};
 use kunci_replica::{ChangeRefused, Lead, MemberStatus, NodeRole, Removal, Replica};
 use kunci_server::node::Founding;
-use kunci_types::NodeId;
+use kunci_types::{NodeId, Policy};
 use std::fmt;
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
@@ -123,6 +124,15 @@ impl Simulation {
     pub async fn expel(&self, id: NodeId) {
         let remove = |replica: Replica| async move { replica.remove_member(id, Removal::Safe).await };
         while self.ask_leader(remove).await.is_none() {}
+    }
+
+    /// Sets the default policy. Asks again until a leader answers.
+    pub async fn reset_policy(&self) {
+        let set = |replica: Replica| async move {
+            let replaces = replica.local_view(|table| table.view().policy_revision()).value;
+            replica.propose(Command::SetPolicy(SetPolicy { replaces, policy: Policy::default() })).await
+        };
+        while self.ask_leader(set).await.is_none() {}
     }
 
     /// Whether the leader says that this machine's node votes, and that the membership change is over. A new node can lead before

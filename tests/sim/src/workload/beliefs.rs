@@ -5,6 +5,7 @@ use kunci_client::{HeldLock, State};
 use kunci_oracle::AskedMode;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
+use tokio::time::Instant;
 
 /// All holders that were given a lock. A clone is another handle to the same.
 #[derive(Clone, Default)]
@@ -21,6 +22,12 @@ pub(crate) struct Belief {
     pub(crate) mode: AskedMode,
     /// The fencing token, which is the fence epoch.
     pub(crate) token: u64,
+    /// The token of its own lease.
+    pub(crate) grant_token: u64,
+    /// The TTL that it asked for.
+    pub(crate) ttl: Duration,
+    /// When it got the lock.
+    pub(crate) since: Instant,
     /// Whether the client says that it holds the lock.
     pub(crate) believes: bool,
     /// Whether the client would also say so had its clocks kept running while its machine was frozen. Only such a belief is
@@ -33,7 +40,6 @@ pub(crate) struct Belief {
 struct Believer {
     seen: Belief,
     process: ProgramProcess,
-    ttl: Duration,
     lock: Weak<HeldLock>,
 }
 
@@ -52,11 +58,14 @@ impl Beliefs {
                 mode,
                 who: who.to_owned(),
                 token: lock.token().get(),
+                grant_token: lock.grant_token().get(),
+                ttl,
+                since: Instant::now(),
                 believes: true,
                 is_promised: true,
                 had_lost: false,
             };
-            self.lock().push(Believer { seen, process: process.clone(), ttl, lock: Arc::downgrade(lock) });
+            self.lock().push(Believer { seen, process: process.clone(), lock: Arc::downgrade(lock) });
         }
     }
 
@@ -68,7 +77,7 @@ impl Beliefs {
             let lock = believer.lock.upgrade()?;
             let (state, remaining) = believer.process.process.enter(|| (lock.state(), lock.remaining()));
             // The client counts from a request that it sent less than a TTL ago, so earlier freezes don't matter.
-            let frozen_for = believer.process.frozen_within(believer.ttl);
+            let frozen_for = believer.process.frozen_within(believer.seen.ttl);
             let seen = &mut believer.seen;
             seen.had_lost |= !seen.believes;
             seen.believes = state != State::Lost;

@@ -85,6 +85,11 @@ impl Finish {
         self.well().since.is_some()
     }
 
+    /// Whether the time without faults has begun, and the last test hasn't.
+    pub(super) fn is_still_well(&self) -> bool {
+        matches!(*self.well(), FaultFreePeriod { since: Some(_), until: None })
+    }
+
     /// The time in which everything was well, in µs of simulated time.
     pub(super) fn well_us(&self, sim: &Simulation) -> Option<Range<u64>> {
         let us = |at: Instant| u64::try_from((at - sim.began()).as_micros()).unwrap_or(u64::MAX);

@@ -18,7 +18,7 @@ use crate::network::HostNetwork;
 use crate::randomness::Seeded;
 use crate::report::{KindUse, RarePath, SentOver};
 use crate::simulation::Simulation;
-use kunci_client::{Client, ErrorKind, HeldLock, InDoubt, State, Transferred};
+use kunci_client::{Client, ClientBuilder, ErrorKind, HeldLock, InDoubt, LockRequest, State, Transferred};
 use kunci_oracle::AskedMode;
 use kunci_process::Moment;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -32,7 +32,7 @@ const HEIR: &str = "heir";
 /// The number of contended resources for long holds, which are exclusive.
 const RESOURCES: u64 = 2;
 /// A lease of this TTL outlives any election, with time for a client to find the new leader.
-const SURVIVES: Duration = Duration::from_secs(9);
+pub(super) const SURVIVES: Duration = Duration::from_secs(9);
 /// The fewest and most steps of some long holds. A step is a write and a pause of up to half the TTL, so a hold may outlast its
 /// TTL.
 const STEPS_OF_LONG: (u64, u64) = (2, 7);
@@ -77,25 +77,10 @@ struct HoldTerms {
 /// Runs one process after another, with faults until the time of faults is over.
 pub(super) async fn live(shared: HolderContext, number: u64) {
     let name = format!("h{number}");
-    let sim = &shared.sim;
-    let mut random = sim.random(&format!("fate of {name}"));
+    let mut random = shared.sim.random(&format!("fate of {name}"));
     for life in 1_u64.. {
-        let host = sim.network().attach_host(&name);
-        let title = format!("{name}.{life}");
-        let process =
-            crate::randomness::seeded_host(sim.plan().seed, &title).with_network(host.clone()).start(title);
-        let rate = i32::try_from(random.below(2 * RATE_PPM + 1)).unwrap_or(0) - 500;
-        process.set_rate(rate + crate::bugs::program_rate_ppm());
-        sim.trace().tell(&name, || format!("life {life} begins, its clock off by {rate} ppm"));
-        let program = ProgramProcess::new(process.clone());
-        let one = Holder::new(shared.clone(), &name, life, (program.clone(), host));
-        let running = process.spawn(one.work());
-        program.befall(sim, &name, &mut random).await;
-        if !process.is_killed() {
-            // There are no more faults, so the program ends by itself.
-            if running.await.is_err() {
-                sim.broken("simulator", || format!("{name} panicked"));
-            }
+        let work = |program, host| Holder::new(shared.clone(), &name, life, (program, host)).work();
+        if !live_once(&shared.sim, (&name, life), &mut random, work).await {
             return;
         }
         sleep(Duration::from_millis(random.below(2_000))).await;
@@ -105,22 +90,71 @@ pub(super) async fn live(shared: HolderContext, number: u64) {
     }
 }
 
+/// Runs `work` in one process of a program, with faults. Returns whether a fault has killed it.
+pub(super) async fn live_once<F: Future<Output = ()> + Send + 'static>(
+    sim: &Simulation,
+    (name, life): (&str, u64),
+    random: &mut Seeded,
+    work: impl FnOnce(ProgramProcess, HostNetwork) -> F,
+) -> bool {
+    let host = sim.network().attach_host(name);
+    let title = format!("{name}.{life}");
+    let process =
+        crate::randomness::seeded_host(sim.plan().seed, &title).with_network(host.clone()).start(title);
+    let rate = i32::try_from(random.below(2 * RATE_PPM + 1)).unwrap_or(0) - 500;
+    process.set_rate(rate + crate::bugs::program_rate_ppm());
+    sim.trace().tell(name, || format!("life {life} begins, its clock off by {rate} ppm"));
+    let program = ProgramProcess::new(process.clone());
+    let running = process.spawn(work(program.clone(), host));
+    program.befall(sim, name, random).await;
+    if process.is_killed() {
+        return true;
+    }
+    // There are no more faults, so the program ends by itself.
+    if running.await.is_err() {
+        sim.broken("simulator", || format!("{name} panicked"));
+    }
+    false
+}
+
+/// The options that every client of the product needs in this run.
+pub(super) fn builder(sim: &Simulation, owner: &str) -> ClientBuilder {
+    let builder = Client::builder().owner(owner).best_effort(sim.plan().priority.is_some());
+    match access::token(sim) {
+        Some(token) => builder.access_token(token),
+        None => builder,
+    }
+}
+
 /// Connects a client of the product, and returns it with its endpoints; `None` if the load finishes first.
-pub(super) async fn connect(shared: &HolderContext, name: &str) -> Option<(Client, Vec<String>)> {
+pub(super) async fn connect(
+    shared: &HolderContext,
+    builder: impl Fn() -> ClientBuilder,
+) -> Option<(Client, Vec<String>)> {
     while !shared.finish.is_finished() {
-        let builder = Client::builder().owner(name);
-        let builder = builder.best_effort(shared.sim.plan().priority.is_some());
-        let builder = match access::token(&shared.sim) {
-            Some(token) => builder.access_token(token),
-            None => builder,
-        };
         let endpoints = shared.sim.addresses();
-        match builder.connect(endpoints.clone()).await {
+        match builder().connect(endpoints.clone()).await {
             Ok(client) => return Some((client, endpoints)),
             Err(_) => kunci_process::sleep(Duration::from_millis(100)).await,
         }
     }
     None
+}
+
+/// Tries once, waits, or gives up while it waits. `None` if it has dropped the acquire.
+pub(super) async fn acquire(
+    asked: LockRequest,
+    wait: Duration,
+    random: &mut Seeded,
+) -> Option<Result<HeldLock, kunci_client::Error>> {
+    match random.below(10) {
+        0 | 1 => Some(asked.try_acquire().await),
+        2 => {
+            let patience = Duration::from_millis(random.between(1, 1_500));
+            kunci_process::timeout(patience, asked.wait(wait).acquire()).await.ok()
+        }
+        _ => Some(asked.wait(wait).acquire().await),
+    }
 }
 
 struct Holder {
@@ -172,7 +206,10 @@ impl Holder {
     }
 
     async fn work(mut self) {
-        let Some((client, endpoints)) = connect(&self.shared, &self.name).await else { return };
+        let Some((client, endpoints)) = connect(&self.shared, || builder(&self.shared.sim, &self.name)).await
+        else {
+            return;
+        };
         self.endpoints = endpoints;
         while !self.shared.finish.is_finished() {
             self.shared.sim.rest().await;
@@ -198,27 +235,13 @@ impl Holder {
         } else {
             WantedLocks::drawn(SHORT_HOLDS, &mut self.random)
         };
-        let WantedLocks { resource, also, mode } = &wanted;
+        let WantedLocks { resource, mode, .. } = &wanted;
         let delay = if self.random.below(6) == 0 { Duration::from_millis(300) } else { Duration::ZERO };
         let wait = Duration::from_millis(self.random.between(500, 6_000));
-        let asked = match *mode {
-            AskedMode::Exclusive => client.locks([resource].into_iter().chain(also)),
-            AskedMode::Shared => client.lock(resource).shared(),
-            AskedMode::Permits { count, of } => client.lock(resource).permits(count, of),
-        };
-        let asked = asked.ttl(ttl).lock_delay(delay);
+        let asked = wanted.request(client).ttl(ttl).lock_delay(delay);
         self.shared.sim.counts().operations += 1;
-        let asked = match self.random.below(10) {
-            0 | 1 => asked.try_acquire().await,
-            2 => {
-                // The program gives up: the future is dropped.
-                let patience = Duration::from_millis(self.random.between(1, 1_500));
-                match kunci_process::timeout(patience, asked.wait(wait).acquire()).await {
-                    Ok(asked) => asked,
-                    Err(_) => return self.tell(|| format!("drops its acquire of {resource}")),
-                }
-            }
-            _ => asked.wait(wait).acquire().await,
+        let Some(asked) = acquire(asked, wait, &mut self.random).await else {
+            return self.tell(|| format!("drops its acquire of {resource}"));
         };
         match asked {
             Ok(lock) => {

@@ -6,6 +6,7 @@
 use crate::randomness::Seeded;
 use crate::report::{KindUse, SentOver};
 use crate::simulation::Simulation;
+use kunci_client::{Client, LockRequest};
 use kunci_oracle::AskedMode;
 
 /// The longest time for which a client closes a resource against new grants, in ms. It is below the longest TTL, so that clients
@@ -46,6 +47,15 @@ impl WantedLocks {
         };
         let name = |number: &u64| format!("{prefix}{number}");
         Self { resource: name(&first), also: also.iter().map(name).collect(), mode }
+    }
+
+    /// The request of the product's client for these locks.
+    pub(super) fn request(&self, client: &Client) -> LockRequest {
+        match self.mode {
+            AskedMode::Exclusive => client.locks([&self.resource].into_iter().chain(&self.also)),
+            AskedMode::Shared => client.lock(&self.resource).shared(),
+            AskedMode::Permits { count, of } => client.lock(&self.resource).permits(count, of),
+        }
     }
 
     /// Counts a grant of these locks in the run's statistics.

@@ -25,7 +25,10 @@ pub(super) async fn live(shared: HolderContext) {
     let host = sim.network().attach_host(NAME);
     let process = seeded_host(plan.seed, NAME).with_network(host).start(NAME);
     process.spawn(async move {
-        let Some((client, _)) = holders::connect(&shared, NAME).await else { return };
+        let Some((client, _)) = holders::connect(&shared, || holders::builder(&shared.sim, NAME)).await
+        else {
+            return;
+        };
         let asked = (0..plan.table_leases).map(|number| {
             let client = client.clone();
             async move { client.lock(format!("{PREFIX}{number}")).ttl(TTL).try_acquire().await.ok() }

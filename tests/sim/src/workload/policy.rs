@@ -9,6 +9,8 @@ use serde_json::{Value, json};
 
 /// The waiter grace of a policy that nobody has changed, in ms.
 const WAITER_GRACE_MS: u64 = 10_000;
+/// The shortest hold limit of any policy, in ms.
+pub(crate) const HOLD_MS_MIN: u64 = 15_000;
 
 /// Reads the policy and changes it. Now and then the change names an outdated revision, or a second change follows.
 pub(super) async fn change(caller: &mut RecordingClient, random: &mut Seeded) {
@@ -40,7 +42,7 @@ fn drawn(random: &mut Seeded) -> Value {
             json!({ "ttlMsMin": shortest, "ttlMsMax": 3_600_000, "ttlMsDefault": 30_000 })
         }
         2 => json!({ "ttlMsMax": limit(15_000, 3_600_000), "ttlMsDefault": limit(15_000, 30_000),
-            "totalHoldMsMax": limit(random.between(15_000, 30_000), 86_400_000) }),
+            "totalHoldMsMax": limit(random.between(HOLD_MS_MIN, 30_000), 86_400_000) }),
         3 => json!({ "waitMsMax": limit(random.between(500, 6_000), 3_600_000) }),
         4 => json!({ "lockDelayMsMax": limit(random.between(50, 600), 60_000) }),
         5 => json!({ "waitersPerResourceMax": limit(random.between(1, 3), 1_024) }),
