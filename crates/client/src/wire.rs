@@ -31,10 +31,6 @@ pub(crate) fn write(request: Request, tag: u64, out: &mut Vec<u8>) {
 pub(crate) fn read(line: &[u8]) -> Result<Option<ServerLine>, String> {
     match (ServerLine::parse(line), line) {
         (Ok(line), _) => Ok(Some(line)),
-        // The parser decodes the list of members before it splits it, and so refuses a plain comma.
-        (Err(_), [b'U', b' ', ..]) => {
-            Ok(ServerLine::parse(String::from_utf8_lossy(line).replace(',', "%2C").as_bytes()).ok())
-        }
         (Err(_), [result @ b'A'..=b'Z', b' ', ..]) if !RESULTS.contains(result) => Ok(None),
         (Err(bad), _) => Err(bad.to_string()),
     }

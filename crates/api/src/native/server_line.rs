@@ -4,7 +4,7 @@ use super::LINE_BYTES_MAX;
 use super::answer::{Answer, At, Outcome};
 use super::client_line::SessionOp;
 use super::coding;
-use super::fields::{split, whole};
+use super::fields::{self, split, whole};
 use super::read::{self, BadAnswer, Named, bad};
 use super::request::Tag;
 use super::write::{end_line, flag, name, number, text, word};
@@ -52,7 +52,9 @@ impl ServerLine {
         let named = || Named::of(fields.unwrap_or_default());
         if letter == "U" {
             let named = named();
-            let members = named.text("members")?.split(',').take(MEMBERS_MAX).map(str::to_owned).collect();
+            let members = named.raw("members").ok_or(bad("members"))?.split(',').take(MEMBERS_MAX);
+            let members = members.map(|raw| fields::text("members", raw).map(String::from));
+            let members = members.collect::<Result<_, _>>().map_err(|_| bad("members"))?;
             return Ok(Self::Members(members, named.at()?));
         }
         if let Some(op) = SessionOp::of_letter(op) {
@@ -87,7 +89,7 @@ impl ServerLine {
                 let end = out.len() + LINE_BYTES_MAX - LINE_END_BYTES_MAX;
                 out.extend_from_slice(b"U ?");
                 list(out, "members", addresses.iter().take(MEMBERS_MAX), |address, out| {
-                    coding::encode(address, out)
+                    coding::encode(address, out);
                 });
                 if out.len() > end {
                     out.truncate(out[..=end].iter().rposition(|byte| *byte == b',').unwrap_or(end));
@@ -152,10 +154,26 @@ fn write_body(body: &SessionBody, out: &mut Vec<u8>) {
 fn list<T>(out: &mut Vec<u8>, field: &str, items: impl Iterator<Item = T>, write: impl Fn(T, &mut Vec<u8>)) {
     for (number, item) in items.enumerate() {
         if number == 0 {
-            name(out, field)
+            name(out, field);
         } else {
-            out.push(b',')
+            out.push(b',');
         }
         write(item, out);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn several_members_are_read_as_they_were_written() {
+        let members = ["10.0.0.1:7400", "[::1]:7400", "a,b:7400"].map(str::to_owned).to_vec();
+        let line = ServerLine::Members(members, At { index: 4, place: 1 });
+        let mut written = Vec::new();
+
+        line.write(&mut written);
+
+        assert_eq!(ServerLine::parse(written.trim_ascii_end()), Ok(line));
     }
 }
