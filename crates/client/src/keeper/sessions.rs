@@ -168,9 +168,10 @@ impl Keeper {
     }
 
     /// Handles a lease that can't follow its session. Near its hold limit, it is handed to the renewer as final. If its
-    /// holder may have seen its deadline pass, it is lost.
+    /// holder may have seen its deadline pass, it is lost, and unless it is final, so is the session.
     fn separate(&mut self, lock: LockKey) {
-        let Some(managed) = lock.session.and_then(|key| self.sessions.get_mut(&key)) else { return };
+        let Some(key) = lock.session else { return };
+        let Some(managed) = self.sessions.get_mut(&key) else { return };
         let Some(joined) = managed.leases.get_mut(&lock) else { return };
         let (timing, (_, newest)) = (managed.session.timing, managed.session.current());
         let with_promised_time = |mut granted: Granted| {
@@ -187,10 +188,12 @@ impl Keeper {
                 let facts = self.renewer.keep(lock.key, &granted);
                 self.publish(lock.key, facts);
             }
-            _ => {
+            Some(_) => {
                 joined.shared.lose(Loss::Deadline);
                 managed.leases.remove(&lock);
             }
+            // Further keeps would extend a lease that nobody uses or releases.
+            None => self.lose_session(key, Loss::Deadline),
         }
     }
 
