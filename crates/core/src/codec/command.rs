@@ -55,15 +55,7 @@ pub(super) fn write(writer: &mut ByteWriter, command: &Command) {
             writer.caller(&cancel.caller);
             writer.text(cancel.request_id.as_str());
         }
-        Command::Detach(detach) => {
-            writer.u8(DETACH);
-            writer.text(detach.request.as_str());
-            writer.attempt(detach.attempt);
-            writer.u8(match detach.departure {
-                Departure::Lost => 0,
-                Departure::Answered => 1,
-            });
-        }
+        Command::Detach(detach) => write_detach(writer, detach),
         Command::Abandon(abandon) => {
             writer.u8(ABANDON);
             writer.text(abandon.request.as_str());
@@ -133,6 +125,16 @@ fn write_renewal(writer: &mut ByteWriter, renewal: &Renewal) {
     writer.resource(&renewal.resource);
     write_proof(writer, &renewal.proof);
     writer.option(renewal.ttl, |writer, ttl| writer.u64(ttl.as_ms()));
+}
+
+fn write_detach(writer: &mut ByteWriter, detach: &Detach) {
+    writer.u8(DETACH);
+    writer.text(detach.request.as_str());
+    writer.attempt(detach.attempt);
+    writer.u8(match detach.departure {
+        Departure::Lost => 0,
+        Departure::Answered => 1,
+    });
 }
 
 fn write_transfer(writer: &mut ByteWriter, transfer: &Transfer) {

@@ -27,13 +27,15 @@ pub(super) fn of_call(method: &Method, path: &str, body: &[u8]) -> Option<Denied
         ("locks", Some("renew")) => Action::Renew,
         ("locks", Some("release")) => Action::Release,
         ("locks", Some("cancel")) => Action::Cancel,
-        ("locks", Some("force-release")) => Action::ForceRelease,
+        ("locks", Some("force-release")) | ("sessions", Some("force-end")) => Action::ForceRelease,
         ("locks", Some("transfer")) => Action::Transfer,
         ("locks", Some("open")) => Action::Open,
         ("closures", None) if *method == Method::PUT => Action::Close,
         ("closures", None) if *method == Method::DELETE => Action::Open,
         ("locks", None) if *method == Method::DELETE => Action::Release,
-        ("leases", None) => Action::Renew,
+        ("leases", None) | ("sessions", Some("keep")) => Action::Renew,
+        ("sessions", None) if *method == Method::POST => Action::Acquire,
+        ("sessions", Some("end")) | ("guards", None) => Action::Release,
         ("policy", None) if *method == Method::PUT => Action::Policy,
         ("cluster", None) if *method == Method::POST => Action::Members,
         ("terraform", None) => match (TerraformCall::of(method)?, TerraformUnlock::read(body)) {
@@ -75,10 +77,18 @@ mod tests {
         let several = of_call(&Method::POST, "/acquire", br#"{"resources":["b","a"]}"#).unwrap();
         assert_eq!((several.action, several.resource.unwrap().as_str()), (Action::Acquire, "a"));
         assert_eq!(of_call(&Method::DELETE, "/closures/c", b"").unwrap().action, Action::Open);
-        for (method, path) in
-            [(Method::GET, "/locks/a"), (Method::GET, "/policy"), (Method::GET, "/closures")]
-        {
-            assert!(of_call(&method, path, b"").is_none(), "{path}");
+        for (path, action) in [
+            ("/sessions", Action::Acquire),
+            ("/sessions/7/keep", Action::Renew),
+            ("/sessions/7/end", Action::Release),
+            ("/guards/end", Action::Release),
+            ("/sessions/7/force-end", Action::ForceRelease),
+        ] {
+            let denied = of_call(&Method::POST, path, b"{}").unwrap();
+            assert_eq!((denied.action, denied.resource), (action, None), "{path}");
+        }
+        for path in ["/locks/a", "/policy", "/closures", "/sessions", "/sessions/7"] {
+            assert!(of_call(&Method::GET, path, b"").is_none(), "{path}");
         }
     }
 }

@@ -213,14 +213,14 @@ impl<'a, S: ClientStream> Connection<'a, S> {
                     self.output.push_grant(&subject, tag, lease);
                 }
                 (Echo::Lock(subject), Some(CallEnd::Other(outcome, position))) => {
-                    self.say(Some(subject), tag, (outcome, position))
+                    self.say(Some(subject), tag, (outcome, position));
                 }
                 (Echo::Session(op), Some(CallEnd::Session(answer))) => {
                     self.ends.of_session(self.shared, &answer.body);
                     self.say_of_session(op, tag, Ok(answer.body), answer.position);
                 }
                 (Echo::Session(op), Some(CallEnd::Other(outcome, position))) => {
-                    self.say_of_session(op, tag, Err(outcome), position)
+                    self.say_of_session(op, tag, Err(outcome), position);
                 }
                 (_, end) => debug_assert!(end.is_none(), "L2: a request has the answer of another kind"),
             }

@@ -48,7 +48,7 @@ impl NativeOutput {
     /// cluster ends the undelivered lease.
     pub(super) fn push_grant(&mut self, subject: &Subject, tag: Option<Tag>, lease: GrantedLease) {
         lease.with_line(|line| {
-            line.write_in(lease.session, subject, at(lease.answer.position), tag, &mut self.bytes)
+            line.write_in(lease.session, subject, at(lease.answer.position), tag, &mut self.bytes);
         });
         if let Some(delivery) = lease.delivery {
             self.grants.push_back((self.before + self.bytes.len() as u64, delivery));

@@ -3,8 +3,8 @@
 use super::calls::Peer;
 use crate::audit::{Action, Denied};
 use crate::service::{Refused, Service, draw_request_id};
-use kunci_api::native::{Outcome, Request};
-use kunci_api::{Applied, Code, Problem};
+use kunci_api::native::{ClientLine, Line, Outcome, Request};
+use kunci_api::{Applied, Code, Problem, SessionRequest};
 use kunci_process::timeout;
 use kunci_replica::{Lead, NoLead, Position};
 use kunci_types::{AgreementName, Origin};
@@ -25,17 +25,17 @@ pub(super) enum RequestRoute {
     Elsewhere(Box<(Outcome, Position)>),
 }
 
-/// Decides where a request goes; `request` is `None` for one about a session. `waited` is its deadline, if it was already held back to wait for a leader.
+/// Decides where a request goes. `waited` is its deadline, if it was already held back to wait for a leader.
 pub(super) fn route_of(
     service: &Service,
-    request: Option<&Request>,
+    line: &ClientLine,
     peer: &Peer,
     waited: Option<Instant>,
 ) -> RequestRoute {
     match service.lead() {
         Lead::Here => RequestRoute::Here,
         Lead::At { address, .. } => {
-            RequestRoute::Elsewhere(Box::new(moved(service, request.and_then(request_id), address)))
+            RequestRoute::Elsewhere(Box::new(moved(service, request_id(line), address)))
         }
         Lead::Nobody { why, since } => {
             // A leader that comes and goes doesn't extend the deadline.
@@ -43,11 +43,8 @@ pub(super) fn route_of(
             if why != NoLead::Removed && kunci_process::now() < until {
                 return RequestRoute::Later(until);
             }
-            let problem =
-                Problem { request_id: request.and_then(request_id), ..Service::without_leader(why) };
-            if let Some(request) = request {
-                record_denied(service, request, peer, problem.code);
-            }
+            let problem = Problem { request_id: request_id(line), ..Service::without_leader(why) };
+            record_denied(service, line, peer, problem.code);
             let Refused { problem, position } = *service.refuse(problem);
             RequestRoute::Elsewhere(Box::new((problem.into(), position)))
         }
@@ -55,21 +52,29 @@ pub(super) fn route_of(
 }
 
 /// Records the denial in this node's audit log. The request reached no leader, so no other node can record it.
-fn record_denied(service: &Service, request: &Request, peer: &Peer, code: Code) {
+fn record_denied(service: &Service, line: &ClientLine, peer: &Peer, code: Code) {
     let Some(audit) = service.audit() else { return };
-    let (action, key, given) = match request {
-        Request::Acquire(acquire) => (Action::Acquire, &acquire.key, &acquire.owner),
-        Request::Renew { key, .. } => (Action::Renew, key, &None),
-        Request::Release { key, .. } => (Action::Release, key, &None),
-        Request::Cancel { key, owner, .. } => (Action::Cancel, key, owner),
-        Request::Transfer(asked) => (Action::Transfer, &asked.resource, &None),
-        Request::Status { .. } | Request::Hello(_) | Request::Ping => return,
+    let (action, key, given) = match line {
+        ClientLine::Lock(Line { request, .. }, _) => match request {
+            Request::Acquire(acquire) => (Action::Acquire, Some(&acquire.key), &acquire.owner),
+            Request::Renew { key, .. } => (Action::Renew, Some(key), &None),
+            Request::Release { key, .. } => (Action::Release, Some(key), &None),
+            Request::Cancel { key, owner, .. } => (Action::Cancel, Some(key), owner),
+            Request::Transfer(asked) => (Action::Transfer, Some(&asked.resource), &None),
+            Request::Status { .. } | Request::Hello(_) | Request::Ping => return,
+        },
+        ClientLine::Session(request, _) => match request {
+            SessionRequest::Begin { owner, .. } => (Action::Acquire, None, owner),
+            SessionRequest::Keep(_) => (Action::Renew, None, &None),
+            SessionRequest::End(_) | SessionRequest::EndGuarded(_) => (Action::Release, None, &None),
+            SessionRequest::List(..) => return,
+        },
     };
     let is_of_owner = matches!(action, Action::Acquire | Action::Cancel);
     audit.denied(Denied {
         action,
         outcome: code.as_str(),
-        resource: Some(key.clone()),
+        resource: key.cloned(),
         owner: is_of_owner.then(|| given.clone().unwrap_or_else(|| peer.name.clone())),
         token: None,
         lease_id: None,
@@ -112,7 +117,8 @@ fn moved(service: &Service, request_id: Option<String>, address: String) -> (Out
 }
 
 /// The request id of an acquire or a transfer, generated if there is none, so that the client can retry at another node.
-fn request_id(request: &Request) -> Option<String> {
+fn request_id(line: &ClientLine) -> Option<String> {
+    let ClientLine::Lock(Line { request, .. }, _) = line else { return None };
     let given = match request {
         Request::Acquire(acquire) => &acquire.request_id,
         Request::Transfer(transfer) => &transfer.request_id,

@@ -25,7 +25,7 @@ impl Observer for Queue {
     }
 
     fn refused(&self, _: &Command, origin: &Origin, _: Option<Refusal>) {
-        self.push_denied(Denied { origin: origin.clone() });
+        self.push_denied(Denied { origin: origin.clone() }, None);
     }
 
     fn sees_other_leaders(&self) -> bool {
@@ -89,8 +89,9 @@ async fn entries_and_refusals_overflow_the_queue() {
     let queue = Arc::new(Queue::holding(1));
     let (writer, refusing) = (writer(&queue, u64::MAX), Arc::clone(&queue));
 
-    let refusals =
-        thread::spawn(move || (0..2).for_each(|_| refusing.push_denied(Denied { origin: Origin::UNKNOWN })));
+    let refusals = thread::spawn(move || {
+        (0..2).for_each(|_| refusing.push_denied(Denied { origin: Origin::UNKNOWN }, None))
+    });
     (1..=4).for_each(|index| queue.push_seen(entry(index)));
     refusals.join().unwrap();
     queue.close();

@@ -154,4 +154,6 @@ pub(crate) mod denied {
     pub(crate) struct Denied {
         pub(crate) origin: kunci_types::Origin,
     }
+
+    pub(crate) type DeniedInSession = (Denied, Option<kunci_types::SessionId>);
 }

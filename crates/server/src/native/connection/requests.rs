@@ -72,7 +72,7 @@ impl<S: ClientStream> Connection<'_, S> {
         if !matches!(request, Some(Request::Hello(_) | Request::Ping))
             && let Some(service) = self.shared.service.get()
         {
-            match route_of(service, request, &self.peer, waited) {
+            match route_of(service, &line, &self.peer, waited) {
                 RequestRoute::Here => {}
                 RequestRoute::Later(until) => {
                     self.held = Some((line, until));
@@ -104,10 +104,10 @@ impl<S: ClientStream> Connection<'_, S> {
                 self.begin(service, place, request, session);
             }
             (Some(service), ClientLine::Session(request, _)) => {
-                self.begin_about_session(service, place, request)
+                self.begin_about_session(service, place, request);
             }
             (None, ClientLine::Lock(line, _)) => {
-                self.answer_due(place, Some(without_cluster(shared, &line.request)))
+                self.answer_due(place, Some(without_cluster(shared, &line.request)));
             }
             (None, ClientLine::Session(..)) => self.answer_due(place, Some(no_cluster(shared))),
         }
