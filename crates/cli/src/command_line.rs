@@ -35,6 +35,7 @@ use crate::elect::ElectArgs;
 use crate::exec::ExecArgs;
 use crate::exit::CODES;
 use crate::flags::with_plain_lease_ids;
+use crate::guardian::GuardArgs;
 use crate::output::Form;
 use crate::overview;
 use crate::server::{ConfigArgs, ServerArgs};
@@ -83,6 +84,8 @@ fn with_tip(mut error: clap::Error) -> clap::Error {
 pub(crate) enum Command {
     /// Run a command while holding a lock.
     Exec(ExecArgs),
+    /// Run a program, and free its locks as soon as it has exited.
+    Guard(GuardArgs),
     /// Run a leader election, and notify a program whether it leads.
     Elect(ElectArgs),
     /// Acquire a lock, and wait for it if necessary.

@@ -25,7 +25,7 @@ pub(crate) const HELD: &str = "KUNCI_HELD";
 pub(crate) const OF_A_LOCK: [&str; 6] = [FENCING_TOKEN, GRANT_TOKEN, LEASE, RESOURCE, OWNER, HELD];
 
 /// Variables of the command, beside those that it inherits.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Environment {
     variables: Vec<(&'static str, String)>,
     /// The variables that the command must not inherit.
@@ -33,9 +33,14 @@ pub(crate) struct Environment {
 }
 
 impl Environment {
+    /// The variables by which a command finds the cluster.
+    pub(crate) fn of_cluster(target: &Target) -> Self {
+        Self { variables: target.variables().collect(), removed: &[TOKEN, TOKEN_FILE] }
+    }
+
     /// The variables of every command: its lock, by the name `resource`, and the addresses of the cluster.
     pub(crate) fn new(lock: &HeldLock, resource: &str, target: &Target) -> Self {
-        let mut environment = Self { variables: target.variables().collect(), removed: &[TOKEN, TOKEN_FILE] };
+        let mut environment = Self::of_cluster(target);
         environment.set(FENCING_TOKEN, lock.token().to_string());
         environment.set(GRANT_TOKEN, lock.grant_token().to_string());
         environment.set(LEASE, lease_id_text(&lock.lease_id()));

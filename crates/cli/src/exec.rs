@@ -15,6 +15,7 @@ mod taking;
 mod tree;
 
 pub(crate) use args::ExecArgs;
+pub(crate) use tree::{CommandEnd, Tree};
 
 use crate::environment::Environment;
 use crate::exit::{Exit, Failure};
@@ -31,7 +32,6 @@ use std::io;
 use std::time::Duration;
 use supervise::{ExecOutcome, ProcessesLeft, Supervisor};
 use taking::NotTaken;
-use tree::{CommandEnd, Tree};
 
 /// How long a release may take. The client tries for 5 s and then knows what went wrong.
 const RELEASE_MAX: Duration = Duration::from_millis(5_500);

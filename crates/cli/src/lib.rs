@@ -14,6 +14,7 @@ mod exit;
 mod files;
 mod flags;
 mod grace;
+mod guardian;
 mod kinds;
 mod login_file;
 mod names;
@@ -127,6 +128,7 @@ async fn talk(command: Command, output: &Output) -> Result<Exit, Failure> {
         Command::Login(args) => commands::login::login(&args, output).await,
         Command::Whoami(args) => commands::login::who_am_i(&args, output).await,
         Command::Elect(args) => elect::run(&args, output).await,
+        Command::Guard(args) => guardian::run(&args, output).await,
         Command::Exec(args) => exec::run(&args, output).await,
         Command::Server(_)
         | Command::Config(_)

@@ -9,7 +9,10 @@ const EXAMPLE: &str =
 
 /// The headings with their commands. Tools find the lists by the word `Commands` at the start of a heading.
 pub(crate) const GROUPS: [(&str, &[&str]); 7] = [
-    ("Commands for locks", &["exec", "elect", "acquire", "renew", "release", "transfer", "cancel", "fence"]),
+    (
+        "Commands for locks",
+        &["exec", "guard", "elect", "acquire", "renew", "release", "transfer", "cancel", "fence"],
+    ),
     ("Commands for inspection", &["status", "ls", "queue", "sessions", "history", "watch", "top", "audit"]),
     ("Commands for operators", &["force-release", "close", "open", "closures", "policy", "doctor"]),
     (

@@ -3,6 +3,7 @@
 use crate::environment::OF_A_LOCK;
 use crate::flags::{BEST_EFFORT_VARIABLE, VARIABLES};
 use crate::target::ENDPOINTS;
+use kunci_client::unstable::guard;
 use kunci_server::config::{FILE_VARIABLE, Setting, nearest};
 
 const PREFIX: &str = "KUNCI_";
@@ -11,7 +12,7 @@ const PREFIX: &str = "KUNCI_";
 /// a service called kunci, such as `KUNCI_SERVICE_HOST`.
 pub(crate) fn misspelt(names: impl Iterator<Item = String>) -> Vec<String> {
     let settings = Setting::ALL.into_iter().flat_map(Setting::variables);
-    let others = [ENDPOINTS, FILE_VARIABLE, BEST_EFFORT_VARIABLE]
+    let others = [ENDPOINTS, FILE_VARIABLE, BEST_EFFORT_VARIABLE, guard::VARIABLE]
         .into_iter()
         .chain(VARIABLES)
         .chain(OF_A_LOCK)

@@ -24,7 +24,7 @@ use std::time::Duration;
 
 /// How the command itself ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum CommandEnd {
+pub(crate) enum CommandEnd {
     /// With this code.
     Code(u8),
     /// By this signal.
@@ -33,7 +33,7 @@ pub(super) enum CommandEnd {
 
 /// What happened to the command since the last look.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum TreeChange {
+pub(crate) enum TreeChange {
     /// The command was stopped.
     Stopped,
     /// Nothing, or something else.
@@ -51,7 +51,7 @@ enum ProcessGroup {
 
 /// A command that was started, and its descendants.
 #[derive(Debug)]
-pub(super) struct Tree {
+pub(crate) struct Tree {
     command: Pid,
     place: ProcessGroup,
     ended: Option<CommandEnd>,
@@ -65,7 +65,7 @@ pub(super) struct Tree {
 
 impl Tree {
     /// Starts the command in this environment. It ignores and blocks the same signals as this process did at its start.
-    pub(super) fn start(
+    pub(crate) fn start(
         command: &[OsString],
         environment: &Environment,
         inherited: Inherited,
@@ -109,22 +109,22 @@ impl Tree {
     }
 
     /// Whether it shares a terminal with us.
-    pub(super) fn has_terminal(&self) -> bool {
+    pub(crate) fn has_terminal(&self) -> bool {
         self.place == ProcessGroup::OurGroup
     }
 
     /// The command's process id.
-    pub(super) fn command(&self) -> Pid {
+    pub(crate) fn command(&self) -> Pid {
         self.command
     }
 
     /// How the command ended, once it has.
-    pub(super) fn ended(&self) -> Option<CommandEnd> {
+    pub(crate) fn ended(&self) -> Option<CommandEnd> {
         self.ended
     }
 
     /// Sends a signal to every process. Returns the system's error if it refused to signal any of them.
-    pub(super) fn signal(&self, signal: Signal) -> Result<(), Errno> {
+    pub(crate) fn signal(&self, signal: Signal) -> Result<(), Errno> {
         // New sessions are recorded first: once the signal has ended their parents, their processes would look like daemons.
         if !matches!(signal, Signal::USR1 | Signal::USR2 | Signal::WINCH) {
             self.follow_new_sessions();
@@ -161,8 +161,13 @@ impl Tree {
         self.ended.is_some() && (!self.has_children || self.alive().is_ok_and(|alive| alive.is_empty()))
     }
 
+    /// Whether this process had any child at the last look. Every descendant has a child of ours among its ancestors, or is one.
+    pub(crate) fn has_children(&self) -> bool {
+        self.has_children
+    }
+
     /// Collects our ended children, with the command's orphans, and notes what happened to the command.
-    pub(super) fn look(&mut self) -> TreeChange {
+    pub(crate) fn look(&mut self) -> TreeChange {
         let mut change = TreeChange::Nothing;
         loop {
             match wait(WaitOptions::NOHANG | WaitOptions::UNTRACED) {

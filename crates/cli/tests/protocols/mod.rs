@@ -5,4 +5,5 @@
 
 mod acquire;
 mod careful;
+mod guard;
 mod test_server;

@@ -1,0 +1,123 @@
+//! `kunci guard` against a real node.
+
+use kunci_harness::processes::{is_alive, pids};
+use kunci_harness::server::{Server, finish, kunci, run, signal, until};
+use std::path::Path;
+use std::process::Command;
+
+/// A guardian with these options for a script, in which `$K` is the program `kunci` and `$PIDS` a file in `folder`.
+fn guard(server: &Server, folder: &Path, options: &str, script: &str) -> Command {
+    let mut command = kunci(&format!("guard {options}"));
+    command.args(server.option("native")).args(["--", "sh", "-c", script]);
+    command.env("K", kunci_harness::program()).env("PIDS", folder.join("pids"));
+    command
+}
+
+/// Takes `r` for an hour, so that no expiry frees it.
+const HOLD: &str = "$K acquire r --ttl 1h >/dev/null";
+
+#[test]
+fn the_lock_of_a_script_is_free_when_it_exits_and_its_code_is_passed_on() {
+    let (server, folder) = (Server::start(), tempfile::tempdir().unwrap());
+    let script = format!("{HOLD} && $K status r --json; exit 7");
+
+    let ran = run(&mut guard(&server, folder.path(), "", &script));
+
+    assert_eq!((ran.code, &ran.json()["held"]), (Some(7), &true.into()), "{ran:?}");
+    assert!(server.is_free("r"));
+}
+
+#[test]
+fn a_lock_stays_while_a_daemon_of_the_program_lives() {
+    let (server, folder) = (Server::start(), tempfile::tempdir().unwrap());
+    let script = format!(
+        "{HOLD}; setsid sh -c 'echo $PPID >> $PIDS; echo $$ >> $PIDS; exec sleep 60' >/dev/null 2>&1 & wait"
+    );
+    let mut guardian = guard(&server, folder.path(), "", &script).spawn().unwrap();
+    let [program, daemon] = pids(&folder.path().join("pids"), 2)[..] else { panic!("two processes") };
+
+    signal(program, "KILL");
+    until("the program is dead", || !is_alive(program));
+    assert_eq!(server.ask("native", "acquire r --wait 1s").code, Some(1));
+    assert!(guardian.try_wait().unwrap().is_none());
+
+    signal(daemon, "KILL");
+    assert_eq!(finish(guardian).code, Some(137));
+    assert!(server.is_free("r"));
+}
+
+#[test]
+fn a_guardian_that_is_told_to_stop_waiting_leaves_the_lock() {
+    let (server, folder) = (Server::start(), tempfile::tempdir().unwrap());
+    let script =
+        format!("{HOLD}; echo $$ >> $PIDS; setsid sh -c 'echo $$ >> $PIDS; exec sleep 60' >/dev/null 2>&1 &");
+    let guardian = guard(&server, folder.path(), "", &script).spawn().unwrap();
+    let [program, daemon] = pids(&folder.path().join("pids"), 2)[..] else { panic!("two processes") };
+    until("the program is collected", || !Path::new(&format!("/proc/{program}")).exists());
+
+    signal(guardian.id(), "TERM");
+    let ran = finish(guardian);
+
+    signal(daemon, "KILL");
+    assert!(ran.stderr.contains("its locks end by their TTL") && !server.is_free("r"), "{ran:?}");
+}
+
+#[test]
+fn a_child_from_before_the_guardian_is_not_waited_for_and_term_reaches_the_program() {
+    let (server, folder) = (Server::start(), tempfile::tempdir().unwrap());
+    let inner = guard(&server, folder.path(), "", &format!("{HOLD}; echo $$ >> $PIDS; exec sleep 60"));
+    let mut shell = Command::new("sh");
+    shell.args(["-c", r#"sleep 60 >/dev/null 2>&1 & echo $! >> $PIDS; exec "$@""#, "sh"]);
+    shell
+        .arg(inner.get_program())
+        .args(inner.get_args())
+        .envs(inner.get_envs().filter_map(|(name, value)| Some((name, value?))));
+    let mut guardian = shell.spawn().unwrap();
+    let stranger = pids(&folder.path().join("pids"), 2)[0];
+    assert!(!server.is_free("r"));
+
+    signal(guardian.id(), "TERM");
+
+    assert_eq!(guardian.wait().unwrap().code(), Some(143));
+    assert!(server.is_free("r") && is_alive(stranger));
+    signal(stranger, "KILL");
+}
+
+#[test]
+fn a_supervisor_ends_the_sessions_of_a_killed_guardian_but_not_of_a_running_one() {
+    let (server, folder) = (Server::start(), tempfile::tempdir().unwrap());
+    let file = folder.path().join("guard");
+    let end = |protocol| server.ask(protocol, &format!("guard --end {}", file.display()));
+    assert_eq!(end("native").code, Some(0), "a first run has no file yet");
+    let script = format!("{HOLD}; echo $$ >> $PIDS; exec sleep 60");
+    let mut guardian =
+        guard(&server, folder.path(), &format!("--file {}", file.display()), &script).spawn().unwrap();
+    let program = pids(&folder.path().join("pids"), 1)[0];
+
+    let refused = end("native");
+    assert!(refused.code == Some(1) && refused.stderr.contains("still runs"), "{refused:?}");
+    guardian.kill().unwrap();
+    guardian.wait().unwrap();
+    until("the program is dead", || !is_alive(program));
+    assert!(!server.is_free("r"));
+
+    assert_eq!(end("http").code, Some(0));
+    assert!(server.is_free("r"));
+}
+
+#[test]
+fn another_file_is_not_overwritten_and_a_missing_program_has_the_code_of_a_shell() {
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("notes");
+    std::fs::write(&file, "my notes").unwrap();
+
+    let refused =
+        run(&mut kunci(&format!("guard --endpoints 127.0.0.1:1 --file {} -- true", file.display())));
+
+    assert_eq!(
+        (refused.code, std::fs::read_to_string(&file).unwrap().as_str()),
+        (Some(2), "my notes"),
+        "{refused:?}"
+    );
+    assert_eq!(run(&mut kunci("guard --endpoints 127.0.0.1:1 -- no-such-program")).code, Some(127));
+}
