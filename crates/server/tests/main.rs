@@ -15,3 +15,4 @@ mod metrics;
 mod native_calls;
 mod native_page;
 mod native_waiting;
+mod sessions;

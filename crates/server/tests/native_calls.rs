@@ -100,7 +100,7 @@ async fn hello_and_ping_are_answered_by_any_node() {
     let node = opening.form().await;
     let cluster = node.service.cluster_id();
     let welcome = client.ask("H 7").await;
-    assert!(welcome.starts_with(&format!("W H version=2 cluster={cluster} leader={} at=", node.address)));
+    assert!(welcome.starts_with(&format!("W H version=3 cluster={cluster} leader={} at=", node.address)));
     assert!(client.ask("A k 30 try").await.starts_with("A A k token="));
     node.stop().await;
 }

@@ -4,7 +4,7 @@
 #![expect(clippy::unwrap_used, reason = "a test that can't go on should fail on the spot")]
 
 use kunci_api::AccessToken;
-use kunci_api::native::{Answer, Line, Op};
+use kunci_api::native::{ClientLine, Op, ServerLine};
 use kunci_core::command::{AccessChange, ChangeAccess, Command};
 use kunci_core::reply::{ChangeAccessReply, Reply};
 use kunci_harness::native_node::{Client, Node, three, until};
@@ -20,9 +20,9 @@ use tokio::time::sleep;
 const PAGE: &str = include_str!("../../../docs/protocol.md");
 
 /// Fields whose values differ from run to run, and stay the same within one.
-const DRAWN: [&str; 6] = ["lease", "token", "epoch", "req", "cluster", "leader"];
+const DRAWN: [&str; 8] = ["lease", "token", "tokens", "epoch", "req", "cluster", "leader", "session"];
 /// Fields whose values differ from answer to answer.
-const MEASURED: [&str; 4] = ["at", "ttl_ms", "delay_ms", "held_ms"];
+const MEASURED: [&str; 6] = ["at", "ttl_ms", "delay_ms", "held_ms", "age_ms", "end_age_ms"];
 
 /// The lines of the page's examples, in order.
 fn examples() -> Vec<&'static str> {
@@ -52,8 +52,10 @@ impl PageValues {
                 Some((token, owner)) => format!("token={},{owner}", known(token)),
                 None => field.to_owned(),
             },
-            None if field.len() == 22 => known(field),
-            None => field.to_owned(),
+            None if matches!(field.len(), 16 | 22) => known(field),
+            None => {
+                field.strip_prefix("session=").map_or(field.to_owned(), |id| format!("session={}", known(id)))
+            }
         });
         fields.collect::<Vec<_>>().join(" ")
     }
@@ -163,16 +165,16 @@ fn the_page_has_every_operation_and_result_and_its_lines_can_be_read() {
         let (_, text) = line.split_at(line.find(['>', '<']).unwrap() + 1);
         let text = text.trim_start();
         if line.contains('>') {
-            unread.extend(Line::parse(text.as_bytes()).is_err().then_some(text));
+            unread.extend(ClientLine::parse(text.as_bytes()).is_err().then_some(text));
             continue;
         }
-        let answer = Answer::parse(text.as_bytes()).unwrap_or_else(|bad| panic!("{bad}: {text}"));
+        let answer = ServerLine::parse(text.as_bytes()).unwrap_or_else(|bad| panic!("{bad}: {text}"));
         let mut again = Vec::new();
         answer.write(&mut again);
         assert_eq!(String::from_utf8(again).unwrap().trim_end(), text);
         results.insert(text.chars().next().unwrap());
     }
-    assert_eq!(results.into_iter().collect::<String>(), "ACEHLMNPQRTW");
+    assert_eq!(results.into_iter().collect::<String>(), "ABCEHIKLMNPQRTW");
     assert_eq!(unread, ["A orders/42 soon try #5", "acquire orders/42"]);
     for op in Op::ALL {
         assert!(PAGE.contains(&format!("\n| `{}` | ", op.letter())), "{op:?}");

@@ -8,6 +8,7 @@ use std::path::Path;
 use std::process::Command;
 
 const AGREEMENTS: [&str; 2] = ["quorum", "priority"];
+const SECRET: &str = "mC1uJ0x9Rk2fVq7sYp3LeA";
 
 /// Starts a node that is the only running one of its cluster.
 fn start(data: &Path, agreement: &str) -> Node {
@@ -28,6 +29,21 @@ fn copy(from: &Path, to: &Path) {
     assert!(Command::new("chmod").args(["-R", "go="]).arg(to).status().unwrap().success());
 }
 
+fn post(node: &Node, path: &str, body: &Value) -> Value {
+    let (status, answer) = node.call("POST", path, Some(body)).unwrap();
+    assert_eq!(status, 200, "{path}: {answer}");
+    answer
+}
+
+/// Takes the lock `in-session` in a new session, and returns the session's id.
+fn hold_in_session(node: &Node) -> Value {
+    let begun = post(node, "/sessions", &json!({"secret": SECRET, "clientId": "s", "ttlMs": 600_000}));
+    let id = begun["sessionId"].clone();
+    let asked = json!({"clientId": "s", "sessionId": id, "sessionSecret": SECRET});
+    post(node, "/locks/in-session/acquire", &asked);
+    id
+}
+
 /// Writes a backup, and for each replication mode the directory of a killed node: a snapshot from that backup, and a log after
 /// it.
 fn keep(release: &Path) {
@@ -42,6 +58,7 @@ fn keep(release: &Path) {
     );
     assert_eq!(role.unwrap().0, 200);
     acquire(at, "in-backup", "a");
+    post(&first, "/sessions", &json!({"secret": "AAAAAAAAAAAAAAAAAAAAAQ", "clientId": "a"}));
     done(&format!("backup save {} --endpoints {at}", backup.display()));
     for agreement in AGREEMENTS {
         let (data, kept) = (folder.path().join(agreement), release.join(agreement));
@@ -51,7 +68,8 @@ fn keep(release: &Path) {
             data.display()
         ));
         let node = start(&data, agreement);
-        let grant = acquire(node.http(), "in-log", "b");
+        let mut grant = acquire(node.http(), "in-log", "b");
+        grant["otherSession"] = hold_in_session(&node);
         // A node of a priority cluster writes to disk after it has answered, so it needs a moment before it is killed.
         std::thread::sleep(std::time::Duration::from_secs(1));
         node.kill();
@@ -87,6 +105,13 @@ fn expect_goes_on(kept: &Path, agreement: &str) {
         "a retry gets the same grant"
     );
     assert!(acquire(node.http(), "later", "c")["fencingToken"].as_u64().unwrap() > token);
+    // Feature levels below 3 have no sessions.
+    if let Some(id) = grant["otherSession"].as_str() {
+        assert_eq!(holder(node.http(), "in-session").unwrap().0, "s");
+        post(&node, &format!("/sessions/{id}/keep"), &json!({"secret": SECRET}));
+        post(&node, &format!("/sessions/{id}/end"), &json!({"secret": SECRET}));
+        assert_eq!(holder(node.http(), "in-session"), None);
+    }
     assert!(done(&format!("audit --data {} in-log", data.display())).contains("granted"));
 }
 

@@ -190,3 +190,33 @@ async fn a_wait_ends_with_its_right() {
     assert_eq!(a.answer().await, "", "the connection ends");
     node.stop().await;
 }
+
+#[tokio::test]
+async fn a_sessions_secret_replaces_no_right() {
+    const SECRET: &str = "mC1uJ0x9Rk2fVq7sYp3LeA";
+    let node = WholeNode::start().await;
+    close(&node).await;
+    make(&node, "on-call", json!([{"rights": ["force"], "prefix": ""}]), json!({})).await;
+    let post = async |caller: &str, path: &str, body: Value| {
+        node.call_with(&bearer(caller), "POST", path, body).await
+    };
+    let begin = json!({"secret": SECRET, "clientId": "w", "ttlMs": 60_000, "guard": SECRET});
+    assert!(post("reader", "/sessions", begin.clone()).await.is(403, "forbidden"));
+    let begun = post("a", "/sessions", begin).await;
+    let id = begun.body["sessionId"].as_str().unwrap();
+    let (keep, force) = (format!("/sessions/{id}/keep"), format!("/sessions/{id}/force-end"));
+    let in_session = json!({"clientId": "w", "sessionId": id, "sessionSecret": SECRET});
+    assert_eq!(post("a", "/locks/jobs%2F1/acquire", in_session.clone()).await.status, 200);
+
+    assert!(post("a", "/locks/other/acquire", in_session).await.is(403, "forbidden"));
+    assert!(post("reader", &keep, json!({"secret": SECRET})).await.is(403, "forbidden"));
+    assert!(post("reader", "/guards/end", json!({"guard": SECRET})).await.is(403, "forbidden"));
+    assert!(post("b", &force, json!({"reason": "why"})).await.is(403, "forbidden"));
+    assert!(node.call_with(&bearer("b"), "GET", "/sessions", Value::Null).await.is(403, "forbidden"));
+
+    assert_eq!(post("a", &keep, json!({"secret": SECRET})).await.status, 200);
+    let listed = node.call_with(&bearer("reader"), "GET", "/sessions", Value::Null).await;
+    assert!(listed.text.contains(id) && !listed.text.contains(SECRET), "{}", listed.text);
+    assert_eq!(post("on-call", &force, json!({"reason": "why"})).await.status, 200);
+    node.stop().await;
+}
