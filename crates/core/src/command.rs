@@ -1,5 +1,6 @@
-//! The commands of the lock table, and the log entry that carries them.
+//! The commands of the lock table.
 
+pub use crate::entry::{Entry, Provenance};
 use crate::key::KeyRequest;
 pub use crate::merge::Merge;
 use crate::request_key::RequestKey;
@@ -7,61 +8,9 @@ use crate::session::{LEVEL_OF_SESSIONS, SessionClaim, SessionCommand};
 use alloc::vec::Vec;
 use kunci_types::{
     AccessMode, AccessRule, AccessTokenId, AccessTokenRecord, Attempt, Caller, CallerName, CallerRecord,
-    CloseFor, ClosureId, ClusterTime, FencingToken, LeaseId, LockDelay, LockSet, Metadata, Origin, Owner,
-    Policy, Reason, RequestId, ResourceName, ResourceScope, Revision, RoleName, Ttl, Wait, WallTime,
+    CloseFor, ClosureId, FencingToken, LeaseId, LockDelay, LockSet, Metadata, Owner, Policy, Reason,
+    RequestId, ResourceName, ResourceScope, Revision, RoleName, Ttl, Wait,
 };
-
-/// One entry of the log: commands that take effect together, at one instant.
-///
-/// An entry without commands advances the time and nothing else.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Entry {
-    /// Cluster time when the leader formed the entry; time never goes back, whatever this says.
-    pub now: ClusterTime,
-    /// The commands in order of arrival.
-    pub commands: Vec<Command>,
-    /// The origins of the commands, for the audit log.
-    pub provenance: Provenance,
-}
-
-impl Entry {
-    /// An entry without known origins.
-    pub fn new(now: ClusterTime, commands: Vec<Command>) -> Self {
-        Self { now, commands, provenance: Provenance::default() }
-    }
-}
-
-/// When and from where an entry came, for the audit log. It decides nothing.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Provenance {
-    wall: Option<WallTime>,
-    /// One for each command, or empty when no origin is known.
-    origins: Vec<Origin>,
-}
-
-impl Provenance {
-    /// The leader's wall time when it formed the entry, and the origin of each command, in their order.
-    pub fn new(wall: Option<WallTime>, mut origins: Vec<Origin>) -> Self {
-        if origins.iter().all(Origin::is_unknown) {
-            origins = Vec::new();
-        }
-        Self { wall, origins }
-    }
-
-    /// The leader's wall time when it formed the entry.
-    pub fn wall(&self) -> Option<WallTime> {
-        self.wall
-    }
-
-    /// The origin of the command at index `at`.
-    pub fn origin(&self, at: usize) -> &Origin {
-        self.origins.get(at).unwrap_or(&Origin::UNKNOWN)
-    }
-
-    pub(crate) fn origins(&self) -> &[Origin] {
-        &self.origins
-    }
-}
 
 /// One command.
 #[derive(Clone, Debug, PartialEq, Eq)]

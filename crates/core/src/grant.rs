@@ -8,6 +8,7 @@ use crate::outcome::{OutcomeRecord, RequestEnd, hash_of_lease};
 use crate::reply::{Grant, LeaseEnd, Repeated, WaitEnd};
 use crate::request::{LeaseTerms, RequestRecord};
 use crate::request_key::RequestKey;
+use crate::session::GrantInSession;
 use crate::store::RequestState;
 use crate::table::LockTable;
 use kunci_types::{Attempt, CloseFor, ClusterTime, FencingToken, LockSet, Owner, Reason};
@@ -33,6 +34,23 @@ pub(crate) enum LeaseEnding<'a> {
 }
 
 impl LockTable {
+    /// A current lease as it is reported to its holder.
+    pub(crate) fn grant_of(&self, holding: &Holding, repeated: Repeated) -> Grant {
+        let grant = holding.grant(self.now(), repeated);
+        let Some(id) = holding.session() else { return grant };
+        let (session, native) = self.session_in_use(id);
+        let remaining_ms = self.end_of_holding(holding).ms_since(self.now());
+        // Invariant I10: a session that is over gets no grant.
+        assert!(
+            remaining_ms > 0,
+            "I10: the lease with token {} is granted to an ended session",
+            holding.token
+        );
+        let end_age_ms = holding.current().hold_until.ms_since(session.began_at);
+        let in_session = GrantInSession { id, end_age_ms, losses: self.losses(native) };
+        Grant { remaining_ms, ttl_ms: session.countdown.ttl.as_ms(), session: Some(in_session), ..grant }
+    }
+
     /// Grants a lease. The caller has checked that its resources have room. A request that waited leaves its queues.
     pub(crate) fn begin_lease(
         &mut self,

@@ -3,15 +3,17 @@
 //! Compiled only with `--cfg kunci_inject`. Until a bug is selected, the table behaves as in the product.
 
 use crate::command::Command;
+use crate::countdown::Countdown;
 use crate::effects::Effects;
 use crate::holding::{Grace, Holding};
 use crate::key::change::KeyEnding;
-use crate::key::record::{Countdown, KeyEnd, KeyRecord, SessionRecord};
+use crate::key::record::{KeyEnd, KeyRecord};
 use crate::outcome::RequestEnd;
 use crate::reply::{Grant, Repeated};
 use crate::request::{LeaseTerms, RequestRecord, Waiter};
 use crate::request_key::RequestKey;
 use crate::session::SessionEnding;
+use crate::session_record::SessionRecord;
 use crate::store::RequestState;
 use crate::table::LockTable;
 use alloc::boxed::Box;

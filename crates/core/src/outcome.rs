@@ -4,10 +4,10 @@
 //! the order in which they were made, so they are kept in a queue.
 
 use crate::fingerprint::RetryFingerprint;
-use crate::key::record::SessionRecord;
 use crate::reply::{AcquireRefusal, Repeated};
 use crate::request::LeaseTerms;
 use crate::request_key::{RequestDigest, RequestKey};
+use crate::session_record::SessionRecord;
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 use core::num::NonZeroU32;

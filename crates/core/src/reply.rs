@@ -13,8 +13,9 @@ use alloc::vec::Vec;
 use kunci_types::{Attempt, FencingToken, InvalidPolicy, OutOfPolicy, Owner, ResourceName, Revision};
 
 pub use crate::obstacle::{HeldBy, Obstacle, OverLimit};
+pub use crate::repeated::Repeated;
 pub use access::{AccessLimit, ChangeAccessRefusal, ChangeAccessReply};
-pub use acquire::{AcquireRefusal, AcquireReply, Grant, Repeated};
+pub use acquire::{AcquireRefusal, AcquireReply, Grant};
 pub use kunci_types::{LeaseEnd, WaitEnd};
 
 /// All effects of applying one entry.

@@ -6,14 +6,12 @@
 mod claim;
 mod end;
 mod read;
-pub(crate) mod record;
 
 use crate::obstacle::OverLimit;
-use crate::reply::Repeated;
-use kunci_types::{
-    CallerName, Origin, OutOfPolicy, Owner, Reason, SecretHash, SessionEnd, SessionFault, SessionId, Ttl,
-};
+use crate::repeated::Repeated;
+use kunci_types::{CallerName, Origin, OutOfPolicy, Owner, Reason, SecretHash, SessionFault, SessionId, Ttl};
 
+pub use crate::session_record::SessionEnding;
 pub use read::{NativeSessionView, SessionLease};
 
 /// The feature level that has native sessions.
@@ -138,29 +136,4 @@ pub struct SessionChange {
     pub ttl: Ttl,
     /// How it ended; `None` when it began.
     pub ending: Option<SessionEnding>,
-}
-
-/// How a session ends.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum SessionEnding {
-    /// By its holder.
-    Released,
-    /// By its TTL.
-    Expired,
-    /// By an operator.
-    Forced(Reason),
-    /// By its guardian.
-    Exited,
-}
-
-impl SessionEnding {
-    /// Its name.
-    pub const fn name(&self) -> SessionEnd {
-        match self {
-            Self::Released => SessionEnd::Released,
-            Self::Expired => SessionEnd::Expired,
-            Self::Forced(_) => SessionEnd::Forced,
-            Self::Exited => SessionEnd::Exited,
-        }
-    }
 }

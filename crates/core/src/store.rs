@@ -15,11 +15,12 @@ pub(crate) mod usage;
 
 use crate::broken::broken;
 use crate::holding::{Holding, Holdings, Occupants};
-use crate::key::record::{KeyRecord, SessionRecord};
+use crate::key::record::KeyRecord;
 use crate::maps::{NameTrie, SharedVec};
 use crate::outcome::{OutcomeQueue, OutcomeRecord};
 use crate::request::{RequestRecord, Waiter};
 use crate::request_key::RequestKey;
+use crate::session_record::SessionRecord;
 use alloc::boxed::Box;
 use alloc::collections::btree_set;
 use alloc::vec::Vec;

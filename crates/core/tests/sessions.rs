@@ -21,7 +21,7 @@ impl Script {
     /// Applies an acquire `count` times, each under a new request id and for the resource that `name` gives.
     fn acquire_many(&mut self, line: &str, count: u64, name: impl Fn(u64) -> String) {
         let entry = parse::entry(line, &self.table, &mut self.names);
-        let [Command::Acquire(first)] = &entry.commands[..] else { panic!("no acquire") };
+        let [Command::Acquire(first)] = &entry.commands[..] else { unreachable!("the line is an acquire") };
         let numbered = |number: u64| Acquire {
             locks: ResourceName::from_log(&name(number)).into(),
             request_id: RequestId::from_log(&format!("{}{number}", first.request_id)),

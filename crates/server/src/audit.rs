@@ -19,6 +19,7 @@ mod queue;
 mod read;
 mod reduce;
 mod search;
+mod subject;
 mod tail;
 #[cfg(test)]
 mod tests;

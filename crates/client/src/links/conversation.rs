@@ -1,12 +1,13 @@
 //! Runs one native connection: matches responses to requests by their tags, and notices a silent server.
 
+mod hello;
+
 use super::choice::Health;
 use super::cluster_view::ClusterView;
 use super::line::{Lines, TooLong};
 use super::link::{Late, LinkOutcome, LinkRequest, LinkStatus, Reply};
 use crate::access_secret::AccessSecret;
 use crate::call_error::CallError;
-use crate::connector::NodeConnector;
 use crate::decision::{Answered, Decision};
 use crate::timing::LATE_ANSWER_WITHIN;
 use crate::wire;
@@ -18,7 +19,7 @@ use std::collections::BTreeMap;
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, ReadHalf, WriteHalf, split};
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, ReadHalf, WriteHalf};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::yield_now;
 use tokio::time::Instant;
@@ -103,80 +104,6 @@ pub(super) struct Conversation {
 }
 
 impl Conversation {
-    /// Sends the hello and waits for the welcome. A node that refuses the hello sends no welcome, and then refuses each request
-    /// with the reason.
-    pub(super) async fn open(
-        stream: BoxedStream,
-        status: Arc<LinkStatus>,
-        cluster_view: Arc<ClusterView>,
-        connector: &NodeConnector,
-    ) -> Result<(Self, Option<Welcome>), String> {
-        let (reader, writer) = split(stream);
-        let mut this = Self {
-            reader,
-            writer,
-            lines: Lines::default(),
-            unwritten: Vec::new(),
-            unanswered: BTreeMap::new(),
-            last_tag: OWN_TAG,
-            status,
-            cluster_view,
-            cluster: None,
-            shown: connector.secret.current(),
-            secret: connector.secret.clone(),
-            carries_acquires: true,
-            is_silent: false,
-            gone_at: None,
-            opened_at: kunci_process::now(),
-            busy_since: kunci_process::now(),
-        };
-        wire::write(wire::hello(this.shown.clone()), OWN_TAG, &mut this.unwritten);
-        let hello = std::mem::take(&mut this.unwritten);
-        this.writer.write_all(&hello).await.map_err(|error| error.to_string())?;
-        let mut welcome = None;
-        while welcome.is_none() {
-            let count = this.reader.read_buf(this.lines.buffer()).await.map_err(|error| error.to_string())?;
-            if count == 0 {
-                return Err("closed before a welcome".to_owned());
-            }
-            let read = this.lines.take_all(|line| match wire::read(line) {
-                Ok(Some(ServerLine::Lock(Answer { outcome: Outcome::Welcome(said), .. }, _))) => {
-                    this.carries_acquires = connector.takes_best_effort || !said.is_best_effort();
-                    this.cluster.clone_from(&said.cluster);
-                    let (cluster, leader, version) = (said.cluster, said.leader, said.version);
-                    welcome = Some(Some(Welcome { cluster, leader, version, members: None }));
-                    Ok(())
-                }
-                Ok(Some(ServerLine::Lock(Answer { outcome: Outcome::Refused(problem), .. }, _)))
-                    if problem.code == Code::Unauthenticated =>
-                {
-                    welcome = Some(None);
-                    Ok(())
-                }
-                Ok(Some(ServerLine::Lock(Answer { outcome: Outcome::Refused(problem), .. }, _))) => {
-                    Err(ConversationEnd::broken(wire::detail(&problem)))
-                }
-                Ok(Some(ServerLine::Members(members, _))) => {
-                    if let Some(Some(welcome)) = &mut welcome {
-                        welcome.members = Some(members);
-                    }
-                    Ok(())
-                }
-                Ok(None) => Ok(()),
-                Ok(Some(_)) => Err(ConversationEnd::broken("another answer than a welcome")),
-                Err(error) => Err(ConversationEnd::broken(error)),
-            });
-            if let Err(ConversationEnd::Broken(why)) = read {
-                return Err(why.to_string());
-            }
-        }
-        this.status.welcomed_after(kunci_process::now() - this.opened_at);
-        if welcome == Some(None) && this.secret.has_replaced(this.shown.as_ref()) {
-            return Err("its access token was replaced".to_owned());
-        }
-        Ok((this, welcome.flatten()))
-    }
-
     /// Carries requests and answers until the connection ends or falls silent. Then every caller without an answer
     /// is notified. A silent connection may go on.
     pub(super) async fn run(

@@ -10,11 +10,12 @@ mod sessions;
 use crate::access::AccessState;
 use crate::closure::{CLOSURES_MAX, ClosureRecord};
 use crate::command::AccessChange;
+use crate::countdown::Countdown;
 use crate::effects::Effects;
 use crate::event::EventKind;
-use crate::key::record::{Countdown, SessionRecord};
 use crate::merge::{Merge, MergePart};
 use crate::reply::MergeReply;
+use crate::session_record::SessionRecord;
 use crate::table::LockTable;
 use kunci_types::{AccessMode, ClusterTime};
 

@@ -1,12 +1,12 @@
 //! The commands about native sessions: begin, keep, and the three ways to end one.
 
+use crate::countdown::Countdown;
 use crate::effects::Effects;
-use crate::key::record::{Countdown, SessionRecord};
 use crate::reply::Repeated;
-use crate::session::record::{NativeSession, SessionKind};
 use crate::session::{
     BeginSession, KeptSession, SessionCommand, SessionEnding, SessionReply, TTL_MS_DEFAULT,
 };
+use crate::session_record::{NativeSession, SessionKind, SessionRecord};
 use crate::table::LockTable;
 use alloc::vec::Vec;
 use kunci_types::{ClientAddress, Origin, SecretHash, SessionEnd, SessionFault, SessionId, Ttl};

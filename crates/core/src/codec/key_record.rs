@@ -1,9 +1,10 @@
 //! The bytes of a snapshot's keys and sessions.
 
 use super::bytes::{ByteReader, ByteWriter, DecodeError};
+use crate::countdown::Countdown;
 use crate::holding::Grace;
-use crate::key::record::{Countdown, KeyEnd, KeyRecord, SessionRecord};
-use crate::session::record::SessionKind;
+use crate::key::record::{KeyEnd, KeyRecord};
+use crate::session_record::{SessionKind, SessionRecord};
 
 pub(crate) fn write_key(writer: &mut ByteWriter, key: &KeyRecord) {
     writer.resource(&key.name);

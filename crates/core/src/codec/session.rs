@@ -2,9 +2,8 @@
 
 use super::bytes::{ByteReader, ByteWriter, DecodeError};
 use super::key_record::{read_session, write_session};
-use crate::key::record::SessionRecord;
-use crate::session::record::{NativeSession, SessionKind};
 use crate::session::{BeginSession, SessionClaim, SessionCommand, SessionEnding};
+use crate::session_record::{NativeSession, SessionKind, SessionRecord};
 use kunci_types::{SecretHash, SessionEnd};
 
 const BEGIN: u8 = 0;

@@ -1,11 +1,11 @@
 //! Creates, changes and ends keys and sessions. This is the only place where a key gets a new token.
 
-use super::record::{KeyEnd, KeyRecord, SessionRecord};
+use super::record::{KeyEnd, KeyRecord};
 use super::{KeyRequest, KeySelection, Put, RANGE_NAMES_MAX};
 use crate::broken::broken;
 use crate::effects::Effects;
 use crate::event::{EventKind, KeyChange, KeyStates, Requester, ResourceChange, Span, SpanOf};
-use crate::session::record::SessionKind;
+use crate::session_record::{SessionKind, SessionRecord};
 use crate::table::LockTable;
 use crate::view::WITHOUT_END_MS;
 use alloc::vec::Vec;

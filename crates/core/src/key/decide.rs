@@ -2,13 +2,14 @@
 //!
 //! Reads and log entries both use this code, so their errors and read-only answers can't differ.
 
-use super::record::{Countdown, KeyEnd, KeyRecord, SessionRecord, is_of_other};
+use super::record::{KeyEnd, KeyRecord, is_of_other};
 use super::{
     KeyLife, KeyOperation, KeyRefusal, KeyReply, KeyRequest, KeySelection, OperationResult, Put,
     RANGE_NAMES_MAX, SESSION_KEYS_MAX, TRANSACTION_SIZE_MAX, Transaction, TransactionOutcome,
 };
+use crate::countdown::Countdown;
 use crate::obstacle::OverLimit;
-use crate::session::record::SessionKind;
+use crate::session_record::{SessionKind, SessionRecord};
 use crate::view::View;
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;

@@ -1,12 +1,14 @@
 //! Reads of keys and sessions, for views and for transactions alike.
 
-use super::record::{Countdown, KeyEnd, KeyRecord, SessionRecord, is_of_other};
+use super::record::{KeyEnd, KeyRecord, is_of_other};
 use super::{
     Compare, Compared, KeyOrder, KeyRange, KeySelection, KeyView, OperationResult, Relation, SessionView,
     ViewOf,
 };
 use crate::broken::broken;
+use crate::countdown::Countdown;
 use crate::holding::Occupants;
+use crate::session_record::SessionRecord;
 use crate::view::{HeldView, View, WITHOUT_END_MS};
 use alloc::boxed::Box;
 use alloc::vec::Vec;

@@ -1,12 +1,11 @@
 //! The records of keys and sessions, and when they end.
 
 use super::{KeyView, ViewOf};
-use crate::head::Head;
-use crate::holding::{Grace, Holding};
-use crate::session::record::{NativeSession, SessionKind};
+use crate::countdown::Countdown;
+use crate::holding::Holding;
 use alloc::format;
 use kunci_types::{
-    CallerName, ClusterTime, FencingToken, KeyValue, Origin, Owner, ResourceName, Revision, SessionId, Ttl,
+    CallerName, ClusterTime, FencingToken, KeyValue, Origin, Owner, ResourceName, Revision, SessionId,
     ValueForm,
 };
 
@@ -31,58 +30,6 @@ pub(crate) enum KeyEnd {
     Time(Countdown),
     Session(SessionId),
     Never,
-}
-
-/// A session. The indexes know its keys, or its leases and waiters.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct SessionRecord {
-    pub(crate) id: SessionId,
-    pub(crate) countdown: Countdown,
-    pub(crate) began_at: ClusterTime,
-    pub(crate) origin: Origin,
-    pub(crate) kind: SessionKind,
-}
-
-impl SessionRecord {
-    pub(crate) fn native(&self) -> Option<&NativeSession> {
-        match &self.kind {
-            SessionKind::Native(native) => Some(native),
-            SessionKind::Etcd => None,
-        }
-    }
-}
-
-/// The lifetime of a key since its last put, or of a session since its last keep-alive.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Countdown {
-    /// When it must be looked at next. It ends then, unless it gets the failover grace.
-    pub(crate) until: ClusterTime,
-    pub(crate) ttl: Ttl,
-    pub(crate) grace: Grace,
-}
-
-impl Countdown {
-    pub(crate) fn start(now: ClusterTime, ttl: Ttl) -> Self {
-        Self { until: now.plus_ms(ttl.as_ms()), ttl, grace: Grace::Unused }
-    }
-
-    /// This countdown, extended by the failover grace of the last leader change; `None` if the grace doesn't extend it.
-    ///
-    /// The grace is added when the countdown runs out, so that a leader change needn't visit every key and session. A countdown
-    /// that started after the leader change outlasts its grace anyway.
-    pub(crate) fn graced(self, head: &Head) -> Option<Self> {
-        let until = head.taken_over_at.plus_ms(head.policy.failover_grace_ms.min(self.ttl.as_ms()));
-        (self.grace == Grace::Unused && until > self.until).then_some(Self {
-            until,
-            grace: Grace::Used,
-            ..self
-        })
-    }
-
-    /// When it ends, grace included.
-    pub(crate) fn end(self, head: &Head) -> ClusterTime {
-        self.graced(head).unwrap_or(self).until
-    }
 }
 
 impl KeyRecord {

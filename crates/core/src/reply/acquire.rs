@@ -1,17 +1,9 @@
 //! Replies to an acquire: a grant, or what stands in its way.
 
 use crate::obstacle::{Obstacle, OverLimit};
+use crate::repeated::Repeated;
 use crate::session::GrantInSession;
 use kunci_types::{FencingToken, LeaseEnd, LeaseId, LockMode, OutOfPolicy, ResourceName, SessionFault};
-
-/// Whether an answer was given before.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Repeated {
-    /// This is the first answer of its kind.
-    No,
-    /// The answer comes from the record of an earlier one.
-    Yes,
-}
 
 /// A lease that is current.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

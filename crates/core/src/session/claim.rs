@@ -1,12 +1,12 @@
 //! Checks a claim to a session, and keeps the session's record current.
 
-use super::record::{NativeSession, SessionKind};
 use super::{KeptSession, Losses, SessionClaim};
 use crate::broken::broken;
-use crate::key::record::{Countdown, SessionRecord};
+use crate::countdown::Countdown;
 use crate::outcome::RequestEnd;
-use crate::reply::Repeated;
+use crate::repeated::Repeated;
 use crate::request_key::RequestKey;
+use crate::session_record::{NativeSession, SessionKind, SessionRecord};
 use crate::table::LockTable;
 use kunci_types::{SecretHash, SessionFault, SessionId, Ttl};
 

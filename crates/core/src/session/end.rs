@@ -3,15 +3,15 @@
 //! A session ends in one step, which cancels its waiters. Its leases may be too many for one entry, so its record stays overdue
 //! until the following entries have ended them all. A command first ends those that it concerns.
 
-use super::record::{NativeSession, SessionKind};
 use super::{SessionChange, SessionEnding};
 use crate::broken::broken;
+use crate::countdown::Countdown;
 use crate::effects::Effects;
 use crate::grant::LeaseEnding;
 use crate::holding::{Grace, Holding, Holdings};
-use crate::key::record::{Countdown, SessionRecord};
 use crate::outcome::OutcomeRecord;
 use crate::request::LeaseTerms;
+use crate::session_record::{NativeSession, SessionKind, SessionRecord};
 use crate::table::LockTable;
 use crate::wait::WaitFailure;
 use alloc::vec::Vec;

@@ -1,8 +1,7 @@
 //! Reads of native sessions, and of the leases in them.
 
-use super::{GrantInSession, SessionClaim};
+use super::SessionClaim;
 use crate::holding::{Holding, Holdings};
-use crate::reply::{Grant, Repeated};
 use crate::table::LockTable;
 use crate::view::View;
 use alloc::collections::BTreeSet;
@@ -121,22 +120,5 @@ impl LockTable {
     /// The TTL of a current lease, or of its session.
     pub(crate) fn ttl_of_lease(&self, holding: &Holding) -> Ttl {
         holding.session().map_or(holding.current().ttl, |id| self.session_in_use(id).0.countdown.ttl)
-    }
-
-    /// A current lease as it is reported to its holder.
-    pub(crate) fn grant_of(&self, holding: &Holding, repeated: Repeated) -> Grant {
-        let grant = holding.grant(self.now(), repeated);
-        let Some(id) = holding.session() else { return grant };
-        let (session, native) = self.session_in_use(id);
-        let remaining_ms = self.end_of_holding(holding).ms_since(self.now());
-        // Invariant I10: a session that is over gets no grant.
-        assert!(
-            remaining_ms > 0,
-            "I10: the lease with token {} is granted to an ended session",
-            holding.token
-        );
-        let end_age_ms = holding.current().hold_until.ms_since(session.began_at);
-        let in_session = GrantInSession { id, end_age_ms, losses: self.losses(native) };
-        Grant { remaining_ms, ttl_ms: session.countdown.ttl.as_ms(), session: Some(in_session), ..grant }
     }
 }

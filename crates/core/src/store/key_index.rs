@@ -1,7 +1,8 @@
 //! The indexes of keys and sessions. The deadlines of keys are among those of the leases.
 
 use super::usage::Delta;
-use crate::key::record::{KeyRecord, SessionRecord};
+use crate::key::record::KeyRecord;
+use crate::session_record::SessionRecord;
 use alloc::collections::{BTreeMap, BTreeSet};
 use kunci_types::{ClusterTime, FencingToken, ResourceName, SessionId};
 

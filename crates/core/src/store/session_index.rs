@@ -3,7 +3,7 @@
 use super::usage::Delta;
 use crate::holding::Holding;
 use crate::request::{LeaseTerms, Waiter};
-use crate::session::record::NativeSession;
+use crate::session_record::NativeSession;
 use alloc::collections::{BTreeMap, BTreeSet};
 use core::ops::Bound::{self, Excluded, Unbounded};
 use kunci_types::{FencingToken, ResourceName, Revision, SecretHash, SessionId};

@@ -90,7 +90,7 @@ async fn entries_and_refusals_overflow_the_queue() {
     let (writer, refusing) = (writer(&queue, u64::MAX), Arc::clone(&queue));
 
     let refusals = thread::spawn(move || {
-        (0..2).for_each(|_| refusing.push_denied(Denied { origin: Origin::UNKNOWN }, None))
+        (0..2).for_each(|_| refusing.push_denied(Denied { origin: Origin::UNKNOWN }, None));
     });
     (1..=4).for_each(|index| queue.push_seen(entry(index)));
     refusals.join().unwrap();

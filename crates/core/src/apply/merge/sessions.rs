@@ -2,9 +2,8 @@
 
 use super::TimeShift;
 use crate::effects::Effects;
-use crate::key::record::SessionRecord;
 use crate::session::LEVEL_OF_SESSIONS;
-use crate::session::record::{NativeSession, SessionKind};
+use crate::session_record::{NativeSession, SessionKind, SessionRecord};
 use crate::table::LockTable;
 use kunci_types::{SessionEnd, SessionFault};
 
