@@ -10,7 +10,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 /// The files that are taken whole, below `crates/`.
-const FILES: [&str; 24] = [
+const FILES: [&str; 25] = [
     "replica/src/state_machine/access_in_force.rs",
     "replica/src/requests/batcher.rs",
     "replica/src/requests/call.rs",
@@ -18,6 +18,7 @@ const FILES: [&str; 24] = [
     "replica/src/state_machine/events.rs",
     "replica/src/requests/fair_queue.rs",
     "replica/src/state_machine/holders.rs",
+    "replica/src/requests/keep_window.rs",
     "replica/src/requests/late.rs",
     "replica/src/lead.rs",
     "replica/src/leadership.rs",

@@ -56,13 +56,12 @@ pub enum Command {
 impl Command {
     /// Whether it only extends leases or a session.
     pub const fn is_renewal(&self) -> bool {
-        self.is_keep()
-            || matches!(self, Self::Renew(_) | Self::Keys(AskKeys { request: KeyRequest::KeepAlive(_), .. }))
-    }
-
-    /// Whether it keeps a native session.
-    pub const fn is_keep(&self) -> bool {
-        matches!(self, Self::Session(SessionCommand::Keep(_)))
+        matches!(
+            self,
+            Self::Renew(_)
+                | Self::Session(SessionCommand::Keep(_))
+                | Self::Keys(AskKeys { request: KeyRequest::KeepAlive(_), .. })
+        )
     }
 
     /// The session that an acquire or a release names.

@@ -3,6 +3,7 @@
 pub(crate) mod batcher;
 pub(crate) mod call;
 pub(crate) mod fair_queue;
+mod keep_window;
 pub(crate) mod late;
 pub(crate) mod proposal;
 pub(crate) mod read;

@@ -101,6 +101,11 @@ impl LockTable {
         self.native_session(id).is_some_and(|(_, native)| native.ending.is_none())
     }
 
+    /// The TTL of the native session with this id.
+    pub fn session_ttl(&self, id: SessionId) -> Option<Ttl> {
+        self.native_session(id).map(|(session, _)| session.countdown.ttl)
+    }
+
     /// How many native sessions there are.
     pub fn native_session_count(&self) -> u64 {
         self.store.index().sessions.session_count() as u64

@@ -11,6 +11,7 @@ use crate::leadership::Leadership;
 use crate::log_answer::{LogAnswer, Refusal};
 use crate::raft_types::EntryReplies;
 use crate::requests::fair_queue::{FairQueue, NotQueued, Weighted};
+use crate::requests::keep_window::KeepWindow;
 use crate::requests::late::LateAcquires;
 use crate::requests::proposal::{EntryTimes, Proposal, ProposalAnswers};
 use crate::requests::read::UnchangedAnswers;
@@ -18,9 +19,9 @@ use crate::state_machine::Machine;
 use crate::state_machine::pending_calls::WaitingCall;
 use kunci_core::command::{Command, Entry, Provenance};
 use kunci_core::reply::{AcquireReply, Reply};
+use kunci_core::session::SessionCommand;
 use kunci_types::ClusterTime;
 use std::sync::Arc;
-use std::time::Duration;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 use tokio::time::Instant;
 use tokio_util::sync::{CancellationToken, DropGuard};
@@ -29,13 +30,11 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 /// renewals, and a flood of them must not keep out all acquires and releases.
 const OTHERS_MIN_OF: usize = 8;
 
-/// Keeps of sessions form an entry of their own at most this often. An entry costs as much as some fifty keeps.
-const KEEPS_EVERY: Duration = Duration::from_millis(20);
-
 /// The queue of commands to propose.
 pub(crate) struct Batcher {
     renewals: Arc<FairQueue>,
     keeps: Arc<FairQueue>,
+    keep_window: Arc<KeepWindow>,
     others: Arc<FairQueue>,
     machine: Arc<Machine>,
     /// Ends the loop.
@@ -54,6 +53,7 @@ impl Batcher {
         assert!(entry_weight_max > 0 && entries_in_flight > 0, "no command would ever be proposed");
         let renewals = Arc::new(FairQueue::new(config.batch.renewals_waiting_max));
         let keeps = Arc::new(FairQueue::new(config.batch.renewals_waiting_max));
+        let keep_window = Arc::new(KeepWindow::new());
         let others = Arc::new(FairQueue::new(config.queued_commands_max));
         let end = CancellationToken::new();
         let forming = BatchLoop {
@@ -63,25 +63,30 @@ impl Batcher {
             renewals: Arc::clone(&renewals),
             keeps: Arc::clone(&keeps),
             others: Arc::clone(&others),
-            keeps_due: kunci_process::now(),
+            keep_window: Arc::clone(&keep_window),
+            keeps_taken_at: None,
             limits: config.batch,
             last_stamp: (0, ClusterTime::START),
             changing: Arc::default(),
             end: end.clone(),
         };
         kunci_process::spawn(forming.run());
-        Self { renewals, keeps, others, machine: Arc::clone(machine), _end: end.drop_guard() }
+        Self { renewals, keeps, keep_window, others, machine: Arc::clone(machine), _end: end.drop_guard() }
     }
 
     /// Queues a proposal, or refuses it at once.
     pub(crate) fn submit(&self, proposal: Proposal) {
+        let mut kept_ttl = None;
         let queue = match &proposal.commands[..] {
-            [one] if one.is_keep() => &self.keeps,
+            [Command::Session(SessionCommand::Keep(claim))] => {
+                kept_ttl = self.machine.view(|state| state.table.session_ttl(claim.id));
+                &self.keeps
+            }
             all if all.iter().all(Command::is_renewal) => &self.renewals,
             _ => &self.others,
         };
         match queue.push(&proposal.origin.clone(), proposal) {
-            Ok(()) => {}
+            Ok(()) => kept_ttl.into_iter().for_each(|ttl| self.keep_window.shorten_for(ttl)),
             Err((NotQueued::Full, proposal)) => {
                 self.machine.measures.batcher_full.add(proposal.commands.len() as u64);
                 proposal.refuse(&self.machine, Refusal::Overloaded);
@@ -103,8 +108,9 @@ struct BatchLoop {
     renewals: Arc<FairQueue>,
     keeps: Arc<FairQueue>,
     others: Arc<FairQueue>,
-    /// Until then, keeps only go along with other commands.
-    keeps_due: Instant,
+    keep_window: Arc<KeepWindow>,
+    /// When an entry last took all keeps. For a window from then, keeps only go along with other commands.
+    keeps_taken_at: Option<Instant>,
     limits: BatchLimits,
     /// When the last entry was proposed: how often this node had taken over as leader, and the cluster time.
     last_stamp: (u64, ClusterTime),
@@ -138,8 +144,8 @@ impl BatchLoop {
     async fn gather(&mut self) -> Option<Vec<Proposal>> {
         let keeps_are_due = async {
             self.keeps.ready().await;
-            if kunci_process::now() < self.keeps_due {
-                kunci_process::sleep_until(self.keeps_due).await;
+            if let Some(start) = self.keeps_taken_at {
+                self.keep_window.end(start).await;
             }
         };
         tokio::select! {
@@ -155,10 +161,7 @@ impl BatchLoop {
         let weight_max = self.limits.entry_weight_max;
         let others_min = weight_max.div_ceil(OTHERS_MIN_OF);
         // Keeps take at most half of an entry, so that renewals have room too.
-        let mut gathered = self.keeps.take(weight_max.div_ceil(2));
-        if !gathered.is_empty() && gathered.len() < weight_max.div_ceil(2) {
-            self.keeps_due = kunci_process::now() + KEEPS_EVERY;
-        }
+        let mut gathered = self.take_keeps(weight_max.div_ceil(2));
         gathered.extend(self.renewals.take(weight_max - gathered.len()));
         let weight: usize = gathered.iter().map(Proposal::weight).sum();
         let others = self.others.take(weight_max.saturating_sub(weight).max(others_min));
@@ -168,6 +171,16 @@ impl BatchLoop {
         gathered.extend(self.renewals.take(weight_max.saturating_sub(weight)));
         gathered.extend(others);
         Some(gathered)
+    }
+
+    fn take_keeps(&mut self, count_max: usize) -> Vec<Proposal> {
+        if self.keeps.len() == 0 {
+            return Vec::new();
+        }
+        self.keep_window.reset();
+        let taken = self.keeps.take(count_max);
+        self.keeps_taken_at = (taken.len() < count_max).then(kunci_process::now);
+        taken
     }
 
     /// Answers commands that change nothing, after one check for all of them that this node still leads.

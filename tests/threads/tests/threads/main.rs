@@ -31,8 +31,8 @@ macro_rules! product_modules {
 }
 
 product_modules! {
-    access_in_force batcher call clock events fair_queue holders late lead leadership log_answer observer own_entries
-    pending_calls proposal read submit state_machine frozen_states snapshot_maker term
+    access_in_force batcher call clock events fair_queue holders keep_window late lead leadership log_answer observer
+    own_entries pending_calls proposal read submit state_machine frozen_states snapshot_maker term
     denial_budget queue
 }
 
