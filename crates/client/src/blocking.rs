@@ -19,7 +19,8 @@
 //! panics there.
 
 use crate::adopt::Transferred;
-use crate::client::{Client, ClientBuilder};
+use crate::builder::ClientBuilder;
+use crate::client::Client;
 use crate::election::{Election, Leader};
 use crate::error::{Certainty, Error, ErrorKind, Retry};
 use crate::held::HeldLock;

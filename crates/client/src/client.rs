@@ -1,9 +1,6 @@
 //! The client, and the state that all its locks share.
 
-mod builder;
-
-pub use builder::ClientBuilder;
-
+use crate::builder::ClientBuilder;
 use crate::clock::LeaseClock;
 use crate::decision::Decision;
 use crate::election::Election;
@@ -50,7 +47,7 @@ const ENDS_WITHIN: Duration = Duration::from_millis(200);
 /// ```
 #[derive(Clone, Debug)]
 pub struct Client {
-    core: Arc<Core>,
+    pub(crate) core: Arc<Core>,
 }
 
 /// The parts that all requests and locks of a client share.
@@ -77,7 +74,7 @@ pub(crate) struct Core {
     pub(crate) request_ids: RequestIds,
     /// `None` if every lock is renewed singly.
     pub(crate) sessions: Option<Sessions>,
-    keys: AtomicU64,
+    pub(crate) keys: AtomicU64,
 }
 
 impl Core {

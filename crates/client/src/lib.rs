@@ -31,6 +31,7 @@ mod acquire;
 mod adopt;
 mod backup;
 pub mod blocking;
+mod builder;
 mod call_error;
 mod calls;
 mod client;
@@ -74,7 +75,8 @@ mod watch;
 mod wire;
 
 pub use adopt::Transferred;
-pub use client::{Client, ClientBuilder};
+pub use builder::ClientBuilder;
+pub use client::Client;
 pub use cluster::Cluster;
 pub use election::{Election, Leader};
 pub use endpoints::{ENDPOINTS_DEFAULT, Endpoints, InvalidEndpoints};

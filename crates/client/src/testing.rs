@@ -9,7 +9,8 @@ mod process;
 pub use journal::{AnswerFault, JournalEntry, RequestJournal, RequestKind};
 
 use crate::acquire::as_ms;
-use crate::client::{Client, ClientBuilder};
+use crate::builder::ClientBuilder;
+use crate::client::Client;
 use crate::clock::MovableClock;
 use crate::error::Error;
 use crate::held::HeldLock;

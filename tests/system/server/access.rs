@@ -24,6 +24,7 @@ const ANY: &str = "any";
 /// Every HTTP call, with a valid body and the right that it needs. `R` stands for a resource.
 fn calls() -> Vec<(&'static str, &'static str, Value, &'static str)> {
     let lease = || json!({"leaseId": "A".repeat(22)});
+    let secret = || json!({"secret": "A".repeat(22)});
     let sha256 = "ab".repeat(32);
     vec![
         ("POST", "/locks/R/acquire", json!({"clientId": "x"}), "lock"),
@@ -36,6 +37,14 @@ fn calls() -> Vec<(&'static str, &'static str, Value, &'static str)> {
         ("POST", "/locks/R/ended", lease(), "lock"),
         ("POST", "/leases/renew", json!({"leases": [{"resource": "R", "leaseId": "A".repeat(22)}]}), "lock"),
         ("POST", "/fencing-rejections", json!({"resource": "R", "token": 1, "current": 2}), "lock"),
+        ("POST", "/sessions", json!({"secret": "A".repeat(22), "clientId": "x"}), "lock"),
+        ("POST", "/sessions/7/keep", secret(), "lock"),
+        ("POST", "/sessions/7/leases", secret(), "lock"),
+        ("POST", "/sessions/7/end", secret(), "lock"),
+        ("POST", "/guards/end", json!({"guard": "A".repeat(22)}), "lock"),
+        ("POST", "/sessions/7/force-end", json!({"reason": "x"}), "force"),
+        ("GET", "/sessions", Value::Null, "read"),
+        ("GET", "/sessions/7", Value::Null, "read"),
         ("GET", "/locks/R", Value::Null, "read"),
         ("GET", "/locks/R/queue", Value::Null, "read"),
         ("GET", "/locks/R/history", Value::Null, "read"),
@@ -150,6 +159,7 @@ fn the_table_here_has_every_call_of_the_openapi_document() {
     });
     let shape = |path: &str| {
         let path = path.split('?').next().unwrap().replace("/R", "/{resource}");
+        let path = path.replace("sessions/7", "sessions/{sessionId}");
         let path = path.replace("callers/new", "callers/{caller}").replace("roles/new", "roles/{role}");
         path.replace("tokens/0123456789abcdef", "tokens/{id}").replace("closures/c", "closures/{id}")
     };
@@ -196,7 +206,10 @@ async fn walk_calls(node: &Node) {
             let reply = asked(&format!("other-{right}")).await;
             let of_one = &reply.body["results"][0]["problem"]["code"];
             let is_refused = reply.status == 403 || of_one == "forbidden";
-            assert!(is_refused, "{method} {path} with {right} for others: {}", reply.text);
+            // A session has no name, so its holder's right on any resource is enough.
+            let is_of_session = path.starts_with("/sessions") || path.starts_with("/guards");
+            let is_allowed = is_of_session && (needed, *right) == ("lock", "lock");
+            assert_eq!(is_refused, !is_allowed, "{method} {path} with {right} for others: {}", reply.text);
         }
         for right in RIGHTS {
             let reply = asked(right).await;

@@ -1,8 +1,8 @@
 //! The options of a client, and how they make one.
 
-use super::{Client, Core};
 use crate::access_secret::AccessSecret;
 use crate::acquire::WAITING_MAX;
+use crate::client::{Client, Core};
 use crate::clock::{LeaseClock, MovableClock};
 use crate::connector::NodeConnector;
 use crate::decide;
