@@ -20,6 +20,7 @@ KUNCI_BIN = os.environ.get("KUNCI_BIN", TARGET / "dist/kunci")
 ETCD_BIN = os.environ.get("ETCD_BIN", BUILT / "go/etcd")
 ZOOKEEPER_JAVA = ("java", "-Xmx512m", "-cp", os.environ.get("ZOOKEEPER_CLASSPATH", "/usr/share/java/zookeeper.jar"))
 START_SECONDS_MAX = 120
+DIRECT = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
 
 class Failure(Exception):
@@ -44,10 +45,26 @@ class Nodes:
         self.folder = folder
         self._log = folder / "log"
         self._processes: list[subprocess.Popen[bytes]] = []
+        # Where kunci's and etcd's nodes serve clients, in the order of their start.
+        self.client_addresses: list[str] = []
 
     def start(self, *command: str | Path) -> None:
         with self._log.open("ab") as log:
             self._processes.append(subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log))
+
+    def pids(self) -> list[int]:
+        return [process.pid for process in self._processes]
+
+    def kill_and_restart(self, node: int, seconds: float) -> None:
+        """Kills a node, and starts it again after half of `seconds`. Returns after the other half."""
+        process = self._processes[node]
+        process.kill()
+        process.wait()
+        time.sleep(seconds / 2)
+        assert isinstance(process.args, tuple)
+        self.start(*process.args)
+        self._processes[node] = self._processes.pop()
+        time.sleep(seconds / 2)
 
     def check(self) -> None:
         """Fails if a node has ended: two nodes of three would go on, and give another figure."""
@@ -86,11 +103,16 @@ class Server:
 
     @contextmanager
     def running(self) -> Iterator[list[str]]:
+        with self.nodes() as (_, endpoints):
+            yield endpoints
+
+    @contextmanager
+    def nodes(self) -> Iterator[tuple[Nodes, list[str]]]:
         # The system's temporary directory may be in memory, where a sync costs nothing.
         with tempfile.TemporaryDirectory(prefix="data-", dir=BUILT) as folder:
             nodes = Nodes(Path(folder))
             try:
-                yield self.start(nodes)
+                yield nodes, self.start(nodes)
                 nodes.check()
             finally:
                 nodes.stop()
@@ -115,6 +137,7 @@ def ask(port: int, question: bytes) -> str:
 def start_kunci(nodes: Nodes) -> list[str]:
     addresses = [address(port) for port in free_ports(6)]
     clients, peers = addresses[:3], addresses[3:]
+    nodes.client_addresses = clients
     for node in range(3):
         places = ["--data", nodes.folder / f"node-{node}", "--listen", clients[node], "--peer", peers[node]]
         nodes.start(KUNCI_BIN, "server", "--wait-for-cluster", "--log-level", "warn", *places)
@@ -127,6 +150,7 @@ def start_etcd(nodes: Nodes) -> list[str]:
     ports = free_ports(6)
     urls = [f"http://{address(port)}" for port in ports]
     clients, peers = urls[:3], urls[3:]
+    nodes.client_addresses = [address(port) for port in ports[:3]]
     members = ",".join(f"node-{node}={peers[node]}" for node in range(3))
     for node in range(3):
         nodes.start(
@@ -144,8 +168,7 @@ def start_etcd(nodes: Nodes) -> list[str]:
 
 
 def etcd_leads(port: int) -> bool:
-    direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-    with direct.open(f"http://{address(port)}/v3/maintenance/status", b"{}", timeout=10) as answer:
+    with DIRECT.open(f"http://{address(port)}/v3/maintenance/status", b"{}", timeout=10) as answer:
         status = json.load(answer)
     return status.get("leader") == status["header"]["member_id"]
 

@@ -21,7 +21,7 @@ export GODEBUG=goindex=0
 rm -rf "$out"/{dist,docs,modules,project}
 mkdir -p "$out"/{docs,project}
 
-unformatted=$(gofmt -s -l .)
+unformatted=$(gofmt -s -l . ../../bench/libraries/go/sessions.go)
 [[ -z $unformatted ]] || { echo "run gofmt -s -w on: $unformatted" >&2; exit 1; }
 # This also refuses API that is newer than the version in go.mod.
 go vet ./...

@@ -1,4 +1,5 @@
 // Driver counts the cycles of a Go library: driver LIBRARY ENDPOINTS CALLERS:MILLISECONDS...
+// With `hold SHAPE` after the endpoints, it holds locks in sessions instead.
 package main
 
 import (
@@ -79,6 +80,10 @@ func check(err error) {
 }
 
 func main() {
+	if os.Args[3] == "hold" {
+		holdInSessions(os.Args[1], strings.Split(os.Args[2], ","), os.Args[4])
+		return
+	}
 	run := libraries[os.Args[1]](strings.Split(os.Args[2], ","))
 	for _, phase := range os.Args[3:] {
 		var callers, milliseconds int
