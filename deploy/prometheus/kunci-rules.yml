@@ -33,8 +33,8 @@ groups:
 
       - alert: KunciRenewalsFailing
         expr: |
-          sum by (job) (rate(kunci_requests_total{op=~"renew|renew_many", outcome=~"lost|limited|unavailable|unknown"}[1m]))
-            / sum by (job) (rate(kunci_requests_total{op=~"renew|renew_many"}[1m])) > 0.05
+          sum by (job) (rate(kunci_requests_total{op=~"renew|renew_many|keep", outcome=~"lost|limited|unavailable|unknown"}[1m]))
+            / sum by (job) (rate(kunci_requests_total{op=~"renew|renew_many|keep"}[1m])) > 0.05
           or
           max by (job) (rate(kunci_renewals_total{outcome="lost"}[1m]))
             / max by (job) (sum by (job, instance) (rate(kunci_renewals_total[1m]))) > 0.05
