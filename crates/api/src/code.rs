@@ -128,8 +128,8 @@ codes! {
     OtherCluster = "other_cluster", 409, "the node is of another cluster", "Check the address. To move a node to this cluster, start it with an empty data directory.";
     /// The node can't take that role yet: it hasn't caught up, or isn't healthy.
     NotReady = "not_ready", 409, "the node isn't ready", "Wait until `GET /cluster` shows it healthy and caught up, then ask again.";
-    /// The cluster doesn't take this call: a priority cluster has its members from its settings; or, with
-    /// `retryAfterMs`, not every node knows the call yet. Nothing was proposed.
+    /// The cluster doesn't take this call: a priority cluster has its members from its settings, and sessions need feature
+    /// level 3; or, with `retryAfterMs`, not every node knows the call yet. Nothing was proposed.
     NotEnabled = "not_enabled", 409, "not enabled", "Change the setting `peers` instead; or finish the upgrade of all nodes first.";
     /// A node doesn't know the feature level that is in force, or that is asked for.
     VersionTooOld = "version_too_old", 409, "a node's version is too old", "Upgrade the node that `detail` names, then ask again.";

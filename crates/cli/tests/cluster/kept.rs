@@ -105,12 +105,16 @@ fn expect_goes_on(kept: &Path, agreement: &str) {
         "a retry gets the same grant"
     );
     assert!(acquire(node.http(), "later", "c")["fencingToken"].as_u64().unwrap() > token);
-    // Feature levels below 3 have no sessions.
     if let Some(id) = grant["otherSession"].as_str() {
         assert_eq!(holder(node.http(), "in-session").unwrap().0, "s");
         post(&node, &format!("/sessions/{id}/keep"), &json!({"secret": SECRET}));
         post(&node, &format!("/sessions/{id}/end"), &json!({"secret": SECRET}));
         assert_eq!(holder(node.http(), "in-session"), None);
+    } else {
+        // Below feature level 3, a client must fall back to single renewals at once.
+        let begin = json!({"secret": SECRET, "clientId": "s"});
+        let (_, refused) = node.call("POST", "/sessions", Some(&begin)).unwrap();
+        assert!(refused["code"] == "not_enabled" && refused["retryAfterMs"].is_null(), "{refused}");
     }
     assert!(done(&format!("audit --data {} in-log", data.display())).contains("granted"));
 }

@@ -2,16 +2,17 @@
 
 use super::draw::{RandomBlock, SESSION_ID_BYTES};
 use super::read::stamped;
-use super::{CallKind, CallSource, Outcome, Refused, Service, refusal};
+use super::{AdmittedCall, CallKind, CallSource, Outcome, Refused, Service, refusal};
 use kunci_api::{
-    GuardEndedBody, KeptBody, ListedSessionBody, SESSION_PAGE_MAX, SessionBody, SessionEndedBody,
-    SessionGrant, SessionLeaseBody, SessionProof, SessionRequest, SessionStatusBody, SessionTokensBody,
-    SessionsBody, secret_hash,
+    Code, GuardEndedBody, KeptBody, ListedSessionBody, Problem, SESSION_PAGE_MAX, SessionBody,
+    SessionEndedBody, SessionGrant, SessionLeaseBody, SessionProof, SessionRequest, SessionStatusBody,
+    SessionTokensBody, SessionsBody, secret_hash,
 };
 use kunci_core::command::Command;
 use kunci_core::reply::{Repeated, Reply};
 use kunci_core::session::{
-    BeginSession, GrantInSession, Losses, NativeSessionView, SessionClaim, SessionCommand, SessionReply,
+    BeginSession, GrantInSession, LEVEL_OF_SESSIONS, Losses, NativeSessionView, SessionClaim, SessionCommand,
+    SessionReply,
 };
 use kunci_core::view::View;
 use kunci_replica::{LeaseEndSender, LogAnswer};
@@ -73,7 +74,7 @@ impl Service {
                 }));
             }
         };
-        self.session_answer(&self.propose(Command::Session(command), &admitted).await?)
+        self.propose_about_session(command, &admitted).await
     }
 
     /// Ends a session for an operator, who needs the right `force` for all resources.
@@ -85,7 +86,7 @@ impl Service {
     ) -> Outcome<SessionBody> {
         let admitted = self.admit(from, CallKind::ForceRelease, ResourceScope::everything()).await?;
         let command = SessionCommand::Force { id, reason: reason.clone() };
-        let ended = self.session_answer(&self.propose(Command::Session(command), &admitted).await?)?;
+        let ended = self.propose_about_session(command, &admitted).await?;
         tracing::warn!(session = %id, %reason, "a session was ended by force");
         Ok(ended)
     }
@@ -166,6 +167,24 @@ impl Service {
         answered: &'a LogAnswer<Result<T, SessionFault>>,
     ) -> Result<&'a T, Box<Refused>> {
         answered.value.as_ref().map_err(|fault| self.refused_at(refusal::session(*fault), answered))
+    }
+
+    async fn propose_about_session(
+        &self,
+        command: SessionCommand,
+        admitted: &AdmittedCall,
+    ) -> Outcome<SessionBody> {
+        match self.propose(Command::Session(command), admitted).await {
+            Ok(answered) => self.session_answer(&answered),
+            // Clients go on without sessions, so the error doesn't advise them to retry.
+            Err(refused) if refused.problem.code == Code::NotEnabled => {
+                let detail = format!(
+                    "sessions need feature level {LEVEL_OF_SESSIONS}: upgrade all nodes, and run `kunci cluster raise-level`"
+                );
+                Err(Box::new(Refused { problem: Problem::new(Code::NotEnabled, detail), ..*refused }))
+            }
+            Err(refused) => Err(refused),
+        }
     }
 
     fn session_answer(&self, answered: &LogAnswer<Reply>) -> Outcome<SessionBody> {
