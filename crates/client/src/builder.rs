@@ -115,7 +115,7 @@ impl ClientBuilder {
     /// Keeps all locks of one TTL in a session, with one request in each renewal interval however many they are. They then
     /// turn uncertain and lost together. The default is on under `kunci guard`, and otherwise off.
     ///
-    /// A lock with a [request id](LockRequest::request_id) of your own and an adopted lock are still renewed singly. So is
+    /// A lock with a [request id](crate::LockRequest::request_id) of your own and an adopted lock are still renewed singly. So is
     /// every lock on a cluster without sessions.
     pub fn sessions(mut self, is_on: bool) -> Self {
         self.has_sessions = Some(is_on);
