@@ -4,12 +4,15 @@
 
 use kunci_core::LockTable;
 use kunci_core::command::{Acquire, AskKeys, Command, Entry, Proof, Provenance, Release, RequestIdFrom};
+use kunci_core::key::tree::{
+    ConnectionNumber, TreeAction, TreeCall, TreeCalls, TreeRequest, ZnodeMode, ZnodeWrite,
+};
 use kunci_core::key::{KeyLife, KeyOperation, KeyRequest, Put, Transaction};
 use kunci_core::reply::{AcquireReply, Reply};
 use kunci_harness::assert_latency;
 use kunci_types::{
     Attempt, Caller, ClusterTime, KeyValue, LeaseId, LockDelay, LockMode, LockSet, Metadata, Origin, Owner,
-    RequestId, ResourceName, SessionId, Ttl, ValueForm, Wait,
+    RequestId, ResourceName, SecretHash, SessionId, Ttl, ValueForm, Wait,
 };
 use rustix::time::{ClockId, clock_gettime};
 use std::alloc::{GlobalAlloc, Layout, System};
@@ -276,5 +279,36 @@ fn keys_take_no_more_memory_than_the_policy_counts() {
                 otherwise: Vec::new(),
             })))
         });
+    }
+}
+
+#[test]
+fn znodes_take_no_more_memory_than_the_policy_counts() {
+    let ask = |number: u64, action| {
+        let request = KeyRequest::Tree(TreeRequest { session: SessionId::new(number + 1).unwrap(), action });
+        Command::Keys(AskKeys { caller: None, request })
+    };
+    for length in [1, ResourceName::BYTES_MAX - 2] {
+        let mut measured = Measured::new();
+        let begin =
+            TreeAction::Begin { password: SecretHash::from_bytes([1; 16]), timeout: Ttl::from_ms(9_000) };
+        let begins = (0..Measured::RECORDS.into()).map(|number| ask(number, begin.clone()));
+        measured.table.apply(&Entry::new(ClusterTime::START, begins.collect()));
+        measured.before = ALLOCATED_BYTES.get();
+
+        for (mode, suffix) in [(ZnodeMode::Container, ""), (ZnodeMode::Ephemeral, "/e")] {
+            measured.step("znodes", 0, |number| {
+                let name = ResourceName::from_log(&format!("{number:_<length$b}{suffix}"));
+                let create = ZnodeWrite::Create(Some(KeyValue::from_log(ValueForm::Plain, &[0; 100])), mode);
+                let calls = TreeCalls {
+                    owner: Owner::from_log("o"),
+                    wall_ms: 0,
+                    calls: vec![TreeCall::Write(vec![(name, create)])],
+                };
+                Some(ask(number, TreeAction::Run(ConnectionNumber(1), calls)))
+            });
+        }
+        assert_eq!(measured.table.znode_count(), 2 * u64::from(Measured::RECORDS));
+        measured.step("empty containers", 10_000, |_| None);
     }
 }

@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 const FIRST: [&str; 3] = ["cargo xtask fmt --check", "cargo xtask tidy", "cargo xtask layers"];
 
 /// What every commit has to pass.
-const STEPS: [&str; 16] = [
+const STEPS: [&str; 18] = [
     "cargo test --locked --no-fail-fast",
     "cargo xtask clippy",
     "cargo xtask docs",
@@ -27,6 +27,8 @@ const STEPS: [&str; 16] = [
     "cargo xtask sdk",
     "cargo xtask compatibility",
     "cargo xtask conformance",
+    "cargo xtask foreign kazoo-lock",
+    "python3 tests/foreign/harness/lint.py",
     "cargo xtask ui",
     "cargo xtask semver",
 ];

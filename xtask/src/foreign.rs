@@ -1,4 +1,4 @@
-//! Runs third-party Redis and etcd lock clients against kunci. The suites are in `tests/foreign`.
+//! Runs third-party Redis, etcd and ZooKeeper lock clients against kunci. The suites are in `tests/foreign`.
 
 use crate::repo::Repo;
 use crate::{programs, run, sim};
@@ -7,10 +7,15 @@ use std::process::{Command, Stdio};
 /// With any of these arguments the harness starts no `kunci`.
 const WITHOUT_KUNCI: [&str; 4] = ["--originals", "--install-only", "--help", "-h"];
 
-const PROGRAMS: [&str; 13] = [
+/// The suite that every run of CI has, and the only programs that it needs.
+const CI_SUITE: &str = "kazoo-lock";
+const CI_PROGRAMS: [&str; 2] = ["/usr/lib/*/ensurepip", "setpriv"];
+
+const PROGRAMS: [&str; 14] = [
     "/usr/include/google/protobuf/descriptor.proto",
     "/usr/lib/*/ensurepip",
     "/usr/lib/postgresql/*/bin/postgres",
+    "/usr/share/zookeeper/bin/zkCli.sh",
     "etcd",
     "etcdctl",
     "javac",
@@ -25,7 +30,8 @@ const PROGRAMS: [&str; 13] = [
 
 /// Runs the harness with `arguments`; with none, all suites.
 pub(crate) fn run(repo: &Repo, arguments: &[String]) -> anyhow::Result<()> {
-    programs::provide_all(&PROGRAMS)?;
+    let needed: &[&str] = if arguments == [CI_SUITE] { &CI_PROGRAMS } else { &PROGRAMS };
+    programs::provide_all(needed)?;
     let mut command = harness(repo);
     let starts_kunci = !arguments.iter().any(|argument| WITHOUT_KUNCI.contains(&argument.as_str()));
     if starts_kunci {

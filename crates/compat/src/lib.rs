@@ -6,6 +6,7 @@
 
 pub mod etcd;
 pub mod redis;
+pub mod zookeeper;
 
 mod node;
 

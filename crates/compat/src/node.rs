@@ -1,4 +1,4 @@
-//! The traits through which the Redis and etcd protocols use their node.
+//! The traits through which the Redis, etcd and ZooKeeper protocols use their node.
 //!
 //! A protocol is served by the node that its client reached, leader or not, and that node forwards each request to the leader.
 //! The rules about keys are in `kunci_core::key`.
@@ -10,7 +10,7 @@ use kunci_core::key::{KeyEvent, KeyReply, KeyRequest, KeySelection, KeyView};
 use kunci_types::{ClientAddress, NodeId, RaftTerm, ResourceName, Revision};
 use std::sync::Arc;
 
-/// The node that serves a Redis or etcd client.
+/// The node that serves a client of one of these protocols.
 pub trait DoorNode: Send + Sync + 'static {
     /// The keys as one client may use them. `access_token` is the unchecked text that the client presented.
     fn keys_for(&self, client: &DoorClient, access_token: Option<&str>) -> Arc<dyn Keys>;

@@ -28,7 +28,9 @@ impl LockTable {
     ///
     /// Policy, access, closures and delays are kept. Waiters, sessions, logins and remembered requests are dropped. Leases
     /// and keys end, and each leaves its resources closed for as long as one more renewal would have kept it. From feature level
-    /// 4, keys without an end stay. The backup can't know who was granted after it was saved, so all resources are also closed
+    /// 4, keys without an end stay. So do the znodes that aren't ephemeral.
+    ///
+    /// The backup can't know who was granted after it was saved, so all resources are also closed
     /// for `close_for`. These times count in cluster time, which begins to pass when the new cluster serves.
     ///
     /// # Panics
@@ -59,6 +61,10 @@ impl LockTable {
         for key in records.all_keys().filter(|key| stays(key)) {
             let value = raised(&key.value, revision.get() - self.head.revision.get());
             table.store.set_key(&key.name, Some(&Arc::new(KeyRecord { value, ..key.clone() })));
+        }
+        records.znodes.written().for_each(|znode| table.store.restore_znode(znode.clone()));
+        for key in records.all_keys().filter(|key| key.is_znode()) {
+            table.store.delete_znode(&key.name, (revision, self.now()));
         }
         // A list or a message only wakes waiting clients and protects no work, so its name needn't stay closed.
         let is_lock = |key: &KeyRecord| {

@@ -15,7 +15,9 @@ mod policy;
 mod provenance;
 pub(crate) mod record;
 pub(crate) mod session;
+mod tree;
 mod words;
+pub(crate) mod znode;
 
 use crate::command::{Entry, Provenance};
 use alloc::vec::Vec;
@@ -28,8 +30,10 @@ pub(crate) use bytes::{ByteReader, ByteWriter};
 pub const ENTRY_FORMAT: u8 = 8;
 /// The format of entries without known origins. Such an entry always uses it, so that equal entries have equal bytes.
 const ENTRY_FORMAT_WITHOUT_ORIGINS: u8 = 7;
-/// The format of snapshots with a limit on keys without an end, or with a tagged or large value.
-pub const SNAPSHOT_FORMAT: u8 = 7;
+/// The format of snapshots with znodes or their sessions.
+pub const SNAPSHOT_FORMAT: u8 = 8;
+/// The format of other snapshots with a limit on keys without an end, or with a tagged or large value.
+pub(crate) const SNAPSHOT_FORMAT_WITH_LASTING_KEYS: u8 = 7;
 /// The format of other snapshots, once the table has had a native session.
 pub(crate) const SNAPSHOT_FORMAT_WITH_SESSIONS: u8 = 6;
 /// The format of all other snapshots, so that earlier releases read them.

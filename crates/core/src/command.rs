@@ -1,6 +1,7 @@
 //! The commands of the lock table.
 
 pub use crate::entry::{Entry, Provenance};
+use crate::key::tree::{LEVEL_OF_TREE, TreeAction, TreeRequest};
 use crate::key::{KeyRequest, LEVEL_OF_LASTING_KEYS};
 pub use crate::merge::Merge;
 use crate::request_key::RequestKey;
@@ -35,7 +36,7 @@ pub enum Command {
     Close(CloseResources),
     /// Allow new grants again after a close.
     Open(OpenResources),
-    /// Compare and change keys, or begin, extend or end a session of the etcd protocol.
+    /// Read and change keys or znodes, or begin, extend or end one of their sessions.
     Keys(AskKeys),
     /// Begin, keep or end a native session.
     Session(SessionCommand),
@@ -60,7 +61,14 @@ impl Command {
             self,
             Self::Renew(_)
                 | Self::Session(SessionCommand::Keep(_))
-                | Self::Keys(AskKeys { request: KeyRequest::KeepAlive(_), .. })
+                | Self::Keys(AskKeys {
+                    request: KeyRequest::KeepAlive(_)
+                        | KeyRequest::Tree(TreeRequest {
+                            action: TreeAction::KeepAlive(_) | TreeAction::Resume { .. },
+                            ..
+                        }),
+                    ..
+                })
         )
     }
 
@@ -80,6 +88,7 @@ impl Command {
             | Self::Acquire(Acquire { session: Some(_), .. })
             | Self::Release(Release { session: Some(_), .. }) => LEVEL_OF_SESSIONS,
             Self::SetPolicy(SetPolicy { keys_without_end_max: Some(_), .. }) => LEVEL_OF_LASTING_KEYS,
+            Self::Keys(AskKeys { request: KeyRequest::Tree(_), .. }) => LEVEL_OF_TREE,
             Self::Keys(AskKeys { request: KeyRequest::Transact(transaction), .. }) => {
                 transaction.feature_level()
             }

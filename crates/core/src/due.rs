@@ -46,6 +46,7 @@ impl LockTable {
             head.pending_hand_off.as_ref().map(|_| head.now),
             self.access.next_end().map(|(at, _)| at),
             index.keys.session_deadlines.first().map(|(at, _)| *at),
+            index.tree.container_deadlines.first().map(|(at, _)| *at),
         ];
         deadlines.into_iter().flatten().min()
     }
@@ -83,6 +84,12 @@ impl LockTable {
             && budget.take()
         {
             budget.count_answers(self.session_is_due(effects, id));
+        }
+        while let Some((at, name)) = self.store.index().tree.container_deadlines.first()
+            && *at <= now
+            && budget.take()
+        {
+            self.end_container(effects, name.clone());
         }
         // Closures are few, so they end on time whatever else is due.
         while let Some((_, id)) = self.head.closures.next_end().filter(|(at, _)| *at <= now) {

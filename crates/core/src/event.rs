@@ -6,6 +6,7 @@ use crate::closure::ClosureView;
 use crate::key::record::KeyRecord;
 use crate::key::{KeyEvent, KeySelection, KeyView};
 use crate::request_key::RequestKey;
+use crate::znode::ZnodeChange;
 use kunci_types::{
     CallerName, ClientAddress, ClosureId, ClusterTime, EventName, FencingToken, LeaseEnd, LeaseId, LockMode,
     Owner, Reason, ResourceName, ResourceScope, Revision, SessionId, WaitEnd,
@@ -52,6 +53,14 @@ pub enum EventKind {
         /// The closure that ended; `None` for a resource that a release had kept closed.
         id: Option<ClosureId>,
     },
+    /// The tree changed, other than by an ephemeral znode that began or ended. It isn't about a lock, so only ZooKeeper's
+    /// watches see it.
+    Znode {
+        /// The znode.
+        name: ResourceName,
+        /// What happened to it.
+        change: ZnodeChange,
+    },
     /// The limits changed.
     PolicyChanged,
     /// The access rules changed.
@@ -77,6 +86,7 @@ impl EventKind {
                 ResourceChange::Cancelled => EventName::Cancelled,
                 ResourceChange::Dropped => EventName::Dropped,
             },
+            Self::Znode { .. } => EventName::Changed,
             Self::Closed(_) => EventName::Closed,
             Self::Opened { .. } => EventName::Opened,
             Self::PolicyChanged => EventName::PolicyChanged,
@@ -292,6 +302,21 @@ impl Event {
             Requester::Request { .. } => [None, None],
         };
         (before.is_some() || after.is_some()).then_some(KeyEvent { revision: self.revision, before, after })
+    }
+
+    /// The change of the tree that this event is, if any.
+    pub fn of_znode(&self) -> Option<(&ResourceName, ZnodeChange)> {
+        if let EventKind::Znode { name, change } = &self.kind {
+            return Some((name, *change));
+        }
+        let EventKind::Resource { resource, requester: Requester::Key(KeyStates(states)), .. } = &self.kind
+        else {
+            return None;
+        };
+        states.key().is_znode().then_some(match states {
+            KeyChange::Put { .. } => (resource, ZnodeChange::Created),
+            KeyChange::Ended(_) => (resource, ZnodeChange::Deleted),
+        })
     }
 
     /// An upper bound of the bytes of key values that this event keeps in memory.

@@ -7,6 +7,7 @@ use crate::reply::AcquireReply;
 use crate::session::SessionEnding;
 use crate::table::LockTable;
 use crate::wait::WaitFailure;
+use crate::znode::parent_of;
 use alloc::collections::VecDeque;
 use core::ops::Bound;
 use kunci_types::{LockSet, ResourceName};
@@ -25,6 +26,12 @@ impl LockTable {
         }
         locks.resources().iter().for_each(|resource| self.check_resource(resource));
         answers
+    }
+
+    /// As [`Self::hand_off`], for the name of a deleted ephemeral znode and for its parent's.
+    pub(crate) fn hand_off_znode(&mut self, effects: &mut Effects, name: ResourceName) -> usize {
+        let parent = ResourceName::from_log(parent_of(name.as_str()));
+        self.hand_off(effects, &name.into()) + self.hand_off(effects, &parent.into())
     }
 
     /// Serves one queue, and adds to `further` the other resources whose queues have changed by that.

@@ -92,6 +92,14 @@ pub enum Bug {
     ReleaseSkipped,
     /// The waiters of a session stay when it ends.
     WaitersOutliveSession,
+    /// A response to a ZooKeeper client doesn't wait for the notifications of earlier changes.
+    ResponseBeforeNotification,
+    /// A ZooKeeper watch misses the changes that its node sees between the read and its response.
+    WatchSetLate,
+    /// A ZooKeeper session's earlier connections may still write.
+    OldConnectionWrites,
+    /// A node answers ZooKeeper's pings although it can't extend the session.
+    PingWithoutQuorum,
 }
 
 static BUG: AtomicU8 = AtomicU8::new(Bug::None as u8);

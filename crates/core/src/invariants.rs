@@ -1,4 +1,4 @@
-//! Checks the table's invariants, I1 to I10; each is stated where it is checked. After every command they are checked for the
+//! Checks the table's invariants, I1 to I11; each is stated where it is checked. After every command they are checked for the
 //! resources that it touched, and the whole table is checked on demand. I4, I6, I7 and I8 hold by the construction of the store,
 //! and are checked all the same.
 //!
@@ -13,6 +13,7 @@ use crate::key::record::{KeyEnd, KeyRecord};
 use crate::request::RequestRecord;
 use crate::store::Queue;
 use crate::table::LockTable;
+use crate::znode::{Znode, parent_of};
 use kunci_types::ResourceName;
 
 impl LockTable {
@@ -56,6 +57,7 @@ impl LockTable {
             );
         }
         self.store.records().all_keys().for_each(|key| self.check_key(key));
+        self.store.records().znodes.written().for_each(|znode| self.check_znode(znode));
         for (resource, queue) in &self.store.index().queues {
             self.check_queue(resource, queue);
         }
@@ -123,6 +125,22 @@ impl LockTable {
         // I2 (S2): a key was created before it was changed, and neither revision is in the future.
         let is_in_order = token.revision() <= *changed && *changed <= self.head.revision;
         assert!(is_in_order, "I2: the key {name} has token {token} and was changed at {changed}");
+        if key.is_znode() {
+            // I11 (S2): the key of a znode has its session, and its `czxid` as the token.
+            let stat = self
+                .store
+                .records()
+                .znodes
+                .get(name.as_str())
+                .map(|znode| (znode.stat.session, znode.stat.created));
+            assert!(
+                stat == Some((key.session(), token.revision())),
+                "I11: the key {name} differs from its znode"
+            );
+            // I1 (S1): nothing else holds the name of its parent.
+            let parent = ResourceName::from_log(parent_of(name.as_str()));
+            assert!(self.store.occupants(&parent).is_none(), "I1: {parent} is held beside the znode {name}");
+        }
         match key.end {
             // I4 (S7, L1): the index knows when a key ends.
             KeyEnd::Time(countdown) => {
@@ -135,6 +153,22 @@ impl LockTable {
             }
             KeyEnd::Never => {}
         }
+    }
+
+    /// I11: a znode has a parent that isn't ephemeral, counts its children, and has a key if it is ephemeral.
+    fn check_znode(&self, Znode { name, stat, .. }: &Znode) {
+        let znodes = &self.store.records().znodes;
+        let parent = znodes.get(parent_of(name.as_str()));
+        assert!(
+            parent.is_some_and(|parent| parent.stat.session.is_none()),
+            "I11: the znode {name} has no parent"
+        );
+        assert!(
+            znodes.children(name.as_str()).count() == stat.child_count as usize,
+            "I11: {name} miscounts its children"
+        );
+        let has_key = self.store.key(name).is_some_and(|key| key.is_znode());
+        assert!(has_key == stat.session.is_some(), "I11: the znode {name} differs from its key");
     }
 
     /// I4 (S7, L1): the index knows when a holding ends.

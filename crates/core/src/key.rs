@@ -11,6 +11,7 @@ pub(crate) mod record;
 mod reply;
 mod request;
 mod tag;
+pub mod tree;
 
 pub use reply::{
     KeyEvent, KeyRefusal, KeyReply, KeyView, OperationResult, SessionView, TransactionOutcome, ViewOf,

@@ -52,6 +52,7 @@ mod table;
 mod turn;
 mod unchanged;
 mod wait;
+mod znode;
 
 pub use budget::DUE_PER_ENTRY_MAX;
 pub use closure::CLOSURES_MAX;

@@ -1,7 +1,7 @@
-//! The record of a session, native or of the etcd protocol.
+//! The record of a session of any protocol.
 
 use crate::countdown::Countdown;
-use kunci_types::{ClusterTime, Origin, Owner, Reason, SecretHash, SessionEnd, SessionId};
+use kunci_types::{ClusterTime, Origin, Owner, Reason, SecretHash, SessionEnd, SessionId, Ttl};
 
 /// A session. The indexes know its keys, or its leases and waiters.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -17,8 +17,12 @@ impl SessionRecord {
     pub(crate) fn native(&self) -> Option<&NativeSession> {
         match &self.kind {
             SessionKind::Native(native) => Some(native),
-            SessionKind::Etcd => None,
+            SessionKind::Etcd | SessionKind::Tree(_) => None,
         }
+    }
+
+    pub(crate) fn of_tree(&self) -> Option<TreeSession> {
+        if let SessionKind::Tree(own) = self.kind { Some(own) } else { None }
     }
 }
 
@@ -29,6 +33,26 @@ pub(crate) enum SessionKind {
     Etcd,
     /// It has leases and waiters.
     Native(NativeSession),
+    /// It has the keys of a ZooKeeper client's ephemeral znodes.
+    Tree(TreeSession),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct TreeSession {
+    pub(crate) password: SecretHash,
+    /// The number of its last connection.
+    pub(crate) connection: u64,
+    /// The timeout that its client was told.
+    pub(crate) timeout: Ttl,
+    /// When it was last extended by a request that passed the access rules.
+    pub(crate) proven_at: ClusterTime,
+}
+
+impl TreeSession {
+    /// A tenth longer than its timeout, because a node extends it only that often, however many requests its client sends.
+    pub(crate) fn ttl(self) -> Ttl {
+        Ttl::from_ms(self.timeout.as_ms() + self.timeout.as_ms().div_ceil(10))
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -10,9 +10,10 @@ use crate::codec::record::{
     read_holding, read_outcome, read_waiter, write_holding, write_outcome, write_waiter,
 };
 use crate::codec::session::{read_native_session, write_native_session};
+use crate::codec::znode::{read_tree_session, read_znode, write_tree_session, write_znode};
 use crate::codec::{
-    ByteReader, ByteWriter, DecodeError, SNAPSHOT_FORMAT, SNAPSHOT_FORMAT_WITH_SESSIONS,
-    SNAPSHOT_FORMAT_WITHOUT_SESSIONS,
+    ByteReader, ByteWriter, DecodeError, SNAPSHOT_FORMAT, SNAPSHOT_FORMAT_WITH_LASTING_KEYS,
+    SNAPSHOT_FORMAT_WITH_SESSIONS, SNAPSHOT_FORMAT_WITHOUT_SESSIONS,
 };
 use crate::head::Head;
 use crate::holding::Holding;
@@ -41,6 +42,8 @@ const OUTCOMES: u8 = 6;
 const SESSIONS: u8 = 7;
 const KEYS: u8 = 8;
 const NATIVE_SESSIONS: u8 = 9;
+const TREE_SESSIONS: u8 = 10;
+const ZNODES: u8 = 11;
 
 /// The state at one instant. A snapshot shares the table's structure, so taking one is O(1); later changes copy only
 /// the pieces that they touch.
@@ -54,8 +57,8 @@ pub struct Snapshot {
     format: u8,
 }
 
-/// How many records of access, deadlines, waiters, outcomes, sessions and keys there are. A restore uses them to check that no
-/// chunk is missing.
+/// How many records of access, deadlines, waiters, outcomes, sessions, and keys and znodes together there are. A restore uses
+/// them to check that no chunk is missing.
 type RecordCounts = [u64; 6];
 
 impl LockTable {
@@ -71,9 +74,12 @@ impl LockTable {
     }
 
     fn snapshot_format(&self) -> u8 {
-        let usage = &self.store.index().usage;
-        if self.head.keys_without_end_max > 0 || usage.tagged_values > 0 || usage.large_values > 0 {
+        let (usage, tree) = (&self.store.index().usage, &self.store.index().tree);
+        if tree.written_count > 0 || tree.session_count > 0 {
             return SNAPSHOT_FORMAT;
+        }
+        if self.head.keys_without_end_max > 0 || usage.tagged_values > 0 || usage.large_values > 0 {
+            return SNAPSHOT_FORMAT_WITH_LASTING_KEYS;
         }
         if self.head.has_had_sessions {
             SNAPSHOT_FORMAT_WITH_SESSIONS
@@ -86,7 +92,14 @@ impl LockTable {
         let (index, outcomes) = (self.store.index(), self.store.records().outcomes.len());
         let [deadlines, waits, outcomes] =
             [index.deadlines.len(), index.waits.len(), outcomes].map(|count| count as u64);
-        [self.access.len(), deadlines, waits, outcomes, self.session_count(), self.key_count()]
+        [
+            self.access.len(),
+            deadlines,
+            waits,
+            outcomes,
+            self.session_count(),
+            self.key_count() + index.tree.written_count,
+        ]
     }
 
     /// A fingerprint of the state: equal for equal states, on every replica.
@@ -101,7 +114,7 @@ impl Snapshot {
         let mut head = chunk(HEAD);
         head.u8(self.format);
         write_head(&mut head, &self.head);
-        if self.format == SNAPSHOT_FORMAT {
+        if self.format >= SNAPSHOT_FORMAT_WITH_LASTING_KEYS {
             head.u8(self.head.has_had_sessions.into());
             head.u64(self.head.keys_without_end_max);
         }
@@ -117,6 +130,7 @@ impl Snapshot {
         let (mut sessions, mut native_sessions) =
             (self.records.etcd_sessions(), self.records.native_sessions());
         let mut keys = self.records.all_keys();
+        let (mut tree_sessions, mut znodes) = (self.records.tree_sessions(), self.records.znodes.written());
         once(head.bytes)
             .chain(from_fn(move || fill(ACCESS, &mut access, |writer, change| write_change(writer, &change))))
             .chain(from_fn(move || fill(HOLDINGS, &mut holdings, write_holding)))
@@ -127,6 +141,8 @@ impl Snapshot {
             .chain(from_fn(move || fill(SESSIONS, &mut sessions, write_session)))
             .chain(from_fn(move || fill(NATIVE_SESSIONS, &mut native_sessions, write_native_session)))
             .chain(from_fn(move || fill(KEYS, &mut keys, write_key)))
+            .chain(from_fn(move || fill(TREE_SESSIONS, &mut tree_sessions, write_tree_session)))
+            .chain(from_fn(move || fill(ZNODES, &mut znodes, write_znode)))
             .chain(once([END].to_vec()))
     }
 
@@ -214,7 +230,8 @@ impl Restore {
         match (kind, &mut self.begun) {
             (HEAD, None) => self.begun = Some(read_beginning(&mut reader)?),
             (
-                ACCESS | HOLDINGS | WAITERS | OUTCOMES | SESSIONS | NATIVE_SESSIONS | KEYS,
+                ACCESS | HOLDINGS | WAITERS | OUTCOMES | SESSIONS | NATIVE_SESSIONS | KEYS | TREE_SESSIONS
+                | ZNODES,
                 Some((table, _)),
             ) => {
                 while !reader.bytes.is_empty() {
@@ -225,6 +242,8 @@ impl Restore {
                         SESSIONS => table.restore_session(read_session(&mut reader)?)?,
                         NATIVE_SESSIONS => table.restore_session(read_native_session(&mut reader)?)?,
                         KEYS => table.restore_key(read_key(&mut reader)?)?,
+                        TREE_SESSIONS => table.restore_session(read_tree_session(&mut reader)?)?,
+                        ZNODES => table.store.restore_znode(read_znode(&mut reader)?),
                         _ => table.store.push_outcome(read_outcome(&mut reader)?),
                     }
                 }
@@ -317,7 +336,7 @@ fn read_beginning(reader: &mut ByteReader<'_>) -> Result<(LockTable, RecordCount
         return Err(DecodeError::UnknownFormat { what: "a snapshot", found, known: SNAPSHOT_FORMAT });
     }
     let mut head = Head { has_had_sessions: found == SNAPSHOT_FORMAT_WITH_SESSIONS, ..read_head(reader)? };
-    if found == SNAPSHOT_FORMAT {
+    if found >= SNAPSHOT_FORMAT_WITH_LASTING_KEYS {
         head.has_had_sessions = reader.one_of("use of sessions", &[false, true])?;
         head.keys_without_end_max = reader.u64("policy")?;
     }

@@ -8,6 +8,7 @@
 //! only if its value grows beyond that.
 
 use crate::request::LeaseTerms;
+use crate::znode::Znode;
 use kunci_types::{CallerName, KeyValue, Owner, ResourceName};
 
 /// The record of an ended request, or of a cancel whose request hasn't arrived, plus the usage counter of its network.
@@ -24,6 +25,8 @@ const QUEUE_BYTES: u64 = 832;
 const IN_SESSION_BYTES: u64 = 96;
 /// A key and its places in the indexes, without texts.
 const KEY_BYTES: u64 = 896;
+/// A znode and its places in the indexes, without texts. An ephemeral one counts as a key too.
+const ZNODE_BYTES: u64 = 512;
 /// How often a name may be stored: in the record, in its namespace's usage counter, and in an index key left by an earlier
 /// record.
 const NAME_COPIES: u64 = 3;
@@ -56,6 +59,11 @@ pub(crate) fn of_key(name: &ResourceName) -> u64 {
 /// What a value adds to [`of_key`].
 pub(crate) fn of_value(value: &KeyValue) -> u64 {
     value.as_bytes().len().saturating_sub(KeyValue::BYTES_MAX) as u64
+}
+
+/// A znode with its data.
+pub(crate) fn of_znode(znode: &Znode) -> u64 {
+    ZNODE_BYTES + of_name(&znode.name) + u64::from(znode.stat.data_bytes)
 }
 
 fn of_name(name: &ResourceName) -> u64 {

@@ -11,6 +11,7 @@ mod key_index;
 mod outcome_index;
 mod session_index;
 mod slots;
+mod tree_index;
 pub(crate) mod usage;
 
 use crate::broken::broken;
@@ -20,13 +21,16 @@ use crate::maps::{NameTrie, SharedVec};
 use crate::outcome::{OutcomeQueue, OutcomeRecord};
 use crate::request::{RequestRecord, Waiter};
 use crate::request_key::RequestKey;
-use crate::session_record::SessionRecord;
+use crate::session_record::{SessionKind, SessionRecord};
+use crate::znode::{Znode, ZnodeChange, Znodes};
 use alloc::boxed::Box;
 use alloc::collections::btree_set;
 use alloc::vec::Vec;
 use immutable_chunkmap::map::MapS;
 use index::Index;
-use kunci_types::{Caller, FencingToken, LeaseId, LockSet, RequestId, ResourceName, Revision, SessionId};
+use kunci_types::{
+    Caller, ClusterTime, FencingToken, LeaseId, LockSet, RequestId, ResourceName, Revision, SessionId,
+};
 use outcome_index::OutcomeIndex;
 use slots::Slots;
 use triomphe::Arc;
@@ -56,6 +60,7 @@ pub(crate) struct StoredRecords {
     pub(crate) sessions: MapS<SessionId, SessionRecord>,
     pub(crate) requests: SharedVec<RequestRecord>,
     pub(crate) outcomes: OutcomeQueue,
+    pub(crate) znodes: Znodes,
 }
 
 /// What is to be remembered of a request.
@@ -108,6 +113,27 @@ impl RecordStore {
         if let Some(new) = new {
             self.index.key(new, Delta::In);
         }
+    }
+
+    /// Creates, replaces or deletes a znode at a revision and a time, and updates its parent.
+    pub(crate) fn edit_znode(&mut self, change: ZnodeChange, znode: Znode, at: (Revision, ClusterTime)) {
+        self.records.znodes.edit(change, znode, at, |old, new| self.index.replace_znode(old, new));
+    }
+
+    pub(crate) fn delete_znode(&mut self, name: &ResourceName, at: (Revision, ClusterTime)) {
+        let znode = self.records.znodes.get(name.as_str()).cloned();
+        self.edit_znode(
+            ZnodeChange::Deleted,
+            znode.unwrap_or_else(|| broken("I11: a znode ends that isn't there")),
+            at,
+        );
+    }
+
+    /// Adds a znode as it was stored, and leaves its parent as it is.
+    pub(crate) fn restore_znode(&mut self, znode: Znode) {
+        let name = znode.name.clone();
+        self.index.replace_znode(self.records.znodes.get(name.as_str()), Some(&znode));
+        self.records.znodes.set(name.as_str(), Some(znode));
     }
 
     /// Adds, replaces or removes a session.
@@ -206,12 +232,26 @@ impl RecordStore {
         self.occupants(name)?.key()
     }
 
+    /// What keeps a new lease from a resource, and is shown as its holder: its occupants, or else its oldest ephemeral child.
+    pub(crate) fn shown_occupants(&self, resource: &ResourceName) -> Option<&Occupants> {
+        self.occupants(resource).or_else(|| self.occupants(&self.oldest_ephemeral_child(resource)?.name))
+    }
+
+    /// The key among [`Self::shown_occupants`].
+    pub(crate) fn holding_key(&self, resource: &ResourceName) -> Option<&Arc<KeyRecord>> {
+        self.shown_occupants(resource)?.key()
+    }
+
+    pub(crate) fn oldest_ephemeral_child(&self, name: &ResourceName) -> Option<&Arc<KeyRecord>> {
+        self.key(self.index.tree.ephemeral_children.get(name)?.values().next()?)
+    }
+
     pub(crate) fn session(&self, id: SessionId) -> Option<&SessionRecord> {
         self.records.sessions.get(&id)
     }
 
     pub(crate) fn etcd_session(&self, id: SessionId) -> Option<&SessionRecord> {
-        self.session(id).filter(|session| session.native().is_none())
+        self.session(id).filter(|session| session.kind == SessionKind::Etcd)
     }
 
     /// The names of a session's keys, in their order.
@@ -314,12 +354,17 @@ impl StoredRecords {
 
     /// The sessions of the etcd protocol, in order of id.
     pub(crate) fn etcd_sessions(&self) -> impl Iterator<Item = &SessionRecord> {
-        self.all_sessions().filter(|session| session.native().is_none())
+        self.all_sessions().filter(|session| session.kind == SessionKind::Etcd)
     }
 
     /// The native sessions, in order of id.
     pub(crate) fn native_sessions(&self) -> impl Iterator<Item = &SessionRecord> {
         self.all_sessions().filter(|session| session.native().is_some())
+    }
+
+    /// The sessions of ZooKeeper clients, in order of id.
+    pub(crate) fn tree_sessions(&self) -> impl Iterator<Item = &SessionRecord> {
+        self.all_sessions().filter(|session| session.of_tree().is_some())
     }
 
     /// The map's iterator is large, so it is boxed.
@@ -337,6 +382,7 @@ impl StoredRecords {
         self.all_holdings().for_each(|holding| index.replace_holding(None, Some(holding)));
         self.all_keys().for_each(|key| index.key(key, Delta::In));
         self.all_sessions().for_each(|session| index.replace_session(None, Some(session)));
+        self.znodes.written().for_each(|znode| index.replace_znode(None, Some(znode)));
         self.requests.iter().for_each(|(_, record)| index.request(record, Delta::In));
         self.outcomes.iter().for_each(|outcome| index.usage.outcome(&outcome, Delta::In));
         index

@@ -22,7 +22,7 @@ impl LockTable {
     ) -> Option<&'a ResourceName> {
         let holders_max = self.head.policy.holders_per_resource_max;
         let fits = |resource| {
-            self.store.occupants(resource).is_none_or(|occupants| {
+            self.store.shown_occupants(resource).is_none_or(|occupants| {
                 occupants.holdings().is_some_and(|holdings| holdings.fits(locks.mode(), holders_max))
             })
         };
@@ -46,11 +46,21 @@ impl LockTable {
     /// Whether a key may be created. A key that replaces another key goes ahead of any waiters, as a transfer does.
     pub(crate) fn has_room_for_key(&self, name: &ResourceName) -> bool {
         let is_free = match self.store.occupants(name) {
-            None => self.store.queue(name).and_then(Queue::head).is_none(),
+            None => {
+                self.store.queue(name).and_then(Queue::head).is_none()
+                    && self.store.oldest_ephemeral_child(name).is_none()
+            }
             Some(Occupants::Key(_)) => true,
             Some(Occupants::Leases(_)) => false,
         };
         is_free && self.head.closures.over(name).is_none()
+    }
+
+    /// Whether an ephemeral znode may have this name, or be a child of it. A waiter stops new children, so that it gets its turn.
+    pub(crate) fn has_room_for_znode(&self, name: &ResourceName) -> bool {
+        self.store.occupants(name).is_none_or(|occupants| occupants.key().is_some_and(|key| key.is_znode()))
+            && self.store.queue(name).and_then(Queue::head).is_none()
+            && self.head.closures.over(name).is_none()
     }
 
     /// The mode that others use for the resource, if the mode of `locks` conflicts with it. An exclusive request never gets
@@ -72,7 +82,7 @@ impl View<'_> {
         if let Some(closure) = self.head.closures.over(resource) {
             return Obstacle::Closed(closure.seen_at(now));
         }
-        let Some(occupants) = self.store.occupants(resource) else {
+        let Some(occupants) = self.store.shown_occupants(resource) else {
             return Obstacle::WaitersAhead { queue_length };
         };
         self.holder_of(occupants, queue_length).map_or_else(

@@ -118,12 +118,12 @@ impl<'a> View<'a> {
 
     /// The state of `resource`; a free one is an answer too.
     pub fn status(&self, resource: &ResourceName) -> ResourceStatus {
-        self.status_of(resource, self.store.occupants(resource), self.store.queue_length(resource))
+        self.status_of(resource, self.store.shown_occupants(resource), self.store.queue_length(resource))
     }
 
     /// The key or the current leases of `resource`, the oldest first; at most `limit`.
     pub fn holders(&self, resource: &ResourceName, limit: usize) -> Vec<HeldView> {
-        let key = self.store.key(resource).map(|key| self.held_key(key));
+        let key = self.store.holding_key(resource).map(|key| self.held_key(key));
         let holdings = self.store.holdings(resource).into_iter().flat_map(Holdings::iter);
         holdings.filter_map(|holding| self.held_view(holding)).chain(key).take(limit).collect()
     }
@@ -158,7 +158,11 @@ impl<'a> View<'a> {
             .take(limit)
             .map(|(name, holdings, queue_length)| ListedResource {
                 resource: name.clone(),
-                status: self.status_of(name, holdings, queue_length.unwrap_or(0)),
+                status: self.status_of(
+                    name,
+                    holdings.or_else(|| self.store.shown_occupants(name)),
+                    queue_length.unwrap_or(0),
+                ),
             })
             .collect()
     }
@@ -333,7 +337,7 @@ impl LockTable {
         self.store.index().usage.keys
     }
 
-    /// How many sessions there are, native or of the etcd protocol.
+    /// How many sessions there are, of all protocols.
     pub fn session_count(&self) -> u64 {
         self.store.index().usage.sessions.total
     }

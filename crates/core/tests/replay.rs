@@ -209,6 +209,27 @@ fn transactions_sessions_and_ranges_have_bounds() {
     assert!(apply("0 txn a then get:p/*:limit=0 del:p/1.*").contains("RangeTooLarge"));
 }
 
+#[test]
+fn ephemeral_znodes_listings_and_the_bytes_of_znodes_have_bounds() {
+    let (mut names, mut table) = (Names::default(), LockTable::new());
+    let mut apply = |line: &str| {
+        let entry = parse::entry(line, &table, &mut names);
+        show::applied(&entry, &table.apply(&entry), &names)
+    };
+    apply(&format!(
+        "0 zk a 1 begin 1m & zk a 1 create:/p{}{}",
+        " create:/p/:es".repeat(1_024),
+        " create:/p/:s".repeat(15_360)
+    ));
+
+    assert!(apply("0 zk a 1 create:/e:e").contains("keys of the session at most 1024"));
+    assert!(apply("0 zk a 1 ls:/p").contains("0000016383)"));
+    assert!(apply("0 zk a 1 create:/p/more ls:/p").contains("(/p/more) (TooManyChildren at 0)"));
+    apply("0 policy replaces=0 state_bytes=8000000");
+    assert!(apply("0 zk a 1 create:/q").contains("at most 8000000"));
+    assert!(apply("0 zk a 1 del:/p/more").contains("/p/more Deleted"));
+}
+
 /// The largest possible request survives the log and snapshots: while it waits, while it holds, and while its resources stay
 /// closed.
 #[test]

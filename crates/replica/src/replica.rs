@@ -16,6 +16,7 @@ use futures::future::BoxFuture;
 use kunci_core::command::{Command, Proof};
 use kunci_core::event::Event;
 use kunci_core::key::KeyRequest;
+use kunci_core::key::tree::TreeRequest;
 use kunci_core::reply::NotHolder;
 use kunci_core::session::SessionCommand;
 use kunci_core::view::View;
@@ -76,6 +77,7 @@ impl Replica {
             Command::Keys(asked) => {
                 let mut locks = asked.request.puts().filter(|put| !put.value.form().is_signal());
                 matches!(asked.request, KeyRequest::BeginSession { .. })
+                    || asked.request.of_tree().is_some_and(TreeRequest::creates)
                     || locks.any(|put| state.table.view().key(&put.name).is_none())
             }
             Command::Session(command) => matches!(command, SessionCommand::Begin(_)),

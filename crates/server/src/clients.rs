@@ -51,6 +51,7 @@ pub fn serve(
         let (to_native, from_native) = mpsc::channel(HANDED_MAX);
         let (to_redis, from_redis) = mpsc::channel(HANDED_MAX);
         let (to_etcd, from_etcd) = mpsc::channel(HANDED_MAX);
+        let (to_zookeeper, from_zookeeper) = mpsc::channel(HANDED_MAX);
         let foreign = ForeignDoors::new(&doors, http.key_route());
         let connections_max = [http.connections_max(), native.connections_max(), foreign.connections_max()];
         let dispatcher = Dispatcher {
@@ -58,6 +59,7 @@ pub fn serve(
             native: to_native,
             redis: to_redis,
             etcd: to_etcd,
+            zookeeper: to_zookeeper,
             open: doors.open,
             first_bytes_within: http.head_within(),
             stopping: CancellationToken::new(),
@@ -70,7 +72,7 @@ pub fn serve(
             accept(listener, dispatcher, stopping),
             http.serve(from_http, doors.open, (foreign.gateway(), foreign.measures()), stop.clone()),
             native.serve(from_native, stop.clone()),
-            foreign.serve(from_redis, from_etcd, stop),
+            foreign.serve([from_redis, from_etcd, from_zookeeper], stop),
         );
     })
 }
@@ -81,6 +83,7 @@ struct Dispatcher<S> {
     native: mpsc::Sender<Recognized<S>>,
     redis: mpsc::Sender<Recognized<S>>,
     etcd: mpsc::Sender<Recognized<S>>,
+    zookeeper: mpsc::Sender<Recognized<S>>,
     open: OpenDoors,
     /// How long a connection may take to send the bytes that identify its protocol.
     first_bytes_within: Duration,
@@ -155,6 +158,11 @@ impl<S: ClientStream> Dispatcher<S> {
                 refuse(&unserved::without_tls(protocol), &stream).await;
                 Ok(None)
             }
+            (Protocol::Unknown, Some(_)) if stream.is_of_zookeeper() => {
+                let text = "this node speaks TLS with its clients: set zookeeper.client.secure=true, or use_ssl in kazoo";
+                refuse(&unserved::in_zookeeper(&self.failed_handshakes, text), &stream).await;
+                Ok(None)
+            }
             _ => Ok(Some((protocol, stream))),
         }
     }
@@ -189,10 +197,15 @@ impl<S: ClientStream> Dispatcher<S> {
             Protocol::Native => (Some(Door::Native), &self.native),
             Protocol::Redis => (Some(Door::Redis), &self.redis),
             Protocol::Http2 => (Some(Door::Etcd), &self.etcd),
+            Protocol::Unknown if stream.is_of_zookeeper() => (Some(Door::ZooKeeper), &self.zookeeper),
             Protocol::Tls | Protocol::Unknown => return refuse(&unserved::unknown(), &stream).await,
         };
         if let Some(closed) = door.filter(|door| !self.open.has(*door)) {
-            return refuse(&unserved::of(protocol, Unserved::Closed, &closed.closed()), &stream).await;
+            let words = match closed {
+                Door::ZooKeeper => unserved::in_zookeeper(&self.failed_handshakes, &closed.closed()),
+                _ => unserved::of(protocol, Unserved::Closed, &closed.closed()),
+            };
+            return refuse(&words, &stream).await;
         }
         // A server that has ended takes no connection; this one is then closed.
         drop(server.send(stream).await);

@@ -1,10 +1,11 @@
-//! Connects the Redis and etcd protocols of `kunci_compat` to a node. In the code, a "door" is a client protocol.
+//! Connects the protocols of `kunci_compat` to a node. In the code, a "door" is a client protocol.
 
 mod keys;
 mod servers;
 mod stream;
 #[cfg(test)]
 mod tests;
+mod tree_events;
 mod watch;
 mod watchers;
 

@@ -1,4 +1,4 @@
-//! The protocols that a node can serve, and the settings of those for Redis and etcd.
+//! The protocols that a node can serve, and the settings of those for Redis, etcd and ZooKeeper.
 
 pub use kunci_compat::redis::KeyPatterns;
 use std::fmt;
@@ -14,11 +14,13 @@ pub enum Door {
     Redis,
     /// gRPC and the JSON gateway, for lock clients of etcd.
     Etcd,
+    /// The protocol of ZooKeeper's lock clients.
+    ZooKeeper,
 }
 
 impl Door {
     /// All of them.
-    pub const ALL: [Self; 4] = [Self::Http, Self::Native, Self::Redis, Self::Etcd];
+    pub const ALL: [Self; 5] = [Self::Http, Self::Native, Self::Redis, Self::Etcd, Self::ZooKeeper];
 
     /// Its name in the setting `protocols` and in metrics.
     pub const fn as_str(self) -> &'static str {
@@ -27,6 +29,7 @@ impl Door {
             Self::Native => "native",
             Self::Redis => "redis",
             Self::Etcd => "etcd",
+            Self::ZooKeeper => "zookeeper",
         }
     }
 
@@ -78,7 +81,7 @@ impl fmt::Display for OpenDoors {
     }
 }
 
-/// Which protocols a node serves, and its limits for Redis and etcd.
+/// Which protocols a node serves, and its limits for Redis, etcd and ZooKeeper.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DoorSettings {
     /// The enabled protocols.
@@ -91,7 +94,9 @@ pub struct DoorSettings {
     pub redis_connections_max: usize,
     /// The most open gRPC connections of etcd clients. Connections to the gateway count as HTTP.
     pub etcd_connections_max: usize,
-    /// The most open watches of keys, for Redis and etcd together.
+    /// The most open ZooKeeper connections.
+    pub zookeeper_connections_max: usize,
+    /// The most open watches, for all three protocols together.
     pub watches_max: usize,
 }
 
@@ -104,6 +109,7 @@ impl DoorSettings {
             redis_redlock: KeyPatterns::default(),
             redis_connections_max: 10_000,
             etcd_connections_max: 10_000,
+            zookeeper_connections_max: 10_000,
             watches_max: 65_536,
         }
     }

@@ -3,6 +3,7 @@
 use crate::http::unread_refusal;
 use kunci_api::native::{Answer, At, Outcome};
 use kunci_api::{Code, Problem, Protocol};
+use kunci_process::LogThrottle;
 
 /// Why a connection isn't served.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -34,6 +35,14 @@ pub(crate) fn of(protocol: Protocol, why: Unserved, text: &str) -> Vec<u8> {
             line
         }
     }
+}
+
+/// ZooKeeper's clients can't show a reason, so it is logged. They take the text for a broken frame, and try another node.
+pub(crate) fn in_zookeeper(log: &LogThrottle, text: &str) -> Vec<u8> {
+    if let Some(times) = log.times("zookeeper") {
+        tracing::warn!(times, "refused a connection that began as ZooKeeper's do: {text}");
+    }
+    of(Protocol::Unknown, Unserved::Closed, text)
 }
 
 /// The response to a connection with an unknown protocol.

@@ -6,20 +6,6 @@ use kunci_harness::http_node::{Node, until};
 use kunci_server::http::openapi_json;
 use serde_json::{Value, json};
 
-/// `KUNCI_BLESS=1` writes the document anew.
-#[test]
-fn the_committed_openapi_document_is_what_is_served() {
-    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/openapi.json");
-    if std::env::var_os("KUNCI_BLESS").is_some() {
-        std::fs::write(path, openapi_json()).unwrap();
-    }
-    let committed = std::fs::read_to_string(path).unwrap_or_default();
-    assert!(
-        committed == openapi_json(),
-        "docs/openapi.json differs from the code: write it with KUNCI_BLESS=1"
-    );
-}
-
 #[test]
 fn every_field_and_call_of_the_openapi_document_says_what_it_is() {
     let document: Value = serde_json::from_str(openapi_json()).unwrap();

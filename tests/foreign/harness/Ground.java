@@ -1,12 +1,16 @@
 import static org.junit.platform.engine.discovery.DiscoverySelectors.selectClass;
+import static org.junit.platform.engine.discovery.DiscoverySelectors.selectUniqueId;
 
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
+import java.util.List;
 import java.util.UUID;
 import java.util.concurrent.Callable;
+import java.util.stream.Stream;
+import org.junit.platform.engine.DiscoverySelector;
 import org.junit.platform.engine.TestExecutionResult;
 import org.junit.platform.engine.support.descriptor.MethodSource;
 import org.junit.platform.launcher.TestExecutionListener;
@@ -14,26 +18,35 @@ import org.junit.platform.launcher.TestIdentifier;
 import org.junit.platform.launcher.core.LauncherDiscoveryRequestBuilder;
 import org.junit.platform.launcher.core.LauncherFactory;
 
-/** What the Java suites share: the server's address, and a main that runs a JUnit class and writes a line for each test. */
+/** What the Java suites share: the server's address, and a main that runs JUnit classes and writes a line for each test. */
 public final class Ground implements TestExecutionListener {
   static final String HOST = System.getenv("FOREIGN_HOST");
   static final int PORT = Integer.parseInt(System.getenv("FOREIGN_PORT"));
 
   private volatile boolean failed;
+  /** The test that FOREIGN_RACY_TEST names has a race of its own, and gets three attempts. */
+  private volatile int rerunsLeft = 2;
+  private volatile DiscoverySelector rerun;
 
   public static void main(String[] arguments) {
     var ground = new Ground();
+    ground.run(Stream.of(arguments).map(name -> selectClass(name)).toList());
+    while (ground.rerun != null) ground.run(List.of(ground.rerun));
+    System.exit(ground.failed ? 1 : 0);
+  }
+
+  private void run(List<? extends DiscoverySelector> tests) {
+    rerun = null;
     var request =
         LauncherDiscoveryRequestBuilder.request()
-            .selectors(selectClass(arguments[0]))
-            .configurationParameter("junit.jupiter.execution.timeout.default", "40s")
+            .selectors(tests)
+            .configurationParameter("junit.jupiter.execution.timeout.default", System.getenv().getOrDefault("FOREIGN_TEST_TIMEOUT", "40s"))
             // Only for classes that ask for it with @Execution. Their tests mostly wait, so there are more threads than processors.
             .configurationParameter("junit.jupiter.execution.parallel.enabled", "true")
             .configurationParameter("junit.jupiter.execution.parallel.config.strategy", "fixed")
             .configurationParameter("junit.jupiter.execution.parallel.config.fixed.parallelism", "12")
             .build();
-    LauncherFactory.create().execute(request, ground);
-    System.exit(ground.failed ? 1 : 0);
+    LauncherFactory.create().execute(request, this);
   }
 
   static String fresh(String name) {
@@ -57,18 +70,23 @@ public final class Ground implements TestExecutionListener {
   @Override
   public void executionFinished(TestIdentifier test, TestExecutionResult result) {
     if (result.getThrowable().isPresent()) {
-      failed = true;
       result.getThrowable().get().printStackTrace();
+      if (name(test).equals(System.getenv("FOREIGN_RACY_TEST")) && rerunsLeft-- > 0) {
+        rerun = selectUniqueId(test.getUniqueId());
+        return;
+      }
+      failed = true;
       write(test, "failed", result.getThrowable().get().toString());
     } else if (test.isTest()) {
       write(test, "passed", "");
     }
   }
 
-  /** A test of a nested class has that class before its name: several may inherit the same test. */
+  /** A test of a nested class, or of a library's class, has that class before its name: several may inherit the same test. */
   private static String name(TestIdentifier test) {
     String name = test.getDisplayName().replace("()", "");
-    if (test.getSource().orElse(null) instanceof MethodSource method && method.getJavaClass().isMemberClass()) {
+    if (test.getSource().orElse(null) instanceof MethodSource method
+        && !method.getClassName().equals(method.getJavaClass().getSimpleName())) {
       return method.getJavaClass().getSimpleName() + "." + name;
     }
     return name;

@@ -29,7 +29,7 @@ def main() -> int:
         return 0
     if not arguments.install_only:
         if arguments.target is None:
-            raise Wrong("name the server: HOST PORT for redis, HOST:PORT for etcd; --list shows the suites")
+            raise Wrong("name the server: HOST PORT for redis, HOST:PORT for etcd and zookeeper; --list shows the suites")
         check_reachable(arguments.target)
     exceptions = read_exceptions(arguments.exceptions) if arguments.exceptions else []
     room = Room()
@@ -47,8 +47,8 @@ def parse() -> argparse.Namespace:
         description="Runs unchanged lock clients against a server that is up already.",
         epilog="FOREIGN_DIR says where clients are installed and logs are kept (default: target/foreign).",
     )
-    parser.add_argument("family", choices=["redis", "etcd"], help=argparse.SUPPRESS)
-    parser.add_argument("words", nargs="*", metavar="HOST PORT [SUITE…] (etcd: HOST:PORT [SUITE…])")
+    parser.add_argument("family", choices=["redis", "etcd", "zookeeper"], help=argparse.SUPPRESS)
+    parser.add_argument("words", nargs="*", metavar="HOST PORT [SUITE…] (etcd, zookeeper: HOST:PORT [SUITE…])")
     parser.add_argument("--list", action="store_true", help="show the suites and leave")
     parser.add_argument("--install-only", action="store_true", help="install the clients and leave")
     parser.add_argument("--exceptions", type=Path, metavar="FILE", help="tests that can't pass: suite test # reason")
@@ -57,7 +57,7 @@ def parse() -> argparse.Namespace:
     arguments.target = None
     if arguments.family == "redis" and len(words) >= 2 and words[1].isdigit():
         arguments.target, words = Target(words[0], int(words[1])), words[2:]
-    elif arguments.family == "etcd" and words and ":" in words[0]:
+    elif arguments.family != "redis" and words and ":" in words[0]:
         host, _, port = words[0].removeprefix("http://").rpartition(":")
         arguments.target, words = Target(host, int(port)), words[1:]
     arguments.suites = words

@@ -20,11 +20,11 @@ sys.dont_write_bytecode = True
 from outcomes import FAILED, Excepted, Outcome, Wrong, read_exceptions  # noqa: E402
 from room import FOREIGN, Failed, Room  # noqa: E402
 from running import Row, choose, install_only, load, report, run  # noqa: E402
-from servers import Etcd, Kunci, Server, ThreeRedises  # noqa: E402
+from servers import Etcd, Kunci, Server, ThreeRedises, ZooKeeper  # noqa: E402
 from suite import Suite  # noqa: E402
 
-# One after the other the Redis suites take over ten minutes, most of it in waiting for locks.
-REDIS_GROUPS = 3
+# One after the other the suites of Redis, or of ZooKeeper, take over ten minutes, most of it in waiting for locks.
+GROUPS = 3
 
 
 @dataclass
@@ -39,15 +39,18 @@ class Group:
 
 def main() -> int:
     arguments = parse()
-    families = {family: load(family) for family in ("redis", "etcd", "moving")}
+    families = {family: load(family) for family in ("redis", "etcd", "zookeeper", "moving")}
+    # These test what only kunci does, or start a ZooKeeper of their own.
+    if not arguments.originals:
+        families["zookeeper"] += load("zookeeper", "own_suites")
     chosen = choose([suite for suites in families.values() for suite in suites], arguments.suites)
-    redis, etcd, moving = ([suite for suite in suites if suite in chosen] for suites in families.values())
+    redis, etcd, zookeeper, moving = ([suite for suite in suites if suite in chosen] for suites in families.values())
     if arguments.originals:
-        groups, chosen, moving = on_originals(redis, etcd), redis + etcd, []
+        groups, chosen, moving = on_originals(redis, etcd, zookeeper), redis + etcd + zookeeper, []
     elif arguments.install_only:
         groups = []
     else:
-        groups = on_kunci(kunci(), redis, etcd)
+        groups = on_kunci(kunci(), redis, etcd, zookeeper)
 
     room = Room()
     logs, began = room.new_run(), time.monotonic()
@@ -60,8 +63,11 @@ def main() -> int:
 
     # Suites mostly wait, so the groups run side by side. The comparisons measure, so they run alone.
     together = [replace(group, suites=[s for s in group.suites if not s.runs_alone]) for group in groups]
+    # ZooKeeper's come second: their JVMs would take the processor from the others' short locks.
+    second, rows = [group for group in together if group.name.startswith("zookeeper")], []
     with ThreadPoolExecutor(len(groups)) as pool:
-        rows = [row for rows in pool.map(partial(run_group, room, logs), together) for row in rows]
+        for turn in ([group for group in together if group not in second], second):
+            rows += [row for found in pool.map(partial(run_group, room, logs), turn) for row in found]
     for group in groups:
         rows += run_group(room, logs, replace(group, suites=[s for s in group.suites if s.runs_alone]))
     if moving:
@@ -72,11 +78,11 @@ def main() -> int:
 def parse() -> argparse.Namespace:
     parser = argparse.ArgumentParser(
         prog="cargo xtask foreign",
-        description="Runs other people's Redis and etcd lock clients against clusters of three nodes.",
+        description="Runs other people's Redis, etcd and ZooKeeper lock clients against clusters of three nodes.",
         epilog="KUNCI_BIN names the kunci to test. FOREIGN_DIR says where clients and logs are kept (default: target/foreign).",
     )
     parser.add_argument("suites", nargs="*", metavar="SUITE", help="only these; tests/foreign/README.md lists them")
-    parser.add_argument("--originals", action="store_true", help="against a real Redis and a real etcd instead")
+    parser.add_argument("--originals", action="store_true", help="against a real Redis, etcd and ZooKeeper instead")
     parser.add_argument("--install-only", action="store_true", help="install the clients and leave")
     return parser.parse_args()
 
@@ -90,7 +96,7 @@ def kunci() -> Path:
     return program.resolve()
 
 
-def on_kunci(program: Path, redis: list[Suite], etcd: list[Suite]) -> list[Group]:
+def on_kunci(program: Path, redis: list[Suite], etcd: list[Suite], zookeeper: list[Suite]) -> list[Group]:
     cluster = partial(Kunci, program=program)
     without_end = partial(cluster, policy={"keysWithoutEnd": True})
     always = read_exceptions(FOREIGN / "redis/exceptions.txt")
@@ -102,16 +108,27 @@ def on_kunci(program: Path, redis: list[Suite], etcd: list[Suite]) -> list[Group
         *dealt(Group("redis", cluster, libraries, always + by_default)),
         Group("redis-without-end", without_end, differing, always),
         Group("etcd", cluster, etcd),
+        *dealt(Group("zookeeper", cluster, zookeeper, read_exceptions(FOREIGN / "zookeeper/exceptions.txt"))),
     ]
 
 
-def on_originals(redis: list[Suite], etcd: list[Suite]) -> list[Group]:
-    return [*dealt(Group("redis", ThreeRedises, redis)), Group("etcd", Etcd, etcd)]
+def on_originals(redis: list[Suite], etcd: list[Suite], zookeeper: list[Suite]) -> list[Group]:
+    def sweeping(every_ms: int) -> Callable[[Path], Server]:
+        return lambda logs: ZooKeeper(logs, f"-Dznode.container.checkIntervalMs={every_ms}")
+
+    # These tests want empty containers removed at once. Others fail if that happens while they run.
+    mutex = [suite for suite in zookeeper if suite.name == "curator-mutex"]
+    return [
+        *dealt(Group("redis", ThreeRedises, redis)),
+        Group("etcd", Etcd, etcd),
+        *dealt(Group("zookeeper", sweeping(3_600_000), [suite for suite in zookeeper if suite not in mutex])),
+        Group("zookeeper-containers", sweeping(10), mutex),
+    ]
 
 
 def dealt(group: Group) -> list[Group]:
-    """The group's suites in turn to `REDIS_GROUPS` groups, each with a server of its own."""
-    return [replace(group, name=f"{group.name}-{n + 1}", suites=group.suites[n::REDIS_GROUPS]) for n in range(REDIS_GROUPS)]
+    """The group's suites in turn to `GROUPS` groups, each with a server of its own."""
+    return [replace(group, name=f"{group.name}-{n + 1}", suites=group.suites[n::GROUPS]) for n in range(GROUPS)]
 
 
 def run_group(room: Room, all_logs: Path, group: Group) -> list[Row]:

@@ -115,22 +115,23 @@ class Room:
         env = {**GO, "GOCACHE": str(self.folder / "go-cache"), **env}
         self.call(["go", "build", *quick, "-o", str(program), package], cwd=cwd, env=env)
 
-    def maven(self, project: Path) -> list[str]:
+    def maven(self, project: Path, *javac_options: str, pom: Path | None = None) -> list[str]:
         """The command that runs a JUnit class of a Java project, whose name comes next."""
+        pom = pom or project / "pom.xml"
 
         def fetch(folder: Path) -> None:
             argv = ["mvn", "-B", "-ntp", "-q", "-U", f"-Dmaven.repo.local={self.folder / 'maven'}"]
             argv += ["dependency:build-classpath", f"-Dmdep.outputFile={folder / 'classpath'}"]
-            self.download(argv, cwd=project, env={"MAVEN_OPTS": " ".join([os.environ.get("MAVEN_OPTS", ""), *QUICK_JAVA])})
+            self.download(argv, cwd=pom.parent, env={"MAVEN_OPTS": " ".join([os.environ.get("MAVEN_OPTS", ""), *QUICK_JAVA])})
 
         def build(folder: Path) -> None:
             sources = [str(path) for path in [*project.glob("*.java"), HARNESS / "Ground.java"]]
-            quick = [f"-J{option}" for option in QUICK_JAVA]
-            self.call(["javac", *quick, "-proc:none", "-encoding", "UTF-8", "-cp", jars, "-d", str(folder), *sources])
+            options = [*(f"-J{option}" for option in QUICK_JAVA), *javac_options]
+            self.call(["javac", *options, "-proc:none", "-encoding", "UTF-8", "-cp", jars, "-d", str(folder), *sources])
 
-        name = f"java/{project.parent.name}"
-        jars = (self.once(f"{name}-jars-{digest(project / 'pom.xml')}", fetch) / "classpath").read_text()
-        classes = self.once(f"{name}-{digest(project, HARNESS / 'Ground.java')}", build)
+        name = f"java/{pom.parent.parent.name}"
+        jars = (self.once(f"{name}-jars-{digest(pom)}", fetch) / "classpath").read_text()
+        classes = self.once(f"{name}-{digest(project, pom, HARNESS / 'Ground.java', also=' '.join(javac_options))}", build)
         return ["java", *QUICK_JAVA, "-cp", f"{classes}:{jars}", "Ground"]
 
     def debian(self, name: str, packages: list[str], *, alone: bool = False) -> Path:

@@ -1,4 +1,4 @@
-"""Starts and ends the servers that the clients are run against: kunci, Redis and etcd. Knows no client."""
+"""Starts and ends the servers that the clients are run against: kunci, Redis, etcd and ZooKeeper. Knows no client."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
 
-from room import Failed
+from room import QUICK_JAVA, Failed
 from suite import Target
 
 HOST = "127.0.0.1"
@@ -154,6 +154,31 @@ class Etcd(Server):
         self.wait_for(lambda: http(self.port, "/health")["health"] == "true")
 
 
+class ZooKeeper(Server):
+    """One server of Debian's ZooKeeper. The options are the JVM's."""
+
+    JAR = "/usr/share/java/zookeeper.jar"
+
+    def __init__(self, logs: Path, *options: str) -> None:
+        super().__init__(logs)
+        self.options = options
+
+    def start(self) -> None:
+        settings = [f"dataDir={self.data.name}", f"clientPortAddress={HOST}", f"clientPort={self.port}", "maxClientCnxns=0"]
+        # A session lasts at least two ticks, and ends at a tick.
+        settings += ["tickTime=100", "maxSessionTimeout=60000", "4lw.commands.whitelist=*", "admin.enableServer=false"]
+        config = Path(self.data.name, "zoo.cfg")
+        config.write_text("\n".join(settings))
+        java = ["java", *QUICK_JAVA, *self.options, "-cp", f"{self.JAR}:/usr/share/java/slf4j-simple.jar"]
+        self.spawn([*java, "org.apache.zookeeper.server.ZooKeeperServerMain", str(config)])
+        self.wait_for(self.answers)
+
+    def answers(self) -> bool:
+        with socket.create_connection((HOST, self.port), timeout=1) as connection:
+            connection.sendall(b"isro")
+            return connection.recv(64) == b"rw"
+
+
 class Kunci(Server):
     """Three nodes with all protocols. Clients connect to a follower, which has to forward their requests."""
 
@@ -163,7 +188,7 @@ class Kunci(Server):
 
     def start(self) -> None:
         argv = [str(self.program), "dev-cluster", "--data", self.data.name, "--base-port", str(self.port)]
-        self.spawn([*argv, "--doors", "http,native,redis,etcd", "--redis-flush", "--redis-redlock", "redlock:*"])
+        self.spawn([*argv, "--protocols", "http,native,redis,etcd,zookeeper", "--redis-flush", "--redis-redlock", "redlock:*"])
         self.wait_for(lambda: " is up" in self.log.read_text())
         if self.policy:
             change = {"replaces": http(self.port, "/policy")["policyRevision"], "policy": self.policy}

@@ -21,6 +21,8 @@ mod replica;
 mod sessions;
 #[cfg(kunci_inject)]
 mod state;
+#[cfg(kunci_inject)]
+mod znodes;
 
 use crate::disk::Loss;
 use crate::plan::{Constants, Plan};
@@ -79,12 +81,13 @@ pub(crate) fn skips_sync(number: u64) -> bool {
     is("disk_acknowledges_before_durable") && !number.is_multiple_of(4)
 }
 
-/// Causes the power cuts that some bugs need to have an effect, since the seed's own faults may not come soon enough.
+/// Causes the faults that some bugs need to have an effect, since the seed's own faults may not come soon enough.
 pub(crate) async fn provoke(sim: Simulation) {
     let times = match INJECTED.get() {
         "disk_acknowledges_before_durable" => 1,
         // A node that has forgotten its votes counts terms from the beginning.
         "vote_not_durable" => 4,
+        "ping_without_quorum" => return isolate_followers(&sim).await,
         _ => return,
     };
     for _ in 0..times {
@@ -95,6 +98,22 @@ pub(crate) async fn provoke(sim: Simulation) {
         sleep(Duration::from_millis(500)).await;
         for name in sim.names() {
             sim.start(&name, Founding::WhenAsked);
+        }
+    }
+}
+
+/// Cuts one follower after another off from the other nodes, but not from its clients.
+async fn isolate_followers(sim: &Simulation) {
+    let names = sim.names();
+    let follows = |name: &String| sim.leader().is_some_and(|(leader, ..)| leader != *name);
+    for one in names.iter().cycle().take_while(|_| !sim.is_calm()) {
+        sleep(Duration::from_secs(1)).await;
+        if follows(one) {
+            let routes = names.iter().flat_map(|other| [(one, other), (other, one)]);
+            routes.clone().for_each(|(from, to)| sim.network().cut(from, to));
+            sleep(Duration::from_secs(4)).await;
+            routes.for_each(|(from, to)| sim.network().mend(from, to));
+            sleep(Duration::from_secs(2)).await;
         }
     }
 }
@@ -127,6 +146,7 @@ pub fn all() -> impl Iterator<Item = &'static InjectedBug> {
         replica::ALL,
         sessions::ALL,
         state::ALL,
+        znodes::ALL,
     ]
     .into_iter()
     .flatten();
@@ -154,6 +174,7 @@ impl InjectedBug {
         // Most bugs show soonest where all clients contend for a few exclusive locks.
         plan.mixed_percent = 0;
         plan.has_keys = false;
+        plan.has_znodes = false;
         plan.sessions = None;
         (self.aim)(&mut plan);
         plan

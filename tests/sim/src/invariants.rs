@@ -51,6 +51,9 @@ mod s9_fence;
 pub(crate) mod session_leaks;
 pub(crate) mod session_losses;
 mod sessions;
+mod znode_history;
+mod znode_watches;
+mod znodes;
 
 use crate::report::RarePath;
 use crate::simulation::Simulation;
@@ -60,6 +63,7 @@ use committed::CommittedHistory;
 use key_states::KeyStates;
 use kunci_oracle::{Breach, RecordedCall, check_in_order};
 use std::ops::Range;
+use znode_history::ZnodeHistory;
 
 /// Everything that the clients of a run (its load) recorded. The properties are checked against it.
 pub(crate) struct LoadRecord {
@@ -69,7 +73,7 @@ pub(crate) struct LoadRecord {
     pub(crate) writes: Vec<Write>,
     /// The work of callers whose rights change; empty in a run that doesn't require access.
     pub(crate) access: AccessRecord,
-    /// The responses that the Redis and etcd clients got. Empty in a run without them.
+    /// The responses that the Redis, etcd and ZooKeeper clients got. Empty in a run without them.
     pub(crate) keys: KeyRecord,
     /// The time without any fault, in µs of simulated time.
     pub(crate) well: Option<Range<u64>>,
@@ -84,6 +88,7 @@ struct Evidence<'a> {
     committed: &'a CommittedHistory,
     watched: &'a ApplyRecord,
     keys: &'a KeyStates,
+    znodes: &'a ZnodeHistory,
     /// Whether the network loses data even without a fault.
     loses_data: bool,
 }
@@ -124,7 +129,7 @@ impl Evidence<'_> {
 type Property = (&'static str, fn(&Evidence<'_>) -> Vec<Violation>);
 
 /// Every property of a load.
-const ALL: [Property; 29] = [
+const ALL: [Property; 34] = [
     ("s1_one_holder", s1_one_holder::check),
     ("s2_tokens", s2_tokens::check),
     ("s3_proof", s3_proof::check),
@@ -154,6 +159,11 @@ const ALL: [Property; 29] = [
     ("key_watches", key_watches::check),
     ("key_counters", key_counters::check),
     ("key_redlock", key_redlock::check),
+    ("znode_one_holder", znodes::one_holder),
+    ("znode_doubts_first", znodes::doubts_first),
+    ("znode_writes", znodes::writes),
+    ("znode_reads", znodes::reads),
+    ("znode_watches", znode_watches::check),
 ];
 
 /// The properties of a load on a priority cluster. Its other properties are checked in `invariants/priority.rs` and `trials.rs`.
@@ -187,6 +197,7 @@ pub(crate) fn check_all(sim: &Simulation, gathered: &LoadRecord) {
         committed: &committed,
         watched: &watched,
         keys: &keys,
+        znodes: &ZnodeHistory::of(sim),
         loses_data: sim.plan().quality.loss_ppm > 0,
     };
     sim.tell(|| format!("checked: {summary}; {} writes", gathered.writes.len()));

@@ -18,6 +18,7 @@ use kunci_server::protocols::{DoorSettings, KeyPatterns, OpenDoors};
 use std::io;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
 use tokio::sync::mpsc;
 
 /// The number of SIGTERM.
@@ -33,6 +34,8 @@ pub struct Machine {
     pub rate_ppm: i32,
     /// How much faster a time daemon lets its clocks go, in millionths.
     pub slew_ppm: i32,
+    /// How long a hypervisor has frozen it, in all.
+    pub frozen_for: Duration,
     /// The number of its processes so far, and of those of earlier machines with its name.
     pub starts: u64,
     /// The current process, which may be paused.
@@ -101,6 +104,7 @@ impl Machine {
             disk,
             rate_ppm: 0,
             slew_ppm: 0,
+            frozen_for: Duration::ZERO,
             starts: 0,
             process: None,
             is_claimed: false,

@@ -12,6 +12,8 @@ use std::time::Duration;
 const ACCESS_ONE_OF: u64 = 4;
 /// One of this many runs has clients of the Redis and etcd protocols. They make a run a quarter slower.
 const KEYS_ONE_OF: u64 = 8;
+/// One of this many runs has ZooKeeper clients.
+const ZNODES_ONE_OF: u64 = 8;
 
 /// Two of this many runs have programs with native sessions, one for each [`SessionTrial`].
 const SESSIONS_TWO_OF: u64 = 5;
@@ -62,6 +64,8 @@ pub struct Plan {
     pub requires_access: bool,
     /// Whether the Redis and etcd protocols have clients.
     pub has_keys: bool,
+    /// Whether the ZooKeeper protocol has clients.
+    pub has_znodes: bool,
     /// In a run whose load has programs with native sessions: the test that follows the load.
     pub sessions: Option<SessionTrial>,
     /// Whether the nodes are upgraded to the next release while the faults occur.
@@ -164,6 +168,7 @@ impl Plan {
             // A priority cluster may lose an acknowledged change of the access rules, which the access checks don't allow for.
             requires_access: false,
             has_keys: random.below(4) == 0,
+            has_znodes: false,
             sessions: self.sessions.map(|_| SessionTrial::HolderFaults),
             priority: Some(priority),
             ..self
@@ -230,6 +235,7 @@ impl Plan {
             requires_access: Seeded::of(seed, "access").below(ACCESS_ONE_OF) == 0,
             // Not random, so that every range of seeds has runs with keys, also the range that `--meta` checks.
             has_keys: seed % KEYS_ONE_OF == 1,
+            has_znodes: seed % ZNODES_ONE_OF == 3,
             sessions: match seed % SESSIONS_TWO_OF {
                 // The guards of the programs and the checks of their sessions need the nodes' hooks.
                 _ if !cfg!(kunci_inject) => None,

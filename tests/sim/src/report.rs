@@ -46,7 +46,7 @@ impl KindUse {
     ];
 }
 
-/// A use of Redis or etcd keys, as its client saw it.
+/// A use of Redis or etcd keys or of znodes, as its client saw it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum KeyUse {
     /// `SET NX` locked a name that only Redis and etcd clients use.
@@ -75,11 +75,29 @@ pub enum KeyUse {
     KeepAliveTooLate,
     /// A watch reported a change.
     ChangeWatched,
+    /// A ZooKeeper client got the lock.
+    ZnodeLock,
+    /// Its connection ended while it held the lock.
+    ZnodeHolderDoubts,
+    /// It searched for its znode after a create without a response.
+    ZnodeSearched,
+    /// Its create was refused, as when a native client has the lock's name.
+    ZnodeMetLease,
+    /// A native client got that name.
+    LeaseBesideZnodes,
+    /// A `multi` succeeded.
+    ZnodeMulti,
+    /// A ZooKeeper watch fired.
+    ZnodeWatchFired,
+    /// A ZooKeeper session with watches was resumed.
+    ZnodeWatchesMoved,
+    /// A ZooKeeper client was told that its session has expired.
+    ZnodeSessionExpired,
 }
 
 impl KeyUse {
     /// All of them.
-    pub const ALL: [Self; 13] = [
+    pub const ALL: [Self; 22] = [
         Self::RedisLock,
         Self::RedisBesideLeases,
         Self::ScriptInTime,
@@ -93,6 +111,15 @@ impl KeyUse {
         Self::KeepAlive,
         Self::KeepAliveTooLate,
         Self::ChangeWatched,
+        Self::ZnodeLock,
+        Self::ZnodeHolderDoubts,
+        Self::ZnodeSearched,
+        Self::ZnodeMetLease,
+        Self::LeaseBesideZnodes,
+        Self::ZnodeMulti,
+        Self::ZnodeWatchFired,
+        Self::ZnodeWatchesMoved,
+        Self::ZnodeSessionExpired,
     ];
 }
 

@@ -20,7 +20,7 @@ pub(crate) use access::{AccessRecord, LEASES_MAX, LIMITED, token_with_all_rights
 pub(crate) use beliefs::{Belief, Beliefs};
 pub(crate) use keys::{
     KeyClaim, KeyHold, KeyRecord, LifeOf, NameSet, PromisedLife, REDLOCK, RangePick, SeenKey, Sighting,
-    WatchRecord,
+    WatchRecord, ZnodeEventType, ZnodeHeard, ZnodeHold, ZnodeShown, ZnodeWatch,
 };
 #[cfg(kunci_inject)]
 pub(crate) use large_table::PREFIX as LARGE_TABLE;

@@ -31,7 +31,7 @@ export interface Listed {
   resource: string;
   held: boolean;
   holder?: string;
-  /** A key of a Redis or etcd client holds it, in place of a lease. */
+  /** A key of a Redis, etcd or ZooKeeper client holds it, in place of a lease. */
   key?: boolean;
   fencingToken?: number;
   remainingMs?: number;

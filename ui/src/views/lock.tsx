@@ -103,7 +103,7 @@ function OnlyHolder({ body, sentAt }: { body: StatusBody; sentAt: number }) {
       </Fact>
       {body.key && (
         <Fact name="held as">
-          <span class="tag">key</span> <span class="dim">of a Redis or etcd client</span>
+          <span class="tag">key</span> <span class="dim">of a Redis, etcd or ZooKeeper client</span>
         </Fact>
       )}
       <Fact name="token">

@@ -17,7 +17,7 @@ use kunci_types::{Reason, SessionId};
 const PAGE_MAX: u64 = 1_000;
 
 const ABOUT: &str = "\
-A session keeps all locks of one client with one request. Those of etcd clients aren't listed.
+A session keeps all locks of one client with one request. Those of etcd and ZooKeeper clients aren't listed.
 
   kunci sessions --resource orders/42          whose session holds this lock
   kunci sessions show 5f3a9c                   what else it holds

@@ -26,7 +26,7 @@ pub(crate) struct DevClusterArgs {
     /// The first port. Node i, counted from 0, serves clients at this port + 10 * i and its peers at the next port.
     #[arg(long, default_value_t = 7400, value_parser = clap::value_parser!(u16).range(1..), value_name = "PORT")]
     pub(crate) base_port: u16,
-    /// The protocols that clients may speak, with commas between them: http, native, redis, etcd.
+    /// The protocols that clients may speak, with commas between them: http, native, redis, etcd, zookeeper.
     #[arg(long = "protocols", visible_alias = "doors", default_value_t, value_parser = doors, value_name = "PROTOCOL,…")]
     pub(crate) doors: OpenDoors,
     /// Let the Redis protocol accept FLUSHDB and FLUSHALL, which test suites send.

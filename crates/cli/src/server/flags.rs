@@ -98,7 +98,7 @@ fn summary(setting: Setting) -> Option<&'static str> {
         Setting::Peer => "The address for the other nodes",
         Setting::Advertise => "How clients reach this node, if not at --listen",
         Setting::AdvertisePeer => "How the other nodes reach this one, if not at --peer",
-        Setting::Doors => "Any of http, native, redis and etcd",
+        Setting::Doors => "Any of http, native, redis, etcd and zookeeper",
         Setting::TlsCert => "The certificate for TLS with clients",
         Setting::TlsKey => "The key of --tls-cert",
         Setting::PeerCa => "The certificate authority for TLS between nodes",

@@ -3,9 +3,9 @@
 //! Every response is linearizable, and a client learns nothing from a guess.
 //!
 //! A command first runs on a guess: this node's own, possibly stale, state. If it would write, one transaction compares every
-//! name that it looked at and does its writes, so taking or releasing a lock is one round trip. Otherwise the names are read and
-//! it runs again. A failed compare returns the state for the next run. Consecutive commands in a pipeline share their
-//! transaction, as long as none touches a name that an earlier one writes.
+//! name that it looked at and does its writes, so taking or releasing a lock is one round trip. Otherwise the names are read, and
+//! it runs again unless the guess was right. A failed compare returns the state for the next run. Consecutive commands in a
+//! pipeline share their transaction, as long as none touches a name that an earlier one writes.
 
 use crate::redis::RedisDoor;
 use crate::redis::answer::RedisAnswer;
@@ -115,6 +115,9 @@ impl KeyUser {
                 Ok((outcome, at)) => {
                     knowledge.learn(names, outcome.results);
                     revision = Some(at);
+                    if is_worth_a_try && footprint.written.is_empty() && knowledge.confirms(&footprint) {
+                        return Ok(Decided { answers, footprint, revision });
+                    }
                     continue;
                 }
                 Err(problem) => problem,

@@ -133,6 +133,8 @@ pub(crate) struct KeyDraft<'a> {
     pub(crate) is_reading: bool,
     /// Whether a script has run. All scripts between `MULTI` and `EXEC` share one budget.
     pub(crate) has_run_script: bool,
+    /// Whether the current command is a script's.
+    pub(crate) is_in_script: bool,
     /// Names that look free, whatever holds them.
     hidden: &'a [ResourceName],
     /// The size of the answer so far.
@@ -146,7 +148,16 @@ impl<'a> KeyDraft<'a> {
         hidden: &'a [ResourceName],
     ) -> Self {
         let footprint = Footprint::default();
-        Self { source, context, footprint, is_reading: false, has_run_script: false, hidden, answer_bytes: 0 }
+        Self {
+            source,
+            context,
+            footprint,
+            is_reading: false,
+            has_run_script: false,
+            is_in_script: false,
+            hidden,
+            answer_bytes: 0,
+        }
     }
 
     pub(crate) fn name(&self, key: &[u8]) -> CommandResult<ResourceName> {
@@ -235,8 +246,8 @@ impl<'a> KeyDraft<'a> {
         if is_without_ttl && (self.context.has_tags || tag != ValueTag::NONE) {
             // A string is taken for a lock, which must not outlive a dead holder for ever. But scripts set the numbers of semaphores
             // and latches.
-            let is_state = value.form() != ValueForm::Plain
-                || (self.has_run_script && integer(value.as_bytes()).is_ok());
+            let is_state =
+                value.form() != ValueForm::Plain || (self.is_in_script && integer(value.as_bytes()).is_ok());
             tag =
                 tag.with(ValueTag::WITHOUT_TTL).with(if is_state { ValueTag::STATE } else { ValueTag::NONE });
             // These must never get the policy's longest TTL instead: a counter would start again, and a queue would be lost.

@@ -44,6 +44,13 @@ impl<'a> NameKnowledge<'a> {
         footprint.looked.keys().all(|name| self.facts.contains_key(name))
     }
 
+    /// Whether all these names were read, and are as the run saw them.
+    pub(crate) fn confirms(&self, footprint: &Footprint) -> bool {
+        let is_same =
+            |(name, changed): (_, &u64)| self.facts.get(name).is_some_and(|fact| fact.changed() == *changed);
+        self.blocked.is_empty() && footprint.looked.iter().all(is_same)
+    }
+
     /// Makes the next run guess anew.
     pub(crate) fn forget_guesses(&mut self) {
         self.guesses.clear();

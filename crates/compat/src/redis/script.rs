@@ -79,8 +79,9 @@ impl LuaScript {
     pub(crate) fn run(&self, draft: &mut KeyDraft<'_>, input: &ScriptInput) -> CommandResult {
         // SELECT in a script lasts until its end.
         let database = draft.context.database;
+        draft.is_in_script = true;
         let answer = interpreter::run(self, draft, input);
-        draft.context.database = database;
+        (draft.context.database, draft.is_in_script) = (database, false);
         answer
     }
 }

@@ -9,15 +9,20 @@ use crate::table::LockTable;
 
 impl LockTable {
     pub(super) fn force_release(&mut self, effects: &mut Effects, force: &ForceRelease) -> ForceReleaseReply {
-        if let Some(key) = self.store.key(&force.resource).filter(|key| key.token == force.token) {
-            let owner = key.owner.clone();
-            self.end_key(effects, &force.resource, KeyEnding::Forced(&force.reason));
-            self.hand_off(effects, &force.resource.clone().into());
-            return ForceReleaseReply::Forced { owner };
+        if let Some(key) =
+            self.store.holding_key(&force.resource).filter(|key| key.token == force.token).cloned()
+        {
+            self.end_key(effects, &key.name, KeyEnding::Forced(&force.reason));
+            if key.is_znode() {
+                self.hand_off_znode(effects, key.name.clone());
+            } else {
+                self.hand_off(effects, &key.name.clone().into());
+            }
+            return ForceReleaseReply::Forced { owner: key.owner.clone() };
         }
         let Some(lease) = self.store.lease(&force.resource, force.token).cloned() else {
             let (occupants, queue_length) =
-                (self.store.occupants(&force.resource), self.store.queue_length(&force.resource));
+                (self.store.shown_occupants(&force.resource), self.store.queue_length(&force.resource));
             let held_by = occupants.and_then(|occupants| self.view().holder_of(occupants, queue_length));
             return held_by
                 .map_or(ForceReleaseReply::NotHeld, |held_by| ForceReleaseReply::OtherToken { held_by });

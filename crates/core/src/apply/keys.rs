@@ -26,6 +26,7 @@ impl LockTable {
                 self.store.set_session(session.id, Some(session));
                 KeyReply::Session(view)
             }
+            KeyDecision::Tree(request) => KeyReply::Tree(self.ask_tree(effects, request, &origin)?),
             KeyDecision::EndSession(id) => {
                 self.end_session(effects, id, KeyEnding::Released);
                 KeyReply::SessionEnded

@@ -29,6 +29,10 @@ impl KeyReply {
             }
             Self::UnknownSession => writer.u8(4),
             Self::SessionExists => writer.u8(5),
+            Self::Tree(reply) => {
+                writer.u8(6);
+                super::tree::write_reply(&mut writer, reply);
+            }
         }
         writer.bytes
     }
@@ -56,6 +60,7 @@ impl KeyReply {
             3 => Self::Sessions(reader.list("sessions", ByteReader::session)?),
             4 => Self::UnknownSession,
             5 => Self::SessionExists,
+            6 => Self::Tree(super::tree::read_reply(&mut reader)?),
             found => return Err(DecodeError::Meaningless { what: WHAT, found: found.into() }),
         };
         reader.end(WHAT).map(|()| reply)

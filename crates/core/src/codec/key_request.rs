@@ -47,6 +47,10 @@ pub(super) fn write(writer: &mut ByteWriter, request: &KeyRequest) {
         KeyRequest::EndSession(id) => writer.tagged(3, id.get()),
         KeyRequest::ReadSession(id) => writer.tagged(4, id.get()),
         KeyRequest::ListSessions => writer.u8(5),
+        KeyRequest::Tree(request) => {
+            writer.u8(6);
+            super::tree::write_request(writer, request);
+        }
     }
 }
 
@@ -63,6 +67,7 @@ pub(super) fn read(reader: &mut ByteReader<'_>) -> Result<KeyRequest, DecodeErro
         3 => KeyRequest::EndSession(reader.session()?),
         4 => KeyRequest::ReadSession(reader.session()?),
         5 => KeyRequest::ListSessions,
+        6 => KeyRequest::Tree(super::tree::read_request(reader)?),
         found => return Err(DecodeError::Meaningless { what: "request about keys", found: found.into() }),
     })
 }

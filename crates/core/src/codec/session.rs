@@ -100,10 +100,10 @@ fn read_ending(reader: &mut ByteReader<'_>) -> Result<SessionEnding, DecodeError
     })
 }
 
-fn write_hash(writer: &mut ByteWriter, hash: SecretHash) {
+pub(super) fn write_hash(writer: &mut ByteWriter, hash: SecretHash) {
     writer.bytes.extend_from_slice(hash.as_bytes());
 }
 
-fn read_hash(reader: &mut ByteReader<'_>) -> Result<SecretHash, DecodeError> {
+pub(super) fn read_hash(reader: &mut ByteReader<'_>) -> Result<SecretHash, DecodeError> {
     Ok(SecretHash::from_bytes(reader.array("hash of a secret")?))
 }

@@ -75,6 +75,9 @@ impl LockTable {
         };
         let held = Span { ms: self.now().ms_since(key.created_at), of: SpanOf::Lease(how) };
         self.store.set_key(name, None);
+        if key.is_znode() {
+            self.store.delete_znode(name, (self.next_revision(), self.now()));
+        }
         self.add_key_event(effects, KeyChange::Ended(key), change, Some(held));
     }
 
@@ -105,8 +108,12 @@ impl LockTable {
         }
         let names: Vec<ResourceName> = self.store.keys_of(id).cloned().collect();
         names.iter().for_each(|name| self.end_key(effects, name, ending));
+        let has_znodes = self.store.etcd_session(id).is_none();
         self.store.set_session(id, None);
-        names.into_iter().map(|name| 1 + self.hand_off(effects, &name.into())).sum()
+        let hand_off = |name| {
+            if has_znodes { self.hand_off_znode(effects, name) } else { self.hand_off(effects, &name.into()) }
+        };
+        names.len() + names.into_iter().map(hand_off).sum::<usize>()
     }
 
     /// Ends a key whose time is over, unless the failover grace extends it. Returns how many waiters were answered as a result.
@@ -137,13 +144,18 @@ impl LockTable {
         }
         effects.step();
         match session.kind {
-            SessionKind::Etcd => self.end_session(effects, id, KeyEnding::Expired),
+            SessionKind::Etcd | SessionKind::Tree(_) => self.end_session(effects, id, KeyEnding::Expired),
             SessionKind::Native(_) => self.native_session_is_due(effects, id),
         }
     }
 
-    /// Ends the key with this name, or its session, if the time is over.
+    /// Ends the key with this name or its session, and the sessions of its oldest ephemeral children, if the time is over.
     pub(crate) fn catch_up_key(&mut self, effects: &mut Effects, name: &ResourceName) {
+        while let Some(id) = self.store.oldest_ephemeral_child(name).and_then(|key| key.session())
+            && self.store.session(id).is_some_and(|session| session.countdown.until <= self.now())
+        {
+            self.session_is_due(effects, id);
+        }
         let Some(key) = self.store.key(name).cloned() else { return };
         match key.end {
             KeyEnd::Time(countdown) if countdown.until <= self.now() => drop(self.key_is_due(effects, &key)),
@@ -153,7 +165,11 @@ impl LockTable {
     }
 
     fn catch_up_session(&mut self, effects: &mut Effects, id: SessionId) {
-        if self.store.etcd_session(id).is_some_and(|session| session.countdown.until <= self.now()) {
+        if self
+            .store
+            .session(id)
+            .is_some_and(|session| session.native().is_none() && session.countdown.until <= self.now())
+        {
             self.session_is_due(effects, id);
         }
     }
@@ -161,6 +177,9 @@ impl LockTable {
     /// Ends the overdue keys, leases and sessions that a request refers to.
     pub(crate) fn catch_up_keys(&mut self, effects: &mut Effects, request: &KeyRequest) {
         request.sessions().for_each(|id| self.catch_up_session(effects, id));
+        if let Some(request) = request.of_tree() {
+            self.catch_up_tree(effects, request);
+        }
         let KeyRequest::Transact(transaction) = request else { return };
         let selections: Vec<KeySelection> = transaction.selections().collect();
         let view = self.view();

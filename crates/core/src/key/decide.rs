@@ -8,6 +8,7 @@ use super::{
     SESSION_KEYS_MAX, Transaction, TransactionOutcome,
 };
 use crate::countdown::Countdown;
+use crate::key::tree::TreeRequest;
 use crate::obstacle::OverLimit;
 use crate::session_record::{SessionKind, SessionRecord};
 use crate::state_bytes;
@@ -27,6 +28,8 @@ pub(crate) enum KeyDecision<'a> {
     /// A session begins or is extended.
     PutSession(SessionRecord),
     EndSession(SessionId),
+    /// Its calls depend on each other, so the tree decides them one by one.
+    Tree(&'a TreeRequest),
 }
 
 /// Operations that can all be carried out.
@@ -56,6 +59,7 @@ impl View<'_> {
                 let keys = self.store.keys_of(*id).cloned().collect();
                 KeyDecision::Unchanged(KeyReply::Session(self.session_view(session, keys)))
             }),
+            KeyRequest::Tree(request) => Ok(KeyDecision::Tree(request)),
             KeyRequest::ListSessions => {
                 let sessions = self.store.records().etcd_sessions();
                 let own = sessions.filter(|session| !is_of_other(&session.origin, caller));
@@ -173,7 +177,13 @@ impl View<'_> {
 
     /// Whether the caller may change or delete the key with this name. Refuses if the name has no key.
     fn check_write(&self, name: &ResourceName, caller: Option<&CallerName>) -> Result<(), KeyRefusal> {
-        let Some(key) = self.store.key(name) else { return Err(self.blocked(name)) };
+        let key = self.store.key(name).filter(|key| !key.is_znode());
+        self.check_owner(key.ok_or_else(|| self.blocked(name))?, caller)
+    }
+
+    /// Whether a key is the caller's, or the caller may force it.
+    pub(crate) fn check_owner(&self, key: &KeyRecord, caller: Option<&CallerName>) -> Result<(), KeyRefusal> {
+        let name = &key.name;
         let is_own = !is_of_other(&key.origin, caller) || key.is_shared();
         // Only the table knows who owns the key, so it checks the access rules itself.
         let may_force = |caller| {
@@ -199,7 +209,7 @@ impl View<'_> {
         }
     }
 
-    fn blocked(&self, name: &ResourceName) -> KeyRefusal {
+    pub(crate) fn blocked(&self, name: &ResourceName) -> KeyRefusal {
         KeyRefusal::Blocked { resource: name.clone(), by: self.obstacle(name) }
     }
 

@@ -43,10 +43,15 @@ impl KeyRecord {
     /// Whether etcd's prefixes select it. The Redis protocol has no sessions, and tags each key that it leaves without an end.
     pub(crate) fn is_of_etcd(&self) -> bool {
         match self.end {
-            KeyEnd::Session(_) => true,
+            KeyEnd::Session(_) => !self.is_znode(),
             KeyEnd::Never => self.value.tag() == 0,
             KeyEnd::Time(_) => false,
         }
+    }
+
+    /// Whether it stands for an ephemeral znode. To clients of Redis and etcd it is then a lease.
+    pub(crate) fn is_znode(&self) -> bool {
+        ValueTag::of(&self.value).has(ValueTag::ZNODE)
     }
 
     /// Whether every caller that may lock its name may change it.
@@ -55,6 +60,9 @@ impl KeyRecord {
     }
 
     pub(crate) fn view(&self, remaining_ms: Option<u64>) -> KeyView {
+        if self.is_znode() {
+            return KeyView { remaining_ms, ..KeyView::of_lease(&self.name, &self.owner, self.token) };
+        }
         KeyView {
             name: self.name.clone(),
             value: self.value.clone(),

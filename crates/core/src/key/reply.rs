@@ -1,5 +1,6 @@
 //! Replies about keys and sessions.
 
+use crate::key::tree::TreeReply;
 use crate::obstacle::{Obstacle, OverLimit};
 use alloc::vec::Vec;
 use kunci_types::{FencingToken, KeyValue, OutOfPolicy, ResourceName, Revision, SessionId, Ttl};
@@ -20,6 +21,8 @@ pub enum KeyReply {
     UnknownSession,
     /// A session with this id has begun before. Nothing was changed.
     SessionExists,
+    /// To a request of a ZooKeeper client.
+    Tree(TreeReply),
 }
 
 /// What a transaction did.
@@ -66,7 +69,7 @@ pub struct KeyView {
 pub enum ViewOf {
     /// A key.
     Key,
-    /// The oldest lease of the name, as a key that was put once and whose value is `kunci:<owner>`.
+    /// The oldest lease or the ephemeral znode of the name, as a key that was put once and whose value is `kunci:<owner>`.
     Lease,
 }
 

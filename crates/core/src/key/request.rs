@@ -1,6 +1,7 @@
 //! What clients ask of keys and sessions.
 
 use super::{LEVEL_OF_LASTING_KEYS, SMALL_TRANSACTION_SIZE_MAX, TRANSACTION_BYTES_MAX, TRANSACTION_SIZE_MAX};
+use crate::key::tree::TreeRequest;
 use crate::table::FEATURE_LEVEL_FIRST;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -29,6 +30,8 @@ pub enum KeyRequest {
     ReadSession(SessionId),
     /// List the caller's sessions.
     ListSessions,
+    /// A request of a ZooKeeper client.
+    Tree(TreeRequest),
 }
 
 /// Compares, and the operations that follow from them. All operations take effect in their order, or none does.
@@ -54,7 +57,8 @@ impl KeyRequest {
             Self::BeginSession { id, .. }
             | Self::KeepAlive(id)
             | Self::EndSession(id)
-            | Self::ReadSession(id) => Some(*id),
+            | Self::ReadSession(id)
+            | Self::Tree(TreeRequest { session: id, .. }) => Some(*id),
             Self::Transact(_) | Self::ListSessions => None,
         };
         own.into_iter().chain(self.puts().filter_map(|put| match put.life {
@@ -71,6 +75,19 @@ impl KeyRequest {
                 KeyOperation::Range(_) | KeyOperation::Delete(_) => None,
             }
         })
+    }
+
+    /// The first key that it puts, or the first znode that it writes.
+    pub fn first_written(&self) -> Option<&ResourceName> {
+        match self.of_tree() {
+            Some(request) => request.writes().next().map(|(name, _)| name),
+            None => self.puts().next().map(|put| &put.name),
+        }
+    }
+
+    /// The request about the tree, if it is one.
+    pub fn of_tree(&self) -> Option<&TreeRequest> {
+        if let Self::Tree(request) = self { Some(request) } else { None }
     }
 
     /// The transaction, if it is one.

@@ -27,6 +27,8 @@ impl ValueTag {
     pub const SORTED_SET: Self = Self(1 << 4);
     /// The value is no lock, but state that should last, such as the permits of a semaphore or a queue of waiters.
     pub const STATE: Self = Self(1 << 5);
+    /// The key stands for an ephemeral znode, which has the data.
+    pub const ZNODE: Self = Self(1 << 6);
     /// All nodes.
     pub const NODES: Self = Self(((1 << NODE_BITS) - 1) << FLAG_BITS);
 

@@ -4,12 +4,14 @@
 
 use super::key_index::KeyIndex;
 use super::session_index::SessionIndex;
+use super::tree_index::TreeIndex;
 use super::usage::{Delta, Usage};
 use crate::holding::Holding;
 use crate::key::record::{KeyEnd, KeyRecord};
 use crate::request::{LeaseTerms, RequestRecord, Waiter};
 use crate::request_key::RequestKey;
-use crate::session_record::SessionRecord;
+use crate::session_record::{SessionKind, SessionRecord};
+use crate::znode::Znode;
 use alloc::collections::btree_map::Entry;
 use alloc::collections::{BTreeMap, BTreeSet};
 use core::mem::discriminant;
@@ -28,6 +30,7 @@ pub(crate) struct Index {
     pub(crate) joint_leases: BTreeSet<(LeaseId, FencingToken)>,
     pub(crate) keys: KeyIndex,
     pub(crate) sessions: SessionIndex,
+    pub(crate) tree: TreeIndex,
     pub(crate) usage: Usage,
 }
 
@@ -83,6 +86,14 @@ impl Index {
         self.usage.key(key, delta);
     }
 
+    pub(super) fn replace_znode(&mut self, old: Option<&Znode>, new: Option<&Znode>) {
+        for (znode, delta) in [(old, Delta::Out), (new, Delta::In)] {
+            let Some(znode) = znode.filter(|znode| znode.is_written()) else { continue };
+            self.tree.znode(znode, delta);
+            self.usage.znode(znode, delta);
+        }
+    }
+
     /// Updates the indexes for a changed session. A keep changes only its deadline.
     pub(super) fn replace_session(&mut self, old: Option<&SessionRecord>, new: Option<&SessionRecord>) {
         let is_kept = old.zip(new).is_some_and(|(old, new)| old.kind == new.kind && old.origin == new.origin);
@@ -93,8 +104,10 @@ impl Index {
                 continue;
             }
             self.usage.sessions.count_origin(&session.origin, delta);
-            if let Some(native) = session.native() {
-                self.sessions.session(session.id, native, delta);
+            match &session.kind {
+                SessionKind::Etcd => {}
+                SessionKind::Native(native) => self.sessions.session(session.id, native, delta),
+                SessionKind::Tree(_) => drop(delta.count(&mut self.tree.session_count)),
             }
         }
     }

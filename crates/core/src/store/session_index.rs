@@ -47,12 +47,12 @@ impl SessionIndex {
     pub(super) fn holding(&mut self, holding: &Holding, delta: Delta) {
         let Some(id) = holding.session() else { return };
         delta.count(&mut self.lease_count);
-        set_within(&mut self.leases, id, holding.token, holding.terms.locks.first(), delta);
+        delta.set_within(&mut self.leases, id, holding.token, holding.terms.locks.first());
     }
 
     pub(super) fn waiter(&mut self, waiter: &Waiter, delta: Delta) {
         if let Some(id) = waiter.terms.session {
-            set_within(&mut self.waiters, id, waiter.place, &waiter.terms, delta);
+            delta.set_within(&mut self.waiters, id, waiter.place, &waiter.terms);
         }
     }
 
@@ -93,19 +93,4 @@ impl SessionIndex {
 
 fn from<T>(after: Option<T>) -> (Bound<T>, Bound<T>) {
     (after.map_or(Unbounded, Excluded), Unbounded)
-}
-
-/// Puts an entry into a session's map, or takes it out. No empty map is kept.
-fn set_within<K: Ord, V: Clone>(
-    maps: &mut BTreeMap<SessionId, BTreeMap<K, V>>,
-    id: SessionId,
-    key: K,
-    value: &V,
-    delta: Delta,
-) {
-    let map = maps.entry(id).or_default();
-    delta.set(map, key, value);
-    if map.is_empty() {
-        maps.remove(&id);
-    }
 }

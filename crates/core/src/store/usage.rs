@@ -6,6 +6,7 @@ use crate::maps::NameTrie;
 use crate::outcome::{NamespaceBucket, OutcomeRecord};
 use crate::request::{LeaseTerms, RequestRecord};
 use crate::state_bytes::{self, OUTCOME_BYTES};
+use crate::znode::Znode;
 use alloc::collections::{BTreeMap, BTreeSet};
 use core::borrow::Borrow;
 use kunci_types::{CallerName, ClientNetwork, ModeName, Namespace, Origin, ResourceName};
@@ -32,7 +33,7 @@ pub(crate) struct Usage {
     pub(crate) waiters: LockUsage,
     /// Sessions have no namespace.
     pub(crate) sessions: LockUsage,
-    /// Requests, ended or not, delays and keys. A lease counts with its request.
+    /// Requests, ended or not, delays, keys and znodes. A lease counts with its request.
     pub(crate) state: ByteUsage,
     /// Remembered cancels whose request hasn't arrived. They are cheap for a client to flood, so they have their own limit and
     /// don't count in `state`.
@@ -96,6 +97,11 @@ impl Usage {
             state_bytes::of_key(&key.name) + value_bytes,
             delta,
         );
+    }
+
+    pub(super) fn znode(&mut self, znode: &Znode, delta: Delta) {
+        let source = znode.address.map(ClientNetwork::of);
+        self.state.count(NamespaceBucket::of(&znode.name), source, state_bytes::of_znode(znode), delta);
     }
 
     pub(super) fn request(&mut self, record: &RequestRecord, delta: Delta) {
@@ -163,6 +169,21 @@ impl Delta {
             Self::In => map.insert(key, value.clone()),
             Self::Out => map.remove(&key),
         };
+    }
+
+    /// Puts an entry into the map of `owner`, or takes it out. No empty map is kept.
+    pub(super) fn set_within<O: Ord + Clone, K: Ord, V: Clone>(
+        self,
+        maps: &mut BTreeMap<O, BTreeMap<K, V>>,
+        owner: O,
+        key: K,
+        value: &V,
+    ) {
+        let map = maps.entry(owner.clone()).or_default();
+        self.set(map, key, value);
+        if map.is_empty() {
+            maps.remove(&owner);
+        }
     }
 
     /// Puts an item into a set, or takes it out.

@@ -28,8 +28,9 @@ use tokio::sync::Mutex;
 const SEEN_BY_ALL_AFTER: Duration = Duration::from_millis(20);
 /// The time until the next member stands for election, in case the first one is behind with its log, or has ended too.
 const TURN: Duration = Duration::from_millis(60);
-/// An ending process may still accept connections for a moment, because its sockets are closed one after the other.
-const LOOK_AGAIN_AFTER: Duration = Duration::from_millis(20);
+/// An ending process may still accept connections for a moment, because its sockets are closed one after the other. These are
+/// the pauses between the tries, in ms.
+const LOOK_AGAIN_AFTER_MS: [u64; 3] = [20, 60, 180];
 
 /// Begins elections when the leader's process has ended. Clones share the same state.
 #[derive(Clone)]
@@ -98,10 +99,12 @@ impl Succession {
 
     async fn is_gone(&self, node_id: NodeId) -> bool {
         let Some(member) = self.dialer.roster().member(node_id) else { return false };
-        if self.dialer.is_refused(&member.peer).await {
-            return true;
+        for pause_ms in LOOK_AGAIN_AFTER_MS {
+            if self.dialer.is_refused(&member.peer).await {
+                return true;
+            }
+            kunci_process::sleep(Duration::from_millis(pause_ms)).await;
         }
-        kunci_process::sleep(LOOK_AGAIN_AFTER).await;
         self.dialer.is_refused(&member.peer).await
     }
 }

@@ -5,6 +5,7 @@ use crate::requests::fair_queue::Weighted;
 use crate::state_machine::Machine;
 use crate::state_machine::pending_calls::WaitingCall;
 use kunci_core::command::Command;
+use kunci_core::key::tree::TreeCall;
 use kunci_core::key::{KeyOperation, KeySelection, Transaction};
 use kunci_core::reply::Reply;
 use kunci_types::Origin;
@@ -105,7 +106,10 @@ fn weight_of(command: &Command) -> usize {
     match command {
         Command::Renew(renew) => renew.leases.len().max(1),
         Command::Acquire(acquire) => acquire.locks.resources().len(),
-        Command::Keys(asked) => asked.request.transaction().map_or(1, weight_of_transaction),
+        Command::Keys(asked) => match asked.request.of_tree() {
+            Some(request) => request.calls().iter().map(TreeCall::weight).sum::<usize>().max(1),
+            None => asked.request.transaction().map_or(1, weight_of_transaction),
+        },
         _ => 1,
     }
 }

@@ -7,6 +7,7 @@ use crate::replica::Replica;
 use crate::requests::proposal::{EntryTimes, Proposal, ProposalAnswers};
 use crate::state_machine::Machine;
 use kunci_core::command::{AskKeys, Command};
+use kunci_core::key::tree::TreeRequest;
 use kunci_core::key::{KeyRefusal, KeyReply, KeyRequest};
 use kunci_core::reply::Reply;
 use kunci_types::Origin;
@@ -23,9 +24,12 @@ impl Replica {
         origin: Origin,
     ) -> Result<LogAnswer<Result<KeyReply, KeyRefusal>>, Refusal> {
         // The first check needs no round trip, so a request that will change something goes to the log at once.
-        let looks_unchanged = self.parts.leadership.term.now().is_some_and(|now| {
-            self.parts.machine.view(|state| state.table.seen_at(now).answer_keys(&request, &origin).is_some())
-        });
+        let looks_unchanged = request.of_tree().is_some_and(TreeRequest::only_reads)
+            || self.parts.leadership.term.now().is_some_and(|now| {
+                self.parts
+                    .machine
+                    .view(|state| state.table.seen_at(now).answer_keys(&request, &origin).is_some())
+            });
         if looks_unchanged {
             let mut read = self.read(|view| view.answer_keys(&request, &origin)).await?;
             if let Some(reply) = read.value.take() {

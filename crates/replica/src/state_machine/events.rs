@@ -99,7 +99,10 @@ impl Events {
             EventKind::Closed(ClosureView { scope, .. }) | EventKind::Opened { scope, .. } => {
                 scope.contains(resource)
             }
-            EventKind::PolicyChanged | EventKind::RevisionRaised | EventKind::AccessChanged => false,
+            EventKind::Znode { .. }
+            | EventKind::PolicyChanged
+            | EventKind::RevisionRaised
+            | EventKind::AccessChanged => false,
         };
         let ring = self.ring();
         let mut events: Vec<Event> =

@@ -80,7 +80,7 @@ pub(super) fn refused(command: &Command, origin: &Origin, why: Option<Refusal>) 
         Command::Close(close) => (Action::Close, of_scope(&close.scope)),
         Command::Open(OpenResources::Closure { scope, .. }) => (Action::Open, of_scope(scope)),
         Command::Open(OpenResources::Resource(resource)) => (Action::Open, Subject::of(resource)),
-        Command::Keys(asked) => (Action::Acquire, Subject::of(&asked.request.puts().next()?.name)),
+        Command::Keys(asked) => (Action::Acquire, Subject::of(asked.request.first_written()?)),
         Command::Session(command) => of_session_command(command),
         Command::SetPolicy(_) => (Action::Policy, Subject::NONE),
         Command::ChangeAccess(_) => (Action::Access, Subject::NONE),

@@ -53,6 +53,12 @@ impl<S: ClientStream> Recognized<S> {
         Ok(protocol.map(|protocol| (protocol, stream)))
     }
 
+    /// Whether a connection with an unknown protocol may be a ZooKeeper client's. [`Protocol`] is published, so it can't get a
+    /// new variant.
+    pub(super) fn is_of_zookeeper(&self) -> bool {
+        kunci_compat::zookeeper::may_begin(self.unread())
+    }
+
     /// The first bytes that the protocol's server hasn't read yet.
     fn unread(&self) -> &[u8] {
         self.first.get(self.taken.load(Ordering::Relaxed)..self.read).unwrap_or_default()

@@ -113,13 +113,15 @@ pub enum Setting {
     RedisRedlock,
     /// Concurrent gRPC connections of etcd clients.
     EtcdConnectionsMax,
+    /// Concurrent ZooKeeper connections.
+    ZooKeeperConnectionsMax,
     /// The most commands that may wait to be put into a log entry.
     QueuedCommandsMax,
 }
 
 impl Setting {
     /// Every setting, in the order in which they are shown.
-    pub const ALL: [Self; 53] = [
+    pub const ALL: [Self; 54] = [
         Self::Data,
         Self::Listen,
         Self::Peer,
@@ -172,6 +174,7 @@ impl Setting {
         Self::RedisFlush,
         Self::RedisRedlock,
         Self::EtcdConnectionsMax,
+        Self::ZooKeeperConnectionsMax,
         Self::QueuedCommandsMax,
     ];
 

@@ -313,6 +313,7 @@ fn doors(layers: &Layers) -> Result<DoorSettings, ConfigError> {
         redis_redlock: optional(layers, Setting::RedisRedlock, KeyPatterns::parse)?.unwrap_or_default(),
         redis_connections_max: count(Setting::RedisConnectionsMax)?,
         etcd_connections_max: count(Setting::EtcdConnectionsMax)?,
+        zookeeper_connections_max: count(Setting::ZooKeeperConnectionsMax)?,
         ..DoorSettings::of(parse(layers, Setting::Doors, OpenDoors::parse)?)
     })
 }

@@ -73,7 +73,7 @@ impl ValueKind {
                 "the hosts and ports of 2 to {PEERS_MAX} nodes, with commas between them, such as db1:7401,db2:7401; - in the \
                  place of a node that has left"
             ),
-            Self::Doors => "some of http, native, redis and etcd, with commas between them".to_owned(),
+            Self::Doors => "some of http, native, redis, etcd and zookeeper, with commas between them".to_owned(),
             Self::KeyPatterns => "patterns of at most 256 bytes, with commas between them, such as locks:*,jobs/*".to_owned(),
             Self::Switch => "true or false".to_owned(),
             Self::Word(words) => words.join(" or "),

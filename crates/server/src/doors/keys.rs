@@ -1,4 +1,4 @@
-//! Implements the node's traits for the Redis and etcd protocols: it sends their requests to the leader, and counts them in the
+//! Implements the node's traits for the protocols of other systems: it sends their requests to the leader, and counts them in the
 //! metrics.
 
 use super::watch;
@@ -7,13 +7,16 @@ use crate::http::KeyRoute;
 use crate::metrics::{ProtocolMeasures, RequestOperation, RequestOutcome};
 use crate::service::{CallSource, KeyIntent, Service};
 use futures::future::BoxFuture;
+use kunci_compat::zookeeper::{ServingNode, ZooKeeperNode};
 use kunci_compat::{ClusterFacts, ClusterIds, DoorClient, DoorNode, DoorResult, KeyAnswer, KeyWatch, Keys};
 use kunci_core::access::AccessNeed;
+use kunci_core::key::tree::{CallResult, LEVEL_OF_TREE, TreeReply};
 use kunci_core::key::{KeyOperation, KeyRange, KeyReply, KeyRequest, KeySelection, KeyView, Transaction};
-use kunci_types::{Owner, ResourceName, Revision};
+use kunci_replica::Lead;
+use kunci_types::{Owner, ResourceName, Revision, Ttl};
 use std::sync::Arc;
 
-/// The node's side of the Redis or the etcd protocol.
+/// The node's side of one protocol.
 #[derive(Clone)]
 pub(super) struct NodeBehindDoor {
     route: KeyRoute,
@@ -52,6 +55,26 @@ impl DoorNode for NodeBehindDoor {
 
     fn leaderless(&self) -> BoxFuture<'_, ()> {
         Box::pin(self.route.leaderless())
+    }
+}
+
+impl ZooKeeperNode for NodeBehindDoor {
+    fn session_timeout(&self, wanted: Ttl) -> Option<Ttl> {
+        self.route.service().ok().map(|service| service.tree_timeout(wanted))
+    }
+
+    fn serving(&self) -> Option<ServingNode> {
+        let service = self.route.service().ok().filter(|_| self.feature_level() >= LEVEL_OF_TREE)?;
+        let is_leader = match *service.lead_changes().borrow() {
+            Lead::Here => true,
+            Lead::At { .. } => false,
+            Lead::Nobody { .. } => return None,
+        };
+        Some(ServingNode {
+            is_leader,
+            znode_count: service.tree_counts().0,
+            connections: self.measures.connections(),
+        })
     }
 }
 
@@ -139,7 +162,15 @@ fn outcome(op: RequestOperation, request: &KeyRequest, answered: &DoorResult<Key
             let taken = if outcome.succeeded { &asked.then } else { &asked.otherwise };
             taken.iter().any(|operation| !matches!(operation, KeyOperation::Range(_)))
         }
-        (_, reply) => !matches!(reply, KeyReply::UnknownSession | KeyReply::SessionExists),
+        (_, KeyReply::Tree(TreeReply::Ran(outcomes))) => {
+            outcomes.iter().any(|outcome| matches!(outcome.result, CallResult::Written(_)))
+        }
+        (_, reply) => !matches!(
+            reply,
+            KeyReply::Tree(TreeReply::Expired | TreeReply::Moved)
+                | KeyReply::UnknownSession
+                | KeyReply::SessionExists
+        ),
     };
     match (op, has_written) {
         (RequestOperation::Acquire, true) => RequestOutcome::Granted,

@@ -1,7 +1,9 @@
-//! Runs the connections of Redis and etcd clients, limits their number, and waits a limited time for them when the node stops.
+//! Runs the connections of Redis, etcd and ZooKeeper clients, limits their number, and waits a limited time for them when the
+//! node stops.
 
 use super::keys::NodeBehindDoor;
 use super::stream::DoorStream;
+use super::tree_events;
 use super::watchers::KeyWatchers;
 use crate::http::KeyRoute;
 use crate::metrics::{DoorMeasures, ProtocolMeasures};
@@ -12,7 +14,8 @@ use futures::future::BoxFuture;
 use kunci_compat::DoorClient;
 use kunci_compat::etcd::EtcdDoor;
 use kunci_compat::redis::{RedisDoor, RedisSettings};
-use kunci_process::{BoxedStream, SharedSlots, timeout};
+use kunci_compat::zookeeper::{TreeWatchers, ZooKeeperServer};
+use kunci_process::{BoxedStream, LogThrottle, SharedSlots, timeout};
 use kunci_types::ClientAddress;
 use std::sync::Arc;
 use std::time::Duration;
@@ -27,10 +30,12 @@ const LAST_WORD_WITHIN: Duration = Duration::from_secs(1);
 /// How long a stop waits for answers that are in progress.
 const DRAIN_WITHIN: Duration = Duration::from_secs(5);
 
-/// The servers for Redis and etcd, if they are enabled.
+/// The servers for Redis, etcd and ZooKeeper, if they are enabled.
 pub(crate) struct ForeignDoors {
     redis: Option<ForeignServer<RedisDoor>>,
     etcd: Option<ForeignServer<EtcdDoor>>,
+    zookeeper: Option<ForeignServer<ZooKeeperServer>>,
+    tree_watchers: Arc<TreeWatchers>,
     route: KeyRoute,
     watchers: Arc<KeyWatchers>,
 }
@@ -63,7 +68,13 @@ impl ForeignDoors {
                 EtcdDoor::new(node(measures))
             })
         });
-        Self { redis, etcd, route, watchers }
+        let tree_watchers = TreeWatchers::new(watchers.places());
+        let zookeeper = settings.open.has(Door::ZooKeeper).then(|| {
+            ForeignServer::new(Door::ZooKeeper, settings.zookeeper_connections_max, |measures| {
+                ZooKeeperServer::new(node(measures), Arc::clone(&tree_watchers))
+            })
+        });
+        Self { redis, etcd, zookeeper, tree_watchers, route, watchers }
     }
 
     /// The etcd server, for the paths of its gateway.
@@ -71,45 +82,62 @@ impl ForeignDoors {
         self.etcd.as_ref().map(|server| Arc::clone(&server.door))
     }
 
-    /// The measurements of both servers, for `/metrics`.
+    /// The measurements of the servers, for `/metrics`.
     pub(crate) fn measures(&self) -> DoorMeasures {
         DoorMeasures {
             redis: self.redis.as_ref().map(|server| Arc::clone(&server.measures)),
             etcd: self.etcd.as_ref().map(|server| Arc::clone(&server.measures)),
+            zookeeper: self.zookeeper.as_ref().map(|server| Arc::clone(&server.measures)),
             watches: self.watchers.places(),
         }
     }
 
-    /// How many connections both servers may have together.
+    /// How many connections the servers may have together.
     pub(crate) fn connections_max(&self) -> usize {
-        let redis = self.redis.as_ref().map_or(0, |server| server.connections.max());
-        redis.saturating_add(self.etcd.as_ref().map_or(0, |server| server.connections.max()))
+        let DoorMeasures { redis, etcd, zookeeper, .. } = self.measures();
+        [redis, etcd, zookeeper]
+            .iter()
+            .flatten()
+            .map(|server| server.connections_max())
+            .fold(0, usize::saturating_add)
     }
 
-    /// Serves the connections from `redis` and `etcd` until those end, which `stop` announces. Then it sends the responses that
+    /// Serves the connections of each protocol until they end, which `stop` announces. Then it sends the responses that
     /// are in progress.
     pub(crate) async fn serve<S: ClientStream>(
         &self,
-        redis: mpsc::Receiver<S>,
-        etcd: mpsc::Receiver<S>,
+        [redis, etcd, zookeeper]: [mpsc::Receiver<S>; 3],
         stop: CancellationToken,
     ) {
-        if self.redis.is_none() && self.etcd.is_none() {
+        if self.redis.is_none() && self.etcd.is_none() && self.zookeeper.is_none() {
             return;
         }
         let redis = async {
             let Some(server) = &self.redis else { return };
             kunci_process::spawn(self.route.clone().report_subscribers());
-            server.accept(redis, RedisDoor::serve, &stop, unserved::in_redis).await;
+            server.accept(redis, RedisDoor::serve, &stop, &unserved::in_redis).await;
         };
         let etcd = async {
             let Some(server) = &self.etcd else { return };
-            server.accept(etcd, EtcdDoor::serve, &stop, unserved::in_http2).await;
+            server.accept(etcd, EtcdDoor::serve, &stop, &unserved::in_http2).await;
+        };
+        let zookeeper = async {
+            let Some(server) = &self.zookeeper else { return };
+            // The responses that are in progress at a stop still need events.
+            let (route, watchers) = (self.route.clone(), Arc::clone(&self.tree_watchers));
+            let events = kunci_process::spawn(async move { tree_events::dispatch(&route, &watchers).await });
+            let log = LogThrottle::default();
+            server
+                .accept(zookeeper, ZooKeeperServer::serve, &stop, &|_, text| {
+                    unserved::in_zookeeper(&log, text)
+                })
+                .await;
+            events.abort();
         };
         // A task of its own, so that a flood of events doesn't delay new connections.
         let (route, watchers) = (self.route.clone(), Arc::clone(&self.watchers));
         kunci_process::spawn(async move { watchers.dispatch(&route).await });
-        tokio::join!(redis, etcd);
+        tokio::join!(redis, etcd, zookeeper);
     }
 }
 
@@ -126,7 +154,7 @@ impl<D> ForeignServer<D> {
         mut streams: mpsc::Receiver<S>,
         serve: fn(&D, BoxedStream, DoorClient, CancellationToken) -> BoxFuture<'static, ()>,
         stop: &CancellationToken,
-        words: fn(Unserved, &str) -> Vec<u8>,
+        words: &(dyn Fn(Unserved, &str) -> Vec<u8> + Sync),
     ) {
         let (tasks, cut, name) = (TaskTracker::new(), CancellationToken::new(), self.name.as_str());
         let refusals = Arc::new(Semaphore::new(REFUSALS_AT_A_TIME));

@@ -9,10 +9,11 @@ use axum::extract::{RawQuery, Request};
 use axum::response::IntoResponse as _;
 use http::header::SET_COOKIE;
 use http::{HeaderValue, Uri};
+#[cfg(test)]
+use kunci_api::{AccessBody, AccessChangeBody, AccessCheckBody, WhoAmIBody};
 use kunci_api::{
-    AccessBody, AccessChangeBody, AccessCheckBody, AccessToken, AccessTokenRequest, CallerRequest, Code,
-    Invalid, ModeRequest, Problem, RoleRequest, WhoAmIBody, access_right, access_scope, access_token_id,
-    caller_name, role_name,
+    AccessToken, AccessTokenRequest, CallerRequest, Code, Invalid, ModeRequest, Problem, RoleRequest,
+    access_right, access_scope, access_token_id, caller_name, role_name,
 };
 use kunci_core::command::AccessChange;
 
@@ -20,25 +21,25 @@ use kunci_core::command::AccessChange;
 const COOKIE_SECONDS: u32 = 12 * 60 * 60;
 
 /// Read the access mode, callers, roles and access tokens.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     get, path = "/access", tag = "access",
     responses(
         (status = 200, description = "The mode, callers, roles, and access tokens without their secrets.", body = AccessBody),
     )
-)]
+))]
 pub(super) async fn access(context: HandlerContext, from: CallSource) -> Answer {
     ok(context.service.access(&from).await)
 }
 
 /// Set the access mode, which says whether clients have to authenticate.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     put, path = "/access/mode", tag = "access",
     request_body = ModeRequest,
     responses(
         (status = 200, description = "In force.", body = AccessChangeBody),
         (status = 409, description = "Nobody could change access any more: `last_admin`."),
     )
-)]
+))]
 pub(super) async fn put_mode(context: HandlerContext, from: CallSource, request: Request) -> Answer {
     let body: ModeRequest = context.json(request).await?;
     let changes = vec![AccessChange::SetMode(body.mode.into())];
@@ -46,7 +47,7 @@ pub(super) async fn put_mode(context: HandlerContext, from: CallSource, request:
 }
 
 /// Create or replace a caller.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     put, path = "/access/callers/{caller}", tag = "access",
     params(("caller" = String, Path, description = "The caller's name, percent-encoded: 1 to 128 bytes decoded.")),
     request_body = CallerRequest,
@@ -54,7 +55,7 @@ pub(super) async fn put_mode(context: HandlerContext, from: CallSource, request:
         (status = 200, description = "In force.", body = AccessChangeBody),
         (status = 409, description = "`access_changed` or `last_admin`."),
     )
-)]
+))]
 pub(super) async fn put_caller(context: HandlerContext, from: CallSource, request: Request) -> Answer {
     // DELETE on this path takes a query parameter, so the router doesn't refuse parameters here.
     parameters(request.uri().query(), []).map_err(|invalid| context.refuse(invalid))?;
@@ -67,7 +68,7 @@ pub(super) async fn put_caller(context: HandlerContext, from: CallSource, reques
 }
 
 /// Remove a caller and its access tokens.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     delete, path = "/access/callers/{caller}", tag = "access",
     params(
         ("caller" = String, Path, description = "The caller's name, percent-encoded."),
@@ -77,7 +78,7 @@ pub(super) async fn put_caller(context: HandlerContext, from: CallSource, reques
         (status = 200, description = "There is no such caller.", body = AccessChangeBody),
         (status = 409, description = "Nobody could change access any more: `last_admin`."),
     )
-)]
+))]
 pub(super) async fn delete_caller(
     context: HandlerContext,
     from: CallSource,
@@ -101,7 +102,7 @@ pub(super) async fn delete_caller(
 }
 
 /// Create a role, or replace its rules.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     put, path = "/access/roles/{role}", tag = "access",
     params(("role" = String, Path, description = "The role's name, percent-encoded: 1 to 128 bytes decoded.")),
     request_body = RoleRequest,
@@ -109,7 +110,7 @@ pub(super) async fn delete_caller(
         (status = 200, description = "In force. `warnings` names prefixes that cover more than may be meant.", body = AccessChangeBody),
         (status = 409, description = "`access_changed` or `last_admin`."),
     )
-)]
+))]
 pub(super) async fn put_role(context: HandlerContext, from: CallSource, request: Request) -> Answer {
     let role = named(request.uri()).and_then(|name| role_name(&name));
     let role = role.map_err(|invalid| context.refuse(invalid))?;
@@ -119,11 +120,11 @@ pub(super) async fn put_role(context: HandlerContext, from: CallSource, request:
 }
 
 /// Remove a role that no caller has.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     delete, path = "/access/roles/{role}", tag = "access",
     params(("role" = String, Path, description = "The role's name, percent-encoded.")),
     responses((status = 200, description = "There is no such role.", body = AccessChangeBody))
-)]
+))]
 pub(super) async fn delete_role(context: HandlerContext, from: CallSource, uri: Uri) -> Answer {
     let role = named(&uri).and_then(|name| role_name(&name)).map_err(|invalid| context.refuse(invalid))?;
     ok(context.service.change_access(None, vec![AccessChange::RemoveRole { role }], &from).await)
@@ -133,12 +134,12 @@ pub(super) async fn delete_role(context: HandlerContext, from: CallSource, uri: 
 ///
 /// The request contains only the hash of the token. The cluster sees the token itself only when it is used. Repeating the call
 /// with the same id changes only the token's expiry and note.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     put, path = "/access/tokens/{id}", tag = "access",
     params(("id" = String, Path, description = "The 16 hexadecimal digits in the token's text.")),
     request_body = AccessTokenRequest,
     responses((status = 200, description = "In force.", body = AccessChangeBody))
-)]
+))]
 pub(super) async fn put_token(context: HandlerContext, from: CallSource, request: Request) -> Answer {
     let id = named(request.uri()).and_then(|id| access_token_id(&id));
     let id = id.map_err(|invalid| context.refuse(invalid))?;
@@ -148,21 +149,21 @@ pub(super) async fn put_token(context: HandlerContext, from: CallSource, request
 }
 
 /// Revoke an access token. Connections and waiting requests that depend on it end within a second.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     delete, path = "/access/tokens/{id}", tag = "access",
     params(("id" = String, Path, description = "The 16 hexadecimal digits in the token's text.")),
     responses(
         (status = 200, description = "There is no such access token.", body = AccessChangeBody),
         (status = 409, description = "Nobody could change access any more: `last_admin`."),
     )
-)]
+))]
 pub(super) async fn delete_token(context: HandlerContext, from: CallSource, uri: Uri) -> Answer {
     let id = named(&uri).and_then(|id| access_token_id(&id)).map_err(|invalid| context.refuse(invalid))?;
     ok(context.service.change_access(None, vec![AccessChange::RemoveToken { id }], &from).await)
 }
 
 /// Check whether a caller has a right, and by which rule. Every caller may ask about itself.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     get, path = "/access/check", tag = "access",
     params(
         ("caller" = String, Query, description = "The caller."),
@@ -171,7 +172,7 @@ pub(super) async fn delete_token(context: HandlerContext, from: CallSource, uri:
         ("prefix" = Option<String>, Query, description = "Or for all whose names begin with this. Without either: for everything."),
     ),
     responses((status = 200, description = "Whether it may.", body = AccessCheckBody))
-)]
+))]
 pub(super) async fn check(context: HandlerContext, from: CallSource, RawQuery(query): RawQuery) -> Answer {
     let read = || {
         let [caller, right, resource, prefix] =
@@ -185,10 +186,10 @@ pub(super) async fn check(context: HandlerContext, from: CallSource, RawQuery(qu
 }
 
 /// Show which caller the client is, and what it may do.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     get, path = "/whoami", tag = "access",
     responses((status = 200, description = "The caller that its credentials prove.", body = WhoAmIBody))
-)]
+))]
 pub(super) async fn who_am_i(context: HandlerContext, from: CallSource) -> Answer {
     ok(context.service.who_am_i(&from).await)
 }
@@ -196,10 +197,10 @@ pub(super) async fn who_am_i(context: HandlerContext, from: CallSource) -> Answe
 /// Start a browser session, which lasts 12 hours and is kept in a cookie that scripts can't read.
 ///
 /// Send the access token in `Authorization`, as with every other call. `POST /logout` ends the session.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     post, path = "/login", tag = "access",
     responses((status = 200, description = "The session is in the cookie `__Host-kunci`.", body = AccessChangeBody))
-)]
+))]
 pub(super) async fn login(context: HandlerContext, from: CallSource) -> Answer {
     let mut random = [0; 40];
     if kunci_process::fill_random(&mut random).is_err() {
@@ -214,10 +215,10 @@ pub(super) async fn login(context: HandlerContext, from: CallSource) -> Answer {
 }
 
 /// End the session of a browser.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     post, path = "/logout", tag = "access",
     responses((status = 200, description = "The session is over, and its cookie is gone.", body = AccessChangeBody))
-)]
+))]
 pub(super) async fn logout(context: HandlerContext, from: CallSource) -> Answer {
     let answer = ok(context.service.end_session(&from).await)?;
     Ok(([(SET_COOKIE, cookie("", 0))], answer).into_response())

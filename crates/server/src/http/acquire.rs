@@ -6,14 +6,16 @@ use super::context::{HandlerContext, PeerClosed};
 use super::input::Resource;
 use crate::service::{CallSource, Change, Changed};
 use axum::extract::Request;
-use kunci_api::{AcquireRequest, AcquireSeveralRequest, Code, GrantBody, Problem, QueuedBody};
+use kunci_api::{AcquireRequest, AcquireSeveralRequest, Code, Problem};
+#[cfg(test)]
+use kunci_api::{GrantBody, QueuedBody};
 
 /// Acquire a resource, or queue for it.
 ///
 /// A waiting request is held open for at most 20 s. Then the response is 202, and the client calls again with the same
 /// `requestId`. If the client closes the connection, the request keeps its place in the queue for the waiter grace period, but is
 /// skipped until the client returns.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     post, path = "/locks/{resource}/acquire", tag = "locks",
     params(("resource" = String, Path, description = "The resource's name, percent-encoded as one segment: `orders%2F42`. 1 to 256 bytes decoded.")),
     request_body = AcquireRequest,
@@ -22,7 +24,7 @@ use kunci_api::{AcquireRequest, AcquireSeveralRequest, Code, GrantBody, Problem,
         (status = 202, description = "Still queued: call again with the same `requestId`.", body = QueuedBody),
         (status = 409, description = "Refused: `held`, `lock_delay`, `closed`, `waiters_ahead`, `other_mode`, `timed_out`, `cancelled`, `superseded`, `lease_ended` or `request_id_reused`."),
     )
-)]
+))]
 pub(super) async fn acquire(
     context: HandlerContext,
     Resource(resource): Resource,
@@ -40,7 +42,7 @@ pub(super) async fn acquire(
 ///
 /// The request has one place in all of their queues, and is held open like one for a single resource. Later calls can use any of
 /// its resources to refer to it. In an error, `resource` is the one that blocks the request.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     post, path = "/acquire", tag = "locks",
     request_body = AcquireSeveralRequest,
     responses(
@@ -48,7 +50,7 @@ pub(super) async fn acquire(
         (status = 202, description = "Still queued: call again with the same `requestId`.", body = QueuedBody),
         (status = 409, description = "Refused: `held`, `lock_delay`, `closed`, `waiters_ahead`, `other_mode`, `timed_out`, `cancelled`, `superseded`, `lease_ended` or `request_id_reused`."),
     )
-)]
+))]
 pub(super) async fn acquire_several(
     context: HandlerContext,
     gone: PeerClosed,

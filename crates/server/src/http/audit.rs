@@ -23,7 +23,7 @@ const NUMBER_MAX: u64 = (1 << 53) - 1;
 /// Search this node's audit log, newest records first.
 ///
 /// One call scans at most 16 MiB, so it may return fewer records than requested, or none. `next` says where to continue.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     get, path = "/audit", tag = "node",
     params(
         ("resource" = Option<String>, Query, description = "Only of this resource."),
@@ -41,7 +41,7 @@ const NUMBER_MAX: u64 = (1 << 53) - 1;
         (status = 200, description = "The records; gaps are always among them.", body = AnyAuditBody),
         (status = 404, description = "This node keeps no audit log: `not_found`."),
     )
-)]
+))]
 pub(super) async fn audit(context: HandlerContext, from: CallSource, RawQuery(query): RawQuery) -> Answer {
     let search = search(query.as_deref()).map_err(|invalid| context.service.refuse(invalid))?;
     context.service.admit_here(&from, CallKind::SearchAudit, scope_of(&search.sought))?;

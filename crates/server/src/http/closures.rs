@@ -7,14 +7,16 @@ use super::query::decode;
 use crate::service::CallSource;
 use axum::extract::Request;
 use http::Uri;
-use kunci_api::{CloseRequest, ClosedBody, ClosuresBody, Invalid, OpenedBody, closure_id};
+use kunci_api::{CloseRequest, Invalid, closure_id};
+#[cfg(test)]
+use kunci_api::{ClosedBody, ClosuresBody, OpenedBody};
 use kunci_types::ClosureId;
 
 /// List the closures (maintenance blocks) that cover something which the caller may read.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     get, path = "/closures", tag = "closures",
     responses((status = 200, description = "Those in force, in order of id.", body = ClosuresBody))
-)]
+))]
 pub(super) async fn closures(context: HandlerContext, from: CallSource) -> Answer {
     ok(context.service.closures(&from).await)
 }
@@ -23,7 +25,7 @@ pub(super) async fn closures(context: HandlerContext, from: CallSource) -> Answe
 ///
 /// Holders keep their leases, and waiters keep their places. Repeating the call with the same id and scope replaces the reason
 /// and the end time.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     put, path = "/closures/{id}", tag = "closures",
     params(("id" = String, Path, description = "The closure's name, percent-encoded: 1 to 128 bytes decoded.")),
     request_body = CloseRequest,
@@ -31,7 +33,7 @@ pub(super) async fn closures(context: HandlerContext, from: CallSource) -> Answe
         (status = 200, description = "In force.", body = ClosedBody),
         (status = 409, description = "A closure of something else has this id: `closure_id_taken`."),
     )
-)]
+))]
 pub(super) async fn put_closure(context: HandlerContext, from: CallSource, request: Request) -> Answer {
     let id = named(request.uri()).map_err(|invalid| context.service.refuse(invalid))?;
     let body: CloseRequest = context.json(request).await?;
@@ -40,22 +42,22 @@ pub(super) async fn put_closure(context: HandlerContext, from: CallSource, reque
 }
 
 /// End a closure (a maintenance block). Waiters that can now have their resources are granted them.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     delete, path = "/closures/{id}", tag = "closures",
     params(("id" = String, Path, description = "The closure's name, percent-encoded: 1 to 128 bytes decoded.")),
     responses((status = 200, description = "It has ended, now or before.", body = OpenedBody))
-)]
+))]
 pub(super) async fn delete_closure(context: HandlerContext, from: CallSource, uri: Uri) -> Answer {
     let id = named(&uri).map_err(|invalid| context.service.refuse(invalid))?;
     ok(context.service.open_closure(id, &from).await)
 }
 
 /// Open a resource that is closed because it was released with `closeMs`. A lock-delay or a closure stays in force.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     post, path = "/locks/{resource}/open", tag = "closures",
     params(("resource" = String, Path, description = "The resource's name, percent-encoded.")),
     responses((status = 200, description = "No release keeps it closed any more.", body = OpenedBody))
-)]
+))]
 pub(super) async fn open_resource(
     context: HandlerContext,
     Resource(resource): Resource,

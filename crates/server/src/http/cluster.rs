@@ -5,9 +5,10 @@ use super::connections::HttpConnections;
 use super::context::HandlerContext;
 use crate::service::{CallSource, Stamped};
 use axum::extract::{Request, State};
+#[cfg(test)]
+use kunci_api::{AddBody, RaiseLevelBody, RemoveBody, ReplaceBody, TransferBody};
 use kunci_api::{
-    AddBody, AddRequest, ClusterBody, NodeBody, RaiseLevelBody, RaiseLevelRequest, RemoveBody, RemoveRequest,
-    ReplaceBody, ReplaceRequest, TransferBody, TransferRequest,
+    AddRequest, ClusterBody, NodeBody, RaiseLevelRequest, RemoveRequest, ReplaceRequest, TransferRequest,
 };
 use kunci_replica::{Position, Removal};
 use kunci_types::NodeId;
@@ -15,10 +16,10 @@ use kunci_types::NodeId;
 /// Show the cluster and its nodes as this node knows them, without asking a quorum.
 ///
 /// A node that belongs to no cluster yet lists only itself, with role `new` and id 0.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     get, path = "/cluster", tag = "cluster",
     responses((status = 200, description = "What this node knows.", body = ClusterBody))
-)]
+))]
 pub(super) async fn cluster(State(shared): State<HttpConnections>, from: CallSource) -> Answer {
     match shared.service.get() {
         Some(service) => ok(service.cluster(&from)),
@@ -61,7 +62,7 @@ fn of_no_cluster(shared: &HttpConnections) -> ClusterBody {
 ///
 /// It starts as a learner, and becomes a voter automatically once it has caught up, which `GET /cluster` shows. Adding a node
 /// that is already a member changes nothing.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     post, path = "/cluster/add", tag = "cluster",
     request_body = AddRequest,
     responses(
@@ -69,7 +70,7 @@ fn of_no_cluster(shared: &HttpConnections) -> ClusterBody {
         (status = 409, description = "Not now, or not this node: `change_in_progress`, `other_cluster`, `version_too_old` or `not_ready`."),
         (status = 503, description = "It doesn't answer: `peer_unreachable`."),
     )
-)]
+))]
 pub(super) async fn add(context: HandlerContext, from: CallSource, request: Request) -> Answer {
     let body: AddRequest = context.json(request).await?;
     let peer = body.read().map_err(|invalid| context.refuse(invalid))?;
@@ -77,7 +78,7 @@ pub(super) async fn add(context: HandlerContext, from: CallSource, request: Requ
 }
 
 /// Replace a member with a node that belongs to no cluster. They swap in one step, once the new node has caught up.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     post, path = "/cluster/replace", tag = "cluster",
     request_body = ReplaceRequest,
     responses(
@@ -85,7 +86,7 @@ pub(super) async fn add(context: HandlerContext, from: CallSource, request: Requ
         (status = 409, description = "Not now, or not these nodes: `change_in_progress`, `unknown_node`, `other_cluster`, `version_too_old` or `not_ready`."),
         (status = 503, description = "The new node doesn't answer: `peer_unreachable`."),
     )
-)]
+))]
 pub(super) async fn replace(context: HandlerContext, from: CallSource, request: Request) -> Answer {
     let body: ReplaceRequest = context.json(request).await?;
     let (node_id, peer) = body.read().map_err(|invalid| context.refuse(invalid))?;
@@ -93,14 +94,14 @@ pub(super) async fn replace(context: HandlerContext, from: CallSource, request: 
 }
 
 /// Remove a member from the cluster. Its id is never used again, and a node with its data can't rejoin.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     post, path = "/cluster/remove", tag = "cluster",
     request_body = RemoveRequest,
     responses(
         (status = 200, description = "It is no member.", body = RemoveBody),
         (status = 409, description = "Not now, or never: `change_in_progress`, `unsafe_change` or `unknown_node`."),
     )
-)]
+))]
 pub(super) async fn remove(context: HandlerContext, from: CallSource, request: Request) -> Answer {
     let body: RemoveRequest = context.json(request).await?;
     let (node_id, force) = body.read().map_err(|invalid| context.refuse(invalid))?;
@@ -109,14 +110,14 @@ pub(super) async fn remove(context: HandlerContext, from: CallSource, request: R
 }
 
 /// Transfer leadership to another member.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     post, path = "/cluster/transfer", tag = "cluster",
     request_body = TransferRequest,
     responses(
         (status = 200, description = "It leads.", body = TransferBody),
         (status = 409, description = "That member can't lead: `not_ready` or `unknown_node`."),
     )
-)]
+))]
 pub(super) async fn transfer(context: HandlerContext, from: CallSource, request: Request) -> Answer {
     let body: TransferRequest = context.json(request).await?;
     let to = body.read().map_err(|invalid| context.refuse(invalid))?;
@@ -124,7 +125,7 @@ pub(super) async fn transfer(context: HandlerContext, from: CallSource, request:
 }
 
 /// Raise the feature level, which ends an upgrade. No node can go back to a release below it afterwards.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     post, path = "/cluster/raise-level", tag = "cluster",
     request_body = RaiseLevelRequest,
     responses(
@@ -132,7 +133,7 @@ pub(super) async fn transfer(context: HandlerContext, from: CallSource, request:
         (status = 409, description = "A member doesn't know it: `version_too_old`."),
         (status = 503, description = "A member doesn't answer: `peer_unreachable`."),
     )
-)]
+))]
 pub(super) async fn raise_level(context: HandlerContext, from: CallSource, request: Request) -> Answer {
     let body: RaiseLevelRequest = context.json(request).await?;
     let level = body.read().map_err(|invalid| context.refuse(invalid))?;

@@ -34,7 +34,7 @@ const EVENTS_PER_CHUNK: usize = 256;
 /// An event's `id` is its revision, its name is the `kind`, and its data is one line of JSON. A comment is sent as a keep-alive
 /// every 10 s. If the reader falls behind the events that are kept, the stream ends with an event `compacted`, whose data is an
 /// error body. If the reader loses its right, the stream ends with an event `forbidden` or `unauthenticated`.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     get, path = "/events", tag = "events",
     params(
         ("prefix" = Option<String>, Query, description = "Only resources whose names begin with this, and closures that touch them; without it also events about no resource."),
@@ -46,7 +46,7 @@ const EVENTS_PER_CHUNK: usize = 256;
         (status = 200, description = "The stream.", body = EventBody, content_type = "text/event-stream"),
         (status = 410, description = "Events after that revision are no longer kept: `compacted`. Or this cluster hasn't given out that revision, or isn't the one that was named: `other_history`."),
     )
-)]
+))]
 pub(super) async fn events(
     context: HandlerContext,
     RawQuery(query): RawQuery,
@@ -210,6 +210,7 @@ impl EventStream {
             EventKind::Closed(ClosureView { scope, .. }) | EventKind::Opened { scope, .. } => {
                 scope.overlaps(&ResourceScope::Prefix(self.prefix.as_str().into()))
             }
+            EventKind::Znode { .. } => false,
             EventKind::PolicyChanged | EventKind::RevisionRaised | EventKind::AccessChanged => {
                 self.prefix.is_empty()
             }

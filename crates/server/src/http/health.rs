@@ -8,23 +8,23 @@ use kunci_api::{Code, LiveBody, Problem, ReadyBody};
 use kunci_replica::Lead;
 
 /// Check that the process is alive. Restart it when this fails.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     get, path = "/livez", tag = "node",
     responses((status = 200, description = "It lives.", body = LiveBody))
-)]
+))]
 pub(super) async fn livez(State(shared): State<HttpConnections>) -> Answer {
     let body = LiveBody { live: true, revision: revision(&shared) };
     ok(Ok(Stamped { body, position: shared.position() }))
 }
 
 /// Check that the node serves requests about locks, by itself or through the leader. Send it none while this fails.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     get, path = "/readyz", tag = "node",
     responses(
         (status = 200, description = "It serves.", body = ReadyBody),
         (status = 503, description = "It doesn't serve now: it knows no leader (`no_leader`, `no_quorum`), belongs to no cluster, or is about to stop."),
     )
-)]
+))]
 pub(super) async fn readyz(State(shared): State<HttpConnections>) -> Answer {
     if shared.is_ending() {
         let detail = "this node is about to stop: send requests to another one";

@@ -37,14 +37,14 @@ impl FormRequest {
 }
 
 /// Form a cluster with this node, which belongs to none, as its first member.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     post, path = "/cluster/init", tag = "cluster",
     request_body = InitRequest,
     responses(
         (status = 200, description = "Formed. The others are added to it, one by one; those of a priority cluster join by themselves.", body = InitBody),
         (status = 409, description = "This node belongs to a cluster: `already_formed`."),
     )
-)]
+))]
 pub(super) async fn init(
     State(shared): State<HttpConnections>,
     from: CallSource,

@@ -4,21 +4,21 @@ use super::answer::{Answer, ok};
 use super::context::HandlerContext;
 use crate::service::CallSource;
 use axum::extract::Request;
-use kunci_api::{
-    Code, FencingRejectionBody, FencingRejectionRequest, LEASES_MAX, Problem, RenewManyBody, RenewManyRequest,
-};
+use kunci_api::{Code, FencingRejectionRequest, LEASES_MAX, Problem, RenewManyRequest};
+#[cfg(test)]
+use kunci_api::{FencingRejectionBody, RenewManyBody};
 
 /// Renew many leases in one log entry.
 ///
 /// Each lease has its own result. A lease that isn't the caller's doesn't affect the others.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     post, path = "/leases/renew", tag = "leases",
     request_body = RenewManyRequest,
     responses(
         (status = 200, description = "One result for each lease, in the order of the request.", body = RenewManyBody),
         (status = "default", description = "Refused as a whole: see docs/errors.md."),
     )
-)]
+))]
 pub(super) async fn renew_many(context: HandlerContext, from: CallSource, request: Request) -> Answer {
     let body: RenewManyRequest = context.json_up_to(request, context.limits.renew_many_bytes_max).await?;
     if body.count() > LEASES_MAX {
@@ -30,11 +30,11 @@ pub(super) async fn renew_many(context: HandlerContext, from: CallSource, reques
 }
 
 /// Report that a protected resource refused a stale token. Only this node counts and logs the report.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     post, path = "/fencing-rejections", tag = "leases",
     request_body = FencingRejectionRequest,
     responses((status = 200, description = "The report was taken.", body = FencingRejectionBody))
-)]
+))]
 pub(super) async fn report_fencing_rejection(
     context: HandlerContext,
     from: CallSource,

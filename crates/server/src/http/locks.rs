@@ -7,10 +7,14 @@ use super::input::Resource;
 use super::query::{number, parameters};
 use crate::service::{CallSource, Change};
 use axum::extract::{RawQuery, Request};
+#[cfg(test)]
 use kunci_api::{
-    CancelAnswer, CancelRequest, Code, EndedRequest, ForceReleaseBody, ForceReleaseRequest, GrantBody,
-    HistoryBody, Invalid, LeaseTransferRequest, ListBody, Problem, QueueBody, ReleaseBody, ReleaseRequest,
-    RenewBody, RenewRequest, StatusBody,
+    CancelAnswer, ForceReleaseBody, GrantBody, HistoryBody, ListBody, QueueBody, ReleaseBody, RenewBody,
+    StatusBody,
+};
+use kunci_api::{
+    CancelRequest, Code, EndedRequest, ForceReleaseRequest, Invalid, LeaseTransferRequest, Problem,
+    ReleaseRequest, RenewRequest,
 };
 
 /// The default page size.
@@ -19,7 +23,7 @@ const PAGE_DEFAULT: u64 = 100;
 const PAGE_MAX: u64 = 1_000;
 
 /// Renew a lease, so that it lasts its full duration again.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     post, path = "/locks/{resource}/renew", tag = "locks",
     params(("resource" = String, Path, description = "The resource's name, percent-encoded.")),
     request_body = RenewRequest,
@@ -27,7 +31,7 @@ const PAGE_MAX: u64 = 1_000;
         (status = 200, description = "Renewed.", body = RenewBody),
         (status = 409, description = "Not the caller's lease, or ended: `lease_ended` or `not_holder`."),
     )
-)]
+))]
 pub(super) async fn renew(
     context: HandlerContext,
     Resource(resource): Resource,
@@ -40,7 +44,7 @@ pub(super) async fn renew(
 }
 
 /// Release your own lease. In the same step the resource is granted to the first waiters that can have it.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     post, path = "/locks/{resource}/release", tag = "locks",
     params(("resource" = String, Path, description = "The resource's name, percent-encoded.")),
     request_body = ReleaseRequest,
@@ -48,7 +52,7 @@ pub(super) async fn renew(
         (status = 200, description = "Released, now or by an earlier call.", body = ReleaseBody),
         (status = 409, description = "Not the caller's lease, or ended otherwise: `lease_ended` or `not_holder`."),
     )
-)]
+))]
 pub(super) async fn release(
     context: HandlerContext,
     Resource(resource): Resource,
@@ -61,7 +65,7 @@ pub(super) async fn release(
 }
 
 /// Release your own lease: the same as `POST /locks/{resource}/release`.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     delete, path = "/locks/{resource}", tag = "locks",
     params(("resource" = String, Path, description = "The resource's name, percent-encoded.")),
     request_body = ReleaseRequest,
@@ -69,7 +73,7 @@ pub(super) async fn release(
         (status = 200, description = "Released, now or by an earlier call.", body = ReleaseBody),
         (status = 409, description = "Not the caller's lease, or ended otherwise: `lease_ended` or `not_holder`."),
     )
-)]
+))]
 pub(super) async fn delete(
     context: HandlerContext,
     resource: Resource,
@@ -83,7 +87,7 @@ pub(super) async fn delete(
 ///
 /// The old lease ends, and a new one with another id and a larger token begins in the same step. The caller sends the response to
 /// the new holder. Repeating the call with the same `requestId` returns the same grant.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     post, path = "/locks/{resource}/transfer", tag = "locks",
     params(("resource" = String, Path, description = "The resource's name, percent-encoded.")),
     request_body = LeaseTransferRequest,
@@ -91,7 +95,7 @@ pub(super) async fn delete(
         (status = 200, description = "The new lease.", body = GrantBody),
         (status = 409, description = "Refused: `lease_ended`, `not_holder`, `closed` or `request_id_reused`."),
     )
-)]
+))]
 pub(super) async fn transfer_lease(
     context: HandlerContext,
     Resource(resource): Resource,
@@ -108,7 +112,7 @@ pub(super) async fn transfer_lease(
 /// Cancel a request: remove it from the queue, or make sure that it never enters it.
 ///
 /// If the request was already granted, the response is that grant, and the caller releases it.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     post, path = "/locks/{resource}/cancel", tag = "locks",
     params(("resource" = String, Path, description = "The resource's name, percent-encoded.")),
     request_body = CancelRequest,
@@ -116,7 +120,7 @@ pub(super) async fn transfer_lease(
         (status = 200, description = "Cancelled; or, when `acquired` is true, the grant that came first, as an acquire answers it.", body = CancelAnswer),
         (status = 409, description = "The request was granted and is over: `lease_ended`; or belongs to another resource: `request_id_reused`."),
     )
-)]
+))]
 pub(super) async fn cancel(
     context: HandlerContext,
     Resource(resource): Resource,
@@ -136,7 +140,7 @@ async fn change(context: &HandlerContext, change: Change, from: &CallSource) -> 
 ///
 /// While the lease is current, the request is held open for at most 20 s. Then the response is 200, and the holder calls again.
 /// This call doesn't renew the lease.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     post, path = "/locks/{resource}/ended", tag = "locks",
     params(("resource" = String, Path, description = "The resource's name, percent-encoded.")),
     request_body = EndedRequest,
@@ -144,7 +148,7 @@ async fn change(context: &HandlerContext, change: Change, from: &CallSource) -> 
         (status = 200, description = "The lease is still current: call again.", body = StatusBody),
         (status = 409, description = "It has ended, or isn't the caller's: `lease_ended` or `not_holder`."),
     )
-)]
+))]
 pub(super) async fn ended(
     context: HandlerContext,
     Resource(resource): Resource,
@@ -166,7 +170,7 @@ pub(super) async fn ended(
 }
 
 /// End another client's lease, as an operator.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     post, path = "/locks/{resource}/force-release", tag = "locks",
     params(("resource" = String, Path, description = "The resource's name, percent-encoded.")),
     request_body = ForceReleaseRequest,
@@ -174,7 +178,7 @@ pub(super) async fn ended(
         (status = 200, description = "The lease is over.", body = ForceReleaseBody),
         (status = 409, description = "Another lease or none is current: `not_holder`."),
     )
-)]
+))]
 pub(super) async fn force_release(
     context: HandlerContext,
     Resource(resource): Resource,
@@ -187,11 +191,11 @@ pub(super) async fn force_release(
 }
 
 /// Read the status of a resource. A free resource has a status too.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     get, path = "/locks/{resource}", tag = "locks",
     params(("resource" = String, Path, description = "The resource's name, percent-encoded.")),
     responses((status = 200, description = "Its status.", body = StatusBody))
-)]
+))]
 pub(super) async fn status(
     context: HandlerContext,
     Resource(resource): Resource,
@@ -201,24 +205,24 @@ pub(super) async fn status(
 }
 
 /// List the waiters of a resource, in order.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     get, path = "/locks/{resource}/queue", tag = "locks",
     params(("resource" = String, Path, description = "The resource's name, percent-encoded.")),
     responses((status = 200, description = "Its waiters.", body = QueueBody))
-)]
+))]
 pub(super) async fn queue(context: HandlerContext, Resource(resource): Resource, from: CallSource) -> Answer {
     ok(context.service.queue(resource, &from).await)
 }
 
 /// List the events of a resource, as far back as events are kept.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     get, path = "/locks/{resource}/history", tag = "locks",
     params(
         ("resource" = String, Path, description = "The resource's name, percent-encoded."),
         ("limit" = Option<u64>, Query, description = "Only this number of the newest events: 1 to 1,000. Without it: all."),
     ),
     responses((status = 200, description = "Its events, oldest first.", body = HistoryBody))
-)]
+))]
 pub(super) async fn history(
     context: HandlerContext,
     Resource(resource): Resource,
@@ -233,7 +237,7 @@ pub(super) async fn history(
 }
 
 /// List the resources that are held, in a lock-delay or waited for, in order of name.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     get, path = "/locks", tag = "locks",
     params(
         ("prefix" = Option<String>, Query, description = "Only names that begin with this."),
@@ -241,7 +245,7 @@ pub(super) async fn history(
         ("limit" = Option<u64>, Query, description = "The largest number of results: 1 to 1,000, default 100."),
     ),
     responses((status = 200, description = "One page.", body = ListBody))
-)]
+))]
 pub(super) async fn list(context: HandlerContext, from: CallSource, RawQuery(query): RawQuery) -> Answer {
     let read = parameters(query.as_deref(), ["prefix", "after", "limit"]);
     let [prefix, after, limit] = read.map_err(|invalid| context.service.refuse(invalid))?;
@@ -250,11 +254,11 @@ pub(super) async fn list(context: HandlerContext, from: CallSource, RawQuery(que
 }
 
 /// List the resources with the longest queues, longest first.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     get, path = "/hot", tag = "locks",
     params(("limit" = Option<u64>, Query, description = "The largest number of results: 1 to 1,000, default 100.")),
     responses((status = 200, description = "Those that are waited for.", body = ListBody))
-)]
+))]
 pub(super) async fn hot(context: HandlerContext, from: CallSource, RawQuery(query): RawQuery) -> Answer {
     let read = parameters(query.as_deref(), ["limit"]);
     let [limit] = read.map_err(|invalid| context.service.refuse(invalid))?;
@@ -265,11 +269,11 @@ pub(super) async fn hot(context: HandlerContext, from: CallSource, RawQuery(quer
 /// List the resources whose leases or lock-delays end soonest, soonest first.
 ///
 /// A holder renews once a third of its lease's time has passed, so a lease that stays on this list has a late holder.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     get, path = "/expiring", tag = "locks",
     params(("limit" = Option<u64>, Query, description = "The largest number of results: 1 to 1,000, default 100.")),
     responses((status = 200, description = "Those that end next.", body = ListBody))
-)]
+))]
 pub(super) async fn expiring(context: HandlerContext, from: CallSource, RawQuery(query): RawQuery) -> Answer {
     let read = parameters(query.as_deref(), ["limit"]);
     let [limit] = read.map_err(|invalid| context.service.refuse(invalid))?;

@@ -10,10 +10,10 @@ use http::header::CONTENT_TYPE;
 use kunci_types::ResourceScope;
 
 /// This node's metrics, for Prometheus.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     get, path = "/metrics", tag = "node",
     responses((status = 200, description = "Prometheus' text format, version 0.0.4.", body = String, content_type = "text/plain"))
-)]
+))]
 pub(super) async fn metrics(State(shared): State<HttpConnections>, from: CallSource) -> Answer {
     if let Some(service) = shared.service.get() {
         service.admit_here(&from, CallKind::ReadMetrics, ResourceScope::everything())?;

@@ -1,102 +1,23 @@
-//! The OpenAPI document, derived from the handlers and the types of their bodies.
+//! Serves the OpenAPI document. Only a test derives it, because that code is large and slow to optimise.
 
+#[cfg(test)]
+mod derived;
+#[cfg(test)]
 mod shapes;
 
-use super::{
-    access, acquire, audit, backup, closures, cluster, events, health, init, leases, locks, metrics, policy,
-    sessions,
-};
 use http::HeaderName;
 use http::header::CONTENT_TYPE;
-use std::sync::LazyLock;
-use utoipa::OpenApi;
-
-#[derive(OpenApi)]
-#[openapi(
-    info(
-        title = "kunci",
-        description = "Locks with leases and fencing tokens. Every answer carries `revision` in its body (text formats excepted) and the headers `Kunci-Position` (log index and place in the entry), `Kunci-Cluster` and, when one is known, `Kunci-Leader` (`host:port`, the leader's address for clients). Any node takes any call and passes it on to the leader. Refusals are `application/problem+json` with a stable `code`."
-    ),
-    paths(
-        acquire::acquire,
-        acquire::acquire_several,
-        locks::renew,
-        locks::release,
-        locks::delete,
-        locks::transfer_lease,
-        locks::cancel,
-        locks::ended,
-        locks::force_release,
-        locks::status,
-        locks::queue,
-        locks::history,
-        locks::list,
-        locks::hot,
-        locks::expiring,
-        closures::closures,
-        closures::put_closure,
-        closures::delete_closure,
-        closures::open_resource,
-        leases::renew_many,
-        leases::report_fencing_rejection,
-        sessions::begin_session,
-        sessions::keep_session,
-        sessions::session_tokens,
-        sessions::end_session,
-        sessions::end_guarded,
-        sessions::force_end,
-        sessions::sessions,
-        sessions::session_status,
-        events::events,
-        policy::policy,
-        policy::change_policy,
-        access::access,
-        access::put_mode,
-        access::put_caller,
-        access::delete_caller,
-        access::put_role,
-        access::delete_role,
-        access::put_token,
-        access::delete_token,
-        access::check,
-        access::who_am_i,
-        access::login,
-        access::logout,
-        audit::audit,
-        cluster::cluster,
-        init::init,
-        cluster::add,
-        cluster::replace,
-        cluster::remove,
-        cluster::transfer,
-        cluster::raise_level,
-        backup::backup,
-        health::livez,
-        health::readyz,
-        metrics::metrics,
-        openapi,
-    ),
-    components(schemas(kunci_api::GrantBody, kunci_api::Problem, kunci_api::SessionGrant))
-)]
-struct Document;
-
-static JSON: LazyLock<String> = LazyLock::new(|| {
-    // Serializing the document can't fail.
-    let mut document = serde_json::to_value(Document::openapi()).unwrap_or_default();
-    shapes::complete(&mut document);
-    format!("{document:#}\n")
-});
 
 /// The OpenAPI document, as it is served and committed.
 pub fn openapi_json() -> &'static str {
-    &JSON
+    include_str!("../../../../docs/openapi.json")
 }
 
 /// This document.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     get, path = "/openapi.json", tag = "node",
     responses((status = 200, description = "OpenAPI 3.1.", body = Object))
-)]
+))]
 pub(super) async fn openapi() -> ([(HeaderName, &'static str); 1], &'static str) {
     ([(CONTENT_TYPE, "application/json")], openapi_json())
 }

@@ -8,28 +8,31 @@ use crate::service::CallSource;
 use axum::extract::{RawQuery, Request};
 use http::Uri;
 use kunci_api::{
-    BeginSessionRequest, EndGuardedRequest, ForceEndRequest, GuardEndedBody, Invalid, KeptBody,
-    OwnSessionRequest, SessionEndedBody, SessionRequest, SessionStatusBody, SessionTokensBody,
-    SessionTokensRequest, SessionsBody, parse_session_id, resource,
+    BeginSessionRequest, EndGuardedRequest, ForceEndRequest, Invalid, OwnSessionRequest, SessionRequest,
+    SessionTokensRequest, parse_session_id, resource,
+};
+#[cfg(test)]
+use kunci_api::{
+    GuardEndedBody, KeptBody, SessionEndedBody, SessionStatusBody, SessionTokensBody, SessionsBody,
 };
 use kunci_types::{FencingToken, Revision, SessionId};
 use serde::de::DeserializeOwned;
 
 /// Begin a session. An acquire may then name it in place of a duration.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     post, path = "/sessions", tag = "sessions",
     request_body = BeginSessionRequest,
     responses(
         (status = 200, description = "Begun, now or by an earlier call with this secret.", body = KeptBody),
         (status = 409, description = "The session with this secret has ended: `lease_ended`. Or the feature level is below 3: `not_enabled`."),
     )
-)]
+))]
 pub(super) async fn begin_session(context: HandlerContext, from: CallSource, request: Request) -> Answer {
     serve(&context, &from, request, |body: BeginSessionRequest, _| body.read()).await
 }
 
 /// Keep your own session, so that it and all its leases last its full duration again.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     post, path = "/sessions/{sessionId}/keep", tag = "sessions",
     params(("sessionId" = String, Path, description = "The session's id.")),
     request_body = OwnSessionRequest,
@@ -37,7 +40,7 @@ pub(super) async fn begin_session(context: HandlerContext, from: CallSource, req
         (status = 200, description = "Kept.", body = KeptBody),
         (status = 409, description = "Not the caller's session, or ended: `not_holder` or `lease_ended`."),
     )
-)]
+))]
 pub(super) async fn keep_session(context: HandlerContext, from: CallSource, request: Request) -> Answer {
     serve(&context, &from, request, |body: OwnSessionRequest, uri| {
         body.read(named(uri)?).map(SessionRequest::Keep)
@@ -46,7 +49,7 @@ pub(super) async fn keep_session(context: HandlerContext, from: CallSource, requ
 }
 
 /// List the tokens of your own session's leases.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     post, path = "/sessions/{sessionId}/leases", tag = "sessions",
     params(("sessionId" = String, Path, description = "The session's id.")),
     request_body = SessionTokensRequest,
@@ -54,13 +57,13 @@ pub(super) async fn keep_session(context: HandlerContext, from: CallSource, requ
         (status = 200, description = "One page.", body = SessionTokensBody),
         (status = 409, description = "Not the caller's session, or ended: `not_holder` or `lease_ended`."),
     )
-)]
+))]
 pub(super) async fn session_tokens(context: HandlerContext, from: CallSource, request: Request) -> Answer {
     serve(&context, &from, request, |body: SessionTokensRequest, uri| body.read(named(uri)?)).await
 }
 
 /// End your own session. Its leases are released, and its waiters are cancelled.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     post, path = "/sessions/{sessionId}/end", tag = "sessions",
     params(("sessionId" = String, Path, description = "The session's id.")),
     request_body = OwnSessionRequest,
@@ -68,7 +71,7 @@ pub(super) async fn session_tokens(context: HandlerContext, from: CallSource, re
         (status = 200, description = "Ended, now or by an earlier call.", body = SessionEndedBody),
         (status = 409, description = "Not the caller's session, or ended otherwise: `not_holder` or `lease_ended`."),
     )
-)]
+))]
 pub(super) async fn end_session(context: HandlerContext, from: CallSource, request: Request) -> Answer {
     serve(&context, &from, request, |body: OwnSessionRequest, uri| {
         body.read(named(uri)?).map(SessionRequest::End)
@@ -77,17 +80,17 @@ pub(super) async fn end_session(context: HandlerContext, from: CallSource, reque
 }
 
 /// End the sessions that were begun with a guard. Call this only when all their processes have exited.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     post, path = "/guards/end", tag = "sessions",
     request_body = EndGuardedRequest,
     responses((status = 200, description = "No such session is left.", body = GuardEndedBody))
-)]
+))]
 pub(super) async fn end_guarded(context: HandlerContext, from: CallSource, request: Request) -> Answer {
     serve(&context, &from, request, |body: EndGuardedRequest, _| body.read()).await
 }
 
 /// End another client's session and all its leases, as an operator.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     post, path = "/sessions/{sessionId}/force-end", tag = "sessions",
     params(("sessionId" = String, Path, description = "The session's id.")),
     request_body = ForceEndRequest,
@@ -95,7 +98,7 @@ pub(super) async fn end_guarded(context: HandlerContext, from: CallSource, reque
         (status = 200, description = "The session is over.", body = SessionEndedBody),
         (status = 409, description = "There is no such session, or it is ending: `not_holder` or `lease_ended`."),
     )
-)]
+))]
 pub(super) async fn force_end(context: HandlerContext, from: CallSource, request: Request) -> Answer {
     let id = named(request.uri()).map_err(|invalid| context.service.refuse(invalid))?;
     let body: ForceEndRequest = context.json(request).await?;
@@ -104,7 +107,7 @@ pub(super) async fn force_end(context: HandlerContext, from: CallSource, request
 }
 
 /// List the sessions, in order of id. Those of etcd clients aren't among them.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     get, path = "/sessions", tag = "sessions",
     params(
         ("resource" = Option<String>, Query, description = "Only sessions with a lease on this resource."),
@@ -112,7 +115,7 @@ pub(super) async fn force_end(context: HandlerContext, from: CallSource, request
         ("limit" = Option<u64>, Query, description = "1 to 1,000; default 100."),
     ),
     responses((status = 200, description = "One page.", body = SessionsBody))
-)]
+))]
 pub(super) async fn sessions(context: HandlerContext, RawQuery(query): RawQuery, from: CallSource) -> Answer {
     let asked =
         parameters(query.as_deref(), ["resource", "after", "limit"]).and_then(|[name, after, limit]| {
@@ -124,7 +127,7 @@ pub(super) async fn sessions(context: HandlerContext, RawQuery(query): RawQuery,
 }
 
 /// Read a session, with its leases.
-#[utoipa::path(
+#[cfg_attr(test, utoipa::path(
     get, path = "/sessions/{sessionId}", tag = "sessions",
     params(
         ("sessionId" = String, Path, description = "The session's id."),
@@ -135,7 +138,7 @@ pub(super) async fn sessions(context: HandlerContext, RawQuery(query): RawQuery,
         (status = 200, description = "The session, with one page of its leases.", body = SessionStatusBody),
         (status = 409, description = "There is no such session: `not_holder`."),
     )
-)]
+))]
 pub(super) async fn session_status(context: HandlerContext, uri: Uri, from: CallSource) -> Answer {
     let asked = parameters(uri.query(), ["after", "limit"]).and_then(|[after, limit]| {
         let after = after.map(|after| number("after", &after, 0, Revision::MAX.get())).transpose()?;

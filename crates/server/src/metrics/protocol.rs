@@ -24,12 +24,13 @@ pub(crate) struct ProtocolMeasures {
     connections: Arc<SharedSlots>,
 }
 
-/// The measurements of the Redis and etcd protocols; `None` for one that is off.
+/// The measurements of the Redis, etcd and ZooKeeper protocols; `None` for one that is off.
 #[derive(Debug)]
 pub(crate) struct DoorMeasures {
     pub(crate) redis: Option<Arc<ProtocolMeasures>>,
     pub(crate) etcd: Option<Arc<ProtocolMeasures>>,
-    /// One for each open watch of keys.
+    pub(crate) zookeeper: Option<Arc<ProtocolMeasures>>,
+    /// One for each open watch of keys or znodes.
     pub(crate) watches: Arc<SharedSlots>,
 }
 

@@ -76,8 +76,15 @@ impl<'a> Sources<'a> {
     pub(super) fn protocols(&self) -> impl Iterator<Item = (&'static str, &'a ProtocolMeasures)> {
         let redis = self.foreign.and_then(|foreign| foreign.redis.as_deref());
         let etcd = self.foreign.and_then(|foreign| foreign.etcd.as_deref());
-        [("http", Some(self.http)), ("native", self.native), ("redis", redis), ("etcd", etcd)]
-            .into_iter()
-            .filter_map(|(name, measures)| measures.map(|measures| (name, measures)))
+        let zookeeper = self.foreign.and_then(|foreign| foreign.zookeeper.as_deref());
+        [
+            ("http", Some(self.http)),
+            ("native", self.native),
+            ("redis", redis),
+            ("etcd", etcd),
+            ("zookeeper", zookeeper),
+        ]
+        .into_iter()
+        .filter_map(|(name, measures)| measures.map(|measures| (name, measures)))
     }
 }

@@ -5,6 +5,7 @@
 
 mod batch;
 mod keys;
+mod tree;
 
 use super::{CallKind, Refused, Service, refusal};
 use crate::audit::Denied;

@@ -1,6 +1,7 @@
 //! Classifies a request about keys as an acquire, a renewal, a release or a read, for rate limits, the audit log and metrics.
 
 use super::CallKind;
+use kunci_core::key::tree::{TreeAction, TreeRequest, ZnodeWrite};
 use kunci_core::key::{Compare, Compared, KeyOperation, KeyRequest, Relation, Transaction};
 use kunci_types::ResourceName;
 
@@ -25,6 +26,7 @@ impl KeyIntent {
     pub(crate) fn of(request: &KeyRequest, is_there: impl Fn(&ResourceName) -> bool) -> Self {
         match request {
             KeyRequest::Transact(transaction) => Self::of_transaction(transaction, is_there),
+            KeyRequest::Tree(request) => Self::of_tree(request),
             KeyRequest::BeginSession { .. } => Self::Create,
             KeyRequest::KeepAlive(_) => Self::Extend,
             KeyRequest::EndSession(_) => Self::End,
@@ -45,6 +47,21 @@ impl KeyIntent {
             Self::End => CallKind::Release,
             Self::Read => CallKind::ReadKeys,
             Self::Nothing => CallKind::WhoAmI,
+        }
+    }
+
+    fn of_tree(request: &TreeRequest) -> Self {
+        let intents = request.writes().map(|(_, write)| match write {
+            ZnodeWrite::Create(..) => Self::Create,
+            ZnodeWrite::SetData(..) => Self::Extend,
+            ZnodeWrite::Delete(_) => Self::End,
+            ZnodeWrite::Check(_) => Self::Read,
+        });
+        match request.action {
+            TreeAction::Begin { .. } => Self::Create,
+            TreeAction::Resume { .. } | TreeAction::KeepAlive(_) => Self::Extend,
+            TreeAction::Close(_) => Self::End,
+            TreeAction::Run(..) => intents.min().unwrap_or(Self::Read),
         }
     }
 

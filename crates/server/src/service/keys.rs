@@ -1,4 +1,4 @@
-//! The calls about keys and sessions, for the Redis and etcd protocols.
+//! The calls about keys and sessions, for the Redis, etcd and ZooKeeper protocols.
 //!
 //! Neither an error nor an audit record contains the value of a key.
 
@@ -11,7 +11,7 @@ use kunci_core::key::{
     TRANSACTION_SIZE_MAX,
 };
 use kunci_replica::{Compacted, Watch};
-use kunci_types::{AccessRight, Origin, Quoted, ResourceName, Revision};
+use kunci_types::{AccessRight, Origin, Quoted, ResourceName, Revision, Ttl};
 
 impl Service {
     /// Carries out a request about keys or sessions.
@@ -55,9 +55,20 @@ impl Service {
 
     /// How many keys and how many sessions of etcd clients this node's state has.
     pub(crate) fn key_counts(&self) -> (u64, u64) {
-        let etcd_sessions =
-            |table: &kunci_core::LockTable| table.session_count() - table.native_session_count();
+        let etcd_sessions = |table: &kunci_core::LockTable| {
+            table.session_count() - table.native_session_count() - table.tree_session_count()
+        };
         self.replica.local_view(|table| (table.key_count(), etcd_sessions(table))).value
+    }
+
+    /// How many znodes and how many sessions of ZooKeeper clients this node's state has.
+    pub(crate) fn tree_counts(&self) -> (u64, u64) {
+        self.replica.local_view(|table| (table.znode_count(), table.tree_session_count())).value
+    }
+
+    /// The timeout that this node's policy gives to a ZooKeeper session.
+    pub(crate) fn tree_timeout(&self, wanted: Ttl) -> Ttl {
+        self.replica.local_view(|table| table.tree_timeout(wanted)).value
     }
 
     /// How many native sessions this node's state has, and how many leases in them.
@@ -125,12 +136,9 @@ impl Service {
 
 /// The audit record of a denied request, without its outcome. Of several names, only the first is recorded.
 fn denial_of(request: &KeyRequest, intent: KeyIntent, origin: Origin) -> Denied {
-    let (resource, owner) = if let KeyRequest::Transact(asked) = request {
-        let put = request.puts().next().map(|put| &put.name);
-        (put.or(asked.compares.first().map(|compare| &compare.name)).cloned(), Some(asked.owner.clone()))
-    } else {
-        (None, None)
-    };
+    let compared = request.transaction().and_then(|asked| asked.compares.first());
+    let resource = request.first_written().or(compared.map(|compare| &compare.name)).cloned();
+    let owner = request.transaction().map(|asked| asked.owner.clone());
     Denied {
         action: intent.kind().action(),
         outcome: "",

@@ -86,7 +86,10 @@ pub fn event_body(event: &Event) -> EventBody {
         ..EventBody::default()
     };
     match &event.kind {
-        EventKind::PolicyChanged | EventKind::AccessChanged | EventKind::RevisionRaised => body,
+        EventKind::Znode { .. }
+        | EventKind::PolicyChanged
+        | EventKind::AccessChanged
+        | EventKind::RevisionRaised => body,
         EventKind::Resource { resource, owner, mode, change, requester, .. } => {
             let key = matches!(requester, Requester::Key(_)).then_some(true);
             let (resource, owner) = (Some(resource.to_string()), Some(owner.to_string()));

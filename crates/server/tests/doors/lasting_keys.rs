@@ -18,6 +18,11 @@ async fn a_new_cluster_takes_keys_without_an_end_up_to_its_limit() {
             "{set}"
         );
     }
+    let mut after_script = node.redis().await;
+    for command in ["MULTI", "EVAL return(1) 0", "SET lock 5", "EXEC"] {
+        after_script.say(command).await;
+    }
+    assert!(redis.say("TTL lock").await.starts_with(":86"), "only a script's own numbers have no end");
     let changed =
         node.call("PUT", "/policy", json!({ "replaces": 0, "policy": { "keysWithoutEndMax": 2 } })).await;
     assert_eq!(changed.body["policy"]["keysWithoutEndMax"], 2, "{}", changed.text);
@@ -30,7 +35,7 @@ async fn a_new_cluster_takes_keys_without_an_end_up_to_its_limit() {
     assert!(redis.say("INCR other").await.contains("keysWithoutEndMax"));
     let range = node.call("POST", "/v3/kv/range", json!({ "key": "YS8=", "range_end": "YTA=" })).await;
     assert_eq!(range.body["kvs"][0]["version"], "2", "{}", range.text);
-    drop(redis);
+    drop((redis, after_script));
     node.stop().await;
 }
 

@@ -1,4 +1,4 @@
-//! Tests of what whole nodes do for Redis and etcd clients. The protocols themselves have their own tests.
+//! Tests of what whole nodes do for Redis, etcd and ZooKeeper clients. The protocols themselves have their own tests.
 
 #![expect(clippy::unwrap_used, reason = "a test that can't go on should fail on the spot")]
 #![expect(clippy::disallowed_methods, reason = "a test is the real process, with the real clock")]
@@ -10,3 +10,4 @@ mod connections;
 mod lasting_keys;
 mod one_table;
 pub(crate) mod support;
+mod zookeeper;

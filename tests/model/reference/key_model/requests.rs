@@ -50,6 +50,7 @@ impl KeyModel {
         match *request {
             KeyRequest::Transact(ref transaction) => self.transact(transaction, caller),
             KeyRequest::BeginSession { id, ttl } => self.begin_session(id, ttl, caller),
+            KeyRequest::Tree(_) => unreachable!("these histories have no znodes"),
             KeyRequest::ListSessions => Ok(KeyReply::Sessions(
                 self.sessions.keys().copied().filter(|id| self.knows(*id, caller)).collect(),
             )),

@@ -3,6 +3,7 @@
 use super::last;
 use crate::randomness::Seeded;
 use crate::simulation::Simulation;
+use tokio::time::Instant;
 
 /// A process isn't scheduled for a while: long enough to lose leadership, or almost.
 pub(super) async fn pause(sim: Simulation, mut random: Seeded) -> bool {
@@ -34,7 +35,8 @@ pub(super) async fn suspend(sim: Simulation, mut random: Seeded) -> bool {
 }
 
 /// A hypervisor pauses a machine. None of its clocks counts that time, and its operating system answers no packets. Every
-/// guarantee holds, because no node concludes from its clock that it still leads.
+/// guarantee holds, because no node concludes from its clock that it still leads. Only its ZooKeeper clients may doubt their
+/// sessions too late.
 pub(super) async fn freeze(sim: Simulation, mut random: Seeded) -> bool {
     let leader = sim.leader().filter(|_| random.below(2) == 0).and_then(|(name, ..)| sim.claim_named(&name));
     let Some(claimed) = leader.or_else(|| sim.claim(&mut random)) else { return false };
@@ -43,9 +45,11 @@ pub(super) async fn freeze(sim: Simulation, mut random: Seeded) -> bool {
     };
     sim.trace().tell(&claimed.name, || "is frozen".to_owned());
     let hosts = sim.network().hosts();
+    let began = Instant::now();
     node.process.freeze();
     hosts.iter().for_each(|host| sim.network().cut(host, &claimed.name));
     last(&sim, &mut random, 100, 6_000).await;
+    sim.with_machine(&claimed.name, |machine| machine.frozen_for += began.elapsed());
     hosts.iter().for_each(|host| sim.network().mend(host, &claimed.name));
     node.process.resume();
     sim.trace().tell(&claimed.name, || "goes on".to_owned());

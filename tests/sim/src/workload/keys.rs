@@ -1,4 +1,4 @@
-//! Starts the Redis and etcd clients of a run, and has the code that they share.
+//! Starts the Redis, etcd and ZooKeeper clients of a run, and has the code that they share.
 
 mod etcd;
 mod grpc;
@@ -8,11 +8,14 @@ mod redis;
 mod redlock;
 mod resp;
 mod watcher;
+mod znode_record;
+mod zookeeper;
 
 pub(super) use record::KeyHistory;
 pub(crate) use record::{
     KeyClaim, KeyHold, KeyRecord, LifeOf, NameSet, PromisedLife, RangePick, SeenKey, Sighting, WatchRecord,
 };
+pub(crate) use znode_record::{ZnodeEventType, ZnodeHeard, ZnodeHold, ZnodeShown, ZnodeWatch};
 
 use super::holders::{HolderContext, SHORT_HOLDS};
 use super::kinds::WantedLocks;
@@ -32,6 +35,8 @@ use tokio::task::JoinSet;
 const REDIS_CLIENTS: u64 = 2;
 /// The number of etcd clients that lock.
 const ETCD_CLIENTS: u64 = 3;
+/// The number of ZooKeeper clients.
+const ZOOKEEPER_CLIENTS: u64 = 4;
 /// The prefix of the names that only Redis and etcd clients lock.
 const KEYS_ONLY: &str = "keys/";
 /// The counter of the Redis clients.
@@ -47,6 +52,12 @@ const CONNECT_WITHIN: Duration = Duration::from_millis(500);
 
 /// Starts the clients, if the run's plan says so.
 pub(super) fn begin(shared: &HolderContext, clients: &mut JoinSet<()>) {
+    if shared.sim.plan().has_znodes {
+        for number in 1..=ZOOKEEPER_CLIENTS {
+            clients.spawn(live(shared.clone(), format!("z{number}"), zookeeper::work));
+        }
+        clients.spawn(live(shared.clone(), "rival".to_owned(), zookeeper::rival));
+    }
     if !shared.sim.plan().has_keys {
         return;
     }
@@ -72,7 +83,7 @@ where
     .await;
 }
 
-/// One process of a Redis or etcd client, from its start to its death, and its random choices.
+/// One process of a client, from its start to its death, and its random choices.
 struct KeyClient {
     link: KeyLink,
     random: Seeded,

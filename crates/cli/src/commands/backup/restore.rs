@@ -32,7 +32,7 @@ pub(super) struct RestoreArgs {
     #[arg(long, value_name = "N", value_parser = parse_floor)]
     token_floor: Option<Revision>,
     /// Grant nothing for so long after the new cluster begins to serve. Name the longest TTL that your clients use, or 0s if you
-    /// know that none holds a lock. Without it: the default TTL of the policy, or the longest TTL of an etcd lease in the backup.
+    /// know that none holds a lock. Without it: the default TTL of the policy, or the longest TTL of a session in the backup.
     #[arg(long, value_name = "DURATION", value_parser = parse_close_for)]
     close_for: Option<CloseFor>,
     /// Print the result as JSON.

@@ -129,6 +129,7 @@ pub(crate) fn reply(reply: &Result<KeyReply, KeyRefusal>) -> String {
         KeyReply::Session(view) => {
             format!("session ttl={} left={} keys={:?}", view.ttl.as_ms(), view.remaining_ms, view.keys)
         }
+        KeyReply::Tree(reply) => super::tree::reply(reply),
         KeyReply::SessionEnded => "session ended".to_owned(),
         KeyReply::Sessions(ids) => format!("sessions {ids:?}"),
         KeyReply::UnknownSession => "unknown session".to_owned(),

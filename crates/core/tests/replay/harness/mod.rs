@@ -7,3 +7,4 @@ pub(crate) mod parse;
 pub(crate) mod reading;
 pub(crate) mod sessions;
 pub(crate) mod show;
+pub(crate) mod tree;

@@ -73,6 +73,7 @@ fn command(text: &str, table: &LockTable, names: &mut Names) -> Command {
             reason: Reason::parse(words[2]).expect("a reason"),
         }),
         "access" => Command::ChangeAccess(super::access::change(words)),
+        "zk" => Command::Keys(super::tree::request(words)),
         "txn" => Command::Keys(super::keys::transaction(words)),
         "session" => Command::Keys(super::keys::about_session(words)),
         "begin" | "keep" | "end" | "exited" | "force-end" => {

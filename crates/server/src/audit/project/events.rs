@@ -49,6 +49,8 @@ impl EntryContext<'_> {
                 about_closure(line, event, scope, id.as_ref());
                 from(line, asked_by);
             }),
+            // No lock has begun or ended.
+            EventKind::Znode { .. } => {}
             // The lines for these events are made from their commands, which say what changed.
             EventKind::PolicyChanged | EventKind::AccessChanged | EventKind::RevisionRaised => {}
         }

@@ -47,8 +47,8 @@ impl Setting {
                 "protocols",
                 Some("http,native"),
                 ValueKind::Doors,
-                "The protocols that clients may speak, with commas between them: http, native, redis (lock clients of Redis) \
-                 and etcd (those of etcd); without http, the HTTP paths for operating the cluster remain available",
+                "The protocols that clients may speak, with commas between them: http, native, and redis, etcd and zookeeper \
+                 for their lock clients; without http, the HTTP paths for operating the cluster remain available",
             ),
             Self::TlsCert => (
                 "tls_cert",
@@ -333,6 +333,13 @@ impl Setting {
                 ValueKind::Number { least: 1, most: 1_000_000 },
                 "Concurrent gRPC connections of etcd clients, at most half of them from one address of another \
                  machine; further ones get an error and are closed",
+            ),
+            Self::ZooKeeperConnectionsMax => (
+                "zookeeper_connections_max",
+                Some("10000"),
+                ValueKind::Number { least: 1, most: 1_000_000 },
+                "Concurrent ZooKeeper connections, at most half of them from one address of another machine; further \
+                 ones are closed",
             ),
             Self::QueuedCommandsMax => (
                 "queued_commands_max",

@@ -4,6 +4,7 @@
 
 use super::{given, number, parse};
 use crate::config::{ConfigError, Layers, Origin, Setting, ValueKind, address};
+use crate::protocols::{Door, OpenDoors};
 use kunci_replica::{AgreementSettings, InvalidPeers, Peers, PrioritySettings};
 use kunci_types::AgreementName;
 use std::time::Duration;
@@ -23,6 +24,17 @@ pub(super) fn read(layers: &Layers, own: String) -> Result<AgreementSettings, Co
         if let Some(given) = layers.of(setting).filter(|given| given.origin != Origin::Default) {
             return Err(ConfigError::OfOtherAgreement { setting, origin: given.origin.clone(), needs });
         }
+    }
+    if name == AgreementName::Priority
+        && parse(layers, Setting::Doors, OpenDoors::parse)?.has(Door::ZooKeeper)
+    {
+        return Err(ConfigError::BadValue {
+            setting: Setting::Doors,
+            origin: given(layers, Setting::Doors)?.origin.clone(),
+            found: "zookeeper".to_owned(),
+            expected: "only other protocols, because ZooKeeper's clients need --replication quorum"
+                .to_owned(),
+        });
     }
     let time = |setting| number(layers, setting).map(Duration::from_millis);
     let preempts = given(layers, Setting::PreemptMs)?.text != ValueKind::OFF;
@@ -94,6 +106,8 @@ mod tests {
         }
         let refused = priority(&[(Setting::Priority, "3")]).unwrap_err();
         assert!(refused.starts_with("--priority: only a node with --replication quorum takes"), "{refused}");
+        let refused = priority(&[(Setting::Doors, "http,zookeeper")]).unwrap_err();
+        assert!(refused.contains("ZooKeeper's clients need --replication quorum"), "{refused}");
     }
 
     #[test]

@@ -8,7 +8,7 @@ const ROWS: &[Row] = &[
     Row::gauge(
         "kunci_connections",
         &[label("protocol", "`http`, `native`")],
-        "Open client connections. In every metric, `protocol` can also be `redis` or `etcd` if that protocol is on.",
+        "Open client connections. In every metric, `protocol` can also be `redis`, `etcd` or `zookeeper` if that protocol is on.",
         |from, out| {
             for (protocol, measures) in from.protocols() {
                 out.under(
@@ -43,7 +43,7 @@ const ROWS: &[Row] = &[
     Row::gauge(
         "kunci_key_watches",
         &[],
-        "Open watches of keys, which waiting Redis and etcd clients use.",
+        "Open watches of keys and znodes, which waiting Redis, etcd and ZooKeeper clients use.",
         |from, out| {
             let open = from.foreign.iter().map(|foreign| foreign.watches.taken());
             open.for_each(|watches| out.one(u64::try_from(watches).unwrap_or(u64::MAX)));

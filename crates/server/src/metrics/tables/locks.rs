@@ -15,7 +15,7 @@ const ROWS: &[Row] = &[
     Row::gauge(
         "kunci_leases",
         &[],
-        "Current leases, plus the keys of Redis and etcd clients. A lock with several holders has a lease for each.",
+        "Current leases, plus `kunci_keys`. A lock with several holders has a lease for each.",
         |from, out| {
             from.member
                 .iter()
@@ -26,11 +26,17 @@ const ROWS: &[Row] = &[
         let held = from.member.iter().flat_map(|member| member.readings.held_by_mode);
         held.for_each(|(mode, count)| out.under(&[("mode", mode.as_str())], count));
     }),
-    Row::gauge("kunci_keys", &[], "Keys of Redis and etcd clients.", |from, out| {
+    Row::gauge("kunci_keys", &[], "Keys of Redis and etcd clients, and ephemeral znodes.", |from, out| {
         from.member.iter().for_each(|member| out.one(member.service.key_counts().0));
     }),
     Row::gauge("kunci_sessions", &[], "Sessions of etcd clients, which etcd calls leases.", |from, out| {
         from.member.iter().for_each(|member| out.one(member.service.key_counts().1));
+    }),
+    Row::gauge("kunci_znodes", &[], "Znodes that ZooKeeper clients have created.", |from, out| {
+        from.member.iter().for_each(|member| out.one(member.service.tree_counts().0));
+    }),
+    Row::gauge("kunci_zookeeper_sessions", &[], "Sessions of ZooKeeper clients.", |from, out| {
+        from.member.iter().for_each(|member| out.one(member.service.tree_counts().1));
     }),
     Row::gauge("kunci_native_sessions", &[], "Native sessions.", |from, out| {
         from.member.iter().for_each(|member| out.one(member.service.native_session_counts().0));

@@ -24,7 +24,7 @@ const BELOW: &str = "
 | `unknown` | all | `outcome_unknown`: the request may have taken effect. |
 | `gone` | acquire | The client went away before its answer. |
 
-For `redis` and `etcd` a request is one transaction, or one call about a session; a script may make several. It is an `acquire`
+For `redis`, `etcd` and `zookeeper` a request is one transaction, one pipeline, or one call about a session; a script may make several. It is an `acquire`
 when it would create a key or a session, a `renew` when it puts a key that is there or keeps a session alive, and a `release`
 when it ends either. When its compares fail or its session is gone, an `acquire` is `refused` and the others are `lost`.
 ";
@@ -80,7 +80,7 @@ const ROWS: &[Row] = &[
         &[label("limit", "")],
         "Requests refused because of a limit. `limit` is the limit's name in the policy, `closures`, or a limit of this node: \
          `batcher_queue`, `storage`, `event_streams`, `http_connections`, `native_connections`, `redis_connections`, `etcd_connections`, \
-         `native_unread_answers`, `native_bad_lines`.",
+         `zookeeper_connections`, `native_unread_answers`, `native_bad_lines`.",
         |from, out| {
             if let Some(member) = &from.member {
                 let counters = member.service.counters();

@@ -7,7 +7,7 @@ use kunci_core::LockTable;
 use kunci_core::access::{AccessNeed, AccessVerdict};
 use kunci_core::key::{KeyRequest, KeySelection, Transaction};
 use kunci_replica::{AccessInForce, LogAnswer};
-use kunci_types::{AccessRight, ResourceName, ResourceScope};
+use kunci_types::{ResourceName, ResourceScope};
 use std::collections::BTreeSet;
 
 impl Service {
@@ -29,6 +29,7 @@ impl Service {
         }
         let scopes = match request {
             KeyRequest::Transact(transaction) => scopes_of(transaction),
+            KeyRequest::Tree(request) => return self.admit_tree(source, kind, request).await,
             // A session has no name, so the right `lock` on any scope is enough.
             KeyRequest::BeginSession { .. }
             | KeyRequest::KeepAlive(_)
@@ -86,9 +87,7 @@ impl Service {
 
     /// One scope in which the client's caller may lock.
     pub(in crate::service) fn lock_scope(&self, source: &CallSource) -> Option<ResourceScope> {
-        let access = self.replica.access();
-        let state = &access.borrow().state;
-        state.scopes_of(&state.prove(&source.credentials)?.name, AccessRight::Lock).into_iter().next()
+        self.lock_scopes(source).into_iter().next()
     }
 }
 

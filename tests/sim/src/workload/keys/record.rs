@@ -1,5 +1,6 @@
 //! Records the responses that the Redis and etcd clients got. All times are µs of simulated time.
 
+use super::znode_record::ZnodeRecord;
 use crate::workload::Belief;
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -27,6 +28,8 @@ pub(crate) struct KeyRecord {
     pub(crate) counts: Vec<Count>,
     /// Each Redlock client with a time in which it was sure of the one lock.
     pub(crate) redlocks: Vec<(String, Range<u64>)>,
+    /// The part of the ZooKeeper clients.
+    pub(crate) znodes: ZnodeRecord,
 }
 
 /// A number that a client got from the counter.

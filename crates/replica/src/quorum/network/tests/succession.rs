@@ -17,7 +17,7 @@ async fn a_leader_whose_process_has_ended_is_followed_by_another_at_once() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_leader_whose_address_closes_late_is_followed_without_a_timeout() {
-    is_followed_at_once(1).await;
+    is_followed_at_once(2).await;
 }
 
 async fn is_followed_at_once(accepts: usize) {

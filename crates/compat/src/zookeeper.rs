@@ -1,0 +1,74 @@
+//! Serves kunci's znodes to the lock clients of ZooKeeper, as `docs/zookeeper.md` describes.
+//!
+//! `wire` reads a frame, `request` parses it, `connection` has its `session` send it to the leader, and `response` writes the
+//! result. The rules about znodes are in `kunci_core::key::tree`. Watches aren't replicated: each node keeps those of its clients.
+
+mod connection;
+mod fault;
+mod four_letters;
+#[cfg(any(fuzzing, test))]
+pub mod fuzzing;
+mod handshake;
+mod jute;
+mod request;
+mod response;
+mod session;
+mod watchers;
+mod watches;
+mod wire;
+
+pub use four_letters::may_begin;
+pub use watchers::TreeWatchers;
+
+use crate::{DoorClient, DoorNode};
+use futures::future::BoxFuture;
+use kunci_process::{BoxedStream, LogThrottle};
+use kunci_types::Ttl;
+use std::sync::Arc;
+use tokio_util::sync::CancellationToken;
+
+/// The node that serves a ZooKeeper client. It answers from its own state, and to anybody.
+pub trait ZooKeeperNode: DoorNode {
+    /// The timeout that a session would get; `None` without a cluster.
+    fn session_timeout(&self, wanted: Ttl) -> Option<Ttl>;
+
+    /// What the node tells probes; `None` while it can't serve sessions.
+    fn serving(&self) -> Option<ServingNode>;
+}
+
+/// A node that knows its leader.
+#[derive(Clone, Copy, Debug)]
+pub struct ServingNode {
+    /// Whether it is the leader.
+    pub is_leader: bool,
+    /// How many znodes clients have created.
+    pub znode_count: u64,
+    /// Its open connections of this protocol.
+    pub connections: usize,
+}
+
+/// Serves ZooKeeper's protocol for one node. Clones share their state.
+#[derive(Clone)]
+pub struct ZooKeeperServer {
+    node: Arc<dyn ZooKeeperNode>,
+    watchers: Arc<TreeWatchers>,
+    log: Arc<LogThrottle>,
+}
+
+impl ZooKeeperServer {
+    /// Creates the server for the znodes of `node`. The caller must pass the node's events to `watchers`.
+    pub fn new(node: Arc<dyn ZooKeeperNode>, watchers: Arc<TreeWatchers>) -> Self {
+        Self { node, watchers, log: Arc::default() }
+    }
+
+    /// Serves one connection, from its first byte, until it ends. Once `stop` is cancelled, the requests that are being
+    /// decided get their responses and the connection is closed.
+    pub fn serve(
+        &self,
+        stream: BoxedStream,
+        client: DoorClient,
+        stop: CancellationToken,
+    ) -> BoxFuture<'static, ()> {
+        Box::pin(connection::serve(self.clone(), stream, client, stop))
+    }
+}

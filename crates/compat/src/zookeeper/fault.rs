@@ -1,0 +1,125 @@
+//! ZooKeeper's error codes, and the reasons for which kunci refuses a request or closes a connection.
+//!
+//! The protocol has no room for a reason, so the node logs it. No reason contains a znode's data or an access token.
+
+use super::ZooKeeperServer;
+use crate::DoorClient;
+use kunci_api::{Applied, Code, Problem};
+use kunci_core::key::RANGE_NAMES_MAX;
+use kunci_core::key::tree::ZnodeFault;
+
+/// The `err` of a response.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum KeeperCode {
+    Ok = 0,
+    /// In a `multi`: an earlier operation has failed.
+    RuntimeInconsistency = -2,
+    Unimplemented = -6,
+    OperationTimeout = -7,
+    BadArguments = -8,
+    ApiError = -100,
+    NoNode = -101,
+    NoAuth = -102,
+    BadVersion = -103,
+    NoChildrenForEphemerals = -108,
+    NodeExists = -110,
+    NotEmpty = -111,
+    InvalidAcl = -114,
+    AuthFailed = -115,
+    SessionMoved = -118,
+    NoWatcher = -121,
+}
+
+/// Why a request isn't carried out.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Rejection {
+    /// The error for the client. With `None` the connection is closed instead.
+    pub(super) code: Option<KeeperCode>,
+    /// Each kind is logged at most once in ten seconds.
+    kind: &'static str,
+    /// `None` for the ordinary end of a connection.
+    reason: Option<String>,
+}
+
+pub(super) type Served<T = ()> = Result<T, Rejection>;
+
+impl Rejection {
+    /// The client has gone, or the node stops.
+    pub(super) const QUIET_END: Self = Self { code: None, kind: "", reason: None };
+
+    pub(super) fn new(code: KeeperCode, kind: &'static str, reason: impl Into<String>) -> Self {
+        Self { code: Some(code), ..Self::closing(kind, reason) }
+    }
+
+    pub(super) fn closing(kind: &'static str, reason: impl Into<String>) -> Self {
+        Self { code: None, kind, reason: Some(reason.into()) }
+    }
+
+    pub(super) fn with_code(self, code: Option<KeeperCode>) -> Self {
+        Self { code, ..self }
+    }
+
+    pub(super) fn ends_connection(&self) -> bool {
+        matches!(self.code, None | Some(KeeperCode::AuthFailed | KeeperCode::SessionMoved))
+    }
+
+    /// As the response to `addAuth`. A client gives up after `AuthFailed`, so only wrong credentials get it.
+    pub(super) fn of_credentials(self) -> Self {
+        let is_wrong = self.code == Some(KeeperCode::NoAuth);
+        self.with_code(is_wrong.then_some(KeeperCode::AuthFailed))
+    }
+
+    /// Curator suspends all its recipes when a connection is lost, so only what another node may do better closes it.
+    pub(super) fn of(problem: &Problem) -> Self {
+        let code = match problem.code {
+            _ if problem.applied == Applied::Unknown => None,
+            Code::NoLeader | Code::NoQuorum => None,
+            Code::Overloaded | Code::RateLimited => Some(KeeperCode::OperationTimeout),
+            Code::Unauthenticated | Code::Forbidden => Some(KeeperCode::NoAuth),
+            _ => Some(KeeperCode::ApiError),
+        };
+        let about = problem.resource.as_ref().map(|name| format!("/{name}: ")).unwrap_or_default();
+        Self { code, kind: problem.code.as_str(), reason: Some(about + &problem.detail) }
+    }
+
+    /// Faults that ZooKeeper has too need no reason.
+    pub(super) fn of_fault(fault: ZnodeFault, name: &str) -> Self {
+        let usual = |code| Self::QUIET_END.with_code(Some(code));
+        let own = |code, kind, reason: &str| Self::new(code, kind, format!("/{name}: {reason}"));
+        match fault {
+            ZnodeFault::NoNode => usual(KeeperCode::NoNode),
+            ZnodeFault::NodeExists => usual(KeeperCode::NodeExists),
+            ZnodeFault::BadVersion => usual(KeeperCode::BadVersion),
+            ZnodeFault::NotEmpty => usual(KeeperCode::NotEmpty),
+            ZnodeFault::NoChildrenForEphemerals => usual(KeeperCode::NoChildrenForEphemerals),
+            ZnodeFault::Reserved => own(
+                KeeperCode::BadArguments,
+                "reserved",
+                "the root can't be deleted, and /zookeeper is read-only",
+            ),
+            ZnodeFault::SequenceUsedUp => own(
+                KeeperCode::ApiError,
+                "sequence",
+                "its parent's sequence numbers are used up: they begin again once it has no child",
+            ),
+            ZnodeFault::TooManyChildren => own(
+                KeeperCode::ApiError,
+                "children",
+                &format!("it has more than {RANGE_NAMES_MAX} children to list: use more parents"),
+            ),
+        }
+    }
+}
+
+impl ZooKeeperServer {
+    pub(super) fn log(&self, client: &DoorClient, rejection: &Rejection) {
+        let Some(reason) = &rejection.reason else { return };
+        let Some(times) = self.log.times(rejection.kind) else { return };
+        let what = match rejection.code {
+            Some(code) => format!("refused a ZooKeeper request with {code:?}"),
+            None => "closed a ZooKeeper connection".to_owned(),
+        };
+        let client = client.address.map(tracing::field::display);
+        tracing::warn!(client, times, "{what}: {reason}; see docs/zookeeper.md");
+    }
+}

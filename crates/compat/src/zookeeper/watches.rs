@@ -1,0 +1,277 @@
+//! The watches of one connection, which keep ZooKeeper's order although the leader answers reads and this node sees changes.
+//!
+//! 1. A response at revision r follows the notifications of all changes up to r. So it waits until this node has applied r.
+//! 2. A read at revision r sets its watch for the changes after r. This node may apply those before the read's result arrives,
+//!    so the connection listens from before it sends the read.
+
+use super::fault::{KeeperCode, Rejection, Served};
+use super::request::EarlierWatch;
+use super::response::{Notification, put_notification};
+use super::watchers::{TreeChange, TreeWatchers, WatchKind};
+use kunci_core::key::tree::{CallResult, ZnodeChange, is_reserved, parent_of};
+use kunci_process::{Slot, timeout_at};
+use kunci_types::{ClientAddress, ResourceName, Revision};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use tokio::sync::Notify;
+use tokio::time::Instant;
+
+/// The most watches of one connection.
+pub(super) const WATCHES_MAX: usize = 4_096;
+
+type WatchTarget = (ResourceName, WatchKind);
+
+pub(super) struct ConnectionWatches {
+    watchers: Arc<TreeWatchers>,
+    number: u64,
+    client: Option<ClientAddress>,
+    wake: Arc<Notify>,
+    /// What the connection is sent the changes of.
+    listening: BTreeMap<WatchTarget, Slot>,
+    /// The watches, each with the revision after which a change fires it.
+    set: BTreeMap<WatchTarget, Revision>,
+    /// Those of `listening` that may have no watch.
+    unused: Vec<WatchTarget>,
+}
+
+impl ConnectionWatches {
+    pub(super) fn new(watchers: Arc<TreeWatchers>, client: Option<ClientAddress>) -> Self {
+        let wake = Arc::new(Notify::new());
+        let number = watchers.registry().open(Arc::clone(&wake));
+        Self {
+            watchers,
+            number,
+            client,
+            wake,
+            listening: BTreeMap::new(),
+            set: BTreeMap::new(),
+            unused: Vec::new(),
+        }
+    }
+
+    /// Begins to collect changes for a watch that a read may set.
+    pub(super) fn listen(&mut self, target: WatchTarget) -> Served {
+        if self.listening.contains_key(&target) {
+            return Ok(());
+        }
+        let too_many =
+            |reason: String| Rejection::new(KeeperCode::ApiError, "watches", reason + "; remove some");
+        if self.listening.len() >= WATCHES_MAX {
+            return Err(too_many(format!("the connection has {WATCHES_MAX} watches")));
+        }
+        let slot =
+            self.watchers.slots.take(self.client).map_err(|no_slot| too_many(no_slot.detail("watches")))?;
+        self.watchers.registry().listen(self.number, &target);
+        self.listening.insert(target.clone(), slot);
+        self.unused.push(target);
+        Ok(())
+    }
+
+    /// The revision after which [`Self::listen`] has missed nothing, and up to which notifications may have been sent.
+    pub(super) fn dispatched(&self) -> Revision {
+        *self.watchers.dispatched.borrow()
+    }
+
+    pub(super) fn set(&mut self, target: WatchTarget, after: Revision) {
+        #[cfg(kunci_inject)]
+        let after = if kunci_core::injected::is(kunci_core::injected::Bug::WatchSetLate) {
+            after.max(self.dispatched())
+        } else {
+            after
+        };
+        self.set.entry(target).or_insert(after);
+    }
+
+    pub(super) fn has(&self, target: &WatchTarget) -> bool {
+        self.set.contains_key(target)
+    }
+
+    /// Returns whether the watch was set.
+    pub(super) fn remove(&mut self, target: WatchTarget) -> bool {
+        let was_set = self.set.remove(&target).is_some();
+        self.unused.push(target);
+        was_set
+    }
+
+    /// Waits until there may be a notification. Cancel-safe.
+    pub(super) async fn changed(&self) {
+        self.wake.notified().await;
+    }
+
+    /// Writes the notifications that precede a response at this revision.
+    pub(super) async fn notify_before(
+        &mut self,
+        revision: Revision,
+        output: &mut Vec<u8>,
+        deadline: Instant,
+    ) -> Served {
+        // Curator always has a watch that can't fire, which shouldn't delay each response.
+        let may_fire = self.set.keys().any(|(name, _)| !is_reserved(name));
+        #[cfg(kunci_inject)]
+        let may_fire =
+            may_fire && !kunci_core::injected::is(kunci_core::injected::Bug::ResponseBeforeNotification);
+        if may_fire && self.dispatched() < revision {
+            let mut dispatched = self.watchers.dispatched.subscribe();
+            if timeout_at(deadline, dispatched.wait_for(|dispatched| *dispatched >= revision)).await.is_err()
+            {
+                return Err(Rejection::closing(
+                    "behind",
+                    "this node is too far behind the leader to serve watches",
+                ));
+            }
+        }
+        self.notify_up_to(revision, output)
+    }
+
+    /// Writes all notifications, and stops listening where no watch is left. No read may be under way.
+    pub(super) fn notify_all(&mut self, output: &mut Vec<u8>) -> Served {
+        self.notify_up_to(Revision::MAX, output)?;
+        for target in self.unused.drain(..) {
+            if !self.set.contains_key(&target) && self.listening.remove(&target).is_some() {
+                self.watchers.registry().forget(self.number, &target);
+            }
+        }
+        Ok(())
+    }
+
+    fn notify_up_to(&mut self, last: Revision, output: &mut Vec<u8>) -> Served {
+        while let Some((revision, name, change)) = self.next_change(last)? {
+            let mut fires = |target: WatchTarget| {
+                self.set.get(&target).is_some_and(|after| *after < revision) && self.remove(target)
+            };
+            let of_data = fires((name.clone(), WatchKind::Data));
+            if (change == ZnodeChange::Deleted && fires((name.clone(), WatchKind::Children))) || of_data {
+                let notification = match change {
+                    ZnodeChange::Created => Notification::Created,
+                    ZnodeChange::DataSet => Notification::DataChanged,
+                    ZnodeChange::Deleted => Notification::Deleted,
+                };
+                put_notification(output, notification, name.as_str());
+            }
+            let parent = parent_of(name.as_str());
+            if change != ZnodeChange::DataSet && fires((ResourceName::from_log(parent), WatchKind::Children))
+            {
+                put_notification(output, Notification::ChildrenChanged, parent);
+            }
+        }
+        Ok(())
+    }
+
+    fn next_change(&self, last: Revision) -> Served<Option<TreeChange>> {
+        let mut registry = self.watchers.registry();
+        let changes = registry.inboxes.get_mut(&self.number).and_then(|inbox| inbox.changes.as_mut());
+        let missed = || {
+            Rejection::closing(
+                "missed",
+                "its watches have missed changes, so its client has to set them again",
+            )
+        };
+        Ok(changes.ok_or_else(missed)?.pop_front_if(|(revision, ..)| *revision <= last))
+    }
+}
+
+impl Drop for ConnectionWatches {
+    fn drop(&mut self) {
+        let mut registry = self.watchers.registry();
+        registry.inboxes.remove(&self.number);
+        self.listening.keys().for_each(|target| registry.forget(self.number, target));
+    }
+}
+
+impl EarlierWatch {
+    /// What the client has missed since the zxid `seen`, judging by a read of the znode. Rule 1 says that it missed nothing before.
+    pub(super) fn missed(self, seen: u64, read: &CallResult) -> Option<Notification> {
+        let CallResult::Read(stat, _) = read else {
+            return (self != Self::Absence).then_some(Notification::Deleted);
+        };
+        match self {
+            Self::Absence => Some(Notification::Created),
+            Self::Data => (stat.changed.get() > seen).then_some(Notification::DataChanged),
+            Self::Children => (stat.children_changed.get() > seen).then_some(Notification::ChildrenChanged),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use futures::FutureExt as _;
+    use kunci_core::event::{Event, EventKind};
+    use kunci_process::SharedSlots;
+    use kunci_types::ClusterTime;
+    use std::time::Duration;
+
+    fn at(number: u64) -> Revision {
+        Revision::new(number).unwrap()
+    }
+
+    fn data_of(name: &str) -> WatchTarget {
+        (ResourceName::from_log(name), WatchKind::Data)
+    }
+
+    fn of_a(number: u64, change: ZnodeChange) -> Event {
+        let kind = EventKind::Znode { name: ResourceName::from_log("a"), change };
+        Event { revision: at(number), at: ClusterTime::START, place: 0, kind }
+    }
+
+    fn deletion_of_a() -> Vec<u8> {
+        let mut bytes = Vec::new();
+        put_notification(&mut bytes, Notification::Deleted, "a");
+        bytes
+    }
+
+    fn listening_to_a() -> (Arc<TreeWatchers>, ConnectionWatches, Vec<u8>) {
+        let node = TreeWatchers::new(SharedSlots::new(65_536));
+        let mut watches = ConnectionWatches::new(Arc::clone(&node), None);
+        watches.listen(data_of("a")).unwrap();
+        (node, watches, Vec::new())
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_response_waits_for_the_notifications_up_to_its_revision_and_for_no_later_one() {
+        let (node, mut watches, mut output) = listening_to_a();
+        let deadline = kunci_process::now() + Duration::from_secs(1);
+        watches.set(data_of("a"), at(1));
+        assert!(watches.notify_before(at(2), &mut output, deadline).now_or_never().is_none());
+        node.dispatch(&[of_a(3, ZnodeChange::Deleted)]);
+        watches.notify_before(at(2), &mut output, deadline).await.unwrap();
+        assert!(output.is_empty());
+        watches.notify_before(at(3), &mut output, deadline).await.unwrap();
+        assert_eq!(output, deletion_of_a());
+    }
+
+    #[test]
+    fn a_watch_fires_once_for_the_first_change_after_its_read_though_that_came_before_the_result() {
+        let (node, mut watches, mut output) = listening_to_a();
+        node.dispatch(&[
+            of_a(1, ZnodeChange::DataSet),
+            of_a(2, ZnodeChange::Deleted),
+            of_a(3, ZnodeChange::Created),
+        ]);
+        watches.set(data_of("a"), at(1));
+        watches.notify_all(&mut output).unwrap();
+        assert_eq!((output, node.slots.taken()), (deletion_of_a(), 0));
+    }
+
+    #[test]
+    fn missed_changes_close_only_the_connections_that_listen() {
+        let flood = |node: &TreeWatchers| {
+            (1..=16_385).for_each(|number| node.dispatch(&[of_a(number, ZnodeChange::DataSet)]))
+        };
+        for miss in [flood, |node: &TreeWatchers| node.skip_to(at(9))] {
+            let (node, mut watches, mut output) = listening_to_a();
+            let mut other = ConnectionWatches::new(Arc::clone(&node), None);
+            miss(&node);
+            assert!(watches.notify_all(&mut output).unwrap_err().ends_connection());
+            assert_eq!(other.notify_all(&mut output), Ok(()));
+        }
+    }
+
+    #[test]
+    fn a_watch_too_many_is_refused() {
+        let (_, mut watches, _) = listening_to_a();
+        (1..4_096).for_each(|number| watches.listen(data_of(&number.to_string())).unwrap());
+        assert_eq!(watches.listen(data_of("a")), Ok(()));
+        assert_eq!(watches.listen(data_of("b")).unwrap_err().code, Some(KeeperCode::ApiError));
+    }
+}

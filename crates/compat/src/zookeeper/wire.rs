@@ -1,0 +1,116 @@
+//! Splits a connection's bytes into frames, and writes its responses. A frame's length is checked before it is buffered.
+
+use super::fault::{Rejection, Served};
+use super::response::put_code;
+use bytes::{Buf as _, BytesMut};
+use kunci_process::{BoxedStream, timeout_at};
+use kunci_types::Revision;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::time::Instant;
+
+/// The largest request. Java's client splits `setWatches` after 128 KiB of paths.
+pub(super) const REQUEST_BYTES_MAX: usize = 256 << 10;
+/// The largest request of a client that has no session yet, or hasn't authenticated.
+pub(super) const STRANGERS_BYTES_MAX: usize = 4 << 10;
+/// A request up to this size is skipped, so that its client gets an error. ZooKeeper's own limit is 1 MiB.
+const SKIPPED_BYTES_MAX: usize = 4 << 20;
+/// A request's number and its operation.
+const HEADER_BYTES: usize = 8;
+const READ_BYTES: usize = 4 << 10;
+/// Larger buffers are freed once they are empty.
+const KEPT_BYTES_MAX: usize = 16 << 10;
+
+/// One message of a client, without its length.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct JuteFrame {
+    /// Only the header of one that is too large.
+    pub(super) bytes: BytesMut,
+    pub(super) length: usize,
+}
+
+/// The bytes that haven't become frames yet.
+#[derive(Default)]
+pub(super) struct JuteInput {
+    pub(super) bytes: BytesMut,
+    to_skip: usize,
+}
+
+impl JuteInput {
+    pub(super) fn next_frame(&mut self, bytes_max: usize) -> Served<Option<JuteFrame>> {
+        let skipped = self.to_skip.min(self.bytes.len());
+        self.bytes.advance(skipped);
+        self.to_skip -= skipped;
+        let Some(found) = self.bytes.first_chunk().copied().map(i32::from_be_bytes) else { return Ok(None) };
+        let Some(length) = usize::try_from(found).ok().filter(|length| *length <= SKIPPED_BYTES_MAX) else {
+            return Err(Rejection::closing(
+                "length",
+                format!("a request has {found} bytes: expected at most {bytes_max}"),
+            ));
+        };
+        let kept = if length > bytes_max { HEADER_BYTES } else { length };
+        if self.bytes.len() < 4 + kept {
+            return Ok(None);
+        }
+        self.bytes.advance(4);
+        self.to_skip = length - kept;
+        Ok(Some(JuteFrame { bytes: self.bytes.split_to(kept), length }))
+    }
+}
+
+/// A connection with its buffers.
+pub(super) struct JuteStream {
+    stream: BoxedStream,
+    pub(super) input: JuteInput,
+    pub(super) output: Vec<u8>,
+}
+
+impl JuteStream {
+    pub(super) fn new(stream: BoxedStream) -> Self {
+        Self { stream, input: JuteInput::default(), output: Vec::new() }
+    }
+
+    /// Waits for more bytes. Cancel-safe.
+    pub(super) async fn read(&mut self, deadline: Instant) -> Served {
+        let bytes = &mut self.input.bytes;
+        if bytes.is_empty() && bytes.try_reclaim(KEPT_BYTES_MAX + 1) {
+            *bytes = BytesMut::new();
+        }
+        bytes.reserve(READ_BYTES);
+        match timeout_at(deadline, self.stream.read_buf(bytes)).await {
+            Ok(Ok(1..)) => Ok(()),
+            Ok(Ok(0) | Err(_)) | Err(_) => Err(Rejection::QUIET_END),
+        }
+    }
+
+    /// Adds the response to a rejected request. Fails if the rejection ends the connection.
+    pub(super) async fn reject(
+        &mut self,
+        header: (i32, Revision),
+        rejection: &Rejection,
+        deadline: Instant,
+    ) -> Served {
+        put_code(&mut self.output, header, rejection.code.ok_or(Rejection::QUIET_END)?);
+        if rejection.ends_connection() {
+            self.write(deadline).await.and(Err(Rejection::QUIET_END))
+        } else {
+            Ok(())
+        }
+    }
+
+    /// Writes the output, but nothing after `deadline`.
+    pub(super) async fn write(&mut self, deadline: Instant) -> Served {
+        let late = || {
+            Rejection::closing(
+                "unread",
+                "its responses couldn't be written in time: the client or this node is stalled",
+            )
+        };
+        if kunci_process::now() >= deadline {
+            return Err(late());
+        }
+        let written = timeout_at(deadline, self.stream.write_all(&self.output)).await;
+        self.output.clear();
+        self.output.shrink_to(KEPT_BYTES_MAX);
+        written.map_err(|_| late())?.map_err(|_| Rejection::QUIET_END)
+    }
+}

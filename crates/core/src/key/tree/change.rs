@@ -1,0 +1,92 @@
+//! Carries out requests about the tree, and ends empty containers.
+
+use super::check::{CheckedCall, TreeWriter};
+use super::decide::{RanCalls, TreeDecision};
+use super::{CallOutcome, TreeCall, TreeReply, TreeRequest};
+use crate::effects::Effects;
+use crate::event::EventKind;
+use crate::key::change::KeyEnding;
+use crate::key::record::KeyEnd;
+use crate::key::{KeyLife, KeyRefusal, Put, ValueTag};
+use crate::table::LockTable;
+use crate::znode::{Znode, ZnodeChange};
+use alloc::vec::Vec;
+use kunci_types::{KeyValue, Origin, ResourceName, ValueForm};
+
+impl LockTable {
+    pub(crate) fn ask_tree(
+        &mut self,
+        effects: &mut Effects,
+        request: &TreeRequest,
+        origin: &Origin,
+    ) -> Result<TreeReply, KeyRefusal> {
+        let session = request.session;
+        Ok(match self.view().decide_tree(request, origin)? {
+            TreeDecision::Unchanged(reply) => reply,
+            TreeDecision::Extend(record, reply) => {
+                self.store.set_session(session, Some(record));
+                reply
+            }
+            TreeDecision::Close => {
+                self.end_session(effects, session, KeyEnding::Released);
+                TreeReply::Closed
+            }
+            TreeDecision::Run(run) => {
+                let (writer, mut ran) = (TreeWriter { session, run, origin }, RanCalls::default());
+                while let Some(CheckedCall { edits, result }) = ran.check_next(&self.view(), &writer)? {
+                    self.edit_znodes(effects, edits, &writer);
+                    ran.push(CallOutcome { revision: self.revision(), result });
+                }
+                TreeReply::Ran(ran.outcomes)
+            }
+        })
+    }
+
+    fn edit_znodes(
+        &mut self,
+        effects: &mut Effects,
+        edits: Vec<(ZnodeChange, Znode)>,
+        writer: &TreeWriter<'_>,
+    ) {
+        let mut freed = Vec::new();
+        for (change, znode) in edits {
+            let (name, at) = (znode.name.clone(), (self.next_revision(), self.now()));
+            match (change, znode.stat.session) {
+                (ZnodeChange::Deleted, Some(_)) => {
+                    self.end_key(effects, &name, KeyEnding::Released);
+                    freed.push(name);
+                }
+                (ZnodeChange::Created, Some(id)) => {
+                    self.store.edit_znode(change, znode, at);
+                    let value = ValueTag::ZNODE.on(KeyValue::from_log(ValueForm::Plain, &[]));
+                    let put = Put { name, value, life: KeyLife::Session(id) };
+                    self.put_key(effects, &put, KeyEnd::Session(id), (&writer.run.owner, writer.origin));
+                    self.check_resource(&put.name);
+                }
+                (ZnodeChange::DataSet, Some(_)) | (_, None) => {
+                    self.store.edit_znode(change, znode, at);
+                    self.add_event(effects, EventKind::Znode { name, change });
+                }
+            }
+        }
+        // Only now, because a grant would take a revision that the check has given to an edit.
+        for name in freed {
+            self.hand_off_znode(effects, name);
+        }
+    }
+
+    /// Deletes a container that has been empty for its time.
+    pub(crate) fn end_container(&mut self, effects: &mut Effects, name: ResourceName) {
+        effects.step();
+        self.store.delete_znode(&name, (self.next_revision(), self.now()));
+        self.add_event(effects, EventKind::Znode { name, change: ZnodeChange::Deleted });
+    }
+
+    /// Ends the overdue sessions and leases at the names of a request.
+    pub(crate) fn catch_up_tree(&mut self, effects: &mut Effects, request: &TreeRequest) {
+        for name in request.calls().iter().flat_map(TreeCall::names) {
+            self.catch_up_resource(effects, name);
+            self.catch_up_resource(effects, &ResourceName::from_log(super::parent_of(name.as_str())));
+        }
+    }
+}

@@ -1,0 +1,159 @@
+//! Checks a call against ZooKeeper's rules and then against kunci's, without changing the table.
+
+use super::{CallResult, TreeCall, TreeCalls, ZnodeFault, ZnodeMode, ZnodeWrite};
+use crate::broken::broken;
+use crate::key::{KeyRefusal, SESSION_KEYS_MAX};
+use crate::obstacle::OverLimit;
+use crate::state_bytes;
+use crate::view::View;
+use crate::znode::{Znode, ZnodeChange, ZnodeData, Znodes, is_reserved, parent_of};
+use alloc::borrow::Cow;
+use alloc::format;
+use alloc::vec::Vec;
+use kunci_types::{Origin, ResourceName, Revision, SessionId};
+
+/// Who makes the calls of a request.
+pub(super) struct TreeWriter<'a> {
+    pub(super) session: SessionId,
+    pub(super) run: &'a TreeCalls,
+    pub(super) origin: &'a Origin,
+}
+
+/// A call that isn't refused.
+pub(super) struct CheckedCall {
+    /// Each takes the next revision. A deleted znode is as it was before.
+    pub(super) edits: Vec<(ZnodeChange, Znode)>,
+    pub(super) result: CallResult,
+}
+
+impl View<'_> {
+    pub(super) fn check_call(
+        &self,
+        call: &TreeCall,
+        writer: &TreeWriter<'_>,
+    ) -> Result<CheckedCall, KeyRefusal> {
+        let unchanged = |result| Ok(CheckedCall { edits: Vec::new(), result });
+        let writes = match call {
+            TreeCall::Read(name, of) => return unchanged(self.read_znode(name, *of)),
+            TreeCall::Write(writes) => writes,
+        };
+        let mut draft = Cow::Borrowed(&self.store.records().znodes);
+        let (mut edits, mut written) = (Vec::new(), Vec::with_capacity(writes.len()));
+        for (index, (name, write)) in writes.iter().enumerate() {
+            let revision = Revision::new(self.next_revision().get() + edits.len() as u64);
+            let revision = revision.unwrap_or_else(|| broken("I2: no revision is left for a znode"));
+            let (change, znode) = match writer.write(&draft, name, write, revision) {
+                Ok(edit) => edit,
+                Err(fault) => return unchanged(CallResult::Failed(index, fault)),
+            };
+            written.push((znode.name.clone(), znode.stat));
+            let Some(change) = change else { continue };
+            if index + 1 < writes.len() {
+                draft.to_mut().edit(change, znode.clone(), (revision, self.now()), |_, _| {});
+            }
+            edits.push((change, znode));
+        }
+        self.check_edits(&edits, writer)?;
+        Ok(CheckedCall { edits, result: CallResult::Written(written) })
+    }
+
+    /// Checks edits against other locks, the owners of ephemeral znodes, and the limits.
+    fn check_edits(&self, edits: &[(ZnodeChange, Znode)], writer: &TreeWriter<'_>) -> Result<(), KeyRefusal> {
+        let (mut keys, mut grown) = (Vec::new(), Vec::new());
+        for (change, znode @ Znode { name, .. }) in edits {
+            match (change, znode.stat.session) {
+                (_, None) => {}
+                (ZnodeChange::Created, Some(_)) => {
+                    let lock = ResourceName::from_log(parent_of(name.as_str()));
+                    if let Some(taken) = [&lock, name].into_iter().find(|name| !self.has_room_for_znode(name))
+                    {
+                        return Err(self.blocked(taken));
+                    }
+                    keys.push(name.clone());
+                }
+                (ZnodeChange::DataSet | ZnodeChange::Deleted, Some(_)) => {
+                    self.store
+                        .key(name)
+                        .map_or(Ok(()), |key| self.check_owner(key, writer.origin.caller.as_ref()))?;
+                }
+            }
+            if *change != ZnodeChange::Deleted {
+                let before = self.store.records().znodes.get(name.as_str()).map_or(0, state_bytes::of_znode);
+                grown.extend(
+                    state_bytes::of_znode(znode)
+                        .checked_sub(before)
+                        .filter(|more| *more > 0)
+                        .map(|more| (name, more)),
+                );
+            }
+        }
+        if self.store.keys_of(writer.session).len() + keys.len() > SESSION_KEYS_MAX {
+            return Err(KeyRefusal::OverLimit(OverLimit::KeysOfSession { max: SESSION_KEYS_MAX as u64 }));
+        }
+        self.check_room_for_keys(&keys, &grown, writer.origin).map_err(KeyRefusal::OverLimit)
+    }
+}
+
+impl TreeWriter<'_> {
+    /// What a write would do at `revision`, and to which znode. Of several faults it gives the one that ZooKeeper gives.
+    fn write(
+        &self,
+        znodes: &Znodes,
+        name: &ResourceName,
+        write: &ZnodeWrite,
+        revision: Revision,
+    ) -> Result<(Option<ZnodeChange>, Znode), ZnodeFault> {
+        let with_version = |version: &Option<u32>| {
+            let znode = znodes.get(name.as_str()).ok_or(ZnodeFault::NoNode)?;
+            if version.is_none_or(|version| version == znode.stat.version) {
+                Ok(znode)
+            } else {
+                Err(ZnodeFault::BadVersion)
+            }
+        };
+        match write {
+            ZnodeWrite::Check(version) => Ok((None, with_version(version)?.clone())),
+            ZnodeWrite::Create(data, mode) => {
+                Ok((Some(ZnodeChange::Created), self.create(znodes, name, (data, *mode), revision)?))
+            }
+            ZnodeWrite::SetData(..) | ZnodeWrite::Delete(_) if is_reserved(name) => Err(ZnodeFault::Reserved),
+            ZnodeWrite::SetData(data, version) => {
+                let znode = with_version(version)?.with_data(data.clone(), revision, self.run.wall_ms);
+                Ok((Some(ZnodeChange::DataSet), Znode { address: self.origin.address, ..znode }))
+            }
+            ZnodeWrite::Delete(_) if name.as_str().is_empty() => Err(ZnodeFault::Reserved),
+            ZnodeWrite::Delete(version) => match with_version(version)? {
+                znode if znode.stat.child_count > 0 => Err(ZnodeFault::NotEmpty),
+                znode => Ok((Some(ZnodeChange::Deleted), znode.clone())),
+            },
+        }
+    }
+
+    fn create(
+        &self,
+        znodes: &Znodes,
+        name: &ResourceName,
+        (data, mode): (&ZnodeData, ZnodeMode),
+        revision: Revision,
+    ) -> Result<Znode, ZnodeFault> {
+        let parent = znodes.get(parent_of(name.as_str())).ok_or(ZnodeFault::NoNode)?;
+        let name = if mode.is_sequential() {
+            let number = parent.next_sequence().ok_or(ZnodeFault::SequenceUsedUp)?;
+            ResourceName::from_log(&format!("{}{number:010}", name.as_str()))
+        } else {
+            name.clone()
+        };
+        if znodes.get(name.as_str()).is_some() {
+            return Err(ZnodeFault::NodeExists);
+        }
+        if parent.stat.session.is_some() {
+            return Err(ZnodeFault::NoChildrenForEphemerals);
+        }
+        if is_reserved(&name) {
+            return Err(ZnodeFault::Reserved);
+        }
+        let mut znode = Znode::new(name, data.clone(), revision, self.run.wall_ms);
+        znode.stat.session = mode.is_ephemeral().then_some(self.session);
+        Ok(Znode { is_container: mode == ZnodeMode::Container, address: self.origin.address, ..znode })
+    }
+}

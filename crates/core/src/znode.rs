@@ -1,0 +1,243 @@
+//! The record of a znode, and the map of all znodes.
+
+use crate::broken::broken;
+use crate::maps::NameTrie;
+use alloc::string::String;
+use kunci_types::{ClientAddress, ClusterTime, KeyValue, ResourceName, Revision, SessionId, ValueForm};
+use triomphe::Arc;
+
+/// The znodes that every tree has, each the only child of the one before it. Curator watches the last one.
+const BUILT_IN: [&str; 3] = ["", "zookeeper", "zookeeper/config"];
+/// How long a container stays after its last child, in ms.
+const EMPTY_CONTAINER_MS: u64 = 60_000;
+/// Clients read a sequence number as a signed 32-bit number.
+const SEQUENCE_END: u32 = i32::MAX.cast_unsigned();
+/// No name has this character.
+const SEPARATOR: &str = "\u{1}";
+
+/// The data of a znode. ZooKeeper tells null from empty.
+pub type ZnodeData = Option<KeyValue>;
+
+/// What ZooKeeper's `Stat` says about a znode.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ZnodeStat {
+    /// The revision of its creation: `czxid`.
+    pub created: Revision,
+    /// The revision at which its data was last set: `mzxid`.
+    pub changed: Revision,
+    /// The revision at which a child was last created or deleted: `pzxid`.
+    pub children_changed: Revision,
+    /// The wall time of its creation, in ms since 1970. It decides nothing.
+    pub created_wall_ms: u64,
+    /// The wall time at which its data was last set, in ms since 1970.
+    pub changed_wall_ms: u64,
+    /// How often its data was set. It wraps around.
+    pub version: u32,
+    /// How many children were created and deleted. It wraps around.
+    pub children_version: u32,
+    /// The session of an ephemeral znode.
+    pub session: Option<SessionId>,
+    /// The length of its data.
+    pub data_bytes: u32,
+    /// How many children it has.
+    pub child_count: u32,
+}
+
+/// What happened to a znode.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ZnodeChange {
+    /// It was created.
+    Created,
+    /// Its data was set.
+    DataSet,
+    /// It was deleted.
+    Deleted,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Znode {
+    pub(crate) name: ResourceName,
+    pub(crate) data: ZnodeData,
+    pub(crate) stat: ZnodeStat,
+    /// How many children were created.
+    pub(crate) sequence: u32,
+    pub(crate) is_container: bool,
+    /// Set for a container that has lost its last child.
+    pub(crate) ends_at: Option<ClusterTime>,
+    /// The client that last wrote it, against whose network its bytes count.
+    pub(crate) address: Option<ClientAddress>,
+}
+
+impl Znode {
+    /// A new persistent znode.
+    pub(crate) fn new(name: ResourceName, data: ZnodeData, revision: Revision, wall_ms: u64) -> Self {
+        let stat = ZnodeStat {
+            created: revision,
+            changed: revision,
+            children_changed: revision,
+            created_wall_ms: wall_ms,
+            changed_wall_ms: wall_ms,
+            version: 0,
+            children_version: 0,
+            session: None,
+            data_bytes: bytes_of(&data),
+            child_count: 0,
+        };
+        Self { name, data, stat, sequence: 0, is_container: false, ends_at: None, address: None }
+    }
+
+    pub(crate) fn with_data(&self, data: ZnodeData, changed: Revision, changed_wall_ms: u64) -> Self {
+        let (version, data_bytes) = (self.stat.version.wrapping_add(1), bytes_of(&data));
+        Self {
+            data,
+            stat: ZnodeStat { changed, changed_wall_ms, version, data_bytes, ..self.stat },
+            ..self.clone()
+        }
+    }
+
+    /// The sequence number of its next child. When the numbers are used up they begin again, but only once no child is left
+    /// that a new one would overtake.
+    pub(crate) fn next_sequence(&self) -> Option<u32> {
+        if self.sequence < SEQUENCE_END {
+            Some(self.sequence)
+        } else {
+            (self.stat.child_count == 0).then_some(0)
+        }
+    }
+
+    fn with_child(&self, revision: Revision) -> Self {
+        let sequence = self.next_sequence().map_or(SEQUENCE_END, |number| number + 1);
+        Self { sequence, ends_at: None, ..self.with_child_count(self.stat.child_count + 1, revision) }
+    }
+
+    fn without_child(&self, revision: Revision, now: ClusterTime) -> Self {
+        let left = self.stat.child_count - 1;
+        let ends_at = (self.is_container && left == 0).then(|| now.plus_ms(EMPTY_CONTAINER_MS));
+        Self { ends_at, ..self.with_child_count(left, revision) }
+    }
+
+    fn with_child_count(&self, child_count: u32, children_changed: Revision) -> Self {
+        let children_version = self.stat.children_version.wrapping_add(1);
+        Self {
+            stat: ZnodeStat { child_count, children_changed, children_version, ..self.stat },
+            ..self.clone()
+        }
+    }
+
+    /// Whether it differs from what a new tree has. Only such znodes are stored and counted.
+    pub(crate) fn is_written(&self) -> bool {
+        self.stat.changed.max(self.stat.children_changed) > Revision::ZERO
+    }
+}
+
+pub(crate) fn bytes_of(data: &ZnodeData) -> u32 {
+    data.as_ref().map_or(0, |value| value.as_bytes().len() as u32)
+}
+
+/// The name of a znode's parent. The root is its own.
+pub fn parent_of(name: &str) -> &str {
+    split(name).0
+}
+
+/// Whether a name is `zookeeper` or lies below it, where nothing ever changes.
+pub fn is_reserved(name: &ResourceName) -> bool {
+    name.namespace_str() == BUILT_IN[1]
+}
+
+/// A name's parent, and its last part.
+fn split(name: &str) -> (&str, &str) {
+    name.rsplit_once('/').unwrap_or(("", name))
+}
+
+/// All znodes, in an order that has the children of each together. A clone shares all parts that aren't changed later.
+#[derive(Clone, Debug)]
+pub(crate) struct Znodes(NameTrie<ResourceName, Arc<Znode>>);
+
+impl Default for Znodes {
+    fn default() -> Self {
+        let mut znodes = Self(NameTrie::default());
+        for (name, child_count) in BUILT_IN.into_iter().zip([1, 1, 0]) {
+            let empty = Some(KeyValue::from_log(ValueForm::Plain, &[]));
+            let mut znode = Znode::new(ResourceName::from_log(name), empty, Revision::ZERO, 0);
+            znode.stat.child_count = child_count;
+            znodes.set(name, Some(znode));
+        }
+        znodes
+    }
+}
+
+impl Znodes {
+    pub(crate) fn get(&self, name: &str) -> Option<&Znode> {
+        self.0.get(&place_of(name)).map(|znode| &**znode)
+    }
+
+    /// Creates, replaces or deletes a znode at a revision and a time, and updates its parent. `replaced` is called with the old
+    /// and the new state of each.
+    pub(crate) fn edit(
+        &mut self,
+        change: ZnodeChange,
+        znode: Znode,
+        (revision, now): (Revision, ClusterTime),
+        mut replaced: impl FnMut(Option<&Znode>, Option<&Znode>),
+    ) {
+        let name = znode.name.clone();
+        if change != ZnodeChange::DataSet {
+            let parent = parent_of(name.as_str());
+            let old = self.get(parent).unwrap_or_else(|| broken("I11: a znode has no parent"));
+            let new = if change == ZnodeChange::Created {
+                old.with_child(revision)
+            } else {
+                old.without_child(revision, now)
+            };
+            replaced(Some(old), Some(&new));
+            self.set(parent, Some(new));
+        }
+        let new = (change != ZnodeChange::Deleted).then_some(znode);
+        replaced(self.get(name.as_str()), new.as_ref());
+        self.set(name.as_str(), new);
+    }
+
+    /// Adds, replaces or removes one znode, and leaves its parent as it is.
+    pub(crate) fn set(&mut self, name: &str, new: Option<Znode>) {
+        let place = place_of(name);
+        match new {
+            Some(new) => self.0.insert(ResourceName::from_log(&place), Arc::new(new)),
+            None => drop(self.0.update(&place, |_| false)),
+        }
+    }
+
+    /// The names of a znode's children without their parent's, in order.
+    pub(crate) fn children(&self, name: &str) -> impl Iterator<Item = &str> + use<'_> {
+        let prefix = [name, SEPARATOR].concat();
+        self.0.iter_from(&prefix).map_while(move |(place, _)| place.as_str().strip_prefix(&prefix))
+    }
+
+    /// The znodes that [are written](Znode::is_written).
+    pub(crate) fn written(&self) -> impl Iterator<Item = &Znode> {
+        self.0.iter_from("").map(|(_, znode)| &**znode).filter(|znode| znode.is_written())
+    }
+}
+
+fn place_of(name: &str) -> String {
+    let (parent, last) = split(name);
+    if name.is_empty() { String::new() } else { [parent, SEPARATOR, last].concat() }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn sequence_numbers_begin_again_only_when_no_child_is_left() {
+        let new = Znode::new(ResourceName::from_log("lock"), None, Revision::ZERO, 0);
+        let last = Znode { sequence: 2_147_483_646, ..new };
+        assert_eq!(last.next_sequence(), Some(2_147_483_646));
+        let used_up = last.with_child(Revision::ZERO);
+        assert_eq!(used_up.next_sequence(), None);
+        let empty = used_up.without_child(Revision::ZERO, ClusterTime::START);
+        assert_eq!(
+            (empty.next_sequence(), empty.with_child(Revision::ZERO).next_sequence()),
+            (Some(0), Some(1))
+        );
+    }
+}

@@ -1,0 +1,28 @@
+//! Passes this node's events to the watches of its ZooKeeper clients.
+
+use crate::http::KeyRoute;
+use futures::FutureExt as _;
+use kunci_compat::zookeeper::TreeWatchers;
+
+/// The most events that are passed at once. Each time wakes all connections that wait for a revision.
+const EVENTS_AT_ONCE: usize = 256;
+
+/// Runs until the replica stops.
+pub(super) async fn dispatch(route: &KeyRoute, watchers: &TreeWatchers) {
+    let (service, mut ready) = (route.entered().await, Vec::new());
+    loop {
+        // This runs again after events were missed: a snapshot has replaced the state, or this task was too slow.
+        let revision = service.local_revision();
+        let Ok(mut events) = service.watch_here(revision) else { continue };
+        watchers.skip_to(revision);
+        loop {
+            let Some(next) = events.next().await else { return };
+            let Ok(first) = next else { break };
+            let further = std::iter::from_fn(|| events.next().now_or_never()??.ok());
+            ready.extend(std::iter::once(first).chain(further).take(EVENTS_AT_ONCE));
+            watchers.dispatch(&ready);
+            ready.clear();
+            tokio::task::consume_budget().await;
+        }
+    }
+}

@@ -1,0 +1,80 @@
+//! Admission of the requests of ZooKeeper clients.
+
+use super::{AdmittedCall, CallSource};
+use crate::service::{CallKind, Refused, Service};
+use kunci_api::{Code, Problem};
+use kunci_core::access::AccessNeed;
+use kunci_core::key::tree::{ReadOf, TreeAction, TreeCall, TreeRequest, ZnodeMode, ZnodeWrite, is_reserved};
+use kunci_types::{AccessRight, AgreementName, ResourceName, ResourceScope};
+
+impl Service {
+    /// Admits a request for all znodes that it names.
+    pub(super) async fn admit_tree(
+        &self,
+        source: &CallSource,
+        kind: CallKind,
+        request: &TreeRequest,
+    ) -> Result<AdmittedCall, Box<Refused>> {
+        if self.replica.agreement() == AgreementName::Priority {
+            let detail = "a priority cluster serves no ZooKeeper clients, since the trees of two leaders can't be merged";
+            return Err(self.refuse(Problem::new(Code::Invalid, detail)));
+        }
+        if let TreeAction::Resume { .. } = request.action {
+            // The lock table checks its password.
+            return Ok(AdmittedCall {
+                source: source.clone(),
+                caller: None,
+                need: AccessNeed::AnyCaller,
+                also: Vec::new(),
+            });
+        }
+        let own = self.lock_scopes(source);
+        let mut scopes: Vec<_> = request.calls().iter().flat_map(|call| scopes_of(call, &own)).collect();
+        if scopes.is_empty() {
+            scopes.push(own.into_iter().next().unwrap_or_else(ResourceScope::everything));
+        }
+        match self.admit_batch(source) {
+            Some(batch) if self.admits_at_once(&batch, kind, scopes.iter().cloned()) => Ok(batch.admitted),
+            _ => Box::pin(self.admit_for_all(source, kind, scopes.into_iter())).await,
+        }
+    }
+
+    /// The scopes in which the client's caller may lock.
+    pub(super) fn lock_scopes(&self, source: &CallSource) -> Vec<ResourceScope> {
+        let access = self.replica.access();
+        let state = &access.borrow().state;
+        state
+            .prove(&source.credentials)
+            .map(|caller| state.scopes_of(&caller.name, AccessRight::Lock))
+            .unwrap_or_default()
+    }
+}
+
+/// Where a call needs the right `lock`, for a caller that has it in `own`. Recipes make the path to their lock, so the znodes
+/// above a permitted scope may be checked and created empty.
+fn scopes_of(call: &TreeCall, own: &[ResourceScope]) -> Vec<ResourceScope> {
+    let below = |name: &ResourceName| match name.as_str() {
+        "" => ResourceScope::everything(),
+        name => ResourceScope::Prefix([name, "/"].concat().into()),
+    };
+    let itself = |name: &ResourceName| ResourceScope::Resource(name.clone());
+    let on_the_way =
+        |name| own.iter().find(|scope| below(name).covers(scope)).cloned().unwrap_or_else(|| itself(name));
+    let of_write = |name, write: &ZnodeWrite| match write {
+        ZnodeWrite::Create(data, ZnodeMode::Persistent | ZnodeMode::Container)
+            if data.as_ref().is_none_or(|data| data.as_bytes().is_empty()) =>
+        {
+            on_the_way(name)
+        }
+        ZnodeWrite::Create(_, mode) if mode.is_sequential() => ResourceScope::Prefix(name.as_str().into()),
+        ZnodeWrite::Check(_) => on_the_way(name),
+        ZnodeWrite::Create(..) | ZnodeWrite::SetData(..) | ZnodeWrite::Delete(_) => itself(name),
+    };
+    match call {
+        TreeCall::Read(name, _) if is_reserved(name) => Vec::new(),
+        TreeCall::Read(name, ReadOf::Stat) => vec![on_the_way(name)],
+        TreeCall::Read(name, ReadOf::Data) => vec![itself(name)],
+        TreeCall::Read(name, ReadOf::Children) => vec![below(name)],
+        TreeCall::Write(writes) => writes.iter().map(|(name, write)| of_write(name, write)).collect(),
+    }
+}

@@ -1,0 +1,134 @@
+"""How ZooKeeper's clients meet the rest of kunci, and what they are refused."""
+
+import json
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
+
+import pytest
+from cluster import Node, kunci
+from kazoo.exceptions import APIError, BadArgumentsError, InvalidACLError, UnimplementedError
+from kazoo.security import READ_ACL_UNSAFE, make_digest_acl
+from servers import until
+
+VALUE_BYTES_MAX = 16 * 1024
+
+
+@pytest.fixture
+def node(logs, cleanup):
+    return cleanup.enter_context(Node(logs))
+
+
+@contextmanager
+def logged(node, reason):
+    start = len(node.log.read_text())
+    yield
+    until(f"{reason!r} in {node.log}", lambda: reason in node.log.read_text()[start:], 5)
+
+
+def test_a_native_lock_keeps_zookeepers_clients_out(node, kazoo, curator, path):
+    lease = node.command("acquire", path[1:], "--ttl", "2m")
+    with logged(node, path[1:]), pytest.raises(APIError):
+        kazoo(node.address).Lock(path).acquire(timeout=10)
+    client = curator(node.address)
+    assert client.ask(f"acquire {path}") == "APIERROR"
+    node.command("release", path[1:], lease["leaseId"])
+    assert int(client.ask(f"acquire {path}")) > lease["fencingToken"]
+    assert "SUSPENDED" not in client.events
+
+
+def test_a_native_waiter_comes_after_the_last_child(node, kazoo, curator, path):
+    first, second, observer = curator(node.address), curator(node.address), kazoo(node.address)
+    assert first.ask(f"acquire {path}").isdigit()
+    second.tell(f"acquire {path}")
+    until("Curator queues", lambda: len(observer.get_children(path)) == 2)
+    with ThreadPoolExecutor() as pool:
+        native = pool.submit(node.command, "acquire", path[1:], "--wait", "30s")
+        until("the native client queues", lambda: node.command("queue", path[1:])["waiters"], 10)
+        assert first.ask("release") == "OK"
+        token = int(second.answer())
+        assert node.command("queue", path[1:])["waiters"]
+        assert second.ask("release") == "OK"
+        assert native.result()["fencingToken"] > token
+
+
+def test_an_ephemeral_node_is_listed_and_audited(node, kazoo, path):
+    client = kazoo(node.address)
+    _, stat = client.create(path, ephemeral=True, makepath=True, include_data=True)
+    assert path[1:] in kunci("ls", "--endpoints", node.address)
+    client.delete(path)
+    assert path[1:] not in kunci("ls", "--endpoints", node.address)
+
+    def kinds():
+        records = kunci("audit", path[1:], "--token", str(stat.czxid), "--data", node.data.name, "--json")
+        return [json.loads(record)["kind"] for record in records.splitlines()]
+
+    until("two audit records", lambda: len(kinds()) >= 2, 10)
+    assert kinds() == ["granted", "released"]
+
+
+def test_a_forced_release_wakes_the_next_waiter(node, kazoo, curator, path):
+    client, waiter = kazoo(node.address), curator(node.address)
+    held, stat = client.create(f"{path}/lock-", ephemeral=True, sequence=True, makepath=True, include_data=True)
+    waiter.tell(f"acquire {path}")
+    until("Curator queues", lambda: len(client.get_children(path)) == 2)
+    node.command("force-release", held[1:], "--token", str(stat.czxid), "--reason", "stuck")
+    assert int(waiter.answer()) > stat.czxid
+
+
+def test_persistent_nodes_survive_a_restore(node, logs, cleanup, kazoo, path, tmp_path):
+    client = kazoo(node.address)
+    kept = client.create(f"{path}/n-", b"first", sequence=True, makepath=True)
+    before = client.set(kept, b"second")
+    client.create(f"{path}/held", ephemeral=True)
+    node.command("backup", "save", tmp_path / "backup")
+    _, lost = client.create(f"{path}/later", ephemeral=True, include_data=True)
+
+    restored = Node(logs)
+    kunci("backup", "restore", tmp_path / "backup", "--data", restored.data.name, "--close-for", "0s")
+    client = kazoo(cleanup.enter_context(restored).address)
+    value, after = client.get(kept)
+    assert (value, after.version, after.czxid, after.mzxid) == (b"second", 1, before.czxid, before.mzxid)
+    assert client.get_children(path) == ["n-0000000000"]
+    name, stat = client.create(f"{path}/n-", ephemeral=True, sequence=True, include_data=True)
+    assert name == f"{path}/n-0000000002"
+    assert stat.czxid > lost.czxid
+
+
+def test_acls_are_refused(node, kazoo):
+    client = kazoo(node.address)
+    with logged(node, "ACL"):
+        for acl in (READ_ACL_UNSAFE, [make_digest_acl("name", "password", all=True)]):
+            with pytest.raises(InvalidACLError):
+                client.create("/a", acl=acl)
+    client.create("/a")
+    with pytest.raises(UnimplementedError):
+        client.set_acls("/a", READ_ACL_UNSAFE)
+
+
+def test_large_values_are_refused(node, kazoo):
+    client, largest = kazoo(node.address), bytes(VALUE_BYTES_MAX)
+    client.create("/a", largest, ephemeral=True)
+    with logged(node, f"at most {VALUE_BYTES_MAX}"):
+        # The second is nearly the most that ZooKeeper takes.
+        for size in (VALUE_BYTES_MAX + 1, 1_000_000):
+            for call, path in ((client.set, "/a"), (client.create, "/b")):
+                with pytest.raises(BadArgumentsError):
+                    call(path, bytes(size))
+    assert client.get("/a")[0] == largest
+    assert not client.exists("/b")
+
+
+@pytest.mark.parametrize(("order", "reason"), [("create-ttl", "TTL"), ("watch-always", "persistent watch")])
+def test_an_unimplemented_call_leaves_the_connection_open(node, curator, path, order, reason):
+    client = curator(node.address)
+    with logged(node, reason):
+        assert client.ask(f"{order} /a") == "UNIMPLEMENTED"
+    assert client.ask(f"acquire {path}").isdigit()
+    assert "SUSPENDED" not in client.events
+
+
+def test_sasl_is_refused(node, curator, tmp_path):
+    login = tmp_path / "jaas.conf"
+    login.write_text('Client { org.apache.zookeeper.server.auth.DigestLoginModule required username="a" password="b"; };')
+    with logged(node, "SASL"):
+        curator(node.address, f"java.security.auth.login.config={login}").hears("AuthFailed")

@@ -1,0 +1,30 @@
+"""Tests written for kunci's ZooKeeper protocol. They start further servers, and need KUNCI_BIN."""
+
+from __future__ import annotations
+
+import shlex
+from pathlib import Path
+
+from room import FOREIGN, Room
+from suite import Run, Suite, Target
+
+HERE = Path(__file__).resolve().parent
+
+
+def own(name: str, about: str, tests: int, needs: tuple[str, ...] = ("java", "mvn")) -> Suite:
+    def run(room: Room, _target: Target) -> Run:
+        python = room.venv(FOREIGN / "requirements/kazoo.txt")
+        java = room.maven(HERE / "own/java", pom=HERE / "java/pom.xml")[:-1] if "mvn" in needs else []
+        argv = [str(python), "-m", "pytest", "-p", "foreign_outcomes", "-p", "no:cacheprovider", "--tb=short", f"test_{name}.py"]
+        return Run(argv, HERE / "own", {"FOREIGN_JAVA": shlex.join(java)})
+
+    return Suite(f"zookeeper-{name}", about, run, tests, seconds_max=300, needs=needs)
+
+
+SUITES = [
+    own("random", "the same random calls to ZooKeeper and to kunci", 1, ("java",)),
+    own("zombie", "a paused holder of Curator's mutex, with and without the fence", 2, ("java", "mvn", "redis-server")),
+    own("faults", "Curator on nodes that are cut off or killed", 4),
+    own("security", "kazoo and Curator with TLS and access tokens", 7),
+    own("features", "native locks, listing, audit, backups, and what is refused", 10),
+]

@@ -1,0 +1,95 @@
+"""Lock clients of ZooKeeper, most of them with the tests that their authors publish."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from room import FOREIGN, GO, HARNESS, QUICK_JAVA, Room, digest
+from suite import Run, Suite, Target
+
+HERE = Path(__file__).resolve().parent
+REQUIREMENTS = FOREIGN / "requirements"
+PYTEST = ["-m", "pytest", "-p", "foreign_outcomes", "-p", "no:cacheprovider"]
+ZKCLI = "/usr/share/zookeeper/bin/zkCli.sh"
+JAVA_ENV = {
+    # One test of the semaphore takes thousands of leases, one after the other.
+    "FOREIGN_TEST_TIMEOUT": "600s",
+    # It reads a count that another thread is about to raise.
+    "FOREIGN_RACY_TEST": "TestInterProcessSemaphoreCluster.testKilledServerWithEnsembleProvider",
+}
+
+
+def kazoo(*recipes: str):
+    """kazoo's own tests, which are in its wheel."""
+
+    def run(room: Room, _target: Target) -> Run:
+        python = room.venv(REQUIREMENTS / "kazoo.txt")
+        argv = [str(python), *PYTEST, "-p", "foreign_kazoo", "--pyargs", *(f"kazoo.tests.test_{name}" for name in recipes)]
+        # With CI set, the tests look for the variables of kazoo's own CI.
+        return Run(argv, python.parent.parent, {"PYTHONPATH": f"{HARNESS}:{HERE / 'python'}", "CI": ""})
+
+    return run
+
+
+def tooz(room: Room, target: Target) -> Run:
+    """tooz's own tests of a driver, which are in its wheel."""
+    argv = [str(room.venv(REQUIREMENTS / "tooz.txt")), *PYTEST, "--pyargs", "tooz.tests.test_coordination"]
+    return Run(argv, room.folder, {"TOOZ_TEST_URL": f"kazoo://{target.address}?timeout=5"})
+
+
+def java(name: str, about: str, tests: int, *classes: str) -> Suite:
+    def run(room: Room, _target: Target) -> Run:
+        return Run([*room.maven(HERE / "java"), *classes], room.folder, JAVA_ENV)
+
+    return Suite(name, about, run, tests, seconds_max=1500, needs=("javac", "mvn"))
+
+
+def curator(name: str, tests: int, prefix: str, *suffixes: str) -> Suite:
+    """Classes of Curator's test jar."""
+    classes = [f"org.apache.curator.framework.recipes.{prefix}{suffix}" for suffix in suffixes]
+    return java(f"curator-{name}", "Curator 5.9.0, its own tests", tests, *classes)
+
+
+def go(room: Room, _target: Target) -> Run:
+    """go-zookeeper's own tests, which are in its module."""
+
+    def make(folder: Path) -> None:
+        caches = {"GOMODCACHE": str(room.folder / "go-modules"), "GOCACHE": str(room.folder / "go-cache")}
+        argv = ["go", "test", "-c", "-modcacherw", "-vet=off", "-o", str(folder / "tests"), "github.com/go-zookeeper/zk"]
+        room.download(argv, HERE / "go", {**GO, **caches})
+
+    tests = room.once(f"programs/go-zookeeper-{digest(HERE / 'go')}", make) / "tests"
+    argv = [str(room.venv(REQUIREMENTS / "kazoo.txt")), *PYTEST, str(HERE / "python/test_go.py")]
+    return Run(argv, room.folder, {"FOREIGN_GO_TESTS": str(tests), "ZOOKEEPER_BIN_PATH": str(HERE / "go")})
+
+
+def zkcli(room: Room, _target: Target) -> Run:
+    """Our tests of ZooKeeper's shell."""
+    argv = [str(room.venv(REQUIREMENTS / "kazoo.txt")), *PYTEST, str(HERE / "python/test_zkcli.py")]
+    return Run(argv, room.folder, {"FOREIGN_ZKCLI": ZKCLI, "CLIENT_JVMFLAGS": " ".join(QUICK_JAVA)})
+
+
+def node(room: Room, _target: Target) -> Run:
+    """Our tests of an npm package that has no recipes."""
+    return Run(["node", f"--test-reporter={FOREIGN / 'etcd/node/reporter.mjs'}", "lock.test.mjs"], room.npm(HERE / "node"))
+
+
+KAZOO_RECIPES = ("election", "lease", "barrier", "party", "counter", "queue", "partitioner", "watchers", "cache")
+
+# The suites are dealt to three servers in turn, and this order keeps the longest ones apart.
+SUITES = [
+    Suite("kazoo-lock", "kazoo 2.11.0, its own tests of locks and semaphores", kazoo("lock"), 31, seconds_max=300),
+    Suite("kazoo-recipes", "its own tests of nine other recipes", kazoo(*KAZOO_RECIPES), 90, seconds_max=300),
+    curator("semaphore", 14, "locks.TestInterProcessSemaphore", "", "Cluster"),
+    curator("leader-latch", 23, "leader.TestLeaderLatch", "", "Cluster"),
+    curator("leader-selector", 17, "leader.TestLeaderSelector", "", "Cluster", "Participants", "WithExecutor"),
+    curator("read-write", 8, "locks.TestInterProcess", "ReadWriteLock"),
+    curator("barrier", 7, "barriers.TestDistributed", "Barrier", "DoubleBarrier"),
+    curator("mutex", 32, "locks.TestInterProcess", "Mutex", "MultiMutex", "SemaphoreMutex"),
+    curator("internals", 2, "locks.TestLock", "Internals"),
+    java("shedlock-zookeeper", "ShedLock 6.6.1 with its Curator provider 4.42.0, its own tests", 8, "ShedLockOnCurator"),
+    Suite("tooz-kazoo", "tooz 9.1.0, its own tests of locks, groups and elections", tooz, 83, seconds_max=300),
+    Suite("go-zookeeper", "go-zookeeper 1.0.4, its own lock tests", go, 2, needs=("go",)),
+    Suite("zkcli", "zkCli.sh of Debian's ZooKeeper (3.8.0), own tests", zkcli, 7, needs=(ZKCLI,)),
+    Suite("zookeeper-node", "node-zookeeper-client 1.1.3, own tests of a lock", node, 2, needs=("node", "npm")),
+]

@@ -1,0 +1,46 @@
+//! Injected bugs in the ZooKeeper protocol.
+
+use super::InjectedBug;
+use crate::plan::Plan;
+use kunci_core::injected::{Bug, inject};
+use std::time::Duration;
+
+pub(super) static ALL: &[InjectedBug] = &[
+    InjectedBug {
+        name: "response_before_notification",
+        what: "a response to a ZooKeeper client doesn't wait for the notifications of earlier changes",
+        breaks: &["znode_watches"],
+        aim: with_znodes,
+        begin: || inject(Bug::ResponseBeforeNotification),
+    },
+    InjectedBug {
+        name: "watch_set_late",
+        what: "a ZooKeeper watch misses the changes that its node sees between the read and its response",
+        breaks: &["znode_watches"],
+        aim: with_znodes,
+        begin: || inject(Bug::WatchSetLate),
+    },
+    InjectedBug {
+        name: "old_connection_writes",
+        what: "a connection may still write after its ZooKeeper session was resumed on another",
+        breaks: &["znode_writes"],
+        aim: with_znodes,
+        begin: || inject(Bug::OldConnectionWrites),
+    },
+    InjectedBug {
+        name: "ping_without_quorum",
+        what: "a node answers ZooKeeper's pings although it can't extend the session",
+        breaks: &["znode_doubts_first"],
+        aim: |plan| {
+            with_znodes(plan);
+            plan.storm = Duration::from_secs(60);
+        },
+        begin: || inject(Bug::PingWithoutQuorum),
+    },
+];
+
+/// These bugs show while the cluster serves, so faults are rare here.
+fn with_znodes(plan: &mut Plan) {
+    plan.has_znodes = true;
+    plan.fault_every = Duration::from_secs(5);
+}

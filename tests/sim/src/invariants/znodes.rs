@@ -1,0 +1,62 @@
+//! The properties of ZooKeeper's locks, sessions, writes and reads. `znode_watches.rs` has those of its watches.
+
+use super::{Evidence, Violation, seconds};
+use crate::workload::{ZnodeHeard, ZnodeHold};
+use kunci_core::event::ResourceChange;
+
+/// A client that doesn't doubt is the only holder, and each holder has a larger token than the one before it.
+pub(super) fn one_holder(case: &Evidence<'_>) -> Vec<Violation> {
+    let mut holds: Vec<_> =
+        case.gathered.keys.znodes.holds.iter().filter(|hold| !hold.sure_us.is_empty()).collect();
+    holds.sort_by_key(|hold| hold.sure_us.start);
+    let pairs = holds.iter().zip(holds.iter().skip(1));
+    let wrong =
+        pairs.filter(|(first, next)| next.sure_us.start < first.sure_us.end || next.token <= first.token);
+    let words =
+        |hold: &ZnodeHold| format!("{} with token {} during {:?} µs", hold.by, hold.token, hold.sure_us);
+    wrong
+        .map(|(first, next)| Violation::new(format!("{} follows {}", words(next), words(first)), &[]))
+        .collect()
+}
+
+/// No ephemeral znode expires before its client would doubt its session.
+pub(super) fn doubts_first(case: &Evidence<'_>) -> Vec<Violation> {
+    let expiries =
+        case.committed.iter().filter(|(_, event)| matches!(event.change, ResourceChange::Expired { .. }));
+    let early = expiries.filter_map(|(revision, event)| {
+        let session = u64::from_str_radix(event.resource.split(['/', '-']).nth(1)?, 16).ok()?;
+        let until_us = *case.gathered.keys.znodes.sure_until_us.get(&session)?;
+        (revision <= case.revision_before(until_us)?).then(|| {
+            let (name, until) = (&event.resource, seconds(until_us));
+            format!("{name} expires at revision {revision}, before its client doubts at {until:.3} s")
+        })
+    });
+    early.map(|text| Violation::new(text, &[])).collect()
+}
+
+/// A write takes no effect after its session was resumed on another connection, or if it was refused.
+pub(super) fn writes(case: &Evidence<'_>) -> Vec<Violation> {
+    let record = &case.gathered.keys.znodes;
+    let late = record.lost_creates.iter().filter_map(|(path, resumed_us)| {
+        let (created, resumed) = (case.znodes.creation(path)?, case.revision_before(resumed_us + 1)?);
+        (created > resumed).then(|| {
+            format!("an old connection creates {path} at revision {created}, after a resume at {resumed}")
+        })
+    });
+    let refused = record.refused_creates.iter().filter_map(|path| {
+        Some(format!("{path} is refused, and created at revision {}", case.znodes.creation(path)?))
+    });
+    late.chain(refused).map(|text| Violation::new(text, &[])).collect()
+}
+
+/// A read shows the tree at the zxid of its response, with all changes that were applied before its request.
+pub(super) fn reads(case: &Evidence<'_>) -> Vec<Violation> {
+    let wrong = case.gathered.keys.znodes.heard.values().flatten().filter(|heard| {
+        let ZnodeHeard::Response { asked_us, zxid, read: Some((path, shown)), .. } = heard else {
+            return false;
+        };
+        case.revision_before(*asked_us) > Some(*zxid)
+            || (case.committed.is_whole(0, *zxid) && !case.znodes.allows(path, *zxid, shown))
+    });
+    wrong.map(|heard| Violation::new(format!("{heard:?} is stale or wrong"), &[])).collect()
+}

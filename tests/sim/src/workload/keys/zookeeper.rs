@@ -1,0 +1,167 @@
+//! The work of the ZooKeeper clients: Curator's lock recipe, and changes of znodes that all of them watch. A native client
+//! contends for the lock's name.
+
+mod session;
+mod wire;
+
+use super::znode_record::{ZnodeHold, ZnodeShown, ZnodeWatch};
+use super::{BEAT_US, KeyClient};
+use crate::report::KeyUse;
+use crate::workload::holders;
+use session::ZnodeSession;
+use std::time::Duration;
+use wire::{CONTAINER, EPHEMERAL, EPHEMERAL_SEQUENTIAL, NO_NODE, PERSISTENT, ZnodeCall};
+
+/// The container of the lock's contenders.
+const LOCK: &str = "/mutex";
+/// A container whose data and children change.
+const GROUP: &str = "/group";
+/// A persistent znode that comes and goes.
+const FLAG: &str = "/group/flag";
+/// The error of a create under a name that a native client holds or waits for.
+const API_ERROR: i32 = -100;
+
+/// Works in one session after another until the load finishes.
+pub(super) async fn work(mut client: KeyClient) {
+    while !client.is_finished() {
+        work_in(&mut ZnodeSession::new(&mut client)).await;
+    }
+}
+
+async fn work_in(session: &mut ZnodeSession<'_>) -> Option<()> {
+    for _ in 0..session.client.random.between(5, 40) {
+        // In a lull the sessions expire, and then the empty containers end.
+        session.client.link.sim().rest().await;
+        session.idle((session.now_us() + 1).next_multiple_of(BEAT_US), |_| false).await?;
+        match session.client.random.below(100) {
+            0..28 => lock(session).await?,
+            28..34 => session.idle(session.now_us() + 4_000_000, |_| false).await?,
+            // The client stalls, and may lose its session.
+            34..37 => session.client.pause(1_500, 5_000).await,
+            _ => watch_and_change(session).await?,
+        }
+    }
+    session.ask(vec![ZnodeCall::Close]).await.map(drop)
+}
+
+fn read(kind: ZnodeWatch, path: &str, watches: bool) -> ZnodeCall {
+    ZnodeCall::Read { kind, path: path.to_owned(), watches }
+}
+
+/// A new path for an ephemeral znode. It names its session for the checks, since events don't show that.
+fn unique_child(session: &mut ZnodeSession<'_>, parent: &str) -> String {
+    format!("{parent}/{:x}-{:x}-", session.id, session.client.random.bits())
+}
+
+async fn watch_and_change(session: &mut ZnodeSession<'_>) -> Option<()> {
+    let count = session.client.random.between(1, 4);
+    let calls: Vec<_> = (0..count).map(|_| drawn_call(session)).collect();
+    for (call, answer) in calls.iter().zip(session.ask(calls.clone()).await?) {
+        match (call, answer.error) {
+            (ZnodeCall::Multi(_), 0) => session.client.link.count(KeyUse::ZnodeMulti),
+            (ZnodeCall::Multi(_) | ZnodeCall::Create(..), NO_NODE) => {
+                session.ask(vec![ZnodeCall::Create(GROUP.to_owned(), CONTAINER)]).await?;
+            }
+            _ => {}
+        }
+    }
+    Some(())
+}
+
+fn drawn_call(session: &mut ZnodeSession<'_>) -> ZnodeCall {
+    let client = &mut *session.client;
+    let path = if client.percent(50) { GROUP } else { FLAG };
+    match client.random.below(10) {
+        0 => ZnodeCall::Create(FLAG.to_owned(), PERSISTENT),
+        1 => ZnodeCall::Delete(path.to_owned()),
+        2 => ZnodeCall::SetData(path.to_owned()),
+        3 | 4 => {
+            let member = ZnodeCall::Create(unique_child(session, GROUP), EPHEMERAL);
+            ZnodeCall::Multi(vec![member, ZnodeCall::SetData(path.to_owned())])
+        }
+        _ => read(ZnodeWatch::ALL[client.random.index(3)], path, true),
+    }
+}
+
+async fn lock(session: &mut ZnodeSession<'_>) -> Option<()> {
+    let (link, prefix) = (session.client.link.clone(), unique_child(session, LOCK));
+    let own = match session.ask(vec![ZnodeCall::Create(prefix.clone(), EPHEMERAL_SEQUENTIAL)]).await?.pop() {
+        Some(answer) if answer.error == NO_NODE => {
+            return session.ask(vec![ZnodeCall::Create(LOCK.to_owned(), CONTAINER)]).await.map(drop);
+        }
+        Some(answer) => {
+            if answer.error == API_ERROR {
+                link.count(KeyUse::ZnodeMetLease);
+            }
+            (answer.error == 0).then_some(answer.created)
+        }
+        None => {
+            link.count(KeyUse::ZnodeSearched);
+            contenders(session).await?.into_iter().find(|path| path.starts_with(&prefix))
+        }
+    };
+    let Some(own) = own else { return Some(()) };
+    let token = session.settle(read(ZnodeWatch::Exists, &own, false)).await?.czxid;
+    if token > 0 && wait_for_turn(session, &own).await? {
+        link.count(KeyUse::ZnodeLock);
+        link.tell(|| format!("holds {own} with token {token}"));
+        session.hold = Some(link.record().znodes.holds.len());
+        link.record().znodes.holds.push(ZnodeHold { by: own.clone(), token, sure_us: link.now_us()..0 });
+        if session.client.percent(15) {
+            session.doubt();
+        }
+        let longest_us = if session.client.percent(20) { 5_000_000 } else { 400_000 };
+        let until_us = link.now_us() + session.client.random.below(longest_us);
+        session.idle(until_us, |_| false).await?;
+        session.hold = None;
+    }
+    session.settle(ZnodeCall::Delete(own)).await.map(drop)
+}
+
+/// Watches the contender before `own` until there is none. Returns false if the client gives up.
+async fn wait_for_turn(session: &mut ZnodeSession<'_>, own: &str) -> Option<bool> {
+    let until_us = session.now_us() + session.client.random.between(100_000, 4_000_000);
+    while session.now_us() < until_us {
+        let queue = contenders(session).await?;
+        let Some(before) = queue.iter().position(|path| path == own)?.checked_sub(1) else {
+            return Some(true);
+        };
+        let watch = (ZnodeWatch::Data, queue[before].clone());
+        session.settle(read(watch.0, &watch.1, true)).await?;
+        session.idle(until_us, |session| !session.watches.contains(&watch)).await?;
+    }
+    Some(false)
+}
+
+/// The lock's children, in the order of their sequence numbers.
+async fn contenders(session: &mut ZnodeSession<'_>) -> Option<Vec<String>> {
+    let mut queue = match session.settle(read(ZnodeWatch::Children, LOCK, false)).await?.shown? {
+        ZnodeShown::Children(children) => Vec::from_iter(children),
+        _ => Vec::new(),
+    };
+    queue.sort_by(|one, other| one.rsplit('-').next().cmp(&other.rsplit('-').next()));
+    Some(queue)
+}
+
+/// Takes the lock's name with the product's own client, until the load finishes.
+pub(super) async fn rival(mut client: KeyClient) {
+    let (link, time) = (client.link.clone(), Duration::from_secs(2));
+    let builder = || holders::builder(link.sim(), &link.name);
+    let Some((native, _)) = holders::connect(&link.shared, builder).await else { return };
+    while !client.is_finished() {
+        link.sim().rest().await;
+        client.pause(500, 4_000).await;
+        let asked = native.lock(&LOCK[1..]).ttl(time);
+        let Some(Ok(lock)) = holders::acquire(asked, time, &mut client.random).await else { continue };
+        link.count(KeyUse::LeaseBesideZnodes);
+        let (held_us, left_us) = (link.now_us(), lock.remaining().as_micros() as u64);
+        client.pause(0, 600).await;
+        let sure_us = held_us..link.now_us().min(held_us + left_us);
+        link.record().znodes.holds.push(ZnodeHold {
+            by: link.name.clone(),
+            token: lock.token().get(),
+            sure_us,
+        });
+    }
+    native.close().await;
+}
