@@ -210,6 +210,10 @@ fn name(path: &[u8], suffix: &str) -> Served<ResourceName> {
         if whole.split('/').any(|part| matches!(part, "" | "." | "..")) {
             return Err(invalid("expected no part that is empty, `.` or `..`"));
         }
+        // Java sees a character above U+FFFF as two surrogates, which ZooKeeper forbids.
+        if whole.contains(|c: char| c.is_control() || matches!(c, '\u{e000}'..='\u{f8ff}' | '\u{fff0}'..)) {
+            return Err(invalid("expected no control or private-use character, and none from U+FFF0 up"));
+        }
         ResourceName::parse(&whole).map_err(|why| invalid(&why.to_string()))?;
     }
     Ok(ResourceName::from_log(name))
