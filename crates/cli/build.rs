@@ -1,21 +1,27 @@
-//! Links `kunci` with packed relocations, which saves 4 % of its size, where the C library can load them (glibc 2.36 and later).
+//! Links `kunci` with the options that make it smaller, where the linker and the C library have them.
 
 use std::env;
 use std::fs;
 use std::path::PathBuf;
 use std::process::Command;
 
+/// Loading packed relocations needs glibc 2.36.
 const PACK: &str = "-Wl,-z,pack-relative-relocs";
+/// Merges identical functions, which GNU ld can't. With fat LTO the compiler has done that.
+const FOLD: &str = "-Wl,--icf=all";
 
 fn main() {
     println!("cargo::rerun-if-changed=build.rs");
-    if a_packed_program_runs() == Some(true) {
-        println!("cargo::rustc-link-arg-bins={PACK}");
+    let is_release = env::var("PROFILE").is_ok_and(|profile| profile == "release");
+    for option in [PACK].into_iter().chain(is_release.then_some(FOLD)) {
+        if a_program_runs_with(option) == Some(true) {
+            println!("cargo::rustc-link-arg-bins={option}");
+        }
     }
 }
 
 /// `None` if this machine can't tell, as when it builds for another.
-fn a_packed_program_runs() -> Option<bool> {
+fn a_program_runs_with(option: &str) -> Option<bool> {
     let (target, host) = (env::var("TARGET").ok()?, env::var("HOST").ok()?);
     if target != host || !target.ends_with("-linux-gnu") {
         return None;
@@ -24,7 +30,7 @@ fn a_packed_program_runs() -> Option<bool> {
     let source = program.with_extension("rs");
     fs::write(&source, "fn main() {}").ok()?;
     let mut rustc = Command::new(env::var_os("RUSTC")?);
-    rustc.arg(source).arg("-o").arg(&program).arg(format!("-Clink-arg={PACK}"));
+    rustc.arg(source).arg("-o").arg(&program).arg(format!("-Clink-arg={option}"));
     rustc.args(env::var("RUSTC_LINKER").ok().map(|linker| format!("-Clinker={linker}")));
     rustc.args(env::var("CARGO_ENCODED_RUSTFLAGS").ok()?.split_terminator('\x1f'));
     Some(rustc.output().ok()?.status.success() && Command::new(program).output().ok()?.status.success())
