@@ -193,6 +193,11 @@ fn every_command_about_the_priority_cluster_does_what_it_shows() {
 }
 
 #[test]
+fn every_command_about_zookeeper_does_what_it_shows() {
+    check_page(include_str!("../../docs/zookeeper.md"), 1);
+}
+
+#[test]
 fn every_command_about_upgrades_does_what_it_shows() {
     check_page(concat!("```console\n$ kunci server\n```\n", include_str!("../../docs/upgrades.md")), 4);
 }

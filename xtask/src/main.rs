@@ -196,7 +196,7 @@ enum Task {
         #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
         arguments: Vec<String>,
     },
-    /// Run other people's Redis and etcd lock clients, unchanged, against clusters of three.
+    /// Run other people's Redis, etcd and ZooKeeper lock clients, unchanged, against clusters of three.
     ///
     /// `cargo xtask foreign --help` lists the options, and tests/foreign/README.md explains the tests.
     #[command(disable_help_flag = true)]
