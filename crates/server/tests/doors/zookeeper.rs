@@ -191,5 +191,5 @@ async fn four_letter_words_are_answered_while_the_protocol_is_on() {
     assert!(node.last_words(b"mntr").await.contains("zk_znode_count\t1\n"));
     assert!(node.last_words(b"dump").await.starts_with("dump is not executed"));
     let off = WholeNode::start_with(doors("http"), None).await;
-    assert!(off.last_words(b"ruok").await.contains("the zookeeper protocol is off"));
+    assert!(off.last_words(b"ruok").await.replace("%20", " ").contains("the zookeeper protocol is off"));
 }
