@@ -26,5 +26,5 @@ SUITES = [
     own("zombie", "a paused holder of Curator's mutex, with and without the fence", 2, ("java", "mvn", "redis-server")),
     own("faults", "Curator on nodes that are cut off or killed", 4),
     own("security", "kazoo and Curator with TLS and access tokens", 7),
-    own("features", "native locks, listing, audit, backups, and what is refused", 10),
+    own("features", "native locks, listing, audit, backups, and what is refused", 11),
 ]

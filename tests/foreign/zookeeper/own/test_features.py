@@ -1,6 +1,9 @@
 """How ZooKeeper's clients meet the rest of kunci, and what they are refused."""
 
 import json
+import re
+import subprocess
+import sys
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 
@@ -8,6 +11,7 @@ import pytest
 from cluster import Node, kunci
 from kazoo.exceptions import APIError, BadArgumentsError, InvalidACLError, UnimplementedError
 from kazoo.security import READ_ACL_UNSAFE, make_digest_acl
+from room import FOREIGN
 from servers import until
 
 VALUE_BYTES_MAX = 16 * 1024
@@ -23,6 +27,12 @@ def logged(node, reason):
     start = len(node.log.read_text())
     yield
     until(f"{reason!r} in {node.log}", lambda: reason in node.log.read_text()[start:], 5)
+
+
+def test_the_manuals_example_prints_a_token(node):
+    [example] = re.findall("```python\n(.*?)```", (FOREIGN / "../../docs/zookeeper.md").read_text(), re.DOTALL)
+    output = subprocess.check_output([sys.executable, "-c", example.replace("127.0.0.1:7400", node.address)], text=True, timeout=60)
+    assert re.fullmatch(r"fencing token [1-9]\d*\n", output)
 
 
 def test_a_native_lock_keeps_zookeepers_clients_out(node, kazoo, curator, path):
