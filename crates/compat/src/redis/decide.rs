@@ -224,8 +224,12 @@ impl KeyUser {
             if !answers.is_empty() && (overlaps || is_full || one.is_over_budget) {
                 break;
             }
+            if answers.is_empty() {
+                all = one;
+            } else {
+                all.extend(one);
+            }
             answers.push(answer);
-            all.extend(one);
             if all.is_over_budget || began.is_some_and(|began| since(began) > QUICK_BUDGET.time) {
                 break;
             }

@@ -59,7 +59,7 @@ impl RedisDatabase {
 
 /// The name of the key that carries a channel's messages. All databases share their channels, as in Redis.
 pub(crate) fn channel_name(channel: &[u8]) -> CommandResult<ResourceName> {
-    ResourceName::parse(&format!("{}{CHANNEL_SUFFIX}", text(channel)?)).map_err(CommandFault::refused)
+    ResourceName::parse(&[text(channel)?, CHANNEL_SUFFIX].concat()).map_err(CommandFault::refused)
 }
 
 /// The Redis key for a resource name, in whichever database it is.

@@ -38,8 +38,9 @@ impl RedisType {
 
     /// A value of this type. Each part is stored as a length of two bytes, little-endian, and its bytes.
     pub(crate) fn of_parts(self, parts: &[Bytes]) -> CommandResult<KeyValue> {
-        check_size(parts.iter().map(|part| size_of::<u16>() + part.len()).sum())?;
-        let mut bytes = Vec::new();
+        let size = parts.iter().map(|part| size_of::<u16>() + part.len()).sum();
+        check_size(size)?;
+        let mut bytes = Vec::with_capacity(size);
         for part in parts {
             bytes.extend(u16::try_from(part.len()).unwrap_or(u16::MAX).to_le_bytes());
             bytes.extend_from_slice(part);

@@ -80,6 +80,8 @@ impl Interpreter {
         let sandbox = lua.load(include_str!("sandbox.lua")).set_name("=sandbox").set_mode(ChunkMode::Text);
         // Without its line numbers, which would only confuse in a script's errors.
         let (environment, run) = sandbox.set_compiler(Compiler::new().set_debug_level(0)).call(host)?;
+        // Lets the sandbox's own code inline built-ins such as `type`. Scripts have another environment.
+        lua.globals().set_safeenv(true);
         let of_interrupt = Rc::clone(&meter);
         lua.set_interrupt(move |_| {
             if of_interrupt.borrow_mut().step() { Ok(VmState::Continue) } else { Err(stopped()) }
