@@ -8,6 +8,8 @@ out=$repo/target/sdk/typescript
 KUNCI_BIN=$(realpath "${KUNCI_BIN:-$repo/target/debug/kunci}")
 export KUNCI_BIN PATH=$sdk/node_modules/.bin:$PATH
 
+unset KUNCI_{CA_FILE,CERT_FILE,KEY_FILE,ACCESS_TOKEN_FILE,ACCESS_TOKEN}
+
 cd "$sdk"
 rm -rf "$out"
 mkdir -p "$out"/{dist,project}

@@ -3,7 +3,7 @@
 import { once } from "node:events";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
-import { type AcquireOptions, Client, type HeldLock, KunciError, LockLostError } from "kunci-client";
+import { type AcquireOptions, Client, type HeldLock, KunciError, type LockEvent, LockLostError } from "kunci-client";
 import { TestClock } from "kunci-client/testing";
 import { Command } from "./command.js";
 import { soak } from "./soak.js";
@@ -21,20 +21,27 @@ const locks = new Map<string, HeldLock>();
 const signals = new Map<string, AbortSignal>();
 const backgrounds = new Map<string, Background>();
 const leading = new Set<string>();
+const hookCalls = { acquired: 0, failed: 0, released: 0, lost: 0 };
 let client: Client;
+let events: AsyncIterator<LockEvent>;
 
 const verbs: Record<string, (command: Command) => string | Promise<string>> = {
   async connect(command) {
     client = await Client.connect({
-      endpoints: command.list("endpoints"),
+      endpoints: command.textIf("endpoints"),
       owner: command.text("owner"),
       ca: command.textIf("ca"),
       certificate: command.textIf("cert"),
       key: command.textIf("cert_key"),
       accessTokenFile: command.textIf("token_file"),
-      bestEffort: command.textIf("best_effort") === "true",
+      bestEffort: command.flagIf("best_effort"),
       sessions: command.flagIf("sessions"),
       discover: command.flagIf("discover"),
+      hooks: {
+        onAcquire: (_resource, _waitedMs, error) => hookCalls[error === undefined ? "acquired" : "failed"]++,
+        onRelease: () => hookCalls.released++,
+        onLoss: () => hookCalls.lost++,
+      },
       clock,
       renewOn,
     });
@@ -107,6 +114,23 @@ const verbs: Record<string, (command: Command) => string | Promise<string>> = {
   role: ({ key }) => (leading.has(key) ? "leader" : "candidate"),
   resigns: ({ key }) => stop(key),
   leader: async ({ key }) => (await client.election(key).leader())?.owner ?? "nobody",
+  async metadata({ key }) {
+    const status = await client.status(key);
+    return status.held && status.metadata ? encodeURIComponent(status.metadata) : "none";
+  },
+  async list(command) {
+    const { locks } = await client.list(command.text("prefix"));
+    return locks.map(({ resource }) => encodeURIComponent(resource)).join(",") || "none";
+  },
+  async watch(command) {
+    events = (await client.watch(command.text("prefix")))[Symbol.asyncIterator]();
+    return "watching";
+  },
+  event: async () => (await events.next()).value.kind,
+  hooks: () =>
+    Object.entries(hookCalls)
+      .map((pair) => pair.join("="))
+      .join(","),
   closes: () => client.close().then(() => "closed"),
   soak,
 };
@@ -123,6 +147,7 @@ function optionsOf(command: Command): AcquireOptions {
     ttlMs: command.numberIf("ttl"),
     waitMs: command.numberIf("wait"),
     requestId: command.textIf("id"),
+    metadata: command.textIf("metadata"),
     shared: command.textIf("mode") === "shared",
     permits: count === undefined ? undefined : { count: Number(count), of: Number(of) },
   };

@@ -77,3 +77,10 @@ function subscribe(signal: AbortSignal): Subscription {
   subscriptions.set(signal, subscription);
   return subscription;
 }
+
+/** Waits without keeping the process alive, and rejects with the signal's reason. */
+export function sleep(ms: number, signal: AbortSignal): Promise<void> {
+  const cancellation = new Cancellation();
+  const stopListening = onAbort(signal, (reason) => cancellation.cancel(reason));
+  return cancellation.sleep(ms).finally(stopListening);
+}

@@ -3,16 +3,20 @@
 import { systemClock } from "./clock.js";
 import { Core } from "./core.js";
 import { Election } from "./election.js";
-import type { LockSpec } from "./engine/engine.js";
+import type { Engine, LockSpec } from "./engine/engine.js";
 import { LoopEngine } from "./engine/loop-engine.js";
 import { WorkerEngine } from "./engine/worker-engine.js";
-import { hasKind, invalid } from "./errors.js";
+import { invalid } from "./errors.js";
 import { HeldLock } from "./held-lock.js";
 import type { Holding } from "./holding.js";
+import { HttpApi } from "./http/api.js";
+import { list } from "./http/list.js";
 import {
   type Abortable,
   type AcquireOptions,
+  afterOf,
   type ClientOptions,
+  hooksOf,
   type LeaseOptions,
   type ModeOptions,
   settingsOf,
@@ -20,23 +24,28 @@ import {
   specOf,
   specOfAll,
   type TryOptions,
+  type WatchOptions,
 } from "./options.js";
 import { refuseGenerator, runUnder } from "./scope.js";
-import type { Status } from "./status.js";
+import type { Listing, Status } from "./status.js";
+import { keepAlive } from "./timers.js";
 import { grantOf, type Transferred } from "./transferred.js";
-import { checkResource } from "./validate.js";
+import { checkPrefix, checkResource } from "./validate.js";
+import { Watch } from "./watch.js";
 
 /**
  * A client of one cluster. A program needs one, however many locks it holds.
  *
  * A resource name has 1 to 256 bytes of UTF-8 in NFC, without control characters or white space at its ends.
- * The client keeps the process alive only while one of its calls is under way.
+ * The client keeps the process alive only while one of its calls is under way. A lock that is held at exit expires.
  */
 export class Client implements AsyncDisposable {
   readonly #core: Core;
+  readonly #api: HttpApi;
 
-  private constructor(core: Core) {
+  private constructor(core: Core, api: HttpApi) {
     this.#core = core;
+    this.#api = api;
   }
 
   /**
@@ -46,13 +55,15 @@ export class Client implements AsyncDisposable {
    */
   static async connect(options: ClientOptions & Abortable = {}): Promise<Client> {
     const settings = settingsOf(options);
+    const hooks = hooksOf(options);
     options.signal?.throwIfAborted();
     const clock = options.clock ?? systemClock;
-    const engine =
+    const api = new HttpApi(settings, () => engine.nodes());
+    const engine: Engine =
       options.renewOn === "worker"
         ? new WorkerEngine({ settings, testClock: options.clock?.memory })
         : new LoopEngine(settings, clock);
-    const core = new Core(engine, clock, settings.owner);
+    const core = new Core(engine, clock, settings.owner, hooks);
     try {
       await core.call(options.signal, (cancellation) =>
         cancellation.wait((resolve, reject) => void engine.connected().then(resolve, reject)),
@@ -61,7 +72,7 @@ export class Client implements AsyncDisposable {
       await engine.stop();
       throw error;
     }
-    return new Client(core);
+    return new Client(core, api);
   }
 
   /** @internal */
@@ -149,8 +160,7 @@ export class Client implements AsyncDisposable {
     const signal = signalOf(options);
     const grant = grantOf(transferred);
     const spec = specOfAll(transferred.resources, { ttlMs: transferred.ttlMs }, this.owner);
-    const holding = await this.#core.call(signal, (cancellation) => this.#core.adopt(spec, grant, cancellation));
-    return new HeldLock(holding, "program");
+    return new HeldLock(await this.#core.adopt(spec, grant, signal), "program");
   }
 
   /**
@@ -160,6 +170,33 @@ export class Client implements AsyncDisposable {
    */
   async status(resource: string, options: Abortable = {}): Promise<Status> {
     return this.#core.status(checkResource(resource), signalOf(options));
+  }
+
+  /**
+   * Returns all resources in use whose names begin with `prefix`. It calls the HTTP API at the client's addresses.
+   *
+   * @throws {@link KunciError} when the server refuses, or none is available.
+   */
+  async list(prefix = "", options: Abortable = {}): Promise<Listing> {
+    const controller = this.#core.newController(signalOf(options));
+    try {
+      return await keepAlive(list(this.#api, checkPrefix(prefix), controller.signal));
+    } finally {
+      controller.abort();
+    }
+  }
+
+  /**
+   * Watches the resources whose names begin with `prefix`. Once this has resolved, the watch misses no event. Without
+   * a prefix it also has the events of the whole cluster, such as `policy_changed`.
+   *
+   * @throws {@link KunciError} as {@link list} does. The code is `compacted` if the cluster no longer has the events
+   * that follow `after`, and `other_history` if it hasn't reached that revision.
+   */
+  async watch(prefix = "", options: WatchOptions = {}): Promise<Watch> {
+    checkPrefix(prefix);
+    const after = afterOf(options);
+    return Watch.begin({ api: this.#api, prefix, controller: this.#core.newController(options.signal) }, after);
   }
 
   /**
@@ -174,9 +211,9 @@ export class Client implements AsyncDisposable {
   }
 
   /**
-   * Refuses new calls, ends waiting calls, and resolves when pending releases and cancellations are done, which takes
-   * at most 10 s. Held locks stay held and renewed, because their work may continue. The connections close when the
-   * last of them ends.
+   * Refuses new calls, ends waiting calls and watches, and resolves when pending releases and cancellations are done,
+   * which takes at most 10 s. Held locks stay held and renewed, because their work may continue. The connections close
+   * when the last of them ends.
    */
   close(): Promise<void> {
     return this.#core.close();
@@ -188,16 +225,11 @@ export class Client implements AsyncDisposable {
   }
 
   #acquire(spec: LockSpec, { signal }: Abortable): Promise<Holding> {
-    return this.#core.call(signal, (cancellation) => this.#core.acquire(spec, cancellation));
+    return this.#core.acquire(spec, signal);
   }
 
   async #try(spec: LockSpec, options: Abortable): Promise<HeldLock | null> {
-    const holding = await this.#acquire({ ...spec, wait: "try" }, options).catch(nullIfTaken);
+    const holding = await this.#core.tryAcquire(spec, options.signal);
     return holding && new HeldLock(holding, "program");
   }
-}
-
-function nullIfTaken(error: unknown): null {
-  if (hasKind(error, "held", "lock_delay", "resource_closed", "waiters_ahead")) return null;
-  throw error;
 }

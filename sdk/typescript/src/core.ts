@@ -3,24 +3,31 @@
 import { Cancellation, onAbort } from "./cancellation.js";
 import type { Clock } from "./clock.js";
 import type { Engine, KeptLease, LockSpec } from "./engine/engine.js";
-import { closed } from "./errors.js";
+import { closed, hasKind } from "./errors.js";
 import { Holding } from "./holding.js";
+import type { Hooks } from "./hooks.js";
 import type { Status } from "./status.js";
 import { keepAlive } from "./timers.js";
 import type { GrantNames } from "./wire/answer.js";
+
+type Ask = (cancellation: Cancellation) => Promise<KeptLease>;
+type IfCancelled = "release" | "leave";
 
 export class Core {
   readonly engine: Engine;
   readonly clock: Clock;
   readonly owner: string;
+  readonly hooks: Required<Hooks>;
+  readonly #closed = new AbortController();
   readonly #calls = new Map<Cancellation, Promise<unknown>>();
   #heldCount = 0;
   #closing: Promise<void> | undefined;
 
-  constructor(engine: Engine, clock: Clock, owner: string) {
+  constructor(engine: Engine, clock: Clock, owner: string, hooks: Required<Hooks>) {
     this.engine = engine;
     this.clock = clock;
     this.owner = owner;
+    this.hooks = hooks;
   }
 
   /** Runs a call that ends when `signal` aborts or the client is closed. */
@@ -39,15 +46,35 @@ export class Core {
     }
   }
 
-  /** Acquires one lock within a {@link call}. */
-  async acquire(spec: LockSpec, cancellation: Cancellation): Promise<Holding> {
-    const lease = await this.engine.acquire(spec, cancellation);
-    return this.#handOut(lease, cancellation, spec.requestId === undefined ? "release" : "leave");
+  /** An election passes its own way to `ask` the engine. */
+  acquire(
+    spec: LockSpec,
+    signal: AbortSignal | undefined,
+    ask: Ask = (cancellation) => this.engine.acquire(spec, cancellation),
+  ): Promise<Holding> {
+    return this.#take(spec, signal, spec.requestId === undefined ? "release" : "leave", ask);
   }
 
-  /** Adopts a transferred lease within a {@link call}. */
-  async adopt(spec: LockSpec, grant: GrantNames, cancellation: Cancellation): Promise<Holding> {
-    return this.#handOut(await this.engine.adopt(spec, grant, cancellation), cancellation, "leave");
+  adopt(spec: LockSpec, grant: GrantNames, signal: AbortSignal | undefined): Promise<Holding> {
+    return this.#take(spec, signal, "leave", (cancellation) => this.engine.adopt(spec, grant, cancellation));
+  }
+
+  /** Returns `null` if the resource isn't free. */
+  tryAcquire(spec: LockSpec, signal: AbortSignal | undefined): Promise<Holding | null> {
+    return this.acquire({ ...spec, wait: "try" }, signal).catch((error: unknown) => {
+      if (hasKind(error, "held", "lock_delay", "resource_closed", "waiters_ahead")) return null;
+      throw error;
+    });
+  }
+
+  /** Returns a controller that aborts with `signal`, or when the client is closed. Abort it when its work is done. */
+  newController(signal: AbortSignal | undefined): AbortController {
+    const controller = new AbortController();
+    for (const source of [signal, this.#closed.signal]) {
+      const stopListening = onAbort(source, (reason) => controller.abort(reason));
+      onAbort(controller.signal, stopListening);
+    }
+    return controller;
   }
 
   status(resource: string, signal: AbortSignal | undefined): Promise<Status> {
@@ -72,8 +99,23 @@ export class Core {
     await closing;
   }
 
+  async #take(spec: LockSpec, signal: AbortSignal | undefined, ifCancelled: IfCancelled, ask: Ask): Promise<Holding> {
+    const askedAt = this.clock.now();
+    const report = (error?: unknown) => this.hooks.onAcquire(spec.resource, this.clock.now() - askedAt, error);
+    try {
+      return await this.call(signal, async (cancellation) => {
+        const holding = this.#handOut(await ask(cancellation), cancellation, ifCancelled);
+        report();
+        return holding;
+      });
+    } catch (error) {
+      report(error);
+      throw error;
+    }
+  }
+
   /** A lease that a repeat of the call can get is left when its caller has gone: the repeat may hold it already. */
-  #handOut(lease: KeptLease, cancellation: Cancellation, ifCancelled: "release" | "leave"): Holding {
+  #handOut(lease: KeptLease, cancellation: Cancellation, ifCancelled: IfCancelled): Holding {
     try {
       cancellation.throwIfCancelled();
     } catch (reason) {
@@ -86,6 +128,7 @@ export class Core {
   }
 
   async #endCalls(): Promise<void> {
+    this.#closed.abort(closed("not_applied"));
     for (const cancellation of this.#calls.keys()) cancellation.cancel(closed("unknown"));
     await Promise.allSettled(this.#calls.values());
   }

@@ -15,6 +15,8 @@ export interface Leader {
   readonly owner: string;
   /** Its fencing token, which is larger than that of every leader before it. */
   readonly token: number;
+  /** Its {@link LeaseOptions.metadata}, such as its address, if it has any. */
+  readonly metadata?: string;
 }
 
 /** An election among the clients that name the same resource. {@link Client.election} makes one. */
@@ -45,12 +47,21 @@ export class Election {
    */
   async leader(options: Abortable = {}): Promise<Leader | null> {
     const status = await this.#core.status(this.#spec.resource, signalOf(options));
-    return status.held ? { owner: status.holder, token: status.token } : null;
+    if (!status.held) return null;
+    const { holder, token, metadata } = status;
+    return { owner: holder, token, ...(metadata && { metadata }) };
   }
 
   /**
    * Campaigns, and runs `body` while this client leads. At a loss, `lock.signal` aborts, and once `body` has
    * ended, the client campaigns again. It does so too when `body` ends with the error of `lock.check()`.
+   *
+   * @example
+   * ```ts
+   * const shutdown = new AbortController();
+   * process.once("SIGTERM", () => shutdown.abort());
+   * await client.election("scheduler").run((lock) => schedule(lock.signal), { signal: shutdown.signal });
+   * ```
    *
    * @returns After resigning: what `body` returned, or `undefined` if `signal` stopped the campaign or `body`.
    * @throws The body's own error after resigning, or the error of {@link campaign}.
@@ -72,10 +83,10 @@ export class Election {
   }
 
   #campaign(signal: AbortSignal | undefined): Promise<Holding> {
-    return this.#core.call(signal, async (cancellation) => {
+    return this.#core.acquire(this.#spec, signal, async (cancellation) => {
       for (;;) {
         try {
-          return await this.#core.acquire(this.#spec, cancellation);
+          return await this.#core.engine.acquire(this.#spec, cancellation);
         } catch (error) {
           if (!(error instanceof KunciError) || error.retry === "never") throw error;
           await cancellation.sleep(Math.max(error.retryAfterMs ?? 0, PAUSE_MS));

@@ -69,8 +69,8 @@ export class KunciError extends Error {
   readonly resource: string | undefined;
 
   /** Makes an error, as a test double of the client may need to. */
-  constructor(message: string, fields: ErrorFields) {
-    super(message);
+  constructor(message: string, fields: ErrorFields, options?: { cause: unknown }) {
+    super(message, options);
     this.kind = fields.kind;
     this.certainty = fields.certainty;
     this.retry = fields.retry;
@@ -88,17 +88,13 @@ export class LockLostError extends KunciError {
 
   /** The resource of the lock. */
   declare readonly resource: string;
-  /** Why the lock was lost. */
+  /** Why the lock was lost. It is `unknown` when a {@link fence} refused the token, and `cause` is then that error. */
   readonly reason: Loss;
 
   /** Makes the error, as a test double of a lock may need to. */
-  constructor(resource: string, reason: Loss, certainty: Certainty) {
-    super(`the lock on ${resource} is lost: ${LOSS_IN_WORDS[reason]}`, {
-      kind: "lost",
-      certainty,
-      retry: "never",
-      resource,
-    });
+  constructor(resource: string, reason: Loss, certainty: Certainty, options?: { cause: unknown }) {
+    const why = options ? messageOf(options.cause) : LOSS_IN_WORDS[reason];
+    super(`the lock on ${resource} is lost: ${why}`, { kind: "lost", certainty, retry: "never", resource }, options);
     this.reason = reason;
   }
 }

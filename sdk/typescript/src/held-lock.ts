@@ -8,6 +8,9 @@ import type { LockState, Loss } from "./lease/state.js";
 import { closeMsOf, type ReleaseOptions, recipientOf, type TransferOptions } from "./options.js";
 import { hideLeaseId, type Transferred } from "./transferred.js";
 
+/** This is `inspect.custom`, whose name would make the declarations import Node's types. */
+const INSPECT: unique symbol = Symbol.for("nodejs.util.inspect.custom");
+
 /** Warns of a forgotten lock, but doesn't release it: the work under it may still be running. */
 const forgotten = new FinalizationRegistry<Holding>((holding) => {
   if (holding.read().loss) return;
@@ -157,7 +160,8 @@ export class HeldLock implements AsyncDisposable {
    *
    * @throws {@link LockLostError} when the lock had ended before.
    * @throws {@link KunciError} when an argument is malformed, and the lock stays held; when a server refused, and the
-   * lease was released; or when all were unavailable for 5 s, and the lease expires.
+   * lease was released; or when none decided within 5 s. Then nothing renews, and the old or the new lease expires. Only
+   * an old lease in a session is released, in the background, because the session would keep it.
    */
   async transfer(toOwner: string, options: TransferOptions = {}): Promise<Transferred> {
     const to = recipientOf(toOwner, options);
@@ -167,8 +171,8 @@ export class HeldLock implements AsyncDisposable {
 
   /**
    * Releases the lock at the end of `await using`. It never rejects, because that would hide the block's own
-   * error in a `SuppressedError`: a loss or a failed release is a process warning. End the block with
-   * {@link check}, or use {@link Client.with}, to get a loss as an error.
+   * error in a `SuppressedError`: a loss or a failed release is a process warning named `KunciWarning`. End the block
+   * with {@link check}, or use {@link Client.with}, to get a loss as an error.
    */
   async [Symbol.asyncDispose](): Promise<void> {
     forgotten.unregister(this);
@@ -177,7 +181,7 @@ export class HeldLock implements AsyncDisposable {
   }
 
   /** @internal */
-  [inspect.custom](): string {
+  [INSPECT](): string {
     const { resources, owner, token, state, remainingMs } = this;
     return `HeldLock ${inspect({ resources, owner, token, state, remainingMs })}`;
   }

@@ -5,7 +5,7 @@
 
 import type { Core } from "./core.js";
 import type { KeptLease, LeaseNames } from "./engine/engine.js";
-import { LockLostError, messageOf, warn } from "./errors.js";
+import { hasKind, LockLostError, messageOf, warn } from "./errors.js";
 import { isEnding, type LockState, type Loss, lossAt, remainingAt, stateAt } from "./lease/state.js";
 import { keepAlive } from "./timers.js";
 import type { Transferred } from "./transferred.js";
@@ -22,6 +22,7 @@ export class Holding {
   readonly names: LeaseNames;
   readonly #core: Core;
   readonly #lease: KeptLease;
+  readonly #heldSince: number;
   #loss: Loss | undefined;
   #isEndedInTime = false;
   #release: Promise<void> | undefined;
@@ -34,6 +35,7 @@ export class Holding {
     this.names = lease.names;
     this.#core = core;
     this.#lease = lease;
+    this.#heldSince = core.clock.now();
     // The program's listeners run after the engine has done its step.
     lease.onChange = () => queueMicrotask(() => this.#changed());
     if (lease.facts.lost) lease.onChange();
@@ -97,7 +99,7 @@ export class Holding {
     if (this.#release) return this.#release;
     if (!loss) {
       this.#isEndedInTime = true;
-      this.#release = this.#core.engine.release(this.names, closeMs);
+      this.#release = this.#reportingLoss(this.#core.engine.release(this.names, closeMs));
       this.#end("released");
       return this.#release;
     }
@@ -118,22 +120,24 @@ export class Holding {
     this.#isEndedInTime = true;
     // The listeners hear of the end first: a worker thread would send the line while they still run.
     this.#end("transferred");
-    return this.#core.engine.transfer(this.names, to);
+    return this.#reportingLoss(this.#core.engine.transfer(this.names, to));
   }
 
   /**
    * Releases at the end of a scope, where an error would hide the program's own. Returns a loss that the
    * release has met, unless the program has ended the lock itself and so has that result.
    */
-  async leave(): Promise<LockLostError | undefined> {
+  async leave(closeMs = 0): Promise<LockLostError | undefined> {
     const isFirst = this.#release === undefined && !this.#isEndedInTime;
     try {
-      await this.release();
+      await this.release(closeMs);
     } catch (error) {
       if (!isFirst) return undefined;
       if (error instanceof LockLostError) return error;
       const next = this.names.session ? "the client goes on trying" : "has to expire";
-      warn(`the lock on ${this.names.resource} wasn't released, and ${next}: ${messageOf(error)}`);
+      const isCloseRefused = closeMs > 0 && hasKind(error, "invalid");
+      const result = isCloseRefused ? "was released, but doesn't stay closed" : `wasn't released, and ${next}`;
+      warn(`the lock on ${this.names.resource} ${result}: ${messageOf(error)}`);
     }
     return undefined;
   }
@@ -143,6 +147,17 @@ export class Holding {
     this.#core.lockEnded();
     this.#wakeWaiters();
     this.#controller?.abort(this.error());
+    const { hooks, clock } = this.#core;
+    if (!this.#isEndedInTime) hooks.onLoss(this.names.resource, loss);
+    hooks.onRelease(this.names.resource, clock.now() - this.#heldSince);
+  }
+
+  /** The answer to a release or a transfer may be the first news that the lease had ended. */
+  #reportingLoss<T>(ending: Promise<T>): Promise<T> {
+    ending.catch((error: unknown) => {
+      if (error instanceof LockLostError) this.#core.hooks.onLoss(this.names.resource, error.reason);
+    });
+    return ending;
   }
 
   #changed(): void {

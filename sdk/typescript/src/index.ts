@@ -4,10 +4,16 @@
  * @module kunci-client
  */
 
+/// <reference lib="esnext.disposable" preserve="true" />
+
 export { Client } from "./client.js";
 export { Election, type Leader } from "./election.js";
 export { type Certainty, type ErrorFields, type ErrorKind, KunciError, LockLostError, type Retry } from "./errors.js";
+export type { LockEvent } from "./event.js";
+export { type FenceOptions, fence, type PostgresConnection } from "./fence.js";
 export { HeldLock } from "./held-lock.js";
+export type { Hooks } from "./hooks.js";
+export { type JobOptions, type JobResult, lockedJob } from "./job.js";
 export type { Ending, LockState, Loss } from "./lease/state.js";
 export type {
   Abortable,
@@ -19,6 +25,8 @@ export type {
   ReleaseOptions,
   TransferOptions,
   TryOptions,
+  WatchOptions,
 } from "./options.js";
-export type { FreeStatus, HeldStatus, Status } from "./status.js";
+export type { FreeStatus, HeldStatus, ListedLock, Listing, Status } from "./status.js";
 export type { Transferred } from "./transferred.js";
+export { Watch } from "./watch.js";

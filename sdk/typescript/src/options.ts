@@ -1,20 +1,30 @@
 // The options of clients and locks, their defaults, and their checked forms.
 
-import { existsSync } from "node:fs";
-import { homedir, hostname } from "node:os";
-import { join, resolve } from "node:path";
+import { hostname } from "node:os";
 import { CLOCK_STEP_MS } from "./clock.js";
 import type { LockSpec, Settings } from "./engine/engine.js";
 import { invalid } from "./errors.js";
 import { guardOfAncestor } from "./guardian.js";
+import { type Hooks, safeHooks } from "./hooks.js";
 import { timingOf } from "./lease/timing.js";
 import { parseEndpoints } from "./links/endpoints.js";
-import type { TlsFiles } from "./links/tls.js";
+import { securityOf } from "./security.js";
 import type { TestClock } from "./testing/test-clock.js";
-import { checkMs, checkName, checkResource, checkResources, LABEL_BYTES_MAX } from "./validate.js";
+import { checkMetadata, checkMs, checkName, checkResource, checkResources, LABEL_BYTES_MAX } from "./validate.js";
 import type { Mode, Recipient } from "./wire/request.js";
 
-/** The options of a client. */
+/**
+ * The options of a client.
+ *
+ * A client without {@link endpoints} also takes its TLS files and its access token from the environment, as the command
+ * line does. An option overrides its variable, and an empty variable counts as unset.
+ *
+ * | option | variable |
+ * | --- | --- |
+ * | {@link ca} | `KUNCI_CA_FILE` |
+ * | {@link certificate} and {@link key} | `KUNCI_CERT_FILE` and `KUNCI_KEY_FILE`, if neither option is set |
+ * | {@link accessTokenFile} or {@link accessToken} | `KUNCI_ACCESS_TOKEN_FILE`, or else `KUNCI_ACCESS_TOKEN` |
+ */
 export interface ClientOptions {
   /**
    * The addresses of the cluster's nodes, each as `host:port`: an array, or one string with commas. One is enough to
@@ -51,7 +61,10 @@ export interface ClientOptions {
    * the nodes of {@link endpoints} are replaced. The default is `true`.
    */
   readonly discover?: boolean | undefined;
-  /** The path of a PEM file with the CA certificates that signed the nodes' certificates. It turns TLS 1.3 on. */
+  /**
+   * The path of a PEM file with the CA certificates that signed the nodes' certificates. It turns TLS 1.3 on. From Node
+   * 20.18 and 22.9 on, it may be an intermediate certificate.
+   */
   readonly ca?: string | undefined;
   /** The path of this client's certificate, in PEM. It needs {@link ca} and {@link key}. */
   readonly certificate?: string | undefined;
@@ -64,9 +77,12 @@ export interface ClientOptions {
   /**
    * Where locks are renewed. With `"loop"`, the default, a program that blocks its event loop for two thirds
    * of a TTL may lose the lock. With `"worker"` the client runs on a thread of its own, and the locks stay
-   * held, even by a program that hangs.
+   * held, even by a program that hangs. {@link HeldLock.check} stays correct during synchronous work. A bundler must then
+   * leave the package external, because the thread starts from one of its files.
    */
   readonly renewOn?: "loop" | "worker" | undefined;
+  /** Callbacks for the time that an acquire took, the time that a lock was held, and its loss. */
+  readonly hooks?: Hooks | undefined;
   /** For tests: the clock by which this client's leases end. */
   readonly clock?: TestClock | undefined;
 }
@@ -92,6 +108,11 @@ export interface LeaseOptions {
   readonly lockDelayMs?: number | undefined;
   /** The name under which others see the lock: 1 to 128 bytes. The default is the client's owner. */
   readonly owner?: string | undefined;
+  /**
+   * Text that everybody who may read the lock sees in its status: at most 1,024 bytes of UTF-8. A node that is too old
+   * for it refuses the acquire as `invalid`.
+   */
+  readonly metadata?: string | undefined;
 }
 
 /** Some of the permits of a resource. */
@@ -153,6 +174,12 @@ export interface TransferOptions {
   readonly caller?: string | undefined;
 }
 
+/** The options of a watch. Its `signal` also ends the watch after it has begun. */
+export interface WatchOptions extends Abortable {
+  /** The revision after which to begin, such as {@link Listing.revision}. The default is the cluster's current one. */
+  readonly after?: number | undefined;
+}
+
 const ENDPOINTS_DEFAULT = "127.0.0.1:7400";
 const PATIENCE_MS_DEFAULT = 5_000;
 const TTL_MS_DEFAULT = 30_000;
@@ -175,16 +202,23 @@ const CLIENT_NAMES: Names<ClientOptions & Abortable> = {
   accessToken: true,
   accessTokenFile: true,
   renewOn: true,
+  hooks: true,
   clock: true,
   signal: true,
 };
 
-const LOCK_NAMES: Names<AcquireOptions> = {
+/** @internal */
+export const LEASE_NAMES: Names<LeaseOptions> = {
   ttlMs: true,
-  waitMs: true,
   renewEveryMs: true,
   lockDelayMs: true,
   owner: true,
+  metadata: true,
+};
+
+const LOCK_NAMES: Names<AcquireOptions> = {
+  ...LEASE_NAMES,
+  waitMs: true,
   requestId: true,
   shared: true,
   permits: true,
@@ -199,16 +233,14 @@ export function settingsOf(options: ClientOptions): Settings {
   }
   checkObject("the client", options, CLIENT_NAMES);
   if (options.clock != null && typeof options.clock.now !== "function") throw invalid("clock is no TestClock");
-  const { accessToken, accessTokenFile, renewOn = "loop" } = options;
-  if (accessToken !== undefined && accessTokenFile !== undefined) {
-    throw invalid("both accessToken and accessTokenFile are set: use one of them");
-  }
+  const { renewOn = "loop" } = options;
+  const security = securityOf(options);
   if (renewOn !== "loop" && renewOn !== "worker") throw invalid(`renewOn is ${renewOn}: expected loop or worker`);
   const guard = guardOfAncestor(process.env.KUNCI_GUARD);
   return {
     addresses: parseEndpoints(
       options.endpoints ?? (process.env.KUNCI_ENDPOINTS || ENDPOINTS_DEFAULT),
-      options.ca !== undefined,
+      security.tls !== undefined,
     ),
     owner: checkName("the owner", options.owner ?? defaultOwner(), LABEL_BYTES_MAX),
     patienceMs: checkMs("patienceMs", options.patienceMs ?? PATIENCE_MS_DEFAULT),
@@ -217,9 +249,7 @@ export function settingsOf(options: ClientOptions): Settings {
     usesSessions: checkFlag("sessions", options.sessions) ?? guard !== undefined,
     guard,
     discovers: checkFlag("discover", options.discover) ?? true,
-    tls: tlsFilesOf(options),
-    accessToken,
-    accessTokenFile: accessTokenFile === undefined ? undefined : pathOf("accessTokenFile", accessTokenFile),
+    ...security,
   };
 }
 
@@ -240,6 +270,7 @@ export function specOf(resource: string, options: AcquireOptions, clientOwner: s
     }),
     wait: waitMs === Infinity ? waitMs : checkMs("waitMs", waitMs),
     lockDelayMs: checkMs("lockDelayMs", lockDelayMs),
+    metadata: options.metadata === undefined ? undefined : checkMetadata(options.metadata),
     mode: modeOf(options),
     also: undefined,
   };
@@ -280,8 +311,30 @@ export function signalOf(options: Abortable): AbortSignal | undefined {
   return options.signal;
 }
 
-/** Other libraries take a time or a signal in the place of options, or other names. Here those would have no effect. */
-function checkObject<Options extends object>(
+/** @internal */
+export function afterOf(options: WatchOptions): number | undefined {
+  checkObject("the watch", options, { after: true, signal: true });
+  const { after } = options;
+  if (after === undefined || (Number.isSafeInteger(after) && after >= 0)) return after;
+  const found = typeof after === "number" ? after : `of type ${typeof after}`;
+  throw invalid(`after is ${found}: expected a revision, which is a whole number from 0 to 2^53 - 1`);
+}
+
+/** @internal */
+export function hooksOf({ hooks = {} }: ClientOptions): Required<Hooks> {
+  const names = { onAcquire: true, onRelease: true, onLoss: true } as const;
+  // An instance of the program's own class may have other fields too.
+  const isInstance = hooks?.constructor?.name !== "Object" && Object.keys(names).some((name) => name in Object(hooks));
+  if (!isInstance) checkObject("hooks", hooks, names);
+  return safeHooks(hooks);
+}
+
+/**
+ * Other libraries take a time or a signal in the place of options, or other names. Here those would have no effect.
+ *
+ * @internal
+ */
+export function checkObject<Options extends object>(
   what: string,
   options: Options,
   names: Names<Options>,
@@ -321,23 +374,6 @@ function bestEffortOf({ bestEffort }: ClientOptions): boolean {
   if (word === "1" || word === "true") return true;
   if (word === "0" || word === "false") return false;
   throw invalid(`KUNCI_BEST_EFFORT is ${JSON.stringify(word)}: expected 1, true, 0 or false`);
-}
-
-function tlsFilesOf({ ca, certificate, key }: ClientOptions): TlsFiles | undefined {
-  if (certificate === undefined && key === undefined) return ca === undefined ? undefined : { ca: pathOf("ca", ca) };
-  if (certificate === undefined || key === undefined) throw invalid("only one of certificate and key is set: set both");
-  if (ca === undefined) throw invalid("a client certificate needs TLS: name the cluster's authority with ca");
-  return { ca: pathOf("ca", ca), own: { certificate: pathOf("certificate", certificate), key: pathOf("key", key) } };
-}
-
-/** Makes a path absolute, because the file is read again when the working directory may be another. */
-function pathOf(option: string, path: string): string {
-  // `node:tls` takes the content under the same names, and the error for a missing file would repeat it.
-  if (typeof path !== "string" || /-----BEGIN|^\s*kunci_[0-9a-f]{16}_/.test(path)) {
-    throw invalid(`${option} isn't a path: expected the name of a file, not its content`);
-  }
-  // No shell has expanded a path from a file of settings.
-  return resolve(path.startsWith("~/") && !existsSync(path) ? join(homedir(), path.slice(2)) : path);
 }
 
 function defaultOwner(): string {

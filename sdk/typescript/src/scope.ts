@@ -19,9 +19,11 @@ export async function runUnder<T>(
   holding: Holding,
   signal: AbortSignal | undefined,
   body: (lock: HeldLock) => T | PromiseLike<T>,
+  closeMsAfterSuccess = 0,
 ): Promise<T> {
   const stopListening = onAbort(signal, (reason) => holding.interrupt(reason));
   let value: T;
+  let closeMs = 0;
   let lostAtRelease: LockLostError | undefined;
   try {
     signal?.throwIfAborted();
@@ -29,11 +31,12 @@ export async function runUnder<T>(
     value = await keepAlive(body(new HeldLock(holding, "scope")));
     if (typeof value !== "function") refuseGenerator(value);
     throwIfLost(holding);
+    closeMs = closeMsAfterSuccess;
   } catch (error) {
     throw unwrap(error, holding.signal);
   } finally {
     stopListening();
-    lostAtRelease = await holding.leave();
+    lostAtRelease = await holding.leave(closeMs);
   }
   if (lostAtRelease) throw new LockLostError(lostAtRelease.resource, lostAtRelease.reason, "unknown");
   return value;

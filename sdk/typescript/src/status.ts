@@ -23,6 +23,8 @@ export interface HeldStatus {
   readonly holderCount: number;
   /** In the mode `permits`: the number of permits taken, and the total. */
   readonly permits: Permits | undefined;
+  /** The lease's {@link LeaseOptions.metadata}, if it has any. */
+  readonly metadata?: string;
   /** How many requests wait. */
   readonly queueLength: number;
   /** Whether an operator has blocked new grants on the resource with `kunci close`. */
@@ -39,4 +41,21 @@ export interface FreeStatus {
   readonly queueLength: number;
   /** Whether an operator has blocked new grants on the resource with `kunci close`. */
   readonly isClosed: boolean;
+}
+
+/** A resource and its status. */
+export type ListedLock = Status & {
+  /** The name of the resource. */
+  readonly resource: string;
+};
+
+/** The result of {@link Client.list}. */
+export interface Listing {
+  /** The resources that are held, in a lock-delay or waited for, in the order of their names. */
+  readonly locks: readonly ListedLock[];
+  /**
+   * The revision at which the first 1,000 were read. A watch after it misses no change, but may report one that the
+   * rest of the list shows already.
+   */
+  readonly revision: number;
 }

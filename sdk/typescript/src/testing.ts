@@ -5,6 +5,8 @@
  * @module kunci-client/testing
  */
 
+/// <reference lib="esnext.disposable" preserve="true" />
+
 export { TestClock } from "./testing/test-clock.js";
 export { TestServer } from "./testing/test-server.js";
 export type {

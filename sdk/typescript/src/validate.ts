@@ -6,6 +6,7 @@ export const RESOURCE_BYTES_MAX = 256;
 /** The bound of owners and request ids. */
 export const LABEL_BYTES_MAX = 128;
 const RESOURCES_MAX = 16;
+const METADATA_BYTES_MAX = 1_024;
 
 const FAULTS = [
   [/\p{Cc}/u, "a control character"],
@@ -47,6 +48,23 @@ export function checkName(what: string, name: string, bytesMax: number): string 
   }
   if (name !== name.normalize("NFC")) throw invalid(`${what} isn't in NFC: call normalize() on it`);
   return name;
+}
+
+export function checkMetadata(metadata: string): string {
+  return checkText("the metadata", metadata, METADATA_BYTES_MAX);
+}
+
+export function checkPrefix(prefix: string): string {
+  return checkText("the prefix", prefix, RESOURCE_BYTES_MAX);
+}
+
+function checkText(what: string, text: string, bytesMax: number): string {
+  if (typeof text !== "string") throw invalid(`${what} is of type ${typeof text}: expected a string`);
+  const bytes = Buffer.byteLength(text);
+  if (bytes > bytesMax) throw invalid(`${what} has ${bytes} bytes: expected at most ${bytesMax}`);
+  const at = text.search(/\p{Cs}/u);
+  if (at >= 0) throw invalid(`${what} has half of a surrogate pair, at index ${at}: remove it`);
+  return text;
 }
 
 /** Returns whole milliseconds, rounded down. */

@@ -71,9 +71,9 @@ export class Acquisition {
 
   /** Asks under a new request id. Returns the lease or the server's refusal, and throws if there is neither. */
   #askAnew(wait: Wait): Promise<KeptLease | KunciError> {
-    const { resource, owner, timing, lockDelayMs, mode, also, requestId = randomRequestId() } = this.#spec;
+    const { resource, owner, timing, lockDelayMs, metadata, mode, also, requestId = randomRequestId() } = this.#spec;
     const { ttlMs } = timing;
-    const request = { op: "A", resource, owner, requestId, ttlMs, wait, lockDelayMs, mode, also } as const;
+    const request = { op: "A", resource, owner, requestId, ttlMs, wait, lockDelayMs, metadata, mode, also } as const;
     if (also) checkLength(request);
     // Another process may repeat an id that the program chose, and couldn't keep this client's session.
     const wantsSession = this.#context.settings.usesSessions && this.#spec.requestId === undefined;

@@ -4,7 +4,7 @@
 import type { Cancellation } from "../cancellation.js";
 import type { LeaseFacts } from "../lease/state.js";
 import type { Timing } from "../lease/timing.js";
-import type { LinkSettings } from "../links/links.js";
+import type { LinkSettings, Nodes } from "../links/links.js";
 import type { Status } from "../status.js";
 import type { Transferred } from "../transferred.js";
 import type { GrantNames } from "../wire/answer.js";
@@ -29,6 +29,7 @@ export interface LockSpec {
   readonly timing: Timing;
   readonly wait: Wait;
   readonly lockDelayMs: number;
+  readonly metadata: string | undefined;
   readonly mode: Mode | undefined;
   /** The other resources of a lock on several. Their names come after that of `resource`. */
   readonly also: readonly string[] | undefined;
@@ -70,6 +71,7 @@ export interface KeptLease {
 export interface Engine {
   /** Waits until a node has answered a hello. */
   connected(): Promise<void>;
+  nodes(): Promise<Nodes>;
   /** After an error or a cancellation, the engine takes the request back in the background. */
   acquire(spec: LockSpec, cancellation: Cancellation): Promise<KeptLease>;
   /** Renews a transferred lease, and keeps it. An error releases nothing. */

@@ -30,7 +30,7 @@ export interface Renewable {
 }
 
 export class Keeper {
-  readonly renewals = new Tasks();
+  readonly renewals: Tasks = new Tasks();
   readonly links: Links;
   readonly #renewer = new Renewer();
   readonly #kept = new Map<number, Renewable>();

@@ -4,7 +4,7 @@ import { setImmediate } from "node:timers";
 import { Cancellation } from "../cancellation.js";
 import type { Clock } from "../clock.js";
 import { closed, KunciError, LockLostError, messageOf, warn, wrongAnswer } from "../errors.js";
-import { Links } from "../links/links.js";
+import { Links, type Nodes } from "../links/links.js";
 import { Round } from "../links/round.js";
 import type { Status } from "../status.js";
 import { Tasks } from "../tasks.js";
@@ -49,6 +49,10 @@ export class LoopEngine implements Engine, AcquireContext {
 
   connected(): Promise<void> {
     return this.links.anyUp();
+  }
+
+  async nodes(): Promise<Nodes> {
+    return this.links.nodes;
   }
 
   acquire(spec: LockSpec, cancellation: Cancellation): Promise<KeptLease> {

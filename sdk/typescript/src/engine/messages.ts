@@ -13,7 +13,7 @@ export interface WorkerData {
 
 /** A call of the engine's method of that name, which gets one reply. */
 export type Order =
-  | { readonly type: "connected" | "settled" | "finish" | "wake" | "renewed" }
+  | { readonly type: "connected" | "nodes" | "settled" | "finish" | "wake" | "renewed" }
   | { readonly type: "acquire"; readonly spec: LockSpec }
   | { readonly type: "adopt"; readonly spec: LockSpec; readonly grant: GrantNames }
   | { readonly type: "status"; readonly resource: string }

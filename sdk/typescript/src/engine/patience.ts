@@ -54,7 +54,7 @@ export class Patience {
   }
 
   /** Returns the error for when the time is up. */
-  error(certainty = this.certainty): KunciError {
+  error(certainty: Certainty = this.certainty): KunciError {
     if (!this.#lastPassing) return this.#unreachable(certainty);
     const { refusal, afterMs } = this.#lastPassing;
     const message = `no decision within ${this.#limitMs} ms: ${detailOf(refusal)}`;

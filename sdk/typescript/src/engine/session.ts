@@ -102,7 +102,7 @@ export class Session implements Renewable, SessionFacts {
   }
 
   /** Ends a session that is unused. It tries once, and never rejects. */
-  async end(withinMs = END_WITHIN_MS): Promise<void> {
+  async end(withinMs: number = END_WITHIN_MS): Promise<void> {
     if (this.loss) return;
     this.lose("released");
     const round = new Round(this.#links, { op: "F", session: this.proof }, Infinity);

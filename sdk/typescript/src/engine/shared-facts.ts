@@ -16,7 +16,7 @@ export class SharedFacts {
   readonly memory: SharedArrayBuffer;
   readonly #cells: BigInt64Array;
 
-  constructor(memory = new SharedArrayBuffer(BYTES)) {
+  constructor(memory: SharedArrayBuffer = new SharedArrayBuffer(BYTES)) {
     this.memory = memory;
     this.#cells = new BigInt64Array(memory);
   }

@@ -4,6 +4,7 @@ import { Worker } from "node:worker_threads";
 import type { Cancellation } from "../cancellation.js";
 import { closed, messageOf, warn } from "../errors.js";
 import type { LeaseFacts } from "../lease/state.js";
+import type { Nodes } from "../links/links.js";
 import type { Status } from "../status.js";
 import { Tasks } from "../tasks.js";
 import { keepAlive } from "../timers.js";
@@ -45,6 +46,10 @@ export class WorkerEngine implements Engine {
 
   connected(): Promise<void> {
     return this.#order({ type: "connected" });
+  }
+
+  nodes(): Promise<Nodes> {
+    return this.#order({ type: "nodes" });
   }
 
   async acquire(spec: LockSpec, cancellation: Cancellation): Promise<KeptLease> {

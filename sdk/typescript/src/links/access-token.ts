@@ -1,22 +1,22 @@
 // Holds a client's access token, and reads its file again for a newer one. No message contains the token.
 
 import { invalid, messageOf, warn } from "../errors.js";
-import { readSmallFile } from "./files.js";
+import { type NamedFile, readSmallFile } from "./files.js";
 
 export interface AccessTokenSource {
   readonly accessToken: string | undefined;
-  readonly accessTokenFile: string | undefined;
+  readonly accessTokenFile: NamedFile | undefined;
 }
 
 export class AccessToken {
-  readonly #file: string | undefined;
+  readonly #file: NamedFile | undefined;
   #current: string | undefined;
   #hasWarned = false;
 
   constructor({ accessToken, accessTokenFile }: AccessTokenSource) {
     this.#file = accessTokenFile;
     if (accessTokenFile !== undefined) this.#current = read(accessTokenFile);
-    else if (accessToken !== undefined) this.#current = check("the access token", accessToken);
+    else if (accessToken !== undefined) this.#current = checkAccessToken("the access token", accessToken);
   }
 
   get current(): string | undefined {
@@ -37,12 +37,12 @@ export class AccessToken {
   }
 }
 
-function read(path: string): string {
-  return check(`the access token in ${path}`, readSmallFile("the access token", path));
+function read(file: NamedFile): string {
+  return checkAccessToken(`the access token in ${file.shown}`, readSmallFile("the access token", file));
 }
 
 /** The bounds keep a file that was named by mistake from being sent to a server. */
-function check(what: string, text: string): string {
+export function checkAccessToken(what: string, text: string): string {
   // `null` or `false` would otherwise be shown as that word.
   if (typeof text !== "string" && !Buffer.isBuffer(text)) throw invalid(`${what} is no string: expected its text`);
   const token = String(text).trim();

@@ -18,6 +18,10 @@ export class ClusterView {
     this.#onOtherCluster = onOtherCluster;
   }
 
+  get id(): string | undefined {
+    return this.#id;
+  }
+
   get leader(): string | undefined {
     return this.#leader;
   }

@@ -25,7 +25,8 @@ export function parseEndpoints(endpoints: string | readonly string[], hasTls: bo
   if (texts.size === 0) throw invalid(`the endpoints have no address: ${EXPECTED}`);
   return [...texts].map((text) => {
     // A URL may have a password in it, so it isn't repeated.
-    if (/:\/\/|@/.test(text)) throw invalid(`an endpoint is a URL, and this client speaks no HTTP: ${EXPECTED}`);
+    if (/:\/\/|@/.test(text))
+      throw invalid(`an endpoint is a URL, and this client speaks no HTTP for locks: ${EXPECTED}`);
     const address = parseAddress(text);
     if (!address) throw invalid(`${JSON.stringify(text)} isn't an address: ${EXPECTED}`);
     return address;

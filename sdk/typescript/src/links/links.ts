@@ -23,8 +23,15 @@ export interface LinkSettings extends AccessTokenSource {
   readonly discovers: boolean;
 }
 
+/** Where a client can reach its cluster. */
+export interface Nodes {
+  /** The most promising address comes first. */
+  readonly addresses: readonly Address[];
+  readonly cluster: string | undefined;
+}
+
 export class Links {
-  readonly cluster = new ClusterView(() => this.#members.forget());
+  readonly cluster: ClusterView = new ClusterView(() => this.#members.forget());
   readonly clock: Clock;
   readonly #context: LinkContext;
   /** The links to the given addresses, and then those that redirects have added. */
@@ -59,6 +66,12 @@ export class Links {
 
   get count(): number {
     return this.#usable.length;
+  }
+
+  get nodes(): Nodes {
+    const ranked = this.#usable.toSorted((one, other) => this.#rank(one) - this.#rank(other));
+    const distinct = new Map(ranked.map(({ address }) => [address.text, address]));
+    return { addresses: [...distinct.values()], cluster: this.cluster.id };
   }
 
   /** Returns whether a node whose connection is up speaks an older protocol than `version`. */
@@ -106,10 +119,13 @@ export class Links {
     return learned.length === 0 ? this.#links : [...this.#links, ...learned.filter(isUp)];
   }
 
+  #rank(link: Link): number {
+    return RANKS[link.health] + (link.address.text === this.cluster.leader ? 0 : 1);
+  }
+
   #best(links: Link[]): Link | undefined {
-    const rank = (link: Link) => RANKS[link.health] + (link.address.text === this.cluster.leader ? 0 : 1);
-    const best = links.reduce((smallest, link) => Math.min(smallest, rank(link)), Infinity);
-    const equals = links.filter((link) => rank(link) === best);
+    const best = links.reduce((smallest, link) => Math.min(smallest, this.#rank(link)), Infinity);
+    const equals = links.filter((link) => this.#rank(link) === best);
     return equals.length > 1 ? equals[this.#turn++ % equals.length] : equals[0];
   }
 

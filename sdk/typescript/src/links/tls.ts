@@ -4,12 +4,12 @@ import { X509Certificate } from "node:crypto";
 import { isIP, type Socket } from "node:net";
 import { connect, createSecureContext, type SecureContext } from "node:tls";
 import { invalid, messageOf, warn } from "../errors.js";
-import { readSmallFile } from "./files.js";
+import { type NamedFile, readSmallFile } from "./files.js";
 
-/** The paths of PEM files. */
+/** PEM files. */
 export interface TlsFiles {
-  readonly ca: string;
-  readonly own?: { readonly certificate: string; readonly key: string };
+  readonly ca: NamedFile;
+  readonly own?: { readonly certificate: NamedFile; readonly key: NamedFile };
 }
 
 export class Tls {
@@ -23,12 +23,12 @@ export class Tls {
   }
 
   /** Begins the handshake. The node's certificate is verified when the socket emits `secureConnect`. */
-  secure(socket: Socket, host: string): Socket {
+  secure(socket: Socket, host: string, protocol = "kunci/1"): Socket {
     this.#reload();
     return connect({
       socket,
       secureContext: this.#context,
-      ALPNProtocols: ["kunci/1"],
+      ALPNProtocols: [protocol],
       // Without this, an environment variable could turn the verification off.
       rejectUnauthorized: true,
       checkServerIdentity: (_, { raw }) => checkIdentity(new X509Certificate(raw), host),
@@ -59,24 +59,24 @@ function load({ ca, own }: TlsFiles): SecureContext {
   const cert = readCertificates("the certificate", own.certificate);
   const key = readSmallFile("the key", own.key);
   // Node itself would take this for no key, and show no certificate.
-  if (key === "") throw invalid(`the key in ${own.key} is empty: expected PEM, as \`kunci cert\` writes it`);
+  if (key === "") throw invalid(`the key in ${own.key.shown} is empty: expected PEM, as \`kunci cert\` writes it`);
   try {
     return createSecureContext({ ...options, cert, key });
   } catch (error) {
     throw invalid(
-      `the certificate in ${own.certificate} can't be used with the key in ${own.key}: ${messageOf(error)}`,
+      `the certificate in ${own.certificate.shown} can't be used with the key in ${own.key.shown}: ${messageOf(error)}`,
     );
   }
 }
 
 /** Node itself ignores a file of authorities that has no certificate in it. */
-function readCertificates(what: string, path: string): string {
-  const pem = readSmallFile(what, path);
+function readCertificates(what: string, file: NamedFile): string {
+  const pem = readSmallFile(what, file);
   try {
     new X509Certificate(pem);
     return pem;
   } catch {
-    throw invalid(`${what} in ${path} is no certificate: expected PEM, as \`kunci cert\` writes it`);
+    throw invalid(`${what} in ${file.shown} is no certificate: expected PEM, as \`kunci cert\` writes it`);
   }
 }
 

@@ -164,6 +164,7 @@ function status(fields: Fields): Status {
   }
   if (held !== "true") return malformed("held");
   const of = fields.numberIf("permits_of");
+  const metadata = fields.base64If("meta");
   return {
     held: true,
     ...currentLease(fields),
@@ -172,6 +173,7 @@ function status(fields: Fields): Status {
     holderCount: fields.numberIf("holders") ?? 1,
     permits: of === undefined ? undefined : { count: fields.number("permits_used"), of },
     isClosed,
+    ...(metadata && { metadata }),
   };
 }
 

@@ -1,5 +1,6 @@
 // The values in the line of an answer. Only those that are asked for are read: a later version may have more.
 
+import { isUtf8 } from "node:buffer";
 import { isToken } from "../validate.js";
 import { BadAnswer } from "./lines.js";
 
@@ -18,6 +19,15 @@ export class Fields {
   textIf(name: string): string | undefined {
     const raw = this.#raw(name);
     return raw === undefined ? undefined : decode(name, raw);
+  }
+
+  /** Reads UTF-8 in base64url without padding. */
+  base64If(name: string): string | undefined {
+    const raw = this.#raw(name);
+    if (raw === undefined) return undefined;
+    // Node skips what it can't decode.
+    const bytes = Buffer.from(raw, "base64url");
+    return bytes.toString("base64url") === raw && isUtf8(bytes) ? bytes.toString() : malformed(name);
   }
 
   number(name: string): number {

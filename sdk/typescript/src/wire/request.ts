@@ -29,6 +29,7 @@ export interface AcquireRequest {
   readonly ttlMs: number;
   readonly wait: Wait;
   readonly lockDelayMs: number;
+  readonly metadata?: string | undefined;
   readonly mode?: Mode | undefined;
   /** The other resources of a request for several. */
   readonly also?: readonly string[] | undefined;
@@ -101,7 +102,8 @@ export function formatRequest(request: Request, tag: number): string {
 export function checkLength(request: AcquireRequest): void {
   const bytes = bytesOf(request);
   if (bytes <= LINE_BYTES_MAX) return;
-  throw invalid(`the names make a request of ${bytes} bytes, and ${LINE_BYTES_MAX} fit: use fewer or shorter names`);
+  const parts = request.metadata ? "the names and the metadata" : "the names";
+  throw invalid(`${parts} make a request of ${bytes} bytes, and ${LINE_BYTES_MAX} fit: use fewer or shorter names`);
 }
 
 export function hasRoomForSession(request: AcquireRequest): boolean {
@@ -118,7 +120,9 @@ function fieldsOf(request: Request): string {
       const { resource, ttlMs, wait, requestId, owner, lockDelayMs, session } = request;
       const waitField = wait === "try" ? wait : seconds(wait === Infinity ? 0 : wait);
       const delay = lockDelayMs > 0 ? ` delay=${seconds(lockDelayMs)}` : "";
-      const named = `req=${encode(requestId)} owner=${encode(owner)}${delay}${kindOf(request)}${sessionOf(session)}`;
+      const meta = request.metadata ? ` meta=${Buffer.from(request.metadata).toString("base64url")}` : "";
+      const optional = `${delay}${meta}${kindOf(request)}${sessionOf(session)}`;
+      const named = `req=${encode(requestId)} owner=${encode(owner)}${optional}`;
       return ` ${encode(resource)} ${session ? "-" : seconds(ttlMs)} ${waitField} ${named}`;
     }
     case "N":

@@ -18,6 +18,8 @@ export const REPO = join(process.cwd(), "../..");
 /** The project into which `check.sh` has installed the package. */
 export const PROJECT = join(OUT, "project");
 export const KUNCI = process.env.KUNCI_BIN ?? "kunci";
+/** The Node that runs users' programs. `integrations.sh` names the oldest supported one. */
+const NODE = process.env.NODE_UNDER_TEST ?? process.execPath;
 export const ENGINES = ["loop", "worker"] as const;
 
 /** Returns the lines of a file of `docs` that are neither empty nor comments. */
@@ -71,6 +73,13 @@ export function warningsOf(t: TestContext): string[] {
   return warnings;
 }
 
+/** Sets environment variables until the test ends. */
+export function setVariables(t: TestContext, variables: Record<string, string>): void {
+  const { env } = process;
+  process.env = { ...env, ...variables };
+  t.after(() => Object.assign(process, { env }));
+}
+
 export function temporaryFolder(t: TestContext): string {
   const folder = mkdtempSync(join(tmpdir(), "kunci-typescript-"));
   t.after(() => rmSync(folder, { recursive: true }));
@@ -81,7 +90,7 @@ export function temporaryFolder(t: TestContext): string {
 export function runNode(args: string[], { endpoint = "", cwd = PROJECT }) {
   // With NODE_TEST_CONTEXT, a child would report its tests in the runner's own format.
   const env = { ...process.env, KUNCI_ENDPOINTS: endpoint, NODE_TEST_CONTEXT: undefined, NO_COLOR: "1" };
-  return promisify(execFile)(process.execPath, args, { cwd, env, timeout: 120_000, killSignal: "SIGKILL" });
+  return promisify(execFile)(NODE, args, { cwd, env, timeout: 120_000, killSignal: "SIGKILL" });
 }
 
 /** Runs a module that has `Client`, and returns its output. */

@@ -52,7 +52,7 @@ export async function ask(server: { endpoint: string }, request: string): Promis
   }
 }
 
-function connectTo({ endpoint }: { endpoint: string }): Socket {
+export function connectTo({ endpoint }: { endpoint: string }): Socket {
   const { hostname, port } = new URL(`tcp://${endpoint}`);
   return connect({ host: hostname, port: Number(port), noDelay: true });
 }

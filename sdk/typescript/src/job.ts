@@ -1,0 +1,79 @@
+// Wraps a scheduled job, so that one of the processes that start it runs it.
+
+import { Client } from "./client.js";
+import { invalid } from "./errors.js";
+import type { HeldLock } from "./held-lock.js";
+import { type Abortable, checkObject, LEASE_NAMES, type LeaseOptions, specOf } from "./options.js";
+import { refuseGenerator, runUnder } from "./scope.js";
+import { checkMs } from "./validate.js";
+
+/** The options of {@link lockedJob}. */
+export interface JobOptions extends LeaseOptions, Abortable {
+  /**
+   * After a success, the resource stays closed until this many milliseconds after the grant, so that a process which
+   * starts late skips the job too. Choose more than the machines' clocks differ, and less than the job's period. Above
+   * the policy's `closeMsMax` (24 h), the resource is free at once, with a process warning. The default is 0.
+   */
+  readonly atLeastMs?: number | undefined;
+  /** The default is one client for all jobs, which the first call connects with the settings of the environment. */
+  readonly client?: Client | undefined;
+}
+
+/** What one call of a {@link lockedJob} did. */
+export type JobResult<T> =
+  | {
+      /** The job ran in this call. */
+      readonly ran: true;
+      /** What it returned. */
+      readonly value: T;
+    }
+  | {
+      /** The job was skipped, because the resource was held, closed or waited for. */
+      readonly ran: false;
+    };
+
+let sharedClient: Promise<Client> | undefined;
+
+/**
+ * Returns a function that runs `job` under the lock if that is free, and skips it otherwise, as
+ * `kunci exec --try --skip-ok --at-least` does. `job` gets the lock, and then the function's own arguments.
+ *
+ * The function rejects as {@link Client.with} does: with the job's error, after which the resource is free at once; with
+ * a {@link LockLostError}; or with the error of the acquire. An unreachable cluster is an error, never a skip.
+ *
+ * @example
+ * ```ts
+ * cron.schedule("0 3 * * *", lockedJob("nightly-report", { atLeastMs: 600_000 }, sendReport));
+ * ```
+ *
+ * @throws {@link KunciError} of the kind `invalid` for a malformed argument.
+ */
+export function lockedJob<T, Arguments extends unknown[]>(
+  resource: string,
+  options: JobOptions,
+  job: (lock: HeldLock, ...values: Arguments) => T | PromiseLike<T>,
+): (...values: Arguments) => Promise<JobResult<T>> {
+  if (typeof job !== "function") throw invalid("the job isn't a function: expected lockedJob(resource, options, job)");
+  refuseGenerator(job);
+  checkObject("the job", options, { ...LEASE_NAMES, atLeastMs: true, client: true, signal: true });
+  const { atLeastMs = 0, client, signal, ...lease } = options;
+  if (client !== undefined && !(client instanceof Client)) {
+    throw invalid("client is no Client: expected the result of `await Client.connect()`");
+  }
+  const closeMs = checkMs("atLeastMs", atLeastMs);
+  const spec = specOf(resource, lease, "");
+  return async (...values) => {
+    const core = Client.coreOf(client ?? (await connectShared()));
+    const holding = await core.tryAcquire({ ...spec, owner: lease.owner ?? core.owner }, signal);
+    if (!holding) return { ran: false };
+    return { ran: true, value: await runUnder(holding, signal, (lock) => job(lock, ...values), closeMs) };
+  };
+}
+
+function connectShared(): Promise<Client> {
+  sharedClient ??= Client.connect().catch((error: unknown) => {
+    sharedClient = undefined;
+    throw error;
+  });
+  return sharedClient;
+}
