@@ -3,24 +3,19 @@
 import assert from "node:assert/strict";
 import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
-import { connect } from "node:net";
 import { join } from "node:path";
-import { pipeline } from "node:stream";
-import { type TestContext, test } from "node:test";
-import { createServer } from "node:tls";
+import { test } from "node:test";
 import { TestServer } from "../src/testing.js";
-import { certificates } from "./support/certificates.js";
-import { listen } from "./support/fake-node.js";
-import { OUT, PROJECT, REPO, runNode, temporaryFolder, until } from "./support/helpers.js";
+import { OUT, PROJECT, runNode, temporaryFolder, until } from "./support/helpers.js";
+import { codeBlocks } from "./support/readme.js";
 
 // An import would first search the compiler's whole source for its exports.
 const ts: typeof import("typescript") = createRequire(import.meta.url)("typescript");
 
-const readme = readFileSync(join(REPO, "sdk/typescript/README.md"), "utf8");
-const examples = [...readme.matchAll(/^```\w*\n(.*?)^```$/gms)].map(({ 1: source = "", index }) => {
-  const line = readme.slice(0, index).split("\n").length;
-  return { source, line, stem: join(PROJECT, `readme-${line}.test`) };
-});
+const examples = codeBlocks("js", "ts").map((block) => ({
+  ...block,
+  stem: join(PROJECT, `readme-${block.line}.test`),
+}));
 
 test("the package has its code, its licences and no dependencies", () => {
   const files = readdirSync(join(PROJECT, "node_modules/kunci-client"));
@@ -48,6 +43,29 @@ test("the README's examples and the package's own types compile", () => {
   for (const { stem } of examples) program.emit(program.getSourceFile(`${stem}.ts`));
 });
 
+for (const [module, moduleResolution, endings] of [
+  ["commonjs", "node10", ["ts"]],
+  ["node16", "node16", ["cts", "mts"]],
+  ["nodenext", "nodenext", ["cts", "mts"]],
+  ["esnext", "bundler", ["ts"]],
+] as const) {
+  test(`a program compiles as ${module} with the resolution ${moduleResolution}, even without Node's types`, () => {
+    const source = `
+      import { type Client, lockedJob } from "kunci-client";
+      import { TestServer } from "kunci-client/testing";
+      declare global { interface AbortSignal {} }
+      export const client: Promise<Client> = TestServer.start().then((server) => server.client());
+      // @ts-expect-error A token is a number.
+      lockedJob("r", {}, (lock): string => lock.token);`;
+    const files = endings.map((ending) => join(PROJECT, `${module}.${ending}`));
+    for (const file of files) writeFileSync(file, source);
+    const common = { strict: true, target: "es2020", lib: ["es2020"], types: [], skipDefaultLibCheck: true };
+    const { options, errors } = ts.convertCompilerOptionsFromJson({ ...common, module, moduleResolution }, PROJECT);
+    const faults = [...errors, ...ts.getPreEmitDiagnostics(ts.createProgram(files, options))];
+    assert.equal(ts.formatDiagnostics(faults, ts.createCompilerHost(options)), "");
+  });
+}
+
 for (const { source, line, stem } of examples) {
   test(`the example in line ${line} of the README runs`, async (t) => {
     if (source.includes('from "vitest"')) {
@@ -56,8 +74,8 @@ for (const { source, line, stem } of examples) {
     } else if (source.includes('from "node:test"')) {
       assert.match((await runNode(["--test-reporter=tap", `${stem}.js`], {})).stdout, /^# pass 1$/m);
     } else {
-      const place = source.includes("ca.pem") ? await serverWithTls(t) : await TestServer.forTest(t);
-      assert.doesNotMatch((await runNode([`${stem}.js`], place)).stderr, /KunciWarning/);
+      const server = await TestServer.forTest(t);
+      assert.doesNotMatch((await runNode([`${stem}.js`], server)).stderr, /KunciWarning/);
     }
   });
 }
@@ -76,14 +94,3 @@ test("the careful worker stops when its lock is lost", async (t) => {
   await until(() => existsSync(ledger));
   await Promise.all([server.lose("orders/42", "forced"), stopped]);
 });
-
-/** The test server speaks no TLS, so a proxy that demands a certificate stands before it. */
-async function serverWithTls(t: TestContext) {
-  const server = await TestServer.forTest(t, { access: true });
-  const { folder, node } = certificates(t, "127.0.0.1");
-  writeFileSync(join(folder, "report.token"), `${server.accessToken}\n`);
-  const proxy = createServer({ ...node, requestCert: true }, (socket) => {
-    pipeline(socket, connect(Number(server.endpoint.split(":")[1]), "127.0.0.1"), socket, () => {});
-  });
-  return { endpoint: (await listen(t, proxy)).endpoint, cwd: folder };
-}

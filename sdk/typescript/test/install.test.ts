@@ -1,0 +1,62 @@
+// The README's install commands, outside the checkout. The install from git sees only what is committed.
+
+import assert from "node:assert/strict";
+import { exec } from "node:child_process";
+import { readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import { promisify } from "node:util";
+import { TestServer } from "../src/testing.js";
+import { OUT, PROJECT, REPO, runNode, temporaryFolder } from "./support/helpers.js";
+import { codeBlocks } from "./support/readme.js";
+
+const BOTH_WAYS = `
+  const assert = require("node:assert/strict");
+  const { Client } = require("kunci-client");
+  (async () => {
+    for (const name of ["kunci-client", "kunci-client/testing"]) {
+      const imported = await import(name);
+      for (const [key, value] of Object.entries(require(name))) assert.equal(imported[key], value, key);
+    }
+    const client = await Client.connect({ renewOn: "worker" });
+    const watch = await client.watch("r");
+    await client.with("r", {}, async () => console.log((await client.list("r")).locks.length));
+    for await (const { kind } of watch) return console.log(kind);
+  })();`;
+
+for (const origin of ["git+file:", ".tgz"]) {
+  test(`the package from ${origin} runs the first example, and gives import and require the same classes`, async (t) => {
+    const command = codeBlocks("sh").find(({ source }) => source.includes(origin));
+    assert.ok(command);
+    const cwd = temporaryFolder(t);
+    writeFileSync(join(cwd, "package.json"), "{}");
+    const quiet = { npm_config_prefer_offline: "true", npm_config_audit: "false", npm_config_update_notifier: "false" };
+    const line = command.source.replace(/\/path\/to\/kunci$/m, '"$REPO"').replace("/path/to", '"$OUT"/dist');
+    await promisify(exec)(line, { cwd, env: { ...process.env, ...quiet, REPO, OUT } });
+    const filesIn = (project: string) => readdirSync(join(project, "node_modules/kunci-client")).sort();
+    assert.deepEqual(filesIn(cwd), filesIn(PROJECT));
+
+    const { endpoint } = await TestServer.forTest(t);
+    writeFileSync(join(cwd, "first.mjs"), codeBlocks("js", "ts")[0]?.source ?? "");
+    assert.match((await runNode(["first.mjs"], { endpoint, cwd })).stdout, /^ship under token \d+$/m);
+    writeFileSync(join(cwd, "both.cjs"), BOTH_WAYS);
+    assert.equal((await runNode(["both.cjs"], { endpoint, cwd })).stdout, "1\ngranted\n");
+  });
+}
+
+test("a program that is bundled as an ES module takes a lock", async (t) => {
+  const cwd = temporaryFolder(t);
+  writeFileSync(join(PROJECT, "first.mjs"), codeBlocks("js")[0]?.source ?? "");
+  const esbuild = "../node_modules/.bin/esbuild first.mjs --bundle --platform=node --format=esm";
+  writeFileSync(join(cwd, "bundle.mjs"), (await promisify(exec)(esbuild, { cwd: PROJECT })).stdout);
+  const { endpoint } = await TestServer.forTest(t);
+  assert.match((await runNode(["bundle.mjs"], { endpoint, cwd })).stdout, /^ship under token \d+$/m);
+});
+
+test("the package.json at the repository's root describes the same package", () => {
+  const read = (folder: string) => JSON.parse(readFileSync(join(REPO, folder, "package.json"), "utf8"));
+  const [root, own] = [read("."), read("sdk/typescript")];
+  const differing = Object.keys(own).filter((key) => JSON.stringify(own[key]) !== JSON.stringify(root[key]));
+  assert.deepEqual(differing, ["description", "keywords", "type", "scripts", "devDependencies"]);
+  assert.deepEqual(root.devDependencies, { typescript: own.devDependencies.typescript });
+});
