@@ -3,8 +3,8 @@
 #![expect(clippy::unwrap_used, reason = "strategies make values that are right, and fail by panicking")]
 
 use kunci_api::native::{
-    Acquire, Answer, At, Ended, Hello, LINE_BYTES_MAX, Line, LineFault, Op, Outcome, Request, Secret,
-    Subject, Tag, WaitFor, Welcome,
+    Acquire, Answer, At, ClientLine, Ended, Hello, LINE_BYTES_MAX, Line, LineFault, Op, Outcome, Request,
+    Secret, Subject, Tag, WaitFor, Welcome,
 };
 use kunci_api::{
     Applied, CancelBody, Code, GrantBody, ListedBody, Problem, Proof, ReleaseBody, RenewBody, StatusBody,
@@ -547,5 +547,22 @@ proptest! {
     ) {
         drop(Line::parse(line.as_bytes()));
         drop(Answer::parse(line.as_bytes()));
+    }
+}
+
+#[test]
+fn metadata_is_at_most_a_kibibyte_of_text_in_base64url() {
+    let line = "A r 30 try meta=w6kgPz8_Cg\n";
+    let parsed = ClientLine::parse(line.trim_end().as_bytes()).unwrap();
+    assert!(matches!(&parsed, ClientLine::Lock(_, None, Some(text)) if text.as_str() == "é ???\n"));
+    let mut written = Vec::new();
+    parsed.write(&mut written);
+    assert_eq!(written, line.as_bytes());
+
+    let with = |value: &str| ClientLine::parse(format!("A r 30 try meta={value}").as_bytes());
+    assert!(with(&"A".repeat(1366)).is_ok());
+    for value in ["YQ==", "Pz8/", "_w", &"A".repeat(1367)] {
+        let fault = with(value).unwrap_err().why;
+        assert_eq!((fault.field(), fault.breaks_grammar()), (Some("meta"), false), "{value}");
     }
 }

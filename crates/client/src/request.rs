@@ -88,7 +88,7 @@ impl Request {
         matches!(self, Self::Acquire(..) | Self::Session(SessionRequest::Begin { .. }))
     }
 
-    /// Whether the native protocol can carry it.
+    /// Whether the native protocol can carry it. Older nodes take metadata only over HTTP.
     pub(crate) fn fits_a_line(&self) -> bool {
         match self {
             Self::Acquire(acquire, _) => acquire.metadata.is_none(),
@@ -149,7 +149,7 @@ impl Request {
             Self::Session(request) => return Some(ClientLine::Session(request, tag)),
             Self::Renew(_) | Self::Call(_) => return None,
         };
-        Some(ClientLine::Lock(Line { request, tag }, session))
+        Some(ClientLine::Lock(Line { request, tag }, session, None))
     }
 
     /// The call over HTTP. A wait without a limit of its own waits for `longest_wait_ms` there.

@@ -119,7 +119,7 @@ impl LineRelay<'_> {
     /// Waits until a request may pass. Returns what its response will repeat, and its fault and journal entries.
     async fn note(&self, line: &ClientLine, bytes: &[u8]) -> (Echo, NotedRequest) {
         match line {
-            ClientLine::Lock(line, _) => {
+            ClientLine::Lock(line, ..) => {
                 let subject = line.request.subject();
                 let resources = match &line.request {
                     Request::Acquire(acquire) => acquire.locks.resources(),
@@ -148,7 +148,7 @@ impl LineRelay<'_> {
         let position = self.proxy.service.position();
         let at = At { index: position.index.get(), place: position.place };
         let answer = match line {
-            ClientLine::Lock(line, _) => {
+            ClientLine::Lock(line, ..) => {
                 let request_id = match &line.request {
                     Request::Acquire(acquire) => acquire.request_id.clone().map(String::from),
                     Request::Transfer(transfer) => transfer.request_id.clone().map(String::from),

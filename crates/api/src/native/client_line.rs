@@ -6,13 +6,13 @@ use super::parse::{owner, ttl_or_default};
 use super::request::{Line, Tag, Writer};
 use crate::invalid::Invalid;
 use crate::session::{SessionProof, SessionRequest, parse_secret, parse_session_id, secret_text};
-use kunci_types::{FencingToken, Owner, SessionSecret};
+use kunci_types::{FencingToken, Metadata, Owner, SessionSecret};
 
 /// One request line.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ClientLine {
-    /// A line of every version. An acquire or a release may name a session.
-    Lock(Line, Option<SessionProof>),
+    /// A line of every version. An acquire or a release may name a session, and an acquire may have metadata.
+    Lock(Line, Option<SessionProof>, Option<Metadata>),
     /// A request about a session.
     Session(SessionRequest, Option<Tag>),
 }
@@ -78,7 +78,7 @@ impl ClientLine {
     /// Appends the line and its line break.
     pub fn write(&self, out: &mut Vec<u8>) {
         match self {
-            Self::Lock(line, session) => line.write_in(session.as_ref(), out),
+            Self::Lock(line, session, metadata) => line.write_with(session.as_ref(), metadata.as_ref(), out),
             Self::Session(request, tag) => {
                 let mut writer = Writer { out };
                 writer.session_request(request);

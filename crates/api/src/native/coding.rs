@@ -1,9 +1,20 @@
-//! Percent-coding of keys and values.
+//! Percent-coding of keys and values, and base64 for metadata.
 
 use super::fault::CodingFault;
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use std::borrow::Cow;
 
 const HEX: &[u8; 16] = b"0123456789ABCDEF";
+
+/// Percent-encoded, the longest metadata wouldn't fit into a line beside the longest names.
+pub(super) fn to_base64(metadata: &str) -> String {
+    URL_SAFE_NO_PAD.encode(metadata)
+}
+
+pub(super) fn from_base64(raw: &str) -> Option<String> {
+    String::from_utf8(URL_SAFE_NO_PAD.decode(raw).ok()?).ok()
+}
 
 /// Whether a byte needs no percent-encoding. Those from 0x80 up need none: they are parts of UTF-8 characters.
 fn is_plain(byte: u8) -> bool {

@@ -4,6 +4,7 @@
 
 use super::LINE_BYTES_MAX;
 use super::client_line::{ClientLine, SessionOp, named_proof, session_request};
+use super::coding::from_base64;
 use super::fault::{BadLine, LineFault};
 use super::fields::{AnyOp, LineFields, ms, split, take_tag, text, whole};
 use super::request::{Acquire, Hello, Line, Op, Request, Secret, Subject, WaitFor};
@@ -14,7 +15,7 @@ use crate::session::{SessionProof, TTL_BESIDE_SESSION};
 use crate::transfer::TransferArguments;
 use kunci_types::{
     CallerName, CloseFor, FencingToken, InvalidLockSet, InvalidText, LeaseId, LockDelay, LockMode, LockSet,
-    Owner, Permits, RequestId, ResourceName, Ttl,
+    Metadata, Owner, Permits, RequestId, ResourceName, Ttl,
 };
 
 impl Line {
@@ -25,8 +26,8 @@ impl Line {
     /// fault, and the parts that the response echoes.
     pub fn parse(bytes: &[u8]) -> Result<Self, BadLine> {
         match client_line(bytes)? {
-            ClientLine::Lock(line, None) => Ok(line),
-            ClientLine::Lock(Self { request, tag }, Some(_)) => {
+            ClientLine::Lock(line, None, None) => Ok(line),
+            ClientLine::Lock(Self { request, tag }, ..) => {
                 let subject = request.subject();
                 Err(BadLine { why: LineFault::Unknown { op: subject.op }, subject: Some(subject), tag })
             }
@@ -58,13 +59,13 @@ pub(super) fn client_line(bytes: &[u8]) -> Result<ClientLine, BadLine> {
     let key = if op.has_key() { Some(fields.expect("key").and_then(key).map_err(at_fault)?) } else { None };
     let subject = Subject { op, key: key.clone() };
     match request(op, key, fields) {
-        Ok((request, session)) => Ok(ClientLine::Lock(Line { request, tag }, session)),
+        Ok((request, session, metadata)) => Ok(ClientLine::Lock(Line { request, tag }, session, metadata)),
         Err(why) => Err(BadLine { subject: Some(subject), tag, why }),
     }
 }
 
-/// A request, and the session that it names.
-type InSession = (Request, Option<SessionProof>);
+/// A request, the session that it names, and its metadata.
+type ParsedRequest = (Request, Option<SessionProof>, Option<Metadata>);
 
 /// Whether the line is an HTTP request line or a `Host` header.
 fn is_http(line: &str) -> bool {
@@ -72,13 +73,17 @@ fn is_http(line: &str) -> bool {
     is_host || line.rsplit_once(' ').is_some_and(|(_, version)| version.starts_with("HTTP/"))
 }
 
-fn request(op: Op, key: Option<ResourceName>, mut fields: LineFields<'_>) -> Result<InSession, LineFault> {
+fn request(
+    op: Op,
+    key: Option<ResourceName>,
+    mut fields: LineFields<'_>,
+) -> Result<ParsedRequest, LineFault> {
     let request = match (op, key) {
-        (Op::Hello, _) => return Ok((Request::Hello(hello(fields)?), None)),
+        (Op::Hello, _) => return Ok((Request::Hello(hello(fields)?), None, None)),
         (Op::Acquire, Some(key)) => return acquire(key, fields),
-        (Op::Cancel, Some(key)) => return Ok((cancel(key, fields)?, None)),
+        (Op::Cancel, Some(key)) => return Ok((cancel(key, fields)?, None, None)),
         (Op::Release, Some(key)) => return release(key, fields),
-        (Op::Transfer, Some(key)) => return Ok((Request::Transfer(transfer(key, fields)?), None)),
+        (Op::Transfer, Some(key)) => return Ok((Request::Transfer(transfer(key, fields)?), None, None)),
         (Op::Ping, _) => Request::Ping,
         (Op::Renew, Some(key)) => {
             let lease_id = lease_id(fields.expect("lease_id")?)?;
@@ -89,7 +94,7 @@ fn request(op: Op, key: Option<ResourceName>, mut fields: LineFields<'_>) -> Res
         (op, None) => return Err(LineFault::Missing { op, field: "key" }),
     };
     fields.end()?;
-    Ok((request, None))
+    Ok((request, None, None))
 }
 
 fn hello(mut fields: LineFields<'_>) -> Result<Hello, LineFault> {
@@ -107,7 +112,7 @@ fn cancel(key: ResourceName, mut fields: LineFields<'_>) -> Result<Request, Line
     Ok(Request::Cancel { key, request_id, owner: given.map(owner).transpose()? })
 }
 
-fn acquire(key: ResourceName, mut fields: LineFields<'_>) -> Result<InSession, LineFault> {
+fn acquire(key: ResourceName, mut fields: LineFields<'_>) -> Result<ParsedRequest, LineFault> {
     let ttl = ttl_or_default(fields.expect("lease_s")?)?;
     let wait = match fields.expect("wait_s")? {
         "try" => WaitFor::Once,
@@ -116,8 +121,8 @@ fn acquire(key: ResourceName, mut fields: LineFields<'_>) -> Result<InSession, L
             ms => WaitFor::UpToMs(ms),
         },
     };
-    let [id, given, delay, word, permits, also, session, secret] =
-        fields.named(["req", "owner", "delay", "mode", "permits", "also", "session", "secret"])?;
+    let [id, given, delay, word, permits, also, session, secret, meta] =
+        fields.named(["req", "owner", "delay", "mode", "permits", "also", "session", "secret", "meta"])?;
     let session = named_proof(session, secret)?;
     if session.is_some() && ttl.is_some() {
         return Err(value("lease_s", &TTL_BESIDE_SESSION));
@@ -132,7 +137,13 @@ fn acquire(key: ResourceName, mut fields: LineFields<'_>) -> Result<InSession, L
         owner: given.map(owner).transpose()?,
         lock_delay: LockDelay::from_ms(delay),
     };
-    Ok((Request::Acquire(acquire), session))
+    Ok((Request::Acquire(acquire), session, meta.map(metadata).transpose()?))
+}
+
+fn metadata(raw: &str) -> Result<Metadata, LineFault> {
+    let text =
+        from_base64(raw).ok_or_else(|| value("meta", &"expected UTF-8 text in base64url without padding"))?;
+    Metadata::parse(&text).map_err(at("meta"))
 }
 
 pub(super) fn ttl_or_default(raw: &str) -> Result<Option<Ttl>, LineFault> {
@@ -154,11 +165,11 @@ fn locks(key: ResourceName, mode: LockMode, also: Option<&str>) -> Result<LockSe
     })
 }
 
-fn release(key: ResourceName, mut fields: LineFields<'_>) -> Result<InSession, LineFault> {
+fn release(key: ResourceName, mut fields: LineFields<'_>) -> Result<ParsedRequest, LineFault> {
     let proof = proof(fields.expect("lease_id")?)?;
     let [close, session, secret] = fields.named(["close", "session", "secret"])?;
     let close_for = close.map(|raw| ms("close", raw)).transpose()?.map(CloseFor::from_ms);
-    Ok((Request::Release { key, proof, close_for }, named_proof(session, secret)?))
+    Ok((Request::Release { key, proof, close_for }, named_proof(session, secret)?, None))
 }
 
 fn transfer(resource: ResourceName, mut fields: LineFields<'_>) -> Result<TransferArguments, LineFault> {

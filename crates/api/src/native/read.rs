@@ -2,6 +2,7 @@
 
 use super::LINE_BYTES_MAX;
 use super::answer::{Answer, At, Ended, Outcome, Welcome};
+use super::coding::from_base64;
 use super::fields::{split, take_tag, text, whole};
 use super::refusal::{field_there, of_code, of_operation};
 use super::request::{Op, Subject, Tag};
@@ -203,6 +204,7 @@ impl<'a> Named<'a> {
             permits_used: self.number_if("permits_used")?,
             permits_of: self.number_if("permits_of")?,
             closure: self.flag("closed").then(Box::default),
+            metadata: self.raw("meta").map(|raw| from_base64(raw).ok_or(bad("meta"))).transpose()?,
             ..ListedBody::default()
         };
         Ok(StatusBody { status, holders: Vec::new(), revision: None })

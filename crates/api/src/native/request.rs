@@ -6,7 +6,8 @@ use crate::request::Proof;
 use crate::session::SessionProof;
 use crate::transfer::TransferArguments;
 use kunci_types::{
-    CallerName, CloseFor, LeaseId, LockDelay, LockMode, LockSet, Owner, RequestId, ResourceName, Ttl,
+    CallerName, CloseFor, LeaseId, LockDelay, LockMode, LockSet, Metadata, Owner, RequestId, ResourceName,
+    Ttl,
 };
 use std::fmt;
 
@@ -62,7 +63,7 @@ impl Op {
     pub const fn form(self) -> &'static str {
         match self {
             Self::Acquire => {
-                "A <key> <lease_s or -> <wait_s> [req=<id>] [owner=<id>] [delay=<s>] \
+                "A <key> <lease_s or -> <wait_s> [req=<id>] [owner=<id>] [delay=<s>] [meta=<base64url>] \
                  [mode=shared or permits=<k>/<n> or also=<key>,<key>] [session=<id> secret=<secret>] [#<n>]"
             }
             Self::Renew => "N <key> <lease_id> [lease_s] [#<n>]",
@@ -248,13 +249,19 @@ impl Line {
     /// Appends the line and its line break. Without the break it has at most [`super::LINE_BYTES_MAX`] bytes, except for
     /// a hello with a secret of more than 1 KiB, and an acquire of several resources with long names.
     pub fn write(&self, out: &mut Vec<u8>) {
-        self.write_in(None, out);
+        self.write_with(None, None, out);
     }
 
-    /// As [`Self::write`], for an acquire or a release that names a session.
-    pub fn write_in(&self, session: Option<&SessionProof>, out: &mut Vec<u8>) {
+    /// As [`Self::write`], with the fields that a [`Request`] has no place for.
+    pub(super) fn write_with(
+        &self,
+        session: Option<&SessionProof>,
+        metadata: Option<&Metadata>,
+        out: &mut Vec<u8>,
+    ) {
         let mut writer = Writer { out };
         writer.request(&self.request);
+        writer.text_if(" meta=", metadata.map(|text| coding::to_base64(text.as_str())).as_deref());
         if let Some(proof) = session {
             writer.proof([" session=", " secret="], proof);
         }

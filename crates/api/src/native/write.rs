@@ -190,6 +190,7 @@ fn write_status(status: &ListedBody, out: &mut Vec<u8>) {
     number_if(out, "permits_used", status.permits_used);
     number_if(out, "permits_of", status.permits_of);
     flag(out, "closed", status.closure.is_some());
+    text_if(out, "meta", status.metadata.as_deref().map(coding::to_base64).as_deref());
 }
 
 fn write_held(problem: &Problem, out: &mut Vec<u8>) {

@@ -109,7 +109,7 @@ mod tests {
         lines.bytes.extend_from_slice(bytes);
         let all = std::iter::from_fn(|| lines.next());
         all.map(|came| match came {
-            ReceivedLine::Line(ClientLine::Lock(line, _)) => format!("{:?}", line.request.subject().op),
+            ReceivedLine::Line(ClientLine::Lock(line, ..)) => format!("{:?}", line.request.subject().op),
             ReceivedLine::Line(other) => format!("{other:?}"),
             ReceivedLine::Bad(bad) => bad.to_string(),
             ReceivedLine::MoreOfTheSame => "more".to_owned(),

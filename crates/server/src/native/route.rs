@@ -55,7 +55,7 @@ pub(super) fn route_of(
 fn record_denied(service: &Service, line: &ClientLine, peer: &Peer, code: Code) {
     let Some(audit) = service.audit() else { return };
     let (action, key, given) = match line {
-        ClientLine::Lock(Line { request, .. }, _) => match request {
+        ClientLine::Lock(Line { request, .. }, ..) => match request {
             Request::Acquire(acquire) => (Action::Acquire, Some(&acquire.key), &acquire.owner),
             Request::Renew { key, .. } => (Action::Renew, Some(key), &None),
             Request::Release { key, .. } => (Action::Release, Some(key), &None),
@@ -118,7 +118,7 @@ fn moved(service: &Service, request_id: Option<String>, address: String) -> (Out
 
 /// The request id of an acquire or a transfer, generated if there is none, so that the client can retry at another node.
 fn request_id(line: &ClientLine) -> Option<String> {
-    let ClientLine::Lock(Line { request, .. }, _) = line else { return None };
+    let ClientLine::Lock(Line { request, .. }, ..) = line else { return None };
     let given = match request {
         Request::Acquire(acquire) => &acquire.request_id,
         Request::Transfer(transfer) => &transfer.request_id,

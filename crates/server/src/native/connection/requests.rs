@@ -16,7 +16,7 @@ use kunci_api::{
     AcquireArguments, Cancelled, Code, Problem, Proof, ReleaseArguments, Renewed, SessionProof,
     SessionRequest,
 };
-use kunci_types::{Owner, Wait};
+use kunci_types::{Metadata, Owner, Wait};
 use tokio::time::Instant;
 
 /// The most lines taken at a time, before other connections get their turn.
@@ -61,7 +61,7 @@ impl<S: ClientStream> Connection<'_, S> {
     /// Starts a request. `waited` is its deadline, if it was already held back to wait for a leader.
     fn take(&mut self, line: ClientLine, waited: Option<Instant>) {
         let (subject, request, tag) = match &line {
-            ClientLine::Lock(Line { request, tag }, _) => {
+            ClientLine::Lock(Line { request, tag }, ..) => {
                 (Echo::Lock(request.subject()), Some(request), *tag)
             }
             ClientLine::Session(request, tag) => (Echo::Session(SessionOp::of(request)), None, *tag),
@@ -99,14 +99,14 @@ impl<S: ClientStream> Connection<'_, S> {
         let place = self.order.enter(subject, tag).since(self.read_at);
         let shared = self.shared;
         match (shared.service.get(), line) {
-            (Some(service), ClientLine::Lock(Line { request, .. }, session)) => {
+            (Some(service), ClientLine::Lock(Line { request, .. }, session, metadata)) => {
                 self.ends.of_request(shared, &request);
-                self.begin(service, place, request, session);
+                self.begin(service, place, request, session, metadata);
             }
             (Some(service), ClientLine::Session(request, _)) => {
                 self.begin_about_session(service, place, request);
             }
-            (None, ClientLine::Lock(line, _)) => {
+            (None, ClientLine::Lock(line, ..)) => {
                 self.answer_due(place, Some(without_cluster(shared, &line.request)));
             }
             (None, ClientLine::Session(..)) => self.answer_due(place, Some(no_cluster(shared))),
@@ -132,6 +132,7 @@ impl<S: ClientStream> Connection<'_, S> {
         place: AnswerSlot,
         request: Request,
         session: Option<SessionProof>,
+        metadata: Option<Metadata>,
     ) {
         let trace = self.followed(&request);
         let owner = |given: Option<Owner>| given.unwrap_or_else(|| self.peer.name.clone());
@@ -145,7 +146,7 @@ impl<S: ClientStream> Connection<'_, S> {
                 };
                 let owner = owner(given);
                 Change::Acquire(
-                    AcquireArguments { locks, owner, request_id, ttl, wait, lock_delay, metadata: None },
+                    AcquireArguments { locks, owner, request_id, ttl, wait, lock_delay, metadata },
                     None,
                     session,
                 )
