@@ -144,7 +144,15 @@ pub(crate) fn acquire<'a>(
             }
         }
     };
-    Box::pin(until_closed(core, acquiring))
+    let acquiring: BoxFuture<'a, _> = Box::pin(until_closed(core, acquiring));
+    let Some(hooks) = &core.hooks else { return acquiring };
+    Box::pin(async move {
+        let began_at = core.clock.now();
+        let acquired = acquiring.await;
+        let (resource, waited) = (wanted.locks.first().as_str(), core.clock.now().since(began_at));
+        hooks.call(|hooks| hooks.on_acquire(resource, waited, acquired.as_ref().err()));
+        acquired
+    })
 }
 
 /// Runs an acquire, unless the client is closed first. It takes a function, because a future that is passed by value is

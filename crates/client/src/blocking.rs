@@ -81,13 +81,33 @@ impl BlockingClient {
         builder: ClientBuilder,
         addresses: impl IntoIterator<Item = impl Into<String>>,
     ) -> Result<Self, Error> {
+        Self::start(builder.connect(addresses))
+    }
+
+    /// Connects to the cluster that the environment describes.
+    ///
+    /// # Errors
+    /// As [`Self::from_env_with`].
+    pub fn from_env() -> Result<Self, Error> {
+        Self::from_env_with(Client::builder())
+    }
+
+    /// The same, with the options of `builder`.
+    ///
+    /// # Errors
+    /// As [`ClientBuilder::connect_from_env`] and [`Self::connect_with`].
+    pub fn from_env_with(builder: ClientBuilder) -> Result<Self, Error> {
+        Self::start(builder.connect_from_env())
+    }
+
+    fn start(connecting: impl Future<Output = Result<Client, Error>>) -> Result<Self, Error> {
         let mut runtime = Builder::new_multi_thread();
         runtime.worker_threads(1).thread_name("kunci-client").enable_all();
         let runtime = runtime.build().map_err(|error| {
             let detail = format!("start the thread that renews locks: {error}");
             Error::new(ErrorKind::Unreachable, Certainty::NotApplied, Retry::Anytime, detail)
         })?;
-        let client = runtime.block_on(builder.connect(addresses))?;
+        let client = runtime.block_on(connecting)?;
         Ok(Self(Arc::new(Driver { client, runtime: Some(runtime) })))
     }
 

@@ -1,5 +1,7 @@
 //! The options of a client, and how they make one.
 
+mod environment;
+
 use crate::access_secret::AccessSecret;
 use crate::acquire::WAITING_MAX;
 use crate::client::{Client, Core};
@@ -8,6 +10,7 @@ use crate::connector::NodeConnector;
 use crate::decide;
 use crate::endpoints::Endpoints;
 use crate::error::{Certainty, Error, ErrorKind, Retry};
+use crate::hooks::{InstalledHooks, LockHooks};
 use crate::http::{HttpCall, HttpServer};
 use crate::keeper;
 use crate::links::Links;
@@ -42,10 +45,11 @@ pub struct ClientBuilder {
     network: Network,
     tls: TlsFiles,
     secret: SecretSource,
-    takes_best_effort: bool,
+    takes_best_effort: Option<bool>,
     /// `None` for on under a guardian, and otherwise off.
     has_sessions: Option<bool>,
     discovers: bool,
+    hooks: Option<InstalledHooks>,
 }
 
 /// Where the access token is from.
@@ -68,9 +72,10 @@ impl Default for ClientBuilder {
             network: Network::current(),
             tls: TlsFiles::default(),
             secret: SecretSource::default(),
-            takes_best_effort: false,
+            takes_best_effort: None,
             has_sessions: None,
             discovers: true,
+            hooks: None,
         }
     }
 }
@@ -108,7 +113,7 @@ impl ClientBuilder {
     /// work, or whose data a fence protects. Without it such a cluster's locks are refused with
     /// [`Code::BestEffort`](crate::Code).
     pub fn best_effort(mut self, is_taken: bool) -> Self {
-        self.takes_best_effort = is_taken;
+        self.takes_best_effort = Some(is_taken);
         self
     }
 
@@ -154,6 +159,12 @@ impl ClientBuilder {
     /// Authenticates with the access token in this file. The file is read again when a node refuses the token.
     pub fn access_token_file(mut self, file: impl Into<PathBuf>) -> Self {
         self.secret = SecretSource::File(file.into());
+        self
+    }
+
+    /// Calls these hooks for each lock of the client.
+    pub fn hooks(mut self, hooks: impl LockHooks) -> Self {
+        self.hooks = Some(InstalledHooks(Arc::new(hooks)));
         self
     }
 
@@ -206,7 +217,8 @@ impl ClientBuilder {
         let connector = |protocol| {
             let tls = is_tls.then(|| Tls::load(&files, protocol)).transpose().map_err(Error::invalid)?;
             let mut connector = NodeConnector::new(network.clone(), tls, secret.clone());
-            (connector.takes_best_effort, connector.discovers) = (self.takes_best_effort, self.discovers);
+            (connector.takes_best_effort, connector.discovers) =
+                (self.takes_best_effort == Some(true), self.discovers);
             Ok::<_, Error>(connector)
         };
         let over_http = connector(b"http/1.1")?;
@@ -235,6 +247,7 @@ impl ClientBuilder {
                 waiting: Semaphore::new(WAITING_MAX),
                 request_ids: RequestIds::default(),
                 sessions: Sessions::of_option(self.has_sessions),
+                hooks: self.hooks,
                 keys: AtomicU64::new(0),
             }),
         })

@@ -5,6 +5,7 @@ use crate::clock::LeaseClock;
 use crate::decision::Decision;
 use crate::election::Election;
 use crate::error::Error;
+use crate::hooks::{HoldTimer, InstalledHooks};
 use crate::http::HttpServer;
 use crate::keeper::{KeeperCommand, Orders};
 use crate::links::Links;
@@ -16,6 +17,7 @@ use crate::request::Request;
 use crate::sessions::Sessions;
 use crate::status::Status;
 use crate::trouble::Troubles;
+use kunci_api::ListedBody;
 use kunci_process::timeout;
 use kunci_types::{Owner, ResourceName};
 use std::sync::Arc;
@@ -74,6 +76,7 @@ pub(crate) struct Core {
     pub(crate) request_ids: RequestIds,
     /// `None` if every lock is renewed singly.
     pub(crate) sessions: Option<Sessions>,
+    pub(crate) hooks: Option<InstalledHooks>,
     pub(crate) keys: AtomicU64,
 }
 
@@ -81,6 +84,11 @@ impl Core {
     /// The connections that can carry a request.
     pub(crate) fn links_for(&self, request: &Request) -> &Links {
         if request.fits_a_line() { &self.links } else { &self.http }
+    }
+
+    /// Begins to time a lock, if there are hooks to report to.
+    pub(crate) fn hold_timer(&self, resource: &ResourceName) -> Option<HoldTimer> {
+        Some(HoldTimer { hooks: self.hooks.clone()?, resource: resource.clone(), since: self.clock.now() })
     }
 
     pub(crate) fn next_key(&self) -> Key {
@@ -106,6 +114,14 @@ impl Client {
     /// - [`Unreachable`](crate::ErrorKind::Unreachable) if no address answers.
     pub async fn connect(addresses: impl IntoIterator<Item = impl Into<String>>) -> Result<Self, Error> {
         Self::builder().connect(addresses).await
+    }
+
+    /// Connects to the cluster that `KUNCI_ENDPOINTS` and [the other variables](ClientBuilder::connect_from_env) describe.
+    ///
+    /// # Errors
+    /// As [`ClientBuilder::connect_from_env`].
+    pub async fn from_env() -> Result<Self, Error> {
+        Self::builder().connect_from_env().await
     }
 
     /// Returns a builder with the default options.
@@ -139,13 +155,16 @@ impl Client {
     /// [`Invalid`](crate::ErrorKind::Invalid) if the name is invalid, and the [common
     /// errors](crate::Error#common-errors). The request is repeated for 5 s at most.
     pub async fn status(&self, resource: impl AsRef<str>) -> Result<Status, Error> {
-        let resource = ResourceName::parse(resource.as_ref()).map_err(Error::invalid)?;
-        let decision = insist(&self.core.links, &Request::Status { resource }).await?;
-        let body = decision.expect(|decision| match decision {
-            Decision::Status(body) => Some(body),
-            _ => None,
-        })?;
-        Status::read(body.status)
+        Status::read(status_over(&self.core.links, resource.as_ref()).await?)
+    }
+
+    /// The [metadata](LockRequest::metadata) of a resource's oldest lease; `None` if it is free, or the lease has none.
+    ///
+    /// # Errors
+    /// As [`Client::status`].
+    pub async fn metadata(&self, resource: impl AsRef<str>) -> Result<Option<String>, Error> {
+        // Older nodes send metadata only over HTTP.
+        Ok(status_over(&self.core.http, resource.as_ref()).await?.metadata)
     }
 
     /// The id of the cluster that was connected last. It changes when another cluster answers under the same addresses.
@@ -167,4 +186,12 @@ impl Client {
     pub(crate) fn core(&self) -> &Arc<Core> {
         &self.core
     }
+}
+
+async fn status_over(links: &Links, resource: &str) -> Result<ListedBody, Error> {
+    let resource = ResourceName::parse(resource).map_err(Error::invalid)?;
+    insist(links, &Request::Status { resource }).await?.expect(|decision| match decision {
+        Decision::Status(body) => Some(body.status),
+        _ => None,
+    })
 }

@@ -20,6 +20,7 @@ pub struct Election {
     client: Client,
     resource: String,
     ttl: Duration,
+    metadata: Option<String>,
 }
 
 /// The candidate that leads an election.
@@ -33,13 +34,19 @@ pub struct Leader {
 
 impl Election {
     pub(crate) fn new(client: &Client, resource: &str) -> Self {
-        Self { client: client.clone(), resource: resource.to_owned(), ttl: TTL_DEFAULT }
+        Self { client: client.clone(), resource: resource.to_owned(), ttl: TTL_DEFAULT, metadata: None }
     }
 
     /// The TTL of the leader's lock: the longest time that nobody leads after a leader has died. The default is 30
     /// s. It must be within the cluster's policy, which by default allows 1 s to 1 h.
     pub fn ttl(mut self, ttl: Duration) -> Self {
         self.ttl = ttl;
+        self
+    }
+
+    /// A note on this candidate's lock, such as its address, which others read with [`Client::metadata`]: up to 1 KiB.
+    pub fn metadata(mut self, metadata: impl Into<String>) -> Self {
+        self.metadata = Some(metadata.into());
         self
     }
 
@@ -54,8 +61,12 @@ impl Election {
     ///   doesn't accept that.
     /// - [`Closed`](crate::ErrorKind::Closed) if the client is closed.
     pub async fn campaign(&self) -> Result<HeldLock, Error> {
+        let mut request = self.client.lock(&self.resource).ttl(self.ttl);
+        if let Some(metadata) = &self.metadata {
+            request = request.metadata(metadata);
+        }
         loop {
-            let error = match self.client.lock(&self.resource).ttl(self.ttl).acquire().await {
+            let error = match request.clone().acquire().await {
                 Ok(lock) => return Ok(lock),
                 Err(error) => error,
             };

@@ -84,7 +84,8 @@ impl HeldLock {
     ) -> Result<Self, Error> {
         let granted = Granted { timing, time, jitter: lease.jitter() };
         let key = LockKey { token: lease.grant_token.get(), key: core.next_key(), session: None };
-        let shared = Arc::new(Shared::new(core.clock.clone(), granted.facts()));
+        let shared =
+            Arc::new(Shared::new(core.clock.clone(), granted.facts(), core.hold_timer(lease.locks.first())));
         let keep = Keep { lock: key, lease: lease.names(), granted, shared: shared.clone() };
         let orders = core.orders.clone();
         orders.send(KeeperCommand::Keep(keep)).map_err(|_| Error::closed(Certainty::Unknown))?;
@@ -112,7 +113,7 @@ impl HeldLock {
             return Ok(Err(if let Loss::Ended(how) = loss { how } else { Ending::Expired }));
         }
         let facts = newest.final_lease(grant, timing).map_or(facts, |granted| granted.facts());
-        let shared = Arc::new(Shared::new(core.clock.clone(), facts));
+        let shared = Arc::new(Shared::new(core.clock.clone(), facts, core.hold_timer(lease.locks.first())));
         let join = Join { lock: key, lease: lease.names(), grant, sent_at, shared: shared.clone(), session };
         orders.send(KeeperCommand::Join(join)).map_err(|_| Error::closed(Certainty::Unknown))?;
         Ok(Ok(Self { key, lease, owner, ttl: timing.ttl, shared, orders, is_given_back: false }))
@@ -279,6 +280,7 @@ impl HeldLock {
             reply,
         });
         self.is_given_back = true;
+        self.shared.stop_timer();
         let sent = self.orders.send(KeeperCommand::Transfer { key: self.key, order });
         sent.map_err(|_| Error::closed(Certainty::NotApplied))?;
         let new = transferred.await.map_err(|_| Error::closed(Certainty::Unknown))??;

@@ -1,6 +1,7 @@
 //! The state of a lease, which the keeper task publishes and the holder reads.
 
 use crate::clock::LeaseClock;
+use crate::hooks::HoldTimer;
 use crate::state::{LeaseFacts, Loss, State};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -22,11 +23,12 @@ struct Published {
     is_over: bool,
     /// Cancelled when the lock isn't held any more. It is made when it is first asked for, because most holders never ask.
     over: Option<CancellationToken>,
+    timer: Option<HoldTimer>,
 }
 
 impl Shared {
-    pub(crate) fn new(clock: LeaseClock, facts: LeaseFacts) -> Self {
-        let published = Mutex::new(Published { facts, is_over: false, over: None });
+    pub(crate) fn new(clock: LeaseClock, facts: LeaseFacts, timer: Option<HoldTimer>) -> Self {
+        let published = Mutex::new(Published { facts, is_over: false, over: None, timer });
         Self { clock, published, changed: Notify::new() }
     }
 
@@ -70,6 +72,13 @@ impl Shared {
         if let Some(over) = over {
             over.cancel();
         }
+        self.stop_timer();
+    }
+
+    /// Tells the hooks that the lock is no longer held. Only the first call does anything.
+    pub(crate) fn stop_timer(&self) {
+        let Some(timer) = self.published().timer.take() else { return };
+        timer.stop(self.clock.now(), self.loss());
     }
 
     pub(crate) fn is_over(&self) -> bool {
@@ -132,7 +141,7 @@ mod tests {
     };
 
     fn held() -> Shared {
-        Shared::new(LeaseClock::Boot(BootClock::current()), HELD)
+        Shared::new(LeaseClock::Boot(BootClock::current()), HELD, None)
     }
 
     #[test]

@@ -4,6 +4,7 @@ mod asking;
 mod discovery;
 mod fake;
 mod giving_back;
+mod hooks;
 mod keeping;
 mod kinds;
 mod sessions;

@@ -11,7 +11,8 @@ use tokio::time::sleep;
 
 #[test]
 fn every_example_of_the_readme_is_in_this_file() {
-    let blocks = include_str!("../../../client/README.md").split("```rust\n").skip(1);
+    // sdk/rust/check.sh runs the first example, which is a whole program.
+    let blocks = include_str!("../../../client/README.md").split("```rust\n").skip(2);
     let examples: Vec<_> = blocks.map(|block| block.split_once("```").unwrap().0).collect();
     assert_eq!(examples.len(), 7);
     for example in examples {
@@ -19,12 +20,13 @@ fn every_example_of_the_readme_is_in_this_file() {
     }
 }
 
-async fn first_lock(addresses: &[&str]) -> Result<(), Box<dyn Error>> {
-    let client = Client::connect(addresses.iter().copied()).await?;
-    let request = client.lock("orders/42").ttl(Duration::from_secs(30)).wait(Duration::from_secs(10));
-    request.with(async |lock| write_order(lock.token().get()).await).await?;
-    client.close().await;
-    Ok(())
+async fn observe(client: &Client) -> Result<(), kunci_client::Error> {
+    let mut events = client.watch("deploys/").await?;
+    let lock = client.lock("deploys/shop").metadata("version 7").acquire().await?;
+    assert_eq!(events.next().await?.kind, "granted");
+    assert_eq!(client.list("deploys/").await?[0].resource, "deploys/shop");
+    assert_eq!(client.metadata("deploys/shop").await?.as_deref(), Some("version 7"));
+    lock.release().await
 }
 
 async fn kinds(client: &Client, successor: &Client) -> Result<(), kunci_client::Error> {
@@ -90,7 +92,7 @@ async fn my_worker_stops_when_it_loses_its_lock() -> Result<(), Box<dyn Error>> 
 async fn the_examples_take_their_locks_and_give_them_back() {
     let server = TestServer::start().await.unwrap();
     let client = server.client().await.unwrap();
-    first_lock(&[server.endpoint()]).await.unwrap();
+    observe(&client).await.unwrap();
     kinds(&client, &server.client().await.unwrap()).await.unwrap();
     lead(&client).await.unwrap();
     assert_eq!(client.election("election/scheduler").leader().await.unwrap(), None);
