@@ -43,7 +43,20 @@ impl Drop for GuardedProcess {
 impl Driver {
     /// Starts a shell command. Its standard error goes to the log.
     pub(crate) fn start(command: &str, log: SharedLog) -> anyhow::Result<Self> {
-        Self::spawn(Command::new("sh").env_remove(GUARD_VARIABLE), &format!("exec {command}"), log)
+        Self::start_with(Vec::new(), command, log)
+    }
+
+    /// The same, with these environment variables.
+    pub(crate) fn start_with(
+        variables: Vec<(&str, String)>,
+        command: &str,
+        log: SharedLog,
+    ) -> anyhow::Result<Self> {
+        Self::spawn(
+            Command::new("sh").env_remove(GUARD_VARIABLE).envs(variables),
+            &format!("exec {command}"),
+            log,
+        )
     }
 
     /// The same, as the program of this guardian.

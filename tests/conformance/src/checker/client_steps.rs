@@ -4,6 +4,7 @@ use super::{SETTLES_WITHIN, ScenarioChecker};
 use crate::script::{ScriptStep, seconds};
 use crate::wait::{SETUP_WITHIN, latency, until_ok};
 use anyhow::{Context, ensure};
+use percent_encoding::percent_decode_str;
 use rustix::process::Signal;
 use std::cmp::Ordering;
 use std::time::Duration;
@@ -40,6 +41,8 @@ impl<'a> ScenarioChecker<'a> {
                 let fields = self.transferred.as_ref().context("nothing was transferred")?;
                 (format!("adopt key={key} {fields}"), wait)
             }
+            ["watch", prefix] => (format!("watch prefix={prefix}"), wait),
+            ["event"] => ("event".to_owned(), wait),
             ["closes"] => ("closes".to_owned(), RELEASED_WITHIN),
             ["leaps", time] => (format!("leaps time={}", seconds(time)?.as_millis()), AT_ONCE),
             [verb @ ("keeps" | "loses"), key, time] => {
@@ -74,11 +77,7 @@ impl<'a> ScenarioChecker<'a> {
             ["queue", ..] if self.settings.has_sessions => Ok(step.first_expected().to_owned()),
             [verb @ ("final" | "role" | "queue" | "state"), key, ref time @ ..] => {
                 let within = time.first().map_or(Ok(SETTLES_WITHIN), |time| seconds(time))?;
-                until_ok(within + self.settings.room, async || {
-                    let found = self.ask(letter, &format!("{verb} key={key}"), AT_ONCE).await?;
-                    step.check(&found).map(|()| found)
-                })
-                .await
+                self.ask_until_expected(letter, &format!("{verb} key={key}"), step, within).await
             }
             ["crowd", key, count] => {
                 let notes = self.ask(letter, &format!("crowd key={key} count={count}"), SETUP_WITHIN).await?;
@@ -108,8 +107,30 @@ impl<'a> ScenarioChecker<'a> {
                 self.killed.insert((driver, Instant::now())).0.kill().await?;
                 Ok(String::new())
             }
+            ["metadata", key] => self.ask_for_text(letter, &format!("metadata key={key}")).await,
+            ["list", prefix] => self.ask_for_text(letter, &format!("list prefix={prefix}")).await,
+            ["hooks"] => self.ask_until_expected(letter, "hooks", step, latency(SETTLES_WITHIN)).await,
             _ => self.traffic_step(letter, step).await,
         }
+    }
+
+    async fn ask_until_expected(
+        &mut self,
+        letter: &'a str,
+        command: &str,
+        step: &ScriptStep<'a>,
+        within: Duration,
+    ) -> anyhow::Result<String> {
+        until_ok(within + self.settings.room, async || {
+            let found = self.ask(letter, command, AT_ONCE).await?;
+            step.check(&found).map(|()| found)
+        })
+        .await
+    }
+
+    /// Decodes the answer, because drivers differ in which characters they encode.
+    async fn ask_for_text(&mut self, letter: &'a str, command: &str) -> anyhow::Result<String> {
+        Ok(percent_decode_str(&self.ask(letter, command, ENDS_WITHIN).await?).decode_utf8()?.into_owned())
     }
 
     /// Compares a client's token with the cluster's as text, and then with the tokens before it.

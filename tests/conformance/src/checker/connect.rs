@@ -13,6 +13,14 @@ use std::net::SocketAddr;
 use tokio::net::TcpListener;
 use tokio::task::JoinSet;
 
+/// An option of a client: as a field of `connect`, and as an environment variable.
+type FileOption = (&'static str, &'static str);
+
+const CA: FileOption = ("ca", "KUNCI_CA_FILE");
+const CERT: FileOption = ("cert", "KUNCI_CERT_FILE");
+const KEY: FileOption = ("cert_key", "KUNCI_KEY_FILE");
+const TOKEN: FileOption = ("token_file", "KUNCI_ACCESS_TOKEN_FILE");
+
 impl<'a> ScenarioChecker<'a> {
     /// Starts a new driver process for the client with this letter, and returns its answer to `connect`. The options are the
     /// fields of `step`, if the scenario has the step `connects`.
@@ -43,22 +51,19 @@ impl<'a> ScenarioChecker<'a> {
                 bail!("found `to={other}`, expected one that the top of docs/conformance.txt lists")
             }
         };
-        let files: &[(&str, &str)] = match option("with") {
-            None if !is_secure => &[],
-            None => &[("ca", "ca.pem"), ("token_file", TOKEN_FILE)],
-            Some("certificate") => &[("ca", "ca.pem"), ("cert", CERT_FILE), ("cert_key", KEY_FILE)],
-            Some("no_proof") => &[("ca", "ca.pem")],
-            Some("no_tls") => &[],
-            Some("other_ca") => &[("ca", "other/ca.pem"), ("token_file", TOKEN_FILE)],
-            Some(other) => {
-                bail!("found `with={other}`, expected one that the top of docs/conformance.txt lists")
+        let (mut command, mut variables) = (format!("connect owner={letter}"), Vec::new());
+        match option("environment") {
+            Some("all") => variables.push(("KUNCI_ENDPOINTS", endpoints(&addresses))),
+            _ => command += &format!(" endpoints={}", endpoints(&addresses)),
+        }
+        for ((field, variable), name) in
+            files(option("with").unwrap_or(if is_secure { "token" } else { "no_tls" }))?
+        {
+            let path = self.nodes.file(name).to_string_lossy().into_owned();
+            match option("environment") {
+                Some(_) => variables.push((variable, path)),
+                None => command += &format!(" {field}={}", utf8_percent_encode(&path, NON_ALPHANUMERIC)),
             }
-        };
-        let mut command = format!("connect endpoints={} owner={letter}", endpoints(&addresses));
-        for (field, name) in files {
-            let path = self.nodes.file(name);
-            command +=
-                &format!(" {field}={}", utf8_percent_encode(&path.to_string_lossy(), NON_ALPHANUMERIC));
         }
         let sessions = self.settings.has_sessions.then_some("true");
         for (name, usual) in [("best_effort", None), ("discover", None), ("sessions", sessions)] {
@@ -66,7 +71,7 @@ impl<'a> ScenarioChecker<'a> {
         }
         let (shell, log) = (self.settings.command, self.log.of(letter));
         let driver = match option("guard") {
-            None => Driver::start(shell, log)?,
+            None => Driver::start_with(variables, shell, log)?,
             Some("true") => Driver::start_under(self.nodes.operator.guardian(), shell, log).await?,
             Some(other) => {
                 let guarded = self.drivers.get(other);
@@ -78,4 +83,16 @@ impl<'a> ScenarioChecker<'a> {
         self.drivers.insert(letter, driver);
         self.ask(letter, &command, SETUP_WITHIN).await
     }
+}
+
+/// The files that the field `with` of a step stands for.
+fn files(with: &str) -> anyhow::Result<&'static [(FileOption, &'static str)]> {
+    Ok(match with {
+        "token" => &[(CA, "ca.pem"), (TOKEN, TOKEN_FILE)],
+        "certificate" => &[(CA, "ca.pem"), (CERT, CERT_FILE), (KEY, KEY_FILE)],
+        "no_proof" => &[(CA, "ca.pem")],
+        "no_tls" => &[],
+        "other_ca" => &[(CA, "other/ca.pem"), (TOKEN, TOKEN_FILE)],
+        _ => bail!("found `with={with}`, expected one that the top of docs/conformance.txt lists"),
+    })
 }

@@ -67,10 +67,11 @@ pub(super) fn request_letter(operation: &str) -> anyhow::Result<char> {
     Ok(match operation {
         "renew" => 'N',
         "release" => 'R',
+        "transfer" => 'X',
         "cancel" => 'C',
         "begin" => 'B',
         "keep" => 'K',
         "end" => 'F',
-        _ => bail!("found `{operation}`, expected renew, release, cancel, begin, keep or end"),
+        _ => bail!("found `{operation}`, expected renew, release, transfer, cancel, begin, keep or end"),
     })
 }

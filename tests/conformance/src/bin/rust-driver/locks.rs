@@ -1,8 +1,9 @@
 //! Carries out the harness's commands with one client, using only the library's public interface and the clock.
 
 use crate::command::DriverCommand;
+use crate::observer::DriverObserver;
 use crate::words;
-use anyhow::{Context, bail};
+use anyhow::Context;
 use kunci_client::unstable::MovableClock;
 use kunci_client::{
     Client, ClientBuilder, Error, ErrorKind, HeldLock, LockRequest, NextHolder, State, States,
@@ -24,6 +25,7 @@ enum TaskEnd {
 pub(crate) struct DriverLocks {
     client: Client,
     clock: MovableClock,
+    observer: DriverObserver,
     held: BTreeMap<String, HeldLock>,
     /// The states of transferred locks. A transfer consumes the `HeldLock`, so later commands read its state here.
     transferred: BTreeMap<String, States>,
@@ -34,8 +36,11 @@ pub(crate) struct DriverLocks {
 
 impl DriverLocks {
     pub(crate) async fn connect(command: &DriverCommand) -> anyhow::Result<Self> {
-        let clock = MovableClock::default();
-        let mut builder = Client::builder().owner(command.text("owner")?).clock(clock.clone());
+        let (clock, observer) = (MovableClock::default(), DriverObserver::default());
+        let mut builder = Client::builder()
+            .owner(command.text("owner")?)
+            .clock(clock.clone())
+            .hooks(observer.hooks.clone());
         if let Some(file) = command.optional("ca") {
             builder = builder.ca(file);
         }
@@ -45,12 +50,15 @@ impl DriverLocks {
         if let Some(file) = command.optional("token_file") {
             builder = builder.access_token_file(file);
         }
-        builder = builder.best_effort(command.optional("best_effort") == Some("true"));
+        builder = command.set_flag("best_effort", builder, ClientBuilder::best_effort)?;
         builder = command.set_flag("sessions", builder, ClientBuilder::sessions)?;
         builder = command.set_flag("discover", builder, ClientBuilder::discover)?;
-        let client = builder.connect(command.text("endpoints")?.split(',')).await?;
+        let client = match command.optional("endpoints") {
+            Some(endpoints) => builder.connect(endpoints.split(',')).await?,
+            None => builder.connect_from_env().await?,
+        };
         let (held, transferred, tasks, elections) = Default::default();
-        Ok(Self { client, clock, held, transferred, tasks, elections })
+        Ok(Self { client, clock, observer, held, transferred, tasks, elections })
     }
 
     pub(crate) async fn answer(&mut self, command: &DriverCommand) -> anyhow::Result<String> {
@@ -100,7 +108,7 @@ impl DriverLocks {
                 self.client.close().await;
                 "closed"
             }
-            verb => bail!("`{verb}` is no command of docs/conformance.md"),
+            _ => return self.observer.answer(&self.client, command).await,
         };
         Ok(word.to_owned())
     }
@@ -116,6 +124,9 @@ impl DriverLocks {
         if let Some(permits) = command.optional("permits") {
             let (count, total) = permits.split_once('/').context("expected permits such as 2/10")?;
             request = request.permits(count.parse()?, total.parse()?);
+        }
+        if let Some(metadata) = command.optional("metadata") {
+            request = request.metadata(metadata);
         }
         if let Some(id) = command.optional("id") {
             request = request.request_id(id);

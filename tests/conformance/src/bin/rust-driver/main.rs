@@ -3,6 +3,7 @@
 
 mod command;
 mod locks;
+mod observer;
 mod soak;
 mod words;
 
