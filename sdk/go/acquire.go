@@ -30,8 +30,7 @@ func (c *Client) Acquire(ctx context.Context, resource string, opts ...Option) (
 	if err != nil {
 		return nil, err
 	}
-	lock, err := c.acquire(ctx, &p)
-	return lock, err.orNil()
+	return c.observe(ctx, p.Key, func() (*Lock, *Error) { return c.acquire(ctx, &p) })
 }
 
 // TryAcquire is like [Client.Acquire], but never waits in the queue. It returns [ErrHeld] when another client holds the

@@ -19,11 +19,14 @@ type Client struct {
 	clock    Clock
 	logger   *slog.Logger
 	sessions bool
+	hooks    Hooks
 	guard    *string // empty without a guardian; behind a pointer, which package fmt doesn't follow
 	pool     *links.Pool
 	keeper   *keeper
 	life     *lifetime
 	waiting  chan struct{} // has an element for each acquire that may wait at the cluster
+
+	silenceMax time.Duration // of an HTTP response
 }
 
 // Connect returns a client as soon as one node has answered. The context bounds only this call. The
@@ -33,7 +36,7 @@ type Client struct {
 // endpoint has failed. An access token that the cluster doesn't know fails each request, not Connect.
 func Connect(ctx context.Context, config Config) (*Client, error) { return ConnectWith(ctx, config) }
 
-// ConnectWith is like [Connect], and also takes [Sessions] and [Discover].
+// ConnectWith is like [Connect], and also takes [Sessions], [Discover] and [Observe].
 func ConnectWith(ctx context.Context, config Config, opts ...ClientOption) (*Client, error) {
 	connections, err := config.complete()
 	if err != nil {
@@ -49,6 +52,7 @@ func ConnectWith(ctx context.Context, config Config, opts ...ClientOption) (*Cli
 		set(&o)
 	}
 	c.sessions, c.guard, connections.Discover = o.sessions, &guard, o.discover
+	c.hooks, c.silenceMax = o.hooks, silenceMax
 	c.waiting = make(chan struct{}, waitingMax)
 	c.keeper = newKeeper(c)
 	connections.Ended = c.keeper.ended
@@ -73,7 +77,7 @@ func ConnectWith(ctx context.Context, config Config, opts ...ClientOption) (*Cli
 // answers at the same endpoints.
 func (c *Client) ClusterID() string { return c.pool.Cluster() }
 
-// Close makes waiting calls and new calls fail with [ErrClosed]. It returns when pending cancellations and releases are
+// Close makes waiting calls, watches and new calls fail with [ErrClosed]. It returns when pending cancellations and releases are
 // done, which takes at most 10 s each. Call it before the program exits, or they may not be sent.
 //
 // Close doesn't release held locks, and the client keeps renewing them. The client's connections and goroutines end

@@ -26,11 +26,21 @@ var (
 	fileContent = regexp.MustCompile(`-----BEGIN|^\s*kunci_[0-9a-f]{16}_`)
 )
 
-// A Config has the settings of a [Client]. Only Endpoints is required. [ConnectWith] takes further ones.
+// A Config has the settings of a [Client]. [ConnectWith] takes further ones.
+//
+// If Endpoints is empty, the environment fills in the fields that aren't set, as it does for the command line:
+//
+//	KUNCI_ENDPOINTS                  by default 127.0.0.1:7400
+//	KUNCI_CA_FILE
+//	KUNCI_CERT_FILE, KUNCI_KEY_FILE  neither is read if CertFile or KeyFile is set
+//	KUNCI_ACCESS_TOKEN_FILE          or else KUNCI_ACCESS_TOKEN; neither is read if the Config has a token or its file
+//	KUNCI_BEST_EFFORT                1, true, 0 or false
+//
+// An empty variable is unset. A Config with Endpoints reads none of these, so that no token goes to another cluster.
 type Config struct {
 	// Endpoints are addresses of nodes, each as host:port. One is enough to find the leader; with several, the client
-	// keeps working when a node fails. An address may begin with http://, or with https:// if CAFile is set, but the
-	// client always uses the native protocol. One entry may contain several addresses, separated by commas.
+	// keeps working when a node fails. An address may begin with http://, or with https:// if CAFile is set, but
+	// locks always use the native protocol. One entry may contain several addresses, separated by commas.
 	Endpoints []string
 
 	// Owner is the name under which others see this client's locks: 1 to 128 bytes. The default is the host name and
@@ -57,7 +67,7 @@ type Config struct {
 	// refuses the token, so the token can be replaced while locks are held.
 	AccessTokenFile string
 
-	// Logger gets a warning when a release or a cancel fails. By default nothing is logged.
+	// Logger gets a warning when a release or a cancel fails, or a hook panics. By default nothing is logged.
 	Logger *slog.Logger
 
 	// Clock is for tests, and package kuncitest sets it. The default is SystemClock.
@@ -68,7 +78,10 @@ type Config struct {
 type ClientOption func(*clientOptions)
 
 // clientOptions aren't fields of Config, because a new field would break its unkeyed literals.
-type clientOptions struct{ sessions, discover bool }
+type clientOptions struct {
+	sessions, discover bool
+	hooks              Hooks
+}
 
 // Sessions sets whether locks belong to sessions. The client then begins one session for each [TTL] and [RenewEvery]
 // in use, and one request renews all its locks. They become uncertain together, and are lost together when the
@@ -111,27 +124,31 @@ func (c *Config) complete() (config links.Config, err error) {
 	if err := cmp.Or(wire.CheckID("owner", c.Owner), checkTime("patience", c.Patience)); err != nil {
 		return config, err
 	}
-	if config.Addresses, err = c.addresses(); err != nil {
+	from, err := c.readEnvironment()
+	if err != nil {
 		return config, err
 	}
-	if err := c.resolvePaths(); err != nil {
+	if config.Addresses, err = c.addresses(from); err != nil {
+		return config, from.blame(err, "Endpoints")
+	}
+	if err := c.resolvePaths(from); err != nil {
 		return config, err
 	}
-	if config.TLS, err = c.tls(); err != nil {
+	if config.TLS, err = c.tls(from); err != nil {
 		return config, err
 	}
 	config.Now, config.BestEffort = c.Clock.Now, c.BestEffort
 	config.Token, err = c.accessToken()
-	return config, err
+	return config, from.blame(err, "AccessToken", "AccessTokenFile")
 }
 
-func (c *Config) addresses() (addresses []string, err error) {
+func (c *Config) addresses(from variables) (addresses []string, err error) {
 	const expected = "expected host:port, such as 127.0.0.1:7400"
 	for _, endpoint := range strings.Split(strings.Join(c.Endpoints, ","), ",") {
 		endpoint = strings.TrimSpace(endpoint)
 		if url := nodeURL.FindStringSubmatch(endpoint); url != nil {
 			if url[1] != "" && c.CAFile == "" {
-				return nil, errors.New("https:// needs TLS: name the cluster's authority in Config.CAFile")
+				return nil, errors.New("https:// needs TLS: name the cluster's authority in " + from.name("CAFile"))
 			}
 			endpoint = url[2]
 		}
@@ -149,19 +166,19 @@ func (c *Config) addresses() (addresses []string, err error) {
 		}
 	}
 	if len(addresses) == 0 {
-		return nil, errors.New("found no address in Config.Endpoints: " + expected)
+		return nil, errors.New("found no address among the endpoints: " + expected)
 	}
 	return addresses, nil
 }
 
 // resolvePaths expands ~/, because no shell does that for a path from a configuration file. It refuses a secret that
 // was given as a path, because the error for a missing file would print it.
-func (c *Config) resolvePaths() error {
+func (c *Config) resolvePaths(from variables) error {
 	for name, path := range map[string]*string{
 		"CAFile": &c.CAFile, "CertFile": &c.CertFile, "KeyFile": &c.KeyFile, "AccessTokenFile": &c.AccessTokenFile,
 	} {
 		if fileContent.MatchString(*path) {
-			return fmt.Errorf("Config.%s isn't a path: expected the name of a file, not its content", name)
+			return fmt.Errorf("%s isn't a path: expected the name of a file, not its content", from.name(name))
 		}
 		if rest, ok := strings.CutPrefix(*path, "~/"); ok {
 			_, missing := os.Lstat(*path)
@@ -173,15 +190,19 @@ func (c *Config) resolvePaths() error {
 	return nil
 }
 
-func (c *Config) tls() (*links.TLS, error) {
+func (c *Config) tls(from variables) (*links.TLS, error) {
 	switch {
 	case (c.CertFile == "") != (c.KeyFile == ""):
-		return nil, errors.New("found only one of Config.CertFile and Config.KeyFile: set both")
+		return nil, fmt.Errorf("found only one of %s and %s: set both", from.name("CertFile"), from.name("KeyFile"))
 	case c.CAFile != "":
-		files := &links.TLS{CAFile: c.CAFile, CertFile: c.CertFile, KeyFile: c.KeyFile}
-		return files, files.Load()
+		files := &links.TLS{CAFile: c.CAFile}
+		if err := files.Load(); err != nil || c.CertFile == "" {
+			return files, from.blame(err, "CAFile")
+		}
+		files.CertFile, files.KeyFile = c.CertFile, c.KeyFile
+		return files, from.blame(files.Load(), "CertFile", "KeyFile")
 	case c.CertFile != "":
-		return nil, errors.New("a client certificate needs TLS: name the cluster's authority in Config.CAFile")
+		return nil, errors.New("a client certificate needs TLS: name the cluster's authority in " + from.name("CAFile"))
 	default:
 		return nil, nil
 	}

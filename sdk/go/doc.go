@@ -6,6 +6,9 @@
 // lock to another process. With [Sessions], one request renews many locks. Package
 // [kunci.example/kunci-client/kuncitest] has a server for tests.
 //
+// [RunOnce] runs a scheduled job on one of many machines. [Fence] and [FencePgx] make PostgreSQL refuse a former
+// holder. [Client.List], [Client.Watch] and [Observe] show what happens to locks.
+//
 // # What holding a lock means
 //
 // A lock is a lease, which the client renews in the background. A process may be paused or cut off
@@ -20,7 +23,8 @@
 //
 // The context of a call bounds that call alone, as with [net.Dialer.DialContext]. When it ends during an
 // acquire, the client cancels the request at the cluster, and releases the lock if it was already granted.
-// A lock has a context of its own, [Lock.Context], whose cause says why it was lost.
+// A lock has a context of its own, [Lock.Context], whose cause says why it was lost. Only the context of
+// [Client.Watch] outlasts its call: it ends the watch.
 //
 // # Errors
 //

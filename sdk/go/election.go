@@ -43,15 +43,19 @@ func (e *Election) Campaign(ctx context.Context) (*Lock, error) {
 	if p.Kind != nil {
 		return nil, invalid(errors.New("an election has one leader: leave out Shared and Permits"))
 	}
+	return e.client.observe(ctx, p.Key, func() (*Lock, *Error) { return e.campaign(ctx, &p) })
+}
+
+func (e *Election) campaign(ctx context.Context, p *plan) (*Lock, *Error) {
 	ctx, done, err := e.client.life.call(ctx)
 	if err != nil {
 		return nil, err
 	}
 	defer done()
 	for {
-		lock, err := e.client.acquire(ctx, &p)
+		lock, err := e.client.acquire(ctx, p)
 		if err == nil || err.Retry == RetryNever {
-			return lock, err.orNil()
+			return lock, err
 		}
 		if sleep(ctx, max(err.After, wire.Pause)); ctx.Err() != nil {
 			return nil, interrupted(ctx, err.Certainty)

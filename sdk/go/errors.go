@@ -97,7 +97,7 @@ func (e *Error) Error() string {
 // Is reports whether target is the error's [Kind].
 func (e *Error) Is(target error) bool { return target == e.Kind }
 
-// Unwrap returns the errors of a context, a file or the network that caused this one.
+// Unwrap returns the errors of a context, a file, a database or the network that caused this one.
 func (e *Error) Unwrap() []error { return e.causes }
 
 func invalid(cause error) *Error {
@@ -179,7 +179,8 @@ func bestEffort(certainty Certainty) *Error {
 	return &Error{
 		Kind: ErrRefused, Code: links.BestEffortRefusal.Code, Certainty: certainty, Retry: RetryNever,
 		detail: "this cluster serves without a quorum, so a lock may get two holders when a node dies or the " +
-			"network splits; if the lock only saves work, or a fence protects the data, set Config.BestEffort",
+			"network splits; if the lock only saves work, or a fence protects the data, set Config.BestEffort " +
+			"or, without Config.Endpoints, KUNCI_BEST_EFFORT=1",
 	}
 }
 

@@ -2,5 +2,10 @@
 
 package kunci
 
+import "time"
+
+// SetSilenceMax shortens the wait for a silent HTTP response.
+func (c *Client) SetSilenceMax(d time.Duration) { c.silenceMax = d }
+
 // SetWaitingMax spares a test thousands of waiters. It is called before the first acquire.
 func (c *Client) SetWaitingMax(n int) { c.waiting = make(chan struct{}, n) }

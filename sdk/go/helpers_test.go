@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"log"
+	"os"
 	"regexp"
 	"runtime"
 	"strings"
@@ -27,6 +28,16 @@ var (
 )
 
 func TestMain(m *testing.M) {
+	if os.Getenv(reportVariable) != "" {
+		sendReport()
+		return
+	}
+	// The settings of the developer's own cluster must not reach a test.
+	for _, variable := range os.Environ() {
+		if name, _, _ := strings.Cut(variable, "="); strings.HasPrefix(name, "KUNCI_") && name != "KUNCI_BIN" {
+			os.Unsetenv(name)
+		}
+	}
 	if m.Run() == 0 && !becomes(func() bool { return len(goroutines()) == 0 }) {
 		log.Fatalf("goroutines are left:\n%s", strings.Join(goroutines(), "\n\n"))
 	}

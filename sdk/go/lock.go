@@ -33,6 +33,7 @@ type Lock struct {
 	releaseOnce sync.Once
 	releaseErr  *Error
 	queueLength atomic.Int64
+	unreported  atomic.Pointer[holding] // set from the end of the lock until its hooks are called
 
 	// The keeper's mutex guards the rest.
 	facts     renewer.Facts

@@ -74,6 +74,9 @@ func (n *node) serve(conn net.Conn) {
 	defer conn.Close()
 	for lines := bufio.NewScanner(conn); lines.Scan(); {
 		words := strings.Fields(lines.Text())
+		if len(words) == 0 {
+			continue // the end of an HTTP request
+		}
 		op := words[0]
 		answer := cmp.Or((*n.script.Load())[op], usual[op])
 		n.mu.Lock()

@@ -22,7 +22,7 @@ type Option func(*options)
 type options struct {
 	ttl, lockDelay   time.Duration
 	wait, renewEvery *time.Duration
-	owner            string
+	owner, metadata  string
 	requestID        *string
 	mode             *wire.Kind
 	try              bool
@@ -39,6 +39,10 @@ func Wait(d time.Duration) Option { return func(o *options) { o.wait = &d } }
 
 // Owner sets the name under which others see the lock: 1 to 128 bytes. The default is Config.Owner.
 func Owner(name string) Option { return func(o *options) { o.owner = name } }
+
+// Metadata sets a text that others can read with [Client.Inspect] and [Client.List], such as the holder's address: at
+// most 1,024 bytes of UTF-8. A node that is too old for it answers with [ErrInvalid].
+func Metadata(text string) Option { return func(o *options) { o.metadata = text } }
 
 // LockDelay sets how long the lease still blocks others after it expires or an operator ends it. The default is zero.
 func LockDelay(d time.Duration) Option { return func(o *options) { o.lockDelay = d } }
@@ -76,9 +80,10 @@ func (c *Client) plan(resource string, opts []Option) (plan, *Error) {
 	}
 	p := plan{Request: wire.Request{
 		Op: wire.Acquire, Key: resource, Owner: o.owner, TTL: o.ttl, Try: o.try, LockDelay: o.lockDelay, Kind: o.mode,
+		Metadata: o.metadata,
 	}}
 	err := cmp.Or(wire.CheckResource(resource), wire.CheckID("owner", o.owner),
-		checkTime("TTL", o.ttl), checkTime("lock-delay", o.lockDelay), checkMode(o.mode))
+		checkTime("TTL", o.ttl), checkTime("lock-delay", o.lockDelay), checkMode(o.mode), wire.CheckMetadata(o.metadata))
 	if o.requestID != nil {
 		p.RequestID, p.singly = *o.requestID, true
 		err = cmp.Or(err, wire.CheckID("request id", p.RequestID))

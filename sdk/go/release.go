@@ -33,6 +33,7 @@ func (l *Lock) ReleaseAndStayClosed(d time.Duration) error {
 		release.Close = d
 		l.releaseErr = l.giveUp(ReasonReleased, release, func() *Error { return l.client.release(release, l.session) })
 	})
+	l.reportEnd()
 	return l.releaseErr.orNil()
 }
 

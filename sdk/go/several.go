@@ -34,8 +34,7 @@ func (c *Client) AcquireAll(ctx context.Context, resources []string, opts ...Opt
 	if err != nil {
 		return nil, err
 	}
-	lock, err := c.acquire(ctx, &p)
-	return lock, err.orNil()
+	return c.observe(ctx, p.Key, func() (*Lock, *Error) { return c.acquire(ctx, &p) })
 }
 
 // TryAcquireAll is like [Client.AcquireAll], but never waits; see [Client.TryAcquire].
@@ -90,8 +89,8 @@ func checkLine(longest wire.Request) *Error {
 	longest.RequestID = cmp.Or(longest.RequestID, strings.Repeat("00", requestIDBytes))
 	longest.Wait = wire.TimeMax - time.Millisecond
 	if bytes := len(longest.Append(nil, math.MaxUint64)); bytes > wire.LineBytesMax {
-		return invalid(fmt.Errorf("the names make a request of up to %d bytes: expected at most %d; use fewer or shorter names",
-			bytes, wire.LineBytesMax))
+		return invalid(fmt.Errorf("the request has up to %d bytes: expected at most %d; "+
+			"use fewer or shorter names, or less metadata", bytes, wire.LineBytesMax))
 	}
 	return nil
 }

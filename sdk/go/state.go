@@ -24,6 +24,7 @@ const (
 	ReasonForced      Reason = "forced"      // an operator ended it
 	ReasonAbandoned   Reason = "abandoned"   // the cluster ended it, since its grant reached no client
 	ReasonTransferred Reason = "transferred" // it was transferred to another holder
+	ReasonFenced      Reason = "fenced"      // a database has seen a newer token; only in the error of a fence
 	ReasonUnknown     Reason = "unknown"     // it ended long ago, or belongs to another cluster
 )
 
@@ -52,6 +53,8 @@ func (r Reason) explain() string {
 		return "it was ended because its grant reached no client in time"
 	case ReasonTransferred:
 		return "it was transferred"
+	case ReasonFenced:
+		return "the database has admitted a newer fencing token"
 	default:
 		return "the cluster doesn't know it"
 	}

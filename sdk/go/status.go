@@ -25,15 +25,30 @@ type Status struct {
 	Closed      bool // an operator has closed the resource, so it gives no new grants
 }
 
+// A ResourceStatus is a [Status] with the name of its resource and the holder's [Metadata].
+type ResourceStatus struct {
+	Resource string
+	Status
+	Metadata string
+
+	_ struct{} // rules out unkeyed literals, so that fields can be added
+}
+
 // Status asks the leader about a resource. A free resource isn't an error. The error is [ErrUnreachable]
 // or [ErrUnavailable] when no node can serve the request within 5 s.
 func (c *Client) Status(ctx context.Context, resource string) (Status, error) {
+	found, err := c.Inspect(ctx, resource)
+	return found.Status, err
+}
+
+// Inspect is like [Client.Status], and also returns the holder's [Metadata].
+func (c *Client) Inspect(ctx context.Context, resource string) (ResourceStatus, error) {
 	if err := wire.CheckResource(resource); err != nil {
-		return Status{}, invalid(err)
+		return ResourceStatus{}, invalid(err)
 	}
 	ctx, done, err := c.life.call(ctx)
 	if err != nil {
-		return Status{}, err
+		return ResourceStatus{}, err
 	}
 	defer done()
 	reply, err := c.insist(ctx, &wire.Request{Op: wire.Query, Key: resource})
@@ -42,9 +57,9 @@ func (c *Client) Status(ctx context.Context, resource string) (Status, error) {
 	}
 	if err != nil {
 		err.Certainty = NotApplied // a question changes nothing
-		return Status{}, err
+		return ResourceStatus{}, err
 	}
-	return statusOf(reply.Answer), nil
+	return ResourceStatus{Resource: resource, Status: statusOf(reply.Answer), Metadata: reply.Metadata}, nil
 }
 
 func statusOf(a *wire.Answer) Status {

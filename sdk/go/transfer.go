@@ -50,8 +50,9 @@ func (t Transferred) LogValue() slog.Value { return slog.AnyValue(transferredFie
 // policy's maximum hold time still counts from the first grant.
 //
 // The lock is lost with [ReasonTransferred] before the request is sent, so finish the work under it first. The request
-// is retried for 5 s, like a release. If it fails, the old lease is released. After an error that is [Unknown], a new
-// lease may exist, and it expires.
+// is retried for 5 s, like a release. If the cluster refuses it, the old lease is released. If no node decides, nothing
+// is renewed or released, so the old or the new lease expires. Only a lease in a session, which wouldn't expire, is
+// then released in the background.
 //
 // The lock stays held only if the client finds the NextHolder invalid before sending anything. So keep a deferred
 // Release: it never ends the new lease.
@@ -70,6 +71,7 @@ func (l *Lock) Transfer(to NextHolder) (Transferred, error) {
 		next, err = l.transfer(request)
 		return err
 	})
+	l.reportEnd()
 	return next, err.orNil()
 }
 
@@ -87,9 +89,14 @@ func (to NextHolder) check() error {
 
 func (l *Lock) transfer(request *wire.Request) (Transferred, *Error) {
 	reply, err := l.client.insist(context.Background(), request)
+	if err == nil && reply.Result != wire.Refused && !reply.IsUsableGrant() {
+		err = astray()
+	}
 	switch {
 	case err != nil:
-		l.client.releaseInBackground(*l.request(wire.Release), l.session)
+		if l.session != nil {
+			l.client.releaseInBackground(*l.request(wire.Release), l.session)
+		}
 		return Transferred{}, err
 	case reply.IsUsableGrant():
 		return Transferred{
@@ -117,13 +124,17 @@ func (c *Client) Adopt(ctx context.Context, lease Transferred) (*Lock, error) {
 	if err != nil {
 		return nil, err
 	}
+	return c.observe(ctx, l.resource, func() (*Lock, *Error) { return c.adopt(ctx, l) })
+}
+
+func (c *Client) adopt(ctx context.Context, l *Lock) (*Lock, *Error) {
 	ctx, done, err := c.life.call(ctx)
 	if err != nil {
 		return nil, err
 	}
 	defer done()
 	renewal := l.request(wire.Renew)
-	renewal.TTL = lease.TTL
+	renewal.TTL = l.timing.TTL
 	reply, err := c.insist(ctx, renewal)
 	if err != nil {
 		return nil, err

@@ -88,6 +88,7 @@ func written(t *testing.T, r map[string]string) string {
 		Op: op, Key: r["resource"], Owner: r["owner"], RequestID: r["request_id"], LeaseID: r["lease_id"],
 		TTL: ms("ttl_ms"), Try: r["wait"] == "try", Wait: ms("wait"), LockDelay: ms("lock_delay_ms"),
 		AccessToken: strings.TrimPrefix(r["access_token"], "none"), Close: ms("close_ms"), Caller: r["caller"],
+		Metadata: r["metadata"],
 	}
 	switch {
 	case r["mode"] == "shared":
@@ -114,7 +115,7 @@ func meaning(line string) map[string]any {
 		}[a.Result],
 		"tag": "", "lease_id": a.LeaseID, "repeated": a.Repeated, "already": a.Repeated, "final": a.Final,
 		"held_ms": a.HeldFor.Milliseconds(), "version": a.Version, "cluster": a.Cluster, "leader": a.Leader,
-		"ending": a.Ending(), "detail": a.Detail, "epoch": a.Epoch, "best_effort": a.BestEffort,
+		"ending": a.Ending(), "detail": a.Detail, "epoch": a.Epoch, "best_effort": a.BestEffort, "metadata": a.Metadata,
 	}
 	if a.Tagged {
 		m["tag"] = a.Tag

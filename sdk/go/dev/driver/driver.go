@@ -54,6 +54,8 @@ type driver struct {
 	client *kunci.Client
 	clock  *leapingClock
 	slots  map[string]*slot
+	watch  *kunci.Watch
+	calls  hookCalls
 }
 
 func newDriver() *driver {
@@ -75,7 +77,7 @@ func (p *driver) play(c command) (word string, err error) {
 			Endpoints: c.list("endpoints"), Owner: c.text("owner"), Clock: p.clock,
 			CAFile: c.text("ca"), CertFile: c.text("cert"), KeyFile: c.text("cert_key"),
 			AccessTokenFile: c.text("token_file"), BestEffort: c.text("best_effort") == "true",
-		}, c.clientOptions()...)
+		}, append(c.clientOptions(), kunci.Observe(p.calls.hooks()))...)
 		return "connected", err
 	case "acquire":
 		return s.keep(p.client.Acquire(ctx, key, c.options()...))
@@ -105,6 +107,20 @@ func (p *driver) play(c command) (word string, err error) {
 			return "nobody", err
 		}
 		return leader.Owner, nil
+	case "metadata":
+		found, err := p.client.Inspect(ctx, key)
+		return cmp.Or(encode(found.Metadata), "none"), err
+	case "list":
+		found, _, err := p.client.List(ctx, c.text("prefix"))
+		return cmp.Or(encodeNames(found), "none"), err
+	case "watch":
+		p.watch, err = p.client.Watch(ctx, c.text("prefix"))
+		return "watching", err
+	case "event":
+		event, err := p.watch.Next()
+		return event.Kind, err
+	case "hooks":
+		return p.calls.String(), nil
 	case "crowd":
 		return p.crowd(ctx, c)
 	case "leaps":

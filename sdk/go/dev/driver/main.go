@@ -78,6 +78,9 @@ func (c command) time(name string) time.Duration {
 }
 
 func (c command) list(name string) (items []string) {
+	if c.fields[name] == "" {
+		return nil
+	}
 	for _, item := range strings.Split(c.fields[name], ",") {
 		items = append(items, must(url.PathUnescape(item)))
 	}
@@ -96,6 +99,8 @@ func (c command) options() (opts []kunci.Option) {
 		case "permits":
 			count, total, _ := strings.Cut(c.text(name), "/")
 			opts = append(opts, kunci.Permits(must(strconv.Atoi(count)), must(strconv.Atoi(total))))
+		case "metadata":
+			opts = append(opts, kunci.Metadata(c.text(name)))
 		case "id":
 			opts = append(opts, kunci.RequestID(c.text(name)))
 		}

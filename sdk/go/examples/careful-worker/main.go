@@ -7,7 +7,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -15,7 +14,6 @@ import (
 	"io"
 	"os"
 	"os/signal"
-	"strings"
 	"time"
 
 	kunci "kunci.example/kunci-client"
@@ -42,8 +40,7 @@ func exitCode(err error) int {
 func run(ledger io.Writer, steps int, ttl time.Duration) error {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
-	endpoints := cmp.Or(os.Getenv("KUNCI_ENDPOINTS"), "127.0.0.1:7400")
-	client, err := kunci.Connect(ctx, kunci.Config{Endpoints: strings.Split(endpoints, ",")})
+	client, err := kunci.Connect(ctx, kunci.Config{})
 	if err != nil {
 		return err
 	}

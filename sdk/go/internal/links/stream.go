@@ -69,7 +69,7 @@ func (s *stream) greet(address string, config *Config) (err error) {
 		return err
 	}
 	if config.TLS != nil {
-		if conn, err = config.TLS.secure(conn, address); err != nil {
+		if conn, err = config.TLS.secure(conn, address, "kunci/1"); err != nil {
 			return err
 		}
 	}
@@ -92,7 +92,7 @@ func (s *stream) greet(address string, config *Config) (err error) {
 	case answer.Result != wire.Refused:
 		return errAstray
 	case answer.Code == "tls_required":
-		return errors.New("the node speaks TLS; name its cluster's authority in Config.CAFile")
+		return errors.New("the node speaks TLS; name its cluster's authority in " + caSetting)
 	case answer.Code != "unauthenticated":
 		return errors.New(answer.Explain())
 	case config.Token.replaced(s.shown):

@@ -11,6 +11,8 @@ import (
 	"sync/atomic"
 )
 
+const caSetting = "Config.CAFile or, without Config.Endpoints, in KUNCI_CA_FILE"
+
 // TLS names the PEM files by which a client and the nodes know each other.
 type TLS struct {
 	CAFile            string
@@ -21,7 +23,7 @@ type TLS struct {
 
 // Load reads the files. It has to succeed once before a pool uses t.
 func (t *TLS) Load() error {
-	config := &tls.Config{MinVersion: tls.VersionTLS13, NextProtos: []string{"kunci/1"}, RootCAs: x509.NewCertPool()}
+	config := &tls.Config{MinVersion: tls.VersionTLS13, RootCAs: x509.NewCertPool()}
 	authorities, err := readTextFile(t.CAFile)
 	if err != nil {
 		return fmt.Errorf("read the authority: %w", err)
@@ -54,10 +56,11 @@ func (t *TLS) keyPair() (tls.Certificate, error) {
 
 // secure shakes hands with the files as they are now. While they can't be read, as between the
 // replacement of a certificate and of its key, it uses those that were read last.
-func (t *TLS) secure(socket net.Conn, address string) (net.Conn, error) {
+func (t *TLS) secure(socket net.Conn, address, protocol string) (net.Conn, error) {
 	stale := t.Load()
 	config := t.loaded.Load().Clone()
 	config.ServerName, _, _ = net.SplitHostPort(address) // it was dialled, so it has this form
+	config.NextProtos = []string{protocol}
 	conn := tls.Client(socket, config)
 	err := conn.Handshake()
 	if err != nil && stale != nil {
@@ -72,13 +75,13 @@ func explainTLS(err error) error {
 	var op *net.OpError
 	switch {
 	case errors.As(err, new(x509.UnknownAuthorityError)):
-		advice = "name the cluster's authority in Config.CAFile"
+		advice = "name the cluster's authority in " + caSetting
 	case errors.As(err, new(x509.HostnameError)):
 		advice = "use an address of its certificate, or make another with `kunci cert node ID --host`"
 	case errors.As(err, new(tls.RecordHeaderError)):
-		advice = "leave out Config.CAFile for a cluster without TLS"
+		advice = "leave out Config.CAFile and KUNCI_CA_FILE for a cluster without TLS"
 	case errors.As(err, &op) && op.Op == "remote error":
-		advice = "check that Config.CertFile is valid now, and signed by the node's --client-ca"
+		advice = "check that Config.CertFile or KUNCI_CERT_FILE is valid now, and signed by the node's --client-ca"
 	default:
 		return err
 	}

@@ -63,7 +63,7 @@ type Answer struct {
 
 // Details are the fields that the frequent results don't have. They are apart to keep those answers small.
 type Details struct {
-	Holder             string
+	Holder, Metadata   string
 	HeldFor, LockDelay time.Duration
 	Held, Closed       bool
 

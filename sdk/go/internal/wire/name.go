@@ -3,6 +3,7 @@
 package wire
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"unicode"
@@ -12,6 +13,7 @@ import (
 const (
 	resourceBytesMax = 256
 	idBytesMax       = 128
+	metadataBytesMax = 1024
 )
 
 // CheckResource says why a text can't be the name of a resource.
@@ -19,6 +21,18 @@ func CheckResource(name string) error { return checkName("resource name", name, 
 
 // CheckID says why a text can't be an owner, a caller or a request id. The error calls it what.
 func CheckID(what, id string) error { return checkName(what, id, idBytesMax) }
+
+// CheckMetadata says why a text can't be the metadata of a lease.
+func CheckMetadata(text string) error {
+	switch {
+	case len(text) > metadataBytesMax:
+		return fmt.Errorf("the metadata has %d bytes: expected at most %d", len(text), metadataBytesMax)
+	case !utf8.ValidString(text):
+		return errors.New("the metadata isn't UTF-8: write other bytes as hexadecimal digits")
+	default:
+		return nil
+	}
+}
 
 func checkName(what, text string, bytesMax int) error {
 	switch control := strings.IndexFunc(text, unicode.IsControl); {

@@ -4,6 +4,7 @@ package wire
 
 import (
 	"cmp"
+	"encoding/base64"
 	"fmt"
 	"math"
 	"net/url"
@@ -105,6 +106,7 @@ func (p *parser) fields(a *Answer) {
 		a.Held = p.is("held", "true")
 		p.check(a.Held || p.is("held", "false"), "held")
 		p.status(a)
+		a.Metadata = p.base64("meta")
 	case Moved:
 		p.require("leader")
 		a.Leader = p.text("leader")
@@ -193,6 +195,13 @@ func (p *parser) is(name, value string) bool {
 func (p *parser) text(name string) string {
 	raw, _ := p.find(name)
 	return p.decode(name, raw)
+}
+
+func (p *parser) base64(name string) string {
+	raw, _ := p.find(name)
+	text, err := base64.RawURLEncoding.DecodeString(raw)
+	p.check(err == nil && utf8.Valid(text), name)
+	return string(text)
 }
 
 // list returns the items of a field, still encoded.

@@ -6,6 +6,7 @@ package wire
 
 import (
 	"bytes"
+	"encoding/base64"
 	"strconv"
 	"time"
 )
@@ -61,6 +62,7 @@ type Request struct {
 	Owner, RequestID string        // Acquire, Cancel, Transfer; Begin has only an owner
 	TTL              time.Duration // Acquire without Session, Begin; Renew and Transfer: zero keeps that of the lease
 	LockDelay        time.Duration // Acquire
+	Metadata         string        // Acquire
 	Try              bool          // Acquire: don't wait at all
 	Wait             time.Duration // Acquire without Try: at least 1 ms, or zero for no limit
 	Kind             *Kind         // Acquire: nil for one exclusive lock
@@ -107,6 +109,9 @@ func (r *Request) Append(b []byte, tag uint64) []byte {
 		b = appendText(b, " req=", r.RequestID)
 		b = appendText(b, " owner=", r.Owner)
 		b = appendSecondsIfAny(b, " delay=", r.LockDelay)
+		if r.Metadata != "" {
+			b = base64.RawURLEncoding.AppendEncode(append(b, " meta="...), []byte(r.Metadata))
+		}
 		b = r.Kind.append(b)
 		b = r.Session.appendNamed(b)
 	case Renew:

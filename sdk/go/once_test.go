@@ -1,0 +1,76 @@
+// Jobs that run on only one machine.
+
+package kunci_test
+
+import (
+	"context"
+	"fmt"
+	"log"
+	"os"
+	"os/exec"
+	"strings"
+	"testing"
+	"time"
+
+	kunci "kunci.example/kunci-client"
+)
+
+// reportVariable makes the test program call sendReport in place of the tests.
+const reportVariable = "SEND_REPORT"
+
+func sendReport() {
+	ran, err := kunci.RunOnce(background, "nightly-report", 10*time.Minute, func(context.Context, *kunci.Lock) error {
+		return errOf(fmt.Print("sent "))
+	})
+	if err != nil {
+		log.Fatal(err)
+	}
+	fmt.Println(ran)
+}
+
+func succeed(context.Context, *kunci.Lock) error { return nil }
+
+func TestOneOfThreeProcessesRunsTheJobAndALateOneSkipsIt(t *testing.T) {
+	server, _ := fixture(t)
+	outputs := make(chan string, 1)
+	start := func() {
+		cmd := exec.Command(os.Args[0])
+		cmd.Env = append(os.Environ(), reportVariable+"=1", "KUNCI_ENDPOINTS="+server.Endpoint)
+		output, _ := cmd.CombinedOutput()
+		outputs <- string(output)
+	}
+	for range 3 {
+		go start()
+	}
+	all := receive(t, outputs) + receive(t, outputs) + receive(t, outputs)
+	equal(t, strings.Replace(all, "sent true\n", "", 1), "false\nfalse\n")
+	start()
+	equal(t, receive(t, outputs), "false\n")
+}
+
+func TestAJobThatFailsPanicsOrLosesItsLockLeavesTheResourceFree(t *testing.T) {
+	server, client := fixture(t)
+	runs := func(atLeast time.Duration, job func(context.Context, *kunci.Lock) error) error {
+		t.Helper()
+		ran, err := client.RunOnce(background, "r", atLeast, job, long)
+		equal(t, ran, true)
+		return err
+	}
+	equal(t, runs(time.Hour, func(context.Context, *kunci.Lock) error { return errOwn }), errOwn)
+	func() {
+		defer func() { equal[any](t, recover(), errOwn) }()
+		runs(time.Hour, func(context.Context, *kunci.Lock) error { panic(errOwn) })
+	}()
+	is(t, runs(time.Hour, func(_ context.Context, lock *kunci.Lock) error {
+		server.Lose(lock)
+		return nil
+	}), kunci.ErrLost)
+	equal(t, is(t, runs(1000*time.Hour, succeed), kunci.ErrInvalid).Code, "out_of_policy")
+	equal(t, runs(time.Hour, succeed), nil)
+}
+
+func TestAnUnreachableClusterIsNoSkip(t *testing.T) {
+	t.Parallel()
+	_, client := scripted(t, script{"A": hangUp})
+	is(t, errOf(client.RunOnce(background, "r", time.Hour, succeed)), kunci.ErrUnreachable)
+}
