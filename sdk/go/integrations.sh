@@ -1,0 +1,52 @@
+#!/usr/bin/env bash
+# Tests the Go modules with PostgreSQL's drivers, OpenTelemetry, client-go and controller-runtime, and installs the
+# Kubernetes module in both ways. It needs Go 1.26 and PostgreSQL, and downloads the modules of integrations/go.sum.
+set -euo pipefail
+[[ ${KUNCI_BIN:-} != [!/]*/* ]] || KUNCI_BIN=$PWD/$KUNCI_BIN
+cd "$(dirname "${BASH_SOURCE[0]}")"
+here=$PWD
+repo=$(cd ../.. && pwd)
+
+export KUNCI_BIN=${KUNCI_BIN:-$repo/target/debug/kunci}
+# Without -race, since client-go takes minutes to compile.
+export GOFLAGS='-modcacherw -buildvcs=false' GOWORK=off GOTOOLCHAIN=local GODEBUG=goindex=0
+export GOMODCACHE=${GOMODCACHE:-$repo/target/sdk/go/dependencies}
+for programs in /usr/lib/postgresql/*/bin; do PATH=$programs:$PATH; done
+projects=$(mktemp -d)
+database=$(mktemp -d)
+
+# PostgreSQL refuses to run as root.
+as_owner() (
+    cd "$database"
+    if ((EUID == 0)); then setpriv --reuid=nobody --regid="$(id -g nobody)" --clear-groups "$@"; else "$@"; fi
+)
+# Go never fetches a version twice, so the packages of this run must not stay in the cache.
+forget_packages() { rm -rf "$GOMODCACHE"/{,cache/download/}kunci.example; }
+clean_up() {
+    [[ ! -e $database/data/postmaster.pid ]] || as_owner pg_ctl stop --silent -D data -m immediate
+    rm -rf "$projects" "$database"
+    forget_packages
+}
+trap clean_up EXIT
+
+((EUID != 0)) || chown nobody "$database"
+as_owner initdb -D data -A trust -U postgres -E UTF8 --locale=C --no-sync >/dev/null
+as_owner pg_ctl start --silent -D data -l log -o "-k '$database' -p 5432 -c listen_addresses= -c fsync=off"
+export TEST_DATABASE="host=$database port=5432 user=postgres dbname=postgres sslmode=disable"
+"$KUNCI_BIN" fence postgres print | psql -qX -v ON_ERROR_STOP=1 "$TEST_DATABASE"
+
+diff <(sed -n '/^func /,/^}/p' kubernetes/README.md) <(sed -n '/^func /,/^}/p' integrations/election/manager.go)
+go -C integrations vet ./... kunci.example/kunci-kubernetes
+go -C integrations test -vet=off -count=1 -parallel=8 -timeout=10m ./...
+
+./pack.sh
+forget_packages
+for source in KUNCI_REPO KUNCI_DIST; do
+    mkdir "$projects/$source"
+    cd "$projects/$source"
+    cp "$here"/integrations/{go.mod,go.sum,election/manager.go} .
+    go mod edit -drop{require,replace}=kunci.example/kunci-{client,kubernetes}
+    "$here/dev/readme/install.sh" "$here/kubernetes/README.md" $source
+    go mod tidy
+    go build ./...
+done

@@ -1,0 +1,115 @@
+// Elections among real processes, with client-go's elector and controller-runtime's manager.
+
+package election
+
+import (
+	"fmt"
+	"syscall"
+	"testing"
+	"time"
+
+	"kunci.example/integrations/process"
+	kunci "kunci.example/kunci-client"
+	"kunci.example/kunci-client/kuncitest"
+)
+
+// A change is the beginning or the end of a term.
+type change struct{ token, at int64 }
+
+func said(t *testing.T, p *process.Process, word string) (c change) {
+	t.Helper()
+	if _, err := fmt.Sscan(p.Says(word), &c.token, &c.at); err != nil {
+		t.Fatal(err)
+	}
+	return c
+}
+
+func inOrder(t *testing.T, old, next change) {
+	t.Helper()
+	if next.token <= old.token || next.at <= old.at {
+		t.Fatalf("got %+v and then %+v, want a larger token at a later time", old, next)
+	}
+}
+
+func endedAs(t *testing.T, server *kuncitest.Server, want string) {
+	t.Helper()
+	events, err := server.Client().WatchAfter(t.Context(), resource, 0)
+	check(t, err)
+	events.Next() // the grant
+	if end, err := events.Next(); end.Kind != want {
+		t.Fatalf("the first lease ended as %q, want %q: %v", end.Kind, want, err)
+	}
+}
+
+type election struct {
+	server           *kuncitest.Server
+	leader, follower *process.Process
+	began            change
+}
+
+func elect(t *testing.T, role string) (e election) {
+	t.Parallel()
+	e.server = kuncitest.Start(t)
+	e.leader = process.Start(t, role, e.server.Endpoint)
+	e.began = said(t, e.leader, "leads")
+	e.follower = process.Start(t, role, e.server.Endpoint)
+	e.follower.Says(fmt.Sprintf("follows pod (token %d)", e.began.token))
+	return e
+}
+
+func TestALeaderLeadsUntilItIsKilled(t *testing.T) {
+	e := elect(t, "elector")
+	time.Sleep(2 * leaseDuration)
+	e.leader.Kill()
+	killed := change{e.began.token, time.Now().UnixNano()}
+	inOrder(t, killed, said(t, e.follower, "leads"))
+	endedAs(t, e.server, "expired")
+}
+
+func TestAPausedLeaderStopsWithItsOldTokenEvenIfTheLockIsFreeAgain(t *testing.T) {
+	e := elect(t, "elector")
+	e.leader.Signal(syscall.SIGSTOP)
+	inOrder(t, e.began, said(t, e.follower, "leads"))
+	e.follower.Signal(syscall.SIGTERM)
+	e.follower.Says("stopped")
+	e.leader.Signal(syscall.SIGCONT)
+	e.leader.Says(fmt.Sprintf("stopped %d ", e.began.token))
+}
+
+func TestALeaderThatIsForcedOutStopsBeforeItsSuccessorBegins(t *testing.T) {
+	e := elect(t, "elector")
+	e.server.LoseResource(resource, kunci.ReasonForced)
+	inOrder(t, said(t, e.leader, "stopped"), said(t, e.follower, "leads"))
+}
+
+func TestALeaderThatIsCutOffStopsWithoutAnAnswer(t *testing.T) {
+	e := elect(t, "elector")
+	e.server.SilenceLinks()
+	stopped := said(t, e.leader, "stopped")
+	e.server.RestoreLinks()
+	inOrder(t, stopped, said(t, e.follower, "leads"))
+}
+
+func TestAnElectorThatStopsWithoutAReleaseKeepsTheLockForLeaseDuration(t *testing.T) {
+	e := elect(t, "without release")
+	e.leader.Signal(syscall.SIGTERM)
+	e.began.at += int64(leaseDuration)
+	inOrder(t, e.began, said(t, e.follower, "leads"))
+	endedAs(t, e.server, "released")
+}
+
+func TestAManagerHandsOverWhenItEndsAndEndsWhenItsLeaseIsLost(t *testing.T) {
+	t.Parallel()
+	server := kuncitest.Start(t)
+	first := process.Start(t, "manager", server.Endpoint)
+	first.Says("leads")
+	second := process.Start(t, "manager", server.Endpoint)
+	first.Signal(syscall.SIGTERM)
+	inOrder(t, said(t, first, "stopped"), said(t, second, "leads"))
+	first.Says("ended with <nil>")
+	endedAs(t, server, "released")
+
+	server.LoseResource(resource, kunci.ReasonForced)
+	second.Says("stopped")
+	second.Says("ended with kunci: the lock on controllers/billing is lost")
+}

@@ -1,0 +1,31 @@
+// Package election has the example of kubernetes/README.md, and tests that module.
+package election
+
+import (
+	"context"
+
+	"k8s.io/client-go/rest"
+	"sigs.k8s.io/controller-runtime/pkg/manager"
+
+	kunci "kunci.example/kunci-client"
+	kuncik8s "kunci.example/kunci-kubernetes"
+)
+
+func newManager(ctx context.Context, pod string, config *rest.Config, options manager.Options) (manager.Manager, *kuncik8s.Lock, error) {
+	client, err := kunci.Connect(ctx, kunci.Config{}) // reads KUNCI_ENDPOINTS
+	if err != nil {
+		return nil, nil, err
+	}
+	lock, err := kuncik8s.New(client, kuncik8s.Config{Resource: "controllers/billing", Identity: pod})
+	if err != nil {
+		return nil, nil, err
+	}
+	options.LeaderElection = true
+	options.LeaderElectionResourceLockInterface = lock
+	options.LeaderElectionReleaseOnCancel = true
+	mgr, err := manager.New(config, options)
+	if err != nil {
+		return nil, nil, err
+	}
+	return mgr, lock, mgr.Add(lock) // stops the manager as soon as the lease is lost
+}

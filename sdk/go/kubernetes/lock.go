@@ -1,0 +1,164 @@
+// Package kuncik8s lets client-go's leaderelection, and so controller-runtime, elect a leader with kunci.
+//
+// # Why there is one leader
+//
+// kunci decides who leads, not the times that a candidate has observed: a candidate's Update is a try for the lock.
+//
+// client-go goes on leading for RetryPeriod plus RenewDeadline after its last successful Update, whatever errors it
+// gets. So each successful Update promises that nobody else leads for LeaseDuration. It confirms at the cluster that
+// the lease is current, and the lease has a lock-delay that covers LeaseDuration and the time of that answer. The
+// promise holds whether the lease expires or an operator ends it.
+//
+// A paused process can act after any such time. Only a fence that checks the token stops it.
+package kuncik8s
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"k8s.io/client-go/tools/leaderelection/resourcelock"
+
+	kunci "kunci.example/kunci-client"
+)
+
+const ttlDefault = 10 * time.Second
+
+// A Config has the settings of a [Lock]. Resource and Identity are required.
+type Config struct {
+	Resource string // the name of the lock, the same for all candidates
+	Identity string // the name under which others see this candidate: 1 to 128 bytes
+	Metadata string // see kunci.Metadata
+
+	// TTL is how long the lease lasts without a renewal. A longer one outlasts a longer outage of kunci, and delays the
+	// successor of a leader that died. The default is 10 s.
+	TTL time.Duration
+
+	_ struct{} // rules out unkeyed literals, so that fields can be added
+}
+
+// A Lock is one candidate, for one elector. It wins at most once, so its token never changes: to campaign again, make
+// a new Lock. It is safe for concurrent use.
+type Lock struct {
+	client *kunci.Client
+	config Config
+
+	campaigning sync.Mutex
+	term        atomic.Pointer[term]
+	elected     chan struct{} // closed when term is set
+}
+
+var _ resourcelock.Interface = (*Lock)(nil)
+
+// New returns a candidate, and sends nothing. The client needs the rights lock and read for the resource, and has to
+// stay open until the elector has stopped.
+func New(client *kunci.Client, config Config) (*Lock, error) {
+	config.TTL = cmp.Or(config.TTL, ttlDefault)
+	switch {
+	case client == nil:
+		return nil, errors.New("kunci: found no client: pass one from kunci.Connect")
+	case config.Resource == "" || config.Identity == "":
+		return nil, fmt.Errorf("kunci: found the resource %q and the identity %q: set both", config.Resource, config.Identity)
+	case config.TTL < time.Second:
+		return nil, fmt.Errorf("kunci: a TTL of %v is too short for a leader: use at least 1s", config.TTL)
+	}
+	return &Lock{client: client, config: config, elected: make(chan struct{})}, nil
+}
+
+// Lease returns nil before this candidate is elected, and afterwards always the same lock, even when it is lost. Use
+// it for the fencing token, for [kunci.Fence], and for its context, which ends at a loss. Leave the release to the elector.
+func (l *Lock) Lease() *kunci.Lock {
+	if t := l.term.Load(); t != nil {
+		return t.lease
+	}
+	return nil
+}
+
+// Start returns [kunci.ErrLost] as soon as the lease is lost, or nil when ctx ends. This makes a Lock a Runnable of
+// controller-runtime: a manager that it is added to stops at once, and not only after RenewDeadline.
+func (l *Lock) Start(ctx context.Context) error {
+	select {
+	case <-ctx.Done():
+	case <-l.elected:
+		select {
+		case <-ctx.Done():
+		case <-l.Lease().Context().Done():
+		}
+	}
+	if ctx.Err() != nil {
+		return nil
+	}
+	return l.Lease().Check()
+}
+
+// Get returns a record that names the holder, or nobody if there is none. It has no AcquireTime or LeaderTransitions.
+func (l *Lock) Get(ctx context.Context) (*resourcelock.LeaderElectionRecord, []byte, error) {
+	holder, remaining, err := l.holder(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	record := &resourcelock.LeaderElectionRecord{
+		HolderIdentity: holder, LeaseDurationSeconds: int(remaining/time.Second) + 1,
+	}
+	// client-go takes a record that doesn't change for that of a dead leader.
+	record.RenewTime.Time = time.Now()
+	raw, err := json.Marshal(record)
+	return record, raw, err
+}
+
+func (l *Lock) holder(ctx context.Context) (identity string, remaining time.Duration, err error) {
+	// A leader asks no node, because client-go calls Get for ReleaseOnCancel before it stops the leader's work.
+	if t := l.term.Load(); t != nil {
+		return l.config.Identity, t.lease.Remaining(), t.over()
+	}
+	status, err := l.client.Status(ctx, l.config.Resource)
+	if status.Holder == l.config.Identity {
+		// Another process has this name, such as this pod before a restart. client-go would take it for itself.
+		status.Holder = fmt.Sprintf("%s (token %d)", status.Holder, status.Token)
+	}
+	return status.Holder, status.Remaining, err
+}
+
+// Create is the same as [Lock.Update], because a resource needs no creation.
+func (l *Lock) Create(ctx context.Context, record resourcelock.LeaderElectionRecord) error {
+	return l.Update(ctx, record)
+}
+
+// Update tries for the lock until it has succeeded once. Afterwards it only confirms that lease, and never takes
+// another. A record without a holder resigns.
+func (l *Lock) Update(ctx context.Context, record resourcelock.LeaderElectionRecord) error {
+	l.campaigning.Lock()
+	defer l.campaigning.Unlock()
+	switch t := l.term.Load(); {
+	case record.HolderIdentity == "" && t == nil:
+		return nil
+	case record.HolderIdentity == "":
+		return t.resign()
+	case record.HolderIdentity != l.config.Identity:
+		return fmt.Errorf("kunci: the record names %q: expected this candidate, %q", record.HolderIdentity, l.config.Identity)
+	case t != nil:
+		return t.confirm(ctx)
+	case record.LeaseDurationSeconds < 1:
+		return errors.New("kunci: the elector's LeaseDuration is too short: use at least 1s")
+	}
+	t, err := beginTerm(ctx, l.client, l.config, time.Duration(record.LeaseDurationSeconds)*time.Second)
+	if err == nil {
+		l.term.Store(t)
+		close(l.elected)
+	}
+	return err
+}
+
+// RecordEvent does nothing. kunci's own events and audit log show each change of leader.
+func (l *Lock) RecordEvent(string) {}
+
+// Identity returns Config.Identity.
+func (l *Lock) Identity() string { return l.config.Identity }
+
+// Describe names the lock in client-go's log.
+func (l *Lock) Describe() string { return "kunci/" + l.config.Resource }

@@ -1,0 +1,116 @@
+// This file keeps one lease for as long as client-go may believe that it leads.
+
+package kuncik8s
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	kunci "kunci.example/kunci-client"
+)
+
+const (
+	// confirmWithin is the age of the oldest answer that confirms a lease. It has room for a try at a second node.
+	confirmWithin = 2 * time.Second
+	// renewalsPerTTL lets a lease outlast an outage of most of its TTL.
+	renewalsPerTTL = 5
+	// ticksPerLease is how often the elector is looked for in one LeaseDuration.
+	ticksPerLease = 10
+)
+
+// A term is the time in which a candidate leads under one token.
+type term struct {
+	client *kunci.Client
+	lease  *kunci.Lock
+
+	mu        sync.Mutex // held during a confirmation, whose time isn't idle
+	idleTicks int        // since the elector's last Update
+	failing   bool       // that Update failed
+}
+
+func beginTerm(ctx context.Context, client *kunci.Client, config Config, leaseDuration time.Duration) (*term, error) {
+	lease, err := client.TryAcquire(ctx, config.Resource, kunci.Owner(config.Identity), kunci.Metadata(config.Metadata),
+		kunci.TTL(config.TTL), kunci.RenewEvery(config.TTL/renewalsPerTTL), kunci.LockDelay(leaseDuration+confirmWithin))
+	if err != nil {
+		return nil, err
+	}
+	t := &term{client: client, lease: lease}
+	// The grant may have been under way for longer than the lock-delay allows for.
+	if err := t.confirm(ctx); err != nil {
+		lease.Release()
+		return nil, err
+	}
+	go t.releaseWhenIdle(leaseDuration)
+	return t, nil
+}
+
+// over returns an error if the lease is lost or released.
+func (t *term) over() error {
+	if err := t.lease.Check(); errors.Is(err, kunci.ErrLost) {
+		return fmt.Errorf("%w; to campaign again, restart or make a new Lock", err)
+	}
+	return nil
+}
+
+// confirm returns nil only if nobody else can lead within LeaseDuration from now.
+func (t *term) confirm(ctx context.Context) error {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	err := t.askCluster(ctx)
+	t.idleTicks = 0
+	if !errors.Is(err, context.Canceled) {
+		t.failing = err != nil
+	}
+	return err
+}
+
+// askCluster is needed because a client that is cut off doesn't hear that an operator has ended its lease.
+func (t *term) askCluster(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, confirmWithin)
+	defer cancel()
+	if err := t.over(); err != nil {
+		return err
+	}
+	switch status, err := t.client.Status(ctx, t.lease.Resource()); {
+	case err != nil:
+		return err
+	case status.Token != t.lease.GrantToken():
+		return fmt.Errorf("kunci: the %v is %w: the cluster has ended it", t.lease, kunci.ErrLost)
+	default:
+		return t.over()
+	}
+}
+
+// resign releases the lease after a cancellation. client-go also resigns when RenewDeadline has passed, but then it
+// stops the leader's work only afterwards. So that release is left to releaseWhenIdle.
+func (t *term) resign() error {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.failing {
+		return nil
+	}
+	return t.lease.Release()
+}
+
+// releaseWhenIdle ends the lease of an elector that has stopped, which the client would otherwise go on renewing. It
+// counts ticks and not time, so that a pause of the process doesn't look like a stopped elector.
+func (t *term) releaseWhenIdle(leaseDuration time.Duration) {
+	ticker := time.NewTicker(leaseDuration / ticksPerLease)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-t.lease.Context().Done():
+			return // a release would cut the lock-delay short
+		case <-ticker.C:
+		}
+		t.mu.Lock()
+		// Up to three ticks come at once after a slow confirmation: a waiting one, a buffered one, and the next.
+		if t.idleTicks++; t.idleTicks > ticksPerLease+2 {
+			t.lease.Release()
+		}
+		t.mu.Unlock()
+	}
+}
