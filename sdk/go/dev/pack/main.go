@@ -2,7 +2,7 @@
 //
 //	pack DIST MODULE VERSION [LICENCE...]
 //
-// It leaves out the tests, which need the repository's vectors.
+// It leaves out nested modules, and the tests, which need the repository's vectors.
 package main
 
 import (
@@ -40,6 +40,11 @@ func main() {
 	}
 }
 
+func isModule(path string) bool {
+	_, err := os.Stat(filepath.Join(path, "go.mod"))
+	return err == nil
+}
+
 func archive(prefix string, licences []string) ([]byte, error) {
 	var zipped bytes.Buffer
 	writer := zip.NewWriter(&zipped)
@@ -58,7 +63,7 @@ func archive(prefix string, licences []string) ([]byte, error) {
 		switch {
 		case err != nil || strings.HasSuffix(path, "_test.go"):
 			return err
-		case path == "dev":
+		case path != "." && isModule(path):
 			return fs.SkipDir
 		case path == "go.mod" || path == "README.md" || strings.HasSuffix(path, ".go"):
 			return add(path, path)
