@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Checks the Python library, and leaves its wheel, reference, public names and conformance drivers in target/sdk/python.
-# It needs Python 3.11 or later (PYTHON, or python3) and the program kunci (KUNCI_BIN).
+# It needs Python 3.11 or later (PYTHON, or python3), git and the program kunci (KUNCI_BIN).
 set -euo pipefail
 
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
@@ -29,7 +29,14 @@ rm -rf "$out"/{dist,docs,project}
 "$tools/pip" --python "$out/project/bin/python" install --quiet --no-index "$out"/dist/*.whl
 
 # The README's examples run in the project, which has nothing but the wheel. -B keeps the tree clean.
-KUNCI_PROJECT_PYTHON=$out/project/bin/python "$tools/python" -B -m pytest --quiet -p no:cacheprovider
+run_tests() { KUNCI_PROJECT_PYTHON=$out/project/bin/python "$tools/python" -B -m pytest --quiet -p no:cacheprovider "$@"; }
+# Most tests wait more than they compute, so the slowest files run beside the others.
+slow=(tests/test_{install,watch}.py)
+run_tests "${slow[@]}" &
+status=0
+run_tests "${slow[@]/#/--ignore=}" || status=$?
+wait $!
+((status == 0))
 "$tools/python" reference.py "$out/docs"
 "$tools/python" names.py >"$out/names.txt"
 

@@ -8,9 +8,18 @@ import warnings
 from collections.abc import Callable
 from random import Random
 from typing import Any, NoReturn
-from urllib.parse import unquote
+from urllib.parse import quote, unquote
 
-from kunci_client import AsyncHeldLock, HeldLock, KunciError, Refused, Transferred
+from kunci_client import (
+    AsyncHeldLock,
+    HeldLock,
+    Hooks,
+    KunciError,
+    Listing,
+    Refused,
+    Status,
+    Transferred,
+)
 
 _CLIENT_OPTIONS = {
     "owner": "owner",
@@ -46,6 +55,9 @@ class Command:
     def seconds(self, name: str = "time") -> float:
         return self.number(name) / 1_000
 
+    def endpoints(self) -> str | None:
+        return self.text("endpoints") if "endpoints" in self._raw else None
+
     def client_options(self) -> dict[str, Any]:
         texts = {to: self.text(name) for name, to in _CLIENT_OPTIONS.items() if name in self._raw}
         return texts | {name: self._raw[name] == "true" for name in _SWITCHES if name in self._raw}
@@ -59,6 +71,8 @@ class Command:
         }
         if "id" in self._raw:
             options["request_id"] = self.text("id")
+        if "metadata" in self._raw:
+            options["metadata"] = self.text("metadata")
         if "mode" in self._raw:
             options["shared"] = self.text("mode") == "shared"
         if "permits" in self._raw:
@@ -87,6 +101,21 @@ class LeapingClock:
     def leap(self, command: Command) -> str:
         self._ahead += command.number("time") * 1_000_000
         return "leapt"
+
+
+class HookCalls:
+    def __init__(self) -> None:
+        self._calls: list[str] = []
+        note = self._calls.append
+        self.hooks = Hooks(
+            on_acquire=lambda _resource, _waited, error: note("failed" if error else "acquired"),
+            on_release=lambda *_: note("released"),
+            on_loss=lambda *_: note("lost"),
+        )
+
+    def __str__(self) -> str:
+        kinds = ("acquired", "failed", "released", "lost")
+        return ",".join(f"{kind}={self._calls.count(kind)}" for kind in kinds)
 
 
 class Belief:
@@ -130,6 +159,14 @@ def describe(error: KunciError) -> str:
 def describe_transfer(lease: Transferred) -> str:
     tokens = f"grant_token={lease.grant_token} token={lease.token}"
     return f"transferred lease={lease.lease_id} {tokens} ttl={round(lease.ttl * 1_000)}"
+
+
+def describe_metadata(status: Status) -> str:
+    return quote(status.holder.metadata) if status.holder and status.holder.metadata else "none"
+
+
+def describe_listing(listing: Listing) -> str:
+    return ",".join(map(quote, listing.locks)) or "none"
 
 
 def say(line: str) -> None:

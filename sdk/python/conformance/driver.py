@@ -10,9 +10,12 @@ from queue import SimpleQueue
 from commands import (
     Belief,
     Command,
+    HookCalls,
     LeapingClock,
     OwnError,
     describe,
+    describe_listing,
+    describe_metadata,
     describe_transfer,
     listen,
     say,
@@ -20,16 +23,18 @@ from commands import (
     soak_random,
     soak_resource,
 )
-from kunci_client import Client, HeldLock, KunciError, Loss
+from kunci_client import Client, HeldLock, KunciError, Loss, Watch
 
 Result = HeldLock | str | None
 
 
 class Driver:
     client: Client
+    watch: Watch
 
     def __init__(self) -> None:
         self.clock = LeapingClock()
+        self.calls = HookCalls()
         self.locks: dict[str, HeldLock] = {}
         self.begun: dict[str, tuple[Future[Result], threading.Event]] = {}
         self.leading: set[str] = set()
@@ -47,8 +52,9 @@ class Driver:
                 lock.release()
 
     def do_connect(self, command: Command) -> str:
-        endpoints, options = command.text("endpoints"), command.client_options()
-        self.client = Client(endpoints, clock=self.clock.now, **options).connect()
+        options = command.client_options()
+        options.update(clock=self.clock.now, hooks=self.calls.hooks)
+        self.client = Client(command.endpoints(), **options).connect()
         return "connected"
 
     def do_acquire(self, command: Command) -> str:
@@ -176,6 +182,23 @@ class Driver:
     def do_leader(self, command: Command) -> str:
         leader = self.client.election(command.key).leader()
         return leader.owner if leader else "nobody"
+
+    def do_metadata(self, command: Command) -> str:
+        return describe_metadata(self.client.status(command.key))
+
+    def do_list(self, command: Command) -> str:
+        return describe_listing(self.client.list(command.text("prefix")))
+
+    def do_watch(self, command: Command) -> str:
+        self.watch = self.client.watch(command.text("prefix"))
+        return "watching"
+
+    def do_event(self, _: Command) -> str:
+        event = next(self.watch, None)
+        return event.kind if event else "closed"
+
+    def do_hooks(self, _: Command) -> str:
+        return str(self.calls)
 
     def do_closes(self, _: Command) -> str:
         self.client.close()

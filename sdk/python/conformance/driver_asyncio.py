@@ -9,9 +9,12 @@ from typing import Any
 from commands import (
     Belief,
     Command,
+    HookCalls,
     LeapingClock,
     OwnError,
     describe,
+    describe_listing,
+    describe_metadata,
     describe_transfer,
     listen,
     say,
@@ -19,16 +22,18 @@ from commands import (
     soak_random,
     soak_resource,
 )
-from kunci_client import AsyncClient, AsyncHeldLock, KunciError, Loss
+from kunci_client import AsyncClient, AsyncHeldLock, AsyncWatch, KunciError, Loss
 
 Result = AsyncHeldLock | str | None
 
 
 class Driver:
     client: AsyncClient
+    watch: AsyncWatch
 
     def __init__(self) -> None:
         self.clock = LeapingClock()
+        self.calls = HookCalls()
         self.locks: dict[str, AsyncHeldLock] = {}
         self.begun: dict[str, asyncio.Task[Result]] = {}
         self.leading: set[str] = set()
@@ -45,8 +50,9 @@ class Driver:
                 await lock.release()
 
     async def do_connect(self, command: Command) -> str:
-        endpoints, options = command.text("endpoints"), command.client_options()
-        self.client = await AsyncClient(endpoints, clock=self.clock.now, **options).connect()
+        options = command.client_options()
+        options.update(clock=self.clock.now, hooks=self.calls.hooks)
+        self.client = await AsyncClient(command.endpoints(), **options).connect()
         return "connected"
 
     async def do_acquire(self, command: Command) -> str:
@@ -169,6 +175,23 @@ class Driver:
     async def do_leader(self, command: Command) -> str:
         leader = await self.client.election(command.key).leader()
         return leader.owner if leader else "nobody"
+
+    async def do_metadata(self, command: Command) -> str:
+        return describe_metadata(await self.client.status(command.key))
+
+    async def do_list(self, command: Command) -> str:
+        return describe_listing(await self.client.list(command.text("prefix")))
+
+    async def do_watch(self, command: Command) -> str:
+        self.watch = await self.client.watch(command.text("prefix"))
+        return "watching"
+
+    async def do_event(self, _: Command) -> str:
+        event = await anext(self.watch, None)
+        return event.kind if event else "closed"
+
+    async def do_hooks(self, _: Command) -> str:
+        return str(self.calls)
 
     async def do_closes(self, _: Command) -> str:
         await self.client.close()

@@ -5,7 +5,6 @@ The exit code is 3 when the lock was lost.
 """
 
 import argparse
-import os
 import sys
 from pathlib import Path
 
@@ -19,9 +18,8 @@ def main() -> int:
     parser.add_argument("ledger", type=Path)
     parser.add_argument("steps", type=int)
     args = parser.parse_args()
-    endpoints = os.environ.get("KUNCI_ENDPOINTS", "127.0.0.1:7400")
     try:
-        with Client(endpoints, owner=args.name) as client, client.lock("orders/42") as lock:
+        with Client(owner=args.name) as client, client.lock("orders/42") as lock:
             print(f"{args.name} works under token {lock.token}", flush=True)
             work(lock, args.ledger, args.steps)
     except LockLost as lost:

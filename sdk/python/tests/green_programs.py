@@ -21,7 +21,7 @@ else:
 
 import threading  # noqa: E402
 
-from kunci_client import Client, Loss  # noqa: E402
+from kunci_client import Client, Hooks, Loss  # noqa: E402
 
 ENDPOINT = os.environ["KUNCI_ENDPOINTS"].replace("127.0.0.1", "localhost")
 
@@ -73,13 +73,15 @@ def a_callback_wakes_a_greenlet_and_may_use_the_client(client: Client) -> None:
         client.status("lost")
         told.set()
 
-    now = [0]
-    with Client(ENDPOINT, clock=lambda: now[0]) as other:
+    now, hooked = [0], threading.Event()
+    hooks = Hooks(on_loss=lambda *_: hooked.set())
+    with Client(ENDPOINT, clock=lambda: now[0], hooks=hooks) as other:
         lock = other.acquire("lost", ttl=60, renew_every=0.02)
         lock.on_lost(on_lost)
         now[0] += 3_600 * 10**9
         assert lock.lost.wait()
         told.wait()
+        hooked.wait()
         until(log.getvalue)
 
 
@@ -102,4 +104,7 @@ with Client(ENDPOINT) as shared:
     a_callback_wakes_a_greenlet_and_may_use_the_client(shared)
     a_forked_child_takes_its_own_locks(shared)
 with Client(sys.argv[3], ca=sys.argv[4], access_token_file=sys.argv[5]) as secure:
-    secure.acquire(f"{KIND}/{ORDER}").release()
+    with secure.watch(KIND) as watch, secure.lock(f"{KIND}/{ORDER}"):
+        assert next(watch).kind == "granted"
+        assert list(secure.list(KIND).locks) == [f"{KIND}/{ORDER}"]
+    until(lambda: not secure._core._feeds)

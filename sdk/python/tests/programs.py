@@ -15,7 +15,7 @@ from collections.abc import Callable, Iterator
 from concurrent.futures import ProcessPoolExecutor, ThreadPoolExecutor
 from contextlib import suppress
 
-from kunci_client import AsyncClient, Client, LockLost, Loss
+from kunci_client import AsyncClient, Client, Hooks, LockLost, Loss
 
 HOUR = 3_600
 client = Client(os.environ["KUNCI_ENDPOINTS"])
@@ -107,6 +107,24 @@ def the_child_has_none_of_the_connections() -> None:
     client.connect()
     assert connections() > 0
     in_child(child)
+
+
+def the_child_neither_ends_the_watch_of_its_parent_nor_reports_its_lock() -> None:
+    released: list[str] = []
+    hooks = Hooks(on_release=lambda resource, _: released.append(resource))
+
+    def child() -> None:
+        assert list(watch) == []
+        assert list(hooked.list().locks) == ["r"]
+        with suppress(LockLost):
+            lock.release()
+        hooked.close()
+        assert released == []
+
+    with Client(hooks=hooks) as hooked, hooked.lock("r") as lock, hooked.watch() as watch:
+        in_child(child)
+        lock.release()
+        assert (next(watch).kind, released) == ("released", ["r"])
 
 
 def a_grandchild_can_use_the_client() -> None:

@@ -2,6 +2,7 @@
 
 import asyncio
 import functools
+import inspect
 import os
 import subprocess
 import sys
@@ -27,6 +28,13 @@ LONG = 60.0
 HOUR = 3_600
 
 
+def forget_configuration() -> None:
+    """Keeps the variables of the developer's own cluster from the tests."""
+    for name in os.environ.keys() - {"KUNCI_BIN", "KUNCI_PROJECT_PYTHON"}:
+        if name.startswith("KUNCI_"):
+            del os.environ[name]
+
+
 def until(condition: Callable[[], object]) -> None:
     limit = time.monotonic() + LONG
     while not condition():
@@ -45,6 +53,12 @@ def on_thread(work: Callable[[], T]) -> Future[T]:
 
     Thread(target=run, daemon=True).start()
     return result
+
+
+async def called(call: Callable[..., Any], *arguments: object, **options: object) -> Any:
+    """Calls a method of either kind of client."""
+    result = call(*arguments, **options)
+    return await result if inspect.isawaitable(result) else result
 
 
 def on_loop(test: Callable[P, Coroutine[Any, Any, None]]) -> Callable[P, None]:

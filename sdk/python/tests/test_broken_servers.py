@@ -125,6 +125,42 @@ def test_an_end_that_arrives_together_with_its_grant_is_not_missed() -> None:
         client.try_acquire("r")
 
 
+def http(*responses: str) -> Callable[[socket.socket], None]:
+    pending = iter(responses)
+
+    def respond(connection: socket.socket) -> None:
+        connection.sendall(f"HTTP/1.1 {next(pending)}".encode())
+
+    return respond
+
+
+def test_a_watch_drops_half_an_event_and_passes_an_unknown_kind_on() -> None:
+    start = "200 OK\r\n\r\nid: 1\n\n"
+    event = 'id: 2\nevent: novel\n: comment\ndata: {"revision":2,"kind":"novel"}\n\n'
+    end = 'event: compacted\ndata: {"code":"compacted","detail":"too old"}\n\n'
+    with (
+        server(GET=http(start + event[:-1], start + event + end)) as address,
+        Client(address) as client,
+        client.watch() as watch,
+    ):
+        assert next(watch).kind == "novel"
+        with pytest.raises(Refused, match="compacted"):
+            next(watch)
+
+
+@pytest.mark.parametrize(
+    ("response", "why"),
+    [("302 Found\r\nLocation: /\r\n\r\n", "HTTP 302"), ("200 OK\r\n\r\n[]", "can't be read")],
+)
+def test_a_redirect_or_a_foreign_page_is_no_list(response: str, why: str) -> None:
+    with (
+        server(GET=http(response)) as address,
+        Client(address, patience=0) as client,
+        pytest.raises(Unreachable, match=why),
+    ):
+        client.list()
+
+
 def test_a_final_renewal_is_pushed() -> None:
     with (
         server(N="N N r ttl_ms=30000 final=true TAG\n") as address,

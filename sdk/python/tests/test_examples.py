@@ -5,13 +5,10 @@ import subprocess
 import sys
 from pathlib import Path
 
-import pytest
-
-from conftest import TlsNode
 from kunci_client.testing import TestServer
+from readme import README, code_of, section
 from support import LONG, SDK, holder, python, until
 
-README = (SDK / "README.md").read_text(encoding="utf-8")
 GUIDE, TESTING = README.split("\n## Testing\n")
 WORKER = SDK / "examples" / "careful_worker.py"
 MY_APP = """
@@ -24,19 +21,14 @@ def worker(lock):
 """
 
 
-def code_of(text: str) -> str:
-    return "\n".join(re.findall(r"^```python\n(.*?)^```", text, re.DOTALL | re.MULTILINE))
-
-
-def test_the_examples_of_the_readme_run_one_after_another(
-    kunci: TestServer, tls_node: TlsNode, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.chdir(tls_node.folder)
-    monkeypatch.setenv("KUNCI_TLS_ENDPOINTS", tls_node.endpoint)
-    with python(kunci, "-W", "error", "-c", code_of(GUIDE)) as process:
+def test_the_examples_of_the_readme_run_one_after_another(kunci: TestServer) -> None:
+    # integrations/test_fence.py runs the one that needs a database.
+    guide = GUIDE.replace(section("Fence a transaction"), "")
+    with python(kunci, "-W", "error", "-c", code_of(guide)) as process:
         output, errors = process.communicate(timeout=LONG)
     assert (errors, process.returncode) == ("", 0)
     assert "starting report as Holder(owner='worker-7'" in output
+    assert output.count("reporting under") == 1
 
 
 def test_the_test_of_the_readme_passes_without_any_configuration(tmp_path: Path) -> None:

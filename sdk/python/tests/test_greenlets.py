@@ -16,7 +16,7 @@ from support import LONG, SDK
 def test_django_waits_renewals_callbacks_fork_and_tls_work_after_a_patch(
     kunci: TestServer, tls_node: TlsNode, kind: str, order: str
 ) -> None:
-    program = [sys.executable, "-B", "-Wignore", str(SDK / "tests" / "green_programs.py")]
+    program = [sys.executable, "-Wignore", str(SDK / "tests" / "green_programs.py")]
     ended = subprocess.run(
         [*program, kind, order, tls_node.endpoint, "ca.pem", "worker.token"],
         cwd=tls_node.folder,

@@ -1,7 +1,6 @@
 """An argument of a wrong type is refused with its name and what is expected."""
 
 import asyncio
-import inspect
 from collections.abc import Callable
 from typing import Any
 
@@ -9,7 +8,7 @@ import pytest
 
 from kunci_client import AsyncClient, Client, Invalid, Transferred
 from kunci_client.testing import TestServer
-from support import holder, on_loop
+from support import called, holder, on_loop
 
 TOKEN = "kunci_0123456789abcdef_secret"
 MALFORMED: Any = {"resources": ["r"], "lease_id": 1, "grant_token": "1", "token": "1", "ttl": 30}
@@ -20,16 +19,15 @@ CALLS: dict[str, Callable[[Any], Any]] = {
     "owner is of type int": lambda client: client.acquire("r", owner=7),
     "ttl is '30s'.*30 or 0.5, or a timedelta": lambda client: client.acquire("r", ttl="30s"),
     "shared is 'false'": lambda client: client.acquire("r", shared="false"),
+    "metadata is of type dict": lambda client: client.acquire("r", metadata={}),
+    "1026 bytes: expected at most 1024": lambda client: client.acquire("r", metadata="é" * 513),
+    "prefix has a surrogate": lambda client: client.list("\ud800"),
+    "after is '7': expected a revision": lambda client: client.watch(after="7"),
     "lease is of type dict": lambda client: client.adopt({}),
     "expected a str and two int": lambda client: client.adopt(Transferred(**MALFORMED)),
     "body is of type NoneType": lambda client: client.election("r").run(None),
     "needs the name of a resource": lambda client: client.lock(print),
 }
-
-
-async def called(call: Callable[..., Any], *arguments: object) -> Any:
-    result = call(*arguments)
-    return await result if inspect.isawaitable(result) else result
 
 
 @pytest.mark.parametrize("kind", [Client, AsyncClient])
@@ -59,7 +57,8 @@ def test_a_wrong_stop_or_timeout_is_named(kunci: TestServer) -> None:
 @pytest.mark.parametrize(
     ("options", "message"),
     [
-        ({"endpoints": None}, "endpoints is of type NoneType"),
+        ({"endpoints": 7400}, "endpoints is of type int"),
+        ({"hooks": {}}, "hooks is of type dict"),
         ({"endpoints": [("host", 7400)]}, "an endpoint is of type tuple"),
         ({"endpoints": "me:secret@host:7400"}, "expected host:port"),
         ({"ca": True}, "ca is of type bool"),

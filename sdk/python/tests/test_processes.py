@@ -16,6 +16,7 @@ PROGRAMS = SDK / "tests" / "programs.py"
         "the_child_loses_the_locks_and_the_parent_keeps_them",
         "the_child_neither_uses_nor_ends_the_session_of_its_parent",
         "the_child_has_none_of_the_connections",
+        "the_child_neither_ends_the_watch_of_its_parent_nor_reports_its_lock",
         "a_grandchild_can_use_the_client",
         "forks_are_safe_while_threads_are_busy",
         "the_workers_of_a_pool_take_turns",

@@ -15,7 +15,16 @@ from typing import Any
 
 import pytest
 
-from kunci_client import AsyncClient, Client, Invalid, Loss, State, Unavailable
+from kunci_client import (
+    AsyncClient,
+    Certainty,
+    Client,
+    Invalid,
+    KunciError,
+    Loss,
+    State,
+    Unavailable,
+)
 from kunci_client._names import split_address
 from kunci_client.testing import TestServer
 from support import HOUR, LONG, holder, on_loop, on_thread, until
@@ -70,6 +79,21 @@ def test_a_text_does_not_turn_an_option_on(option: str) -> None:
     options: Any = {option: "false"}
     with pytest.raises(Invalid, match=f"{option} is 'false': expected True or False"):
         Client("127.0.0.1:1", **options)
+
+
+@pytest.mark.parametrize("sessions", [False, True])
+def test_after_a_transfer_with_an_unknown_outcome_only_a_session_releases(
+    proxy: Proxy, sessions: bool
+) -> None:
+    proxy.edit = lambda line: re.sub(r"^A X", "N X", line)
+    with Client(proxy.address, sessions=sessions, discover=False) as client:
+        lock = client.acquire("r", ttl=HOUR)
+        with pytest.raises(KunciError) as caught:
+            lock.transfer("next")
+        assert (caught.value.certainty, lock.loss) == (Certainty.UNKNOWN, Loss.TRANSFERRED)
+        if sessions:
+            until(lambda: proxy.sent("R"))
+    assert bool(proxy.sent("R")) == sessions
 
 
 def named(pid: int, later: int = 0) -> str:

@@ -74,6 +74,7 @@ def request(fields: dict[str, str]) -> wire.Request:
                 owner=fields["owner"],
                 delay_ms=int(fields["lock_delay_ms"]),
                 mode=mode(fields),
+                metadata=fields.get("metadata", ""),
                 also=tuple(fields["also"].split(";")) if "also" in fields else (),
             )
         case {"type": "renew"}:
@@ -144,6 +145,7 @@ def record_of(outcome: wire.Outcome) -> dict[str, object]:
                 "permits_used": outcome.permits_used,
                 "permits_of": outcome.permits_of,
                 "closed": outcome.is_closed,
+                "metadata": outcome.metadata,
             }
         case wire.Moved(address):
             return {"type": "moved", "leader": address}

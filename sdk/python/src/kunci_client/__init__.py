@@ -2,7 +2,20 @@
 
 `Client` is for threads and `AsyncClient` for asyncio. Both renew their locks on a thread of the
 library, so a blocked caller or event loop loses no lock. Times are seconds or `timedelta`s.
+`run_once` decorates a scheduled job, `fence` protects a PostgreSQL transaction, and
 `kunci_client.testing` starts a server for tests.
+
+## Fork, exit and greenlets
+
+A client survives `os.fork`. The parent keeps its locks. In the child they are `lost` with the
+reason `forked`, and the client reconnects. Python 3.12 and later warn when a process with threads
+forks; the client starts its thread at first use.
+
+At exit, a program waits up to 5 s for pending releases and cancellations. Locks that it still holds
+expire. Closing a client doesn't release them either.
+
+`Client` works with gevent and eventlet, patched before or after the import. A greenlet that waits
+for a lock lets others run, and one that never yields doesn't lose its lock.
 """
 
 from ._async.client import AsyncClient
@@ -24,13 +37,18 @@ from ._errors import (
     Unavailable,
     Unreachable,
 )
+from ._event import Event
+from ._fence import fence, fence_async
+from ._hooks import Hooks
+from ._once import current_lock, run_once
 from ._options import ClientOptions, Duration, LockOptions
 from ._state import Loss, State
-from ._status import Holder, Status
+from ._status import Holder, Listing, Status
 from ._sync.client import Client
 from ._sync.election import Election
 from ._sync.held import Flag, HeldLock
 from ._transferred import Transferred
+from ._watch import AsyncWatch, Watch
 
 __version__ = "0.1.0"
 
@@ -39,6 +57,7 @@ __all__ = [
     "AsyncElection",
     "AsyncFlag",
     "AsyncHeldLock",
+    "AsyncWatch",
     "Cancelled",
     "Certainty",
     "Client",
@@ -46,12 +65,15 @@ __all__ = [
     "Closed",
     "Duration",
     "Election",
+    "Event",
     "Flag",
     "HeldLock",
     "Holder",
+    "Hooks",
     "Invalid",
     "KunciError",
     "LeaseEnded",
+    "Listing",
     "LockInDoubt",
     "LockLost",
     "LockOptions",
@@ -65,4 +87,9 @@ __all__ = [
     "Transferred",
     "Unavailable",
     "Unreachable",
+    "Watch",
+    "current_lock",
+    "fence",
+    "fence_async",
+    "run_once",
 ]

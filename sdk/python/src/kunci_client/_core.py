@@ -1,19 +1,27 @@
 """What both clients share: their settings, their engine in this process, and their jobs."""
 
 import sys
+from collections.abc import Callable, Coroutine
 from functools import partial
+from typing import Any, TypeVar
 
 from ._engine import reactor
 from ._engine.acquire import acquire, adopt, campaign
 from ._engine.engine import Engine
-from ._engine.job import CloseJob, Job, RequestJob
+from ._engine.job import AcquireJob, CloseJob, Job, RequestJob
 from ._engine.lease import Lease
 from ._engine.status import status
 from ._errors import Closed
+from ._hooks import Reporter
+from ._http.feed import Feed
+from ._http.nodes import Nodes
+from ._http.reads import Read
 from ._names import check_resource
 from ._options import Settings, Wait, Wanted, want_all
 from ._status import Status
 from ._transferred import Transferred, check_transferred
+
+T = TypeVar("T")
 
 
 class Core:
@@ -24,6 +32,7 @@ class Core:
     def __init__(self, settings: Settings) -> None:
         self._settings = settings
         self._is_closed = False
+        self._feeds: set[Feed[Any]] = set()
 
     def __str__(self) -> str:
         return ",".join(self._settings.addresses) + (" closed" if self._is_closed else "")
@@ -35,26 +44,41 @@ class Core:
     def connect(self) -> Job[None]:
         return RequestJob(self._open_engine(), lambda engine: engine.links.connect())
 
-    def acquire(self, wanted: Wanted) -> Job[Lease]:
-        engine = self._open_engine()
-        return RequestJob(engine, partial(acquire, wanted), engine.discard)
+    def acquire(self, wanted: Wanted) -> AcquireJob:
+        return self._lease_job(wanted, partial(acquire, wanted))
 
-    def campaign(self, wanted: Wanted) -> Job[Lease]:
-        engine = self._open_engine()
-        return RequestJob(engine, partial(campaign, wanted), engine.discard)
+    def campaign(self, wanted: Wanted) -> AcquireJob:
+        return self._lease_job(wanted, partial(campaign, wanted))
 
-    def adopt(self, transferred: Transferred) -> Job[Lease]:
+    def adopt(self, transferred: Transferred) -> AcquireJob:
         check_transferred(transferred)
         wanted = want_all(transferred.resources, Wait.TRY, {"ttl": transferred.ttl})
-        engine = self._open_engine()
-        return RequestJob(engine, partial(adopt, wanted, transferred), engine.discard)
+        return self._lease_job(wanted, partial(adopt, wanted, transferred))
 
     def status(self, resource: str) -> Job[Status]:
         return RequestJob(self._open_engine(), partial(status, check_resource(resource)))
 
+    def read(self, read: Read[T]) -> Feed[T]:
+        """Starts a read over HTTP. The caller closes the feed."""
+        nodes = partial(Nodes, self._settings, self._open_engine().links.view)
+        feed = Feed(lambda stop: read(nodes(stop)), self._feeds)
+        # Another thread may have closed the client meanwhile.
+        if self._is_closed:
+            feed.close()
+        return feed
+
     def close(self) -> Job[None] | None:
         self._is_closed = True
+        for feed in self._feeds.copy():
+            feed.close()
         return None if self.engine is None else CloseJob(self.engine)
+
+    def _lease_job(
+        self, wanted: Wanted, request: Callable[[Engine], Coroutine[Any, Any, Lease]]
+    ) -> AcquireJob:
+        engine, hooks = self._open_engine(), self._settings.hooks
+        reporter = Reporter(hooks, wanted.resource, engine) if hooks else None
+        return AcquireJob(engine, request, reporter)
 
     def _open_engine(self) -> Engine:
         """Returns the engine. The first use in each process makes one."""

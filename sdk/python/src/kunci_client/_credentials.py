@@ -3,10 +3,15 @@
 import re
 import ssl
 from pathlib import Path
+from typing import NamedTuple
 
 from ._errors import Invalid
 from ._log import warn
 from ._names import wrong_type
+
+# The protocols, as TLS negotiates them.
+NATIVE = "kunci/1"
+HTTP = "http/1.1"
 
 # No access token is longer, so a file that was named by mistake isn't sent to a server.
 _TOKEN = re.compile(r"[!-~]{1,1024}")
@@ -22,10 +27,20 @@ _ADVICE = {
 }
 
 
+class File(NamedTuple):
+    """A file, and the environment variable that named it, if one did."""
+
+    path: Path
+    variable: str | None
+
+    def __str__(self) -> str:
+        return f"{self.path} ({self.variable})" if self.variable else str(self.path)
+
+
 class AccessToken:
     """The access token that a client sends, if it has one."""
 
-    def __init__(self, given: str | None, file: Path | None) -> None:
+    def __init__(self, given: str | None, file: File | None, source: str) -> None:
         if given is not None and file is not None:
             raise Invalid("found both access_token and access_token_file: use one of them")
         self._file = file
@@ -35,7 +50,7 @@ class AccessToken:
         elif given is not None:
             if not isinstance(given, str):
                 raise wrong_type("access_token", given, "a str")
-            self.current = _check_token(given, "access_token")
+            self.current = _check_token(given, source)
 
     def has_replaced(self, refused: str | None) -> bool:
         """Says whether there is a newer token than the refused one. Reads the file again."""
@@ -47,10 +62,10 @@ class AccessToken:
         return self.current != refused
 
 
-def _read_text(what: str, file: Path) -> str:
+def _read_text(what: str, file: File) -> str:
     """Returns a file's text without byte order marks. No error shows its content."""
     try:
-        with file.open("rb") as stream:
+        with file.path.open("rb") as stream:
             content = stream.read(_FILE_BYTES_MAX + 1)
     except OSError as error:
         raise Invalid(f"read {what} in {file}: {error.strerror}") from None
@@ -62,7 +77,7 @@ def _read_text(what: str, file: Path) -> str:
     return content.decode(errors="replace").replace("\ufeff", "")
 
 
-def _read_token(file: Path) -> str:
+def _read_token(file: File) -> str:
     return _check_token(_read_text("the access token", file), str(file))
 
 
@@ -76,37 +91,43 @@ def _check_token(text: str, source: str) -> str:
 class Tls:
     """TLS 1.3 with the nodes."""
 
-    def __init__(self, ca: Path, certificate: Path | None, key: Path | None) -> None:
+    def __init__(self, ca: File, certificate: File | None, key: File | None) -> None:
         self._ca, self._certificate, self._key = ca, certificate, key
-        self._context = self._load()
+        self._files = [file for file in (ca, certificate, key) if file]
+        self._contexts = {NATIVE: self._load(NATIVE)}
+        # The files may be gone by the first list or watch.
+        if not any(file.path.is_fifo() for file in self._files):
+            self._contexts[HTTP] = self._load(HTTP)
 
-    def context(self) -> ssl.SSLContext:
+    def context(self, protocol: str = NATIVE) -> ssl.SSLContext:
         """Reads the files again, so that a connection shows a certificate that was renewed."""
+        if protocol not in self._contexts:
+            raise Invalid("list and watch can't read TLS files from a pipe: use regular files")
         try:
-            self._context = self._load()
+            self._contexts[protocol] = self._load(protocol)
         except Invalid as error:
             warn("connecting with the certificates that were read before: %s", str(error))
-        return self._context
+        return self._contexts[protocol]
 
-    def _load(self) -> ssl.SSLContext:
+    def _load(self, protocol: str) -> ssl.SSLContext:
         # OpenSSL reads the files itself, without a limit. A pipe can be read only once.
-        for file in filter(None, (self._ca, self._certificate, self._key)):
-            if not file.is_fifo():
+        for file in self._files:
+            if not file.path.is_fifo():
                 _read_text("PEM", file)
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         context.minimum_version = ssl.TLSVersion.TLSv1_3
         context.hostname_checks_common_name = False
         # So `ca` may be an intermediate certificate.
         context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
-        context.set_alpn_protocols(["kunci/1"])
+        context.set_alpn_protocols([protocol])
         try:
-            context.load_verify_locations(self._ca)
+            context.load_verify_locations(self._ca.path)
         except OSError as error:
             raise Invalid(f"read the authority {self._ca}: {error}; expected a PEM file") from None
-        if self._certificate is not None:
+        if self._certificate and self._key:
             try:
                 # Without a password, OpenSSL would ask for one on the terminal.
-                context.load_cert_chain(self._certificate, self._key, password="")
+                context.load_cert_chain(self._certificate.path, self._key.path, password="")
             except OSError as error:
                 raise Invalid(
                     f"read the certificate {self._certificate} and its key {self._key}: {error}; "

@@ -9,12 +9,15 @@ from typing import NoReturn, TypeAlias
 from ._clock import SECOND
 from ._engine.job import Job, ReleaseJob
 from ._engine.lease import GIVEN_BACK, PASSED_ON, End, Lease
-from ._errors import KunciError, LockInDoubt, LockLost, LockUncertain
+from ._errors import Invalid, KunciError, LockInDoubt, LockLost, LockUncertain
 from ._state import Loss, State
 
 
 class Holding:
     """The names and the state of a lock, and its release when it is dropped."""
+
+    # The `close_for` of the release at the end of a block.
+    _block_closes_for = 0.0
 
     def __init__(self, lease: Lease) -> None:
         self._lease = lease
@@ -114,7 +117,9 @@ class Holding:
         if not hasattr(self, "_lease") or self._lease.is_given_back:
             return
         was_held = self._lease.ending() is None
-        self._begin_release().abandon()
+        # A finalizer may interrupt any code, so the hooks are left to the engine.
+        self._lease.end(GIVEN_BACK)
+        ReleaseJob(self._lease, 0).abandon()
         if was_held and not sys.is_finalizing():
             # Python hides a `ResourceWarning`, and the program may be working without its lock.
             message = f"the lock on {self.resource!r} was dropped, and so released: use `with`"
@@ -135,6 +140,8 @@ class Holding:
         # A deadline that has passed unnoticed is a loss, and not the holder's own end.
         self._lease.look()
         self._lease.end(end)
+        if self._lease.reporter:
+            self._lease.reporter.changed(self._lease)
 
     def _begin_release(self, close_for: int = 0) -> Job[None]:
         """Ends the lease for its holder, and returns the job that tells the server."""
@@ -143,6 +150,8 @@ class Holding:
 
     def _spoils_block(self, failure: KunciError) -> bool:
         """Says whether the failure of a block's release is an error of the block."""
+        if isinstance(failure, Invalid) and self._block_closes_for:
+            return True
         # Any other failure was logged, and doesn't undo the work.
         return isinstance(failure, LockLost) and self._lease.ending() is not PASSED_ON
 

@@ -11,6 +11,7 @@ from ._errors import Invalid
 
 RESOURCE_BYTES_MAX = 256
 ID_BYTES_MAX = 128
+METADATA_BYTES_MAX = 1_024
 
 _RESOURCES_MAX = 16
 _REQUEST_ID_BYTES = 16
@@ -39,6 +40,23 @@ def check_name(what: str, text: str, bytes_max: int) -> str:
     if not text.isascii() and not unicodedata.is_normalized("NFC", text):
         raise Invalid(f"{what} isn't in NFC: pass it through unicodedata.normalize('NFC', ...)")
     return text
+
+
+def check_text(what: str, text: str, bytes_max: int) -> str:
+    """Returns metadata or a prefix, which may be any UTF-8, or raises `Invalid`."""
+    if not isinstance(text, str):
+        raise wrong_type(what, text, "a str")
+    try:
+        size = len(text.encode())
+    except UnicodeEncodeError as error:
+        raise Invalid(f"{what} has a surrogate at index {error.start}: remove it") from None
+    if size > bytes_max:
+        raise Invalid(f"{what} has {size} bytes: expected at most {bytes_max}")
+    return text
+
+
+def check_prefix(text: str) -> str:
+    return check_text("the prefix", text, RESOURCE_BYTES_MAX)
 
 
 def check_resource(text: str) -> str:

@@ -6,18 +6,22 @@ from collections.abc import Callable, Iterable, Mapping
 from datetime import timedelta
 from enum import Enum, auto
 from pathlib import Path
-from typing import Literal, NamedTuple, TypeAlias, TypedDict
+from typing import Literal, NamedTuple, TypeAlias, TypedDict, cast
 
+from . import _environment as environment
 from ._clock import MS, SECOND, system_clock
-from ._credentials import AccessToken, Tls
+from ._credentials import AccessToken, File, Tls
 from ._errors import Invalid
 from ._guardian import find_guard
+from ._hooks import Hooks
 from ._names import (
     ID_BYTES_MAX,
+    METADATA_BYTES_MAX,
     check_endpoints,
     check_name,
     check_resource,
     check_resources,
+    check_text,
     wrong_type,
 )
 from ._timing import Timing, timing_of
@@ -34,7 +38,20 @@ _FILE_CONTENT = re.compile(r"-----BEGIN|^\s*kunci_[0-9a-f]{16}_")
 
 
 class ClientOptions(TypedDict, total=False):
-    """The keyword arguments of `Client` and `AsyncClient`."""
+    """The keyword arguments of `Client` and `AsyncClient`.
+
+    A client without endpoints takes each option that is missing or `None` from the environment. A
+    client with endpoints reads none of these variables, so no token goes to another cluster. An
+    empty variable is unset.
+
+    | option | variable |
+    | --- | --- |
+    | the endpoints | `KUNCI_ENDPOINTS`, or else `127.0.0.1:7400` |
+    | `ca` | `KUNCI_CA_FILE` |
+    | `certificate`, `key` | `KUNCI_CERT_FILE` and `KUNCI_KEY_FILE`, if neither option is given |
+    | the access token | `KUNCI_ACCESS_TOKEN_FILE`, or else `KUNCI_ACCESS_TOKEN` |
+    | `best_effort` | `KUNCI_BEST_EFFORT`: `1`, `true`, `0` or `false` |
+    """
 
     owner: str | None
     """The name under which others see the client's locks: 1 to 128 bytes. Default: `host-pid`."""
@@ -59,6 +76,8 @@ class ClientOptions(TypedDict, total=False):
     """The access token with which the client authenticates."""
     access_token_file: str | os.PathLike[str] | None
     """A file with the access token. It is read again when a node refuses the token."""
+    hooks: Hooks | None
+    """Callbacks for the time to acquire, the time held, and losses."""
     clock: Callable[[], int] | None
     """For tests only: the clock of leases, in nanoseconds. It must never block or go back."""
 
@@ -71,6 +90,9 @@ class LockOptions(TypedDict, total=False):
     died. The cluster's policy bounds it, usually to 1 s to 1 h. Default: 30 s."""
     owner: str | None
     """The owner of this lock: 1 to 128 bytes. Default: the client's owner."""
+    metadata: str | None
+    """Text for everybody who may read the lock, such as a leader's address: up to 1,024 bytes of
+    UTF-8. See `Holder.metadata`. A node that is too old for it answers `invalid`."""
     lock_delay: Duration
     """How long the lease still blocks others after it expires or is force-released. Default: 0."""
     renew_every: Duration | None
@@ -89,9 +111,11 @@ class LockOptions(TypedDict, total=False):
 class Settings:
     """The checked options of a client."""
 
-    def __init__(self, endpoints: str | Iterable[str], options: ClientOptions) -> None:
+    def __init__(self, endpoints: str | Iterable[str] | None, options: ClientOptions) -> None:
         _refuse_unknown(options, ClientOptions.__optional_keys__)
-        self.addresses = check_endpoints(endpoints, has_tls=options.get("ca") is not None)
+        variables = environment.variables_for(options) if endpoints is None else {}
+        options = cast(ClientOptions, {**options, **environment.read(variables)})
+        self.addresses = _addresses(endpoints, has_tls=options.get("ca") is not None)
         self.owner = _optional_id("the owner", options.get("owner"))
         self.patience = nanoseconds("patience", options.get("patience", _PATIENCE_DEFAULT)) / SECOND
         self.best_effort = _switch("best_effort", options.get("best_effort", False))
@@ -102,15 +126,35 @@ class Settings:
         self.clock = options.get("clock") or system_clock()
         if not callable(self.clock):
             raise wrong_type("clock", self.clock, "a function that returns nanoseconds")
-        token_file = _path(options, "access_token_file")
-        self.access_token = AccessToken(options.get("access_token"), token_file)
-        ca = _path(options, "ca")
-        certificate, key = _path(options, "certificate"), _path(options, "key")
-        if (certificate is None) != (key is None):
-            raise Invalid("found only one of certificate and key: name both")
-        if certificate and not ca:
-            raise Invalid("a client certificate needs TLS: name the cluster's authority with ca")
-        self.tls = Tls(ca, certificate, key) if ca else None
+        self.hooks = options.get("hooks")
+        if not isinstance(self.hooks, Hooks | None):
+            raise wrong_type("hooks", self.hooks, "a Hooks")
+        self.access_token = AccessToken(
+            options.get("access_token"),
+            _file(options, variables, "access_token_file"),
+            variables.get("access_token", "access_token"),
+        )
+        self.tls = _tls(options, variables)
+
+
+def _addresses(endpoints: str | Iterable[str] | None, *, has_tls: bool) -> list[str]:
+    if endpoints is not None:
+        return check_endpoints(endpoints, has_tls=has_tls)
+    try:
+        return check_endpoints(environment.endpoints(), has_tls=has_tls)
+    except Invalid as error:
+        raise Invalid(f"{environment.ENDPOINTS}: {error}") from None
+
+
+def _tls(options: ClientOptions, variables: Mapping[str, str]) -> Tls | None:
+    names = {name: variables.get(name, name) for name in ("ca", "certificate", "key")}
+    ca, certificate, key = (_file(options, variables, name) for name in names)
+    if (certificate is None) != (key is None):
+        raise Invalid(f"found only one of {names['certificate']} and {names['key']}: name both")
+    if certificate and not ca:
+        advice = f"name the cluster's authority with {names['ca']}"
+        raise Invalid(f"a client certificate needs TLS: {advice}")
+    return Tls(ca, certificate, key) if ca else None
 
 
 class Wait(Enum):
@@ -134,6 +178,7 @@ class Wanted(NamedTuple):
     owner: str | None
     request_id: str | None
     mode: Mode
+    metadata: str
     # The other resources of a request for several, whose names all come after `resource`.
     also: tuple[str, ...] = ()
 
@@ -155,7 +200,7 @@ def want(
     """Checks the options for one lock, and fills in the defaults."""
     _refuse_unknown(options, LockOptions.__optional_keys__)
     ttl = nanoseconds("ttl", options.get("ttl", _TTL_DEFAULT))
-    every = options.get("renew_every")
+    every, metadata = options.get("renew_every"), options.get("metadata")
     return Wanted(
         check_resource(resource),
         timing_of(ttl, None if every is None else nanoseconds("renew_every", every)),
@@ -164,6 +209,7 @@ def want(
         _optional_id("the owner", options.get("owner")),
         _optional_id("the request id", request_id),
         _check_mode(options),
+        "" if metadata is None else check_text("metadata", metadata, METADATA_BYTES_MAX),
     )
 
 
@@ -250,19 +296,20 @@ def _optional_id(what: str, text: str | None) -> str | None:
     return None if text is None else check_name(what, text, ID_BYTES_MAX)
 
 
-def _path(options: Mapping[str, object], name: str) -> Path | None:
+def _file(options: Mapping[str, object], variables: Mapping[str, str], name: str) -> File | None:
     if (given := options.get(name)) is None:
         return None
     if not isinstance(given, str | os.PathLike) or not isinstance(text := os.fspath(given), str):
         raise wrong_type(name, given, "the name of a file, as a str or a Path")
     # The error for a missing file would repeat the secret.
     if _FILE_CONTENT.search(text) or "\0" in text:
-        raise Invalid(f"{name} isn't a path: expected the name of a file, not its content")
+        source = variables.get(name, name)
+        raise Invalid(f"{source} isn't a path: expected the name of a file, not its content")
     # No shell has expanded a path from a file of settings.
     if text.startswith("~/") and not os.path.lexists(text):
         text = os.path.expanduser(text)  # noqa: PTH111  # `Path` raises without a home.
     # The file is read again later, when the process may have another working directory.
-    return Path(text).absolute()
+    return File(Path(text).absolute(), variables.get(name))
 
 
 def _refuse_unknown(options: Mapping[str, object], known: frozenset[str]) -> None:

@@ -36,6 +36,8 @@ class Loss(StrEnum):
     """The server doesn't know the lease: it ended long ago, or belongs to another cluster."""
     FORKED = "forked"
     """This process is a forked child, and the lock belongs to its parent."""
+    FENCED = "fenced"
+    """A database has admitted a newer token. Only the errors of `fence` have this reason."""
 
 
 # After these losses the server may still count the lease as current.
@@ -51,6 +53,7 @@ EXPLANATIONS = {
     Loss.TRANSFERRED: "it was transferred",
     Loss.UNKNOWN: "the server doesn't know it",
     Loss.FORKED: "it belongs to the parent of this forked process",
+    Loss.FENCED: "the fence has admitted a newer token",
 }
 
 

@@ -13,6 +13,8 @@ class Holder:
     """The token of this lease, as in `HeldLock.grant_token`."""
     remaining: float
     """The seconds until the lease expires if it isn't renewed."""
+    metadata: str | None = None
+    """The text that the holder gave as `metadata`, if any."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -33,3 +35,14 @@ class Status:
     """The seconds for which a lock-delay or a release with `close_for` still prevents grants."""
     is_closed: bool
     """Whether an operator has blocked new grants on the resource with `kunci close`."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Listing:
+    """The resources that are held, in a lock-delay or waited for."""
+
+    locks: dict[str, Status]
+    """The status of each resource, in the order of their names."""
+    revision: int
+    """The revision of the first page of 1,000. A watch after it misses no change, but may report
+    one that a later page already shows."""

@@ -4,13 +4,14 @@
 because lines hold lease ids, secrets and access tokens.
 """
 
+import base64
 import re
 from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import TypeAlias
 from urllib.parse import unquote_to_bytes
 
-from ._names import is_address
+from ._names import METADATA_BYTES_MAX, is_address
 from ._options import Mode, Wait
 
 LINE_BYTES_MAX = 4_096
@@ -82,12 +83,15 @@ def acquire(
     delay_ms: int,
     mode: Mode,
     also: tuple[str, ...],
+    metadata: str = "",
     proof: Proof | None = None,
 ) -> Request:
     wait = _seconds(wait_ms) if isinstance(wait_ms, int) else "try" if wait_ms is Wait.TRY else "0"
     named = f"req={_encode(request_id)} owner={_encode(owner)}"
     if delay_ms:
         named += f" delay={_seconds(delay_ms)}"
+    if metadata:
+        named += f" meta={_base64(metadata.encode())}"
     if mode != "exclusive":
         named += f" mode={mode}" if isinstance(mode, str) else f" permits={mode[0]:d}/{mode[1]:d}"
     if also:
@@ -203,6 +207,7 @@ class Listed:
     permits_used: int | None
     permits_of: int | None
     is_closed: bool
+    metadata: str | None
 
 
 @dataclass(slots=True)
@@ -440,7 +445,21 @@ def _listed(fields: _Fields, *, is_held: bool) -> Listed:
         permits_used=fields.number_if("permits_used"),
         permits_of=fields.number_if("permits_of"),
         is_closed=fields.flag("closed"),
+        metadata=_metadata(fields.get("meta", "")) or None,
     )
+
+
+def _metadata(raw: str) -> str:
+    with suppress(ValueError):
+        content = base64.urlsafe_b64decode(raw + "==")
+        # The decoder skips characters that it doesn't know.
+        if _base64(content) == raw and len(content) <= METADATA_BYTES_MAX:
+            return content.decode()
+    raise BadAnswer("meta")
+
+
+def _base64(content: bytes) -> str:
+    return base64.urlsafe_b64encode(content).rstrip(b"=").decode()
 
 
 def _refusal(fields: _Fields) -> Refusal:

@@ -1,11 +1,13 @@
 """The client for asyncio."""
 
 from collections.abc import AsyncIterator, Iterable
+from contextlib import closing
 from typing import Self, Unpack
 
 from .._blocks import async_block
 from .._core import Core
 from .._engine.refusals import unless_taken
+from .._http import reads
 from .._options import (
     ClientOptions,
     Duration,
@@ -16,8 +18,9 @@ from .._options import (
     want_all,
     want_to_lead,
 )
-from .._status import Status
+from .._status import Listing, Status
 from .._transferred import Transferred
+from .._watch import AsyncWatch, establish_async
 from .election import AsyncElection
 from .held import AsyncHeldLock, take
 
@@ -28,12 +31,15 @@ class AsyncClient:
     As an asynchronous context manager it connects at the beginning and closes at the end.
     """
 
-    def __init__(self, endpoints: str | Iterable[str], **options: Unpack[ClientOptions]) -> None:
+    def __init__(
+        self, endpoints: str | Iterable[str] | None = None, **options: Unpack[ClientOptions]
+    ) -> None:
         """Checks the options. Neither a thread nor a connection exists before the first use.
 
         Args:
             endpoints: The nodes, each as `host:port`, in a list or with commas between them. One is
                 enough to find the leader; with several, the client keeps working when a node fails.
+                Without them, the environment configures the client.
             **options: See `ClientOptions`.
 
         Raises:
@@ -186,6 +192,31 @@ class AsyncClient:
         """
         return await self._core.status(resource).wait_async()
 
+    async def list(self, prefix: str = "") -> Listing:
+        """Returns the resources in use whose names begin with `prefix`. It uses the HTTP API.
+
+        Raises:
+            KunciError: A server refused, or none answered within the retry timeout.
+        """
+        read = reads.listing(prefix)
+        await self.connect()
+        with closing(self._core.read(read)) as feed:
+            return await feed.next_async()
+
+    async def watch(self, prefix: str = "", *, after: int | None = None) -> AsyncWatch:
+        """Follows events over the HTTP API. The watch misses none once this call has returned.
+
+        Args:
+            prefix: Only events of resources whose names begin with this.
+            after: A revision, such as `Listing.revision`. Default: the current one.
+
+        Raises:
+            KunciError: A server refused, or none answered within the retry timeout.
+        """
+        read = reads.events(prefix, after)
+        await self.connect()
+        return await establish_async(self._core, self._core.read(read))
+
     def election(self, resource: str, **options: Unpack[LockOptions]) -> AsyncElection:
         """Returns the election whose leader is the holder of `resource`. It sends nothing yet."""
         return AsyncElection(self._core, want_to_lead(resource, options))
@@ -193,7 +224,7 @@ class AsyncClient:
     async def close(self) -> None:
         """Ends waiting calls with `Closed`, and waits up to 10 s for releases and cancellations.
 
-        Held locks stay held and renewed. The connections end with the last of them.
+        Watches end. Held locks stay held and renewed. The connections end with the last of them.
         """
         if job := self._core.close():
             await job.wait_async()

@@ -8,8 +8,8 @@ from types import TracebackType
 from typing import Self
 
 from .._blocks import check_callback
-from .._engine.job import Job, TransferJob
-from .._engine.lease import PASSED_ON, Lease
+from .._engine.job import AcquireJob, TransferJob
+from .._engine.lease import PASSED_ON
 from .._engine.reactor import call_on
 from .._errors import Certainty, KunciError
 from .._held import BaseFlag, Holding
@@ -165,7 +165,7 @@ class AsyncHeldLock(Holding):
             self._begin_release().abandon()
             return
         try:
-            await self.release()
+            await self.release(close_for=self._block_closes_for)
         except KunciError as failure:
             if self._spoils_block(failure) and error is None:
                 failure.certainty = Certainty.UNKNOWN
@@ -175,10 +175,10 @@ class AsyncHeldLock(Holding):
             raise self._lease.lost_by(loss, Certainty.UNKNOWN) from error
 
 
-async def take(job: Job[Lease]) -> AsyncHeldLock:
+async def take(job: AcquireJob) -> AsyncHeldLock:
     """Awaits an acquire. The job is responsible for the lease until a held lock takes it."""
     try:
         return AsyncHeldLock(await job.wait_async())
-    except BaseException:
-        job.abandon()
+    except BaseException as error:
+        job.fail(error)
         raise

@@ -148,6 +148,7 @@ def _line(
         delay_ms=wanted.lock_delay // MS,
         mode=wanted.mode,
         also=wanted.also,
+        metadata=wanted.metadata,
         proof=proof,
     )
 
@@ -161,7 +162,7 @@ async def _request(
     if wanted.also and (size := request.bytes_max()) > wire.LINE_BYTES_MAX:
         raise Invalid(
             f"the names make a request of {size} bytes, and {wire.LINE_BYTES_MAX} fit: "
-            "use fewer or shorter names"
+            "use fewer or shorter names, or less metadata"
         )
     patience = Patience(engine.patience)
     if session:

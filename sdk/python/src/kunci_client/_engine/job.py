@@ -12,6 +12,7 @@ from functools import partial
 from typing import Any, Generic, TypeVar
 
 from .._errors import Cancelled, Certainty, Closed, KunciError, LockLost, Retry
+from .._hooks import Reporter
 from .._names import wrong_type
 from .._options import Recipient
 from .._threads import Wakeup
@@ -146,6 +147,30 @@ class RequestJob(Job[T]):
     def _undo_if_abandoned(self) -> None:
         if self._is_abandoned and self._has_value and self._undo is not None:
             self._undo(self._value)
+
+
+class AcquireJob(RequestJob[Lease]):
+    """A request for a lease, whose caller tells the hooks how it has ended."""
+
+    def __init__(
+        self,
+        engine: Engine,
+        request: Callable[[Engine], Coroutine[Any, Any, Lease]],
+        reporter: Reporter | None,
+    ) -> None:
+        super().__init__(engine, request, engine.discard)
+        self._reporter = reporter
+
+    def result(self) -> Lease:
+        lease = super().result()
+        if self._reporter:
+            self._reporter.granted(lease)
+        return lease
+
+    def fail(self, error: BaseException) -> None:
+        self.abandon()
+        if self._reporter:
+            self._reporter.decided(error)
 
 
 class ReleaseJob(Job[None]):

@@ -15,6 +15,7 @@ from .._state import Facts, Loss, State
 from .._timing import Timing
 
 if TYPE_CHECKING:
+    from .._hooks import Reporter
     from .engine import Engine
     from .session import Session
 
@@ -55,6 +56,7 @@ class Lease:
     is_given_back: bool = False
     # The engine calls these after each change. They are the library's own, and never block.
     watchers: set[Callable[[], object]] = field(default_factory=set)
+    reporter: "Reporter | None" = None
     # Two threads may end a lease at the same time. The first entry counts.
     _ends: list[End] = field(default_factory=list)
 

@@ -26,7 +26,9 @@ def _read(found: wire.Outcome) -> Status:
         if found.holder is None or found.token is None or not 0 < found.token <= wire.TOKEN_MAX:
             raise astray()
         remaining = (found.ttl_ms or 0) / 1_000
-        holder = Holder(owner=found.holder, token=found.token, remaining=remaining)
+        holder = Holder(
+            owner=found.holder, token=found.token, remaining=remaining, metadata=found.metadata
+        )
     return Status(
         holder=holder,
         mode=found.mode,

@@ -9,7 +9,7 @@ from .._transferred import Transferred
 from .decide import insist
 from .lease import Lease
 from .links import Links
-from .refusals import ending, error_of
+from .refusals import astray, ending, error_of
 from .release import release
 
 
@@ -25,11 +25,15 @@ async def transfer(links: Links, lease: Lease, to: Recipient) -> Transferred | K
     )
     try:
         outcome = await insist(links, request)
+        is_granted = isinstance(outcome, wire.Granted) and outcome.is_usable()
+        if not is_granted and not isinstance(outcome, wire.Refusal):
+            raise astray()
     except KunciError as undecided:
+        # The old lease or the new one expires, but a session would keep the old one for ever.
         if lease.session:
             lease.session.while_kept(release(links, lease.resource, lease, lease.session))
         return undecided.with_traceback(None)
-    if isinstance(outcome, wire.Granted) and outcome.is_usable():
+    if isinstance(outcome, wire.Granted):
         return Transferred(
             resources=lease.resources,
             lease_id=outcome.lease_id,

@@ -24,7 +24,10 @@ class ClusterView:
         self.links_up = 0
         # This is set whenever a link has come up or failed.
         self.link_settled = asyncio.Event()
-        self._cluster: str | None = None
+        self.cluster: str | None = None
+        # When each address last failed a list or a watch. Their threads keep this, and also read
+        # `members` and `cluster`.
+        self.http_failed_at: dict[str, float] = {}
         self._late = 0
 
     def admit(self, address: str, welcome: wire.Welcome, *, is_learned: bool) -> None:
@@ -32,14 +35,14 @@ class ClusterView:
         found = welcome.cluster
         if found is None:
             raise ConnectionError("the node belongs to no cluster yet")
-        if self._cluster not in (None, found):
+        if self.cluster not in (None, found):
             if not is_learned:
-                warn("%s belongs to cluster %r, and not to %r", address, found, self._cluster)
+                warn("%s belongs to cluster %r, and not to %r", address, found, self.cluster)
             if self.links_up or is_learned:
-                raise ConnectionError(f"its cluster is {found!r}, the others' {self._cluster!r}")
+                raise ConnectionError(f"its cluster is {found!r}, the others' {self.cluster!r}")
             self.leader = None
             self.has_members([])
-        self._cluster = found
+        self.cluster = found
         self.leader = welcome.leader or self.leader
 
     def has_members(self, addresses: list[str]) -> None:

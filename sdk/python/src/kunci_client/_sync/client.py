@@ -2,11 +2,13 @@
 
 import threading
 from collections.abc import Iterable, Iterator
+from contextlib import closing
 from typing import Self, Unpack
 
 from .._blocks import block
 from .._core import Core
 from .._engine.refusals import unless_taken
+from .._http import reads
 from .._options import (
     ClientOptions,
     Duration,
@@ -17,8 +19,9 @@ from .._options import (
     want_all,
     want_to_lead,
 )
-from .._status import Status
+from .._status import Listing, Status
 from .._transferred import Transferred
+from .._watch import Watch, establish
 from .election import Election
 from .held import HeldLock, take
 
@@ -29,12 +32,15 @@ class Client:
     As a context manager it connects at the beginning and closes at the end.
     """
 
-    def __init__(self, endpoints: str | Iterable[str], **options: Unpack[ClientOptions]) -> None:
+    def __init__(
+        self, endpoints: str | Iterable[str] | None = None, **options: Unpack[ClientOptions]
+    ) -> None:
         """Checks the options. Neither a thread nor a connection exists before the first use.
 
         Args:
             endpoints: The nodes, each as `host:port`, in a list or with commas between them. One is
                 enough to find the leader; with several, the client keeps working when a node fails.
+                Without them, the environment configures the client.
             **options: See `ClientOptions`.
 
         Raises:
@@ -191,6 +197,31 @@ class Client:
         """
         return self._core.status(resource).wait()
 
+    def list(self, prefix: str = "") -> Listing:
+        """Returns the resources in use whose names begin with `prefix`. It uses the HTTP API.
+
+        Raises:
+            KunciError: A server refused, or none answered within the retry timeout.
+        """
+        read = reads.listing(prefix)
+        self.connect()
+        with closing(self._core.read(read)) as feed:
+            return feed.next()
+
+    def watch(self, prefix: str = "", *, after: int | None = None) -> Watch:
+        """Follows events over the HTTP API. The watch misses none once this call has returned.
+
+        Args:
+            prefix: Only events of resources whose names begin with this.
+            after: A revision, such as `Listing.revision`. Default: the current one.
+
+        Raises:
+            KunciError: A server refused, or none answered within the retry timeout.
+        """
+        read = reads.events(prefix, after)
+        self.connect()
+        return establish(self._core, self._core.read(read))
+
     def election(self, resource: str, **options: Unpack[LockOptions]) -> Election:
         """Returns the election whose leader is the holder of `resource`. It sends nothing yet."""
         return Election(self._core, want_to_lead(resource, options))
@@ -198,7 +229,7 @@ class Client:
     def close(self) -> None:
         """Ends waiting calls with `Closed`, and waits up to 10 s for releases and cancellations.
 
-        Held locks stay held and renewed. The connections end with the last of them.
+        Watches end. Held locks stay held and renewed. The connections end with the last of them.
         """
         if job := self._core.close():
             job.wait()

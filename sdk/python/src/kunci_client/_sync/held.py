@@ -9,7 +9,7 @@ from types import TracebackType
 from typing import Self
 
 from .._blocks import check_callback
-from .._engine.job import SIGNALS_EVERY, Job, TransferJob
+from .._engine.job import SIGNALS_EVERY, AcquireJob, TransferJob
 from .._engine.lease import GIVEN_BACK, PASSED_ON, Lease
 from .._errors import Certainty, KunciError
 from .._held import BaseFlag, Holding
@@ -146,19 +146,19 @@ class HeldLock(Holding):
         traceback: TracebackType | None,
     ) -> None:
         try:
-            self.release()
+            self.release(close_for=self._block_closes_for)
         except KunciError as failure:
             if error is None and self._spoils_block(failure):
                 failure.certainty = Certainty.UNKNOWN
                 raise
 
 
-def take(job: Job[Lease], stop: threading.Event | None = None) -> HeldLock:
+def take(job: AcquireJob, stop: threading.Event | None = None) -> HeldLock:
     """Waits for an acquire. The job is responsible for the lease until a held lock takes it."""
     try:
         return HeldLock(job.wait(stop))
-    except BaseException:
-        job.abandon()
+    except BaseException as error:
+        job.fail(error)
         raise
 
 

@@ -1,0 +1,24 @@
+#!/usr/bin/env bash
+# Tests the wheel that check.sh has built with Celery, Django, APScheduler, OpenTelemetry and the drivers of PostgreSQL.
+# It needs PostgreSQL, redis-server and the program kunci (KUNCI_BIN). Its arguments go to pytest.
+set -euo pipefail
+
+here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
+repo=$(cd "$here/../.." && pwd)
+out=$repo/target/sdk/python
+KUNCI_BIN=$(realpath "${KUNCI_BIN:-$repo/target/debug/kunci}")
+export KUNCI_BIN MYPY_CACHE_DIR=$out/cache/mypy-integrations PYTHONPYCACHEPREFIX=$out/cache/bytecode PIP_DISABLE_PIP_VERSION_CHECK=1
+unset PYTHONPATH KUNCI_PROJECT_PYTHON
+cd "$here"
+
+[[ -d $out/dist ]] || { echo "found no wheel in $out/dist: run check.sh first" >&2 && exit 1; }
+python=$out/integrations/bin/python
+"$out/tools/bin/python" -m venv --without-pip "$out/integrations"
+install() { "$out/tools/bin/pip" --python "$python" install --quiet --no-deps --no-compile "$@"; }
+install --requirement requirements-integrations.txt || { sleep 20 && install --requirement requirements-integrations.txt; }
+install --no-index --force-reinstall "$out"/dist/*.whl
+
+# Celery and Django have no types.
+MYPYPATH=tests "$python" -m mypy --allow-untyped-decorators --allow-subclassing-any --no-warn-unused-configs \
+    integrations examples/integrations/*.py
+"$python" -m pytest --quiet -p no:cacheprovider integrations "$@"

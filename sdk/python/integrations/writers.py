@@ -1,0 +1,96 @@
+"""One fenced transaction with each driver. As a program, it writes for each line of input."""
+
+import asyncio
+import sys
+from collections.abc import Callable
+from contextlib import closing, nullcontext
+from functools import partial
+from typing import Any
+
+import django
+import psycopg
+import psycopg2
+from django.conf import settings
+from django.db import connection
+from django.db.transaction import atomic
+from sqlalchemy import NullPool, create_engine, text
+from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
+from sqlalchemy.orm import Session
+
+from kunci_client import Client, HeldLock, LockLost, fence, fence_async
+
+WRITE = "UPDATE accounts SET balance = balance - 100"
+
+settings.configure(
+    DATABASES={"default": {"ENGINE": "django.db.backends.postgresql", "NAME": "postgres"}}
+)
+django.setup()
+
+
+def with_psycopg(connect: Any, lock: HeldLock, autocommit: bool) -> None:
+    with closing(connect("")) as db:
+        db.autocommit = autocommit
+        fence(db, lock)
+        db.cursor().execute(WRITE)
+        db.commit()
+
+
+async def with_psycopg_async(lock: HeldLock, autocommit: bool) -> None:
+    db = await psycopg.AsyncConnection.connect(autocommit=True)
+    async with db, nullcontext() if autocommit else db.transaction():
+        await fence_async(db, lock)
+        await db.execute(WRITE)
+
+
+def engine_options(driver: str, autocommit: bool) -> dict[str, Any]:
+    level = "AUTOCOMMIT" if autocommit else "SERIALIZABLE"
+    return {"url": f"postgresql+{driver}://", "isolation_level": level, "poolclass": NullPool}
+
+
+def with_sqlalchemy(driver: str, begin: Any, lock: HeldLock, autocommit: bool) -> None:
+    with begin(create_engine(**engine_options(driver, autocommit))) as db:
+        fence(db, lock)
+        db.execute(text(WRITE))
+        db.commit()
+
+
+async def with_sqlalchemy_async(driver: str, begin: Any, lock: HeldLock, autocommit: bool) -> None:
+    async with begin(create_async_engine(**engine_options(driver, autocommit))) as db:
+        await fence_async(db, lock)
+        await db.execute(text(WRITE))
+        await db.commit()
+
+
+def with_django(lock: HeldLock, autocommit: bool) -> None:
+    with closing(connection), nullcontext() if autocommit else atomic():
+        fence(connection, lock)
+        connection.cursor().execute(WRITE)
+
+
+WRITERS: dict[str, Callable[[HeldLock, bool], Any]] = {
+    "psycopg": partial(with_psycopg, psycopg.connect),
+    "psycopg2": partial(with_psycopg, psycopg2.connect),
+    "psycopg-async": with_psycopg_async,
+    "sqlalchemy-session": partial(with_sqlalchemy, "psycopg", Session),
+    "sqlalchemy-connection": partial(with_sqlalchemy, "psycopg2", lambda it: it.connect()),
+    "sqlalchemy-async-session": partial(with_sqlalchemy_async, "asyncpg", AsyncSession),
+    "sqlalchemy-async-connection": partial(
+        with_sqlalchemy_async, "psycopg", lambda it: it.connect()
+    ),
+    "django": with_django,
+}
+
+
+def write(driver: str, lock: HeldLock, *, autocommit: bool = False) -> None:
+    if coroutine := WRITERS[driver](lock, autocommit):
+        asyncio.run(coroutine)
+
+
+if __name__ == "__main__":
+    held = Client().acquire("billing", ttl=600)
+    try:
+        for _ in sys.stdin:
+            write(sys.argv[1], held)
+            print("written", flush=True)
+    except LockLost as lost:
+        print(lost.reason, lost.__cause__)

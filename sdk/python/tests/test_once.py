@@ -1,0 +1,106 @@
+"""The decorator `run_once`, on plain and on async functions."""
+
+import asyncio
+import socket
+import sys
+from collections.abc import Callable
+from typing import Any
+
+import pytest
+
+from kunci_client import Client, Invalid, LockLost, Unreachable, current_lock, run_once
+from kunci_client.testing import TestServer
+from support import HOUR, LONG, forever, holder, on_loop, on_thread
+
+Once = Callable[..., Any]
+
+
+@pytest.fixture(params=["plain", "async"])
+def once(kunci: TestServer, request: pytest.FixtureRequest) -> Once:
+    """Runs a body as a job of one kind."""
+
+    def run(body: Callable[[], object], **given: Any) -> object:
+        async def job() -> object:
+            return body()
+
+        options: Any = {"client": kunci.client(), "at_least": 600, "ttl": HOUR, **given}
+        decorate = run_once("r", **options)
+        return decorate(body)() if request.param == "plain" else asyncio.run(decorate(job)())
+
+    return run
+
+
+def test_a_job_is_skipped_while_it_runs_and_until_at_least_after_its_grant(
+    kunci: TestServer, once: Once
+) -> None:
+    def job() -> str:
+        assert on_thread(lambda: once(lambda: "ran")).result(LONG) is None
+        kunci.advance(500)
+        return current_lock().resource
+
+    kunci.freeze()
+    assert once(job) == "r"
+    kunci.advance(99)
+    assert once(lambda: "ran") is None
+    kunci.advance(2)
+    assert once(lambda: "ran") == "ran"
+    with pytest.raises(RuntimeError, match="no current lock"):
+        current_lock()
+
+
+def test_a_failure_frees_the_lock_and_exit_code_0_is_a_success(once: Once) -> None:
+    with pytest.raises(ZeroDivisionError):
+        once(lambda: 1 / 0)
+    with pytest.raises(SystemExit):
+        once(lambda: sys.exit(1))
+    with pytest.raises(SystemExit):
+        once(lambda: sys.exit(0))
+    assert once(lambda: "ran") is None
+
+
+def test_a_loss_is_raised(kunci: TestServer, once: Once) -> None:
+    with pytest.raises(LockLost, match="an operator"):
+        once(lambda: kunci.lose(current_lock(), "forced"))
+
+
+def test_an_unreachable_cluster_is_no_skip(once: Once) -> None:
+    with socket.socket() as deaf:
+        deaf.bind(("127.0.0.1", 0))
+        client = Client(f"127.0.0.1:{deaf.getsockname()[1]}")
+        with pytest.raises(Unreachable):
+            once(pytest.fail, client=client)
+        client.close()
+
+
+def test_a_time_beyond_the_policy_is_refused_before_the_job(
+    once: Once, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("kunci_client._once._POLICY_WITHIN", LONG)
+    with pytest.raises(Invalid, match="raise closeMsMax"):
+        once(pytest.fail, at_least=25 * HOUR)
+
+
+def test_a_time_that_only_the_release_refuses_is_raised(kunci: TestServer, once: Once) -> None:
+    with pytest.raises(Invalid):
+        once(lambda: kunci.refuse_answers("release", "out_of_policy"))
+    assert holder(kunci) is None
+
+
+@on_loop
+async def test_a_loss_cancels_an_async_job(kunci: TestServer) -> None:
+    @run_once("r", client=kunci.async_client())
+    async def job(resource: str) -> None:
+        kunci.lose(resource)
+        await forever()
+
+    with pytest.raises(LockLost):
+        await job("r")
+
+
+def test_mistakes_are_refused_where_the_job_is_defined() -> None:
+    with pytest.raises(TypeError, match="needs the name"):
+        run_once(print)  # type: ignore[arg-type]
+    with pytest.raises(TypeError, match="a generator"):
+        run_once("r")(lambda: (yield))
+    with pytest.raises(Invalid, match="one holder"):
+        run_once("r", shared=True)
