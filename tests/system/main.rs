@@ -14,6 +14,7 @@ mod fence_proxy;
 mod fence_redis;
 mod fencing;
 mod main_job;
+mod mysql_fence;
 mod object_fence;
 mod operations;
 mod postgres_fence;

@@ -15,6 +15,7 @@
 
 mod cluster;
 mod file;
+mod mysql;
 mod postgres;
 mod proxy;
 mod readers;

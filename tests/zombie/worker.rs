@@ -5,6 +5,7 @@
 
 use crate::cluster::Cluster;
 use crate::file;
+use crate::mysql;
 use crate::postgres;
 use crate::proxy;
 use crate::redis;
@@ -224,6 +225,7 @@ fn the_worker_process() {
     runtime.block_on(async {
         match order.target.as_str() {
             file::Files::NAME => work::<file::Files>(&order).await,
+            mysql::Mysql::NAME => work::<mysql::Mysql>(&order).await,
             postgres::Postgres::NAME => work::<postgres::Postgres>(&order).await,
             proxy::Service::NAME => work::<proxy::Service>(&order).await,
             redis::Redis::NAME => work::<redis::Redis>(&order).await,

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 /// What the test runs against: a module of `tests/zombie` each.
-pub(crate) const TARGETS: [&str; 4] = ["postgres", "redis", "file", "proxy"];
+pub(crate) const TARGETS: [&str; 5] = ["postgres", "mysql", "redis", "file", "proxy"];
 
 /// The environment variables that the test reads; see `tests/zombie/report.rs`.
 const WITHOUT_FENCE: &str = "KUNCI_ZOMBIE_WITHOUT_FENCE";

@@ -29,6 +29,7 @@
 //! | something in this process's memory | [`Gate`] | |
 //! | something that outlives the process | [`FileGate`] | |
 //! | tables in PostgreSQL | [`postgres`] | |
+//! | tables in MySQL or MariaDB | [`mysql`] | |
 //! | keys in Redis | [`redis`] | |
 //! | objects in S3, Google Cloud Storage or Azure | `object::FencedObject` | `object-store` |
 //! | an HTTP service of your own, on axum or tower | `layer::FenceLayer` | `tower` |
@@ -43,6 +44,7 @@ pub mod claim;
 mod gate;
 #[cfg(feature = "tower")]
 pub mod layer;
+pub mod mysql;
 #[cfg(feature = "object-store")]
 pub mod object;
 #[cfg(feature = "tower")]

@@ -21,6 +21,7 @@ mod isolation;
 pub mod latency;
 #[cfg(feature = "replica")]
 pub mod log_store;
+pub mod mysql;
 #[cfg(feature = "server")]
 pub mod native_node;
 pub mod node;

@@ -1,6 +1,6 @@
 //! `kunci fence` and `kunci exec` with real databases, and docs/fencing.md.
 
-mod page;
+pub(crate) mod page;
 mod postgres_verbs;
 
 use kunci_harness::node::{Node, free_port};

@@ -11,13 +11,13 @@ use std::path::Path;
 
 /// A statement, and what the page shows of its result.
 #[derive(Debug, PartialEq, Eq)]
-struct Statement {
+pub(crate) struct Statement {
     line: usize,
-    sql: String,
-    shown: Vec<String>,
+    pub(crate) sql: String,
+    pub(crate) shown: Vec<String>,
 }
 
-fn statements(page: &str) -> Vec<Statement> {
+pub(crate) fn statements(page: &str) -> Vec<Statement> {
     let mut statements: Vec<Statement> = Vec::new();
     for (first, block) in blocks(page, "sql") {
         let mut begun: Option<Statement> = None;

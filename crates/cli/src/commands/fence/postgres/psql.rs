@@ -3,10 +3,11 @@
 //! With psql instead of a client library, every way to log in works as the user knows it (passwords, services, TLS, Kerberos),
 //! and this binary stays small.
 
+use crate::commands::fence::script::feed;
 use crate::exit::{Exit, Failure};
 use serde::de::DeserializeOwned;
-use std::io::{self, Write as _};
-use std::process::{Command, Output, Stdio};
+use std::io;
+use std::process::{Command, Output};
 
 /// How many seconds to wait for a connection, unless the environment sets another limit.
 const CONNECT_TIMEOUT_S: &str = "10";
@@ -62,14 +63,7 @@ impl Psql<'_> {
         if std::env::var_os("PGCONNECT_TIMEOUT").is_none() {
             command.env("PGCONNECT_TIMEOUT", CONNECT_TIMEOUT_S);
         }
-        command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
-        let mut child = command.spawn()?;
-        if let Some(mut stdin) = child.stdin.take() {
-            // If psql doesn't read the whole script, its exit code says why. It prints little, so writing all at once
-            // can't block.
-            let _ = stdin.write_all(script.as_bytes());
-        }
-        child.wait_with_output()
+        feed(&mut command, script)
     }
 }
 
