@@ -4,6 +4,7 @@ package kunci_test
 
 import (
 	"fmt"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -65,4 +66,17 @@ func TestMetadataComesBackUnchanged(t *testing.T) {
 		equal(t, list(t, client, "r")[0].Metadata, text)
 		equal(t, lock.Release(), nil)
 	}
+}
+
+func TestAListReadsTheTokenFileAgainWhenOnlyItsRequestIsRefused(t *testing.T) {
+	t.Parallel()
+	node := startNode(t, script{"GET": "HTTP/1.1 401 No\r\n\r\n" + `{"code":"unauthenticated"}`})
+	file := t.TempDir() + "/token"
+	equal(t, os.WriteFile(file, []byte("old"), 0o600), nil)
+	client := node.client(kunci.Config{AccessTokenFile: file})
+	equal(t, os.WriteFile(file, []byte("new"), 0o600), nil)
+	_, _, err := client.List(background, "")
+	equal(t, is(t, err, kunci.ErrRefused).Code, "unauthenticated")
+	node.await("Authorization:", 2)
+	says(t, node.got("Authorization:"), "Bearer new")
 }
