@@ -28,6 +28,15 @@ async fn a_native_waiter_gets_the_lock_of_a_redis_client_by_hand_off_with_a_larg
 }
 
 #[tokio::test]
+async fn a_release_with_a_message_counts_as_a_release() {
+    let node = WholeNode::start().await;
+    let mut redis = node.redis().await;
+    assert_eq!(redis.say("SET job a PX 600000").await, "+OK");
+    assert_eq!(redis.say("EVAL redis.call('del','job')redis.call('publish','free',0) 0").await, "$-1");
+    assert!(node.get("/metrics").await.text.contains("\"redis\",op=\"release\",outcome=\"done\"} 1\n"));
+}
+
+#[tokio::test]
 async fn a_key_is_shown_forced_and_audited_and_its_value_never() {
     let node = WholeNode::start().await;
     let mut redis = node.redis().await;
