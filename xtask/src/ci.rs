@@ -34,7 +34,7 @@ const STEPS: [&str; 18] = [
 ];
 
 /// What `--full` adds.
-const FULL_STEPS: [&str; 15] = [
+const FULL_STEPS: [&str; 16] = [
     "cargo xtask system model exhaustive::",
     sim::MORE_SEEDS,
     "cargo xtask system long-faults",
@@ -43,6 +43,7 @@ const FULL_STEPS: [&str; 15] = [
     "cargo xtask conformance --sessions",
     "cargo xtask conformance soak",
     "cargo xtask conformance soak --sessions",
+    "cargo xtask integrations",
     "cargo xtask foreign",
     "cargo xtask openapi",
     "cargo xtask recipes",

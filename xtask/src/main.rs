@@ -183,6 +183,14 @@ enum Task {
     /// Needs Python 3.11, Node 20, Go 1.22, and JDK 17 with Maven. Packages and reference docs are left in target/sdk.
     Sdk {
         /// Only these.
+        #[arg(value_name = "LANGUAGE", value_parser = sdk::CHECKED)]
+        only: Vec<String>,
+    },
+    /// Test the libraries with real schedulers, database drivers, client-go and OpenTelemetry.
+    ///
+    /// Run `cargo xtask sdk` first.
+    Integrations {
+        /// Only these.
         #[arg(value_name = "LANGUAGE", value_parser = sdk::LANGUAGES)]
         only: Vec<String>,
     },
@@ -294,6 +302,7 @@ fn perform(task: &Task) -> anyhow::Result<()> {
         Task::Ui { write: false } => ui::run(&repo),
         Task::Ui { write: true } => ui::write(&repo),
         Task::Sdk { only } => sdk::check(&repo, only),
+        Task::Integrations { only } => sdk::integrations(&repo, only),
         Task::Conformance { arguments } => sdk::conformance(&repo, arguments),
         Task::Foreign { arguments } => foreign::run(&repo, arguments),
         Task::Dist => dist::run(&repo),

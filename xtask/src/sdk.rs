@@ -7,8 +7,11 @@ use std::ffi::OsStr;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-/// The directories of `sdk/`.
+/// The libraries whose source is in `sdk/`.
 pub(crate) const LANGUAGES: [&str; 4] = ["python", "typescript", "go", "java"];
+
+/// The directories of `sdk/`. That of Rust only checks the installation.
+pub(crate) const CHECKED: [&str; 5] = ["python", "typescript", "go", "java", "rust"];
 
 /// The conformance drivers that the `check.sh` scripts build. Each uses its library as installed from the built package.
 const DRIVERS: [&str; 5] = [
@@ -36,16 +39,24 @@ pub(crate) fn check(repo: &Repo, only: &[String]) -> anyhow::Result<()> {
 /// The same, with nodes of this program.
 pub(crate) fn check_against(repo: &Repo, kunci: &Path, only: &[String]) -> anyhow::Result<()> {
     programs::provide_all(&["/usr/lib/*/ensurepip", "javac", "mvn"])?;
-    for language in
-        LANGUAGES.into_iter().filter(|language| only.is_empty() || only.iter().any(|one| one == language))
-    {
-        let script = format!("sdk/{language}/check.sh");
+    run_scripts(repo, kunci, "check.sh", &CHECKED, only)
+}
+
+/// Runs the libraries' tests with frameworks and databases.
+pub(crate) fn integrations(repo: &Repo, only: &[String]) -> anyhow::Result<()> {
+    programs::provide_all(&["/usr/lib/postgresql/*/bin/postgres", "redis-server"])?;
+    run_scripts(repo, &sim::kunci(repo)?, "integrations.sh", &LANGUAGES, only)
+}
+
+fn run_scripts(repo: &Repo, kunci: &Path, name: &str, all: &[&str], only: &[String]) -> anyhow::Result<()> {
+    for language in all.iter().filter(|language| only.is_empty() || only.iter().any(|one| one == *language)) {
+        let script = format!("sdk/{language}/{name}");
         println!("--> {script}");
         let mut command = Command::new("timeout");
         command.args(["--kill-after=10", SECONDS_MAX, "bash", &script]);
         command.env("KUNCI_BIN", kunci).current_dir(repo.root()).stdin(Stdio::null());
         run::shown(command)
-            .with_context(|| format!("to run only this check again: cargo xtask sdk {language}"))?;
+            .with_context(|| format!("to run only this again, add `{language}` to the command"))?;
     }
     Ok(())
 }
