@@ -1,10 +1,10 @@
-// The README's install commands, outside the checkout. The install from git sees only what is committed.
+// The README's install commands, outside the checkout.
 
 import assert from "node:assert/strict";
 import { exec } from "node:child_process";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { test } from "node:test";
+import { type TestContext, test } from "node:test";
 import { promisify } from "node:util";
 import { TestServer } from "../src/testing.js";
 import { OUT, PROJECT, REPO, runNode, temporaryFolder } from "./support/helpers.js";
@@ -24,6 +24,21 @@ const BOTH_WAYS = `
     for await (const { kind } of watch) return console.log(kind);
   })();`;
 
+/**
+ * npm clones a repository twice with its whole history, which is slow. So only `integrations.sh` names the real one,
+ * and the default has one commit with the package's files from the working tree.
+ */
+async function repository(t: TestContext): Promise<string> {
+  if (process.env.REPO_UNDER_TEST) return process.env.REPO_UNDER_TEST;
+  const folder = temporaryFolder(t);
+  const script = `
+    git init -q "$FOLDER" && export GIT_DIR="$FOLDER/.git" GIT_WORK_TREE=. &&
+    git add .gitignore package.json README.md LICENSE-* sdk/typescript &&
+    git -c user.name=test -c user.email=test@localhost commit -qm package`;
+  await promisify(exec)(script, { cwd: REPO, env: { PATH: process.env.PATH, FOLDER: folder } });
+  return folder;
+}
+
 for (const origin of ["git+file:", ".tgz"]) {
   test(`the package from ${origin} runs the first example, and gives import and require the same classes`, async (t) => {
     const command = codeBlocks("sh").find(({ source }) => source.includes(origin));
@@ -32,7 +47,8 @@ for (const origin of ["git+file:", ".tgz"]) {
     writeFileSync(join(cwd, "package.json"), "{}");
     const quiet = { npm_config_prefer_offline: "true", npm_config_audit: "false", npm_config_update_notifier: "false" };
     const line = command.source.replace(/\/path\/to\/kunci$/m, '"$REPO"').replace("/path/to", '"$OUT"/dist');
-    await promisify(exec)(line, { cwd, env: { ...process.env, ...quiet, REPO, OUT } });
+    const paths = origin === ".tgz" ? { OUT } : { REPO: await repository(t) };
+    await promisify(exec)(line, { cwd, env: { ...process.env, ...quiet, ...paths } });
     const filesIn = (project: string) => readdirSync(join(project, "node_modules/kunci-client")).sort();
     assert.deepEqual(filesIn(cwd), filesIn(PROJECT));
 

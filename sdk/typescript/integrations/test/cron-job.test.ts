@@ -1,0 +1,23 @@
+// The example with node-cron.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { TestServer } from "kunci-client/testing";
+import { startProgram } from "./program.js";
+
+test("three processes schedule a job, and it runs once", async (t) => {
+  const server = await TestServer.forTest(t);
+  const output: string[] = [];
+  const count = (lines: string[], word: string) => lines.filter((line) => line.startsWith(word)).length;
+  const runThreeTicks = async () => {
+    const own: string[] = [];
+    for await (const line of startProgram(t, server, "cron-job.js", "* * * * * *").lines) {
+      own.push(line);
+      output.push(line);
+      if (count(output, "finished") > 0 && count(own, "finished") + count(own, "skipped") >= 3) return;
+    }
+    assert.fail("the process has ended");
+  };
+  await Promise.all([runThreeTicks(), runThreeTicks(), runThreeTicks()]);
+  assert.equal(count(output, "reporting"), 1);
+});
