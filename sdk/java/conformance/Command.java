@@ -1,6 +1,7 @@
 import static java.nio.charset.StandardCharsets.UTF_8;
 
 import java.net.URLDecoder;
+import java.net.URLEncoder;
 import java.time.Duration;
 import java.util.HashMap;
 import java.util.List;
@@ -57,6 +58,7 @@ record Command(String verb, Map<String, String> fields) {
             case "ttl" -> request.ttl(time(name));
             case "wait" -> request.waitUpTo(time(name));
             case "id" -> request.requestId(text(name));
+            case "metadata" -> request.metadata(text(name));
             case "mode" -> request.shared();
             case "permits" -> {
               String[] numbers = text(name).split("/");
@@ -66,6 +68,10 @@ record Command(String verb, Map<String, String> fields) {
           };
     }
     return request;
+  }
+
+  static String encode(String text) {
+    return URLEncoder.encode(text, UTF_8).replace("+", "%20");
   }
 
   private static String decode(String coded) {

@@ -34,6 +34,7 @@ import kunci.client.LockRequest;
 import kunci.client.NextHolder;
 import kunci.client.TestClock;
 import kunci.client.Transferred;
+import kunci.client.Watch;
 
 /** The driver of {@code docs/conformance.md}. It uses only the library's public interface. */
 final class Driver {
@@ -46,7 +47,9 @@ final class Driver {
   private final Map<String, Future<String>> endings = new HashMap<>();
   private final Map<String, Election> elections = new HashMap<>();
   private final Set<String> led = ConcurrentHashMap.newKeySet();
+  private final HookCounts hooks = new HookCounts();
   private Client client;
+  private Watch watch;
 
   private interface Step {
     void run() throws Exception;
@@ -113,6 +116,15 @@ final class Driver {
       case "resigns" -> resign(key);
       case "leader" ->
           client.election(key, Duration.ofSeconds(30)).leader().map(Holder::owner).orElse("nobody");
+      case "metadata" -> client.inspect(key).metadata().map(Command::encode).orElse("none");
+      case "list" ->
+          client.list(command.text("prefix")).locks().stream()
+              .map(lock -> Command.encode(lock.resource()))
+              .reduce((a, b) -> a + "," + b)
+              .orElse("none");
+      case "watch" -> after(() -> watch = client.watch(command.text("prefix")), "watching");
+      case "event" -> watch.next().kind();
+      case "hooks" -> hooks.toString();
       case "closes" -> after(client::close, "closed");
       case "soak" -> after(() -> Soak.run(command), "done");
       default -> throw new IllegalArgumentException("unknown verb " + command.verb());
@@ -120,7 +132,8 @@ final class Driver {
   }
 
   private String connect(Command command) {
-    Client.Builder builder = Client.builder().owner(command.text("owner")).clock(clock);
+    Client.Builder builder =
+        Client.builder().owner(command.text("owner")).clock(clock).hooks(hooks);
     command.find("ca").map(Path::of).ifPresent(builder::ca);
     command
         .find("cert")
@@ -129,7 +142,8 @@ final class Driver {
     command.find("best_effort").map("true"::equals).ifPresent(builder::bestEffort);
     command.find("sessions").map("true"::equals).ifPresent(builder::sessions);
     command.find("discover").map("true"::equals).ifPresent(builder::discover);
-    client = builder.connect(command.text("endpoints"));
+    client =
+        command.has("endpoints") ? builder.connect(command.text("endpoints")) : builder.connect();
     return "connected";
   }
 

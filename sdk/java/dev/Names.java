@@ -36,7 +36,7 @@ final class Names {
     String module = jar.getManifest().getMainAttributes().getValue("Automatic-Module-Name");
     for (JarEntry entry : Collections.list(jar.entries())) {
       String file = entry.getName();
-      if (!file.endsWith(".class") || file.endsWith("-info.class")) {
+      if (!file.endsWith(".class") || file.endsWith("-info.class") || file.contains("/internal/")) {
         continue;
       }
       String name = file.substring(0, file.lastIndexOf('.')).replace('/', '.');

@@ -25,9 +25,8 @@ final class CarefulWorker {
     String name = arguments[0];
     Path ledger = Path.of(arguments[1]);
     int steps = Integer.parseInt(arguments[2]);
-    String endpoints = System.getenv().getOrDefault("KUNCI_ENDPOINTS", "127.0.0.1:7400");
 
-    try (Client client = Client.builder().owner(name).connect(endpoints)) {
+    try (Client client = Client.builder().owner(name).connect()) {
       // A loss interrupts the work. Nobody has to ask, and no server has to answer.
       client.lock("orders/42").run(lock -> work(lock, ledger, steps));
       System.out.println(name + " has finished");

@@ -82,7 +82,7 @@ final class Acquisition {
     int bytes = longestLine(null);
     if (bytes > AnswerLine.BYTES_MAX) {
       throw Errors.invalid(
-          "the names make a request of up to %s bytes: expected at most %s; use fewer or shorter names"
+          "the names and metadata make a request of up to %s bytes: expected at most %s; use fewer or shorter names"
               .formatted(bytes, AnswerLine.BYTES_MAX));
     }
   }

@@ -68,7 +68,7 @@ sealed interface Answer {
 
   record Cancelled() implements Answer {}
 
-  record Queried(Status status) implements Answer {}
+  record Queried(Status status, Optional<String> metadata) implements Answer {}
 
   record Moved(String leader) implements Answer {}
 

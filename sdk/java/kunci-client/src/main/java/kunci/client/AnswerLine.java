@@ -91,7 +91,7 @@ record AnswerLine(OptionalLong tag, Answer answer) {
           fields.refusal(
               fields.text("code"),
               "no".equals(fields.raw("applied")) ? Certainty.NOT_APPLIED : Certainty.UNKNOWN);
-      case 'Q' -> new Answer.Queried(fields.status());
+      case 'Q' -> new Answer.Queried(fields.status(), fields.metadata());
       case 'M' -> new Answer.Moved(fields.text("leader"));
       case 'W' ->
           new Answer.Welcome(
@@ -195,6 +195,13 @@ record AnswerLine(OptionalLong tag, Answer answer) {
       return raw("end_age_ms") == null
           ? Optional.empty()
           : Optional.of(new Answer.InSession(number("lost"), number("end_age_ms")));
+    }
+
+    Optional<String> metadata() throws ProtocolException {
+      String raw = raw("meta");
+      return raw == null || raw.isEmpty()
+          ? Optional.empty()
+          : Optional.of(Coding.fromBase64("meta", raw));
     }
 
     Status status() throws ProtocolException {

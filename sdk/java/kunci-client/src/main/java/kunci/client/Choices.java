@@ -13,10 +13,11 @@ record Choices(
     Duration renewEvery,
     String requestId,
     Claim claim,
-    boolean mayUseSession) {
+    boolean mayUseSession,
+    String metadata) {
   static final Choices DEFAULT =
       new Choices(
-          Duration.ofSeconds(30), null, null, Duration.ZERO, null, null, Claim.EXCLUSIVE, true);
+          Duration.ofSeconds(30), null, null, Duration.ZERO, null, null, Claim.EXCLUSIVE, true, "");
 
   /** A lock to acquire, checked. Without a request id, each request gets a fresh one. */
   record Wanted(
@@ -26,7 +27,8 @@ record Choices(
       String requestId,
       Timing timing,
       long lockDelay,
-      boolean mayUseSession) {
+      boolean mayUseSession,
+      String metadata) {
     /** The first resource by name, which stands for all in later requests. */
     String resource() {
       return resources.get(0);
@@ -36,7 +38,7 @@ record Choices(
     Request.Acquire request(Wait wait, SessionProof session) {
       String id = Objects.requireNonNullElseGet(requestId, Names::freshRequestId);
       return new Request.Acquire(
-          resources, claim, timing.ttl(), wait, id, owner, lockDelay, session);
+          resources, claim, timing.ttl(), wait, id, owner, lockDelay, metadata, session);
     }
 
     /** Whether another call, even of another process, may hold the same grant. */
@@ -47,37 +49,47 @@ record Choices(
 
   Choices withTtl(Duration value) {
     return new Choices(
-        value, waitUpTo, owner, lockDelay, renewEvery, requestId, claim, mayUseSession);
+        value, waitUpTo, owner, lockDelay, renewEvery, requestId, claim, mayUseSession, metadata);
   }
 
   Choices withWait(Duration value) {
-    return new Choices(ttl, value, owner, lockDelay, renewEvery, requestId, claim, mayUseSession);
+    return new Choices(
+        ttl, value, owner, lockDelay, renewEvery, requestId, claim, mayUseSession, metadata);
   }
 
   Choices withOwner(String value) {
     return new Choices(
-        ttl, waitUpTo, value, lockDelay, renewEvery, requestId, claim, mayUseSession);
+        ttl, waitUpTo, value, lockDelay, renewEvery, requestId, claim, mayUseSession, metadata);
   }
 
   Choices withLockDelay(Duration value) {
-    return new Choices(ttl, waitUpTo, owner, value, renewEvery, requestId, claim, mayUseSession);
+    return new Choices(
+        ttl, waitUpTo, owner, value, renewEvery, requestId, claim, mayUseSession, metadata);
   }
 
   Choices withRenewEvery(Duration value) {
-    return new Choices(ttl, waitUpTo, owner, lockDelay, value, requestId, claim, mayUseSession);
+    return new Choices(
+        ttl, waitUpTo, owner, lockDelay, value, requestId, claim, mayUseSession, metadata);
   }
 
   Choices withRequestId(String value) {
-    return new Choices(ttl, waitUpTo, owner, lockDelay, renewEvery, value, claim, mayUseSession);
+    return new Choices(
+        ttl, waitUpTo, owner, lockDelay, renewEvery, value, claim, mayUseSession, metadata);
   }
 
   Choices withClaim(Claim value) {
     return new Choices(
-        ttl, waitUpTo, owner, lockDelay, renewEvery, requestId, value, mayUseSession);
+        ttl, waitUpTo, owner, lockDelay, renewEvery, requestId, value, mayUseSession, metadata);
+  }
+
+  Choices withMetadata(String value) {
+    return new Choices(
+        ttl, waitUpTo, owner, lockDelay, renewEvery, requestId, claim, mayUseSession, value);
   }
 
   Choices withoutSession() {
-    return new Choices(ttl, waitUpTo, owner, lockDelay, renewEvery, requestId, claim, false);
+    return new Choices(
+        ttl, waitUpTo, owner, lockDelay, renewEvery, requestId, claim, false, metadata);
   }
 
   Wanted check(List<String> resources, String clientOwner) {
@@ -93,7 +105,8 @@ record Choices(
         requestId == null ? null : Names.requestId(requestId),
         checkTiming(),
         Nanos.of("lockDelay", lockDelay),
-        mayUseSession && requestId == null);
+        mayUseSession && requestId == null,
+        Names.metadata(metadata));
   }
 
   Timing checkTiming() {

@@ -4,9 +4,12 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Collection;
 import java.util.List;
+import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
+import java.util.OptionalLong;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Supplier;
 
 /**
@@ -23,6 +26,8 @@ import java.util.function.Supplier;
  * code: futures are completed on other daemon threads, which the client starts as needed.
  */
 public final class Client implements AutoCloseable {
+  private static final AtomicReference<Client> SHARED = new AtomicReference<>();
+
   private final Core core;
 
   private Client(Core core) {
@@ -32,6 +37,23 @@ public final class Client implements AutoCloseable {
   /** Connects with the default options; see {@link Builder#connect}. */
   public static Client connect(String... endpoints) {
     return builder().connect(endpoints);
+  }
+
+  /**
+   * Returns the one client that the whole process may share. The first call makes it from
+   * {@linkplain Builder#connect the environment}, and it connects at its first request. Closing it
+   * has no effect.
+   *
+   * @throws KunciException when a variable is invalid
+   */
+  public static Client shared() {
+    if (SHARED.get() == null) {
+      Client made = builder().build();
+      if (!SHARED.compareAndSet(null, made)) {
+        made.close();
+      }
+    }
+    return SHARED.get();
   }
 
   /** Returns a builder with the default options. */
@@ -89,7 +111,15 @@ public final class Client implements AutoCloseable {
    * @param ttl the longest time that the candidates wait for a leader that died
    */
   public Election election(String resource, Duration ttl) {
-    return new Election(this, resource, ttl);
+    return election(resource, ttl, "");
+  }
+
+  /**
+   * Describes an election in which this candidate leads with {@linkplain LockRequest#metadata
+   * metadata}, such as its address. Others read it with {@link #inspect}.
+   */
+  public Election election(String resource, Duration ttl, String metadata) {
+    return new Election(this, resource, ttl, metadata);
   }
 
   /**
@@ -98,12 +128,54 @@ public final class Client implements AutoCloseable {
    * @throws KunciException when the name is invalid, or no server answers
    */
   public Status status(String resource) {
-    return Futures.join(core.status(resource));
+    return inspect(resource).status();
   }
 
   /** Does the same as {@link #status} without blocking. */
   public CompletableFuture<Status> statusAsync(String resource) {
-    return Futures.relay(core.status(resource), core.workers, unwanted -> {});
+    CompletableFuture<LockInfo> info = core.inspect(resource);
+    CompletableFuture<Status> status = Futures.cancelling(info);
+    Futures.forward(info.thenApply(LockInfo::status), status);
+    return Futures.relay(status, core.workers, unwanted -> {});
+  }
+
+  /** Does the same as {@link #status}, and also returns the holder's metadata. */
+  public LockInfo inspect(String resource) {
+    return Futures.join(core.inspect(resource));
+  }
+
+  /**
+   * Lists the resources that are held, waited for or in a lock-delay.
+   *
+   * <p>Lists and watches use the nodes' HTTP API through the module {@code java.net.http}, which
+   * accepts no host name with an underscore.
+   *
+   * @param prefix how the names begin; empty for all
+   * @throws KunciException when no server is available, or the client may not read these resources
+   * @throws InterruptedException when the thread is interrupted
+   */
+  public Listing list(String prefix) throws InterruptedException {
+    return new Reading(core, prefix).list();
+  }
+
+  /**
+   * Watches the resources with a prefix. Every event after this call has returned is delivered. It
+   * fails as {@link #list} does.
+   */
+  public Watch watch(String prefix) throws InterruptedException {
+    return Watch.open(core, new EventStream(new Reading(core, prefix), OptionalLong.empty()));
+  }
+
+  /**
+   * Watches from the first event after a {@link Listing#revision} or an {@link Event#revision}.
+   *
+   * @throws KunciException also with the codes that {@link Watch#next} names
+   */
+  public Watch watch(String prefix, long after) throws InterruptedException {
+    if (after < 0) {
+      throw Errors.invalid("the revision is " + after + ": expected one that isn't negative");
+    }
+    return Watch.open(core, new EventStream(new Reading(core, prefix), OptionalLong.of(after)));
   }
 
   /** Returns the owner of this client's locks, as others see it. */
@@ -112,15 +184,18 @@ public final class Client implements AutoCloseable {
   }
 
   /**
-   * Ends every acquire with {@link ErrorKind#CLOSED}, and waits for the cancels and releases that
-   * are under way, which take 5 s each at most. It ends the sessions that have no lock.
+   * Ends every acquire and watch with {@link ErrorKind#CLOSED}, and waits for the cancels and
+   * releases that are under way, which take 5 s each at most. It ends the sessions that have no
+   * lock.
    *
    * <p>It releases no held lock, so that work under way keeps its lock. The client's threads and
    * connections end with its last lock.
    */
   @Override
   public void close() {
-    core.close();
+    if (this != SHARED.get()) {
+      core.close();
+    }
   }
 
   @Override
@@ -132,13 +207,14 @@ public final class Client implements AutoCloseable {
   public static final class Builder {
     private String owner;
     private Duration patience = Duration.ofSeconds(5);
-    private boolean bestEffort;
+    private Optional<Boolean> bestEffort = Optional.empty();
     private Optional<Boolean> sessions = Optional.empty();
     private boolean discover = true;
     private Path ca;
     private Path certificate;
     private Path key;
-    private Supplier<AccessToken> accessToken = AccessToken::none;
+    private Supplier<AccessToken> accessToken;
+    private Hooks hooks;
     private Clock clock = BootClock.SYSTEM;
 
     private Builder() {}
@@ -167,7 +243,7 @@ public final class Client implements AutoCloseable {
      * ErrorKind#REFUSED} and the code {@code best_effort}.
      */
     public Builder bestEffort(boolean isAllowed) {
-      this.bestEffort = isAllowed;
+      this.bestEffort = Optional.of(isAllowed);
       return this;
     }
 
@@ -229,6 +305,12 @@ public final class Client implements AutoCloseable {
       return this;
     }
 
+    /** Reports acquires, releases and losses to these callbacks. */
+    public Builder hooks(Hooks hooks) {
+      this.hooks = Objects.requireNonNull(hooks, "hooks");
+      return this;
+    }
+
     /** Counts leases on a clock that a test moves. This is for tests only. */
     public Builder clock(TestClock clock) {
       this.clock = clock.asClock();
@@ -238,6 +320,18 @@ public final class Client implements AutoCloseable {
     /**
      * Makes the client, and waits until a node has answered or each has failed. An interrupt
      * doesn't end this wait.
+     *
+     * <p>Without endpoints, and only then, the environment fills in the options that weren't set.
+     * An empty variable counts as unset.
+     *
+     * <ul>
+     *   <li>{@code KUNCI_ENDPOINTS}, by default {@code 127.0.0.1:7400}
+     *   <li>{@code KUNCI_CA_FILE}: see {@link #ca}
+     *   <li>{@code KUNCI_CERT_FILE} with {@code KUNCI_KEY_FILE}: see {@link #certificate}
+     *   <li>{@code KUNCI_ACCESS_TOKEN_FILE}, or else {@code KUNCI_ACCESS_TOKEN}: see {@link
+     *       #accessTokenFile}
+     *   <li>{@code KUNCI_BEST_EFFORT}, one of 1, true, 0 and false: see {@link #bestEffort}
+     * </ul>
      *
      * @param endpoints some nodes of the cluster; each is {@code host:port}, or several with commas
      * @throws KunciException when an option is invalid, or no node can be reached
@@ -261,32 +355,46 @@ public final class Client implements AutoCloseable {
      * @throws KunciException when an option is invalid
      */
     public Client build(String... endpoints) {
-      List<Endpoint> nodes = Endpoint.parseAll(ca != null, endpoints);
-      String name = owner == null ? Names.defaultOwner() : Names.owner(owner);
-      if (certificate != null && ca == null) {
-        throw Errors.invalid("a client certificate needs TLS: name the authority with ca()");
-      }
-      Tls tls =
-          ca == null
-              ? null
-              : new Tls(
-                  TextFile.locate("ca", ca),
-                  TextFile.locate("certificate", certificate),
-                  TextFile.locate("key", key));
+      return new Client(Core.start(settings(System.getenv(), endpoints)));
+    }
+
+    Core.Settings settings(Map<String, String> variables, String... endpoints) {
+      // The environment's credentials are for the environment's cluster only.
+      Environment environment =
+          endpoints.length == 0 ? new Environment(variables) : Environment.EMPTY;
+      Tls tls = tls(environment);
       Optional<Secret> guard = Guardian.guard();
-      return new Client(
-          Core.start(
-              new Core.Settings(
-                  nodes,
-                  name,
-                  Nanos.of("patience", patience),
-                  bestEffort,
-                  tls,
-                  accessToken.get(),
-                  clock,
-                  sessions.orElse(guard.isPresent()),
-                  guard.orElse(null),
-                  discover)));
+      return new Core.Settings(
+          endpoints.length == 0
+              ? environment.endpoints(tls != null)
+              : Endpoint.parseAll(tls != null, endpoints),
+          owner == null ? Names.defaultOwner() : Names.owner(owner),
+          Nanos.of("patience", patience),
+          bestEffort.orElseGet(environment::bestEffort),
+          tls,
+          accessToken == null ? environment.accessToken() : accessToken.get(),
+          clock,
+          sessions.orElse(guard.isPresent()),
+          guard.orElse(null),
+          discover,
+          hooks);
+    }
+
+    /** Returns null without TLS. */
+    private Tls tls(Environment environment) {
+      Path authority = ca == null ? environment.ca().orElse(null) : TextFile.locate("ca", ca);
+      Path chain =
+          certificate == null
+              ? environment.certificate().orElse(null)
+              : TextFile.locate("certificate", certificate);
+      Path chainKey =
+          certificate == null ? environment.keyOf(chain).orElse(null) : TextFile.locate("key", key);
+      if (chain != null && authority == null) {
+        throw Errors.invalid(
+            "a client certificate needs TLS: name the authority with "
+                + (certificate == null ? "KUNCI_CA_FILE" : "ca()"));
+      }
+      return authority == null ? null : new Tls(authority, chain, chainKey);
     }
   }
 }

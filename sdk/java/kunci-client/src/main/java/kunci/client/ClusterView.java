@@ -40,6 +40,11 @@ final class ClusterView {
     return isOther;
   }
 
+  /** Returns null before the first welcome. */
+  String cluster() {
+    return cluster;
+  }
+
   void up(Link link) {
     connected.add(link);
   }

@@ -6,6 +6,7 @@ import java.math.BigDecimal;
 import java.net.ProtocolException;
 import java.nio.ByteBuffer;
 import java.nio.charset.CharacterCodingException;
+import java.util.Base64;
 import java.util.HexFormat;
 
 /**
@@ -54,6 +55,19 @@ final class Coding {
       }
     }
     return utf8(what, bytes, length);
+  }
+
+  static String toBase64(String text) {
+    return Base64.getUrlEncoder().withoutPadding().encodeToString(text.getBytes(UTF_8));
+  }
+
+  static String fromBase64(String what, String coded) throws ProtocolException {
+    try {
+      byte[] bytes = Base64.getUrlDecoder().decode(coded);
+      return utf8(what, bytes, bytes.length);
+    } catch (IllegalArgumentException e) {
+      throw bad(what);
+    }
   }
 
   static String utf8(String what, byte[] bytes, int length) throws ProtocolException {

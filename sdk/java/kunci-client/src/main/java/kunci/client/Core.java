@@ -8,6 +8,7 @@ import java.util.Set;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Consumer;
 
 /**
@@ -32,6 +33,12 @@ final class Core {
   final Links links;
   final Keeper keeper;
   final Sessions sessions;
+  final HookCalls hooks;
+
+  /** The open watches, which a close ends. Any thread may change the set. */
+  final Set<Watch> watches = ConcurrentHashMap.newKeySet();
+
+  private final AtomicReference<Http> http = new AtomicReference<>();
 
   /** The results that a close waits for. */
   private final Set<CompletableFuture<?>> underWay = ConcurrentHashMap.newKeySet();
@@ -47,7 +54,7 @@ final class Core {
   /** When the last close began, in the loop's time. */
   private long closedAt;
 
-  /** The guard is null without a guardian. */
+  /** The guard and the hooks may be null. */
   record Settings(
       List<Endpoint> endpoints,
       String owner,
@@ -58,7 +65,8 @@ final class Core {
       Clock clock,
       boolean usesSessions,
       Secret guard,
-      boolean discovers) {}
+      boolean discovers,
+      Hooks hooks) {}
 
   private Core(Settings settings) {
     owner = settings.owner;
@@ -70,6 +78,7 @@ final class Core {
     links = new Links(this, settings);
     keeper = new Keeper(this);
     sessions = new Sessions(this, settings);
+    hooks = new HookCalls(this, settings.hooks);
   }
 
   static Core start(Settings settings) {
@@ -109,7 +118,7 @@ final class Core {
     return result;
   }
 
-  CompletableFuture<Status> status(String resource) {
+  CompletableFuture<LockInfo> inspect(String resource) {
     Objects.requireNonNull(resource, "resource");
     return submit(
         result ->
@@ -119,11 +128,16 @@ final class Core {
                 result,
                 decided -> {
                   if (decided.answer() instanceof Answer.Queried queried) {
-                    result.complete(queried.status());
+                    result.complete(new LockInfo(resource, queried.status(), queried.metadata()));
                   } else {
                     result.completeExceptionally(Errors.of(decided.answer()));
                   }
                 }));
+  }
+
+  /** Any thread may call this. A program that only locks never loads {@code java.net.http}. */
+  Http http() {
+    return http.updateAndGet(known -> known == null ? new Http(tls) : known);
   }
 
   CompletableFuture<HeldLock> adopt(Transferred lease) {
@@ -182,6 +196,9 @@ final class Core {
           stopWhenDone();
         });
     CompletableFuture.anyOf(settled, stopped).join();
+    watches.forEach(Watch::close);
+    // Before JDK 21, an HTTP client's thread and connections end only when it is garbage.
+    http.set(null);
   }
 
   /** Notes that some work or a lock has ended, which may have been the last of a closed client. */

@@ -22,10 +22,10 @@ public final class Election implements AutoCloseable {
   /** How to stop each campaign and body that is under way. */
   private final Set<Runnable> stops = ConcurrentHashMap.newKeySet();
 
-  Election(Client client, String resource, Duration ttl) {
+  Election(Client client, String resource, Duration ttl, String metadata) {
     this.client = client;
     this.resource = resource;
-    this.request = client.lock(resource).ttl(ttl);
+    this.request = client.lock(resource).ttl(ttl).metadata(metadata);
   }
 
   /**

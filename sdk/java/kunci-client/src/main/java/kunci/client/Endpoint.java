@@ -31,7 +31,9 @@ record Endpoint(String host, int port) {
       Matcher url = URL.matcher(text.strip());
       if (url.matches()) {
         if (url.group(1) != null && !hasTls) {
-          throw Errors.invalid("https:// needs TLS: name the cluster's authority with ca()");
+          throw Errors.invalid(
+              "https:// needs TLS: name the cluster's authority with ca(), or KUNCI_CA_FILE beside"
+                  + " KUNCI_ENDPOINTS");
         }
         text = url.group(2);
       } else if (text.contains("://") || text.contains("@")) {

@@ -110,7 +110,8 @@ final class Futures {
     return new CompletionException(error);
   }
 
-  private static <T> CompletableFuture<T> cancelling(CompletableFuture<?> inner) {
+  /** Returns a future whose completion cancels {@code inner}. */
+  static <T> CompletableFuture<T> cancelling(CompletableFuture<?> inner) {
     var outer = new CompletableFuture<T>();
     outer.whenComplete((value, error) -> inner.cancel(false));
     return outer;

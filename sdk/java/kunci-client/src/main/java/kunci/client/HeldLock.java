@@ -15,6 +15,8 @@ import java.util.function.Consumer;
  * off for longer than the lease lasts. Call {@link #check} before each step, and send {@link
  * #token} with each write, so that the protected resource can refuse an earlier holder.
  *
+ * <p>Only on Linux does the client's clock count the time during a suspend.
+ *
  * <p>A lock that becomes garbage without a release is still renewed, because its work may go on.
  * The client logs a warning.
  */
@@ -244,9 +246,10 @@ public final class HeldLock implements AutoCloseable {
    *
    * @return what the next holder passes to {@link Client#adopt}
    * @throws LockLostException when the lock was lost or released before
-   * @throws KunciException when the transfer failed. The old lease is then released; after {@link
-   *     Certainty#UNKNOWN} there may be a new one, which expires. The lock stays held only if the
-   *     client finds the next holder invalid before sending anything
+   * @throws KunciException when the transfer failed. After a refusal the old lease is released. If
+   *     no server decided ({@link Certainty#UNKNOWN}), the old or the new lease expires; an old one
+   *     in a session is released in the background. The lock stays held only if the client finds
+   *     the next holder invalid before sending anything
    */
   public Transferred transfer(NextHolder to) {
     return Futures.join(passOn(to));
@@ -288,6 +291,19 @@ public final class HeldLock implements AutoCloseable {
       stopRenewing();
     } else {
       giveBack();
+    }
+  }
+
+  /** Does the same as {@link #close}, and also reports a time that the policy forbids. */
+  void closeAndStayClosed(Duration afterGrant) {
+    try {
+      if (!isGivenBack.get()) {
+        releaseAndStayClosed(afterGrant);
+      }
+    } catch (KunciException e) {
+      if (e.kind() == ErrorKind.LOST || e.kind() == ErrorKind.INVALID) {
+        throw e;
+      }
     }
   }
 

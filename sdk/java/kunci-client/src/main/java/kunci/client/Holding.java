@@ -39,6 +39,9 @@ final class Holding {
   /** How many waited at the last renewal. */
   volatile long queueLength;
 
+  /** Whether the holder itself has begun a transfer. */
+  volatile boolean isPassedOn;
+
   private final Clock clock;
   private final AtomicReference<Facts> facts;
   private final AtomicReference<CountDownLatch> nextChange =
@@ -142,6 +145,9 @@ final class Holding {
   /** Does the same as {@link #giveUp} for a transfer, which listeners hear of as a loss. */
   Loss passOn() {
     Loss before = loss();
+    if (before == null) {
+      isPassedOn = true;
+    }
     return before != null ? before : end(Loss.TRANSFERRED, Optional.of(Loss.TRANSFERRED));
   }
 

@@ -64,6 +64,22 @@ final class Links {
     return count;
   }
 
+  /** The addresses that may get requests, the best first, and their cluster's id or null. */
+  record Known(List<Endpoint> nodes, String cluster) {}
+
+  Known known() {
+    start();
+    hurryLearned();
+    return new Known(
+        links.stream()
+            .filter(Links::takesRequests)
+            .sorted(Comparator.comparingInt(this::rank))
+            .map(link -> link.endpoint)
+            .distinct()
+            .toList(),
+        view.cluster());
+  }
+
   boolean hasNodeWithoutSessions() {
     return links.stream().anyMatch(Link::lacksSessions);
   }
@@ -104,7 +120,7 @@ final class Links {
     List<Link> best = new ArrayList<>();
     int bestRank = Integer.MAX_VALUE;
     for (Link link : links) {
-      int rank = 2 * link.health().ordinal() + (view.isLeader(link.endpoint) ? 0 : 1);
+      int rank = rank(link);
       if (rank <= bestRank && takesRequests(link) && !tried.contains(link)) {
         if (rank < bestRank) {
           best.clear();
@@ -132,6 +148,10 @@ final class Links {
         .filter(link -> link.endpoint.equals(leader))
         .min(Comparator.comparing(Link::health))
         .or(() -> Optional.of(addLeader(leader)));
+  }
+
+  private int rank(Link link) {
+    return 2 * link.health().ordinal() + (view.isLeader(link.endpoint) ? 0 : 1);
   }
 
   private static boolean takesRequests(Link link) {

@@ -17,6 +17,22 @@ public final class LockLostException extends KunciException {
     this.reason = reason;
   }
 
+  /** A fence has refused the lock's token, and can't know how the lease ended. */
+  LockLostException(String resource, Exception refusal) {
+    super(
+        ErrorKind.LOST,
+        Certainty.NOT_APPLIED,
+        Retry.NEVER,
+        0,
+        "fenced",
+        "the lock on "
+            + resource
+            + " is lost: the fence has admitted a newer holder; roll back, and stop");
+    initCause(refusal);
+    this.resource = resource;
+    this.reason = Loss.UNKNOWN;
+  }
+
   /** Returns the resource of the lock. For a lock on several, it returns the first by name. */
   public String resource() {
     return resource;

@@ -56,6 +56,14 @@ public final class LockRequest {
     return with(choices.withLockDelay(Objects.requireNonNull(delay, "delay")));
   }
 
+  /**
+   * Attaches text of up to 1,024 bytes of UTF-8, which others read with {@link Client#inspect} and
+   * {@link Client#list}. A node of an older version refuses it as invalid.
+   */
+  public LockRequest metadata(String text) {
+    return with(choices.withMetadata(Objects.requireNonNull(text, "text")));
+  }
+
   /** Sets how often the lease is renewed: 10 ms to half of the TTL. The default is a third. */
   public LockRequest renewEvery(Duration interval) {
     return with(choices.withRenewEvery(Objects.requireNonNull(interval, "interval")));
@@ -179,6 +187,36 @@ public final class LockRequest {
     new Scope(acquire()).run(body);
   }
 
+  /**
+   * Runs a job as {@link #run} does if the lock is free, and skips it otherwise. Of the processes
+   * that start a job at about the same time, one runs it.
+   *
+   * @param atLeast after a success, the resource stays closed until this long after the grant, so
+   *     that a late process skips too. After a failure it is free at once
+   * @return whether the job ran
+   * @throws E the job's own error
+   * @throws LockLostException when the lock was lost before the job ended
+   * @throws KunciException when no server is available, which is never a skip; and after the job,
+   *     when {@code atLeast} is beyond the policy (24 h by default)
+   * @throws InterruptedException when somebody else interrupted the thread
+   */
+  public <E extends Exception> boolean runOnce(Duration atLeast, LockedTask<E> job)
+      throws E, InterruptedException {
+    Objects.requireNonNull(job, "job");
+    Nanos.of("atLeast", atLeast);
+    Futures.checkInterrupt();
+    Optional<HeldLock> taken = tryAcquire();
+    if (taken.isPresent()) {
+      new Scope(taken.get())
+          .<E>run(
+              lock -> {
+                job.run(lock);
+                lock.closeAndStayClosed(atLeast);
+              });
+    }
+    return taken.isPresent();
+  }
+
   private LockRequest with(Choices changed) {
     return new LockRequest(core, resources, changed);
   }
@@ -188,10 +226,13 @@ public final class LockRequest {
   }
 
   private CompletableFuture<HeldLock> start(Supplier<Wait> wait) {
-    return core.submit(
-        result ->
-            new Acquisition(core, choices.check(resources, core.owner), wait.get(), result)
-                .begin());
+    return core.hooks.around(
+        resources,
+        () ->
+            core.submit(
+                result ->
+                    new Acquisition(core, choices.check(resources, core.owner), wait.get(), result)
+                        .begin()));
   }
 
   private CompletableFuture<Optional<HeldLock>> startTry() {

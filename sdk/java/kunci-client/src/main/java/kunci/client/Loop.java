@@ -83,9 +83,13 @@ final class Loop {
     return true;
   }
 
+  boolean isCurrent() {
+    return Thread.currentThread() == thread;
+  }
+
   /** Runs a task now if this is the loop's thread, which saves a turn, and else queues it. */
   void runOrOffer(Runnable task) {
-    if (Thread.currentThread() == thread && !isStopped) {
+    if (isCurrent() && !isStopped) {
       task.run();
     } else {
       offer(task);

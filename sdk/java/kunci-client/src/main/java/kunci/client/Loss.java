@@ -16,7 +16,10 @@ public enum Loss {
   RELEASED("it was released"),
   /** The lock was transferred, by this program or by another with its lease id. */
   TRANSFERRED("it was transferred"),
-  /** The server doesn't know the lease: it ended long ago, or belongs to another cluster. */
+  /**
+   * The server doesn't know the lease: it ended long ago, or belongs to another cluster. Also the
+   * reason when a {@link Fence} refuses the token.
+   */
   UNKNOWN("the server doesn't know it"),
   /** The thread that renewed the lease has failed, for instance for lack of memory. */
   CLIENT_GONE("the thread that renewed it has failed");

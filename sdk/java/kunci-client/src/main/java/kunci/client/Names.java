@@ -16,9 +16,10 @@ import java.util.List;
 /** The rules for resources, owners, callers and ids. A name is refused, never rewritten. */
 final class Names {
   /** The order of several locks. {@link String#compareTo} differs from it beyond U+FFFF. */
-  private static final Comparator<String> BY_BYTES =
+  static final Comparator<String> BY_BYTES =
       Comparator.comparing(name -> name.getBytes(UTF_8), Arrays::compareUnsigned);
 
+  private static final int METADATA_BYTES_MAX = 1_024;
   private static final int RESOURCES_MAX = 16;
   private static final int LEASE_ID_LENGTH = 22;
   private static final SecureRandom RANDOM = new SecureRandom();
@@ -66,6 +67,14 @@ final class Names {
     return check("request id", text, 128);
   }
 
+  static String metadata(String text) {
+    return checkText("metadata", text, METADATA_BYTES_MAX);
+  }
+
+  static String prefix(String text) {
+    return checkText("the prefix", text, 256);
+  }
+
   static String freshRequestId() {
     byte[] bits = new byte[16];
     RANDOM.nextBytes(bits);
@@ -87,6 +96,21 @@ final class Names {
       return System.getenv()
           .getOrDefault("HOSTNAME", System.getenv().getOrDefault("COMPUTERNAME", ""));
     }
+  }
+
+  /** Checks text that may be empty, and may have any character. */
+  private static String checkText(String what, String text, int bytesMax) {
+    if (text.isEmpty()) {
+      return text;
+    }
+    int bytes = text.getBytes(UTF_8).length;
+    if (bytes > bytesMax) {
+      throw Errors.invalid(what + " has " + bytes + " bytes: expected at most " + bytesMax);
+    }
+    if (!UTF_8.newEncoder().canEncode(text)) {
+      throw Errors.invalid(what + " has half a surrogate pair: remove it");
+    }
+    return text;
   }
 
   private static String check(String what, String text, int bytesMax) {

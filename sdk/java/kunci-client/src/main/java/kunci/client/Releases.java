@@ -80,7 +80,8 @@ final class Releases {
     return undecided;
   }
 
-  private static void repeat(Core core, Request.Release request) {
+  /** Releases a lease in the background if it is in a session. */
+  static void repeat(Core core, Request.Release request) {
     Repeating.start(
         core,
         request,

@@ -31,6 +31,7 @@ sealed interface Request {
       String requestId,
       String owner,
       long lockDelay,
+      String metadata,
       SessionProof session)
       implements Request {
     String resource() {
@@ -49,7 +50,8 @@ sealed interface Request {
       String duration = session == null ? seconds(ttl) : "-";
       String subject = "A " + encode(resource()) + " " + duration + " " + wait;
       String names = " req=" + encode(requestId) + " owner=" + encode(owner);
-      return subject + names + delay + claim.field() + also() + SessionProof.fields(session);
+      String meta = metadata.isEmpty() ? "" : " meta=" + Coding.toBase64(metadata);
+      return subject + names + delay + meta + claim.field() + also() + SessionProof.fields(session);
     }
 
     private String also() {

@@ -9,6 +9,7 @@ import java.security.KeyStore;
 import java.security.Principal;
 import java.security.PrivateKey;
 import java.security.cert.X509Certificate;
+import java.util.ArrayList;
 import java.util.List;
 import javax.net.ssl.KeyManager;
 import javax.net.ssl.SSLContext;
@@ -26,7 +27,10 @@ final class Tls {
   private final Path ca;
   private final Path certificate;
   private final Path key;
-  private volatile SSLContext lastGood;
+  private volatile Loaded lastGood;
+
+  /** A context, and all certificates in it, which tell whether the files have changed. */
+  record Loaded(SSLContext context, List<X509Certificate> certificates) {}
 
   /** The certificate and its key are null for a client that shows none. */
   Tls(Path ca, Path certificate, Path key) {
@@ -36,8 +40,8 @@ final class Tls {
     lastGood = load();
   }
 
-  /** Reads files, so it runs on a worker. */
-  SSLEngine engineFor(Endpoint node) throws SSLException {
+  /** Reads files, so it must not run on the loop. */
+  Loaded reload() {
     try {
       lastGood = load();
     } catch (KunciException e) {
@@ -46,7 +50,12 @@ final class Tls {
               Level.WARNING,
               "connecting with the certificates that were read before: " + e.getMessage());
     }
-    SSLEngine engine = lastGood.createSSLEngine(node.host(), node.port());
+    return lastGood;
+  }
+
+  /** Reads files, so it runs on a worker. */
+  SSLEngine engineFor(Endpoint node) throws SSLException {
+    SSLEngine engine = reload().context().createSSLEngine(node.host(), node.port());
     engine.setUseClientMode(true);
     SSLParameters parameters = engine.getSSLParameters();
     parameters.setProtocols(new String[] {"TLSv1.3"});
@@ -57,11 +66,12 @@ final class Tls {
     return engine;
   }
 
-  private SSLContext load() {
+  private Loaded load() {
     try {
       KeyStore authorities = KeyStore.getInstance(KeyStore.getDefaultType());
       authorities.load(null, null);
-      for (X509Certificate authority : Pem.certificates(ca)) {
+      List<X509Certificate> certificates = new ArrayList<>(List.of(Pem.certificates(ca)));
+      for (X509Certificate authority : certificates) {
         authorities.setCertificateEntry("authority-" + authorities.size(), authority);
       }
       TrustManagerFactory trust = TrustManagerFactory.getInstance("PKIX");
@@ -69,11 +79,12 @@ final class Tls {
       KeyManager[] identities = {};
       if (certificate != null) {
         X509Certificate[] chain = Pem.certificates(certificate);
+        certificates.addAll(List.of(chain));
         identities = new KeyManager[] {new Identity(chain, Pem.keyOf(chain[0], key))};
       }
       SSLContext context = SSLContext.getInstance("TLSv1.3");
       context.init(identities, trust.getTrustManagers(), null);
-      return context;
+      return new Loaded(context, certificates);
     } catch (GeneralSecurityException | IOException e) {
       throw Errors.invalid("set up TLS 1.3: " + Errors.words(e));
     }

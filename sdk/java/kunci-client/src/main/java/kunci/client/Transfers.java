@@ -9,7 +9,10 @@ import java.util.concurrent.CompletableFuture;
 final class Transfers {
   private Transfers() {}
 
-  /** Transfers the lease of a lock that has ended here. Any failure releases that lease. */
+  /**
+   * Transfers the lease of a lock that has ended here. A refusal releases that lease. Without a
+   * decision the old or the new lease expires; only a session would keep the old one for ever.
+   */
   static void transfer(
       Core core, Holding holding, Request.Transfer request, CompletableFuture<Transferred> result) {
     core.keeper.forget(holding);
@@ -19,7 +22,7 @@ final class Transfers {
     decision.whenComplete(
         (answer, undecided) -> {
           if (undecided != null) {
-            Releases.release(core, release);
+            Releases.repeat(core, release);
             result.completeExceptionally(undecided);
           } else if (answer instanceof Answer.Granted grant) {
             result.complete(
@@ -56,6 +59,7 @@ final class Transfers {
         decided -> {
           if (Renewal.of(decided, core.links.count()) instanceof Renewal.Renewed time) {
             HeldLock lock = core.keeper.keep(wanted, grant, time);
+            core.hooks.follow(lock.holding);
             if (!result.complete(lock)) {
               lock.stopRenewing();
             }

@@ -81,7 +81,8 @@ class BrokenServerTest {
             BootClock.SYSTEM,
             false,
             null,
-            true);
+            true,
+            null);
     Core core = Core.start(settings);
     CompletableFuture<Integer> count =
         core.submit(

@@ -54,6 +54,10 @@ class OptionsTest {
       }
       invalid(client.locks(List.of("a", "b "))::acquire);
       invalid(client.lock("r").lockDelay(Duration.ofSeconds(-1))::acquire);
+      invalid(client.lock("r").metadata("é".repeat(513))::acquire);
+      invalid(client.lock("r").metadata("\ud83d")::acquire);
+      invalid(() -> client.list("\ud83d"));
+      invalid(() -> client.watch("", -1));
       invalid(client.lock("r").waitUpTo(Duration.ZERO)::acquire);
       invalid(client.lock("r").renewEvery(Duration.ofSeconds(Long.MAX_VALUE))::acquire);
     }

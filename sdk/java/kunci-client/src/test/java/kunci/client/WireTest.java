@@ -13,6 +13,7 @@ import java.util.HashMap;
 import java.util.HexFormat;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.OptionalLong;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
@@ -76,6 +77,7 @@ class WireTest {
                   values.get("request_id"),
                   values.get("owner"),
                   time(values.get("lock_delay_ms")),
+                  values.getOrDefault("metadata", ""),
                   null);
           case "renew" -> new Request.Renew(resource, leaseId, ttl);
           case "release" ->
@@ -170,7 +172,7 @@ class WireTest {
     } else if (answer instanceof Answer.Released it) {
       return Map.of("type", "released", "already", it.wasAlready());
     } else if (answer instanceof Answer.Queried it) {
-      return status(it.status());
+      return status(it.status(), it.metadata());
     } else if (answer instanceof Answer.Moved it) {
       return Map.of("type", "moved", "leader", it.leader());
     } else if (answer instanceof Answer.Welcome it) {
@@ -193,8 +195,9 @@ class WireTest {
     return Map.of("type", answer instanceof Answer.Pong ? "pong" : "cancelled");
   }
 
-  private static Map<String, ?> status(Status status) {
+  private static Map<String, ?> status(Status status, Optional<String> metadata) {
     Map<String, Object> found = new HashMap<>(Map.of("type", "status", "held", status.isHeld()));
+    found.put("metadata", metadata);
     found.put("holder", status.holder().map(Holder::owner));
     found.put("token", status.holder().map(Holder::token));
     found.put("remaining_ms", status.holder().map(Holder::remaining));

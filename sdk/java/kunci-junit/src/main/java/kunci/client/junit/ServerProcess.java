@@ -15,6 +15,7 @@ import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.TimeUnit;
+import kunci.client.internal.Json;
 
 /** The process of a test server, and the calls that control it. */
 final class ServerProcess implements AutoCloseable {

@@ -24,6 +24,7 @@ import kunci.client.HeldLock;
 import kunci.client.KunciException;
 import kunci.client.LockState;
 import kunci.client.Loss;
+import kunci.client.internal.Json;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.condition.EnabledOnOs;

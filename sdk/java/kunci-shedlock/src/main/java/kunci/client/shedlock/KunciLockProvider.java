@@ -24,11 +24,11 @@ import net.javacrumbs.shedlock.core.SimpleLock;
  * while the task runs, and released when this time is over, even if the task hangs. When the
  * process ends, the lease expires at most a second later than that.
  *
- * <p><b>lockAtLeastFor.</b> The lock is released when the task ends, and the cluster keeps the
- * resource closed for the rest of this time, without the process. A time beyond the policy's {@code
- * closeMsMax} (24 h by default) is logged, and the lock is free at once. In case the process dies
- * during the task, a lease that is shorter than this time is extended first, as far as the policy's
- * longest TTL allows.
+ * <p><b>lockAtLeastFor.</b> The lock is released when the task returns or throws, even if it
+ * returns an unfinished future, and the cluster keeps the resource closed for the rest of this
+ * time, without the process. A time beyond the policy's {@code closeMsMax} (24 h by default) is
+ * logged, and the lock is free at once. In case the process dies during the task, a lease that is
+ * shorter than this time is extended first, as far as the policy's longest TTL allows.
  *
  * <p>Each lock has a lease of its own, also when the client uses sessions, because both times must
  * hold after the process has ended.
@@ -64,6 +64,21 @@ public final class KunciLockProvider implements ExtensibleLockProvider {
   }
 
   /**
+   * Returns the lock of the task that runs on this thread, for its {@linkplain HeldLock#token
+   * fencing token} and to {@linkplain HeldLock#check check} it. Leave its release to ShedLock.
+   *
+   * @throws IllegalStateException outside such a task
+   */
+  public static HeldLock currentLock() {
+    return OpenLocks.ofCurrentThread()
+        .newest()
+        .orElseThrow(
+            () ->
+                new IllegalStateException(
+                    "this thread has no lock: call currentLock in a task that ShedLock runs"));
+  }
+
+  /**
    * Takes the lock if it is free.
    *
    * @throws KunciException when no server is available; then the task doesn't run
@@ -80,7 +95,11 @@ public final class KunciLockProvider implements ExtensibleLockProvider {
             .tryAcquire();
     Optional<SimpleLock> taken = Optional.empty();
     try {
-      taken = lock.flatMap(held -> bounded(held, askedAt, times));
+      OpenLocks open = OpenLocks.ofCurrentThread();
+      taken = lock.flatMap(held -> bounded(open, held, askedAt, times));
+      if (taken.isPresent()) {
+        open.add(lock.orElseThrow());
+      }
       return taken;
     } finally {
       if (taken.isEmpty()) {
@@ -90,7 +109,7 @@ public final class KunciLockProvider implements ExtensibleLockProvider {
   }
 
   private static Optional<SimpleLock> bounded(
-      HeldLock held, Instant askedAt, LockConfiguration times) {
+      OpenLocks open, HeldLock held, Instant askedAt, LockConfiguration times) {
     // ShedLock's clock is a wall clock, and may have been set back.
     Instant now = ClockProvider.now();
     Duration atLeast =
@@ -100,7 +119,7 @@ public final class KunciLockProvider implements ExtensibleLockProvider {
     Duration closedFor = atLeast.isZero() ? Duration.ZERO : between(askedAt, now).plus(atLeast);
     try {
       held.keepBetween(atLeast, times.getLockAtMostFor());
-      return Optional.of(new TaskLock(held, askedAt, closedFor, times));
+      return Optional.of(new TaskLock(open, held, askedAt, closedFor, times));
     } catch (LockLostException e) {
       return Optional.empty();
     }
@@ -111,12 +130,19 @@ public final class KunciLockProvider implements ExtensibleLockProvider {
   }
 
   private static final class TaskLock extends AbstractSimpleLock {
+    private final OpenLocks open;
     private final HeldLock held;
     private final Instant askedAt;
     private final Duration closedFor;
 
-    TaskLock(HeldLock held, Instant askedAt, Duration closedFor, LockConfiguration times) {
+    TaskLock(
+        OpenLocks open,
+        HeldLock held,
+        Instant askedAt,
+        Duration closedFor,
+        LockConfiguration times) {
       super(times);
+      this.open = open;
       this.held = held;
       this.askedAt = askedAt;
       this.closedFor = closedFor;
@@ -124,6 +150,7 @@ public final class KunciLockProvider implements ExtensibleLockProvider {
 
     @Override
     protected void doUnlock() {
+      open.remove(held);
       try {
         held.releaseAndStayClosed(closedFor);
       } catch (KunciException e) {
@@ -137,7 +164,7 @@ public final class KunciLockProvider implements ExtensibleLockProvider {
 
     @Override
     protected Optional<SimpleLock> doExtend(LockConfiguration times) {
-      return bounded(held, askedAt, times);
+      return bounded(open, held, askedAt, times);
     }
   }
 }

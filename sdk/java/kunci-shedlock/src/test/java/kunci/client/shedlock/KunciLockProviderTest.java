@@ -12,6 +12,7 @@ import java.time.Clock;
 import java.time.Duration;
 import java.time.Instant;
 import java.time.ZoneOffset;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.function.BooleanSupplier;
 import kunci.client.Client;
@@ -63,6 +64,17 @@ class KunciLockProviderTest extends AbstractExtensibleLockProviderIntegrationTes
   @Override
   protected void assertUnlocked(String name) {
     eventually(() -> !isLocked(name));
+  }
+
+  @Test
+  void theCurrentLockIsTheInnermostThatNoThreadHasUnlocked() {
+    var outer = provider.lock(lockConfig("outer")).orElseThrow();
+    var inner =
+        provider.lock(lockConfig("inner")).orElseThrow().extend(ofMinutes(1), ZERO).orElseThrow();
+    assertEquals("shedlock/inner", KunciLockProvider.currentLock().resource());
+    CompletableFuture.runAsync(inner::unlock).join();
+    assertEquals("shedlock/outer", KunciLockProvider.currentLock().resource());
+    outer.unlock();
   }
 
   /** Moves the clocks in small steps, with a round trip in each, so that renewals get through. */

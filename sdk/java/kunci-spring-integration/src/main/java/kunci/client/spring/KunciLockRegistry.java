@@ -3,19 +3,19 @@ package kunci.client.spring;
 import java.time.Duration;
 import java.util.Objects;
 import kunci.client.Client;
+import kunci.client.ThreadLocks;
 import org.springframework.integration.support.locks.LockRegistry;
 
 /**
  * Keeps Spring Integration's locks in kunci.
  *
  * <p>Locks are renewed for as long as they are held. The registry remembers a key only while a
- * thread holds it or waits for it, so nothing has to be expired.
+ * thread holds it or waits for it, so nothing has to be expired. {@code executeLocked} releases the
+ * lock when its body returns, even if that returns an unfinished future.
  */
 public final class KunciLockRegistry implements LockRegistry<KunciLock> {
-  private final Client client;
   private final String prefix;
-  private final Duration ttl;
-  final Turns turns = new Turns();
+  final ThreadLocks locks;
 
   /** Keeps each lock at the resource {@code prefix + key}, with a TTL of 30 s. */
   public KunciLockRegistry(Client client, String prefix) {
@@ -30,9 +30,8 @@ public final class KunciLockRegistry implements LockRegistry<KunciLock> {
    * @param ttl the longest time that others wait for a holder that died
    */
   public KunciLockRegistry(Client client, String prefix, Duration ttl) {
-    this.client = Objects.requireNonNull(client, "client");
-    this.prefix = Objects.requireNonNull(prefix, "prefix");
-    this.ttl = Objects.requireNonNull(ttl, "ttl");
+    this.prefix = prefix;
+    locks = new ThreadLocks(client, prefix, ttl);
   }
 
   /**
@@ -48,6 +47,6 @@ public final class KunciLockRegistry implements LockRegistry<KunciLock> {
       throw new IllegalArgumentException(
           "the key is a " + key.getClass().getName() + ": expected a String");
     }
-    return new KunciLock(turns, prefix + name, client.lock(prefix + name).ttl(ttl));
+    return new KunciLock(prefix + name, locks.get(name));
   }
 }

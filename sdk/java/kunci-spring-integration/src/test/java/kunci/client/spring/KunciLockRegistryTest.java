@@ -17,6 +17,7 @@ import java.util.concurrent.locks.Lock;
 import java.util.function.BooleanSupplier;
 import kunci.client.Client;
 import kunci.client.LockLostException;
+import kunci.client.RememberedNames;
 import kunci.client.junit.KunciExtension;
 import kunci.client.junit.TestServer;
 import org.junit.jupiter.api.AfterEach;
@@ -52,7 +53,7 @@ class KunciLockRegistryTest {
   @AfterEach
   void noKeyIsRememberedAfterItsUse() throws InterruptedException {
     other.shutdownNow();
-    eventually(() -> registry.turns.size() == 0);
+    eventually(() -> RememberedNames.count(registry.locks) == 0);
   }
 
   @Test

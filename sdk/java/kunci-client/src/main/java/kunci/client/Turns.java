@@ -1,13 +1,12 @@
-package kunci.client.spring;
+package kunci.client;
 
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.locks.ReentrantLock;
-import kunci.client.HeldLock;
 
 /**
- * Lets the threads of one registry take turns at each resource, so that only one of them waits at
- * the server.
+ * Lets the threads of one {@link ThreadLocks} take turns at each resource, so that only one of them
+ * waits at the server.
  */
 final class Turns {
   private final Map<String, Turn> inUse = new ConcurrentHashMap<>();

@@ -1,4 +1,4 @@
-package kunci.client.junit;
+package kunci.client.internal;
 
 import java.util.ArrayList;
 import java.util.HashMap;
@@ -7,18 +7,22 @@ import java.util.List;
 import java.util.Map;
 import java.util.StringJoiner;
 
-/**
- * As much of JSON as the test server speaks, which has no fractions. It spares tests a dependency.
- */
-final class Json {
+/** Reads and writes the JSON of a node, which spares programs a dependency. */
+public final class Json {
+  private static final int DEPTH_MAX = 32;
+
   private final String text;
   private int at;
+  private int depth;
 
   private Json(String text) {
     this.text = text;
   }
 
-  static Map<?, ?> readObject(String text) {
+  /**
+   * Reads an object, or throws {@link IllegalStateException}. Whole numbers become {@code Long}.
+   */
+  public static Map<?, ?> readObject(String text) {
     Json json = new Json(text);
     try {
       json.expect("{");
@@ -29,7 +33,7 @@ final class Json {
   }
 
   /** Writes an object of texts, numbers and booleans. */
-  static String write(Map<String, ?> object) {
+  public static String write(Map<String, ?> object) {
     StringJoiner members = new StringJoiner(",", "{", "}");
     object.forEach(
         (name, value) ->
@@ -50,6 +54,15 @@ final class Json {
     return quoted.append('"').toString();
   }
 
+  private Object nested() {
+    if (++depth > DEPTH_MAX) {
+      throw malformed();
+    }
+    Object value = value();
+    depth--;
+    return value;
+  }
+
   private Object value() {
     if (skip("{")) {
       return object();
@@ -61,15 +74,23 @@ final class Json {
       return string();
     }
     int start = at;
-    while (Character.isLetterOrDigit(text.charAt(at)) || text.charAt(at) == '-') {
+    while (Character.isLetterOrDigit(text.charAt(at)) || "+-.".indexOf(text.charAt(at)) >= 0) {
       at++;
     }
     String word = text.substring(start, at);
     return switch (word) {
       case "null" -> null;
       case "true", "false" -> Boolean.valueOf(word);
-      default -> Long.valueOf(word);
+      default -> number(word);
     };
+  }
+
+  private static Number number(String word) {
+    try {
+      return Long.valueOf(word);
+    } catch (NumberFormatException notWhole) {
+      return Double.valueOf(word);
+    }
   }
 
   private Map<String, Object> object() {
@@ -79,7 +100,7 @@ final class Json {
       expect("\"");
       String name = string();
       expect(":");
-      members.put(name, value());
+      members.put(name, nested());
     }
     return members;
   }
@@ -88,7 +109,7 @@ final class Json {
     List<Object> items = new ArrayList<>();
     while (!skip("]")) {
       expect(items.isEmpty() ? "" : ",");
-      items.add(value());
+      items.add(nested());
     }
     return items;
   }
@@ -127,6 +148,6 @@ final class Json {
 
   private IllegalStateException malformed() {
     return new IllegalStateException(
-        "the test server's JSON is malformed at index " + at + ": check that the program is kunci");
+        "the server's JSON is malformed at index " + at + ": check that the program is kunci");
   }
 }
