@@ -22,6 +22,7 @@
     <module>kunci-junit</module>
     <module>kunci-shedlock</module>
     <module>kunci-spring-integration</module>
+    <module>kunci-spring-boot-starter</module>
   </modules>
 
   <properties>
@@ -45,6 +46,9 @@
   <build>
     <directory>${kunci.root}/target/sdk/java/build/${project.artifactId}</directory>
     <resources>
+      <resource>
+        <directory>src/main/resources</directory>
+      </resource>
       <resource>
         <directory>${kunci.root}</directory>
         <targetPath>META-INF</targetPath>
@@ -103,6 +107,17 @@
         </configuration>
       </plugin>
       <plugin>
+        <artifactId>maven-source-plugin</artifactId>
+        <version>3.3.1</version>
+        <executions>
+          <execution>
+            <goals>
+              <goal>jar-no-fork</goal>
+            </goals>
+          </execution>
+        </executions>
+      </plugin>
+      <plugin>
         <artifactId>maven-install-plugin</artifactId>
         <version>3.1.4</version>
       </plugin>
@@ -112,4 +127,44 @@
       </plugin>
     </plugins>
   </build>
+
+  <profiles>
+    <!-- As a profile, it lets -Dmaven.javadoc.skip also spare the plugin's many downloads. -->
+    <profile>
+      <id>javadoc</id>
+      <activation>
+        <property>
+          <name>maven.javadoc.skip</name>
+          <value>!true</value>
+        </property>
+      </activation>
+      <build>
+        <plugins>
+          <plugin>
+            <artifactId>maven-javadoc-plugin</artifactId>
+            <version>3.11.2</version>
+            <configuration>
+              <quiet>true</quiet>
+              <doclint>all,-missing</doclint>
+              <detectOfflineLinks>false</detectOfflineLinks>
+              <excludePackageNames>kunci.client.internal</excludePackageNames>
+              <legacyMode>true</legacyMode>
+              <use>false</use>
+              <additionalJOptions>
+                <option>-J-XX:TieredStopAtLevel=1</option>
+                <option>-J-XX:+UseSerialGC</option>
+              </additionalJOptions>
+            </configuration>
+            <executions>
+              <execution>
+                <goals>
+                  <goal>jar</goal>
+                </goals>
+              </execution>
+            </executions>
+          </plugin>
+        </plugins>
+      </build>
+    </profile>
+  </profiles>
 </project>

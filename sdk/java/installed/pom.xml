@@ -18,6 +18,21 @@
   <dependencies>
     <!-- The README's dependencies -->
     <dependency>
+      <groupId>kunci</groupId>
+      <artifactId>kunci-junit</artifactId>
+      <version>0.1.0</version>
+    </dependency>
+    <dependency>
+      <groupId>kunci</groupId>
+      <artifactId>kunci-spring-boot-starter</artifactId>
+      <version>0.1.0</version>
+    </dependency>
+    <dependency>
+      <groupId>kunci</groupId>
+      <artifactId>kunci-spring-integration</artifactId>
+      <version>0.1.0</version>
+    </dependency>
+    <dependency>
       <groupId>org.junit.jupiter</groupId>
       <artifactId>junit-jupiter</artifactId>
       <version>5.14.2</version>

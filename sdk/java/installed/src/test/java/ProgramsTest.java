@@ -32,9 +32,11 @@ import java.util.stream.Stream;
 import kunci.client.Client;
 import kunci.client.LockLostException;
 import kunci.client.Loss;
+import kunci.client.boot.KunciAutoConfiguration;
 import kunci.client.junit.KunciExtension;
 import kunci.client.junit.TestServer;
 import kunci.client.shedlock.KunciLockProvider;
+import kunci.client.spring.KunciLockRegistry;
 import net.javacrumbs.shedlock.core.LockConfiguration;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
@@ -58,6 +60,30 @@ class ProgramsTest {
   void endProgram() {
     if (program != null) {
       program.destroyForcibly();
+    }
+  }
+
+  @Test
+  void theFirstExampleRunsAsWrittenAndNeedsOnlyTheBaseModule() throws Exception {
+    start(JDK, "--limit-modules=java.base", "FirstLock");
+    assertEnds(0);
+    assertTrue(program.inputReader().readLine().matches("fencing token \\d+"));
+  }
+
+  @Test
+  void eachJarHasItsSourcesBesideIt() throws Exception {
+    for (Class<?> type :
+        List.of(
+            Client.class,
+            TestServer.class,
+            KunciLockProvider.class,
+            KunciLockRegistry.class,
+            KunciAutoConfiguration.class)) {
+      String jar = type.getProtectionDomain().getCodeSource().getLocation().toURI().getPath();
+      String entry = type.getName().replace('.', '/');
+      try (var sources = new JarFile(jar.replaceFirst("\\.jar$", "-sources.jar"))) {
+        assertNotNull(sources.getEntry(entry + ".java"));
+      }
     }
   }
 

@@ -1,0 +1,18 @@
+#!/usr/bin/env bash
+# Tests the installed jars with Spring Boot 4 and 3, PostgreSQL, OpenTelemetry and whole clusters.
+set -euo pipefail
+# shellcheck source-path=SCRIPTDIR
+source "$(dirname "$0")/dev/common.sh"
+
+rm -f "$repository"/kunci/*/*/*-javadoc.jar
+install_from_clone
+for module in kunci-*; do
+    jar -tf "$repository/kunci/$module/0.1.0/$module-0.1.0-javadoc.jar" | grep 'package-summary.html$'
+done
+
+# Debian keeps initdb and pg_ctl off the PATH.
+PATH=$PATH$(printf ':%s' /usr/lib/postgresql/*/bin)
+rm -rf "$out/integrations"
+mvn -f integrations test
+mvn -f integrations test -Dboot.version=3.5.16 -Dtest=StarterTest,RunOnceTest
+rm -rf "$scratch"

@@ -1,0 +1,17 @@
+package example;
+
+import java.time.Duration;
+import kunci.client.Client;
+
+/** A program for the crontab of each machine. One of them does the work. */
+public final class NightlyJob {
+  private NightlyJob() {}
+
+  public static void main(String[] arguments) throws InterruptedException {
+    Client.shared()
+        .lock("nightly")
+        .runOnce(
+            Duration.ofMinutes(10),
+            lock -> System.out.println("report under token " + lock.token()));
+  }
+}

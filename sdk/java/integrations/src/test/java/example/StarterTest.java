@@ -1,0 +1,151 @@
+package example;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.locks.Lock;
+import java.util.stream.Stream;
+import kunci.client.Client;
+import kunci.client.Hooks;
+import kunci.client.ThreadLocks;
+import kunci.client.junit.TestServer;
+import kunci.client.shedlock.KunciLockProvider;
+import net.javacrumbs.shedlock.core.LockProvider;
+import net.javacrumbs.shedlock.spring.annotation.EnableSchedulerLock;
+import net.javacrumbs.shedlock.spring.annotation.SchedulerLock;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Test;
+import org.springframework.boot.SpringApplication;
+import org.springframework.boot.autoconfigure.EnableAutoConfiguration;
+import org.springframework.context.ConfigurableApplicationContext;
+import org.springframework.context.annotation.Bean;
+import org.springframework.core.NestedExceptionUtils;
+import org.springframework.expression.spel.standard.SpelExpressionParser;
+
+/** Tests the starter's beans in real applications, against a server that requires a token. */
+class StarterTest extends WithProcesses {
+  private final TestServer kunci = TestServer.startWithAccess();
+  private final String token = kunci.accessToken().orElseThrow();
+
+  @EnableAutoConfiguration
+  static class Plain {
+    @Bean
+    Job job() {
+      return new Job();
+    }
+  }
+
+  @EnableSchedulerLock(defaultLockAtMostFor = "7m")
+  static class Customized extends Plain {
+    final AtomicInteger releases = new AtomicInteger();
+
+    @Bean
+    LockProvider provider(Client client) {
+      return new KunciLockProvider(client, "own/", Duration.ofHours(1));
+    }
+
+    @Bean
+    Hooks hooks() {
+      return new Hooks() {
+        @Override
+        public void onRelease(String resource, Duration held) {
+          releases.incrementAndGet();
+        }
+      };
+    }
+  }
+
+  static class Job {
+    @SchedulerLock(name = "job")
+    public String describeLock(Client client) {
+      String resource = KunciLockProvider.currentLock().resource();
+      return resource + " " + client.status(resource).holder().orElseThrow().remaining();
+    }
+  }
+
+  @AfterEach
+  void endServer() {
+    kunci.close();
+  }
+
+  @Test
+  void propertiesConfigureTheClientItsLocksAndShedLock() {
+    try (var context =
+        run(
+            Plain.class,
+            "kunci.client.owner=shop",
+            "kunci.locks.prefix=orders/",
+            "kunci.locks.ttl=9m",
+            "kunci.shedlock.prefix=jobs/",
+            "kunci.shedlock.default-lock-at-most-for=8m")) {
+      Lock lock = context.getBean(ThreadLocks.class).get("42");
+      lock.lock();
+      var holder = kunci.client().status("orders/42").holder().orElseThrow();
+      lock.unlock();
+      assertEquals("shop PT9M", holder.owner() + " " + holder.remaining());
+      assertEquals("jobs/job PT8M", context.getBean(Job.class).describeLock(kunci.client()));
+      assertThrows(IllegalStateException.class, KunciLockProvider::currentLock);
+    }
+  }
+
+  @Test
+  void theApplicationsOwnBeansAndShedLockSettingsWin() {
+    try (var context = run(Customized.class, "management.health.kunci.enabled=false")) {
+      assertEquals("own/job PT7M", context.getBean(Job.class).describeLock(kunci.client()));
+      assertEquals(1, context.getBean(Customized.class).releases.get());
+      assertFalse(context.containsBean("kunciHealthIndicator"));
+    }
+  }
+
+  @Test
+  void healthIsDownWhileThereIsNoLeader() {
+    try (var context = run(Plain.class)) {
+      kunci.noLeader(Duration.ofMinutes(1));
+      assertEquals("DOWN", health(context));
+      kunci.restoreLeader();
+      assertEquals("UP", health(context));
+    }
+  }
+
+  @Test
+  void healthIsUnknownWithoutTheRightToRead() throws Exception {
+    variables.putAll(Map.of("KUNCI_ENDPOINTS", kunci.endpoint(), "KUNCI_ACCESS_TOKEN", token));
+    outputOf(kunci("access caller put nobody"));
+    outputOf(kunci("access token new nobody --file nobody.token"));
+    try (var context =
+        run(Plain.class, "kunci.client.access-token-file=" + folder.resolve("nobody.token"))) {
+      assertEquals("UNKNOWN", health(context));
+    }
+  }
+
+  @Test
+  void aMistypedPropertyOrHalfAPairStopsTheStart() {
+    for (String name : List.of("kunci.endpoints", "kunci.client.cafil", "kunci.client.key-file")) {
+      Throwable error = assertThrows(RuntimeException.class, () -> run(Plain.class, name + "=x"));
+      assertTrue(NestedExceptionUtils.getMostSpecificCause(error).getMessage().contains(name));
+    }
+  }
+
+  private ConfigurableApplicationContext run(Class<?> application, String... properties) {
+    kunci.freeze();
+    var common =
+        Stream.of(
+            "kunci.client.endpoints=" + kunci.endpoint(), "kunci.client.access-token=" + token);
+    return SpringApplication.run(
+        application,
+        Stream.concat(common, Stream.of(properties)).map("--"::concat).toArray(String[]::new));
+  }
+
+  /** The endpoint's class differs between the versions of Spring Boot. */
+  private static Object health(ConfigurableApplicationContext context) {
+    return new SpelExpressionParser()
+        .parseExpression("healthForPath('kunci').status.code")
+        .getValue(context.getBean("healthEndpoint"));
+  }
+}

@@ -1,0 +1,84 @@
+package example;
+
+import static java.nio.charset.StandardCharsets.UTF_8;
+import static org.junit.jupiter.api.Assertions.assertEquals;
+
+import java.io.IOException;
+import java.net.InetAddress;
+import java.net.ServerSocket;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.io.TempDir;
+
+/**
+ * Starts programs in a folder of the test, and ends them after it. The time limit of the test ends
+ * every wait.
+ */
+abstract class WithProcesses {
+  @TempDir Path folder;
+
+  /** The only KUNCI_* variables that the programs get. */
+  final Map<String, String> variables = new HashMap<>();
+
+  private final List<Process> started = new ArrayList<>();
+
+  @AfterEach
+  void endProcesses() {
+    started.forEach(process -> process.destroyForcibly().onExit().join());
+  }
+
+  Process start(List<String> program, String... arguments) throws IOException {
+    var builder =
+        new ProcessBuilder(Stream.concat(program.stream(), Stream.of(arguments)).toList());
+    builder.environment().keySet().removeIf(name -> name.startsWith("KUNCI_"));
+    builder.environment().putAll(variables);
+    Process process =
+        builder
+            .directory(folder.toFile())
+            .redirectError(ProcessBuilder.Redirect.appendTo(folder.resolve("errors").toFile()))
+            .start();
+    started.add(process);
+    return process;
+  }
+
+  Process java(Class<?> main, String... arguments) throws IOException {
+    return start(
+        List.of(
+            System.getProperty("java.home") + "/bin/java",
+            "-XX:TieredStopAtLevel=1",
+            "-XX:+UseSerialGC",
+            "-XX:-UsePerfData",
+            "-cp",
+            System.getProperty("java.class.path"),
+            main.getName()),
+        arguments);
+  }
+
+  Process kunci(String words) throws IOException {
+    return start(List.of(System.getenv("KUNCI_BIN")), words.split(" "));
+  }
+
+  void signal(Process process, String name) throws Exception {
+    outputOf(start(List.of("sh", "-c", "kill -" + name + " " + process.pid())));
+  }
+
+  /** Waits for a successful end. */
+  String outputOf(Process process) throws Exception {
+    String output = process.inputReader(UTF_8).lines().collect(Collectors.joining("\n"));
+    assertEquals(0, process.waitFor(), Files.readString(folder.resolve("errors")));
+    return output;
+  }
+
+  static int freePort() throws IOException {
+    try (var socket = new ServerSocket(0, 1, InetAddress.getLoopbackAddress())) {
+      return socket.getLocalPort();
+    }
+  }
+}
