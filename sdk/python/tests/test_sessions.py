@@ -23,6 +23,7 @@ from kunci_client import (
     KunciError,
     Loss,
     State,
+    TimedOut,
     Unavailable,
 )
 from kunci_client._names import split_address
@@ -206,8 +207,11 @@ def test_a_failed_begin_is_the_error_of_each_acquire_that_shares_it(kunci: TestS
         assert isinstance(error, Unavailable)
         assert error.certainty == "not_applied"
     kunci.restore_leader()
-    # The begin takes longer than this wait.
-    client.acquire("r", wait=0.001).release()
+    # The begin takes longer than this wait, and the request is still sent. A busy server may find
+    # that the wait is over before it decides.
+    with suppress(TimedOut):
+        client.acquire("r", wait=0.001).release()
+    assert any(entry.op == "acquire" and "session=" in entry.request for entry in kunci.journal())
 
 
 def test_names_that_fill_a_line_are_locked_without_a_session(proxy: Proxy) -> None:
