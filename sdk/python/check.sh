@@ -8,7 +8,9 @@ repo=$(cd "$here/../.." && pwd)
 out=$repo/target/sdk/python
 KUNCI_BIN=$(realpath "${KUNCI_BIN:-$repo/target/debug/kunci}")
 export KUNCI_BIN RUFF_CACHE_DIR=$out/cache/ruff MYPY_CACHE_DIR=$out/cache/mypy PIP_DISABLE_PIP_VERSION_CHECK=1
-unset PYTHONPATH
+# The tests start many interpreters, which share their bytecode outside the tree.
+export PYTHONPYCACHEPREFIX=$out/cache/bytecode
+unset PYTHONPATH PYTHONDONTWRITEBYTECODE
 cd "$here"
 
 tools=$out/tools/bin
@@ -28,8 +30,8 @@ rm -rf "$out"/{dist,docs,project}
 "$tools/python" -m venv --without-pip "$out/project"
 "$tools/pip" --python "$out/project/bin/python" install --quiet --no-index "$out"/dist/*.whl
 
-# The README's examples run in the project, which has nothing but the wheel. -B keeps the tree clean.
-run_tests() { KUNCI_PROJECT_PYTHON=$out/project/bin/python "$tools/python" -B -m pytest --quiet -p no:cacheprovider "$@"; }
+# The README's examples run in the project, which has nothing but the wheel.
+run_tests() { KUNCI_PROJECT_PYTHON=$out/project/bin/python "$tools/python" -m pytest --quiet -p no:cacheprovider "$@"; }
 # Most tests wait more than they compute, so the slowest files run beside the others.
 slow=(tests/test_{install,watch}.py)
 run_tests "${slow[@]}" &

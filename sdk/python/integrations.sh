@@ -8,7 +8,7 @@ repo=$(cd "$here/../.." && pwd)
 out=$repo/target/sdk/python
 KUNCI_BIN=$(realpath "${KUNCI_BIN:-$repo/target/debug/kunci}")
 export KUNCI_BIN MYPY_CACHE_DIR=$out/cache/mypy-integrations PYTHONPYCACHEPREFIX=$out/cache/bytecode PIP_DISABLE_PIP_VERSION_CHECK=1
-unset PYTHONPATH KUNCI_PROJECT_PYTHON
+unset PYTHONPATH PYTHONDONTWRITEBYTECODE KUNCI_PROJECT_PYTHON
 cd "$here"
 
 [[ -d $out/dist ]] || { echo "found no wheel in $out/dist: run check.sh first" >&2 && exit 1; }

@@ -19,9 +19,10 @@ def test_the_first_example_runs_after_an_install(
     kunci: TestServer, tmp_path: Path, commands: str
 ) -> None:
     venv.create(tmp_path / "venv", symlinks=True)
-    # A link to this pip saves the seconds that installing another takes.
+    # Borrowing this pip, as `pip --python` does, saves the seconds that installing another takes.
     (packages,) = tmp_path.glob("venv/lib/*/site-packages")
-    (packages / "pip").symlink_to(Path(sysconfig.get_path("purelib"), "pip"))
+    runner = f"{sysconfig.get_path('purelib')}/pip/__pip-runner__.py"
+    (packages / "pip.py").write_text(f"import runpy; runpy.run_path({runner!r}, None, __name__)")
     (tmp_path / "first.py").write_text(code_of(section("A first lock")))
     script = re.sub(r"(?m)^\$ ", "", commands)
     subprocess.run(
