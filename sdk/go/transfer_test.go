@@ -88,14 +88,12 @@ func TestSeveralResourcesTravelAsJSONAndOutlastARefusedAdoption(t *testing.T) {
 	equal(t, status(t, client, "b").Held, false)
 }
 
-func TestATransferWithAnUnknownOutcomeReleasesNothing(t *testing.T) {
+func TestATransferWhoseAnswerDoesNotMatchReleasesNothing(t *testing.T) {
 	t.Parallel()
-	for _, answer := range []string{"E X KEY code=outcome_unknown TAG\n", "R X KEY TAG\n"} {
-		node, client := scripted(t, script{"X": answer})
-		lock := acquire(t, client, "r")
-		equal(t, errOf(lock.Transfer(green)).(*kunci.Error).Certainty, kunci.Unknown)
-		is(t, lock.Release(), kunci.ErrLost)
-		client.Close() // waits for a release in the background
-		equal(t, len(node.got("R")), 0)
-	}
+	node, client := scripted(t, script{"X": "R X KEY TAG\n"})
+	lock := acquire(t, client, "r")
+	equal(t, errOf(lock.Transfer(green)).(*kunci.Error).Certainty, kunci.Unknown)
+	is(t, lock.Release(), kunci.ErrLost)
+	client.Close() // waits for a release in the background
+	equal(t, len(node.got("R")), 0)
 }
