@@ -161,6 +161,18 @@ def test_a_redirect_or_a_foreign_page_is_no_list(response: str, why: str) -> Non
         client.list()
 
 
+def test_a_list_reads_the_token_file_again_when_only_http_refuses(tmp_path: Path) -> None:
+    file = tmp_path / "token"
+    file.write_text("old")
+    responses = http("401 Unauthorized\r\n\r\n", '200 OK\r\n\r\n{"locks":[],"revision":7}')
+    with (
+        server(GET=responses) as address,
+        Client(address, access_token_file=file, patience=0) as client,
+    ):
+        file.write_text("new")
+        assert client.list().revision == 7
+
+
 def test_a_final_renewal_is_pushed() -> None:
     with (
         server(N="N N r ttl_ms=30000 final=true TAG\n") as address,

@@ -54,6 +54,13 @@ def test_a_line_near_the_usual_form_means_the_same_with_an_unknown_field(usual: 
             assert read(line) == read(line.replace(b" #1", b" x=y #1")), line
 
 
+@pytest.mark.parametrize("meta", [b"a", b"YQ==", b"Y!Q", b"Pz8/", b"_w"])
+def test_metadata_must_be_utf_8_in_unpadded_base64url(meta: bytes) -> None:
+    line = b"Q Q r held=true queue=0 meta="
+    assert meaning(line + b"Pz8_YQ")["metadata"] == "???a"
+    assert meaning(line + meta)["type"] == "bad"
+
+
 def read_record(record: str) -> dict[str, str]:
     return dict(part.split("=", 1) for part in f"type={record}".split(" | "))
 
