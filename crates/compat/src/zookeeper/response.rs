@@ -58,7 +58,7 @@ pub(super) fn put_result(
         match (purpose, result) {
             (CallPurpose::Multi(operations), _) => put_multi(output, operations, result, code),
             (CallPurpose::Single(operation, _), CallResult::Read(stat, read)) => {
-                put_read(output, *operation, stat, read)
+                put_read(output, *operation, stat, read);
             }
             (CallPurpose::Single(operation, _), CallResult::Written(written)) => {
                 written.iter().for_each(|znode| put_written(output, *operation, znode));

@@ -78,7 +78,7 @@ impl TreeWatchers {
                 let Some(inbox) = inboxes.get_mut(number) else { continue };
                 match &mut inbox.changes {
                     Some(changes) if changes.len() < UNREAD_CHANGES_MAX => {
-                        changes.push_back((event.revision, name.clone(), change))
+                        changes.push_back((event.revision, name.clone(), change));
                     }
                     changes => *changes = None,
                 }

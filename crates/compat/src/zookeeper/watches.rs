@@ -256,7 +256,7 @@ mod tests {
     #[test]
     fn missed_changes_close_only_the_connections_that_listen() {
         let flood = |node: &TreeWatchers| {
-            (1..=16_385).for_each(|number| node.dispatch(&[of_a(number, ZnodeChange::DataSet)]))
+            (1..=16_385).for_each(|number| node.dispatch(&[of_a(number, ZnodeChange::DataSet)]));
         };
         for miss in [flood, |node: &TreeWatchers| node.skip_to(at(9))] {
             let (node, mut watches, mut output) = listening_to_a();

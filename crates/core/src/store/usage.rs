@@ -7,6 +7,7 @@ use crate::outcome::{NamespaceBucket, OutcomeRecord};
 use crate::request::{LeaseTerms, RequestRecord};
 use crate::state_bytes::{self, OUTCOME_BYTES};
 use crate::znode::Znode;
+use alloc::collections::btree_map::Entry;
 use alloc::collections::{BTreeMap, BTreeSet};
 use core::borrow::Borrow;
 use kunci_types::{CallerName, ClientNetwork, ModeName, Namespace, Origin, ResourceName};
@@ -172,17 +173,20 @@ impl Delta {
     }
 
     /// Puts an entry into the map of `owner`, or takes it out. No empty map is kept.
-    pub(super) fn set_within<O: Ord + Clone, K: Ord, V: Clone>(
+    pub(super) fn set_within<O: Ord, K: Ord, V: Clone>(
         self,
         maps: &mut BTreeMap<O, BTreeMap<K, V>>,
         owner: O,
         key: K,
         value: &V,
     ) {
-        let map = maps.entry(owner.clone()).or_default();
-        self.set(map, key, value);
-        if map.is_empty() {
-            maps.remove(&owner);
+        let mut entry = match maps.entry(owner) {
+            Entry::Occupied(entry) => entry,
+            Entry::Vacant(entry) => entry.insert_entry(BTreeMap::new()),
+        };
+        self.set(entry.get_mut(), key, value);
+        if entry.get().is_empty() {
+            entry.remove();
         }
     }
 
