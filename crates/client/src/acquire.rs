@@ -26,7 +26,7 @@ use kunci_api::native::WaitFor;
 use kunci_api::{AnyGrantBody, GrantBody};
 use kunci_process::Moment;
 use kunci_process::{sleep, timeout};
-use kunci_types::{LockDelay, LockSet, Metadata, Owner, RequestId, Ttl};
+use kunci_types::{LockDelay, LockSet, Metadata, Owner, RequestId, ResourceName, Ttl};
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -144,13 +144,21 @@ pub(crate) fn acquire<'a>(
             }
         }
     };
-    let acquiring: BoxFuture<'a, _> = Box::pin(until_closed(core, acquiring));
+    reported(core, wanted.locks.first(), Box::pin(until_closed(core, acquiring)))
+}
+
+/// Tells the client's hooks how an acquire ends.
+pub(crate) fn reported<'a>(
+    core: &'a Core,
+    resource: &'a ResourceName,
+    acquiring: BoxFuture<'a, Result<HeldLock, Error>>,
+) -> BoxFuture<'a, Result<HeldLock, Error>> {
     let Some(hooks) = &core.hooks else { return acquiring };
     Box::pin(async move {
         let began_at = core.clock.now();
         let acquired = acquiring.await;
-        let (resource, waited) = (wanted.locks.first().as_str(), core.clock.now().since(began_at));
-        hooks.call(|hooks| hooks.on_acquire(resource, waited, acquired.as_ref().err()));
+        let waited = core.clock.now().since(began_at);
+        hooks.call(|hooks| hooks.on_acquire(resource.as_str(), waited, acquired.as_ref().err()));
         acquired
     })
 }

@@ -2,7 +2,7 @@
 //!
 //! The lease is renewed before the caller gets the lock, because nobody knows how long the transfer was under way.
 
-use crate::acquire::{as_ms, until_closed};
+use crate::acquire::{as_ms, reported, until_closed};
 use crate::client::Client;
 use crate::decide;
 use crate::decision::Decision;
@@ -59,10 +59,14 @@ impl Client {
             proof: Proof::LeaseId(lease_id),
             ttl: Some(Ttl::from_ms(as_ms(ttl))),
         });
-        let (decision, sent_at) = until_closed(core, || decide::decided(core, &request)).await?;
-        let time = renew::lease_time(&decision.expect(Decision::renewed)?, sent_at);
-        let lease = GrantedLease { locks, lease_id, grant_token, epoch: token, session: None };
-        HeldLock::keep(core, core.owner.clone(), lease, timing, time)
+        let resource = locks.first().clone();
+        let adopting = async {
+            let (decision, sent_at) = until_closed(core, || decide::decided(core, &request)).await?;
+            let time = renew::lease_time(&decision.expect(Decision::renewed)?, sent_at);
+            let lease = GrantedLease { locks, lease_id, grant_token, epoch: token, session: None };
+            HeldLock::keep(core, core.owner.clone(), lease, timing, time)
+        };
+        reported(core, &resource, Box::pin(adopting)).await
     }
 }
 

@@ -15,7 +15,7 @@ use std::time::Duration;
 /// several resources they get the first by name.
 #[expect(unused_variables, reason = "the names document the arguments")]
 pub trait LockHooks: Send + Sync + 'static {
-    /// An acquire has ended: with the lock, or with this error. One that is dropped or has invalid options isn't reported.
+    /// An acquire or adoption has ended: with the lock, or with this error. One that is dropped or has invalid options isn't reported.
     fn on_acquire(&self, resource: &str, waited: Duration, error: Option<&Error>) {}
 
     /// A lock is no longer held, for whatever reason. This is called once for each lock.

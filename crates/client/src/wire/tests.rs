@@ -4,10 +4,11 @@ use super::*;
 use crate::error::{Certainty, Error, ErrorKind, Retry};
 use crate::grant::GrantedLease;
 use crate::status::{Sharing, Status};
-use kunci_api::native::{Acquire, Outcome, WaitFor};
+use kunci_api::native::{Acquire, ClientLine, Outcome, WaitFor};
 use kunci_api::{ListedBody, Proof, TransferArguments, parse_lease_id};
 use kunci_types::{
-    CallerName, CloseFor, LockDelay, LockMode, LockSet, Owner, Permits, RequestId, ResourceName, Ttl,
+    CallerName, CloseFor, LockDelay, LockMode, LockSet, Metadata, Owner, Permits, RequestId, ResourceName,
+    Ttl,
 };
 
 const LINES: &str = include_str!("../../../../docs/wire.txt");
@@ -16,7 +17,10 @@ const LINES: &str = include_str!("../../../../docs/wire.txt");
 fn each_request_is_written_as_its_line() {
     for (record, line) in pairs("write ", "gives ") {
         let mut written = Vec::new();
-        write(request(record), value(record, "tag").parse().unwrap(), &mut written);
+        let line_of_request =
+            Line { request: request(record), tag: Some(Tag::new(value(record, "tag").parse().unwrap())) };
+        let metadata = optional(record, "metadata").map(|text| Metadata::parse(text).unwrap());
+        ClientLine::Lock(line_of_request, None, metadata).write(&mut written);
         assert_eq!(String::from_utf8(written).unwrap(), format!("{line}\n"));
     }
 }
@@ -139,7 +143,7 @@ fn meaning(outcome: Outcome) -> String {
         Outcome::Released(body) => format!("released | already={}", body.already),
         Outcome::Cancelled { .. } => "cancelled".to_owned(),
         Outcome::Status(body) => format!(
-            "status | {} | held={} | holder={} | token={} | remaining_ms={} | held_ms={} | lock_delay_ms={} | queue={}",
+            "status | {} | held={} | holder={} | token={} | remaining_ms={} | held_ms={} | lock_delay_ms={} | metadata={} | queue={}",
             holders(body.status.clone()),
             body.status.held,
             or_none(body.status.holder),
@@ -147,6 +151,7 @@ fn meaning(outcome: Outcome) -> String {
             or_none(body.status.remaining_ms),
             or_none(body.status.held_ms),
             or_none(body.status.lock_delay_ms),
+            or_none(body.status.metadata),
             body.status.queue_length
         ),
         Outcome::Moved { leader, .. } => format!("moved | leader={leader}"),
