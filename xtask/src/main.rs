@@ -123,7 +123,7 @@ enum Task {
     },
     /// Pause real holders until others have taken over their locks, then check that their late writes are refused.
     ///
-    /// Runs twenty rounds each against PostgreSQL, Redis, a file and the HTTP proxy, with real servers and a cluster of three.
+    /// Runs twenty rounds each against PostgreSQL, MariaDB, Redis, a file and the HTTP proxy, with real servers and a cluster of three.
     Zombie {
         /// Write without the fence: shows which values are lost, and ends with exit code 1.
         #[arg(long)]

@@ -168,7 +168,7 @@ pub(crate) enum Command {
     TestServer(TestServerArgs),
     /// Put load on a cluster and measure it.
     Bench(BenchArgs),
-    /// Make PostgreSQL, Redis or an HTTP service refuse writes with stale tokens.
+    /// Make PostgreSQL, MySQL, Redis or an HTTP service refuse stale tokens.
     #[command(arg_required_else_help = true)]
     Fence(FenceArgs),
     /// Check a node's settings, or show them and where each comes from.
