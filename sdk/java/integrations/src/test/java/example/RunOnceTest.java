@@ -18,7 +18,7 @@ class RunOnceTest extends WithProcesses {
   private static final String RAN = "report under token";
 
   @Test
-  void oneOfThreeProgramsRunsTheJob(TestServer kunci) throws Exception {
+  void oneOfThreeProgramsRunsTheJobAndALateOneSkipsIt(TestServer kunci) throws Exception {
     variables.put("KUNCI_ENDPOINTS", kunci.endpoint());
     int runs = 0;
     for (Process process :
@@ -26,6 +26,7 @@ class RunOnceTest extends WithProcesses {
       runs += outputOf(process).contains(RAN) ? 1 : 0;
     }
     assertEquals(1, runs);
+    assertEquals("", outputOf(java(NightlyJob.class)));
   }
 
   @Test
