@@ -142,7 +142,10 @@ final class Core {
 
   CompletableFuture<HeldLock> adopt(Transferred lease) {
     Objects.requireNonNull(lease, "lease");
-    return submit(result -> Transfers.adopt(this, lease, result));
+    return hooks.around(
+        lease.resources(),
+        HeldLock::stopRenewing,
+        () -> submit(result -> Transfers.adopt(this, lease, result)));
   }
 
   /** Keeps the loop running until the result is there, and fails the result if the loop fails. */

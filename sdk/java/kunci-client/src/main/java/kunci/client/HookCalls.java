@@ -5,6 +5,7 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
+import java.util.function.Consumer;
 import java.util.function.Supplier;
 
 /** Calls a program's {@link Hooks}, never on the loop. Any thread may use it. */
@@ -19,9 +20,15 @@ final class HookCalls {
     this.hooks = hooks;
   }
 
-  /** Starts an acquire, and reports its outcome before the caller gets it. */
+  /**
+   * Starts an acquire, and reports its outcome before the caller gets it.
+   *
+   * @param unwanted gets the lock if the caller has cancelled
+   */
   CompletableFuture<HeldLock> around(
-      List<String> resources, Supplier<CompletableFuture<HeldLock>> acquire) {
+      List<String> resources,
+      Consumer<HeldLock> unwanted,
+      Supplier<CompletableFuture<HeldLock>> acquire) {
     if (hooks == null) {
       return acquire.get();
     }
@@ -38,7 +45,7 @@ final class HookCalls {
           }
           follow(lock.holding);
           if (!outer.complete(lock)) {
-            lock.discard();
+            unwanted.accept(lock);
           }
         },
         core.workers);
@@ -46,11 +53,9 @@ final class HookCalls {
   }
 
   /** Reports the end of a lock when it comes. */
-  void follow(Holding holding) {
-    if (hooks != null) {
-      long heldAt = core.clock.now();
-      holding.lost.thenAccept(end -> ended(holding, since(heldAt), end));
-    }
+  private void follow(Holding holding) {
+    long heldAt = core.clock.now();
+    holding.lost.thenAccept(end -> ended(holding, since(heldAt), end));
   }
 
   private void ended(Holding holding, Duration held, Optional<Loss> end) {

@@ -13,7 +13,7 @@ import java.util.concurrent.CancellationException;
  */
 public interface Hooks {
   /**
-   * Called once for each acquire or try, but not for {@link Client#adopt}.
+   * Called once for each acquire, try and {@link Client#adopt}.
    *
    * @param error nothing for a grant; a {@link KunciException} if the request failed or the lock
    *     wasn't free; a {@link CancellationException} if the caller gave up

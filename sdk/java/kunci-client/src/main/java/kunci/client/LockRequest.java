@@ -228,6 +228,7 @@ public final class LockRequest {
   private CompletableFuture<HeldLock> start(Supplier<Wait> wait) {
     return core.hooks.around(
         resources,
+        HeldLock::discard,
         () ->
             core.submit(
                 result ->

@@ -59,7 +59,6 @@ final class Transfers {
         decided -> {
           if (Renewal.of(decided, core.links.count()) instanceof Renewal.Renewed time) {
             HeldLock lock = core.keeper.keep(wanted, grant, time);
-            core.hooks.follow(lock.holding);
             if (!result.complete(lock)) {
               lock.stopRenewing();
             }

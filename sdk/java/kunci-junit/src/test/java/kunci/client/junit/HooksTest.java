@@ -51,9 +51,14 @@ class HooksTest extends WithServer implements Hooks {
     HeldLock adopted = client.adopt(request.acquire().transfer(NextHolder.of("next")));
     kunci.lose(adopted, Loss.FORCED);
     assertThrows(LockLostException.class, adopted::close);
-    eventually(() -> calls.size() >= 4);
+    eventually(() -> calls.size() >= 5);
     assertEquals(
-        List.of("acquired r PT0S", "released r PT0S", "lost r FORCED", "released r PT0S"),
+        List.of(
+            "acquired r PT0S",
+            "released r PT0S",
+            "acquired r PT0S",
+            "lost r FORCED",
+            "released r PT0S"),
         List.copyOf(calls));
   }
 
