@@ -1,4 +1,4 @@
-//! Runs the steps of CI one after the other, and reports the time of each.
+//! Runs the steps of CI, and reports the time of each.
 
 use crate::repo::Repo;
 use crate::{passed, run, sim};
@@ -11,27 +11,32 @@ use std::time::{Duration, Instant};
 /// is wrong.
 const FIRST: [&str; 3] = ["cargo xtask fmt --check", "cargo xtask tidy", "cargo xtask layers"];
 
-/// What every commit has to pass.
-const STEPS: [&str; 18] = [
+/// The steps that keep the processors busy, or that build in the `dev` profile.
+const BUSY: [&str; 9] = [
     "cargo test --locked --no-fail-fast",
-    "cargo xtask clippy",
-    "cargo xtask docs",
     "cargo xtask site",
     "cargo xtask deny",
+    "python3 tests/foreign/harness/lint.py",
+    "cargo xtask examples",
     "cargo xtask system tools",
     "cargo xtask sim",
     "cargo xtask system model --skip exhaustive::",
+    "cargo xtask sdk rust",
+];
+
+/// The steps that mostly wait for leases and elections. None may build in the `dev` profile, whose directory the linters lock.
+const WAITING: [&str; 7] = [
     "cargo xtask system",
     "cargo xtask system faults",
-    "cargo xtask examples",
-    "cargo xtask sdk",
+    "cargo xtask sdk python typescript go java",
     "cargo xtask compatibility",
     "cargo xtask conformance",
     "cargo xtask foreign kazoo-lock",
-    "python3 tests/foreign/harness/lint.py",
     "cargo xtask ui",
-    "cargo xtask semver",
 ];
+
+/// The steps that have no timeouts, and so can use the processor time that [`WAITING`] leaves.
+const LINTERS: [&str; 3] = ["cargo xtask clippy", "cargo xtask docs", "cargo xtask semver"];
 
 /// What `--full` adds.
 const FULL_STEPS: [&str; 16] = [
@@ -66,33 +71,75 @@ struct EndedStep {
 
 /// Runs what every commit has to pass.
 pub(crate) fn run(repo: &Repo) -> anyhow::Result<()> {
-    run_steps(repo, &FIRST, &STEPS)
+    let mut outcomes = run_each(repo, &FIRST);
+    if have_passed(&outcomes) {
+        outcomes.extend(run_each(repo, &BUSY));
+        outcomes.extend(run_beside(repo, &WAITING, &LINTERS.join(" && "))?);
+    }
+    close(&outcomes)
 }
 
-/// Runs every step, with the tests' bounds on latency checked.
+/// Runs every step alone, with the tests' bounds on latency checked.
 pub(crate) fn run_full(repo: &Repo) -> anyhow::Result<()> {
-    let steps = STEPS.iter().chain(&FULL_STEPS).map(|step| format!("KUNCI_CHECK_LATENCY=1 {step}"));
+    let steps = after_first().map(|step| format!("KUNCI_CHECK_LATENCY=1 {step}"));
     passed::record(repo, passed::FULL, || run_steps(repo, &FIRST, &steps.collect::<Vec<_>>()))
 }
 
 /// Runs shell commands: `first`, and if they pass, all of `steps`.
 pub(crate) fn run_steps(repo: &Repo, first: &[&str], steps: &[impl AsRef<str>]) -> anyhow::Result<()> {
-    let mut outcomes: Vec<_> = first.iter().map(|step| run_step(repo, step)).collect();
-    if outcomes.iter().all(|outcome| outcome.result.is_ok()) {
-        outcomes.extend(steps.iter().map(|step| run_step(repo, step.as_ref())));
+    let mut outcomes = run_each(repo, first);
+    if have_passed(&outcomes) {
+        outcomes.extend(run_each(repo, steps));
     }
     close(&outcomes)
 }
 
+fn after_first() -> impl Iterator<Item = &'static str> {
+    BUSY.into_iter().chain(LINTERS).chain(WAITING).chain(FULL_STEPS)
+}
+
+fn have_passed(outcomes: &[EndedStep]) -> bool {
+    outcomes.iter().all(|outcome| outcome.result.is_ok())
+}
+
+fn run_each(repo: &Repo, steps: &[impl AsRef<str>]) -> Vec<EndedStep> {
+    steps.iter().map(AsRef::as_ref).map(|step| timed(step, || run::shown(shell(repo, step)))).collect()
+}
+
+/// Runs `steps`, and meanwhile `background` at the lowest priority. Its output comes last, and its time is the wait for its end.
+fn run_beside(repo: &Repo, steps: &[&str], background: &str) -> anyhow::Result<Vec<EndedStep>> {
+    let log = repo.target().join("ci-background.log");
+    let mut niced = shell(repo, r#"exec nice -n 19 sh -c "$1" >"$2" 2>&1"#);
+    let mut child = niced.args(["sh", background]).arg(&log).spawn().context("start sh")?;
+    let run_step = |step: &&str| {
+        // Cargo would wait for the background's lock before it starts this program.
+        let mut direct = shell(repo, &step.replace("cargo xtask", r#""$XTASK""#));
+        direct.env("XTASK", repo.target().join("debug/xtask"));
+        timed(step, || run::shown(direct))
+    };
+    let mut outcomes: Vec<_> = steps.iter().map(run_step).collect();
+    outcomes.push(timed(background, || {
+        let status = child.wait()?;
+        print!("{}", String::from_utf8_lossy(&fs::read(&log)?));
+        ensure!(status.success(), "ended with {status}");
+        Ok(())
+    }));
+    Ok(outcomes)
+}
+
+fn shell(repo: &Repo, command: &str) -> Command {
+    let mut shell = Command::new("sh");
+    shell.args(["-c", command]).current_dir(repo.root()).stdin(Stdio::null());
+    shell
+}
+
 #[expect(clippy::disallowed_methods, reason = "CI's own time; no product code runs here")]
-fn run_step(repo: &Repo, command: &str) -> EndedStep {
+fn timed(command: &str, step: impl FnOnce() -> anyhow::Result<()>) -> EndedStep {
     println!("==> {command}");
     // The times are only informative: a system without `/proc` shows zeros.
     let used = || processor_time_of_children().unwrap_or_default();
     let (started, used_before) = (Instant::now(), used());
-    let mut shell = Command::new("sh");
-    shell.args(["-c", command]).current_dir(repo.root()).stdin(Stdio::null());
-    let result = run::shown(shell);
+    let result = step();
     let (took, processor_time) = (started.elapsed(), used().saturating_sub(used_before));
     let verdict = if result.is_ok() { "ok" } else { "FAILED" };
     println!("==> {verdict} after {} s, with {} s of a processor", took.as_secs(), processor_time.as_secs());
@@ -131,7 +178,7 @@ mod tests {
 
     #[test]
     fn every_step_is_a_command_and_every_check_is_a_step() {
-        let all = FIRST.iter().chain(&STEPS).chain(&FULL_STEPS);
+        let all = FIRST.into_iter().chain(after_first());
         let tasks: Vec<_> = all.filter_map(|step| step.strip_prefix("cargo xtask ")).collect();
         for task in &tasks {
             assert!(
@@ -153,6 +200,14 @@ mod tests {
 
         assert!(error.ends_with(":\nexit 3\nfalse"), "{error}");
         assert!(run_steps(&repo, &["true"], &["true"]).is_ok());
+    }
+
+    #[test]
+    fn a_step_in_the_background_decides_the_run_too() {
+        let run = |background| close(&run_beside(&Repo::find().unwrap(), &["true"], background).unwrap());
+
+        assert!(run("true && false").unwrap_err().to_string().ends_with(":\ntrue && false"));
+        assert!(run("test $(nice) -gt 0").is_ok());
     }
 
     #[test]

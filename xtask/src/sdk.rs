@@ -25,8 +25,8 @@ const DRIVERS: [&str; 5] = [
 /// TypeScript with `renewOn: "worker"`. It stays out of the soak, where each of its clients would start a JavaScript engine.
 const WORKER_DRIVER: &str = "target/sdk/typescript/driver worker";
 
-/// A check that hangs must not take CI's whole time.
-const SECONDS_MAX: &str = "600";
+/// A check that hangs must not take CI's whole time. Compiling client-go alone takes five minutes of a processor.
+const SECONDS_MAX: &str = "1200";
 
 /// Ten scenarios run at once, since they mostly wait. `--room` loosens their time limits, for a machine that CI shares.
 const SCENARIOS: [&str; 5] = ["scenarios", "--jobs", "10", "--room", "6"];
