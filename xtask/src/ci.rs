@@ -39,12 +39,13 @@ const WAITING: [&str; 7] = [
 const LINTERS: [&str; 3] = ["cargo xtask clippy", "cargo xtask docs", "cargo xtask semver"];
 
 /// What `--full` adds.
-const FULL_STEPS: [&str; 16] = [
+const FULL_STEPS: [&str; 17] = [
     "cargo xtask system model exhaustive::",
     sim::MORE_SEEDS,
     "cargo xtask system long-faults",
     "cargo xtask upgrade",
     "cargo xtask zombie --without-fence --expect-loss",
+    "cargo xtask conformance worker",
     "cargo xtask conformance --sessions",
     "cargo xtask conformance soak",
     "cargo xtask conformance soak --sessions",

@@ -62,11 +62,13 @@ fn run_scripts(repo: &Repo, kunci: &Path, name: &str, all: &[&str], only: &[Stri
 }
 
 /// Builds the harness and runs it with `arguments`. With none, or only `--sessions`, it runs the scenarios with all libraries.
-/// `soak` takes all libraries too unless a driver is named.
+/// `soak` takes all libraries too unless a driver is named, and `worker` runs the scenarios with [`WORKER_DRIVER`].
 pub(crate) fn conformance(repo: &Repo, arguments: &[String]) -> anyhow::Result<()> {
     let arguments: Vec<_> = arguments.iter().map(String::as_str).collect();
     let start = match arguments[..] {
-        [] | ["--sessions"] => [&SCENARIOS[..], &arguments, &[WORKER_DRIVER]].concat(),
+        [] => SCENARIOS.to_vec(),
+        ["worker"] => return harness(repo, &[&SCENARIOS[..], &[WORKER_DRIVER]].concat()),
+        ["--sessions"] => [&SCENARIOS[..], &arguments, &[WORKER_DRIVER]].concat(),
         ["soak"] | ["soak", "--sessions"] | ["soak", "--seed", _] => arguments,
         _ => return harness(repo, &arguments),
     };
