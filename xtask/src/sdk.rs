@@ -25,8 +25,11 @@ const DRIVERS: [&str; 5] = [
 /// TypeScript with `renewOn: "worker"`. It stays out of the soak, where each of its clients would start a JavaScript engine.
 const WORKER_DRIVER: &str = "target/sdk/typescript/driver worker";
 
-/// A check that hangs must not take CI's whole time. Compiling client-go alone takes five minutes of a processor.
-const SECONDS_MAX: &str = "1200";
+/// A check that hangs must not take CI's whole time.
+const SECONDS_MAX: &str = "600";
+
+/// Compiling client-go alone takes five minutes of a processor.
+const INTEGRATION_SECONDS_MAX: &str = "1200";
 
 /// Ten scenarios run at once, since they mostly wait. `--room` loosens their time limits, for a machine that CI shares.
 const SCENARIOS: [&str; 5] = ["scenarios", "--jobs", "10", "--room", "6"];
@@ -39,21 +42,28 @@ pub(crate) fn check(repo: &Repo, only: &[String]) -> anyhow::Result<()> {
 /// The same, with nodes of this program.
 pub(crate) fn check_against(repo: &Repo, kunci: &Path, only: &[String]) -> anyhow::Result<()> {
     programs::provide_all(&["/usr/lib/*/ensurepip", "javac", "mvn"])?;
-    run_scripts(repo, kunci, "check.sh", &CHECKED, only)
+    run_scripts(repo, kunci, "check.sh", SECONDS_MAX, &CHECKED, only)
 }
 
 /// Runs the libraries' tests with frameworks and databases.
 pub(crate) fn integrations(repo: &Repo, only: &[String]) -> anyhow::Result<()> {
     programs::provide_all(&["/usr/lib/postgresql/*/bin/postgres", "redis-server"])?;
-    run_scripts(repo, &sim::kunci(repo)?, "integrations.sh", &LANGUAGES, only)
+    run_scripts(repo, &sim::kunci(repo)?, "integrations.sh", INTEGRATION_SECONDS_MAX, &LANGUAGES, only)
 }
 
-fn run_scripts(repo: &Repo, kunci: &Path, name: &str, all: &[&str], only: &[String]) -> anyhow::Result<()> {
+fn run_scripts(
+    repo: &Repo,
+    kunci: &Path,
+    name: &str,
+    seconds_max: &str,
+    all: &[&str],
+    only: &[String],
+) -> anyhow::Result<()> {
     for language in all.iter().filter(|language| only.is_empty() || only.iter().any(|one| one == *language)) {
         let script = format!("sdk/{language}/{name}");
         println!("--> {script}");
         let mut command = Command::new("timeout");
-        command.args(["--kill-after=10", SECONDS_MAX, "bash", &script]);
+        command.args(["--kill-after=10", seconds_max, "bash", &script]);
         command.env("KUNCI_BIN", kunci).current_dir(repo.root()).stdin(Stdio::null());
         run::shown(command)
             .with_context(|| format!("to run only this again, add `{language}` to the command"))?;
