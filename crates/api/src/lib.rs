@@ -12,6 +12,7 @@ mod acquire;
 mod agreement;
 mod audit;
 mod body;
+mod cells;
 mod closure;
 mod cluster;
 mod code;
@@ -53,6 +54,11 @@ pub use audit::{
     AuditRecord, audit_kinds,
 };
 pub use body::parse;
+pub use cells::{
+    AbortMoveRequest, AddCellRequest, AnyListBody, AnyListedBody, CELL_HEADER, CandidateBody, CellBody,
+    CellsBody, InvitationBody, MoveBody, MoveRequest, MovesBody, PlacementBody, REASON_CROSS_CELL,
+    REASON_MOVING, REASON_WRONG_CELL,
+};
 pub use closure::{
     CloseArguments, CloseRequest, ClosedBody, ClosureBody, ClosuresBody, OpenedBody, closure_id,
 };

@@ -20,7 +20,7 @@ pub use client_line::{ClientLine, SessionOp};
 pub use fault::{BadLine, CodingFault, LineFault};
 pub use read::BadAnswer;
 pub use request::{Acquire, Hello, Line, Op, Request, Secret, Subject, Tag, WaitFor};
-pub use server_line::{MEMBERS_MAX, ServerLine, SessionAnswer};
+pub use server_line::{CellFields, MEMBERS_MAX, OwningCell, ServerLine, SessionAnswer};
 pub use write::GrantLine;
 
 /// The most bytes of a request or response line, without its line break.

@@ -11,6 +11,7 @@ use super::write::{end_line, flag, name, number, text, word};
 use crate::session_body::{
     GuardEndedBody, KeptBody, SessionBody, SessionEndedBody, SessionGrant, SessionTokensBody,
 };
+use kunci_types::SlotRange;
 
 /// The most addresses in a line about the members.
 pub const MEMBERS_MAX: usize = 16;
@@ -26,6 +27,30 @@ pub enum ServerLine {
     Session(SessionAnswer),
     /// `U`: a notification of the addresses at which the members serve clients.
     Members(Vec<String>, At),
+    /// A line of every version, with the fields that a cell of a federation adds.
+    OfCell(Answer, CellFields),
+}
+
+/// The fields that a cell adds to a line.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum CellFields {
+    /// To a welcome: the id of the federation.
+    Federation(String),
+    /// To an error with the reason `wrong_cell`.
+    Owner(Box<OwningCell>),
+}
+
+/// The cell that owns a resource, as far as the responding node knows.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct OwningCell {
+    /// Its name.
+    pub cell: String,
+    /// The id of its cluster.
+    pub cluster: String,
+    /// Slots of the resource's namespace that it owns, the resource's own among them.
+    pub slots: SlotRange,
+    /// The addresses at which its members serve clients.
+    pub members: Vec<String>,
 }
 
 /// The response to a request about a session.
@@ -52,10 +77,7 @@ impl ServerLine {
         let named = || Named::of(fields.unwrap_or_default());
         if letter == "U" {
             let named = named();
-            let members = named.raw("members").ok_or(bad("members"))?.split(',').take(MEMBERS_MAX);
-            let members = members.map(|raw| fields::text("members", raw).map(String::from));
-            let members = members.collect::<Result<_, _>>().map_err(|_| bad("members"))?;
-            return Ok(Self::Members(members, named.at()?));
+            return Ok(Self::Members(read_members(&named)?, named.at()?));
         }
         if let Some(op) = SessionOp::of_letter(op) {
             let named = named();
@@ -67,14 +89,27 @@ impl ServerLine {
             return Ok(Self::Session(SessionAnswer { op, outcome, at: named.at()?, tag }));
         }
         let (answer, named) = read::answer(letter, rest, tag)?;
+        if let Some(fields) = read_cell_fields(letter, &named)? {
+            return Ok(Self::OfCell(answer, fields));
+        }
         let Some(end_age_ms) = named.number_if("end_age_ms")? else { return Ok(Self::Lock(answer, None)) };
         Ok(Self::Lock(answer, Some(SessionGrant { lost_count: named.number("lost")?, end_age_ms })))
     }
 
     /// Appends the line and its line break. Addresses that don't fit in a line are left out.
     pub fn write(&self, out: &mut Vec<u8>) {
+        let end = out.len() + LINE_BYTES_MAX - LINE_END_BYTES_MAX;
         match self {
             Self::Lock(answer, session) => answer.write_in(*session, out),
+            Self::OfCell(answer, fields) => answer.write_with(out, |out| match fields {
+                CellFields::Federation(id) => text(out, "federation", id),
+                CellFields::Owner(owner) => {
+                    text(out, "cell", &owner.cell);
+                    text(out, "cluster", &owner.cluster);
+                    text(out, "slots", &owner.slots.to_string());
+                    write_members(&owner.members, end, out);
+                }
+            }),
             Self::Session(SessionAnswer { op, outcome, at, tag }) => {
                 let letter = outcome.as_ref().map_or_else(|outcome| outcome.letter(None), |_| op.letter());
                 out.extend_from_slice(letter.as_bytes());
@@ -86,18 +121,40 @@ impl ServerLine {
                 end_line(out, *at, *tag);
             }
             Self::Members(addresses, at) => {
-                let end = out.len() + LINE_BYTES_MAX - LINE_END_BYTES_MAX;
                 out.extend_from_slice(b"U ?");
-                list(out, "members", addresses.iter().take(MEMBERS_MAX), |address, out| {
-                    coding::encode(address, out);
-                });
-                if out.len() > end {
-                    out.truncate(out[..=end].iter().rposition(|byte| *byte == b',').unwrap_or(end));
-                }
+                write_members(addresses, end, out);
                 end_line(out, *at, None);
             }
         }
     }
+}
+
+/// Writes as many addresses as fit before the byte `end`.
+fn write_members(addresses: &[String], end: usize, out: &mut Vec<u8>) {
+    let start = out.len().min(end);
+    list(out, "members", addresses.iter().take(MEMBERS_MAX), |address, out| coding::encode(address, out));
+    if out.len() > end {
+        out.truncate(out[start..=end].iter().rposition(|byte| *byte == b',').map_or(end, |at| start + at));
+    }
+}
+
+fn read_members(named: &Named<'_>) -> Result<Vec<String>, BadAnswer> {
+    let members = named.raw("members").ok_or(bad("members"))?.split(',').take(MEMBERS_MAX);
+    let members = members.map(|raw| fields::text("members", raw).map(String::from));
+    members.collect::<Result<_, _>>().map_err(|_| bad("members"))
+}
+
+fn read_cell_fields(letter: &str, named: &Named<'_>) -> Result<Option<CellFields>, BadAnswer> {
+    Ok(match letter {
+        "W" => named.text_if("federation")?.map(CellFields::Federation),
+        "E" if named.raw("cell").is_some() => Some(CellFields::Owner(Box::new(OwningCell {
+            cell: named.text("cell")?,
+            cluster: named.text("cluster")?,
+            slots: named.raw("slots").and_then(SlotRange::parse).ok_or(bad("slots"))?,
+            members: read_members(named)?,
+        }))),
+        _ => None,
+    })
 }
 
 fn read_body(op: SessionOp, named: &Named<'_>) -> Result<SessionBody, BadAnswer> {

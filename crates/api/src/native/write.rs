@@ -35,10 +35,15 @@ impl Answer {
     }
 
     pub(super) fn write_in(&self, session: Option<SessionGrant>, out: &mut Vec<u8>) {
+        self.write_with(out, |out| write_session(session, out));
+    }
+
+    /// Appends the line, with the further fields that `more` writes.
+    pub(super) fn write_with(&self, out: &mut Vec<u8>, more: impl FnOnce(&mut Vec<u8>)) {
         let op = self.subject.as_ref().map(|subject| subject.op);
         begin_line(out, self.outcome.letter(op), self.subject.as_ref());
         self.outcome.write(op, out);
-        write_session(session, out);
+        more(out);
         end_line(out, self.at, self.tag);
     }
 }

@@ -259,6 +259,7 @@ impl Conversation {
                 Some(ServerLine::Lock(answer, session)) => {
                     (answer.tag, Answered::of(answer.outcome, session))
                 }
+                Some(ServerLine::OfCell(answer, _)) => (answer.tag, Answered::of(answer.outcome, None)),
                 Some(ServerLine::Session(SessionAnswer { outcome, tag, .. })) => match outcome {
                     Ok(body) => (tag, Answered::Decided(Decision::Session(Box::new(body)))),
                     Err(outcome) => (tag, Answered::of(outcome, None)),

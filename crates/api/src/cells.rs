@@ -1,0 +1,191 @@
+//! The bodies of the calls about a federation of cells, and the reasons of its errors.
+
+use crate::view::ListedBody;
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+/// The header that names the cell of a response. In a request it names the one cell that is to answer.
+pub const CELL_HEADER: &str = "kunci-cell";
+/// The `reason` of an `other_cluster` error about a resource that another cell owns.
+pub const REASON_WRONG_CELL: &str = "wrong_cell";
+/// The `reason` of an `other_cluster` error about resources that must share a cell, and don't.
+pub const REASON_CROSS_CELL: &str = "cross_cell";
+/// The `reason` of a `not_ready` error about a resource that is moving to another cell.
+pub const REASON_MOVING: &str = "moving";
+
+/// A federation. For a cluster that belongs to none, all lists are empty.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct CellsBody {
+    /// The federation's id.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub federation: Option<String>,
+    /// The cells, in the order of their joining. The first is the root.
+    pub cells: Vec<CellBody>,
+    /// Who owns what, in order of namespace and slot. The root owns every other namespace.
+    pub placements: Vec<PlacementBody>,
+    /// The moves that are under way, from the cells that answered.
+    pub moves: Vec<MoveBody>,
+}
+
+/// One cell.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct CellBody {
+    /// Its name.
+    pub name: String,
+    /// 0 to 63: the remainder of its tokens when they are divided by 64.
+    pub number: u8,
+    /// The id of its cluster.
+    pub cluster_id: String,
+    /// Where its members serve clients.
+    pub addresses: Vec<String>,
+    /// `serving`, `unreachable`, or `restored` while it waits for the other cells.
+    pub state: String,
+    /// Why it isn't serving, for people.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub detail: Option<String>,
+    /// The root's revision of the policy, access rules and closures that it has. Left out if it is unreachable.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub settings_revision: Option<u64>,
+    /// How many leases and keys it has.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub held: Option<u64>,
+    /// How many requests wait in it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub waiters: Option<u64>,
+}
+
+/// The owner of some slots of a namespace.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct PlacementBody {
+    /// The namespace.
+    pub namespace: String,
+    /// The slots, such as `0-511`. The whole namespace is `0-1023`.
+    pub slots: String,
+    /// The name of the owner.
+    pub cell: String,
+    /// It grows with each move of these slots. The owner's tokens for them are larger.
+    pub epoch: u64,
+}
+
+/// A move that is under way.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct MoveBody {
+    /// The namespace.
+    pub namespace: String,
+    /// The slots, such as `0-511`.
+    pub slots: String,
+    /// The name of the source.
+    pub from: String,
+    /// The name of the target.
+    pub to: String,
+    /// `draining` while something is held, `waiting` for the end of the retry window, `sealed` until the target has taken over,
+    /// or `aborting` until the target has decided about an abort after the seal.
+    pub phase: String,
+    /// How many resources keep it draining, counted up to 1,000.
+    pub held: u64,
+    /// Up to 20 of them, for a caller that may read them.
+    pub holders: Vec<ListedBody>,
+    /// While it is `waiting`: for how long at most, in ms.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub remaining_ms: Option<u64>,
+}
+
+/// Move a namespace, or some of its slots, to a cell. Slots that are there or on their way there are left as they are.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub struct MoveRequest {
+    /// The namespace: the part of a resource name before its first `/`.
+    pub namespace: String,
+    /// The slots, such as `0-511`. By default all.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub slots: Option<String>,
+    /// The name of the target.
+    pub to: String,
+    /// Refuse with `held` if something in these slots is held.
+    #[serde(default)]
+    pub only_if_free: bool,
+}
+
+/// Abort the moves of a namespace.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct AbortMoveRequest {
+    /// The namespace.
+    pub namespace: String,
+}
+
+/// The moves of a namespace that are under way.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct MovesBody {
+    /// The moves.
+    pub moves: Vec<MoveBody>,
+}
+
+/// A cluster that can join a federation.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct CandidateBody {
+    /// Its id, members and revision, as a text for `POST /cells/add`.
+    pub candidate: String,
+}
+
+/// Add a cluster to the federation. A cluster that belongs to none becomes the root of a new one.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub struct AddCellRequest {
+    /// The name of the cell: 1 to 32 lower-case letters, digits and dashes.
+    pub name: String,
+    /// What `GET /cells/candidate` of that cluster has returned.
+    pub candidate: String,
+    /// The name that the root of a new federation gets. By default `root`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub root_name: Option<String>,
+    /// The cluster was restored from a backup of this cell, whose old nodes will never run again.
+    #[serde(default)]
+    pub replace: bool,
+}
+
+/// The response of `POST /cells/add`, and the request of `POST /cells/join` to the added cluster.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct InvitationBody {
+    /// The federation's cells, as a text. It has no secret.
+    pub invitation: String,
+}
+
+/// One page of resources, with the fields that a federation adds.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AnyListBody {
+    /// The resources.
+    pub locks: Vec<AnyListedBody>,
+    /// The value of `after` for the next page, if there is one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub next: Option<String>,
+    /// The revision of the list; of several cells, the lowest.
+    pub revision: u64,
+    /// For a list of several cells: what a watch takes as `after`, in place of the revision.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub cursor: Option<String>,
+}
+
+/// A resource in a list.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AnyListedBody {
+    /// Its status.
+    #[serde(flatten)]
+    pub status: ListedBody,
+    /// In a federation: the name of its cell.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub cell: Option<String>,
+}
