@@ -16,8 +16,8 @@ pub struct BackupStream(StreamedBody);
 
 impl BackupStream {
     /// Asks each server in turn, and repeats this until the client's retry timeout.
-    pub(crate) async fn begin(core: &Core) -> Result<Self, Error> {
-        let (call, began_at) = (HttpCall::get("/backup"), core.clock.now());
+    pub(crate) async fn begin(core: &Core, call: HttpCall) -> Result<Self, Error> {
+        let began_at = core.clock.now();
         loop {
             let (mut refused, mut unreached) = (None, String::new());
             for server in &core.servers {

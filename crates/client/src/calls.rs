@@ -10,7 +10,7 @@ use crate::error::Error;
 use crate::http::HttpCall;
 use crate::keeper::LeaseNames;
 use crate::lock::LockRequest;
-use crate::request::{AcquireOne, Request, encode, lock_path, with_query};
+use crate::request::{AcquireOne, Request, lock_path, with_query};
 use crate::transfer::NextHolder;
 use crate::trouble::Trouble;
 use crate::watch::Watch;
@@ -23,13 +23,18 @@ use kunci_api::{
 };
 use kunci_types::{CloseFor, LeaseId, ResourceName};
 use serde::de::DeserializeOwned;
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch::Receiver;
 
 /// The low-level calls of a client, which return the server's response bodies. While no server can decide a call,
 /// it is repeated until the client's retry timeout.
 #[derive(Clone, Debug)]
-pub struct Calls(Client);
+pub struct Calls {
+    client: Client,
+    /// The one cell that answers the calls which only HTTP has.
+    cell: Option<Arc<str>>,
+}
 
 /// Selects a page of [`Calls::list`].
 #[derive(Clone, Debug, Default)]
@@ -42,14 +47,28 @@ pub struct PageRequest {
     pub limit: Option<u64>,
 }
 
+impl PageRequest {
+    pub(crate) fn query(&self) -> [(&'static str, Option<String>); 3] {
+        let Self { prefix, after, limit } = self.clone();
+        [("prefix", prefix), ("after", after), ("limit", limit.map(|limit| limit.to_string()))]
+    }
+}
+
 impl Calls {
     /// The calls of this client.
     pub fn of(client: &Client) -> Self {
-        Self(client.clone())
+        Self { client: client.clone(), cell: None }
     }
 
-    fn core(&self) -> &Core {
-        self.0.core()
+    /// The same calls, answered by the cell of this name alone. Acquires, renewals, releases, transfers, cancels and
+    /// [`Calls::status`] still go to the owner of their resource.
+    #[must_use]
+    pub fn in_cell(&self, cell: &str) -> Self {
+        Self { client: self.client.clone(), cell: Some(cell.into()) }
+    }
+
+    pub(crate) fn core(&self) -> &Arc<Core> {
+        self.client.core()
     }
 
     pub(crate) async fn ask<T>(
@@ -60,16 +79,20 @@ impl Calls {
         decide::decided(self.core(), request).await?.0.expect(hoped)
     }
 
-    async fn bytes(&self, call: HttpCall) -> Result<Bytes, Error> {
+    pub(crate) async fn bytes(&self, call: HttpCall) -> Result<Bytes, Error> {
         let body = |decision| if let Decision::Body(body) = decision { Some(body) } else { None };
-        self.ask(&Request::Call(call), body).await
+        self.ask(&Request::Call(call.in_cell(self.cell.clone())), body).await
     }
 
     pub(crate) async fn call<T: DeserializeOwned>(&self, call: HttpCall) -> Result<T, Error> {
         json(&self.bytes(call).await?).map_err(Error::unreadable)
     }
 
-    pub(crate) async fn get<T: DeserializeOwned>(
+    /// Reads any path, with those parameters of `query` that have a value.
+    ///
+    /// # Errors
+    /// The server's refusal, and the [common errors](crate::Error#common-errors).
+    pub async fn get<T: DeserializeOwned>(
         &self,
         path: &str,
         query: &[(&str, Option<String>)],
@@ -83,7 +106,7 @@ impl Calls {
     /// # Errors
     /// As [`LockRequest::acquire`].
     pub async fn grant(&self, lock: LockRequest) -> Result<GrantBody, Error> {
-        acquire::grant(self.0.core(), &lock.wanted()?).await
+        acquire::grant(self.core(), &lock.wanted()?).await
     }
 
     /// As [`Calls::grant`], but doesn't wait if the resource isn't free.
@@ -91,7 +114,7 @@ impl Calls {
     /// # Errors
     /// As [`LockRequest::try_acquire`].
     pub async fn try_grant(&self, lock: LockRequest) -> Result<GrantBody, Error> {
-        acquire::grant(self.0.core(), &lock.wanted_at_once()?).await
+        acquire::grant(self.core(), &lock.wanted_at_once()?).await
     }
 
     /// Sends one acquire. If this is dropped, the request isn't cancelled.
@@ -189,9 +212,7 @@ impl Calls {
     /// # Errors
     /// Only the [common errors](crate::Error#common-errors).
     pub async fn list(&self, page: &PageRequest) -> Result<ListBody, Error> {
-        let PageRequest { prefix, after, limit } = page.clone();
-        let limit = limit.map(|limit| limit.to_string());
-        self.get("/locks", &[("prefix", prefix), ("after", after), ("limit", limit)]).await
+        self.get("/locks", &page.query()).await
     }
 
     /// The resources with the longest queues.
@@ -228,7 +249,12 @@ impl Calls {
 
     /// Follows the events of resources whose names begin with `prefix`: after this revision, or from now on.
     pub fn watch(&self, prefix: Option<String>, after: Option<u64>) -> Watch {
-        Watch::new(self.core().servers.clone(), prefix, after)
+        self.watch_from(prefix, after.map(|revision| revision.to_string()))
+    }
+
+    /// As [`Calls::watch`], after the cursor of a list or of an earlier watch. A revision is a cursor too.
+    pub fn watch_from(&self, prefix: Option<String>, cursor: Option<String>) -> Watch {
+        Watch::new(self.core().servers.clone(), self.cell.clone(), prefix, cursor)
     }
 
     /// Ends another client's lease.
@@ -253,7 +279,7 @@ impl Calls {
     /// [`ClosureIdTaken`](crate::Code::ClosureIdTaken) if the id belongs to a closure of other resources, and the
     /// [common errors](crate::Error#common-errors).
     pub async fn close(&self, id: &str, closure: &CloseRequest) -> Result<ClosedBody, Error> {
-        self.call(HttpCall::put(format!("/closures/{}", encode(id)), closure)).await
+        Ok(self.close_in_cells(id, closure).await?.body)
     }
 
     /// Ends a closure.
@@ -261,7 +287,7 @@ impl Calls {
     /// # Errors
     /// Only the [common errors](crate::Error#common-errors).
     pub async fn open(&self, id: &str) -> Result<OpenedBody, Error> {
-        self.call(HttpCall::delete(format!("/closures/{}", encode(id)))).await
+        Ok(self.open_in_cells(id).await?.body)
     }
 
     /// Opens a resource that releases have left closed. Closures and lock-delays go on.
@@ -322,7 +348,7 @@ impl Calls {
     /// [`Refused`](crate::ErrorKind::Refused) with the server's code if it refuses or no server can send a backup,
     /// and [`Unreachable`](crate::ErrorKind::Unreachable) if no server can be reached.
     pub async fn backup(&self) -> Result<BackupStream, Error> {
-        BackupStream::begin(self.core()).await
+        BackupStream::begin(self.core(), HttpCall::get("/backup").in_cell(self.cell.clone())).await
     }
 
     /// The members and the policy.

@@ -13,7 +13,7 @@ use serde::de::DeserializeOwned;
 use std::time::Duration;
 
 /// How long a change of the members may take: the leader may first look for the new node, or wait for a follower.
-const CHANGED_WITHIN: Duration = Duration::from_secs(15);
+pub(crate) const CHANGED_WITHIN: Duration = Duration::from_secs(15);
 
 /// The calls of [`crate::Cluster`], with the bodies of the HTTP API as their answers.
 #[derive(Clone, Debug)]

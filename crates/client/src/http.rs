@@ -15,7 +15,7 @@ use crate::access_secret::AccessSecret;
 use crate::call_error::CallError;
 use crate::connector::NodeConnector;
 use crate::decision::Decision;
-use crate::request::Request;
+use crate::request::{Request, encode};
 use crate::timing::LATE_ANSWER_WITHIN;
 use bytes::Bytes;
 use futures::future::BoxFuture;
@@ -26,7 +26,7 @@ use hyper::body::Incoming;
 use hyper_util::client::legacy::Client as Pool;
 use hyper_util::rt::TokioTimer;
 use kunci_api::native::{Secret, WaitFor};
-use kunci_api::{Code, Problem};
+use kunci_api::{CELL_HEADER, Code, Problem};
 use kunci_process::{sleep, timeout, timeout_after_lookup};
 use kunci_types::AgreementName;
 use serde::Serialize;
@@ -71,6 +71,8 @@ pub(crate) struct HttpCall {
     outlasts_silence: bool,
     /// Whether a node of a priority cluster, which serves without a quorum, has to refuse the call.
     needs_quorum: bool,
+    /// The name of the one cell that is to answer.
+    cell: Option<Arc<str>>,
 }
 
 impl HttpCall {
@@ -83,6 +85,7 @@ impl HttpCall {
             answer_within: ANSWER_WITHIN,
             outlasts_silence: false,
             needs_quorum: false,
+            cell: None,
         }
     }
 
@@ -114,6 +117,12 @@ impl HttpCall {
     #[must_use]
     pub(crate) fn heard_late(self) -> Self {
         Self { answer_within: LATE_ANSWER_WITHIN, outlasts_silence: true, ..self }
+    }
+
+    /// The same call, for one cell of a federation.
+    #[must_use]
+    pub(crate) fn in_cell(self, cell: Option<Arc<str>>) -> Self {
+        Self { cell, ..self }
     }
 
     /// Whether it changes nothing.
@@ -261,6 +270,10 @@ impl HttpServer {
         }
         if call.needs_quorum {
             request = request.header("kunci-agreement", AgreementName::Quorum.as_str());
+        }
+        if let Some(cell) = &call.cell {
+            // A valid name stays as it is, and the server says what is wrong with any other.
+            request = request.header(CELL_HEADER, encode(cell));
         }
         if let Some(id) = last_event_id {
             request = request.header("last-event-id", id);

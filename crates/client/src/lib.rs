@@ -34,6 +34,7 @@ pub mod blocking;
 mod builder;
 mod call_error;
 mod calls;
+mod cell_calls;
 mod client;
 mod clock;
 pub mod cluster;

@@ -176,6 +176,11 @@ impl Links {
         self.0.cluster_view.cluster()
     }
 
+    /// Whether a welcome has named a federation.
+    pub(crate) fn reach_cell(&self) -> bool {
+        self.0.cluster_view.is_cell()
+    }
+
     /// Tries `request` once: on the best connection that the round hasn't tried, and where its redirects lead. Late
     /// answers to earlier tries of the round count meanwhile. If this is dropped, a request that wasn't sent yet won't
     /// be sent.

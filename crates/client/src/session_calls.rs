@@ -6,13 +6,13 @@ use crate::error::Error;
 use crate::http::HttpCall;
 use crate::request::Request;
 use kunci_api::{
-    ForceEndRequest, GuardEndedBody, SessionBody, SessionEndedBody, SessionRequest, SessionStatusBody,
-    SessionsBody,
+    EndGuardedRequest, ForceEndRequest, GuardEndedBody, SessionBody, SessionEndedBody, SessionRequest,
+    SessionStatusBody, SessionsBody,
 };
 use kunci_types::{Reason, ResourceName, SessionId, SessionSecret};
 
 impl Calls {
-    /// Ends the sessions that were begun with this guard. Call it only when all their processes have exited.
+    /// Ends the sessions that were begun with this guard, in all cells. Call it only when all their processes have exited.
     ///
     /// # Errors
     /// [`Invalid`](crate::ErrorKind::Invalid) or [`Refused`](crate::ErrorKind::Refused) if the node has no sessions,
@@ -22,7 +22,13 @@ impl Calls {
             SessionBody::GuardEnded(body) => Some(body),
             _ => None,
         };
-        self.ask(&Request::Session(SessionRequest::EndGuarded(*guard)), body).await
+        let mut ended = self.ask(&Request::Session(SessionRequest::EndGuarded(*guard)), body).await?;
+        // The native request ends only the sessions of one cell.
+        if self.core().links.reach_cell() {
+            let call = HttpCall::post("/guards/end", &EndGuardedRequest::new(guard));
+            ended.sessions += self.call::<GuardEndedBody>(call).await?.sessions;
+        }
+        Ok(ended)
     }
 
     /// One page of the sessions, in order of id: all, or those with a lease on `resource`. `after` is `next` of the

@@ -7,6 +7,7 @@ pub mod guard;
 pub use crate::access::{AskedRight, LeasesOfCaller};
 pub use crate::backup::BackupStream;
 pub use crate::calls::{Calls, PageRequest};
+pub use crate::cell_calls::ChangeInCells;
 pub use crate::clock::MovableClock;
 pub use crate::cluster_calls::ClusterCalls;
 pub use crate::request::AcquireOne;

@@ -7,6 +7,7 @@ use crate::request::with_query;
 use kunci_api::{Code, EventBody, Problem};
 use kunci_process::sleep;
 use std::collections::VecDeque;
+use std::sync::Arc;
 use std::time::Duration;
 
 /// A sequence of events that continues on a new stream when one breaks.
@@ -15,7 +16,8 @@ pub struct Watch {
     servers: Vec<HttpServer>,
     turn: usize,
     prefix: Option<String>,
-    last_seen: Option<u64>,
+    cell: Option<Arc<str>>,
+    cursor: Option<String>,
     /// The id of the cluster, because revisions have a meaning only in its history.
     cluster: Option<String>,
     stream: Option<Events>,
@@ -46,12 +48,18 @@ impl Watch {
     /// The pause between two attempts to connect.
     pub const PAUSE: Duration = Duration::from_millis(500);
 
-    pub(crate) fn new(servers: Vec<HttpServer>, prefix: Option<String>, after: Option<u64>) -> Self {
+    pub(crate) fn new(
+        servers: Vec<HttpServer>,
+        cell: Option<Arc<str>>,
+        prefix: Option<String>,
+        cursor: Option<String>,
+    ) -> Self {
         Self {
             servers,
             turn: 0,
             prefix: prefix.filter(|prefix| !prefix.is_empty()),
-            last_seen: after,
+            cell,
+            cursor,
             cluster: None,
             stream: None,
             arrived: VecDeque::new(),
@@ -61,9 +69,14 @@ impl Watch {
         }
     }
 
-    /// The revision of the last event, or the revision after which the watch began.
+    /// The revision of the last event, or the revision after which the watch began. A watch of several cells has none.
     pub fn last_seen(&self) -> Option<u64> {
-        self.last_seen
+        self.cursor()?.parse().ok()
+    }
+
+    /// The position after the last event, from which another watch can go on.
+    pub fn cursor(&self) -> Option<&str> {
+        self.cursor.as_deref()
     }
 
     /// Opens the first stream. Each server is tried once, and again until the client's retry timeout.
@@ -89,7 +102,7 @@ impl Watch {
 
     /// Reads the revision after which the stream begins. Without it, a second stream would skip the events in between.
     async fn read_start(&mut self) -> Watched {
-        while self.last_seen.is_none()
+        while self.cursor.is_none()
             && self.arrived.is_empty()
             && let Some(stream) = &mut self.stream
         {
@@ -113,7 +126,7 @@ impl Watch {
     pub async fn next(&mut self) -> Result<Watched, Error> {
         loop {
             while let Some(event) = self.arrived.pop_front() {
-                if let Some(event) = self.take(&event)? {
+                if let Some(event) = self.take(event)? {
                     return Ok(Watched::Event(Box::new(event)));
                 }
             }
@@ -125,8 +138,8 @@ impl Watch {
         }
     }
 
-    fn take(&mut self, event: &SentEvent) -> Result<Option<EventBody>, Error> {
-        self.last_seen = event.id.or(self.last_seen);
+    fn take(&mut self, event: SentEvent) -> Result<Option<EventBody>, Error> {
+        self.cursor = event.id.or(self.cursor.take());
         if event.data.is_empty() {
             return Ok(None);
         }
@@ -149,13 +162,13 @@ impl Watch {
         if self.is_interrupted {
             sleep(Self::PAUSE).await;
         }
-        let after = self.last_seen.map(|revision| revision.to_string());
+        let after = self.cursor.clone();
         let query = [("prefix", self.prefix.clone()), ("after", after), ("cluster", self.cluster.clone())];
-        let call = HttpCall::get(with_query("/events", &query));
+        let call = HttpCall::get(with_query("/events", &query)).in_cell(self.cell.clone());
         let Some(server) = self.servers.get(self.turn % self.servers.len().max(1)) else {
             return Err(Error::astray());
         };
-        match server.stream(&call, self.last_seen).await {
+        match server.stream(&call, self.last_seen()).await {
             Ok(Ok(mut stream)) => {
                 (self.is_interrupted, self.begins_anew) = (false, false);
                 self.cluster = stream.cluster.take().or(self.cluster.take());
@@ -176,12 +189,16 @@ impl Watch {
             // The servers answer, so the next call needs no pause.
             Code::OtherHistory if self.cluster.is_some() => {
                 self.is_interrupted = false;
-                (self.last_seen, self.cluster, self.begins_anew) = (Some(0), None, true);
+                (self.cursor, self.cluster, self.begins_anew) = (Some("0".to_owned()), None, true);
                 Ok(Watched::OtherCluster)
             }
             Code::Compacted if self.begins_anew && problem.oldest.is_some() => {
-                self.last_seen = problem.oldest;
+                self.cursor = problem.oldest.map(|oldest| oldest.to_string());
                 Ok(Watched::Interrupted("its first events aren't kept any more".to_owned()))
+            }
+            Code::OtherCluster if self.begins_anew && self.cursor.is_some() => {
+                self.cursor = None;
+                Ok(Watched::Interrupted("it has several cells, so the watch goes on from now".to_owned()))
             }
             _ => Err(Error::refused(problem)),
         }

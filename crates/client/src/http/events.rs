@@ -26,8 +26,8 @@ impl Events {
 /// One event.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct SentEvent {
-    /// The event id: a revision.
-    pub(crate) id: Option<u64>,
+    /// The event id: a revision, or a cursor over several cells.
+    pub(crate) id: Option<String>,
     /// The kind, if there is one.
     pub(crate) kind: Option<String>,
     /// The data, its lines joined.
@@ -70,7 +70,7 @@ fn read(block: &str) -> SentEvent {
         let (field, value) = line.split_once(':').unwrap_or((line, ""));
         let value = value.strip_prefix(' ').unwrap_or(value);
         match field {
-            "id" => event.id = value.parse().ok(),
+            "id" => event.id = Some(value.to_owned()).filter(|id| !id.is_empty()),
             "event" => event.kind = Some(value.to_owned()),
             "data" if event.data.is_empty() => event.data = value.to_owned(),
             "data" => event.data = format!("{}\n{value}", event.data),
@@ -87,9 +87,12 @@ mod tests {
     #[test]
     fn events_are_whole_wherever_the_stream_is_cut() {
         let stream = b": alive\n\nid: 7\nevent: granted\ndata: {\"a\":1}\n\nid:8\r\ndata: x\r\n\r\n";
-        let granted =
-            SentEvent { id: Some(7), kind: Some("granted".to_owned()), data: "{\"a\":1}".to_owned() };
-        let other = SentEvent { id: Some(8), kind: None, data: "x".to_owned() };
+        let granted = SentEvent {
+            id: Some("7".to_owned()),
+            kind: Some("granted".to_owned()),
+            data: "{\"a\":1}".to_owned(),
+        };
+        let other = SentEvent { id: Some("8".to_owned()), kind: None, data: "x".to_owned() };
         for size in 1..stream.len() {
             let mut parser = EventParser::default();
             let events = stream.chunks(size).flat_map(|bytes| parser.push(bytes).unwrap());

@@ -25,6 +25,7 @@ pub(super) struct ClusterView {
 #[derive(Debug, Default)]
 struct KnownCluster {
     cluster: Option<String>,
+    federation: Option<String>,
     leader: Option<Arc<str>>,
     /// Late answers of the leader since the last one that came in time.
     late: u32,
@@ -78,7 +79,7 @@ impl ClusterView {
             (facts.leader, facts.members, facts.moves) = (None, None, facts.moves + 1);
             self.members_changed.notify_one();
         }
-        facts.cluster = Some(found.clone());
+        (facts.cluster, facts.federation) = (Some(found.clone()), welcome.federation);
         if let Some(leader) = welcome.leader {
             facts.leader = Some(leader.into());
         }
@@ -163,6 +164,10 @@ impl ClusterView {
                 (facts.leader, facts.late) = (None, 0);
             }
         }
+    }
+
+    pub(super) fn is_cell(&self) -> bool {
+        self.facts().federation.is_some()
     }
 
     pub(super) fn cluster(&self) -> Option<String> {

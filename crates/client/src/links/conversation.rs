@@ -71,6 +71,7 @@ impl From<TooLong> for ConversationEnd {
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Welcome {
     pub(super) cluster: Option<String>,
+    pub(super) federation: Option<String>,
     pub(super) leader: Option<String>,
     pub(super) version: u32,
     /// The members, if their list came in the same read.

@@ -7,11 +7,18 @@ use crate::links::line::Lines;
 use crate::links::link::LinkStatus;
 use crate::wire;
 use kunci_api::Code;
-use kunci_api::native::{Answer, Outcome, ServerLine};
+use kunci_api::native::{self, Answer, CellFields, Outcome, ServerLine};
 use kunci_process::BoxedStream;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, split};
+
+impl Welcome {
+    fn read(said: &native::Welcome, federation: Option<String>) -> Self {
+        let (cluster, leader) = (said.cluster.clone(), said.leader.clone());
+        Self { cluster, federation, leader, version: said.version, members: None }
+    }
+}
 
 impl Conversation {
     /// Sends the hello and waits for the welcome. A node that refuses the hello sends no welcome, and then refuses each request
@@ -53,9 +60,14 @@ impl Conversation {
             let read = this.lines.take_all(|line| match wire::read(line) {
                 Ok(Some(ServerLine::Lock(Answer { outcome: Outcome::Welcome(said), .. }, _))) => {
                     this.carries_acquires = connector.takes_best_effort || !said.is_best_effort();
-                    this.cluster.clone_from(&said.cluster);
-                    let (cluster, leader, version) = (said.cluster, said.leader, said.version);
-                    welcome = Some(Some(Welcome { cluster, leader, version, members: None }));
+                    welcome = Some(Some(Welcome::read(&said, None)));
+                    Ok(())
+                }
+                Ok(Some(ServerLine::OfCell(
+                    Answer { outcome: Outcome::Welcome(said), .. },
+                    CellFields::Federation(id),
+                ))) => {
+                    welcome = Some(Some(Welcome::read(&said, Some(id))));
                     Ok(())
                 }
                 Ok(Some(ServerLine::Lock(Answer { outcome: Outcome::Refused(problem), .. }, _)))
@@ -85,6 +97,8 @@ impl Conversation {
         if welcome == Some(None) && this.secret.has_replaced(this.shown.as_ref()) {
             return Err("its access token was replaced".to_owned());
         }
-        Ok((this, welcome.flatten()))
+        let welcome = welcome.flatten();
+        this.cluster = welcome.as_ref().and_then(|welcome| welcome.cluster.clone());
+        Ok((this, welcome))
     }
 }
