@@ -156,7 +156,7 @@ impl<'a> Named<'a> {
         self.0.iter().find(|(known, _)| *known == name).map(|(_, value)| *value)
     }
 
-    fn text_if(&self, name: &'static str) -> Result<Option<String>, BadAnswer> {
+    pub(super) fn text_if(&self, name: &'static str) -> Result<Option<String>, BadAnswer> {
         let decoded = self.raw(name).map(|raw| text(name, raw).map_err(|_| bad(name))).transpose()?;
         Ok(decoded.map(String::from))
     }
