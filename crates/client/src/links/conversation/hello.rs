@@ -51,15 +51,25 @@ impl Conversation {
         wire::write(wire::hello(this.shown.clone()), OWN_TAG, &mut this.unwritten);
         let hello = std::mem::take(&mut this.unwritten);
         this.writer.write_all(&hello).await.map_err(|error| error.to_string())?;
+        let welcome = this.read_welcome(connector).await?;
+        this.status.welcomed_after(kunci_process::now() - this.opened_at);
+        if welcome.is_none() && this.secret.has_replaced(this.shown.as_ref()) {
+            return Err("its access token was replaced".to_owned());
+        }
+        this.cluster = welcome.as_ref().and_then(|welcome| welcome.cluster.clone());
+        Ok((this, welcome))
+    }
+
+    async fn read_welcome(&mut self, connector: &NodeConnector) -> Result<Option<Welcome>, String> {
         let mut welcome = None;
         while welcome.is_none() {
-            let count = this.reader.read_buf(this.lines.buffer()).await.map_err(|error| error.to_string())?;
+            let count = self.reader.read_buf(self.lines.buffer()).await.map_err(|error| error.to_string())?;
             if count == 0 {
                 return Err("closed before a welcome".to_owned());
             }
-            let read = this.lines.take_all(|line| match wire::read(line) {
+            let read = self.lines.take_all(|line| match wire::read(line) {
                 Ok(Some(ServerLine::Lock(Answer { outcome: Outcome::Welcome(said), .. }, _))) => {
-                    this.carries_acquires = connector.takes_best_effort || !said.is_best_effort();
+                    self.carries_acquires = connector.takes_best_effort || !said.is_best_effort();
                     welcome = Some(Some(Welcome::read(&said, None)));
                     Ok(())
                 }
@@ -93,12 +103,6 @@ impl Conversation {
                 return Err(why.to_string());
             }
         }
-        this.status.welcomed_after(kunci_process::now() - this.opened_at);
-        if welcome == Some(None) && this.secret.has_replaced(this.shown.as_ref()) {
-            return Err("its access token was replaced".to_owned());
-        }
-        let welcome = welcome.flatten();
-        this.cluster = welcome.as_ref().and_then(|welcome| welcome.cluster.clone());
-        Ok((this, welcome))
+        Ok(welcome.flatten())
     }
 }
