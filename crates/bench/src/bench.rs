@@ -71,10 +71,13 @@ impl Bench {
             (0..plan.connections).map(|_| builder.clone().owner(&owner).connect(endpoints.addresses()));
         let clients =
             try_join_all(connecting).await.map_err(|error| BenchError::Connect(error.to_string()))?;
+        // Names that agree up to their second `/` share a slot, and so a cell.
+        let separator =
+            if clients.iter().any(|client| Calls::of(client).is_in_federation()) { '-' } else { '/' };
         let common = Arc::new(BenchContext {
             clock: BootClock::current(),
             owner: Owner::parse(&owner).map_err(|error| BenchError::Begin(error.to_string()))?,
-            prefix: format!("bench/{name}/"),
+            prefix: format!("bench/{name}{separator}"),
             mode: plan.mode,
             ttl: plan.ttl,
             stop,

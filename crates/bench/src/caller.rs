@@ -18,7 +18,7 @@ pub(crate) struct BenchContext {
     pub(crate) clock: BootClock,
     /// The owner of the locks.
     pub(crate) owner: Owner,
-    /// The prefix of every name, with the `/` at its end.
+    /// The prefix of every name, with the separator at its end.
     pub(crate) prefix: String,
     pub(crate) mode: LockMode,
     pub(crate) ttl: Duration,

@@ -1,6 +1,6 @@
 //! Puts load on a cluster and measures it: the library behind `kunci bench`.
 //!
-//! It uses `kunci-client`, as any program would, and only takes locks under `bench/<random>/`. Each request is sent alone, so
+//! It uses `kunci-client`, as any program would, and only takes locks under `bench/<random>`. Each request is sent alone, so
 //! that it has its own latency. One workload measures renewals.
 //!
 //! In a closed loop, each client waits for its answer before it goes on. This finds the highest throughput, and hides the length

@@ -3,15 +3,17 @@
 //! The request is repeated under its request id until the outcome is known. If the caller stops waiting, it is
 //! cancelled.
 
+mod open;
 mod unrenewed;
 
+use crate::cells::CellClient;
 use crate::client::Core;
 use crate::decide;
 use crate::decision::{Decision, session_ending};
 use crate::error::{Certainty, Error};
 use crate::grant::GrantedLease;
 use crate::held::HeldLock;
-use crate::keeper::{KeeperCommand, LeaseNames, OpenRequest, Orders, UnclaimedGrant};
+use crate::keeper::{KeeperCommand, LeaseNames, UnclaimedGrant};
 use crate::links::Round;
 use crate::renew;
 use crate::renewer::{Failure, LeaseTime, Renewal};
@@ -27,6 +29,7 @@ use kunci_api::{AnyGrantBody, GrantBody};
 use kunci_process::Moment;
 use kunci_process::{sleep, timeout};
 use kunci_types::{LockDelay, LockSet, Metadata, Owner, RequestId, ResourceName, Ttl};
+use open::DecidedAcquire;
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -73,34 +76,6 @@ pub(crate) struct LockSpec {
     pub(crate) metadata: Option<Metadata>,
 }
 
-/// Guards an acquire that may have reached a server. Dropping it without calling `close` cancels the acquire in the background.
-struct Open<'a> {
-    orders: &'a Orders,
-    request: Option<OpenRequest>,
-}
-
-impl Open<'_> {
-    fn close(mut self) {
-        self.request = None;
-    }
-}
-
-impl Drop for Open<'_> {
-    fn drop(&mut self) {
-        if let Some(request) = self.request.take() {
-            request.take_back(self.orders);
-        }
-    }
-}
-
-/// A grant, and the request that it belongs to.
-struct GrantedRequest<'a> {
-    open: Open<'a>,
-    grant: Box<AnyGrantBody>,
-    sent_at: Moment,
-    session: Option<SessionUse>,
-}
-
 /// Which session the requests of an acquire go into, where the cluster has sessions.
 #[derive(Clone, Copy, Debug)]
 enum SessionPlan {
@@ -126,17 +101,25 @@ pub(crate) fn acquire<'a>(
         }
         let _room = asking.room_to_wait().await?;
         loop {
-            let GrantedRequest { open, grant, sent_at, session } = asking.next().await?;
-            let is_in_session = session.is_some();
-            let handed_out = match session {
+            let (grant, mut decided) = asking.next().await?;
+            let is_in_session = decided.session.is_some();
+            let handed_out = match decided.session.take() {
                 Some(session) => {
                     let lease = GrantedLease::read(wanted.locks.clone(), &grant.grant)?;
                     let grant = grant.session.ok_or_else(Error::astray)?;
-                    HeldLock::join(core, wanted.owner.clone(), lease, session, grant, sent_at)?
+                    HeldLock::join(
+                        core,
+                        &decided.cell,
+                        wanted.owner.clone(),
+                        lease,
+                        session,
+                        grant,
+                        decided.sent_at,
+                    )?
                 }
-                None => hand_out(core, wanted, &grant.grant, sent_at).await?,
+                None => hand_out(core, wanted, &grant.grant, &mut decided).await?,
             };
-            open.close();
+            decided.open.close();
             match handed_out {
                 Ok(lock) => return Ok(lock),
                 Err(_) if is_in_session && asking.goes_on_in_new_session() => {}
@@ -226,58 +209,28 @@ impl<'a> AcquireLoop<'a> {
     }
 
     /// Returns the next grant.
-    async fn next(&mut self) -> Result<GrantedRequest<'a>, Error> {
+    async fn next(&mut self) -> Result<(Box<AnyGrantBody>, DecidedAcquire<'a>), Error> {
         loop {
             self.wait_left().ok_or_else(Error::timed_out)?;
             let request_id = match &self.wanted.request_id {
                 Some(given) => given.clone(),
                 None => self.core.request_ids.next(self.asked_at)?,
             };
-            let session = self.session(&request_id).await?;
-            // Even if the begin of a session has used up the wait, a free resource is granted.
-            let wait = self.wait_left().unwrap_or(Wait::UpTo(Duration::from_millis(1)));
-            let request = OpenRequest {
-                resource: self.wanted.locks.first().clone(),
-                owner: self.wanted.owner.clone(),
-                request_id: request_id.clone(),
-                unclaimed: self.unclaimed,
-                session: session.as_deref().cloned(),
+            let (problem, DecidedAcquire { open, cell, session, .. }) = match self.decide(request_id).await? {
+                (Decision::Granted(grant), decided) => return Ok((grant, decided)),
+                (Decision::Refused(problem), decided) => (problem, decided),
+                _ => return Err(Error::astray()),
             };
-            let open = Open { orders: &self.core.orders, request: Some(request) };
-            let request = self.request(&request_id, wait, session.as_deref().map(Arc::as_ref));
-            let cancel = |_: &AcquireOne| {
-                open.request.iter().for_each(|request| request.clone().take_back(open.orders));
-            };
-            match decide::repeat(self.core, &request, cancel).await {
-                Ok((Decision::Granted(grant), sent_at)) => {
-                    return Ok(GrantedRequest { open, grant, sent_at, session });
-                }
-                // The server has ended the request, so there is nothing to cancel.
-                Ok((Decision::Refused(problem), _)) => {
-                    open.close();
-                    if let Some((session, how)) = session.zip(session_ending(&problem)) {
-                        session.close();
-                        // If the keeper task is gone, the session's locks are lost already.
-                        let _ = self.core.orders.send(KeeperCommand::SessionEnded { key: session.key, how });
-                        if self.goes_on_in_new_session() {
-                            continue;
-                        }
-                    }
-                    self.begin_anew(Error::refused(*problem)).await?;
-                }
-                Ok(_) => return Err(Error::astray()),
-                Err(error) if self.leaves_unknown => {
-                    open.close();
-                    session.inspect(|session| session.leave());
-                    return Err(error.of_request(Some(request_id)));
-                }
-                Err(error) => {
-                    if error.certainty() == Certainty::NotApplied {
-                        open.close();
-                    }
-                    return Err(error);
+            drop(open);
+            if let Some((session, how)) = session.zip(session_ending(&problem)) {
+                session.close();
+                // If the keeper task is gone, the session's locks are lost already.
+                let _ = cell.orders.send(KeeperCommand::SessionEnded { key: session.key, how });
+                if self.goes_on_in_new_session() {
+                    continue;
                 }
             }
+            self.begin_anew(Error::refused(*problem)).await?;
         }
     }
 
@@ -287,15 +240,21 @@ impl<'a> AcquireLoop<'a> {
     }
 
     /// The session for the next request. The time that its begin takes is part of the caller's wait.
-    async fn session(&mut self, request_id: &RequestId) -> Result<Option<SessionUse>, Error> {
-        let Some(sessions) = &self.core.sessions else { return Ok(None) };
+    async fn session(
+        &mut self,
+        cell: &Arc<CellClient>,
+        request_id: &RequestId,
+    ) -> Result<Option<SessionUse>, Error> {
+        let Some(sessions) = &cell.sessions else { return Ok(None) };
         let session = match self.plan {
             SessionPlan::Outside => return Ok(None),
-            SessionPlan::Common => match sessions.choose(self.core, self.wanted.timing, self.asked_at) {
-                SessionChoice::Made(session) => return Ok(session),
-                SessionChoice::After(beginning) => beginning.await?.map(|session| session.enter()),
-            },
-            SessionPlan::Own(timing) => Box::pin(self.own_session(request_id, timing)).await?,
+            SessionPlan::Common => {
+                match sessions.choose(self.core, cell, self.wanted.timing, self.asked_at) {
+                    SessionChoice::Made(session) => return Ok(session),
+                    SessionChoice::After(beginning) => beginning.await?.map(|session| session.enter()),
+                }
+            }
+            SessionPlan::Own(timing) => Box::pin(self.own_session(cell, request_id, timing)).await?,
         };
         self.asked_at = self.core.clock.now();
         Ok(session)
@@ -365,8 +324,9 @@ async fn hand_out(
     core: &Core,
     wanted: &LockSpec,
     grant: &GrantBody,
-    sent_at: Moment,
+    decided: &mut DecidedAcquire<'_>,
 ) -> Result<Result<HeldLock, Ending>, Error> {
+    let sent_at = decided.sent_at;
     let lease = GrantedLease::read(wanted.locks.clone(), grant)?;
     let (timing, remaining) = (wanted.timing, Duration::from_millis(grant.remaining_ms));
     let mut time = LeaseTime { sent_at, remaining, is_final: false, queue_length: 0 };
@@ -376,18 +336,20 @@ async fn hand_out(
     let is_sharp = answered_at.since(sent_at) <= timing.margin() && remaining >= timing.ttl / 2;
     // A server reports the end of a lease on the connection that renews it. An acquire with metadata went over another
     // connection, so the lease is renewed here.
-    if !is_sharp || (wanted.metadata.is_some() && !core.links.are_http()) {
-        match sharpen(core, &lease.names(), timing, answered_at).await? {
+    if !is_sharp || decided.is_forwardable {
+        match sharpen(core, decided, &lease.names(), timing, answered_at).await? {
             Ok(renewed) => time = renewed,
             Err(ending) => return Ok(Err(ending)),
         }
     }
-    HeldLock::keep(core, wanted.owner.clone(), lease, timing, time).map(Ok)
+    HeldLock::keep(core, &decided.cell, wanted.owner.clone(), lease, timing, time).map(Ok)
 }
 
-/// Renews a new lease at once, to learn its exact deadline. Retries for at most the TTL or the client's retry timeout.
+/// Renews a new lease at once, to learn its exact deadline. Retries for at most the TTL or the client's retry timeout. If the
+/// acquire was forwarded, this also finds the cell that has granted it.
 async fn sharpen(
     core: &Core,
+    decided: &mut DecidedAcquire<'_>,
     lease: &LeaseNames,
     timing: Timing,
     answered_at: Moment,
@@ -395,9 +357,17 @@ async fn sharpen(
     let mut failed: u32 = 0;
     let mut round = Round::default();
     loop {
-        match renew::try_once(&core.links, lease, timing.answer_within, &mut round).await {
+        match renew::try_once(&decided.cell.links, lease, timing.answer_within, &mut round).await {
             Renewal::Renewed(time) => return Ok(Ok(time)),
             Renewal::Ended(ending) => return Ok(Err(ending)),
+            Renewal::Failed(_) if decided.is_forwardable && decided.cell.links.reach_cell() => {
+                let found = decide::by_owner(core, &renew::request(lease)).await;
+                let (decision, sent_at, cell) = found.map_err(Error::unknown)?;
+                (decided.cell, decided.is_forwardable, round) = (cell, false, Round::default());
+                if let Some(body) = decision.renewed() {
+                    return Ok(Ok(renew::lease_time(&body, sent_at)));
+                }
+            }
             Renewal::Failed(_) if core.clock.now().since(answered_at) >= timing.ttl.min(core.patience) => {
                 return Err(Error::lost_touch());
             }

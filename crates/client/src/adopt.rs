@@ -61,10 +61,10 @@ impl Client {
         });
         let resource = locks.first().clone();
         let adopting = async {
-            let (decision, sent_at) = until_closed(core, || decide::decided(core, &request)).await?;
+            let (decision, sent_at, cell) = until_closed(core, || decide::by_owner(core, &request)).await?;
             let time = renew::lease_time(&decision.expect(Decision::renewed)?, sent_at);
             let lease = GrantedLease { locks, lease_id, grant_token, epoch: token, session: None };
-            HeldLock::keep(core, core.owner.clone(), lease, timing, time)
+            HeldLock::keep(core, &cell, core.owner.clone(), lease, timing, time)
         };
         reported(core, &resource, Box::pin(adopting)).await
     }

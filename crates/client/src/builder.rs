@@ -4,6 +4,7 @@ mod environment;
 
 use crate::access_secret::AccessSecret;
 use crate::acquire::WAITING_MAX;
+use crate::cells::ClientCells;
 use crate::client::{Client, Core};
 use crate::clock::{LeaseClock, MovableClock};
 use crate::connector::NodeConnector;
@@ -12,7 +13,6 @@ use crate::endpoints::Endpoints;
 use crate::error::{Certainty, Error, ErrorKind, Retry};
 use crate::hooks::{InstalledHooks, LockHooks};
 use crate::http::{HttpCall, HttpServer};
-use crate::keeper;
 use crate::links::Links;
 use crate::random::RequestIds;
 use crate::request::Request;
@@ -129,7 +129,7 @@ impl ClientBuilder {
 
     /// Whether the client also connects to the members that the nodes name, so that it can outlive the nodes at its given
     /// addresses. The default is on. Turn it off if all traffic has to pass a proxy. Calls over HTTP use only the given
-    /// addresses.
+    /// addresses. Redirects to a leader or to another cell are followed in any case.
     pub fn discover(mut self, is_on: bool) -> Self {
         self.discovers = is_on;
         self
@@ -186,9 +186,9 @@ impl ClientBuilder {
         addresses: impl IntoIterator<Item = impl Into<String>>,
     ) -> Result<Client, Error> {
         let client = self.build(addresses)?;
-        if client.core.links.are_http() {
+        if client.core.cells.home.links.are_http() {
             decide::decided(&client.core, &Request::Call(HttpCall::get("/livez"))).await?;
-        } else if let Err(why) = client.core.links.any_up().await {
+        } else if let Err(why) = client.core.cells.home.links.any_up().await {
             let detail = format!("no server can be reached: {why}");
             let retry = Retry::After(Duration::from_secs(1));
             return Err(Error::new(ErrorKind::Unreachable, Certainty::NotApplied, retry, detail));
@@ -229,14 +229,12 @@ impl ClientBuilder {
             true => http.clone(),
             false => Links::lines(endpoints.addresses(), self.clock.clone(), connector(b"kunci/1")?),
         };
-        let orders = keeper::start(links.clone(), self.clock.clone());
         Ok(Client {
             core: Arc::new(Core {
-                links,
+                cells: Arc::new(ClientCells::new(links, Sessions::of_option(self.has_sessions))),
                 http,
                 servers,
                 trouble: Troubles::default(),
-                orders,
                 clock: self.clock,
                 owner,
                 patience: self.patience,
@@ -246,7 +244,6 @@ impl ClientBuilder {
                 acquiring: TaskTracker::new(),
                 waiting: Semaphore::new(WAITING_MAX),
                 request_ids: RequestIds::default(),
-                sessions: Sessions::of_option(self.has_sessions),
                 hooks: self.hooks,
                 keys: AtomicU64::new(0),
             }),

@@ -24,6 +24,11 @@ pub struct ChangeInCells<T> {
 }
 
 impl Calls {
+    /// Whether the responses so far show that the cluster is a cell of a federation. This sends nothing.
+    pub fn is_in_federation(&self) -> bool {
+        self.core().cells.home.links.is_in_federation() || self.core().http.is_in_federation()
+    }
+
     /// The cells, placements and moves of the federation.
     ///
     /// # Errors

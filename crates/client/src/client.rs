@@ -1,20 +1,19 @@
 //! The client, and the state that all its locks share.
 
 use crate::builder::ClientBuilder;
+use crate::cells::{CellClient, CellRoute, ClientCells};
 use crate::clock::LeaseClock;
 use crate::decision::Decision;
 use crate::election::Election;
 use crate::error::Error;
 use crate::hooks::{HoldTimer, InstalledHooks};
 use crate::http::HttpServer;
-use crate::keeper::{KeeperCommand, Orders};
+use crate::insist::{Addressee, insist};
 use crate::links::Links;
 use crate::lock::{AskedNames, LockRequest};
 use crate::random::RequestIds;
-use crate::release::insist;
 use crate::renewer::Key;
 use crate::request::Request;
-use crate::sessions::Sessions;
 use crate::status::Status;
 use crate::trouble::Troubles;
 use kunci_api::ListedBody;
@@ -23,7 +22,7 @@ use kunci_types::{Owner, ResourceName};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
-use tokio::sync::{Semaphore, oneshot};
+use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
@@ -55,13 +54,11 @@ pub struct Client {
 /// The parts that all requests and locks of a client share.
 #[derive(Debug)]
 pub(crate) struct Core {
-    /// The connections, by the protocol that the addresses ask for.
-    pub(crate) links: Links,
-    /// The same servers over HTTP.
+    pub(crate) cells: Arc<ClientCells>,
+    /// The given addresses over HTTP.
     pub(crate) http: Links,
     pub(crate) servers: Vec<HttpServer>,
     pub(crate) trouble: Troubles,
-    pub(crate) orders: Orders,
     pub(crate) clock: LeaseClock,
     pub(crate) owner: Owner,
     pub(crate) patience: Duration,
@@ -74,16 +71,15 @@ pub(crate) struct Core {
     /// Limits how many acquires wait at the server at once.
     pub(crate) waiting: Semaphore,
     pub(crate) request_ids: RequestIds,
-    /// `None` if every lock is renewed singly.
-    pub(crate) sessions: Option<Sessions>,
     pub(crate) hooks: Option<InstalledHooks>,
     pub(crate) keys: AtomicU64,
 }
 
 impl Core {
-    /// The connections that can carry a request.
-    pub(crate) fn links_for(&self, request: &Request) -> &Links {
-        if request.fits_a_line() { &self.links } else { &self.http }
+    /// The connections that can carry a request to this cell.
+    pub(crate) fn links_for<'a>(&'a self, cell: &'a CellClient, request: &Request) -> &'a Links {
+        let fits = request.fits_a_line() || (cell.links.reach_cell() && request.fits_a_line_to_cell());
+        if fits { &cell.links } else { &self.http }
     }
 
     /// Begins to time a lock, if there are hooks to report to.
@@ -93,15 +89,6 @@ impl Core {
 
     pub(crate) fn next_key(&self) -> Key {
         self.keys.fetch_add(1, Ordering::Relaxed)
-    }
-
-    /// Waits until the work in the background is done, and ends the sessions that nothing uses.
-    pub(crate) async fn settle(&self) {
-        let (reply, done) = oneshot::channel();
-        if self.orders.send(KeeperCommand::Settle { reply }).is_ok() {
-            // If the background task is gone, there is no work to wait for.
-            let _ = done.await;
-        }
     }
 }
 
@@ -155,7 +142,7 @@ impl Client {
     /// [`Invalid`](crate::ErrorKind::Invalid) if the name is invalid, and the [common
     /// errors](crate::Error#common-errors). The request is repeated for 5 s at most.
     pub async fn status(&self, resource: impl AsRef<str>) -> Result<Status, Error> {
-        Status::read(status_over(&self.core.links, resource.as_ref()).await?)
+        Status::read(status_over(&self.core, None, resource.as_ref()).await?)
     }
 
     /// The [metadata](LockRequest::metadata) of a resource's oldest lease; `None` if it is free, or the lease has none.
@@ -164,12 +151,13 @@ impl Client {
     /// As [`Client::status`].
     pub async fn metadata(&self, resource: impl AsRef<str>) -> Result<Option<String>, Error> {
         // Older nodes send metadata only over HTTP.
-        Ok(status_over(&self.core.http, resource.as_ref()).await?.metadata)
+        let links = (!self.core.cells.home.links.reach_cell()).then_some(&self.core.http);
+        Ok(status_over(&self.core, links, resource.as_ref()).await?.metadata)
     }
 
     /// The id of the cluster that was connected last. It changes when another cluster answers under the same addresses.
     pub fn cluster_id(&self) -> Option<String> {
-        self.core.links.cluster().or_else(|| self.core.http.cluster())
+        self.core.cells.home.links.cluster().or_else(|| self.core.http.cluster())
     }
 
     /// Refuses new locks, ends the acquires that wait, and returns when the work in the background is done: releases of
@@ -180,7 +168,7 @@ impl Client {
         self.core.acquiring.close();
         // An acquire that isn't polled can't end, and must not delay this.
         let _ = timeout(ENDS_WITHIN, self.core.acquiring.wait()).await;
-        self.core.settle().await;
+        self.core.cells.settle().await;
     }
 
     pub(crate) fn core(&self) -> &Arc<Core> {
@@ -188,9 +176,14 @@ impl Client {
     }
 }
 
-async fn status_over(links: &Links, resource: &str) -> Result<ListedBody, Error> {
-    let resource = ResourceName::parse(resource).map_err(Error::invalid)?;
-    insist(links, &Request::Status { resource }).await?.expect(|decision| match decision {
+/// Asks over `links`, or without them the cell that owns the resource.
+async fn status_over(core: &Core, links: Option<&Links>, resource: &str) -> Result<ListedBody, Error> {
+    let request = Request::Status { resource: ResourceName::parse(resource).map_err(Error::invalid)? };
+    let asked = match links {
+        Some(links) => Addressee::Cell(links),
+        None => Addressee::Owner(&mut CellRoute::to(&core.cells, request.resource())),
+    };
+    insist(asked, &request).await?.expect(|decision| match decision {
         Decision::Status(body) => Some(body.status),
         _ => None,
     })

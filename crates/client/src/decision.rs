@@ -5,10 +5,10 @@ use crate::request::Request;
 use crate::state::Ending;
 use bytes::Bytes;
 use http::StatusCode;
-use kunci_api::native::{self, SessionOp};
+use kunci_api::native::{self, OwningCell, SessionOp};
 use kunci_api::{
-    AnyGrantBody, CancelAnswer, CancelBody, Code, GrantBody, Problem, ReleaseBody, RenewBody, SessionBody,
-    SessionGrant, StatusBody,
+    AnyGrantBody, CancelAnswer, CancelBody, Code, GrantBody, Problem, REASON_MOVING, REASON_WRONG_CELL,
+    ReleaseBody, RenewBody, SessionBody, SessionGrant, StatusBody,
 };
 use kunci_types::SessionFault;
 use serde::de::DeserializeOwned;
@@ -32,6 +32,8 @@ pub(crate) enum Decision {
     Body(Bytes),
     /// The request was refused.
     Refused(Box<Problem>),
+    /// The node says that this other cell owns the resource. A node without a leader may be wrong about that.
+    Redirected(Box<Problem>, Box<OwningCell>),
 }
 
 /// An answer on a connection.
@@ -138,6 +140,14 @@ fn refusal(status: StatusCode, body: &[u8]) -> Problem {
         );
         Problem { status: status.as_u16(), ..Problem::new(code, detail) }
     })
+}
+
+pub(crate) fn is_wrong_cell(problem: &Problem) -> bool {
+    problem.code == Code::OtherCluster && problem.reason.as_deref() == Some(REASON_WRONG_CELL)
+}
+
+pub(crate) fn is_moving(problem: &Problem) -> bool {
+    problem.code == Code::NotReady && problem.reason.as_deref() == Some(REASON_MOVING)
 }
 
 /// How the leases of a session ended, when an error response says that the session is over.

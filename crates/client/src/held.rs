@@ -2,6 +2,7 @@
 
 use crate::acquire::as_ms;
 use crate::adopt::Transferred;
+use crate::cells::CellClient;
 use crate::client::Core;
 use crate::error::{Certainty, Error};
 use crate::grant::GrantedLease;
@@ -77,6 +78,7 @@ impl HeldLock {
     /// Begins to renew a lease.
     pub(crate) fn keep(
         core: &Core,
+        cell: &CellClient,
         owner: Owner,
         lease: GrantedLease,
         timing: Timing,
@@ -87,7 +89,7 @@ impl HeldLock {
         let shared =
             Arc::new(Shared::new(core.clock.clone(), granted.facts(), core.hold_timer(lease.locks.first())));
         let keep = Keep { lock: key, lease: lease.names(), granted, shared: shared.clone() };
-        let orders = core.orders.clone();
+        let orders = cell.orders.clone();
         orders.send(KeeperCommand::Keep(keep)).map_err(|_| Error::closed(Certainty::Unknown))?;
         Ok(Self { key, lease, owner, ttl: timing.ttl, shared, orders, is_given_back: false })
     }
@@ -96,6 +98,7 @@ impl HeldLock {
     /// the background, and returns how the session ended.
     pub(crate) fn join(
         core: &Core,
+        cell: &CellClient,
         owner: Owner,
         mut lease: GrantedLease,
         session: SessionUse,
@@ -105,7 +108,7 @@ impl HeldLock {
         lease.session = Some(Arc::clone(&session));
         let key =
             LockKey { token: lease.grant_token.get(), key: core.next_key(), session: Some(session.key) };
-        let (timing, (facts, newest), orders) = (session.timing, session.current(), core.orders.clone());
+        let (timing, (facts, newest), orders) = (session.timing, session.current(), cell.orders.clone());
         if let Some(loss) = facts.loss_at(core.clock.now()) {
             // If the keeper task is gone, the session expires.
             let _ =

@@ -59,6 +59,14 @@ pub(crate) struct HttpServer {
     takes_best_effort: bool,
 }
 
+/// The cluster of the node that has sent a response.
+#[derive(Debug)]
+pub(crate) struct AnsweringCluster {
+    pub(crate) id: String,
+    /// Whether it belongs to a federation, where the given addresses may lead to several clusters.
+    pub(crate) is_cell: bool,
+}
+
 /// One call over HTTP.
 #[derive(Clone, Debug)]
 pub(crate) struct HttpCall {
@@ -72,7 +80,7 @@ pub(crate) struct HttpCall {
     /// Whether a node of a priority cluster, which serves without a quorum, has to refuse the call.
     needs_quorum: bool,
     /// The name of the one cell that is to answer.
-    cell: Option<Arc<str>>,
+    pub(crate) cell: Option<Arc<str>>,
 }
 
 impl HttpCall {
@@ -152,14 +160,18 @@ impl HttpServer {
     }
 
     /// Repeats the call until the server has decided, because a server answers a waiting call after 20 s. Also returns
-    /// the id of the cluster.
-    pub(crate) async fn ask(&self, request: &Request) -> Result<(Decision, Option<String>), CallError> {
+    /// the cluster.
+    pub(crate) async fn ask(
+        &self,
+        request: &Request,
+    ) -> Result<(Decision, Option<AnsweringCluster>), CallError> {
         let needs_quorum = !self.takes_best_effort && request.needs_quorum();
         loop {
             let longest_wait_ms = self.longest_wait_ms.load(Ordering::Relaxed);
             let response =
                 self.send(&HttpCall { needs_quorum, ..request.call(longest_wait_ms) }, None).await?;
-            let (status, cluster) = (response.status(), cluster_of(&response));
+            let (status, is_cell) = (response.status(), response.headers().contains_key(CELL_HEADER));
+            let cluster = cluster_of(&response).map(|id| AnsweringCluster { id, is_cell });
             let body = self.body(response).await?;
             match Decision::read(request, status, body).map_err(|why| self.no_answer(&why))? {
                 None => {}

@@ -1,5 +1,5 @@
-//! The keeper: the one background task of a client. It renews, releases and transfers leases, and cancels requests whose
-//! callers have gone.
+//! The keeper: a client's one background task for each cell. It renews, releases and transfers leases, and cancels requests
+//! whose callers have gone.
 //!
 //! The renewer decides when each lease is renewed.
 
@@ -185,12 +185,7 @@ impl Keeper {
                 self.forget(key);
                 self.others.push(Box::pin(order.run(self.links.clone())));
             }
-            KeeperCommand::TakeBack(request) => {
-                let links = self.links.clone();
-                self.others.push(Box::pin(async move {
-                    release::take_back(&links, &request).await;
-                }));
-            }
+            KeeperCommand::TakeBack(request) => self.others.push(Box::pin(release::take_back(request))),
             KeeperCommand::Settle { reply } => self.settling.push(reply),
         }
     }

@@ -3,6 +3,7 @@
 //! A link is the connection to one server. A round is one request's pass over the links, which tries each at most once. An
 //! answer is late if it comes after its attempt has timed out; it still counts.
 
+mod cells;
 mod choice;
 mod cluster_view;
 mod conversation;
@@ -97,13 +98,22 @@ impl Links {
     /// Connections by the native protocol to each `host:port`. Must be called inside a runtime. The connections are
     /// started when they are first needed.
     pub(crate) fn lines(addresses: &[String], clock: LeaseClock, connector: NodeConnector) -> Self {
+        Self::lines_of(ClusterView::default(), addresses, clock, connector)
+    }
+
+    fn lines_of(
+        cluster_view: ClusterView,
+        addresses: &[String],
+        clock: LeaseClock,
+        connector: NodeConnector,
+    ) -> Self {
         let mut distinct: Vec<String> = Vec::new();
         for address in addresses {
             if !distinct.contains(address) {
                 distinct.push(address.clone());
             }
         }
-        let links = Self::new(Peers::Lines(distinct, connector.clone()), clock);
+        let links = Self::new(Peers::Lines(distinct, connector.clone()), cluster_view, clock);
         if connector.discovers {
             let follow =
                 discovery::follow_members(Arc::downgrade(&links.0), links.0.cluster_view.clone(), connector);
@@ -114,15 +124,15 @@ impl Links {
 
     /// Connections over HTTP. Must be called inside a runtime.
     pub(crate) fn http(servers: Vec<HttpServer>, clock: LeaseClock) -> Self {
-        Self::new(Peers::Http(servers), clock)
+        Self::new(Peers::Http(servers), ClusterView::default(), clock)
     }
 
-    fn new(peers: Peers, clock: LeaseClock) -> Self {
+    fn new(peers: Peers, cluster_view: ClusterView, clock: LeaseClock) -> Self {
         let stop = CancellationToken::new();
         Self(Arc::new(LinksState {
             clock,
             peers,
-            cluster_view: Arc::default(),
+            cluster_view: Arc::new(cluster_view),
             links: RwLock::default(),
             next_id: AtomicU32::new(0),
             started: Once::new(),
@@ -131,6 +141,15 @@ impl Links {
             stop,
             runtime: tokio::runtime::Handle::current(),
         }))
+    }
+
+    pub(crate) fn clock(&self) -> &LeaseClock {
+        &self.0.clock
+    }
+
+    /// The runtime in which the client was built.
+    pub(crate) fn runtime(&self) -> &tokio::runtime::Handle {
+        &self.0.runtime
     }
 
     /// Whether requests go over HTTP.
@@ -176,11 +195,6 @@ impl Links {
         self.0.cluster_view.cluster()
     }
 
-    /// Whether a welcome has named a federation.
-    pub(crate) fn reach_cell(&self) -> bool {
-        self.0.cluster_view.is_cell()
-    }
-
     /// Tries `request` once: on the best connection that the round hasn't tried, and where its redirects lead. Late
     /// answers to earlier tries of the round count meanwhile. If this is dropped, a request that wasn't sent yet won't
     /// be sent.
@@ -198,7 +212,7 @@ impl Links {
                 ended = &mut trying => break ended,
                 Some(came) = next_late(late) => match came {
                     // A late refusal is only a fallback: the current attempt may succeed, because the lock may be free by now.
-                    Some((Decision::Refused(_), _)) => *refused = came,
+                    Some((Decision::Refused(_) | Decision::Redirected(..), _)) => *refused = came,
                     Some((decision, sent_at)) => return AttemptOutcome::Decided(decision, sent_at),
                     None => {}
                 },
@@ -209,7 +223,8 @@ impl Links {
         }
         match (tried, refused.take()) {
             (AttemptOutcome::Failed(_) | AttemptOutcome::NoneLeft, Some((decision, sent_at))) => {
-                AttemptOutcome::Decided(decision, sent_at)
+                Passing::read(&decision)
+                    .map_or(AttemptOutcome::Decided(decision, sent_at), AttemptOutcome::Passing)
             }
             (tried, _) => tried,
         }

@@ -5,7 +5,7 @@ use crate::client::Client;
 use crate::error::Error;
 use crate::status::Status;
 use crate::watch::{Watch, Watched};
-use kunci_api::{Code, EventBody, Forced, ListedBody, Problem, WaiterBody};
+use kunci_api::{AnyListedBody, Code, EventBody, Forced, Problem, WaiterBody};
 use kunci_types::{FencingToken, Reason, ResourceName};
 use std::time::Duration;
 
@@ -16,6 +16,16 @@ pub struct ListedResource {
     pub resource: String,
     /// Whether it is held, and by whom.
     pub status: Status,
+}
+
+/// The resources under a prefix, and the position from which a watch misses no later event.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ResourceListing {
+    /// The resources, in the order of their names.
+    pub resources: Vec<ListedResource>,
+    /// An opaque text for [`Client::watch_from`]. A long list may already show some of the events after it.
+    pub cursor: String,
 }
 
 /// A waiter of a resource.
@@ -32,7 +42,7 @@ pub struct QueuedOwner {
 /// An event of a resource.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LockEvent {
-    /// The cluster's revision after the event.
+    /// The cluster's revision after the event. Each cell of a federation counts its own.
     pub revision: u64,
     /// The kind of event, such as `granted`, `released` or `expired`.
     pub kind: String,
@@ -80,19 +90,29 @@ impl Client {
     /// # Errors
     /// Only the [common errors](crate::Error#common-errors).
     pub async fn list(&self, prefix: impl Into<String>) -> Result<Vec<ListedResource>, Error> {
+        Ok(self.listing(prefix).await?.resources)
+    }
+
+    /// As [`Client::list`], with a cursor from which to watch the prefix.
+    ///
+    /// # Errors
+    /// Only the [common errors](crate::Error#common-errors).
+    pub async fn listing(&self, prefix: impl Into<String>) -> Result<ResourceListing, Error> {
         let prefix = Some(prefix.into()).filter(|prefix| !prefix.is_empty());
         let mut page = PageRequest { prefix, after: None, limit: None };
-        let mut all = Vec::new();
+        let (mut resources, mut first_cursor) = (Vec::new(), None);
         loop {
-            let body = Calls::of(self).list(&page).await?;
-            let listed = |body: ListedBody| {
+            let body = Calls::of(self).any_list(&page).await?;
+            let cursor = first_cursor.or(body.cursor).unwrap_or_else(|| body.revision.to_string());
+            let listed = |AnyListedBody { status: body, .. }| {
                 Ok(ListedResource { resource: body.resource.clone(), status: Status::read(body)? })
             };
-            all.extend(body.locks.into_iter().map(listed).collect::<Result<Vec<_>, Error>>()?);
+            resources.extend(body.locks.into_iter().map(listed).collect::<Result<Vec<_>, Error>>()?);
             page.after = body.next;
             if page.after.is_none() {
-                return Ok(all);
+                return Ok(ResourceListing { resources, cursor });
             }
+            first_cursor = Some(cursor);
         }
     }
 
@@ -149,9 +169,22 @@ impl Client {
     ///
     /// # Errors
     /// As [`Client::watch`]. Refused with [`Code::Compacted`] when those events aren't kept any more, and with
-    /// [`Code::OtherHistory`] when the cluster hasn't reached this revision.
+    /// [`Code::OtherHistory`] when the cluster hasn't reached this revision. A prefix that spans several cells has
+    /// no single revision, and is refused with [`Code::OtherCluster`]: use [`Client::watch_from`].
     pub async fn watch_after(&self, prefix: impl Into<String>, revision: u64) -> Result<LockEvents, Error> {
-        LockEvents::begin(self, prefix.into(), Some(revision)).await
+        self.watch_from(prefix, revision.to_string()).await
+    }
+
+    /// As [`Client::watch`], for the events after the [`ResourceListing::cursor`] or [`LockEvents::cursor`] of the same prefix.
+    ///
+    /// # Errors
+    /// As [`Client::watch_after`], and [`Invalid`](crate::ErrorKind::Invalid) if the text isn't a cursor.
+    pub async fn watch_from(
+        &self,
+        prefix: impl Into<String>,
+        cursor: impl Into<String>,
+    ) -> Result<LockEvents, Error> {
+        LockEvents::begin(self, prefix.into(), Some(cursor.into())).await
     }
 
     /// Ends the lease with this [grant token](crate::HeldLock::grant_token), without its holder's proof. Its holder and
@@ -184,10 +217,16 @@ pub struct LockEvents {
 }
 
 impl LockEvents {
-    async fn begin(client: &Client, prefix: String, after: Option<u64>) -> Result<Self, Error> {
-        let mut watch = Calls::of(client).watch(Some(prefix), after);
+    async fn begin(client: &Client, prefix: String, after: Option<String>) -> Result<Self, Error> {
+        let mut watch = Calls::of(client).watch_from(Some(prefix), after);
         watch.begin(client.core()).await?;
         Ok(Self { watch: Some(watch) })
+    }
+
+    /// The position after the last event, as an opaque text for [`Client::watch_from`]. It may be `None` before the first
+    /// event, and is `None` once another cluster has answered.
+    pub fn cursor(&self) -> Option<&str> {
+        self.watch.as_ref()?.cursor()
     }
 
     /// Waits for the next event without a time limit. If this is dropped, no event is lost.
@@ -195,7 +234,7 @@ impl LockEvents {
     /// # Errors
     /// [`Refused`](crate::ErrorKind::Refused) with one of these codes:
     ///
-    /// - [`Code::Compacted`] if the cluster discarded events before they were read.
+    /// - [`Code::Compacted`] if the cluster discarded events before they were read, or names have moved to another cell.
     /// - [`Code::Unauthenticated`] or [`Code::Forbidden`] if the client may no longer watch.
     /// - [`Code::OtherHistory`] at every call, once another cluster answers at the same addresses.
     pub async fn next(&mut self) -> Result<LockEvent, Error> {

@@ -15,6 +15,8 @@ pub(crate) const WAITED_LONG: Duration = Duration::from_secs(1);
 /// The longest pause from an error response to the next try.
 const PAUSE_MAX: Duration = Duration::from_secs(1);
 
+const UNREACHABLE: &str = "no server can be reached: ";
+
 /// What is known about the failed attempts of one request that no server has decided yet.
 #[derive(Debug)]
 pub(crate) struct Patience {
@@ -72,7 +74,28 @@ impl Patience {
         // requests.
         let after = passing.after.max((now.since(since) / 4).min(PAUSE_MAX));
         self.refused(passing);
-        if now.plus(after).since(since) >= self.limit { Err(self.unavailable()) } else { Ok(after) }
+        if now.plus(after).since(since) >= self.limit { Err(self.unavailable(self.limit)) } else { Ok(after) }
+    }
+
+    /// Notes that the resource is moving between cells. Returns how long to pause, or the final error once `limit` has passed
+    /// since its start.
+    pub(crate) fn moving(
+        &mut self,
+        passing: Passing,
+        limit: Option<(Moment, Duration)>,
+        now: Moment,
+    ) -> Result<Duration, Error> {
+        let after = passing.after;
+        self.failing_since = None;
+        self.refused(passing);
+        let Some((since, limit)) = limit else { return Ok(after) };
+        let left = limit.saturating_sub(now.since(since));
+        if left.is_zero() { Err(self.unavailable(limit)) } else { Ok(after.min(left)) }
+    }
+
+    /// Takes over the reason why another request, which this one needs, has reached no server.
+    pub(crate) fn was_unreachable(&mut self, error: &Error) {
+        self.last_failure = Some(error.to_string().trim_start_matches(UNREACHABLE).to_owned());
     }
 
     /// Notes that an attempt that began at `tried_at` reached no server.
@@ -89,7 +112,7 @@ impl Patience {
     /// The error when every connection has failed.
     pub(crate) fn unreachable(&self) -> Error {
         let why = self.last_failure.as_deref().unwrap_or("there is no connection to try");
-        let detail = format!("no server can be reached: {why}");
+        let detail = format!("{UNREACHABLE}{why}");
         Error::new(ErrorKind::Unreachable, self.certainty, Retry::After(Duration::from_secs(1)), detail)
     }
 
@@ -100,13 +123,13 @@ impl Patience {
 
     /// The error when the time is up.
     pub(crate) fn over(&self) -> Error {
-        if self.last.is_some() { self.unavailable() } else { self.unreachable() }
+        if self.last.is_some() { self.unavailable(self.limit) } else { self.unreachable() }
     }
 
-    fn unavailable(&self) -> Error {
+    fn unavailable(&self, limit: Duration) -> Error {
         let no_answer = || Passing::no_leader("no answer that decides");
-        let Passing { problem, after } = self.last.clone().unwrap_or_else(no_answer);
-        let detail = format!("no decision within {:?}: {}", self.limit, wire::detail(&problem));
+        let Passing { problem, after, .. } = self.last.clone().unwrap_or_else(no_answer);
+        let detail = format!("no decision within {limit:?}: {}", wire::detail(&problem));
         let kind = ErrorKind::Unavailable(problem.code);
         Error::new(kind, self.certainty, Retry::After(after), detail).with_problem(*problem)
     }

@@ -2,26 +2,21 @@
 //!
 //! A lease in a session doesn't expire by itself. So there a release or a cancel that has failed goes on in the background.
 
+use crate::cells::CellRoute;
 use crate::decision::{Decision, ending};
 use crate::error::{Certainty, Error, ErrorKind};
+use crate::insist::{ANSWER_WITHIN, Addressee, insist};
 use crate::keeper::{LeaseNames, OpenRequest, UnclaimedGrant};
 use crate::links::{AttemptOutcome, Links, Round};
-use crate::patience::Patience;
 use crate::request::Request;
 use crate::session::Session;
 use crate::state::Loss;
-use crate::wire::PAUSE;
 use kunci_api::{Cancelled, Code, Proof, parse_lease_id};
-use kunci_process::{sleep, timeout};
+use kunci_process::sleep;
 use kunci_types::CloseFor;
-use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// How long a release, a transfer or a cancellation is repeated.
-pub(crate) const BUDGET: Duration = Duration::from_secs(5);
-/// How long the answer to one attempt may take.
-const ANSWER_WITHIN: Duration = Duration::from_secs(1);
 /// How often a release or a cancel in a session is tried after its time limit.
 const REPEAT_EVERY: Duration = Duration::from_secs(1);
 
@@ -51,7 +46,7 @@ pub(crate) async fn release(links: &Links, lease: &LeaseNames) -> Result<(), Err
 
 async fn release_with(links: &Links, lease: &LeaseNames, close: Option<CloseFor>) -> Result<(), Error> {
     let request = release_request(lease, close);
-    let decided = insist(links, &request).await;
+    let decided = insist(Addressee::Cell(links), &request).await;
     // The caller of a refused `close` releases the lease without it.
     let is_refused_close = close.is_some() && decided.as_ref().is_ok_and(is_invalid);
     if !is_refused_close && !decided.as_ref().is_ok_and(is_settled) {
@@ -80,13 +75,16 @@ pub(crate) fn release_if_in_session(links: &Links, lease: &LeaseNames) {
 
 /// Cancels a request. If it was granted first, releases the grant unless `unclaimed` says to leave it. Each step takes 5 s at
 /// most.
-pub(crate) async fn take_back(links: &Links, request: &OpenRequest) {
-    let OpenRequest { resource, owner, request_id, unclaimed, session } = request.clone();
+///
+/// The cancel follows redirects, because only a decision of the owner proves that the first cell has granted nothing.
+pub(crate) async fn take_back(request: OpenRequest) {
+    let OpenRequest { cells, cell, resource, owner, request_id, unclaimed, session } = request;
     let cancelled = Cancelled { owner, request_id };
     let cancel = Request::Cancel { resource: resource.clone(), cancelled };
-    let decided = insist(links, &cancel).await;
+    let mut route = CellRoute::from_cell(&cells, cell.clone(), Some(&resource));
+    let decided = insist(Addressee::Owner(&mut route), &cancel).await;
     if !decided.as_ref().is_ok_and(is_settled) {
-        repeat_in_session(links, session.as_ref(), cancel);
+        repeat_in_session(&cell.links, session.as_ref(), cancel);
     }
     let then = if session.is_some() {
         "the client goes on trying"
@@ -97,7 +95,9 @@ pub(crate) async fn take_back(links: &Links, request: &OpenRequest) {
         Ok(Decision::Granted(_)) if unclaimed == UnclaimedGrant::Leave => Ok(()),
         Ok(Decision::Granted(grant)) => match parse_lease_id(&grant.grant.lease_id) {
             Ok(lease_id) => {
-                release(links, &LeaseNames { resource: resource.clone(), lease_id, session }).await
+                let session = session.filter(|_| route.cell == cell);
+                release(&route.cell.links, &LeaseNames { resource: resource.clone(), lease_id, session })
+                    .await
             }
             Err(_) => Err(Error::astray()),
         },
@@ -132,9 +132,14 @@ fn repeat_in_session(links: &Links, session: Option<&Arc<Session>>, mut request:
         loop {
             let again_at = sleep(REPEAT_EVERY);
             round.begin_anew();
-            if let AttemptOutcome::Decided(decision, _) =
-                links.attempt(&request, Some(ANSWER_WITHIN), &mut round).await
-            {
+            let decided = match links.attempt(&request, Some(ANSWER_WITHIN), &mut round).await {
+                AttemptOutcome::Decided(decision, _) => Some(decision),
+                AttemptOutcome::Passing(passing) if passing.owner.is_some() => {
+                    ask_owner(&session, &request).await
+                }
+                _ => None,
+            };
+            if let Some(decision) = decided {
                 if let Some(next) = next_request(&request, &decision, &session) {
                     (request, round) = (next, Round::default());
                     continue;
@@ -147,6 +152,12 @@ fn repeat_in_session(links: &Links, session: Option<&Arc<Session>>, mut request:
         }
     };
     kunci_process::spawn(over.run_until_cancelled_owned(repeating));
+}
+
+/// After a move, the session's own cell would redirect the request for as long as the session lasts.
+async fn ask_owner(session: &Session, request: &Request) -> Option<Decision> {
+    let cells = session.cells.upgrade()?;
+    insist(Addressee::Owner(&mut CellRoute::to(&cells, request.resource())), request).await.ok()
 }
 
 /// The release that has to follow an answer: of the grant that a cancel returned, or without a `close` that was refused.
@@ -166,29 +177,4 @@ fn next_request(request: &Request, decision: &Decision, session: &Arc<Session>) 
         &LeaseNames { resource: resource.clone(), lease_id, session: Some(session.clone()) },
         None,
     ))
-}
-
-/// Repeats a request every 200 ms until a server decides it, for 5 s at most.
-pub(crate) async fn insist(links: &Links, request: &Request) -> Result<Decision, Error> {
-    let mut patience = Patience::new(BUDGET);
-    let decided = {
-        let tries = pin!(async {
-            let mut round = Round::default();
-            loop {
-                match links.attempt(request, Some(ANSWER_WITHIN), &mut round).await {
-                    AttemptOutcome::Decided(decision, _) => return decision,
-                    AttemptOutcome::Failed(error) => {
-                        patience.no_answer(&error);
-                        continue;
-                    }
-                    AttemptOutcome::Passing(passing) => patience.refused(passing),
-                    AttemptOutcome::NoneLeft => {}
-                }
-                round.begin_anew();
-                sleep(PAUSE).await;
-            }
-        });
-        timeout(BUDGET, tries).await
-    };
-    decided.map_err(|_| patience.over())
 }

@@ -26,13 +26,16 @@ pub(crate) async fn try_once(
     round: &mut Round,
 ) -> Renewal {
     debug_assert!(lease.session.is_none(), "a lease in a session is renewed singly");
-    let proof = Proof::LeaseId(lease.lease_id);
-    let request = Request::Renew(Renewed { resource: lease.resource.clone(), proof, ttl: None });
-    match attempt(links, &request, within, round).await {
+    match attempt(links, &request(lease), within, round).await {
         Ok((decision, sent_at)) => read(&decision, sent_at)
             .unwrap_or_else(|| Renewal::Failed(Failure::Refused { connections: links.count() })),
         Err(failure) => Renewal::Failed(failure),
     }
+}
+
+pub(crate) fn request(lease: &LeaseNames) -> Request {
+    let proof = Proof::LeaseId(lease.lease_id);
+    Request::Renew(Renewed { resource: lease.resource.clone(), proof, ttl: None })
 }
 
 /// Makes one attempt of a renewal or a keep. Returns the decision, and when its request was sent.

@@ -69,7 +69,7 @@ pub struct AcquireOne {
     pub wait: WaitFor,
     /// How long the resource stays closed when the lease expires or is forced.
     pub lock_delay: LockDelay,
-    /// A note that is shown with the lock. Only HTTP carries it.
+    /// A note that is shown with the lock.
     pub metadata: Option<Metadata>,
 }
 
@@ -83,9 +83,36 @@ impl Request {
         }
     }
 
+    /// The resource whose cell decides it.
+    pub(crate) fn resource(&self) -> Option<&ResourceName> {
+        match self {
+            Self::Acquire(acquire, _) => Some(acquire.locks.first()),
+            Self::Renew(Renewed { resource, .. })
+            | Self::Transfer(TransferArguments { resource, .. })
+            | Self::Release { resource, .. }
+            | Self::Cancel { resource, .. }
+            | Self::Status { resource } => Some(resource),
+            Self::Session(_) | Self::Call(_) => None,
+        }
+    }
+
+    /// How long it may queue.
+    pub(crate) fn wait(&self) -> WaitFor {
+        if let Self::Acquire(acquire, _) = self { acquire.wait } else { WaitFor::Once }
+    }
+
+    pub(crate) fn begins_session(&self) -> bool {
+        matches!(self, Self::Session(SessionRequest::Begin { .. }))
+    }
+
+    /// Whether it is bound to one cell, so that over HTTP no node forwards it to the owner of its resource.
+    pub(crate) fn is_never_forwarded(&self) -> bool {
+        matches!(self, Self::Acquire(_, Some(_)) | Self::Call(HttpCall { cell: Some(_), .. }))
+    }
+
     /// Whether a priority cluster has to refuse it, unless the client accepts best effort.
     pub(crate) fn needs_quorum(&self) -> bool {
-        matches!(self, Self::Acquire(..) | Self::Session(SessionRequest::Begin { .. }))
+        matches!(self, Self::Acquire(..)) || self.begins_session()
     }
 
     /// Whether the native protocol can carry it. Older nodes take metadata only over HTTP.
@@ -99,17 +126,24 @@ impl Request {
         }
     }
 
+    /// Whether the native protocol can carry it to a cell, all of whose nodes take metadata.
+    pub(crate) fn fits_a_line_to_cell(&self) -> bool {
+        self.line_bytes().is_some_and(|bytes| bytes <= LINE_BYTES_MAX)
+    }
+
+    fn line_bytes(&self) -> Option<usize> {
+        let mut line = Vec::new();
+        self.clone().into_line(u64::MAX)?.write(&mut line);
+        Some(line.len())
+    }
+
     /// Refuses names that are too long for one line: a node would close the connection, and so fail all other
     /// requests on it.
     pub(crate) fn check_line_length(&self) -> Result<(), Error> {
         let is_several = matches!(self, Self::Acquire(acquire, _) if acquire.locks.is_several());
-        let mut line = Vec::new();
-        if is_several && let Some(request) = self.clone().into_line(u64::MAX) {
-            request.write(&mut line);
-        }
-        match line.len() {
-            0..=LINE_BYTES_MAX => Ok(()),
-            bytes => Err(Error::invalid(format!(
+        match is_several.then(|| self.line_bytes()).flatten() {
+            None | Some(0..=LINE_BYTES_MAX) => Ok(()),
+            Some(bytes) => Err(Error::invalid(format!(
                 "the names make a request of {bytes} bytes: expected at most {LINE_BYTES_MAX}; use fewer or shorter names"
             ))),
         }
@@ -117,13 +151,11 @@ impl Request {
 
     /// The request as a native line; `None` if the native protocol can't carry it.
     pub(crate) fn into_line(self, tag: u64) -> Option<ClientLine> {
-        if !self.fits_a_line() {
-            return None;
-        }
         let tag = Some(Tag::new(tag));
-        let session = match &self {
-            Self::Acquire(_, session) | Self::Release { session, .. } => *session,
-            _ => None,
+        let (session, metadata) = match &self {
+            Self::Acquire(acquire, session) => (*session, acquire.metadata.clone()),
+            Self::Release { session, .. } => (*session, None),
+            _ => (None, None),
         };
         let request = match self {
             Self::Acquire(acquire, _) => native::Request::Acquire(native::Acquire {
@@ -149,7 +181,7 @@ impl Request {
             Self::Session(request) => return Some(ClientLine::Session(request, tag)),
             Self::Renew(_) | Self::Call(_) => return None,
         };
-        Some(ClientLine::Lock(Line { request, tag }, session, None))
+        Some(ClientLine::Lock(Line { request, tag }, session, metadata))
     }
 
     /// The call over HTTP. A wait without a limit of its own waits for `longest_wait_ms` there.

@@ -2,6 +2,8 @@
 //!
 //! A keep is the request that extends a session, and with it all its leases.
 
+use crate::cells::ClientCells;
+use crate::client::Core;
 use crate::clock::LeaseClock;
 use crate::grant::jitter;
 use crate::renewer::{Granted, Key, LeaseTime};
@@ -10,7 +12,7 @@ use crate::timing::Timing;
 use kunci_api::{KeptBody, SessionGrant, SessionProof};
 use kunci_process::Moment;
 use std::ops::Deref;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 
@@ -48,6 +50,7 @@ pub(crate) struct Session {
     pub(crate) timing: Timing,
     /// Cancelled when the session is no longer kept.
     pub(crate) over: CancellationToken,
+    pub(crate) cells: Weak<ClientCells>,
     clock: LeaseClock,
     state: Mutex<SessionState>,
 }
@@ -75,7 +78,8 @@ pub(crate) enum Retirement {
 }
 
 impl Session {
-    pub(crate) fn new(key: Key, proof: SessionProof, timing: Timing, begun: Kept, clock: LeaseClock) -> Self {
+    pub(crate) fn new(core: &Core, proof: SessionProof, timing: Timing, begun: Kept) -> Self {
+        let (key, cells, clock) = (core.next_key(), Arc::downgrade(&core.cells), core.clock.clone());
         let facts = Granted { timing, time: begun.time, jitter: 0 }.facts();
         let state = SessionState {
             facts,
@@ -85,7 +89,7 @@ impl Session {
             is_open: true,
             is_left: false,
         };
-        Self { key, proof, timing, over: CancellationToken::new(), clock, state: Mutex::new(state) }
+        Self { key, proof, timing, over: CancellationToken::new(), cells, clock, state: Mutex::new(state) }
     }
 
     fn state(&self) -> MutexGuard<'_, SessionState> {

@@ -24,7 +24,7 @@ impl Calls {
         };
         let mut ended = self.ask(&Request::Session(SessionRequest::EndGuarded(*guard)), body).await?;
         // The native request ends only the sessions of one cell.
-        if self.core().links.reach_cell() {
+        if self.core().cells.home.links.reach_cell() {
             let call = HttpCall::post("/guards/end", &EndGuardedRequest::new(guard));
             ended.sessions += self.call::<GuardEndedBody>(call).await?.sessions;
         }

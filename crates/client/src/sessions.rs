@@ -1,8 +1,9 @@
-//! Finds the session for an acquire: a client has one for each TTL and renewal interval in use.
+//! Finds the session for an acquire: a client has one for each cell, TTL and renewal interval in use.
 //!
 //! The first acquire that needs a session begins it. On a cluster without sessions, leases are renewed singly.
 
 use crate::acquire::as_ms;
+use crate::cells::CellClient;
 use crate::client::Core;
 use crate::decide;
 use crate::decision::Decision;
@@ -28,7 +29,7 @@ const ASK_AGAIN_AFTER: Duration = Duration::from_secs(60);
 /// A begin that is under way. Its result is `None` if the cluster has no sessions.
 type Beginning = BoxFuture<'static, Result<Option<Arc<Session>>, Error>>;
 
-/// The sessions of a client that has them turned on.
+/// The sessions in one cell, for a client that has them turned on.
 #[derive(Debug)]
 pub(crate) struct Sessions {
     /// The guard of this process's guardian.
@@ -69,13 +70,23 @@ impl Sessions {
         (is_on.is_some() || guard.is_some()).then(|| Self { guard, known: Mutex::default() })
     }
 
+    pub(crate) fn for_other_cell(&self) -> Self {
+        Self { guard: self.guard, known: Mutex::default() }
+    }
+
     fn known(&self) -> MutexGuard<'_, KnownSessions> {
         self.known.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Chooses the session for an acquire with this timing.
-    pub(crate) fn choose(&self, core: &Arc<Core>, timing: Timing, now: Moment) -> SessionChoice {
-        if core.links.reach_older_node() {
+    pub(crate) fn choose(
+        &self,
+        core: &Arc<Core>,
+        cell: &Arc<CellClient>,
+        timing: Timing,
+        now: Moment,
+    ) -> SessionChoice {
+        if cell.links.reach_older_node() {
             return SessionChoice::Made(None);
         }
         let (mut known, place) = (self.known(), (timing.ttl, timing.renew_every));
@@ -90,10 +101,11 @@ impl Sessions {
             Slot::Begun(session) => !session.over.is_cancelled(),
             Slot::Beginning(beginning) => beginning.upgrade().is_some(),
         });
-        let core = core.clone();
+        let (core, cell) = (core.clone(), cell.clone());
         let beginning = async move {
-            let Some(sessions) = &core.sessions else { return Ok(None) };
-            let begun = async { sessions.begin(&core, random::secret()?, &core.owner, timing).await }.await;
+            let Some(sessions) = &cell.sessions else { return Ok(None) };
+            let begun =
+                async { sessions.begin(&core, &cell, random::secret()?, &core.owner, timing).await }.await;
             match &begun {
                 Ok(Some(session)) => sessions.known().slots.insert(place, Slot::Begun(session.clone())),
                 Ok(None) | Err(_) => sessions.known().slots.remove(&place),
@@ -109,11 +121,12 @@ impl Sessions {
     pub(crate) async fn begin(
         &self,
         core: &Core,
+        cell: &Arc<CellClient>,
         secret: SessionSecret,
         owner: &Owner,
         timing: Timing,
     ) -> Result<Option<Arc<Session>>, Error> {
-        if core.links.reach_older_node() || core.clock.now() < self.known().not_before {
+        if cell.links.reach_older_node() || core.clock.now() < self.known().not_before {
             return Ok(None);
         }
         let (ttl, owner) = (Some(Ttl::from_ms(as_ms(timing.ttl))), Some(owner.clone()));
@@ -124,7 +137,7 @@ impl Sessions {
                 Some((parse_session_id("sessionId", &body.session_id).ok()?, Kept::read(&body, sent_at)))
             })
         };
-        let (id, begun) = match decide::decided(core, &request).await.and_then(read) {
+        let (id, begun) = match decide::in_cell(core, cell, &request).await.and_then(read) {
             Ok(begun) => begun,
             // Over HTTP, an older node doesn't know the path.
             Err(error) if matches!(error.code(), Some(Code::NotEnabled | Code::Invalid | Code::NotFound)) => {
@@ -136,8 +149,8 @@ impl Sessions {
             Err(error) => return Err(error.not_applied()),
         };
         let proof = SessionProof { id, secret };
-        let session = Arc::new(Session::new(core.next_key(), proof, timing, begun, core.clock.clone()));
-        let kept = core.orders.send(KeeperCommand::KeepSession(session.clone()));
+        let session = Arc::new(Session::new(core, proof, timing, begun));
+        let kept = cell.orders.send(KeeperCommand::KeepSession(session.clone()));
         kept.map(|()| Some(session)).map_err(|_| Error::closed(Certainty::NotApplied))
     }
 }

@@ -4,10 +4,11 @@ use crate::acquire::as_ms;
 use crate::decision::{Decision, ending};
 use crate::error::{Certainty, Error, ErrorKind};
 use crate::grant::GrantedLease;
+use crate::insist::{Addressee, insist};
 use crate::keeper::LeaseNames;
 use crate::links::Links;
 use crate::random::RequestIds;
-use crate::release::{insist, release, release_if_in_session};
+use crate::release::{release, release_if_in_session};
 use crate::request::Request;
 use crate::state::{Ending, Loss};
 use kunci_api::TransferArguments;
@@ -103,7 +104,7 @@ async fn transfer(
     old: &LeaseNames,
     locks: LockSet,
 ) -> Result<GrantedLease, Error> {
-    let problem = match insist(links, &Request::Transfer(request)).await {
+    let problem = match insist(Addressee::Cell(links), &Request::Transfer(request)).await {
         Ok(Decision::Granted(grant)) => return GrantedLease::read(locks, &grant.grant),
         Ok(Decision::Refused(problem)) => *problem,
         unknown => {

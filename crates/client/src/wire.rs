@@ -1,8 +1,10 @@
 //! Interprets the server's responses: which errors are transient, and their messages for people.
 
-use crate::decision::Decision;
+use crate::decision::{Decision, is_moving, is_wrong_cell};
 use crate::state::{Ending, LeaseEnded};
-use kunci_api::native::{self, Hello, Line, Request, Secret, ServerLine, Tag, VERSION_WITH_SESSIONS};
+use kunci_api::native::{
+    self, Hello, Line, OwningCell, Request, Secret, ServerLine, Tag, VERSION_WITH_SESSIONS,
+};
 use kunci_api::{Applied, BEST_EFFORT_FIX, Code, Problem};
 use std::time::Duration;
 
@@ -46,12 +48,14 @@ pub(crate) fn ended(ended: &native::Ended) -> LeaseEnded {
 pub(crate) struct Passing {
     pub(crate) problem: Box<Problem>,
     pub(crate) after: Duration,
+    /// The cell that a redirect names.
+    pub(crate) owner: Option<Box<OwningCell>>,
 }
 
 impl Passing {
     /// The leader can't be reached at its address.
     pub(crate) fn no_leader(detail: impl Into<String>) -> Self {
-        Self { problem: Box::new(Problem::new(Code::NoLeader, detail)), after: PAUSE }
+        Self { problem: Box::new(Problem::new(Code::NoLeader, detail)), after: PAUSE, owner: None }
     }
 
     /// The leader's process has ended: the next one will be elected.
@@ -59,24 +63,31 @@ impl Passing {
         Self { after: SUCCEEDED_AFTER, ..Self::no_leader(detail) }
     }
 
-    /// Whether the node doesn't lead, so that another one should be asked.
+    /// Whether the node may not lead, so that another one should be asked.
     pub(crate) fn is_no_leader(&self) -> bool {
-        matches!(self.problem.code, Code::NoLeader | Code::NoQuorum)
+        matches!(self.problem.code, Code::NoLeader | Code::NoQuorum | Code::OtherCluster)
     }
 
     /// The transient error in a response; `None` if the response is final.
     pub(crate) fn read(decision: &Decision) -> Option<Self> {
-        let Decision::Refused(problem) = decision else { return None };
+        let (problem, owner) = match decision {
+            Decision::Refused(problem) => (problem, None),
+            Decision::Redirected(problem, owner) => (problem, Some(owner.clone())),
+            _ => return None,
+        };
         // An unknown code of a later release is read as an unknown outcome. The field `applied` is more precise.
         let is_new = problem.code == Code::OutcomeUnknown && problem.applied == Applied::No;
         let passes = match problem.code {
             Code::Superseded => true,
+            _ if is_wrong_cell(problem) || is_moving(problem) => true,
             Code::NotEnabled => problem.retry_after_ms.is_some(),
             code => code.status() == 503 && !is_new,
         };
+        let after = problem.retry_after_ms.map_or(PAUSE, Duration::from_millis);
         passes.then(|| Self {
             problem: problem.clone(),
-            after: problem.retry_after_ms.map_or(PAUSE, Duration::from_millis).min(PAUSE),
+            after: if is_moving(problem) { after.max(SUCCEEDED_AFTER) } else { after.min(PAUSE) },
+            owner,
         })
     }
 }

@@ -1,6 +1,7 @@
 //! The integration tests of this crate, as one program.
 
 mod asking;
+mod cells;
 mod discovery;
 mod fake;
 mod giving_back;

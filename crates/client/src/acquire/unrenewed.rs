@@ -3,7 +3,8 @@
 //! Under a guardian the lease gets a session of its own, so that it ends when the guarded processes have exited. That session
 //! is kept only while the request waits. A renewal of the lease keeps it too.
 
-use super::{AcquireLoop, GrantedRequest, LockSpec, SessionPlan, Wait, as_ms, until_closed};
+use super::{AcquireLoop, DecidedAcquire, LockSpec, SessionPlan, Wait, as_ms, until_closed};
+use crate::cells::CellClient;
 use crate::client::Core;
 use crate::decide;
 use crate::decision::{Decision, json, session_ending};
@@ -40,7 +41,7 @@ pub(crate) async fn grant(core: &Arc<Core>, wanted: &LockSpec) -> Result<GrantBo
             }
             // The caller may exit at once. A script that polls would leave one empty session for each try.
             Err(refused) if refused.certainty() == Certainty::NotApplied => {
-                core.settle().await;
+                core.cells.settle().await;
                 Err(refused)
             }
             granted => granted,
@@ -51,7 +52,7 @@ pub(crate) async fn grant(core: &Arc<Core>, wanted: &LockSpec) -> Result<GrantBo
 
 /// The timing of the lease's own session; `None` if it gets no session.
 async fn guarded_timing(core: &Core, wanted: &LockSpec) -> Result<Option<Timing>, Error> {
-    if core.sessions.as_ref().is_none_or(|sessions| sessions.guard.is_none()) {
+    if core.cells.home.sessions.as_ref().is_none_or(|sessions| sessions.guard.is_none()) {
         return Ok(None);
     }
     if wanted.has_ttl {
@@ -68,10 +69,10 @@ async fn guarded_timing(core: &Core, wanted: &LockSpec) -> Result<Option<Timing>
 
 impl AcquireLoop<'_> {
     async fn next_unrenewed(&mut self) -> Result<GrantBody, Error> {
-        let GrantedRequest { open, grant, session, .. } = self.next().await?;
+        let (grant, DecidedAcquire { open, cell, session, .. }) = self.next().await?;
         let mut grant = grant.grant;
         if let Some(session) = &session {
-            grant = self.with_full_ttl(grant, session).await;
+            grant = self.with_full_ttl(&cell, grant, session).await;
             session.leave();
         }
         open.close();
@@ -82,10 +83,11 @@ impl AcquireLoop<'_> {
     /// from another process under the same guardian.
     pub(super) async fn own_session(
         &self,
+        cell: &Arc<CellClient>,
         request_id: &RequestId,
         timing: Timing,
     ) -> Result<Option<SessionUse>, Error> {
-        let Some(sessions) = &self.core.sessions else { return Ok(None) };
+        let Some(sessions) = &cell.sessions else { return Ok(None) };
         let Some(guard) = &sessions.guard else { return Ok(None) };
         let owner = &self.wanted.owner;
         let hash = Sha256::new()
@@ -95,7 +97,8 @@ impl AcquireLoop<'_> {
             .chain_update(request_id.as_str())
             .finalize();
         let secret = SessionSecret::from_bytes(std::array::from_fn(|at| hash[at]));
-        let session = sessions.begin(self.core, secret, owner, timing).await?.map(|session| session.enter());
+        let session =
+            sessions.begin(self.core, cell, secret, owner, timing).await?.map(|session| session.enter());
         // Another process may have a lease in the session of a chosen request id, so this one never ends it.
         if let Some(session) = session.as_ref().filter(|_| self.wanted.request_id.is_some()) {
             session.leave();
@@ -105,15 +108,17 @@ impl AcquireLoop<'_> {
 
     /// After a wait, a lease has only the time that is left of its session's last keep. This keeps the session once more, and
     /// repeats the acquire to learn the new end.
-    async fn with_full_ttl(&self, grant: GrantBody, session: &Session) -> GrantBody {
+    async fn with_full_ttl(&self, cell: &Arc<CellClient>, grant: GrantBody, session: &Session) -> GrantBody {
         if grant.remaining_ms >= as_ms(session.timing.ttl.saturating_sub(session.timing.margin())) {
             return grant;
         }
         let granted_at = self.core.clock.now();
         let repeated = async {
-            decide::decided(self.core, &Request::Session(SessionRequest::Keep(session.proof))).await.ok()?;
+            decide::in_cell(self.core, cell, &Request::Session(SessionRequest::Keep(session.proof)))
+                .await
+                .ok()?;
             let request = self.request(&RequestId::parse(&grant.request_id).ok()?, Wait::Try, Some(session));
-            decide::repeat(self.core, &request, |_| ()).await.ok()?.0.granted()
+            decide::in_cell(self.core, cell, &request).await.ok()?.0.granted()
         };
         match repeated.await {
             Some(longer) => GrantBody { repeated: grant.repeated, ..longer },

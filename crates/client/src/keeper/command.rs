@@ -1,6 +1,7 @@
 //! The commands that the keeper takes, and what names a lease in them.
 
 use super::Join;
+use crate::cells::{CellClient, ClientCells};
 use crate::error::Error;
 use crate::renewer::{Granted, Key};
 use crate::session::Session;
@@ -60,6 +61,9 @@ pub(crate) struct LeaseNames {
 /// What identifies an acquire that may have reached a server, so that it can be cancelled.
 #[derive(Clone, Debug)]
 pub(crate) struct OpenRequest {
+    pub(crate) cells: Arc<ClientCells>,
+    /// The cell to which it was sent.
+    pub(crate) cell: Arc<CellClient>,
     pub(crate) resource: ResourceName,
     pub(crate) owner: Owner,
     pub(crate) request_id: RequestId,
@@ -69,9 +73,9 @@ pub(crate) struct OpenRequest {
 
 impl OpenRequest {
     /// Cancels the request in the background.
-    pub(crate) fn take_back(self, orders: &Orders) {
+    pub(crate) fn take_back(self) {
         // If the keeper is gone, nothing can be cancelled. But then the connections end too, and so do the requests on them.
-        let _ = orders.send(KeeperCommand::TakeBack(self));
+        let _ = self.cell.orders.clone().send(KeeperCommand::TakeBack(self));
     }
 }
 

@@ -1,11 +1,14 @@
 //! What all connections of one client know about the cluster: its id, its leader and its members.
 //!
-//! A server of another cluster is refused while a server of the client's own cluster is connected.
+//! A server of another cluster is refused while a server of the client's own cluster is connected. A server of another
+//! cell of the same federation is always refused, and its address is noted for that cell.
 
 use super::conversation::Welcome;
 use super::link::Source;
 use crate::endpoints::is_host_and_port;
+use crate::http::AnsweringCluster;
 use crate::state::LeaseEnded;
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use tokio::sync::{Notify, mpsc};
 
@@ -25,7 +28,13 @@ pub(super) struct ClusterView {
 #[derive(Debug, Default)]
 struct KnownCluster {
     cluster: Option<String>,
+    /// Whether `cluster` was known before the first connection, and never changes.
+    is_fixed: bool,
     federation: Option<String>,
+    /// Whether the cluster is known to be a cell. It may have joined after the last welcome.
+    is_cell: bool,
+    /// The addresses that have led to other cells of the federation, and the cluster id of each.
+    other_cells: BTreeMap<String, String>,
     leader: Option<Arc<str>>,
     /// Late answers of the leader since the last one that came in time.
     late: u32,
@@ -38,6 +47,17 @@ struct KnownCluster {
 }
 
 impl ClusterView {
+    /// The view of connections that may only lead to the cell with this cluster id.
+    pub(super) fn of_cell(cluster: &str) -> Self {
+        let facts = KnownCluster {
+            cluster: Some(cluster.to_owned()),
+            is_fixed: true,
+            is_cell: true,
+            ..KnownCluster::default()
+        };
+        Self { facts: Mutex::new(facts), ..Self::default() }
+    }
+
     fn facts(&self) -> MutexGuard<'_, KnownCluster> {
         self.facts.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -64,12 +84,17 @@ impl ClusterView {
     /// discovered address never takes the client to another cluster.
     pub(super) fn welcomed(&self, address: &str, source: Source, welcome: Welcome) -> Result<(), String> {
         let mut facts = self.facts();
+        facts.other_cells.remove(address);
         let Some(found) = welcome.cluster else {
             return Err("the node belongs to no cluster yet".to_owned());
         };
         if let Some(cluster) = facts.cluster.as_ref().filter(|cluster| **cluster != found) {
-            if source == Source::Discovered {
+            if source == Source::Discovered || facts.is_fixed {
                 return Err(format!("it belongs to cluster {found}, not to {cluster}"));
+            }
+            if welcome.federation.is_some() && welcome.federation == facts.federation {
+                facts.other_cells.insert(address.to_owned(), found);
+                return Err("it belongs to another cell".to_owned());
             }
             if facts.up > 0 {
                 tracing::warn!(%address, %cluster, %found, "left out a server of another cluster");
@@ -77,9 +102,15 @@ impl ClusterView {
             }
             tracing::warn!(%address, %cluster, %found, "the addresses lead to another cluster than before");
             (facts.leader, facts.members, facts.moves) = (None, None, facts.moves + 1);
+            (facts.is_cell, facts.federation) = (false, None);
+            facts.other_cells.clear();
             self.members_changed.notify_one();
         }
-        (facts.cluster, facts.federation) = (Some(found.clone()), welcome.federation);
+        facts.cluster = Some(found.clone());
+        // A follower may not know yet that its cluster has joined.
+        if welcome.federation.is_some() {
+            (facts.is_cell, facts.federation) = (true, welcome.federation);
+        }
         if let Some(leader) = welcome.leader {
             facts.leader = Some(leader.into());
         }
@@ -117,11 +148,12 @@ impl ClusterView {
     }
 
     /// Notes the cluster of a server that answered over HTTP, which has no welcome.
-    pub(super) fn is_of(&self, found: String) {
+    pub(super) fn is_of(&self, AnsweringCluster { id: found, is_cell }: AnsweringCluster) {
         let mut facts = self.facts();
-        if let Some(cluster) = facts.cluster.as_ref().filter(|cluster| **cluster != found) {
+        if let Some(cluster) = facts.cluster.as_ref().filter(|cluster| **cluster != found && !is_cell) {
             tracing::warn!(%cluster, %found, "the addresses lead to another cluster than before");
         }
+        facts.is_cell |= is_cell;
         if facts.cluster.as_ref() != Some(&found) {
             facts.cluster = Some(found);
         }
@@ -167,7 +199,24 @@ impl ClusterView {
     }
 
     pub(super) fn is_cell(&self) -> bool {
-        self.facts().federation.is_some()
+        self.facts().is_cell
+    }
+
+    pub(super) fn has_redirected(&self) {
+        self.facts().is_cell = true;
+    }
+
+    pub(super) fn is_of_other_cell(&self, address: &str) -> bool {
+        self.facts().other_cells.contains_key(address)
+    }
+
+    /// The addresses that have led to other cells, by cluster id.
+    pub(super) fn other_cells(&self) -> BTreeMap<String, Vec<String>> {
+        let mut cells = BTreeMap::<_, Vec<_>>::new();
+        for (address, cluster) in &self.facts().other_cells {
+            cells.entry(cluster.clone()).or_default().push(address.clone());
+        }
+        cells
     }
 
     pub(super) fn cluster(&self) -> Option<String> {

@@ -8,10 +8,10 @@ use super::line::{Lines, TooLong};
 use super::link::{Late, LinkOutcome, LinkRequest, LinkStatus, Reply};
 use crate::access_secret::AccessSecret;
 use crate::call_error::CallError;
-use crate::decision::{Answered, Decision};
+use crate::decision::{Answered, Decision, is_wrong_cell};
 use crate::timing::LATE_ANSWER_WITHIN;
 use crate::wire;
-use kunci_api::native::{Answer, Outcome, Request, Secret, ServerLine, SessionAnswer, Tag};
+use kunci_api::native::{Answer, CellFields, Outcome, Request, Secret, ServerLine, SessionAnswer, Tag};
 use kunci_api::{Code, Problem};
 use kunci_process::BoxedStream;
 use kunci_process::{sleep_until, timeout};
@@ -259,6 +259,13 @@ impl Conversation {
                 }
                 Some(ServerLine::Lock(answer, session)) => {
                     (answer.tag, Answered::of(answer.outcome, session))
+                }
+                Some(ServerLine::OfCell(
+                    Answer { outcome: Outcome::Refused(problem), tag, .. },
+                    CellFields::Owner(owner),
+                )) if is_wrong_cell(&problem) => {
+                    cluster_view.has_redirected();
+                    (tag, Answered::Decided(Decision::Redirected(problem, owner)))
                 }
                 Some(ServerLine::OfCell(answer, _)) => (answer.tag, Answered::of(answer.outcome, None)),
                 Some(ServerLine::Session(SessionAnswer { outcome, tag, .. })) => match outcome {

@@ -107,6 +107,8 @@ pub(super) struct LinkStatus {
     /// The reason for the last failure.
     why: Mutex<Option<Arc<str>>>,
     is_discovered: AtomicBool,
+    /// Whether the last welcome came from another cell of the federation.
+    is_of_other_cell: AtomicBool,
     /// Whether the last welcome named a protocol version without sessions.
     is_older: AtomicBool,
     /// Notified to end the pause before the next connect.
@@ -123,6 +125,7 @@ impl LinkStatus {
             turns: watch::Sender::new(0),
             why: Mutex::new(None),
             is_discovered: AtomicBool::new(source == Source::Discovered),
+            is_of_other_cell: AtomicBool::new(false),
             is_older: AtomicBool::new(false),
             wanted: Notify::new(),
         }
@@ -143,6 +146,10 @@ impl LinkStatus {
     pub(super) fn set(&self, health: Health) {
         self.health.store(health as u8, Ordering::Release);
         self.turns.send_modify(|turns| *turns += 1);
+    }
+
+    fn is_of_other_cell(&self) -> bool {
+        self.is_of_other_cell.load(Ordering::Relaxed)
     }
 
     pub(super) fn is_down(&self) -> bool {
@@ -223,7 +230,7 @@ impl Link {
 
     /// Whether a request may choose it. A discovered address may be unreachable from here, so it has to be up.
     pub(super) fn takes_requests(&self) -> bool {
-        !self.is_discovered() || self.health() == Health::Up
+        self.health() == Health::Up || !(self.is_discovered() || self.status.is_of_other_cell())
     }
 
     pub(super) fn reaches_older_node(&self) -> bool {

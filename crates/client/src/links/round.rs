@@ -63,6 +63,7 @@ pub(super) async fn late_decision(
     address: Arc<str>,
 ) -> Option<Timed> {
     let decision = match late.answer().await? {
+        Answered::Decided(redirect @ Decision::Redirected(..)) => return Some((redirect, sent_at)),
         Answered::Decided(decision) => decision,
         Answered::Moved(leader) => {
             cluster_view.leads(&leader);

@@ -93,3 +93,17 @@ async fn a_watch_begins_again_when_its_access_token_ends_and_says_when_its_right
     assert_eq!(events.next().await.unwrap().revision, 8);
     assert_eq!(events.next().await.unwrap_err().kind(), &ErrorKind::Refused(Code::Forbidden));
 }
+
+#[tokio::test]
+async fn a_watch_of_several_cells_goes_on_from_its_last_cursor() {
+    let event = |revision: u64, cursor| {
+        granted(revision).replace(&format!("id: {revision}"), &format!("id: {cursor}"))
+    };
+    let (client, requests) = scripted(vec![event(193, "0:64,1:193"), event(128, "0:128,1:193")]);
+    let mut events = client.watch_from("", "0:64,1:129").await.unwrap();
+    for (after, revision) in [("after=0%3A64%2C1%3A129", 193), ("after=0%3A64%2C1%3A193", 128)] {
+        assert_eq!(events.next().await.unwrap().revision, revision);
+        assert!(requests.try_recv().unwrap().contains(after));
+    }
+    assert_eq!(events.cursor(), Some("0:128,1:193"));
+}

@@ -4,11 +4,12 @@
 #![expect(clippy::disallowed_methods, reason = "a test is the real process, with the real clock")]
 #![expect(clippy::unwrap_used, clippy::panic, reason = "a test helper fails by panicking")]
 
+mod cells;
 mod node;
 mod table;
 
 use futures::future::BoxFuture;
-use kunci_api::native::{Op, Request};
+use kunci_api::native::{Op, OwningCell, Request};
 use kunci_client::{Client, ClientBuilder};
 use kunci_process::{Host, Process, SimulatedNetwork, Stream};
 use node::serve;
@@ -19,6 +20,8 @@ use std::time::Duration;
 use table::Table;
 use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::CancellationToken;
+
+pub(crate) use cells::FakeCells;
 
 pub(crate) const A: &str = "a:1";
 pub(crate) const B: &str = "b:1";
@@ -81,6 +84,11 @@ pub(crate) struct Fixture {
     pub(crate) fates: VecDeque<(Op, RequestFault)>,
     pub(crate) seen: Vec<ReceivedRequest>,
     pub(crate) cluster: String,
+    pub(crate) federation: Option<String>,
+    /// The owner of each namespace, as far as this cell knows.
+    pub(crate) owners: BTreeMap<String, OwningCell>,
+    /// Whether acquires are refused with `moving`.
+    pub(crate) is_draining: bool,
     /// The addresses that a node names after its welcome.
     pub(crate) members: Vec<String>,
     /// The replication mode that a welcome names.
@@ -127,6 +135,9 @@ impl Fake {
             fates: VecDeque::new(),
             seen: Vec::new(),
             cluster: "one".to_owned(),
+            federation: None,
+            owners: BTreeMap::new(),
+            is_draining: false,
             members: Vec::new(),
             agreement: None,
             closes_after: None,

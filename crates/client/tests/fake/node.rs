@@ -2,8 +2,10 @@
 
 use super::table::{Reply, Table};
 use super::{Fake, NodeCondition, ReceivedRequest, RequestFault};
-use kunci_api::native::{Answer, At, Ended, Line, Outcome, Request, ServerLine, Welcome};
-use kunci_api::{Code, Problem};
+use kunci_api::native::{
+    Answer, At, CellFields, Ended, Line, Op, Outcome, OwningCell, Request, ServerLine, Subject, Welcome,
+};
+use kunci_api::{Code, Problem, REASON_MOVING, REASON_WRONG_CELL};
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader, DuplexStream, split};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep};
@@ -24,7 +26,7 @@ pub(super) async fn serve(fake: Fake, node: String, stream: DuplexStream) {
             Some(answer) = to_write.recv() => {
                 if is_silent(&fake, &node) { continue }
                 let mut bytes = Vec::new();
-                answer.write(&mut bytes);
+                with_cell_fields(&fake, answer.clone()).write(&mut bytes);
                 let members = fake.fixture().members.clone();
                 if matches!(answer.outcome, Outcome::Welcome(_)) && !members.is_empty() {
                     ServerLine::Members(members, answer.at).write(&mut bytes);
@@ -43,6 +45,41 @@ pub(super) async fn serve(fake: Fake, node: String, stream: DuplexStream) {
             Some(bytes) = delayed.recv() => if writer.write_all(&bytes).await.is_err() { return },
         }
     }
+}
+
+fn with_cell_fields(fake: &Fake, answer: Answer) -> ServerLine {
+    let fields = match (&answer.outcome, &answer.subject) {
+        (Outcome::Welcome(_), _) => fake.fixture().federation.clone().map(CellFields::Federation),
+        (Outcome::Refused(problem), Some(subject)) if problem.code == Code::OtherCluster => {
+            other_owner(fake, subject).map(|owner| CellFields::Owner(Box::new(owner)))
+        }
+        _ => None,
+    };
+    match fields {
+        Some(fields) => ServerLine::OfCell(answer, fields),
+        None => ServerLine::Lock(answer, None),
+    }
+}
+
+fn other_owner(fake: &Fake, subject: &Subject) -> Option<OwningCell> {
+    let fixture = fake.fixture();
+    let namespace = subject.key.as_ref()?.as_str().split('/').next()?;
+    fixture.owners.get(namespace).filter(|owner| owner.cluster != fixture.cluster).cloned()
+}
+
+/// The error for a resource that another cell owns, or that is moving.
+fn refusal_of_cell(fake: &Fake, subject: &Subject) -> Option<Problem> {
+    let problem = |code, reason: &str, detail| Problem {
+        reason: Some(reason.to_owned()),
+        ..Problem::new(code, detail)
+    };
+    if other_owner(fake, subject).is_some() {
+        return Some(problem(Code::OtherCluster, REASON_WRONG_CELL, "another cell owns it"));
+    }
+    (subject.op == Op::Acquire && fake.fixture().is_draining).then(|| Problem {
+        retry_after_ms: Some(250),
+        ..problem(Code::NotReady, REASON_MOVING, "it is moving")
+    })
 }
 
 fn is_silent(fake: &Fake, node: &str) -> bool {
@@ -125,6 +162,10 @@ fn request(fake: &Fake, node: &str, line: Line, answers: &mpsc::UnboundedSender<
 
 /// Applies a request, subject to its injected fault. Returns whether the connection stays open.
 fn apply(fake: &Fake, request: Request, mut reply: Reply, fate: Option<RequestFault>) -> bool {
+    if let Some(problem) = refusal_of_cell(fake, &reply.subject) {
+        reply.send(problem.into());
+        return true;
+    }
     match fate {
         None => Table::handle(&fake.0, request, reply),
         Some(RequestFault::Cut) => return false,

@@ -127,7 +127,11 @@ impl LinkKeeper {
             .map_err(|_| format!("connected, and no welcome within {WELCOME_WITHIN:?}"))??;
         if let Some(welcome) = welcome {
             self.status.is_older.store(welcome.version < VERSION_WITH_SESSIONS, Ordering::Relaxed);
-            self.cluster_view.welcomed(&self.address, self.status.source(), welcome)?;
+            let welcomed = self.cluster_view.welcomed(&self.address, self.status.source(), welcome);
+            self.status
+                .is_of_other_cell
+                .store(self.cluster_view.is_of_other_cell(&self.address), Ordering::Relaxed);
+            welcomed?;
         } else if self.status.source() == Source::Discovered {
             // It may be a node of another cluster, which would refuse every request that it is given.
             return Err("it refuses the client's credentials, and so names no cluster".to_owned());
@@ -146,7 +150,7 @@ impl LinkKeeper {
         loop {
             tokio::select! {
                 biased;
-                () = sleep_until(retry_at) => return PauseEnd::Over(None),
+                () = sleep_until(retry_at), if !self.status.is_of_other_cell() => return PauseEnd::Over(None),
                 () = self.status.wanted.notified() => if kunci_process::now() >= not_before {
                     return PauseEnd::Over(None);
                 },

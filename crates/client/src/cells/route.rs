@@ -1,0 +1,91 @@
+//! Chooses the cell for each attempt of one request. It neither sleeps nor sends.
+
+use super::{CellClient, ClientCells};
+use kunci_api::native::OwningCell;
+use kunci_types::ResourceName;
+use std::sync::Arc;
+
+/// A request pauses after this many redirects between cells in a row.
+const REDIRECTS_MAX: u8 = 3;
+
+/// The way of one request to the cell that owns its resource.
+#[derive(Debug)]
+pub(crate) struct CellRoute<'a> {
+    cells: &'a ClientCells,
+    /// `None` for a request that stays in its cell.
+    resource: Option<&'a ResourceName>,
+    /// The cell to ask next.
+    pub(crate) cell: Arc<CellClient>,
+    redirects: u8,
+    /// The cells that couldn't be reached since the last pause.
+    failed: Vec<Arc<CellClient>>,
+}
+
+/// How a request goes on after a redirect.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum NextHop {
+    /// At once.
+    Now,
+    /// As after a transient error.
+    AfterPause,
+    /// As in an outage, because it has just failed to reach the owner.
+    Unreachable,
+}
+
+impl<'a> CellRoute<'a> {
+    /// Begins at the cached owner of the resource, or else at the home cell.
+    pub(crate) fn to(cells: &'a ClientCells, resource: Option<&'a ResourceName>) -> Self {
+        let cell = resource.map_or_else(|| cells.home.clone(), |resource| cells.first_for(resource));
+        Self::from_cell(cells, cell, resource)
+    }
+
+    pub(crate) fn from_cell(
+        cells: &'a ClientCells,
+        cell: Arc<CellClient>,
+        resource: Option<&'a ResourceName>,
+    ) -> Self {
+        Self { cells, resource, cell, redirects: 0, failed: Vec::new() }
+    }
+
+    /// Goes on at the cell that a redirect names.
+    pub(crate) fn follow(&mut self, owner: &OwningCell) -> NextHop {
+        let Some((cell, has_new_address)) = self.resource.and_then(|name| self.cells.learn(name, owner))
+        else {
+            return NextHop::AfterPause;
+        };
+        self.cell = cell;
+        self.redirects += 1;
+        let failures = self.failed.iter().filter(|failed| **failed == self.cell).count();
+        // A new address is worth one more try.
+        let hop = if failures > usize::from(has_new_address) {
+            self.cells.learned().routes.forget(&self.cell);
+            NextHop::Unreachable
+        } else if self.redirects < REDIRECTS_MAX {
+            return NextHop::Now;
+        } else {
+            NextHop::AfterPause
+        };
+        self.begin_anew();
+        hop
+    }
+
+    /// Forgets the routes to the current cell, which can't be reached. Returns whether there is another to ask at once.
+    pub(crate) fn leave_unreachable(&mut self) -> bool {
+        if self.resource.is_none() || !self.cell.links.reach_cell() {
+            return false;
+        }
+        self.cells.learned().routes.forget(&self.cell);
+        self.failed.push(self.cell.clone());
+        let other = self.cells.other_than(&self.failed);
+        let has_other = other.is_some();
+        self.cell = other.unwrap_or_else(|| std::mem::take(&mut self.failed).swap_remove(0));
+        self.redirects = 0;
+        has_other
+    }
+
+    /// Forgets the redirects and failures of this request so far.
+    pub(crate) fn begin_anew(&mut self) {
+        self.redirects = 0;
+        self.failed.clear();
+    }
+}

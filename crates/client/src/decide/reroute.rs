@@ -1,0 +1,69 @@
+//! Decides when a request goes on, and when it fails, after a redirect, during a move, and while a cell can't be reached.
+
+use super::{ANSWER_WITHIN, Repeats};
+use crate::acquire::as_ms;
+use crate::cells::NextHop;
+use crate::error::{Error, ErrorKind};
+use crate::links::{AttemptOutcome, Round};
+use crate::request::{AcquireOne, Request};
+use crate::wire::{PAUSE, Passing};
+use kunci_api::native::WaitFor;
+use kunci_types::ResourceName;
+use std::time::Duration;
+
+impl Repeats<'_> {
+    /// Handles a redirect to another cell, or the response that the resource is moving.
+    pub(super) fn reroute(&mut self, passing: Passing) -> Result<(), Error> {
+        let now = self.core.clock.now();
+        self.pause = match passing.owner.as_ref().map(|owner| self.route.follow(owner)) {
+            Some(NextHop::Now) => Duration::ZERO,
+            Some(NextHop::AfterPause) => self.pause_after(passing)?,
+            Some(NextHop::Unreachable) => self.pause_in_outage(now)?,
+            None => {
+                self.route.begin_anew();
+                self.core.trouble.is_that(now, &passing.problem.detail);
+                let limit = self.limited_wait().map(|(at, wait)| (at, wait.max(self.core.patience)));
+                self.patience.moving(passing, limit, now)?
+            }
+        };
+        Ok(())
+    }
+
+    /// Turns to another cell, which may own the resource or know a better address.
+    pub(super) fn leave_unreachable(&mut self) -> Result<(), Error> {
+        let now = self.core.clock.now();
+        self.patience.nobody_since(now);
+        // A connected cell answers soon. Trying all the others could take minutes.
+        if !self.route.leave_unreachable() || (self.is_late(now) && !self.route.cell.links.are_up()) {
+            self.pause = self.pause_in_outage(now)?;
+        }
+        Ok(())
+    }
+
+    /// Whether an acquire goes on although the current cell has begun no session for it, because another may own its resource.
+    pub(crate) async fn goes_on_without_cell(&mut self, resource: &ResourceName, error: &Error) -> bool {
+        if !self.route.cell.links.reach_cell() {
+            return false;
+        }
+        if *error.kind() == ErrorKind::Unreachable {
+            self.patience.was_unreachable(error);
+            return self.leave_unreachable().is_ok();
+        }
+        // A node redirects even without a quorum.
+        let status = Request::Status { resource: resource.clone() };
+        match self.route.cell.links.attempt(&status, Some(ANSWER_WITHIN), &mut Round::default()).await {
+            AttemptOutcome::Passing(passing) if passing.owner.is_some() => self.reroute(passing).is_ok(),
+            _ => false,
+        }
+    }
+
+    /// A rerouted acquire with what is left of its wait; `None` if the request stays as it is.
+    pub(super) fn with_rest_of_wait(&self, request: &Request) -> Option<Box<Request>> {
+        let (began_at, wait) = self.limited_wait().filter(|(_, wait)| !wait.is_zero())?;
+        let Request::Acquire(acquire, session) = request else { return None };
+        // A node refuses a request whose wait ends before it is proposed, even for a free resource.
+        let rest = wait.saturating_sub(self.core.clock.now().since(began_at)).max(wait.min(PAUSE));
+        let acquire = AcquireOne { wait: WaitFor::UpToMs(as_ms(rest)), ..acquire.clone() };
+        Some(Box::new(Request::Acquire(acquire, *session)))
+    }
+}
