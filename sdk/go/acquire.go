@@ -74,7 +74,7 @@ func (p *plan) goesOnAfter(err *Error) bool {
 	return err.Kind == ErrLeaseEnded || err.Code == "timed_out" && p.Wait == 0
 }
 
-// request acquires under one request id. After an error it cancels the request if the cluster may still have it.
+// request acquires under one request id, at the cell that owns the resource.
 func (c *Client) request(ctx context.Context, p plan) (lock *Lock, err *Error) {
 	drawn := p.RequestID == ""
 	if drawn {
@@ -82,12 +82,61 @@ func (c *Client) request(ctx context.Context, p plan) (lock *Lock, err *Error) {
 			return nil, err
 		}
 	}
-	if err := c.roomToWait(ctx, &p); err != nil {
-		return nil, err
+	// A redirect may lead back to a cell. So the cancels come last, or one could release the lock that the caller gets.
+	open := openRequests{}
+	defer open.takeBack(&p, drawn)
+	r, rest, began := c.route(p.Key), p, time.Now()
+	for {
+		if lock, err = r.cell.requestHere(ctx, rest, open); err == nil {
+			return lock, nil
+		}
+		pause, final := r.after(err, &p, time.Since(began))
+		if final != nil {
+			if len(open) > 0 && (isOutage(final) || final.Code == "" && final.Kind != ErrLeaseEnded) {
+				final.Certainty = Unknown
+			}
+			return nil, final
+		}
+		sleep(ctx, pause)
+		// A free resource is granted however short the wait is, so the request is still sent.
+		if rest = p; !rest.spend(time.Since(began)) {
+			rest.Wait = time.Millisecond
+		}
 	}
+}
+
+// openRequests has the cells that may still have a request, each with its session there or nil. The request keeps its
+// room in these cells.
+type openRequests map[*cell]*session
+
+func (open openRequests) takeBack(p *plan, drawn bool) {
+	for c, s := range open {
+		cancel, try := p.cancel(), p.Try
+		c.life.background(func() {
+			defer c.leaveRoom(try)
+			// Under the caller's id, a repeat of the request may hold the grant by now, even in another process.
+			c.takeBack(cancel, s, drawn)
+		})
+	}
+}
+
+// requestHere asks one cell, and notes in open whether that cell may still have the request.
+func (c *cell) requestHere(ctx context.Context, p plan, open openRequests) (lock *Lock, err *Error) {
+	if ctx.Err() != nil {
+		return nil, interrupted(ctx, NotApplied)
+	}
+	if _, hasRoom := open[c]; !hasRoom {
+		if err := c.roomToWait(ctx, &p); err != nil {
+			return nil, err
+		}
+	}
+	defer func() {
+		if _, keepsRoom := open[c]; !keepsRoom {
+			c.leaveRoom(p.Try)
+		}
+	}()
 	if err := c.enterSession(ctx, &p); err != nil {
-		c.leaveRoom(p.Try)
-		return nil, err
+		return nil, c.redirectOr(ctx, p.Key, err)
 	}
 	defer c.keeper.leave(p.session)
 	tries := newPatience(c.patience)
@@ -97,18 +146,13 @@ func (c *Client) request(ctx context.Context, p plan) (lock *Lock, err *Error) {
 	} else if err == nil {
 		lock, err = c.handOut(ctx, &p, reply)
 	}
-	// Even after a refusal, an earlier try without an answer may still reach a node.
-	if err == nil || err.Certainty == NotApplied && tries.certainty == NotApplied {
-		c.leaveRoom(p.Try)
-		return lock, err
+	if err == nil {
+		delete(open, c)
+	} else if err.Certainty == Unknown || tries.certainty == Unknown {
+		// Even after a refusal, an earlier try without an answer may still reach a node.
+		open[c] = p.session
 	}
-	cancel, try, s := p.cancel(), p.Try, p.session
-	c.life.background(func() {
-		defer c.leaveRoom(try)
-		// Under the caller's id, a repeat of the request may hold the grant by now, even in another process.
-		c.takeBack(cancel, s, drawn)
-	})
-	return nil, err
+	return lock, err
 }
 
 func drawRequestID() (string, *Error) {
@@ -123,7 +167,7 @@ func (p *plan) cancel() *wire.Request {
 	return &wire.Request{Op: wire.Cancel, Key: p.Key, Owner: p.Owner, RequestID: p.RequestID}
 }
 
-func (c *Client) handOut(ctx context.Context, p *plan, reply links.Reply) (_ *Lock, err *Error) {
+func (c *cell) handOut(ctx context.Context, p *plan, reply links.Reply) (_ *Lock, err *Error) {
 	if p.session != nil {
 		return c.handOutInSession(ctx, p, reply)
 	}
@@ -144,7 +188,7 @@ func (c *Client) handOut(ctx context.Context, p *plan, reply links.Reply) (_ *Lo
 }
 
 // renewFirst renews a lease before the caller gets it. It retries until the lease or the retry timeout ends.
-func (c *Client) renewFirst(ctx context.Context, l *Lock) (renewer.Renewed, *Error) {
+func (c *cell) renewFirst(ctx context.Context, l *Lock) (renewer.Renewed, *Error) {
 	giveUpAt := time.Now().Add(min(l.timing.TTL, c.patience))
 	round := c.pool.Start(ctx, l.request(wire.Renew), l.timing.AnswerWithin)
 	defer round.Close()

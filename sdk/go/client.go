@@ -6,13 +6,13 @@ import (
 	"context"
 	"log/slog"
 	"time"
-
-	"kunci.example/kunci-client/internal/links"
 )
 
 // A Client talks to one cluster. It is safe for concurrent use, and one is enough for a process: all goroutines share
 // its connections. Up to 3,072 acquires can wait at the cluster. Further ones wait in the client until one of those
 // ends.
+//
+// If the cluster is a cell of a federation, the client connects to the other cells when it needs them.
 type Client struct {
 	owner    string
 	patience time.Duration
@@ -21,10 +21,8 @@ type Client struct {
 	sessions bool
 	hooks    Hooks
 	guard    *string // empty without a guardian; behind a pointer, which package fmt doesn't follow
-	pool     *links.Pool
-	keeper   *keeper
+	cells    *cells
 	life     *lifetime
-	waiting  chan struct{} // has an element for each acquire that may wait at the cluster
 
 	silenceMax time.Duration // of an HTTP response
 }
@@ -53,17 +51,13 @@ func ConnectWith(ctx context.Context, config Config, opts ...ClientOption) (*Cli
 	}
 	c.sessions, c.guard, connections.Discover = o.sessions, &guard, o.discover
 	c.hooks, c.silenceMax = o.hooks, silenceMax
-	c.waiting = make(chan struct{}, waitingMax)
-	c.keeper = newKeeper(c)
-	connections.Ended = c.keeper.ended
-	c.pool = links.NewPool(connections)
-	stopWaking := c.clock.OnAdvance(c.keeper.wake)
+	c.cells = newCells(c, connections)
+	stopWaking := c.clock.OnAdvance(c.cells.wake)
 	c.life = newLifetime(func() {
 		stopWaking()
-		c.keeper.stop()
-		c.pool.Close()
+		c.cells.stop()
 	})
-	if err := c.pool.Connect(ctx); err != nil {
+	if err := c.cells.home.pool.Connect(ctx); err != nil {
 		c.Close()
 		if ctx.Err() != nil {
 			return nil, interrupted(ctx, NotApplied)
@@ -74,8 +68,8 @@ func ConnectWith(ctx context.Context, config Config, opts ...ClientOption) (*Cli
 }
 
 // ClusterID returns the id of the cluster that was connected last. It changes when another cluster
-// answers at the same endpoints.
-func (c *Client) ClusterID() string { return c.pool.Cluster() }
+// answers at the same endpoints. In a federation, it is the cell that answered first.
+func (c *Client) ClusterID() string { return c.cells.home.pool.Cluster() }
 
 // Close makes waiting calls, watches and new calls fail with [ErrClosed]. It returns when pending cancellations and releases are
 // done, which takes at most 10 s each. Call it before the program exits, or they may not be sent.
@@ -87,7 +81,7 @@ func (c *Client) ClusterID() string { return c.pool.Cluster() }
 // Close may be called again. Its error is always nil.
 func (c *Client) Close() error {
 	c.life.close()
-	c.keeper.endUnusedSessions()
+	c.cells.endUnusedSessions()
 	return nil
 }
 

@@ -33,7 +33,11 @@ func run(t *testing.T, dir string, commands ...string) {
 
 // serve starts a node that waits for a cluster.
 func serve(t *testing.T, dir, flags string) (address string, kill func()) {
-	cmd := command(dir, "server --listen 127.0.0.1:0 --peer 127.0.0.1:0 --wait-for-cluster "+flags)
+	return startServer(t, dir, "--wait-for-cluster "+flags)
+}
+
+func startServer(t *testing.T, dir, flags string) (address string, kill func()) {
+	cmd := command(dir, "server --listen 127.0.0.1:0 --peer 127.0.0.1:0 "+flags)
 	output, err := cmd.StderrPipe()
 	equal(t, cmp.Or(err, cmd.Start()), nil)
 	kill = func() {
@@ -52,12 +56,12 @@ func serve(t *testing.T, dir, flags string) (address string, kill func()) {
 	return "", nil
 }
 
-func connect(t *testing.T, config kunci.Config) (client *kunci.Client) {
+func connect(t *testing.T, config kunci.Config, opts ...kunci.ClientOption) (client *kunci.Client) {
 	t.Helper()
 	var err error
-	config.Patience = limit
+	config.Patience = cmp.Or(config.Patience, limit)
 	becomes(func() bool {
-		client, err = kunci.Connect(background, config)
+		client, err = kunci.ConnectWith(background, config, opts...)
 		return err == nil
 	})
 	equal(t, err, nil)

@@ -80,7 +80,8 @@ type Error struct {
 
 	detail      string
 	causes      []error
-	sessionLost bool // the acquire failed because its session is over
+	detour      *wire.Answer // says that the resource is in another cell, or is moving there
+	sessionLost bool         // the acquire failed because its session is over
 }
 
 // Error returns a one-line message. It never contains a lease id or an access token.
@@ -199,6 +200,9 @@ func refused(answer *wire.Answer) *Error {
 	err := &Error{Code: answer.Code, Certainty: NotApplied, Retry: RetryAnytime, detail: answer.Explain()}
 	if answer.MaybeApplied {
 		err.Certainty = Unknown
+	}
+	if answer.Redirect != nil || answer.IsMoving() {
+		err.detour = answer
 	}
 	switch answer.Code {
 	case "held":

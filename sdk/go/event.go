@@ -14,7 +14,8 @@ import (
 
 // An Event is one change in the cluster. A field that its kind doesn't have is zero.
 type Event struct {
-	Revision uint64 // its number in the cluster's history
+	Revision uint64 // its number in the cluster's history; each cell of a federation counts for itself
+	Cursor   string // its place in this watch, for Client.WatchAfterCursor
 
 	// Kind is "granted", "released", "expired", "forced", "abandoned" or "transferred" for a lease, and "queued",
 	// "timed_out", "cancelled" or "dropped" for a waiter. The HTTP API documents the rest. A later cluster may add more.
@@ -75,7 +76,7 @@ func (m message) event() (Event, *Error) {
 		return Event{}, unreadableEvent(errors.New("it has no kind"))
 	}
 	return Event{
-		Revision: body.Revision, Kind: body.Kind, Resource: body.Resource, Owner: body.Owner,
+		Revision: body.Revision, Cursor: m.id, Kind: body.Kind, Resource: body.Resource, Owner: body.Owner,
 		Token: body.FencingToken, TTL: body.TTLMs.duration(), To: body.To, Reason: body.Reason, JSON: m.data,
 	}, nil
 }

@@ -8,4 +8,4 @@ import "time"
 func (c *Client) SetSilenceMax(d time.Duration) { c.silenceMax = d }
 
 // SetWaitingMax spares a test thousands of waiters. It is called before the first acquire.
-func (c *Client) SetWaitingMax(n int) { c.waiting = make(chan struct{}, n) }
+func (c *Client) SetWaitingMax(n int) { c.cells.home.waiting = make(chan struct{}, n) }

@@ -56,12 +56,12 @@ func (c *Client) observe(ctx context.Context, resource string, acquire func() (*
 func (l *Lock) observeEnd(grantedAt time.Duration) {
 	// This function runs under the keeper's mutex, so it leaves the hooks to others.
 	l.cancelAtEnd(func(error) {
-		held := l.client.clock.Now() - grantedAt
+		held := l.cell.clock.Now() - grantedAt
 		if l.givenUp {
 			l.unreported.Store(&holding{held: held})
 		} else {
 			l.unreported.Store(&holding{held, l.loss().Reason})
-			l.client.life.background(l.reportEnd)
+			l.cell.life.background(l.reportEnd)
 		}
 	})
 	// If the lock is lost already, a closed client may have stopped, and runs nothing in the background.
@@ -70,7 +70,7 @@ func (l *Lock) observeEnd(grantedAt time.Duration) {
 
 // reportEnd calls the hooks if the lock has ended and they weren't called yet.
 func (l *Lock) reportEnd() {
-	c, end := l.client, l.unreported.Swap(nil)
+	c, end := l.cell, l.unreported.Swap(nil)
 	if end == nil {
 		return
 	}

@@ -21,10 +21,10 @@ const (
 	recentEndsMax = 64
 )
 
-// A keeper keeps all locks of one client. It runs no code of the program, and has goroutines only
+// A keeper keeps a client's locks in one cell. It runs no code of the program, and has goroutines only
 // for the renewals under way, and for other requests of sessions.
 type keeper struct {
-	client   *Client
+	cell     *cell
 	renewing sync.WaitGroup
 
 	// mu also guards the state of each Lock. The clock is read while mu is held, so no answer can
@@ -55,9 +55,9 @@ type leaseEnd struct {
 	heardAt time.Duration
 }
 
-func newKeeper(c *Client) *keeper {
+func newKeeper(c *cell) *keeper {
 	return &keeper{
-		client: c, locks: map[renewer.Key]*Lock{}, byToken: map[uint64]*Lock{},
+		cell: c, locks: map[renewer.Key]*Lock{}, byToken: map[uint64]*Lock{},
 		sessions: map[renewer.Key]*session{}, byTiming: map[renewer.Timing]*session{},
 	}
 }
@@ -68,7 +68,7 @@ func (k *keeper) keep(l *Lock, grant renewer.Renewed) {
 	defer k.mu.Unlock()
 	k.scheduleLock(l, grant)
 	k.add(l, grant.SentAt)
-	k.setTimer(k.client.clock.Now())
+	k.setTimer(k.cell.clock.Now())
 }
 
 // giveUp ends the lock for its release or transfer. It returns the loss if that came first. Otherwise the caller
@@ -91,7 +91,7 @@ func (k *keeper) giveUp(l *Lock, reason Reason) *Error {
 func (k *keeper) ended(report *wire.Answer) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	end := leaseEnd{grantName{report.Key, report.Token}, report.Ending(), k.client.clock.Now()}
+	end := leaseEnd{grantName{report.Key, report.Token}, report.Ending(), k.cell.clock.Now()}
 	known := false
 	for l := k.byToken[end.token]; l != nil; l = l.sameToken {
 		if l.grantName == end.grantName {
@@ -108,12 +108,11 @@ func (k *keeper) ended(report *wire.Answer) {
 func (k *keeper) wake() {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.runDue(k.client.clock.Now())
+	k.runDue(k.cell.clock.Now())
 }
 
 // stop is called when no lock is left, and none can come.
 func (k *keeper) stop() {
-	k.endUnusedSessions()
 	k.mu.Lock()
 	k.stopTimer()
 	k.mu.Unlock()
@@ -144,7 +143,7 @@ func (k *keeper) renew(entry renewable, ttl time.Duration, round *links.Round) {
 type toldFunc func(renewer.Key, renewer.Result, time.Duration) []renewer.Change
 
 func (l *Lock) tell(told toldFunc, reply links.Reply, err error) {
-	k, result := l.client.keeper, l.renewalResult(reply, err)
+	k, result := l.cell.keeper, l.renewalResult(reply, err)
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	now := k.refresh(&l.facts)
@@ -155,14 +154,14 @@ func (l *Lock) tell(told toldFunc, reply links.Reply, err error) {
 // renewalResult says what the outcome of a try means for the lease, and notes how many wait.
 func (l *Lock) renewalResult(reply links.Reply, err error) renewer.Result {
 	if err != nil || reply.Result != wire.Renewed {
-		return l.client.notRenewed(reply, err)
+		return l.cell.notRenewed(reply, err)
 	}
 	l.queueLength.Store(int64(reply.Queue))
 	return renewer.Renewed{SentAt: reply.SentAt, Remaining: reply.Remaining, Final: reply.Final}
 }
 
 // notRenewed says what an error or an unwanted answer means for a lease or a session.
-func (c *Client) notRenewed(reply links.Reply, err error) renewer.Result {
+func (c *cell) notRenewed(reply links.Reply, err error) renewer.Result {
 	switch {
 	case err != nil:
 		_, undecided := err.(*links.UndecidedError)
@@ -190,7 +189,7 @@ func (k *keeper) scheduleLock(l *Lock, grant renewer.Renewed) {
 
 // add counts a new lock, and ends it if a node has reported its end since askedAt.
 func (k *keeper) add(l *Lock, askedAt time.Duration) {
-	k.client.life.addLocks(1)
+	k.cell.life.addLocks(1)
 	l.sameToken, k.byToken[l.token] = k.byToken[l.token], l
 	for _, end := range k.recentEnds {
 		if end.grantName == l.grantName && end.heardAt >= askedAt {
@@ -211,7 +210,7 @@ func (k *keeper) end(l *Lock, reason string) {
 
 // refresh brings the facts of a lock or a session up to the time that it returns, without waiting for the timer.
 func (k *keeper) refresh(facts *renewer.Facts) time.Duration {
-	now := k.client.clock.Now()
+	now := k.cell.clock.Now()
 	if facts.Loss == "" && (facts.LossAt(now) != "" || facts.UncertainAt(now) != facts.Failing) {
 		k.runDue(now)
 	}
@@ -236,7 +235,7 @@ func (k *keeper) runDue(now time.Duration) {
 
 func (k *keeper) startRenewal(ctx context.Context, entry renewable, request *wire.Request, timing renewer.Timing) {
 	// The round starts here, not in its goroutine, so that the nearest deadline is sent first.
-	round := k.client.pool.Start(ctx, request, timing.AnswerWithin)
+	round := k.cell.pool.Start(ctx, request, timing.AnswerWithin)
 	k.renewing.Add(1)
 	go k.renew(entry, timing.TTL, round)
 }
@@ -272,7 +271,7 @@ func (k *keeper) remove(l *Lock) {
 	} else {
 		delete(k.byToken, l.token)
 	}
-	k.client.life.addLocks(-1)
+	k.cell.life.addLocks(-1)
 }
 
 func (k *keeper) setTimer(now time.Duration) {

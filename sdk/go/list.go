@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"strconv"
 )
 
 // List returns the resources whose names begin with prefix and that are held, in a lock-delay or waited for, sorted by
@@ -16,9 +17,24 @@ import (
 // List uses the HTTP API at the client's addresses. The error is [ErrUnreachable] or [ErrUnavailable] when no node
 // serves a page within Config.Patience.
 func (c *Client) List(ctx context.Context, prefix string) (found []ResourceStatus, revision uint64, _ error) {
+	found, first, err := c.list(ctx, prefix)
+	return found, first.Revision, err.orNil()
+}
+
+// ListWithCursor is like [Client.List], but returns an opaque text for [Client.WatchAfterCursor]. Unlike a revision, it
+// also works for a prefix that spans several cells of a federation.
+func (c *Client) ListWithCursor(ctx context.Context, prefix string) (found []ResourceStatus, cursor string, _ error) {
+	found, first, err := c.list(ctx, prefix)
+	if err != nil {
+		return nil, "", err
+	}
+	return found, cmp.Or(first.Cursor, strconv.FormatUint(first.Revision, 10)), nil
+}
+
+func (c *Client) list(ctx context.Context, prefix string) (found []ResourceStatus, first listPage, _ *Error) {
 	ctx, done, err := c.life.call(ctx)
 	if err != nil {
-		return nil, 0, err
+		return nil, listPage{}, err
 	}
 	defer done()
 	r := c.newReading("/locks", prefix)
@@ -26,16 +42,16 @@ func (c *Client) List(ctx context.Context, prefix string) (found []ResourceStatu
 	for {
 		page, err := r.page(ctx)
 		if err != nil {
-			return nil, 0, err
+			return nil, listPage{}, err
 		}
 		if !r.Query.Has("after") {
-			revision = page.Revision
+			first = page
 		}
 		for _, lock := range page.Locks {
 			found = append(found, lock.status())
 		}
 		if page.Next == "" {
-			return found, revision, nil
+			return found, first, nil
 		}
 		r.Query.Set("after", page.Next)
 	}
@@ -59,6 +75,7 @@ type listPage struct {
 	Locks    []listedLock
 	Next     string
 	Revision uint64
+	Cursor   string // only of several cells
 }
 
 type listedLock struct {

@@ -21,7 +21,7 @@ type Lock struct {
 	grantName
 	also    []string // the other resources
 	epoch   uint64
-	client  *Client
+	cell    *cell   // the one that granted it
 	leaseID *string // behind a pointer, which package fmt doesn't follow
 	owner   string
 	timing  renewer.Timing
@@ -50,9 +50,9 @@ type Lock struct {
 	changed chan struct{}             // nil while nobody listens
 }
 
-func (c *Client) newLock(p *plan, leaseID string, token, epoch uint64) *Lock {
+func (c *cell) newLock(p *plan, leaseID string, token, epoch uint64) *Lock {
 	l := &Lock{
-		grantName: grantName{p.Key, token}, epoch: epoch, client: c, leaseID: &leaseID,
+		grantName: grantName{p.Key, token}, epoch: epoch, cell: c, leaseID: &leaseID,
 		owner: p.Owner, timing: p.timing, session: p.session,
 	}
 	if p.Kind != nil {
@@ -64,7 +64,7 @@ func (c *Client) newLock(p *plan, leaseID string, token, epoch uint64) *Lock {
 // hold has the lock renewed from now on. Its context gets the values of ctx.
 func (l *Lock) hold(ctx context.Context, grant renewer.Renewed) {
 	l.values = ctx
-	l.client.keeper.keep(l, grant)
+	l.cell.keeper.keep(l, grant)
 }
 
 // Resource returns the name of the locked resource. For a lock on several, it returns the first of [Lock.Resources].
@@ -105,8 +105,8 @@ func (l *Lock) String() string { return fmt.Sprintf("lock on %q with token %d", 
 //
 // After the machine resumes from a suspend, the context ends within 250 ms; [Lock.Check] fails at once.
 func (l *Lock) Context() context.Context {
-	l.client.keeper.mu.Lock()
-	defer l.client.keeper.mu.Unlock()
+	l.cell.keeper.mu.Lock()
+	defer l.cell.keeper.mu.Unlock()
 	return l.context()
 }
 
@@ -151,8 +151,8 @@ func (l *Lock) WaitHeld(ctx context.Context) error {
 // Changed returns a channel that is closed at the next change of state; there is none after [Lost].
 // Call it before [Lock.State], so that no change falls between the two.
 func (l *Lock) Changed() <-chan struct{} {
-	l.client.keeper.mu.Lock()
-	defer l.client.keeper.mu.Unlock()
+	l.cell.keeper.mu.Lock()
+	defer l.cell.keeper.mu.Unlock()
 	if l.changed == nil {
 		l.changed = make(chan struct{})
 	}
@@ -165,8 +165,8 @@ func (l *Lock) IsFinal() bool { return l.look().final }
 
 // Final returns a channel that is closed when [Lock.IsFinal] becomes true.
 func (l *Lock) Final() <-chan struct{} {
-	l.client.keeper.mu.Lock()
-	defer l.client.keeper.mu.Unlock()
+	l.cell.keeper.mu.Lock()
+	defer l.cell.keeper.mu.Unlock()
 	if l.final == nil {
 		if l.final = make(chan struct{}); l.facts.Final {
 			close(l.final)
@@ -184,9 +184,9 @@ type snapshot struct {
 }
 
 func (l *Lock) look() snapshot {
-	l.client.keeper.mu.Lock()
-	defer l.client.keeper.mu.Unlock()
-	now := l.client.keeper.refresh(&l.facts)
+	l.cell.keeper.mu.Lock()
+	defer l.cell.keeper.mu.Unlock()
+	now := l.cell.keeper.refresh(&l.facts)
 	s := snapshot{Held, l.facts.RemainingAt(now), l.loss(), l.facts.Final, l.givenUp}
 	if s.loss != nil {
 		s.state = Lost
@@ -199,8 +199,8 @@ func (l *Lock) look() snapshot {
 // cancelAtEnd ends another context with the lock. With context.AfterFunc, there would be a moment at
 // which the lock is lost and that context isn't done.
 func (l *Lock) cancelAtEnd(cancel context.CancelCauseFunc) {
-	l.client.keeper.mu.Lock()
-	defer l.client.keeper.mu.Unlock()
+	l.cell.keeper.mu.Lock()
+	defer l.cell.keeper.mu.Unlock()
 	l.addCancel(cancel)
 }
 

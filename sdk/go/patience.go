@@ -85,7 +85,7 @@ func (p *patience) over() *Error {
 }
 
 // decide repeats an acquire or a begin until a node decides it, every connection has failed, or p is over.
-func (c *Client) decide(ctx context.Context, request *wire.Request, p *patience) (links.Reply, *Error) {
+func (c *cell) decide(ctx context.Context, request *wire.Request, p *patience) (links.Reply, *Error) {
 	// A wait without limit has neither bound: its connection notices when the node is gone.
 	var each, all time.Duration
 	if request.Try {
@@ -137,42 +137,54 @@ func (c *Client) decide(ctx context.Context, request *wire.Request, p *patience)
 }
 
 // insist repeats a request until a node decides it, for 5 s at most.
-func (c *Client) insist(ctx context.Context, request *wire.Request) (links.Reply, *Error) {
-	return c.insistEvery(ctx, request, wire.Pause)
+func (c *cell) insist(ctx context.Context, request *wire.Request) (links.Reply, *Error) {
+	return c.insistEvery(ctx, request, wire.Pause, nil)
 }
 
-// insistEvery is insist with the pause that follows a refusal, or a failure of every connection.
-func (c *Client) insistEvery(ctx context.Context, request *wire.Request, pause time.Duration) (links.Reply, *Error) {
+// insistEvery is insist with the pause that follows a refusal, or a failure of every connection. Unless r is nil, the
+// request goes on to the cells that r chooses.
+func (c *cell) insistEvery(
+	ctx context.Context, request *wire.Request, pause time.Duration, r *routing,
+) (links.Reply, *Error) {
 	giveUpAt := time.Now().Add(insistFor)
 	round := c.pool.Start(ctx, request, insistAnswerWithin)
-	defer round.Close()
+	defer func() { round.Close() }()
 	// The first try and its redirects end before giveUpAt, so most requests need no context with that deadline.
 	reply, err := round.Try()
-	if err == nil {
+	if err == nil && reply.Redirect == nil {
 		return reply, nil
 	}
 	limited, cancel := context.WithDeadline(ctx, giveUpAt)
 	defer cancel()
 	round.Restrict(limited)
-	for p := newPatience(insistFor); err != nil; reply, err = round.Try() {
+	for p := newPatience(insistFor); ; reply, err = round.Try() {
+		hurry := false
+		if r != nil {
+			hurry, err = r.afterTry(reply, err)
+		}
+		if err == nil {
+			return reply, nil
+		}
 		p.note(err)
 		if _, tryNext := err.(*links.NoAnswerError); !tryNext {
-			round.Again()
-			sleep(limited, pause)
+			if round.Again(); !hurry {
+				sleep(limited, pause)
+			}
 		}
 		switch {
-		case limited.Err() == nil:
 		case ctx.Err() != nil:
 			return links.Reply{}, interrupted(ctx, p.certainty)
-		default:
+		case limited.Err() != nil:
 			return links.Reply{}, p.over()
+		case r != nil && r.cell != c:
+			round.Close()
+			c, round = r.cell, r.cell.pool.Start(limited, request, insistAnswerWithin)
 		}
 	}
-	return reply, nil
 }
 
 // try sends a request once, and follows its redirects.
-func (c *Client) try(ctx context.Context, request *wire.Request, within time.Duration) (links.Reply, error) {
+func (c *cell) try(ctx context.Context, request *wire.Request, within time.Duration) (links.Reply, error) {
 	round := c.pool.Start(ctx, request, within)
 	defer round.Close()
 	return round.Try()

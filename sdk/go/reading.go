@@ -28,12 +28,13 @@ const (
 type reading struct {
 	links.Get
 	client   *Client
-	servedBy string // the address that answered last
-	avoid    string // the address that is tried last
+	pool     *links.Pool // of the cell that is asked, which forwards to the others
+	servedBy string      // the address that answered last
+	avoid    string      // the address that is tried last
 }
 
 func (c *Client) newReading(path, prefix string) *reading {
-	get := links.Get{Path: path, Query: url.Values{}, Cluster: c.pool.Cluster(), SilenceMax: c.silenceMax}
+	get := links.Get{Path: path, Query: url.Values{}, Cluster: c.cells.best(nil).pool.Cluster(), SilenceMax: c.silenceMax}
 	if prefix != "" {
 		get.Query.Set("prefix", prefix)
 	}
@@ -44,7 +45,11 @@ func (c *Client) newReading(path, prefix string) *reading {
 // close the body.
 func (r *reading) fetch(ctx context.Context, take func(io.ReadCloser) error) (failure *Error) {
 	for began := time.Now(); failure == nil || time.Since(began) < r.client.patience; sleep(ctx, wire.Pause) {
-		addresses := r.client.pool.Addresses()
+		r.pool = r.client.cells.best(nil).pool
+		addresses := r.pool.Addresses()
+		if len(addresses) == 0 {
+			failure = cmp.Or(failure, unreachable(links.ErrNoneLeft, NotApplied))
+		}
 		if i := slices.Index(addresses, r.avoid); i >= 0 {
 			addresses = append(slices.Delete(addresses, i, i+1), r.avoid)
 		}
@@ -71,7 +76,7 @@ func (r *reading) ask(ctx context.Context, address string, take func(io.ReadClos
 		// The cause isn't wrapped, or a caller would take a timeout for that of its own context.
 		return unreachable(fmt.Errorf("GET %s at %s: %v", r.Path, address, cause), NotApplied)
 	}
-	response, err := r.client.pool.Get(ctx, address, &r.Get)
+	response, err := r.pool.Get(ctx, address, &r.Get)
 	if err != nil {
 		return failed(err)
 	}
@@ -87,7 +92,7 @@ func (r *reading) ask(ctx context.Context, address string, take func(io.ReadClos
 	switch err := decodeBody(response.Body, &refusal); {
 	case err != nil || refusal.Code == "":
 		return failed(response.Status + "; check that it is a kunci node")
-	case cluster != "" && cluster != r.Cluster && r.client.pool.IsConnectedTo(r.Cluster):
+	case cluster != "" && cluster != r.Cluster && r.pool.IsConnectedTo(r.Cluster):
 		return failed("it belongs to another cluster")
 	default:
 		return refusal.asError()

@@ -31,7 +31,7 @@ func (l *Lock) ReleaseAndStayClosed(d time.Duration) error {
 	l.releaseOnce.Do(func() {
 		release := l.request(wire.Release)
 		release.Close = d
-		l.releaseErr = l.giveUp(ReasonReleased, release, func() *Error { return l.client.release(release, l.session) })
+		l.releaseErr = l.giveUp(ReasonReleased, release, func() *Error { return l.cell.release(release, l.session) })
 	})
 	l.reportEnd()
 	return l.releaseErr.orNil()
@@ -40,7 +40,7 @@ func (l *Lock) ReleaseAndStayClosed(d time.Duration) error {
 // giveUp ends the lock here, and then calls tell to end its lease at the cluster. For a lock that was
 // lost before, it returns the loss instead, and sends the release if the lease may be left.
 func (l *Lock) giveUp(reason Reason, release *wire.Request, tell func() *Error) *Error {
-	c := l.client
+	c := l.cell
 	// The task begins first, or a closed client would stop with its last lock. It can fail only for a
 	// lock that is lost.
 	if c.life.begin() {
@@ -59,12 +59,12 @@ func (l *Lock) giveUp(reason Reason, release *wire.Request, tell func() *Error) 
 
 // releaseInBackground is for a lease that the cluster may still count as current, and that would keep
 // others waiting.
-func (c *Client) releaseInBackground(request wire.Request, s *session) {
+func (c *cell) releaseInBackground(request wire.Request, s *session) {
 	c.life.background(func() { c.release(&request, s) })
 }
 
 // release ends a lease. s is its session, or nil.
-func (c *Client) release(request *wire.Request, s *session) *Error {
+func (c *cell) release(request *wire.Request, s *session) *Error {
 	reply, err := c.insist(context.Background(), request)
 	switch {
 	case err != nil:
@@ -87,7 +87,7 @@ func (c *Client) release(request *wire.Request, s *session) *Error {
 }
 
 // takeBack cancels a request. With releaseGrant it releases a grant that came first. s is the request's session, or nil.
-func (c *Client) takeBack(cancel *wire.Request, s *session, releaseGrant bool) {
+func (c *cell) takeBack(cancel *wire.Request, s *session, releaseGrant bool) {
 	reply, err := c.insist(context.Background(), cancel)
 	switch {
 	case err != nil && c.repeat(*cancel, s):
@@ -103,10 +103,10 @@ func (c *Client) takeBack(cancel *wire.Request, s *session, releaseGrant bool) {
 
 // repeat sends a release or a cancel in the background until nothing of it is left at the cluster, because a lease
 // doesn't expire while its session is kept. It reports false, and sends nothing, if s is nil or over.
-func (c *Client) repeat(request wire.Request, s *session) bool {
+func (c *cell) repeat(request wire.Request, s *session) bool {
 	return s != nil && c.keeper.during(s, func() {
 		for sleep(s.ctx, repeatEvery); s.ctx.Err() == nil; {
-			reply, err := c.insistEvery(s.ctx, &request, repeatEvery)
+			reply, err := c.insistEvery(s.ctx, &request, repeatEvery, nil)
 			switch {
 			case err != nil:
 			case leavesNothing(reply.Answer):
@@ -122,7 +122,8 @@ func (c *Client) repeat(request wire.Request, s *session) bool {
 	})
 }
 
-// leavesNothing reports whether the answer to a release or a cancel says that no lease and no waiter is left.
+// leavesNothing reports whether the answer to a release or a cancel says that no lease and no waiter is left. A
+// redirect doesn't, because a node that is cut off may send it from an old table.
 func leavesNothing(answer *wire.Answer) bool {
 	return answer.Result == wire.Released || answer.Result == wire.Cancelled || answer.Ending() != ""
 }

@@ -13,7 +13,7 @@ const waitingMax = 3072
 
 // roomToWait returns when fewer than waitingMax others wait, and shortens the plan's wait by the time
 // that this took. Unless it fails, the caller calls leaveRoom when the request has ended at the cluster.
-func (c *Client) roomToWait(ctx context.Context, p *plan) *Error {
+func (c *cell) roomToWait(ctx context.Context, p *plan) *Error {
 	if p.Try {
 		return nil
 	}
@@ -44,7 +44,7 @@ func (c *Client) roomToWait(ctx context.Context, p *plan) *Error {
 }
 
 // leaveRoom frees the place of a request. A try has taken none.
-func (c *Client) leaveRoom(try bool) {
+func (c *cell) leaveRoom(try bool) {
 	if !try {
 		<-c.waiting
 	}

@@ -56,7 +56,7 @@ func (s *session) request(op wire.Op) *wire.Request { return &wire.Request{Op: o
 
 // enterSession sets the plan's session, unless the lock is to be renewed singly. The time for a begin shortens the
 // plan's wait. Unless it fails, the caller calls leave with that session.
-func (c *Client) enterSession(ctx context.Context, p *plan) *Error {
+func (c *cell) enterSession(ctx context.Context, p *plan) *Error {
 	if !c.sessions || p.singly || c.pool.HasNodeBelow(wire.SessionsVersion) {
 		return nil
 	}
@@ -105,11 +105,11 @@ func (k *keeper) enter(timing renewer.Timing) (*session, *Error) {
 	}
 	s := k.byTiming[timing]
 	if s == nil {
-		if k.client.clock.Now() < k.noBeginBefore {
+		if k.cell.clock.Now() < k.noBeginBefore {
 			return nil, nil
 		}
 		// Several acquires share the begin, so the context of none of them ends it.
-		ctx, done, err := k.client.life.call(context.Background())
+		ctx, done, err := k.cell.life.call(context.Background())
 		if err != nil {
 			return nil, err
 		}
@@ -132,16 +132,16 @@ func (k *keeper) leave(s *session) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	s.calls--
-	s.usedAt = k.client.clock.Now()
+	s.usedAt = k.cell.clock.Now()
 }
 
 // begin asks the cluster for the session, and has it kept from then on.
 func (k *keeper) begin(ctx context.Context, s *session) {
 	defer close(s.begun)
-	proof, reply, err := k.client.askForSession(ctx, s.timing.TTL)
+	proof, reply, err := k.cell.askForSession(ctx, s.timing.TTL)
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	now := k.client.clock.Now()
+	now := k.cell.clock.Now()
 	if err != nil {
 		delete(k.byTiming, s.timing)
 		if err.Code == "not_enabled" || err.Code == "invalid" {
@@ -158,7 +158,7 @@ func (k *keeper) begin(ctx context.Context, s *session) {
 	k.setTimer(now)
 }
 
-func (c *Client) askForSession(ctx context.Context, ttl time.Duration) (*wire.Session, links.Reply, *Error) {
+func (c *cell) askForSession(ctx context.Context, ttl time.Duration) (*wire.Session, links.Reply, *Error) {
 	var bits [wire.SecretBytes]byte
 	if _, err := rand.Read(bits[:]); err != nil {
 		return nil, links.Reply{}, invalid(fmt.Errorf("generate the secret of a session: %w", err))
@@ -183,7 +183,7 @@ func (c *Client) askForSession(ctx context.Context, ttl time.Duration) (*wire.Se
 }
 
 // handOutInSession needs no renewal, however long the wait was, because the lock has the session's deadline.
-func (c *Client) handOutInSession(ctx context.Context, p *plan, reply links.Reply) (*Lock, *Error) {
+func (c *cell) handOutInSession(ctx context.Context, p *plan, reply links.Reply) (*Lock, *Error) {
 	if reply.EndsSession() {
 		c.keeper.lose(p.session, reply.Ending())
 	}
@@ -215,19 +215,16 @@ func (k *keeper) during(s *session, f func()) bool {
 	return true
 }
 
-// endUnusedSessions ends the sessions without a lock, and waits for the answers.
-func (k *keeper) endUnusedSessions() {
-	var answers []<-chan struct{}
+// endUnusedSessions ends the sessions without a lock, and returns the channels of endSession.
+func (k *keeper) endUnusedSessions() (answers []<-chan struct{}) {
 	k.mu.Lock()
+	defer k.mu.Unlock()
 	for _, s := range k.sessions {
 		if k.refresh(&s.facts); s.facts.Loss == "" && s.isUnused() {
 			answers = append(answers, k.endSession(s))
 		}
 	}
-	k.mu.Unlock()
-	for _, answered := range answers {
-		<-answered
-	}
+	return answers
 }
 
 // The callers of the following methods hold the keeper's mutex.
@@ -244,7 +241,7 @@ func (k *keeper) endSession(s *session) <-chan struct{} {
 		defer close(tried)
 		ctx, cancel := context.WithTimeout(context.Background(), endWithin)
 		defer cancel()
-		k.client.try(ctx, s.request(wire.End), 0)
+		k.cell.try(ctx, s.request(wire.End), 0)
 	}()
 	return tried
 }

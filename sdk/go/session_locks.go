@@ -68,7 +68,7 @@ func (s *session) tell(told toldFunc, reply links.Reply, err error) {
 // keepResult says what the outcome of a keep means for the session. If the answer shows that leases may have ended,
 // it first asks which are left, so that the keep extends no lock whose lease is gone.
 func (s *session) keepResult(reply links.Reply, err error) renewer.Result {
-	c := s.keeper.client
+	c := s.keeper.cell
 	if err != nil || reply.Result != wire.Kept {
 		return c.notRenewed(reply, err)
 	}
@@ -96,7 +96,7 @@ func (s *session) unconfirmed(lostCount uint64) (locks []*Lock) {
 
 // list returns the tokens of the session's current leases in ascending order. Each page may take the time within.
 func (s *session) list(within time.Duration) (tokens []uint64, failure renewer.Result) {
-	c, request := s.keeper.client, s.request(wire.List)
+	c, request := s.keeper.cell, s.request(wire.List)
 	for {
 		page, err := c.try(s.ctx, request, within)
 		if err != nil || page.Result != wire.Listed {
@@ -163,6 +163,6 @@ func (s *session) remove(l *Lock) {
 	moved.place, s.locks[l.place] = l.place, moved
 	s.locks = slices.Delete(s.locks, last, last+1)
 	if last == 0 {
-		s.usedAt = s.keeper.client.clock.Now()
+		s.usedAt = s.keeper.cell.clock.Now()
 	}
 }

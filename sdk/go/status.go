@@ -51,7 +51,7 @@ func (c *Client) Inspect(ctx context.Context, resource string) (ResourceStatus, 
 		return ResourceStatus{}, err
 	}
 	defer done()
-	reply, err := c.insist(ctx, &wire.Request{Op: wire.Query, Key: resource})
+	_, reply, err := c.ask(ctx, &wire.Request{Op: wire.Query, Key: resource})
 	if err == nil && !reply.IsUsableStatus() {
 		err = refused(reply.Answer)
 	}

@@ -88,14 +88,14 @@ func (to NextHolder) check() error {
 }
 
 func (l *Lock) transfer(request *wire.Request) (Transferred, *Error) {
-	reply, err := l.client.insist(context.Background(), request)
+	reply, err := l.cell.insist(context.Background(), request)
 	if err == nil && reply.Result != wire.Refused && !reply.IsUsableGrant() {
 		err = astray()
 	}
 	switch {
 	case err != nil:
 		if l.session != nil {
-			l.client.releaseInBackground(*l.request(wire.Release), l.session)
+			l.cell.releaseInBackground(*l.request(wire.Release), l.session)
 		}
 		return Transferred{}, err
 	case reply.IsUsableGrant():
@@ -107,7 +107,7 @@ func (l *Lock) transfer(request *wire.Request) (Transferred, *Error) {
 		return Transferred{}, lost(l.resource, Reason(reply.Ending()), NotApplied)
 	}
 	// An earlier try without an answer may have taken effect. Only another end of the old lease rules that out.
-	refusal, end := refused(reply.Answer), l.client.release(l.request(wire.Release), l.session)
+	refusal, end := refused(reply.Answer), l.cell.release(l.request(wire.Release), l.session)
 	if end != nil && (end.Kind != ErrLost || end.Reason == ReasonTransferred) {
 		refusal.Certainty = Unknown
 	}
@@ -135,10 +135,11 @@ func (c *Client) adopt(ctx context.Context, l *Lock) (*Lock, *Error) {
 	defer done()
 	renewal := l.request(wire.Renew)
 	renewal.TTL = l.timing.TTL
-	reply, err := c.insist(ctx, renewal)
+	owner, reply, err := c.ask(ctx, renewal)
 	if err != nil {
 		return nil, err
 	}
+	l.cell = owner
 	renewed, ok := l.renewalResult(reply, nil).(renewer.Renewed)
 	if !ok {
 		return nil, refused(reply.Answer)
@@ -161,5 +162,5 @@ func (c *Client) lockOf(lease Transferred) (*Lock, *Error) {
 		return nil, err
 	}
 	p.Kind = &wire.Kind{Also: resources[1:]}
-	return c.newLock(&p, string(lease.LeaseID), lease.GrantToken, lease.Token), nil
+	return c.cells.home.newLock(&p, string(lease.LeaseID), lease.GrantToken, lease.Token), nil
 }

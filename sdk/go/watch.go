@@ -16,7 +16,7 @@ import (
 type Watch struct {
 	ctx     context.Context
 	cancel  context.CancelFunc
-	reading *reading // its parameter "after" is the last revision that was read
+	reading *reading // its parameter "after" is the last cursor that was read
 	body    io.Closer
 	lines   *bufio.Scanner
 	err     *Error
@@ -31,10 +31,18 @@ func (c *Client) Watch(ctx context.Context, prefix string) (*Watch, error) {
 }
 
 // WatchAfter is like [Client.Watch], but begins after the revision of a list or an event. It can also fail as
-// [Watch.Next] does.
+// [Watch.Next] does. A prefix that spans several cells of a federation needs [Client.WatchAfterCursor].
 func (c *Client) WatchAfter(ctx context.Context, prefix string, revision uint64) (*Watch, error) {
+	return c.WatchAfterCursor(ctx, prefix, strconv.FormatUint(revision, 10))
+}
+
+// WatchAfterCursor is like [Client.WatchAfter] for the cursor of [Client.ListWithCursor] or of an [Event].
+func (c *Client) WatchAfterCursor(ctx context.Context, prefix, cursor string) (*Watch, error) {
+	if cursor == "" {
+		return nil, invalid(errors.New("the cursor is empty: pass that of a list or an event, or call Watch"))
+	}
 	r := c.newReading("/events", prefix)
-	r.Query.Set("after", strconv.FormatUint(revision, 10))
+	r.Query.Set("after", cursor)
 	return c.watch(ctx, r)
 }
 
@@ -59,7 +67,8 @@ func (c *Client) watch(ctx context.Context, r *reading) (*Watch, error) {
 // An error is final. It is [ErrCancelled], [ErrTimedOut] or [ErrClosed] when the program has ended the watch, or
 // [ErrRefused] with a code such as
 //
-//   - "compacted": the cluster doesn't retain the next event any more; list again, and watch from there,
+//   - "compacted": the cluster doesn't retain the next event any more, or names have moved to another cell; list
+//     again, and watch from there,
 //   - "other_history": another cluster answers, or this one hasn't reached the revision,
 //   - "unauthenticated" or "forbidden": the client may not read these events.
 func (w *Watch) Next() (Event, error) {

@@ -44,7 +44,7 @@ func (p *Pool) Addresses() (addresses []string) {
 func (p *Pool) IsConnectedTo(cluster string) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.cluster == cluster && slices.ContainsFunc(p.links, func(l *link) bool { return l.health == up })
+	return p.cluster == cluster && p.anyIsUp()
 }
 
 // Get sends the request on a connection of its own, and once more if the node refuses a token that was replaced.

@@ -32,13 +32,14 @@ type link struct {
 	stop    context.CancelFunc
 	wanted  signal // a call needs a connection
 
-	origin    origin
-	hurried   bool // the next try is due although no call waits
-	health    health
-	conn      *conn     // takes the calls; nil between two connections
-	err       error     // the last failure
-	notBefore time.Time // until then a call fails with err, and causes no try
-	queue     queue     // the calls that aren't sent yet
+	origin      origin
+	ofOtherCell bool // its last welcome was from another cell, whose own pool uses the address
+	hurried     bool // the next try is due although no call waits
+	health      health
+	conn        *conn     // takes the calls; nil between two connections
+	err         error     // the last failure
+	notBefore   time.Time // until then a call fails with err, and causes no try
+	queue       queue     // the calls that aren't sent yet
 }
 
 // enqueue has the call sent as soon as there is a connection with room. The caller holds the mutex.
@@ -84,6 +85,9 @@ func (l *link) open(ctx context.Context) (*conn, error) {
 	if err != nil {
 		s.socket.Close()
 	}
+	if err == errOtherCell {
+		l.pool.config.OtherCell(s.welcome.Cluster, l.address)
+	}
 	return c, err
 }
 
@@ -91,10 +95,11 @@ func (l *link) adopt(s *stream) (*conn, error) {
 	l.pool.mu.Lock()
 	defer l.pool.mu.Unlock()
 	if s.welcome != nil {
-		if err := l.pool.welcomed(l.origin, s.welcome); err != nil {
+		err := l.pool.welcomed(l.origin, s.welcome)
+		if l.ofOtherCell = err == errOtherCell; err != nil {
 			return nil, err
 		}
-	} else if l.origin == listed {
+	} else if l.origin == listed || l.ofOtherCell {
 		return nil, errors.New("the node doesn't know this client, and may belong to another cluster")
 	}
 	l.conn, l.health, l.notBefore = startConn(l, s), up, time.Time{}
@@ -140,17 +145,19 @@ func (l *link) failed(err error, triedAt time.Time) {
 
 // rest waits until it is time for the next try, or a call needs one. It reports whether to try.
 func (l *link) rest() bool {
-	timer := time.NewTimer(retryEvery)
-	defer timer.Stop()
+	ticker := time.NewTicker(retryEvery)
+	defer ticker.Stop()
 	for over := false; !over; {
 		select {
 		case <-l.ctx.Done():
 			return false
-		case <-timer.C:
+		case <-ticker.C:
 			over = true
 		case <-l.wanted:
 		}
 		l.pool.mu.Lock()
+		// Another cell's address matters again only if a new cluster may have replaced the federation.
+		over = over && !(l.ofOtherCell && l.pool.anyIsUp())
 		if over = over || l.hurried || l.queue.first != nil; over {
 			l.health, l.hurried = connecting, false
 		}

@@ -17,6 +17,7 @@ const (
 	given      origin = iota // by the program
 	redirected               // as the leader's
 	listed                   // as a member's
+	routed                   // from another cell's redirect
 )
 
 // learn takes the list of members that a connection has received.
@@ -33,7 +34,7 @@ func (p *Pool) learn(from *conn, members []string) {
 
 // counts reports whether requests may try the link. A listed address may be unreachable from this
 // machine, so no request waits for it.
-func (l *link) counts() bool { return l.origin != listed || l.health == up }
+func (l *link) counts() bool { return l.origin != listed && !l.ofOtherCell || l.health == up }
 
 // matchMembers drops the former members that aren't connected, and adds the new ones.
 func (p *Pool) matchMembers() {
@@ -69,7 +70,7 @@ func (p *Pool) drop(unwanted func(*link) bool) {
 // hurryIfAllDown has the listed links connect now, if no link is up. The other links do so when a
 // request tries them.
 func (p *Pool) hurryIfAllDown() {
-	if slices.ContainsFunc(p.links, func(l *link) bool { return l.health == up }) {
+	if p.anyIsUp() {
 		return
 	}
 	for _, l := range p.links {

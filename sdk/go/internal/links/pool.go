@@ -1,4 +1,4 @@
-// Package links keeps the connections of one client, and carries each request to the leader.
+// Package links keeps the connections to one cluster, and carries each request to the leader.
 //
 // A [Pool] has a link for each address. A link keeps one conn open. A [Round] has the tries of one
 // request, and each try is a call on one link. The pool's mutex guards all four, and is never held
@@ -25,11 +25,14 @@ type Config struct {
 	Now       func() time.Duration // the clock of leases, for [Reply.SentAt]
 	Ended     func(*wire.Answer)   // gets each L line; it must not block
 
+	Cluster   string                        // the only cluster that may answer; empty for any at the given addresses
+	OtherCell func(cluster, address string) // gets a given address that belongs to another cell of the federation
+
 	BestEffort bool // acquires may go to a cluster without a quorum
 	Discover   bool // connect to the members that nodes list
 }
 
-// A Pool has all connections of one client. It is safe for concurrent use.
+// A Pool has a client's connections to one cluster. It is safe for concurrent use.
 type Pool struct {
 	config  Config
 	ctx     context.Context
@@ -38,13 +41,14 @@ type Pool struct {
 	settled signal    // a link came up or failed
 	spare   sync.Pool // closed rounds, with their channels and timers
 
-	mu      sync.Mutex
-	links   []*link  // those of the given addresses, then the learned ones
-	members []string // the newest list of the members' addresses
-	turn    uint
-	cluster string
-	leader  string // its address, where it is known
-	late    int    // answers of the leader that were late in a row
+	mu         sync.Mutex
+	links      []*link  // those of the given addresses, then the learned ones
+	members    []string // the newest list of the members' addresses
+	turn       uint
+	cluster    string
+	federation string // empty unless the cluster is a cell
+	leader     string // its address, where it is known
+	late       int    // answers of the leader that were late in a row
 }
 
 // NewPool returns a pool without connections. [Pool.Connect] makes them.
@@ -53,7 +57,7 @@ func NewPool(config Config) *Pool {
 	if len(config.Addresses) == 1 {
 		config.Addresses = []string{config.Addresses[0], config.Addresses[0]}
 	}
-	p := &Pool{config: config, settled: newSignal()}
+	p := &Pool{config: config, cluster: config.Cluster, settled: newSignal()}
 	p.ctx, p.stop = context.WithCancel(context.Background())
 	return p
 }
@@ -98,7 +102,7 @@ func (p *Pool) Close() {
 	p.running.Wait()
 }
 
-// Len returns the number of links that a request may try.
+// Len returns the number of links that a request may try, or 1 if there is none.
 func (p *Pool) Len() (count int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -107,7 +111,7 @@ func (p *Pool) Len() (count int) {
 			count++
 		}
 	}
-	return count
+	return max(count, 1)
 }
 
 // HasNodeBelow reports whether a connected node speaks an older version of the protocol.
@@ -165,6 +169,10 @@ func (p *Pool) pick(tried []*link) *link {
 	return best[p.turn%uint(len(best))]
 }
 
+func (p *Pool) anyIsUp() bool {
+	return slices.ContainsFunc(p.links, func(l *link) bool { return l.health == up })
+}
+
 func (p *Pool) prefers(a, b *link) bool {
 	if a.health != b.health {
 		return a.health < b.health
@@ -201,13 +209,17 @@ func (p *Pool) welcomed(from origin, welcome *wire.Answer) error {
 		return errors.New("the node belongs to no cluster yet")
 	}
 	if p.cluster != "" && p.cluster != welcome.Cluster {
-		if from != given || slices.ContainsFunc(p.links, func(l *link) bool { return l.conn != nil }) {
+		mayLeave := from == given && p.config.Cluster == ""
+		if mayLeave && p.federation != "" && p.federation == welcome.Federation {
+			return errOtherCell
+		}
+		if !mayLeave || slices.ContainsFunc(p.links, func(l *link) bool { return l.conn != nil }) {
 			return fmt.Errorf("it belongs to cluster %s, the others to %s", welcome.Cluster, p.cluster)
 		}
 		p.leader, p.members = "", nil
 		p.drop(func(l *link) bool { return l.origin != given })
 	}
-	p.cluster = welcome.Cluster
+	p.cluster, p.federation = welcome.Cluster, welcome.Federation
 	if welcome.Leader != "" {
 		p.leader = welcome.Leader
 	}
@@ -219,6 +231,9 @@ func (p *Pool) answered(address string, answer *wire.Answer) {
 	switch {
 	case answer.Result == wire.Moved:
 		p.leader, p.late = answer.Leader, 0
+	case answer.Redirect != nil:
+		// A node that is cut off from its leader redirects too, perhaps from an old table.
+		p.leadsNoMore(address)
 	case !answer.Passing():
 		p.leader, p.late = address, 0
 	case answer.Code == "no_leader" || answer.Code == "no_quorum":

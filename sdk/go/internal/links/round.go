@@ -18,6 +18,9 @@ const (
 	electedAfter = 50 * time.Millisecond
 	// redirectsMax is how many redirects one try follows.
 	redirectsMax = 3
+	// disownedMax is how often a release, transfer or cancel is repeated after a node has named another cell. That
+	// node's table may be old, and the request can't go elsewhere.
+	disownedMax = 3
 )
 
 // ErrNoneLeft says that a round has tried every link.
@@ -101,6 +104,8 @@ type Round struct {
 	tried   []*link
 	slow    []*call
 	refusal *call // a slow try that was refused
+
+	disowned int // see disownedMax
 }
 
 // Start begins a round and its first try, without blocking. Each try may take the time within, or
@@ -248,7 +253,10 @@ func (r *Round) send(l *link, sentAt time.Duration, redirects int) {
 func (r *Round) settle(c *call) (Reply, error) {
 	r.current = nil
 	if c.decided() {
-		return Reply{c.answer, c.sentAt}, nil
+		if c.answer.Redirect == nil || !r.request.Op.GivesUp() || r.disowned == disownedMax {
+			return Reply{c.answer, c.sentAt}, nil
+		}
+		r.disowned++
 	}
 	if late := r.collectSlow(); late != nil {
 		c.withdraw()
@@ -279,7 +287,7 @@ func (r *Round) settle(c *call) (Reply, error) {
 }
 
 func (c *call) noAnswer(err error, maybeSent bool) error {
-	return &NoAnswerError{err, maybeSent, c.link.origin == listed}
+	return &NoAnswerError{err, maybeSent, c.link.origin == listed || c.link.ofOtherCell}
 }
 
 func (r *Round) redirect(c *call) error {

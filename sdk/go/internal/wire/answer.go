@@ -73,6 +73,7 @@ type Details struct {
 
 	Version         uint64
 	Cluster, Leader string
+	Federation      string   // empty unless the cluster is a cell
 	BestEffort      bool     // the cluster serves without a quorum
 	Addresses       []string // of the members, without the malformed ones
 
@@ -84,6 +85,7 @@ type Details struct {
 	Code, Detail string
 	MaybeApplied bool
 	RetryAfter   time.Duration
+	Redirect     *Redirect // nil unless another cell owns the resource
 	reason       string
 }
 
@@ -125,10 +127,13 @@ func (a *Answer) Passing() bool {
 		"other_mode", "closed", "waiters_ahead":
 		return false
 	default:
-		// This is outcome_unknown, or a code of a later version.
-		return a.MaybeApplied
+		// This is outcome_unknown, or a code of a later version. An acquire has its own time limit for a move.
+		return a.MaybeApplied || a.IsMoving() && a.Op != Acquire
 	}
 }
+
+// IsMoving reports whether the answer says that the resource is moving to another cell.
+func (a *Answer) IsMoving() bool { return a.Code == "not_ready" && a.reason == "moving" }
 
 // Pause returns the time from a passing refusal to the next try.
 func (a *Answer) Pause() time.Duration { return min(cmp.Or(a.RetryAfter, Pause), Pause) }

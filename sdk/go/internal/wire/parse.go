@@ -92,11 +92,7 @@ func (p *parser) fields(a *Answer) {
 		}
 		a.More = p.is("more", "true")
 	case Members:
-		for _, raw := range p.list("members") {
-			if address, err := url.PathUnescape(raw); err == nil && IsAddress(address) {
-				a.Addresses = append(a.Addresses, address)
-			}
-		}
+		a.Addresses = p.addresses()
 	case Renewed:
 		p.require("ttl_ms")
 		a.Remaining, a.Final, a.Queue = p.time("ttl_ms"), p.is("final", "true"), p.count("queue")
@@ -113,6 +109,7 @@ func (p *parser) fields(a *Answer) {
 	case Welcome:
 		p.require("version")
 		a.Version, a.Cluster, a.Leader = p.number("version"), p.text("cluster"), p.text("leader")
+		a.Federation = p.text("federation")
 		// A replication mode of a later version may guarantee as little as priority does.
 		_, named := p.find("agreement")
 		a.BestEffort = named && p.text("agreement") != "quorum"
@@ -152,6 +149,9 @@ func (p *parser) refusal(a *Answer) {
 	a.MaybeApplied, a.LockDelay = !p.is("applied", "no"), p.time("delay_ms")
 	if _, ok := p.find("retry_ms"); ok {
 		a.RetryAfter = max(p.time("retry_ms"), time.Millisecond)
+	}
+	if a.Code == "other_cluster" && a.reason == "wrong_cell" {
+		a.Redirect = p.redirect()
 	}
 	// A refused renewal, release or transfer has its reason in place of the code.
 	if isEnding(a.Code) {
@@ -210,6 +210,15 @@ func (p *parser) list(name string) []string {
 		return strings.Split(raw, ",")
 	}
 	return nil
+}
+
+func (p *parser) addresses() (addresses []string) {
+	for _, raw := range p.list("members") {
+		if address, err := url.PathUnescape(raw); err == nil && IsAddress(address) {
+			addresses = append(addresses, address)
+		}
+	}
+	return addresses
 }
 
 func (p *parser) number(name string) uint64 {

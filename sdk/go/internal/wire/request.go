@@ -54,6 +54,9 @@ func (op Op) hasKey() bool {
 	return op == Acquire || op == Renew || op == Release || op == Transfer || op == Cancel || op == Query
 }
 
+// GivesUp reports whether the request ends a lease or a wait.
+func (op Op) GivesUp() bool { return op == Release || op == Transfer || op == Cancel }
+
 // A Request has the fields of all operations. Each uses its own.
 type Request struct {
 	Op  Op

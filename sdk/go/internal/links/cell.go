@@ -1,0 +1,60 @@
+// This file has what a pool needs when its cluster is one cell of a federation.
+
+package links
+
+import (
+	"errors"
+	"slices"
+)
+
+var errOtherCell = errors.New("it belongs to another cell")
+
+// IsCell reports whether the last welcome has named a federation.
+func (p *Pool) IsCell() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.federation != ""
+}
+
+// Rank orders pools from the best to the worst: connected, not connected, and without an address of its own cell.
+func (p *Pool) Rank() int {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	switch {
+	case p.anyIsUp():
+		return 0
+	case slices.ContainsFunc(p.links, (*link).counts):
+		return 1
+	default:
+		return 2
+	}
+}
+
+// AddEndpoint connects to an address that the program has given.
+func (p *Pool) AddEndpoint(address string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.include(address, given)
+}
+
+// Refresh connects to the addresses of a redirect, and drops those of earlier ones that aren't connected.
+func (p *Pool) Refresh(addresses []string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	addresses = addresses[:min(len(addresses), learnedMax)]
+	p.drop(func(l *link) bool {
+		return l.origin == routed && l.conn == nil && !slices.Contains(addresses, l.address)
+	})
+	for _, address := range addresses {
+		p.include(address, routed)
+	}
+}
+
+// include is called with the mutex held.
+func (p *Pool) include(address string, from origin) {
+	if i := slices.IndexFunc(p.links, func(l *link) bool { return l.address == address }); i < 0 {
+		p.add(address, from)
+	} else if p.links[i].origin != given {
+		p.links[i].origin = from
+	}
+}

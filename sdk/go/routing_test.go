@@ -1,0 +1,117 @@
+// Redirects and failures that a real federation doesn't give on demand.
+
+package kunci_test
+
+import (
+	"context"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	kunci "kunci.example/kunci-client"
+)
+
+const (
+	homeWelcome  = "W H version=3 cluster=c1 federation=f #0\n"
+	otherWelcome = "W H version=3 cluster=c2 federation=f #0\n"
+)
+
+func redirect(op, cluster, address string) string {
+	return "E " + op + " KEY code=other_cluster applied=no reason=wrong_cell detail=elsewhere cell=x cluster=" + cluster +
+		" slots=0-1023 members=" + address + " TAG\n"
+}
+
+// twoCells returns a home cell that redirects each acquire, and the other cell.
+func twoCells(t *testing.T, ofOther script) (home, other *node) {
+	t.Parallel()
+	ofOther["H"] = otherWelcome
+	other = startNode(t, ofOther)
+	return startNode(t, script{"H": homeWelcome, "A": redirect("A", "c2", other.address)}), other
+}
+
+func TestARedirectKeepsTheRequestIDAndSparesTheNextCallItsHop(t *testing.T) {
+	home, other := twoCells(t, script{})
+	hooked := 0
+	hooks := kunci.Hooks{Acquire: func(context.Context, string, time.Duration, error) { hooked++ }}
+	client := home.client(kunci.Config{}, kunci.Discover(false), kunci.Observe(hooks))
+	equal(t, acquire(t, client, "eu/1", kunci.Wait(time.Hour)).Release(), nil)
+	id := regexp.MustCompile(`req=\S+`).FindString
+	equal(t, id(other.got("A")[0]), id(home.got("A")[0]))
+	says(t, other.got("A")[0], "A eu/1 3600 35") // the rest of the wait
+	equal(t, hooked, 1)
+	asked := len(home.got("A"))
+	equal(t, acquire(t, client, "eu/2").Release(), nil)
+	equal(t, len(home.got("A"))+len(home.got("R")), asked)
+}
+
+func TestRedirectsInACirclePauseAndEndAsUnavailable(t *testing.T) {
+	home, other := twoCells(t, script{})
+	other.follow(script{"H": otherWelcome, "A": redirect("A", "c1", home.address)})
+	client := home.client(kunci.Config{Patience: 300 * time.Millisecond})
+	says(t, is(t, errOf(client.Acquire(background, "r")), kunci.ErrUnavailable), "elsewhere")
+	equal(t, len(home.got("A")) < 10, true)
+}
+
+func TestARouteToANodeOfAnotherClusterIsNotUsedAndIsForgotten(t *testing.T) {
+	home, other := twoCells(t, script{})
+	other.follow(script{"H": strings.Replace(otherWelcome, "c2", "c3", 1)})
+	client := home.client(kunci.Config{})
+	is(t, errOf(client.Acquire(background, "r")), kunci.ErrUnreachable)
+	home.follow(script{"H": homeWelcome})
+	acquire(t, client, "r")
+	equal(t, len(other.got("A")), 0)
+}
+
+func TestACancelGoesToTheCellThatMayHaveTheRequest(t *testing.T) {
+	home, other := twoCells(t, script{"A": noAnswer, "C": lateGrant})
+	client := home.client(kunci.Config{})
+	ctx, cancel := context.WithCancel(background)
+	result := async(func() error { return errOf(client.Acquire(ctx, "r")) })
+	other.await("A", 1)
+	cancel()
+	equal(t, is(t, receive(t, result), kunci.ErrCancelled).Certainty, kunci.Unknown)
+	other.await("R", 1)
+}
+
+func TestARequestThatComesBackToACellIsNotCancelledThere(t *testing.T) {
+	home, other := twoCells(t, script{"A": "E A KEY code=outcome_unknown applied=unknown TAG\n"})
+	client := home.client(kunci.Config{Patience: limit})
+	result := async(func() error { return errOf(client.Acquire(background, "r", long)) })
+	other.await("A", 1)
+	other.follow(script{"H": otherWelcome, "A": redirect("A", "c1", home.address)})
+	home.await("A", 2)
+	other.follow(script{"H": otherWelcome})
+	equal(t, receive(t, result), nil)
+	client.Close()
+	equal(t, len(other.got("C")), 0)
+}
+
+func TestAHeldLockStaysWithItsCellAndARedirectIsNoLoss(t *testing.T) {
+	home, other := twoCells(t, script{})
+	other.follow(script{"H": otherWelcome, "N": redirect("N", "c1", home.address), "R": redirect("R", "c1", home.address)})
+	lock := acquire(t, home.client(kunci.Config{}), "r")
+	home.clock.leap(25 * time.Minute)
+	eventually(t, "the renewal is repeated", func() bool {
+		home.clock.leap(500 * time.Millisecond)
+		return len(other.got("N")) > 1
+	})
+	says(t, is(t, lock.Release(), kunci.ErrRefused), "elsewhere")
+	equal(t, len(other.got("R")) > 1, true)
+	equal(t, len(home.got("N"))+len(home.got("R")), 0)
+}
+
+func TestAHomeCellThatBeginsNoSessionStillRedirects(t *testing.T) {
+	home, other := twoCells(t, script{"B": "E B code=not_enabled applied=no TAG\n"})
+	home.follow(script{"H": homeWelcome, "B": "E B code=no_leader applied=no TAG\n", "Q": redirect("Q", "c2", other.address)})
+	acquire(t, home.client(kunci.Config{Patience: time.Millisecond}, kunci.Sessions(true)), "r")
+}
+
+func TestAHomeCellThatIsRestoredAtItsAddressServesAgain(t *testing.T) {
+	t.Parallel()
+	home, client := scripted(t, script{"H": homeWelcome})
+	home.follow(script{"H": otherWelcome, "A": hangUp})
+	is(t, errOf(client.Acquire(background, "r")), kunci.ErrUnreachable)
+	home.follow(script{"H": otherWelcome})
+	eventually(t, "a lock is granted", func() bool { return errOf(client.Acquire(background, "r", long)) == nil })
+}
