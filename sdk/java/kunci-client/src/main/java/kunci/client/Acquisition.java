@@ -1,5 +1,7 @@
 package kunci.client;
 
+import java.util.HashMap;
+import java.util.Map;
 import java.util.OptionalLong;
 import java.util.concurrent.CompletableFuture;
 
@@ -22,6 +24,21 @@ final class Acquisition {
   private final CompletableFuture<HeldLock> result;
   private final long beganAt;
   private final Loop.Timer pause;
+  private final Loop.Timer detour;
+  private final long startedAt = Loop.now();
+
+  /**
+   * The cells that may still have the current request. A redirect may lead back to one. So the
+   * cancels come last, or one could release the lock that the caller gets.
+   */
+  private final Map<Cell, Request.Acquire> unsettled = new HashMap<>();
+
+  private String requestId;
+  private Routing routing;
+
+  /** The one that was asked last. */
+  private Cell cell;
+
   private long askedAt;
   private boolean mayUseSession;
   private boolean hasOutlivedSession;
@@ -43,6 +60,7 @@ final class Acquisition {
     this.wait = wait;
     this.result = result;
     beganAt = core.clock.now();
+    detour = core.loop.timer(() -> askCell(restOfWait()));
     pause =
         core.loop.timer(
             () ->
@@ -72,9 +90,33 @@ final class Acquisition {
   void beginFailed(KunciException error) {
     if (error.kind() == ErrorKind.LEASE_ENDED) {
       sessionEnded(error);
+    } else if (error.kind() == ErrorKind.UNAVAILABLE && cell.links.view.isCell()) {
+      askForRedirect(error);
     } else {
-      fail(error);
+      cellFailed(error);
     }
+  }
+
+  /**
+   * A cell without a leader begins no session, but it still says which other cell owns a resource.
+   */
+  private void askForRedirect(KunciException otherwise) {
+    leaveCell();
+    round =
+        new Round(
+            cell,
+            new Request.Query(wanted.resource()),
+            Insisting.ANSWER_WITHIN,
+            outcome -> {
+              if (outcome instanceof Outcome.Decided decided
+                  && decided.answer() instanceof Answer.Refused refusal
+                  && refusal.redirect().isPresent()) {
+                takeDetour(refusal);
+              } else {
+                cellFailed(otherwise);
+              }
+            });
+    round.tryNext();
   }
 
   /** Refuses names that may be too long for one line, whatever the tag and the rest of the wait. */
@@ -89,7 +131,7 @@ final class Acquisition {
 
   private int longestLine(SessionProof proof) {
     Wait longest = new Wait.UpTo(Nanos.FOREVER - Nanos.MILLI);
-    return wanted.request(longest, proof).line(Long.MAX_VALUE).length;
+    return wanted.request(wanted.nextRequestId(), longest, proof).line(Long.MAX_VALUE).length;
   }
 
   private Wait restOfWait() {
@@ -98,7 +140,14 @@ final class Acquisition {
 
   private void ask(Wait left) {
     askedAt = Loop.now();
-    session = mayUseSession ? core.sessions.of(wanted.timing()) : null;
+    requestId = wanted.nextRequestId();
+    routing = new Routing(core, wanted.resource());
+    askCell(left);
+  }
+
+  private void askCell(Wait left) {
+    cell = routing.cell();
+    session = mayUseSession ? cell.sessions.of(wanted.timing()) : null;
     if (session != null) {
       session.enter(this);
     }
@@ -108,8 +157,8 @@ final class Acquisition {
   }
 
   private void send(Wait left) {
-    open = wanted.request(left, session == null ? null : session.proof());
-    round = new Asking(core, open, left, this::decided, this::fail).round;
+    open = wanted.request(requestId, left, session == null ? null : session.proof());
+    round = new Asking(cell, open, left, this::decided, this::cellFailed).round;
     round.tryNext();
   }
 
@@ -128,14 +177,41 @@ final class Acquisition {
             : Errors.of(decided.answer());
     // A try without an answer may still reach a server, and nobody would wait for its grant.
     if (ofEarlierTries == Certainty.UNKNOWN || error.certainty() == Certainty.UNKNOWN) {
-      Releases.takeBack(core, wanted, open);
+      unsettled.put(cell, open);
     }
-    if (session != null && decided.answer().endsSession()) {
+    if (decided.answer() instanceof Answer.Refused refusal
+        && (refusal.isMoving() || refusal.redirect().isPresent())) {
+      takeDetour(refusal);
+    } else if (session != null && decided.answer().endsSession()) {
       session.lose(decided.answer().ending().orElseThrow());
       sessionEnded(error);
     } else {
       requestEnded(error);
     }
+  }
+
+  private void takeDetour(Answer.Refused refusal) {
+    leaveCell();
+    routing
+        .pauseAfter(refusal, wait, Loop.now() - startedAt)
+        .ifPresentOrElse(detour::ringAfter, () -> failUndecided(routing.over(refusal, wait)));
+  }
+
+  private void cellFailed(KunciException error) {
+    if (error.certainty() == Certainty.UNKNOWN) {
+      unsettled.put(cell, open);
+    }
+    leaveCell();
+    if (error.kind() == ErrorKind.UNREACHABLE && routing.avoid()) {
+      detour.ringAfter(0);
+    } else {
+      routing.forgetRoute();
+      failUndecided(error);
+    }
+  }
+
+  private void failUndecided(KunciException error) {
+    fail(unsettled.isEmpty() ? error : error.with(Certainty.UNKNOWN));
   }
 
   private void grantedInSession(Answer.Granted grant) {
@@ -144,7 +220,7 @@ final class Acquisition {
       session.lose(Loss.UNKNOWN);
     }
     if (session.isOver()) {
-      Releases.release(core, open.releaseOf(grant));
+      Releases.release(cell, open.releaseOf(grant));
       sessionEnded(Errors.leaseEnded(session.loss()));
     } else {
       handOut(session.add(wanted, grant));
@@ -156,7 +232,7 @@ final class Acquisition {
     long remaining = Nanos.ofMillis(grant.ttlMs());
     if (core.clock.now() - sentAt <= timing.margin() && remaining >= timing.ttl() / 2) {
       var time = new Renewal.Renewed(sentAt - Clock.RESOLUTION, remaining, false, 0);
-      handOut(core.keeper.keep(wanted, grant, time));
+      handOut(cell.keeper.keep(wanted, grant, time));
       return;
     }
     // The client doesn't know when the lease began during the call. A renewal gives the lease its
@@ -165,16 +241,16 @@ final class Acquisition {
     Request renew = new Request.Renew(wanted.resource(), grant.leaseId(), OptionalLong.empty());
     round =
         new Round(
-            core,
+            cell,
             renew,
             timing.answerWithin(),
-            outcome -> renewed(grant, Renewal.of(outcome, core.links.count()), giveUpAt));
+            outcome -> renewed(grant, Renewal.of(outcome, cell.links.count()), giveUpAt));
     round.tryNext();
   }
 
   private void renewed(Answer.Granted grant, Renewal renewal, long giveUpAt) {
     if (renewal instanceof Renewal.Renewed time) {
-      handOut(core.keeper.keep(wanted, grant, time));
+      handOut(cell.keeper.keep(wanted, grant, time));
     } else if (renewal instanceof Renewal.Ended ended) {
       requestEnded(Errors.leaseEnded(ended.how()));
     } else if (Loop.now() >= giveUpAt) {
@@ -188,6 +264,7 @@ final class Acquisition {
   }
 
   private void handOut(HeldLock lock) {
+    unsettled.remove(cell);
     closeRequest();
     if (!result.complete(lock)) {
       lock.discard();
@@ -231,14 +308,20 @@ final class Acquisition {
 
   private void cleanUp() {
     pause.cancel();
-    Request.Acquire unwanted = open;
-    closeRequest();
-    if (unwanted != null) {
-      Releases.takeBack(core, wanted, unwanted);
+    detour.cancel();
+    if (open != null) {
+      unsettled.put(cell, open);
     }
+    closeRequest();
   }
 
   private void closeRequest() {
+    leaveCell();
+    unsettled.forEach((asked, request) -> Releases.takeBack(asked, wanted, request));
+    unsettled.clear();
+  }
+
+  private void leaveCell() {
     if (round != null) {
       round.cancel();
     }

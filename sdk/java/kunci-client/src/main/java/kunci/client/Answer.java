@@ -12,6 +12,18 @@ sealed interface Answer {
     return Optional.empty();
   }
 
+  /** The owner of the resource, when this is a refusal which names another cell. */
+  default Optional<Redirect> redirect() {
+    return Optional.empty();
+  }
+
+  /** Whether this refusal says that the resource is moving to another cell. */
+  default boolean isMoving() {
+    return this instanceof Refused refused
+        && refused.code.equals("not_ready")
+        && "moving".equals(refused.texts.get("reason"));
+  }
+
   default boolean isUnauthenticated() {
     return this instanceof Refused refused && refused.code.equals("unauthenticated");
   }
@@ -72,8 +84,15 @@ sealed interface Answer {
 
   record Moved(String leader) implements Answer {}
 
+  /** The cell that owns these slots of a namespace, both included. It has at least one address. */
+  record Redirect(String cluster, int first, int last, List<Endpoint> addresses) {}
+
   record Welcome(
-      long version, Optional<String> cluster, Optional<String> leader, boolean isBestEffort)
+      long version,
+      Optional<String> cluster,
+      Optional<String> leader,
+      boolean isBestEffort,
+      Optional<String> federation)
       implements Answer {}
 
   /** A connection's own answer to an acquire that it kept from a cluster without a quorum. */
@@ -86,7 +105,11 @@ sealed interface Answer {
 
   /** Any refusal, with those of its fields that the client knows, by their names in the line. */
   record Refused(
-      String code, Certainty certainty, Map<String, String> texts, Map<String, Long> numbers)
+      String code,
+      Certainty certainty,
+      Map<String, String> texts,
+      Map<String, Long> numbers,
+      Optional<Redirect> redirect)
       implements Answer {
     @Override
     public Optional<Loss> ending() {
@@ -104,7 +127,7 @@ sealed interface Answer {
       String detail =
           "the node refused this client's access token, which is wrong, revoked or expired: "
               + "`kunci access token new` makes a new one";
-      return new Refused(code, certainty, Map.of("detail", detail), numbers);
+      return new Refused(code, certainty, Map.of("detail", detail), numbers, redirect);
     }
 
     /** Returns a field of milliseconds, in nanoseconds. */

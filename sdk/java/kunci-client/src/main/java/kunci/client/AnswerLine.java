@@ -74,11 +74,7 @@ record AnswerLine(OptionalLong tag, Answer answer) {
               fields.number("lost"));
       case 'I' -> new Answer.Listed(fields.tokens(), fields.flag("more"));
       case 'F' -> new Answer.SessionEnded();
-      case 'U' ->
-          new Answer.Members(
-              fields.list("members").stream()
-                  .flatMap(address -> Endpoint.parse(address).stream())
-                  .toList());
+      case 'U' -> new Answer.Members(fields.members());
       case 'N' ->
           new Answer.Renewed(
               fields.number("ttl_ms"), fields.flag("final"), fields.numberOr("queue", 0));
@@ -99,7 +95,8 @@ record AnswerLine(OptionalLong tag, Answer answer) {
               fields.textIfAny("cluster"),
               fields.textIfAny("leader"),
               // A replication mode of a later version may guarantee as little as priority does.
-              !fields.textIfAny("agreement").orElse("quorum").equals("quorum"));
+              !fields.textIfAny("agreement").orElse("quorum").equals("quorum"),
+              fields.textIfAny("federation"));
       case 'P' -> new Answer.Pong();
       case 'L' ->
           new Answer.Ended(
@@ -175,6 +172,26 @@ record AnswerLine(OptionalLong tag, Answer answer) {
       return raw == null ? List.of() : List.of(raw.split(",", -1));
     }
 
+    List<Endpoint> members() {
+      return list("members").stream().flatMap(address -> Endpoint.parse(address).stream()).toList();
+    }
+
+    /** Returns nothing if the line names no cell that a client can connect to. */
+    Optional<Answer.Redirect> redirect() throws ProtocolException {
+      String cluster = textIfAny("cluster").orElse("");
+      List<Endpoint> members = members();
+      if (cluster.isEmpty() || members.isEmpty()) {
+        return Optional.empty();
+      }
+      String[] ends = text("slots").split("-", 2);
+      long first = Coding.number("slots", ends[0]);
+      long last = Coding.number("slots", ends[ends.length - 1]);
+      if (first > last || last >= Routes.SLOTS) {
+        throw bad("slots");
+      }
+      return Optional.of(new Answer.Redirect(cluster, (int) first, (int) last, members));
+    }
+
     List<Long> tokens() throws ProtocolException {
       List<Long> tokens = new ArrayList<>();
       for (String digits : list("tokens")) {
@@ -240,7 +257,9 @@ record AnswerLine(OptionalLong tag, Answer answer) {
           numbers.put(name, number(name));
         }
       }
-      return new Answer.Refused(code, certainty, texts, numbers);
+      boolean isRedirect = code.equals("other_cluster") && "wrong_cell".equals(texts.get("reason"));
+      return new Answer.Refused(
+          code, certainty, texts, numbers, isRedirect ? redirect() : Optional.empty());
     }
   }
 }

@@ -26,7 +26,7 @@ final class Asking {
 
   /** With the decision, {@code onDecided} learns whether an earlier try may still take effect. */
   Asking(
-      Core core,
+      Cell cell,
       Request request,
       Wait queue,
       BiConsumer<Outcome.Decided, Certainty> onDecided,
@@ -35,11 +35,11 @@ final class Asking {
     this.onError = onError;
     boolean isTry = queue instanceof Wait.Try;
     long wait = queue instanceof Wait.UpTo upTo ? upTo.nanos() : Nanos.FOREVER;
-    patience = new Patience(core.patience);
-    decidedBy = Loop.now() + (isTry ? 0 : wait) + core.patience;
+    patience = new Patience(cell.core.patience);
+    decidedBy = Loop.now() + (isTry ? 0 : wait) + cell.core.patience;
     round =
         new Round(
-            core, request, isTry ? ANSWER_WITHIN : wait + ANSWER_AFTER_WAIT_WITHIN, this::tried);
+            cell, request, isTry ? ANSWER_WITHIN : wait + ANSWER_AFTER_WAIT_WITHIN, this::tried);
   }
 
   private void tried(Outcome outcome) {

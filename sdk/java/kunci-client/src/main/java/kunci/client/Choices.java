@@ -34,9 +34,12 @@ record Choices(
       return resources.get(0);
     }
 
+    String nextRequestId() {
+      return Objects.requireNonNullElseGet(requestId, Names::freshRequestId);
+    }
+
     /** The session may be null. */
-    Request.Acquire request(Wait wait, SessionProof session) {
-      String id = Objects.requireNonNullElseGet(requestId, Names::freshRequestId);
+    Request.Acquire request(String id, Wait wait, SessionProof session) {
       return new Request.Acquire(
           resources, claim, timing.ttl(), wait, id, owner, lockDelay, metadata, session);
     }

@@ -7,7 +7,6 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
-import java.util.OptionalLong;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Supplier;
@@ -24,11 +23,14 @@ import java.util.function.Supplier;
  *
  * <p>One daemon thread serves the connections and renews all locks. It never runs the program's
  * code: futures are completed on other daemon threads, which the client starts as needed.
+ *
+ * <p>If the cluster is a cell of a federation, the client connects to the other cells when it needs
+ * them.
  */
 public final class Client implements AutoCloseable {
   private static final AtomicReference<Client> SHARED = new AtomicReference<>();
 
-  private final Core core;
+  final Core core;
 
   private Client(Core core) {
     this.core = core;
@@ -159,15 +161,24 @@ public final class Client implements AutoCloseable {
   }
 
   /**
+   * Does the same as {@link #list}, with a cursor in place of the revision. A cursor also works for
+   * a prefix that spans several cells of a federation.
+   */
+  public CursorListing listWithCursor(String prefix) throws InterruptedException {
+    return new Reading(core, prefix).listWithCursor();
+  }
+
+  /**
    * Watches the resources with a prefix. Every event after this call has returned is delivered. It
    * fails as {@link #list} does.
    */
   public Watch watch(String prefix) throws InterruptedException {
-    return Watch.open(core, new EventStream(new Reading(core, prefix), OptionalLong.empty()));
+    return Watch.open(core, new EventStream(new Reading(core, prefix), ""));
   }
 
   /**
-   * Watches from the first event after a {@link Listing#revision} or an {@link Event#revision}.
+   * Watches from the first event after a {@link Listing#revision} or an {@link Event#revision}. A
+   * prefix that spans several cells of a federation needs {@link #watch(String, String)}.
    *
    * @throws KunciException also with the codes that {@link Watch#next} names
    */
@@ -175,7 +186,19 @@ public final class Client implements AutoCloseable {
     if (after < 0) {
       throw Errors.invalid("the revision is " + after + ": expected one that isn't negative");
     }
-    return Watch.open(core, new EventStream(new Reading(core, prefix), OptionalLong.of(after)));
+    return watch(prefix, Long.toString(after));
+  }
+
+  /**
+   * Watches from the first event after a {@link CursorListing#cursor} or an {@link Event#cursor}.
+   *
+   * @throws KunciException also with the codes that {@link Watch#next} names
+   */
+  public Watch watch(String prefix, String cursor) throws InterruptedException {
+    if (Objects.requireNonNull(cursor, "cursor").isEmpty()) {
+      throw Errors.invalid("the cursor is empty: pass that of a listing or an event, or none");
+    }
+    return Watch.open(core, new EventStream(new Reading(core, prefix), cursor));
   }
 
   /** Returns the owner of this client's locks, as others see it. */
@@ -339,7 +362,7 @@ public final class Client implements AutoCloseable {
     public Client connect(String... endpoints) {
       Client client = build(endpoints);
       try {
-        Futures.join(client.core.<Void>submit(client.core.links::whenAnyIsUp));
+        Futures.join(client.core.<Void>submit(client.core.cells.home.links::whenAnyIsUp));
         return client;
       } catch (KunciException e) {
         client.close();

@@ -2,19 +2,44 @@ package kunci.client;
 
 import java.net.ProtocolException;
 import java.util.HashSet;
+import java.util.Optional;
 import java.util.Set;
 
 /**
- * What the connections of one client know together: the id of the cluster, and its leader. It
- * belongs to the loop.
+ * What the connections to one cell know together: the id of the cluster, and its leader. It belongs
+ * to the loop.
  */
 final class ClusterView {
   private static final int LATE_ANSWERS_MAX = 2;
 
+  private final boolean isFixed;
   private String cluster;
+  private Optional<String> federation = Optional.empty();
   private Endpoint leader;
   private int lateAnswers;
   private final Set<Link> connected = new HashSet<>();
+
+  /** Takes the only cluster that may answer, or null for any at the given addresses. */
+  ClusterView(String cluster) {
+    this.cluster = cluster;
+    isFixed = cluster != null;
+  }
+
+  boolean isCell() {
+    return federation.isPresent();
+  }
+
+  /** Whether an endpoint has led to another cell of the same federation. */
+  boolean isOtherCell(Link link, Answer.Welcome welcome) {
+    return mayLeadElsewhere(link)
+        && isCell()
+        && federation.equals(welcome.federation())
+        && !welcome.cluster().orElse(cluster).equals(cluster);
+  }
+
+  private boolean mayLeadElsewhere(Link link) {
+    return !isFixed && !link.isLearned && !link.isRouted;
+  }
 
   /**
    * Notes a welcome. A node of another cluster than the connected ones is refused, because its
@@ -29,13 +54,14 @@ final class ClusterView {
             .orElseThrow(() -> new ProtocolException("the node belongs to no cluster yet"));
     boolean isOther = cluster != null && !cluster.equals(found);
     if (isOther) {
-      if (link.isLearned || !connected.isEmpty()) {
+      if (!mayLeadElsewhere(link) || !connected.isEmpty()) {
         throw new ProtocolException(
             "it belongs to cluster " + found + ", the others to " + cluster);
       }
       leader = null;
     }
     cluster = found;
+    federation = welcome.federation();
     leader = welcome.leader().flatMap(Endpoint::parse).orElse(leader);
     return isOther;
   }

@@ -40,7 +40,7 @@ final class Conversation implements Connection.Listener {
     CLOSED
   }
 
-  private final Core core;
+  private final Cell cell;
   private final Link link;
   private final Connection connection;
   private final Secret shown;
@@ -66,18 +66,18 @@ final class Conversation implements Connection.Listener {
   private long busySince;
   private long endsAt;
 
-  Conversation(Core core, Link link, Connection connection, Secret shown, Answer greeting) {
-    this.core = core;
+  Conversation(Cell cell, Link link, Connection connection, Secret shown, Answer greeting) {
+    this.cell = cell;
     this.link = link;
     this.connection = connection;
     this.shown = shown;
     refusesAcquires =
         greeting instanceof Answer.Welcome welcome
             && welcome.isBestEffort()
-            && !core.allowsBestEffort;
+            && !cell.core.allowsBestEffort;
     version = greeting instanceof Answer.Welcome welcome ? welcome.version() : 0;
     answersWithin = 2 * (heardAt - connection.wroteAt());
-    watch = core.loop.timer(this::look);
+    watch = cell.loop.timer(this::look);
   }
 
   boolean isDoubted() {
@@ -125,12 +125,12 @@ final class Conversation implements Connection.Listener {
     if (line.tag().isPresent()) {
       answered(line.tag().getAsLong(), line.answer());
     } else if (line.answer() instanceof Answer.Ended ended) {
-      core.keeper.ended(ended);
+      cell.keeper.ended(ended);
     } else if (line.answer() instanceof Answer.Members members) {
       // Only a welcome proves the cluster, and the client may have left that of a retired
       // connection.
       if (version > 0 && phase != Phase.RETIRED) {
-        core.links.membersAre(members.addresses());
+        cell.links.membersAre(members.addresses());
       }
     } else if (line.answer() instanceof Answer.Refused refused) {
       // A refusal without a tag is about the whole connection.
@@ -184,8 +184,8 @@ final class Conversation implements Connection.Listener {
   private void answered(long tag, Answer answer) {
     if (answer.isUnauthenticated() && unanswered.containsKey(tag)) {
       if (unauthenticated.isEmpty()) {
-        core.offload(
-            () -> core.accessToken.hasReplaced(shown),
+        cell.core.offload(
+            () -> cell.core.accessToken.hasReplaced(shown),
             this::tokenRead,
             error -> broke(Errors.words(error)));
       }

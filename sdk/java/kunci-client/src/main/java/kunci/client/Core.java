@@ -14,9 +14,9 @@ import java.util.function.Consumer;
 /**
  * Holds the parts of one client, submits work to its {@link Loop}, and closes it.
  *
- * <p>Any thread may submit work and close. Everything else, and all state of the links and the
- * keeper, belongs to the loop's thread and needs no locks. A request goes from {@link Acquisition}
- * or {@link Keeper} through {@link Round} and {@link Link} to a {@link Conversation}.
+ * <p>Any thread may submit work and close. Everything else, and all state of each {@link Cell},
+ * belongs to the loop's thread and needs no locks. A request goes from {@link Acquisition} or
+ * {@link Keeper} through {@link Round} and {@link Link} to a {@link Conversation}.
  */
 final class Core {
   final String owner;
@@ -30,9 +30,7 @@ final class Core {
   final Clock clock;
   final Workers workers = new Workers();
   final Loop loop = new Loop();
-  final Links links;
-  final Keeper keeper;
-  final Sessions sessions;
+  final Cells cells;
   final HookCalls hooks;
 
   /** The open watches, which a close ends. Any thread may change the set. */
@@ -75,15 +73,13 @@ final class Core {
     tls = settings.tls;
     accessToken = settings.accessToken;
     clock = settings.clock;
-    links = new Links(this, settings);
-    keeper = new Keeper(this);
-    sessions = new Sessions(this, settings);
+    cells = new Cells(this, settings);
     hooks = new HookCalls(this, settings.hooks);
   }
 
   static Core start(Settings settings) {
     Core core = new Core(settings);
-    core.stopped.thenRun(core.clock.whenMoved(() -> core.loop.offer(core.keeper::wake)));
+    core.stopped.thenRun(core.clock.whenMoved(() -> core.loop.offer(core.cells::wake)));
     core.loop.start(core::loopEnded);
     return core;
   }
@@ -122,8 +118,8 @@ final class Core {
     Objects.requireNonNull(resource, "resource");
     return submit(
         result ->
-            Insisting.ask(
-                this,
+            Insisting.askOwner(
+                new Routing(this, resource),
                 new Request.Query(Names.resource(resource)),
                 result,
                 decided -> {
@@ -221,11 +217,11 @@ final class Core {
     }
     // The ends of sessions get only the time that the releases of a close have left.
     long left = closers.isEmpty() ? Nanos.FOREVER : closedAt + Insisting.BUDGET - Loop.now();
-    sessions.endUnused(Nanos.clamp(left, 0, Session.END_WITHIN));
+    cells.all().forEach(cell -> cell.sessions.endUnused(Nanos.clamp(left, 0, Session.END_WITHIN)));
     if (isBusy()) {
       return;
     }
-    if (keeper.isEmpty()) {
+    if (cells.all().stream().allMatch(cell -> cell.keeper.isEmpty())) {
       loop.stop();
     } else {
       closers.forEach(closer -> closer.complete(null));
@@ -235,7 +231,7 @@ final class Core {
 
   private void loopEnded() {
     try {
-      keeper.giveUp();
+      cells.all().forEach(cell -> cell.keeper.giveUp());
       underWay.forEach(result -> result.completeExceptionally(Errors.closed(Certainty.UNKNOWN)));
       workers.retire();
     } finally {

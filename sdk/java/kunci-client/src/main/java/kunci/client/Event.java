@@ -7,14 +7,16 @@ import java.util.OptionalLong;
 /** A change in the cluster, as a {@link Watch} delivers it. */
 public final class Event {
   private final long revision;
+  private final String cursor;
   private final String kind;
   private final Optional<String> resource;
   private final Optional<String> owner;
   private final OptionalLong token;
   private final JsonObject fields;
 
-  Event(JsonObject fields) throws ProtocolException {
+  Event(JsonObject fields, String cursor) throws ProtocolException {
     this.fields = fields;
+    this.cursor = cursor;
     revision = fields.get("revision", Long.class);
     kind = fields.get("kind", String.class);
     resource = fields.find("resource", String.class);
@@ -23,9 +25,16 @@ public final class Event {
         fields.find("fencingToken", Long.class).map(OptionalLong::of).orElse(OptionalLong.empty());
   }
 
-  /** Returns its place in the cluster's history. */
+  /** Returns its place in the cluster's history. Each cell of a federation counts for itself. */
   public long revision() {
     return revision;
+  }
+
+  /**
+   * Returns its place in this watch, as an opaque text for {@link Client#watch(String, String)}.
+   */
+  public String cursor() {
+    return cursor;
   }
 
   /**

@@ -3,29 +3,31 @@ package kunci.client;
 import java.io.IOException;
 import java.net.ProtocolException;
 import java.util.Map;
-import java.util.OptionalLong;
 
 /**
- * Reads Server-Sent Events, and resumes after the last revision when a stream breaks. It blocks,
- * and belongs to one thread at a time.
+ * Reads Server-Sent Events, and resumes after the last cursor when a stream breaks. It blocks, and
+ * belongs to one thread at a time.
  */
 final class EventStream implements AutoCloseable {
   private static final long PAUSE_MS = 500;
 
   private final Reading reading;
-  private OptionalLong lastSeen;
+
+  /** Empty until it is known. */
+  private String lastSeen;
+
   private HttpBody body;
 
   /** A node writes the data of a message on one line. A message without data reports progress. */
-  private record Message(OptionalLong id, String kind, String data) {
+  private record Message(String id, String kind, String data) {
     static Message read(HttpBody body) throws IOException, InterruptedException {
-      OptionalLong id = OptionalLong.empty();
+      String id = "";
       String kind = "";
       String data = "";
       for (String line = body.readLine(); !line.isEmpty(); line = body.readLine()) {
         String value = line.substring(line.indexOf(':') + 1).strip();
         if (line.startsWith("id:")) {
-          id = OptionalLong.of(Coding.number("id", value));
+          id = value;
         } else if (line.startsWith("event:")) {
           kind = value;
         } else if (line.startsWith("data:")) {
@@ -36,17 +38,16 @@ final class EventStream implements AutoCloseable {
     }
   }
 
-  EventStream(Reading reading, OptionalLong after) {
+  EventStream(Reading reading, String after) {
     this.reading = reading;
     lastSeen = after;
   }
 
   void connect() throws InterruptedException {
-    String after = lastSeen.isPresent() ? Long.toString(lastSeen.getAsLong()) : "";
     body =
         reading.get(
             "/events",
-            Map.of("after", after),
+            Map.of("after", lastSeen),
             opened -> {
               // Without the revision at which this stream begins, a second one would leave a gap.
               while (lastSeen.isEmpty()) {
@@ -66,9 +67,9 @@ final class EventStream implements AutoCloseable {
           // The next stream shows a newer access token from its file, or is refused.
           case "unauthenticated" -> reconnect();
           default -> {
-            lastSeen = message.id.isPresent() ? message.id : lastSeen;
+            lastSeen = message.id.isEmpty() ? lastSeen : message.id;
             if (!message.data.isEmpty()) {
-              return new Event(JsonObject.read(message.data));
+              return new Event(JsonObject.read(message.data), lastSeen);
             }
           }
         }

@@ -23,14 +23,19 @@ import java.util.function.Consumer;
 public final class HeldLock implements AutoCloseable {
   final Core core;
   final Holding holding;
+
+  /** The one that granted the lock. */
+  private final Cell cell;
+
   private final AtomicBoolean isGivenBack = new AtomicBoolean();
   private final CompletableFuture<Void> released = new CompletableFuture<>();
 
   /** The thread that began a transfer, or null. */
   volatile Thread transferredBy;
 
-  HeldLock(Core core, Holding holding) {
-    this.core = core;
+  HeldLock(Cell cell, Holding holding) {
+    this.core = cell.core;
+    this.cell = cell;
     this.holding = holding;
   }
 
@@ -193,7 +198,7 @@ public final class HeldLock implements AutoCloseable {
     }
     holding.checkNotLost();
     Futures.join(
-        core.<Void>submitEvenIfClosed(done -> core.keeper.bound(holding, least, most, done)));
+        core.<Void>submitEvenIfClosed(done -> cell.keeper.bound(holding, least, most, done)));
   }
 
   /**
@@ -310,7 +315,7 @@ public final class HeldLock implements AutoCloseable {
   /** Ends the lock, and leaves its lease for another call. */
   void stopRenewing() {
     holding.giveUp();
-    core.loop.offer(() -> core.keeper.forget(holding));
+    core.loop.offer(() -> cell.keeper.forget(holding));
   }
 
   private CompletableFuture<Transferred> passOn(NextHolder to) {
@@ -327,7 +332,7 @@ public final class HeldLock implements AutoCloseable {
     giveBack();
     return before != null
         ? CompletableFuture.failedFuture(new LockLostException(resource(), before))
-        : core.submitEvenIfClosed(result -> Transfers.transfer(core, holding, request, result));
+        : core.submitEvenIfClosed(result -> Transfers.transfer(cell, holding, request, result));
   }
 
   private CompletableFuture<Void> giveBack() {
@@ -346,7 +351,7 @@ public final class HeldLock implements AutoCloseable {
       // others the wait.
       if (before == null || !before.isServersWord()) {
         Futures.forward(
-            core.submitEvenIfClosed(done -> core.keeper.release(holding, close, done)), released);
+            core.submitEvenIfClosed(done -> cell.keeper.release(holding, close, done)), released);
       }
     }
     return released;

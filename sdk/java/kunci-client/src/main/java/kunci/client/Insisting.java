@@ -9,45 +9,55 @@ import java.util.function.Consumer;
  */
 final class Insisting {
   static final long BUDGET = 5 * Nanos.SECOND;
-  private static final long ANSWER_WITHIN = Nanos.SECOND;
+  static final long ANSWER_WITHIN = Nanos.SECOND;
 
   private final Patience patience = new Patience(BUDGET);
   private final Consumer<Outcome.Decided> onDecided;
-  private final Round round;
+  private final Request request;
+
+  /** Null for a request that stays with its cell. */
+  private final Routing routing;
+
   private final Loop.Timer budget;
   private final long endsAt = Loop.now() + BUDGET;
+  private Cell cell;
+  private Round round;
 
   private Insisting(
-      Core core,
+      Cell cell,
+      Routing routing,
       Request request,
       CompletableFuture<?> result,
       Consumer<Outcome.Decided> onDecided) {
+    this.cell = cell;
+    this.routing = routing;
+    this.request = request;
     this.onDecided = onDecided;
-    round = new Round(core, request, ANSWER_WITHIN, this::tried);
-    budget =
-        core.loop.timer(
-            () -> {
-              round.cancel();
-              result.completeExceptionally(
-                  patience.over(
-                      request instanceof Request.Query
-                          ? Certainty.NOT_APPLIED
-                          : patience.certaintyWith(round)));
-            });
+    round = new Round(cell, request, ANSWER_WITHIN, this::tried);
+    budget = cell.loop.timer(() -> giveUp(result));
   }
 
   /** Passes the decision on, or fails {@code result} when there is none in time. */
   static void ask(
-      Core core,
+      Cell cell,
       Request request,
       CompletableFuture<?> result,
       Consumer<Outcome.Decided> onDecided) {
-    Insisting insisting = new Insisting(core, request, result, onDecided);
-    insisting.round.tryNext();
+    new Insisting(cell, null, request, result, onDecided).round.tryNext();
+  }
+
+  /** Does the same at the cell that owns the resource, which the routing has afterwards. */
+  static void askOwner(
+      Routing routing,
+      Request request,
+      CompletableFuture<?> result,
+      Consumer<Outcome.Decided> onDecided) {
+    new Insisting(routing.cell(), routing, request, result, onDecided).round.tryNext();
   }
 
   private void tried(Outcome outcome) {
-    if (outcome instanceof Outcome.Decided decided) {
+    if (outcome instanceof Outcome.Decided decided
+        && (routing == null || decided.answer().redirect().isEmpty())) {
       budget.cancel();
       round.cancel();
       onDecided.accept(decided);
@@ -58,11 +68,46 @@ final class Insisting {
     if (outcome instanceof Outcome.Failed failed) {
       patience.failed(failed);
       round.tryNext();
-    } else {
-      if (outcome instanceof Outcome.Passing passing) {
-        patience.refused(passing);
-      }
+    } else if (outcome instanceof Outcome.Passing passing) {
+      patience.refused(passing);
       round.beginAnewAfter(Round.PAUSE);
+    } else if (routing == null) {
+      round.beginAnewAfter(Round.PAUSE);
+    } else {
+      reroute(outcome);
     }
+  }
+
+  /** Goes on after a redirect, or after every connection has failed. */
+  private void reroute(Outcome outcome) {
+    long pause = 0;
+    if (outcome instanceof Outcome.Decided decided
+        && decided.answer() instanceof Answer.Refused refusal) {
+      if (routing.follow(refusal.redirect().orElseThrow())) {
+        patience.refused(Outcome.Passing.from(refusal));
+        pause = Round.PAUSE;
+      }
+    } else if (!routing.avoid()) {
+      routing.beginAnew();
+      pause = Round.PAUSE;
+    }
+    if (routing.cell() != cell) {
+      round.cancel();
+      cell = routing.cell();
+      round = new Round(cell, request, ANSWER_WITHIN, this::tried);
+    }
+    round.beginAnewAfter(pause);
+  }
+
+  private void giveUp(CompletableFuture<?> result) {
+    round.cancel();
+    if (routing != null) {
+      routing.forgetRoute();
+    }
+    result.completeExceptionally(
+        patience.over(
+            request instanceof Request.Query
+                ? Certainty.NOT_APPLIED
+                : patience.certaintyWith(round)));
   }
 }

@@ -35,7 +35,8 @@ record JsonObject(Map<?, ?> members) {
         get("code", String.class),
         Certainty.NOT_APPLIED,
         Map.of("detail", get("detail", String.class)),
-        find("retryAfterMs", Long.class).map(ms -> Map.of("retry_ms", ms)).orElse(Map.of()));
+        find("retryAfterMs", Long.class).map(ms -> Map.of("retry_ms", ms)).orElse(Map.of()),
+        Optional.empty());
   }
 
   Listing asListing() throws ProtocolException {

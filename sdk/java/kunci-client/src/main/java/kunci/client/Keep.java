@@ -11,7 +11,7 @@ import java.util.function.Consumer;
  * after the session's leases are listed. It runs on the loop.
  */
 final class Keep {
-  private final Core core;
+  private final Cell cell;
   private final Session session;
   private final BiConsumer<Request, Consumer<Outcome>> sender;
   private final Consumer<Renewal> onResult;
@@ -21,11 +21,11 @@ final class Keep {
 
   /** After a failure, {@code onResult} may still hear what late answers bring. */
   Keep(
-      Core core,
+      Cell cell,
       Session session,
       BiConsumer<Request, Consumer<Outcome>> sender,
       Consumer<Renewal> onResult) {
-    this.core = core;
+    this.cell = cell;
     this.session = session;
     this.sender = sender;
     this.onResult = onResult;
@@ -75,7 +75,7 @@ final class Keep {
       if (listed.contains(member.holding.token)) {
         member.lostCount = extension.answer().lostCount();
       } else if (!member.holding.isGivenUp()) {
-        core.keeper.lose(member.holding, Loss.UNKNOWN);
+        cell.keeper.lose(member.holding, Loss.UNKNOWN);
       }
     }
     session.extendedBy(extension);
@@ -83,7 +83,7 @@ final class Keep {
   }
 
   private void fail(Outcome outcome) {
-    int connections = core.links.count();
+    int connections = cell.links.count();
     Renewal renewal = Renewal.of(outcome, connections);
     // The answer to another kind of request extends no session.
     onResult.accept(

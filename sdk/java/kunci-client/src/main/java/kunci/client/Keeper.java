@@ -15,15 +15,15 @@ import java.util.concurrent.ThreadLocalRandom;
 import java.util.function.Consumer;
 
 /**
- * Keeps all locks of a client, on the loop: it sends the renewals that the {@link Renewer} names,
- * publishes what becomes of them, and releases. To the renewer a {@link Session} is one lease, and
- * its locks are unknown until they are final.
+ * Keeps a client's locks in one cell, on the loop: it sends the renewals that the {@link Renewer}
+ * names, publishes what becomes of them, and releases. To the renewer a {@link Session} is one
+ * lease, and its locks are unknown until they are final.
  */
 final class Keeper {
   /** Timers stand still during a suspend, so the clock is read this often while a lock is held. */
   private static final long TICK = 250 * Nanos.MILLI;
 
-  private final Core core;
+  private final Cell cell;
   private final Renewer renewer = new Renewer();
   private final Map<Long, Kept> kept = new HashMap<>();
   private final Map<Long, Session> sessions = new HashMap<>();
@@ -55,9 +55,9 @@ final class Keeper {
     }
   }
 
-  Keeper(Core core) {
-    this.core = core;
-    alarm = core.loop.timer(look);
+  Keeper(Cell cell) {
+    this.cell = cell;
+    alarm = cell.loop.timer(look);
   }
 
   long nextKey() {
@@ -67,7 +67,7 @@ final class Keeper {
   HeldLock keep(Choices.Wanted wanted, Answer.Granted grant, Renewal.Renewed time) {
     long key = nextKey();
     Facts facts = schedule(key, wanted.timing(), time);
-    HeldLock lock = add(new Holding(key, wanted, grant, null, core.clock, facts));
+    HeldLock lock = add(new Holding(key, wanted, grant, null, cell.clock, facts));
     lock.holding.noteQueue(time);
     publish(new Renewer.Change(key, facts));
     return lock;
@@ -80,7 +80,7 @@ final class Keeper {
 
   HeldLock keepInSession(
       Choices.Wanted wanted, Answer.Granted grant, Session session, Facts facts) {
-    return add(new Holding(nextKey(), wanted, grant, session, core.clock, facts));
+    return add(new Holding(nextKey(), wanted, grant, session, cell.clock, facts));
   }
 
   /** Gives a lock of a session its own, final time. */
@@ -90,7 +90,7 @@ final class Keeper {
 
   void release(Holding holding, long close, CompletableFuture<Void> done) {
     forget(holding);
-    Releases.release(core, holding.release(close), done);
+    Releases.release(cell, holding.release(close), done);
   }
 
   /** See {@link HeldLock#keepBetween}. */
@@ -101,7 +101,7 @@ final class Keeper {
       return;
     }
     Kept lock = kept.get(holding.key);
-    long now = core.clock.now();
+    long now = cell.clock.now();
     // An earlier upper bound may have cut the lease so short that the next renewal is too late.
     boolean needsRenewal = atLeast > holding.remaining() || now + atMost > holding.endsAt;
     setBounds(lock, now + atLeast, now + atMost);
@@ -110,12 +110,12 @@ final class Keeper {
       return;
     }
     Insisting.ask(
-        core,
+        cell,
         renewalOf(lock),
         done,
         first -> {
           if (lock.bounds.learnFrom(first.answer())) {
-            Insisting.ask(core, renewalOf(lock), done, second -> extended(holding, second, done));
+            Insisting.ask(cell, renewalOf(lock), done, second -> extended(holding, second, done));
           } else {
             extended(holding, first, done);
           }
@@ -136,7 +136,7 @@ final class Keeper {
   }
 
   void wake() {
-    core.loop.atEndOfTurn(look);
+    cell.loop.atEndOfTurn(look);
   }
 
   boolean isEmpty() {
@@ -150,7 +150,7 @@ final class Keeper {
 
   /** Sends one try of a renewal or a keep, and adds it to the rounds that may be answered. */
   void tryOnce(Request request, Timing timing, List<Round> rounds, Consumer<Outcome> listener) {
-    Round round = new Round(core, request, timing.answerWithin(), listener);
+    Round round = new Round(cell, request, timing.answerWithin(), listener);
     rounds.removeIf(earlier -> !earlier.awaitsAnswer());
     rounds.add(round);
     round.tryNext();
@@ -167,7 +167,7 @@ final class Keeper {
           toldLate(key, renewal);
         } else {
           isLate = true;
-          renewer.told(key, renewal, core.clock.now()).ifPresent(Keeper.this::publish);
+          renewer.told(key, renewal, cell.clock.now()).ifPresent(Keeper.this::publish);
           wake();
         }
       }
@@ -175,7 +175,7 @@ final class Keeper {
   }
 
   void toldLate(long key, Renewal renewal) {
-    renewer.toldLate(key, renewal, core.clock.now()).ifPresent(this::publish);
+    renewer.toldLate(key, renewal, cell.clock.now()).ifPresent(this::publish);
     wake();
   }
 
@@ -186,7 +186,7 @@ final class Keeper {
   }
 
   private HeldLock add(Holding holding) {
-    HeldLock lock = new HeldLock(core, holding);
+    HeldLock lock = new HeldLock(cell, holding);
     kept.put(holding.key, new Kept(lock, garbage));
     byToken.computeIfAbsent(holding.token, token -> new ArrayList<>(1)).add(holding);
     return lock;
@@ -203,8 +203,8 @@ final class Keeper {
   /** Only a keep extends such a lease, by the session's TTL, and a guardian may end it any time. */
   private void boundInSession(
       Holding holding, long atLeast, long atMost, CompletableFuture<Void> done) {
-    long now = core.clock.now();
-    long longest = core.sessions.guard == null ? holding.timing.ttl() : 0;
+    long now = cell.clock.now();
+    long longest = cell.sessions.guard == null ? holding.timing.ttl() : 0;
     Runnable decide =
         () -> {
           Loss loss = holding.loss();
@@ -228,7 +228,7 @@ final class Keeper {
   }
 
   private void look() {
-    long now = core.clock.now();
+    long now = cell.clock.now();
     while (!bounded.isEmpty() && bounded.first().holding.endsAt <= now) {
       endAtBound(bounded.first().holding);
     }
@@ -243,7 +243,7 @@ final class Keeper {
     }
     while (garbage.poll() instanceof Kept lock) {
       if (lock.bounds == null && lock.holding.loss() == null) {
-        core.workers.warn(
+        cell.core.workers.warn(
             "the lock on "
                 + lock.holding.resource
                 + " was dropped without a release, and stays held: use try-with-resources");
@@ -258,7 +258,7 @@ final class Keeper {
 
   private void endAtBound(Holding holding) {
     holding.lose(Loss.HOLD_LIMIT);
-    release(holding, 0, core.track(new CompletableFuture<>()));
+    release(holding, 0, cell.core.track(new CompletableFuture<>()));
   }
 
   private void renew(Kept lock) {
@@ -271,7 +271,7 @@ final class Keeper {
           if (lock.bounds != null && outcome instanceof Outcome.Decided decided) {
             lock.bounds.learnFrom(decided.answer());
           }
-          Renewal renewal = Renewal.of(outcome, core.links.count());
+          Renewal renewal = Renewal.of(outcome, cell.links.count());
           lock.holding.noteQueue(renewal);
           results.accept(renewal);
         });
@@ -281,12 +281,12 @@ final class Keeper {
     OptionalLong ttl =
         lock.bounds == null
             ? OptionalLong.empty()
-            : OptionalLong.of(lock.bounds.ttlAt(core.clock.now()));
+            : OptionalLong.of(lock.bounds.ttlAt(cell.clock.now()));
     return new Request.Renew(lock.holding.resource, lock.holding.leaseId, ttl);
   }
 
   private void extended(Holding holding, Outcome.Decided decided, CompletableFuture<Void> done) {
-    Renewal renewal = Renewal.of(decided, core.links.count());
+    Renewal renewal = Renewal.of(decided, cell.links.count());
     holding.noteQueue(renewal);
     toldLate(holding.key, renewal);
     Loss loss = holding.loss();
@@ -319,10 +319,10 @@ final class Keeper {
     if (loss == null || isBeingGivenUp) {
       return;
     }
-    if (core.clock.now() >= holding.endsAt) {
+    if (cell.clock.now() >= holding.endsAt) {
       endAtBound(holding);
     } else {
-      core.workers.warn("the lock on " + holding.resource + " is lost: " + loss.words);
+      cell.core.workers.warn("the lock on " + holding.resource + " is lost: " + loss.words);
       forget(holding);
     }
   }
@@ -343,7 +343,7 @@ final class Keeper {
         holding.session.remove(holding);
       }
       wake();
-      core.stopWhenDone();
+      cell.core.stopWhenDone();
     }
   }
 

@@ -36,9 +36,15 @@ final class Link {
   /**
    * Whether the address comes from a list of members, so that it may be out of this client's reach.
    */
-  final boolean isLearned;
+  boolean isLearned;
 
-  private final Core core;
+  /** Whether the address comes from another cell's redirect. */
+  boolean isRouted;
+
+  /** Whether its last welcome was from another cell, whose own links use the address. */
+  boolean isOfOtherCell;
+
+  private final Cell cell;
   private final Set<Call> waiters = new LinkedHashSet<>();
   private final Set<Call> others = new LinkedHashSet<>();
 
@@ -57,11 +63,11 @@ final class Link {
   private String lastFailure;
   private long notBefore;
 
-  Link(Core core, Endpoint endpoint, boolean isLearned) {
-    this.core = core;
+  Link(Cell cell, Endpoint endpoint, boolean isLearned) {
+    this.cell = cell;
     this.isLearned = isLearned;
     this.endpoint = endpoint;
-    retry = core.loop.timer(this::connect);
+    retry = cell.loop.timer(this::retry);
   }
 
   Health health() {
@@ -103,7 +109,7 @@ final class Link {
   }
 
   void flushSoon() {
-    core.loop.atEndOfTurn(flush);
+    cell.loop.atEndOfTurn(flush);
   }
 
   /** The next call for a connection with so many unanswered ones, or null. */
@@ -124,7 +130,7 @@ final class Link {
     retry.cancel();
     if (opening == null) {
       notBefore = Loop.now() + RETRY_AT_ONCE_EVERY;
-      opening = new Opening(core, this);
+      opening = new Opening(cell, this);
       opening.begin();
     }
   }
@@ -140,7 +146,7 @@ final class Link {
     Conversation silent = conversation;
     opening = null;
     conversation = next;
-    core.links.view.up(this);
+    cell.links.view.up(this);
     changed(silent);
   }
 
@@ -160,7 +166,7 @@ final class Link {
         failQueued();
       }
       flushSoon();
-      core.links.hurryLearned();
+      cell.links.hurryLearned();
     }
   }
 
@@ -173,12 +179,23 @@ final class Link {
     retry.cancel();
   }
 
+  /**
+   * Another cell's address matters again only if a new cluster may have replaced the federation.
+   */
+  private void retry() {
+    if (isOfOtherCell && cell.links.isAnyUp()) {
+      retry.ringAfter(RETRY_EVERY);
+    } else {
+      connect();
+    }
+  }
+
   private void down(String why) {
     conversation = null;
     lastFailure = why;
-    core.links.view.down(this);
+    cell.links.view.down(this);
     if (isLearned) {
-      core.links.followMembersSoon();
+      cell.links.followMembersSoon();
     }
     if (opening == null) {
       retry.ringAfter(RETRY_EVERY);
@@ -189,7 +206,7 @@ final class Link {
     if (replaced != null) {
       replaced.retire();
     }
-    core.links.healthChanged();
+    cell.links.healthChanged();
     flushSoon();
   }
 

@@ -9,13 +9,13 @@ import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.stream.Collectors;
 
-/** The connections of one client, and the choice among them. It belongs to the loop. */
+/** A client's connections to one cell, and the choice among them. It belongs to the loop. */
 final class Links {
   /** The most addresses from redirects, and the most learned ones. A cluster has fewer members. */
   private static final int ADDED_MAX = 16;
 
-  final ClusterView view = new ClusterView();
-  private final Core core;
+  final ClusterView view;
+  private final Cell cell;
   private final List<Endpoint> given;
   private final boolean discovers;
   private final List<Link> links = new ArrayList<>();
@@ -27,10 +27,19 @@ final class Links {
   private CompletableFuture<Void> connected = CompletableFuture.completedFuture(null);
   private int turn;
 
-  Links(Core core, Core.Settings settings) {
-    this.core = core;
+  /** The best comes first. */
+  enum Reach {
+    CONNECTED,
+    NOT_CONNECTED,
+    NO_ADDRESS
+  }
+
+  /** With a cluster, the addresses come later. With null, they are the client's endpoints. */
+  Links(Cell cell, Core.Settings settings, String cluster) {
+    view = new ClusterView(cluster);
+    this.cell = cell;
     discovers = settings.discovers();
-    List<Endpoint> endpoints = settings.endpoints();
+    List<Endpoint> endpoints = cluster == null ? settings.endpoints() : List.of();
     // A second connection to a single server survives the end of the first.
     given = endpoints.size() == 1 ? Collections.nCopies(2, endpoints.get(0)) : endpoints;
   }
@@ -47,7 +56,7 @@ final class Links {
     if (connected.isDone()) {
       return;
     }
-    if (links.stream().anyMatch(link -> link.health() == Link.Health.UP)) {
+    if (isAnyUp()) {
       connected.complete(null);
     } else if (links.stream().allMatch(link -> link.lastFailure() != null)) {
       String reasons =
@@ -56,12 +65,40 @@ final class Links {
     }
   }
 
+  boolean isAnyUp() {
+    return links.stream().anyMatch(link -> link.health() == Link.Health.UP);
+  }
+
+  Reach reach() {
+    if (isAnyUp()) {
+      return Reach.CONNECTED;
+    }
+    return links.stream().anyMatch(Links::takesRequests) ? Reach.NOT_CONNECTED : Reach.NO_ADDRESS;
+  }
+
+  /** Connects to an address that the program has given. */
+  void addEndpoint(Endpoint endpoint) {
+    include(endpoint).isRouted = false;
+  }
+
+  /**
+   * Connects to the addresses of a redirect, and drops those of earlier ones that aren't connected.
+   */
+  void refresh(List<Endpoint> addresses) {
+    List<Endpoint> newest = addresses.stream().limit(ADDED_MAX).toList();
+    links.stream()
+        .filter(link -> link.isRouted && !link.isConnected() && !newest.contains(link.endpoint))
+        .toList()
+        .forEach(this::drop);
+    newest.forEach(this::include);
+  }
+
   int count() {
     int count = 0;
     for (Link link : links) {
       count += takesRequests(link) ? 1 : 0;
     }
-    return count;
+    return Math.max(count, 1);
   }
 
   /** The addresses that may get requests, the best first, and their cluster's id or null. */
@@ -86,6 +123,11 @@ final class Links {
 
   /** Checks the cluster of a new connection. */
   void welcomed(Link link, Answer.Welcome welcome) throws ProtocolException {
+    link.isOfOtherCell = view.isOtherCell(link, welcome);
+    if (link.isOfOtherCell) {
+      cell.core.cells.addEndpoint(welcome.cluster().orElseThrow(), link.endpoint);
+      throw new ProtocolException("it belongs to another cell");
+    }
     if (view.welcomed(link, welcome)) {
       // No learned connection is up, or the client would have stayed. So this drops them all.
       members = List.of();
@@ -101,12 +143,12 @@ final class Links {
   }
 
   void followMembersSoon() {
-    core.loop.atEndOfTurn(followMembers);
+    cell.loop.atEndOfTurn(followMembers);
   }
 
   /** Reconnects to the learned addresses if no connection is up. No request does it for them. */
   void hurryLearned() {
-    if (links.stream().noneMatch(link -> link.health() == Link.Health.UP)) {
+    if (!isAnyUp()) {
       links.stream().filter(link -> link.isLearned).forEach(Link::hurry);
     }
   }
@@ -132,6 +174,10 @@ final class Links {
     if (best.isEmpty() || best.get(0).health() != Link.Health.UP) {
       hurryLearned();
     }
+    if (best.isEmpty() && tried.isEmpty()) {
+      // Other cells have all its addresses by now. Callers rely on a first try that ends later.
+      return Optional.of(links.get(0));
+    }
     // Two connections would carry more waiters than a session may have.
     boolean takesFirst = request instanceof Request.Acquire acquire && acquire.session() != null;
     return best.isEmpty()
@@ -155,7 +201,19 @@ final class Links {
   }
 
   private static boolean takesRequests(Link link) {
-    return !link.isLearned || link.isConnected();
+    return (!link.isLearned && !link.isOfOtherCell) || link.isConnected();
+  }
+
+  /** Lets requests wait for an address. It counts as routed, unless they did so already. */
+  private Link include(Endpoint endpoint) {
+    Link link =
+        links.stream()
+            .filter(known -> known.endpoint.equals(endpoint))
+            .findFirst()
+            .orElseGet(() -> add(new Link(cell, endpoint, /* isLearned= */ true)));
+    link.isRouted |= link.isLearned;
+    link.isLearned = false;
+    return link;
   }
 
   private Link addLeader(Endpoint leader) {
@@ -163,13 +221,13 @@ final class Links {
     if (earlier.size() >= ADDED_MAX) {
       drop(earlier.get(0));
     }
-    return add(new Link(core, leader, /* isLearned= */ false));
+    return add(new Link(cell, leader, /* isLearned= */ false));
   }
 
   /** Drops the learned addresses that are neither members nor connected, and adds new members. */
   private void followMembers() {
     links.stream()
-        .filter(link -> !takesRequests(link) && !members.contains(link.endpoint))
+        .filter(link -> link.isLearned && !link.isConnected() && !members.contains(link.endpoint))
         .toList()
         .forEach(this::drop);
     long room = ADDED_MAX - links.stream().filter(link -> link.isLearned).count();
@@ -178,17 +236,17 @@ final class Links {
         .filter(member -> links.stream().noneMatch(link -> link.endpoint.equals(member)))
         .limit(room)
         .toList()
-        .forEach(member -> add(new Link(core, member, /* isLearned= */ true)));
+        .forEach(member -> add(new Link(cell, member, /* isLearned= */ true)));
   }
 
   private void drop(Link link) {
     links.remove(link);
-    core.loop.atEndOfTurn(link::close);
+    cell.loop.atEndOfTurn(link::close);
   }
 
   private void start() {
     if (links.isEmpty()) {
-      given.forEach(endpoint -> add(new Link(core, endpoint, /* isLearned= */ false)));
+      given.forEach(endpoint -> add(new Link(cell, endpoint, /* isLearned= */ false)));
     }
   }
 

@@ -23,7 +23,7 @@ final class Opening implements Connection.Listener {
    */
   private static final long HANDSHAKE_WITHIN = 5 * Nanos.SECOND;
 
-  private final Core core;
+  private final Cell cell;
   private final Link link;
   private final Loop.Timer limit;
   private String missing;
@@ -36,19 +36,19 @@ final class Opening implements Connection.Listener {
   /** What takes blocking calls to find. The engine is null without TLS. */
   private record Prepared(List<InetSocketAddress> addresses, SSLEngine engine) {}
 
-  Opening(Core core, Link link) {
-    this.core = core;
+  Opening(Cell cell, Link link) {
+    this.cell = cell;
     this.link = link;
-    limit = core.loop.timer(() -> broke(missing));
+    limit = cell.loop.timer(() -> broke(missing));
   }
 
   void begin() {
     expect("no address for its name", LOOKUP_WITHIN);
-    core.offload(
+    cell.core.offload(
         () ->
             new Prepared(
                 Dial.lookUp(link.endpoint),
-                core.tls == null ? null : core.tls.engineFor(link.endpoint)),
+                cell.core.tls == null ? null : cell.core.tls.engineFor(link.endpoint)),
         this::dial,
         error -> broke(Errors.words(error)));
   }
@@ -67,13 +67,13 @@ final class Opening implements Connection.Listener {
   @Override
   public void received(AnswerLine line) throws ProtocolException {
     if (line.answer() instanceof Answer.Welcome welcome) {
-      core.links.welcomed(link, welcome);
+      cell.links.welcomed(link, welcome);
       handOver(welcome);
     } else if (line.answer().isUnauthenticated() && !isReadingToken) {
       isReadingToken = true;
       Secret refused = shown;
-      core.offload(
-          () -> core.accessToken.hasReplaced(refused),
+      cell.core.offload(
+          () -> cell.core.accessToken.hasReplaced(refused),
           isReplaced -> tokenRead(isReplaced, line.answer()),
           error -> broke(Errors.words(error)));
     } else {
@@ -102,7 +102,7 @@ final class Opening implements Connection.Listener {
       expect("no connection", Dial.CONNECT_WITHIN);
       dial =
           new Dial(
-              core.loop,
+              cell.loop,
               prepared.addresses,
               channel -> connected(channel, prepared.engine),
               this::broke);
@@ -114,7 +114,7 @@ final class Opening implements Connection.Listener {
     try {
       Transport transport =
           engine == null ? new Transport.Plain(channel) : new TlsTransport(channel, engine);
-      connection = new Connection(core.loop, channel, transport, this);
+      connection = new Connection(cell.loop, channel, transport, this);
     } catch (IOException e) {
       Loop.closeQuietly(channel);
       broke(Errors.words(e));
@@ -125,7 +125,7 @@ final class Opening implements Connection.Listener {
   }
 
   private void sayHello() {
-    shown = core.accessToken.current();
+    shown = cell.core.accessToken.current();
     connection.append(new Request.Hello(shown), Conversation.OWN_TAG);
     connection.flush();
   }
@@ -137,7 +137,7 @@ final class Opening implements Connection.Listener {
     }
     if (isReplaced && connection.hasRoom()) {
       sayHello();
-    } else if (link.isLearned) {
+    } else if (link.isLearned || link.isOfOtherCell) {
       broke("it refused the hello, so its cluster is unknown");
     } else {
       // The node refuses each request of a client that it doesn't know, and so tells callers why.
@@ -148,7 +148,7 @@ final class Opening implements Connection.Listener {
   private void handOver(Answer greeting) {
     isOver = true;
     limit.cancel();
-    Conversation conversation = new Conversation(core, link, connection, shown, greeting);
+    Conversation conversation = new Conversation(cell, link, connection, shown, greeting);
     connection.listen(conversation);
     link.opened(conversation);
   }

@@ -41,22 +41,25 @@ sealed interface Outcome {
             "rate_limited");
 
     /** A server that names no pause at all must not make the client spin. */
-    private static final long AFTER_MIN = 10 * Nanos.MILLI;
+    static final long AFTER_MIN = 10 * Nanos.MILLI;
 
     static Optional<Passing> of(Answer answer) {
-      if (answer instanceof Answer.Refused refused && passes(refused)) {
-        long after =
-            Nanos.clamp(refused.time("retry_ms").orElse(Round.PAUSE), AFTER_MIN, Round.PAUSE);
-        return Optional.of(
-            new Passing(refused.code(), refused.certainty(), refused.words(), after));
-      }
-      return Optional.empty();
+      return answer instanceof Answer.Refused refused && passes(refused)
+          ? Optional.of(from(refused))
+          : Optional.empty();
+    }
+
+    static Passing from(Answer.Refused refused) {
+      long after =
+          Nanos.clamp(refused.time("retry_ms").orElse(Round.PAUSE), AFTER_MIN, Round.PAUSE);
+      return new Passing(refused.code(), refused.certainty(), refused.words(), after);
     }
 
     /** With a code that the client doesn't know, only a repetition resolves an unknown outcome. */
     private static boolean passes(Answer.Refused refused) {
       boolean decides = DECIDING_CODES.contains(refused.code()) || refused.ending().isPresent();
       return CODES.contains(refused.code())
+          || refused.isMoving()
           || (!decides && refused.certainty() == Certainty.UNKNOWN);
     }
 

@@ -7,7 +7,7 @@ import java.util.OptionalLong;
  * clock.
  */
 final class Patience {
-  private static final long PAUSE_MAX = Nanos.SECOND;
+  static final long PAUSE_MAX = Nanos.SECOND;
 
   private final long limit;
   private OptionalLong refusedSince = OptionalLong.empty();

@@ -34,10 +34,11 @@ final class Reading {
     T parse(HttpBody body) throws IOException, InterruptedException;
   }
 
-  private record Page(Listing listing, Optional<String> next) {
+  private record Page(Listing listing, Optional<String> next, Optional<String> cursor) {
     static Page parse(HttpBody body) throws IOException, InterruptedException {
       JsonObject page = JsonObject.read(body.readAll());
-      return new Page(page.asListing(), page.find("next", String.class));
+      return new Page(
+          page.asListing(), page.find("next", String.class), page.find("cursor", String.class));
     }
   }
 
@@ -47,16 +48,29 @@ final class Reading {
   }
 
   Listing list() throws InterruptedException {
-    List<LockInfo> locks = new ArrayList<>();
-    long revision = Long.MAX_VALUE;
-    Optional<String> after = Optional.empty();
-    do {
-      Page page = get("/locks", Map.of("limit", "1000", "after", after.orElse("")), Page::parse);
+    return allPages().listing;
+  }
+
+  CursorListing listWithCursor() throws InterruptedException {
+    Page all = allPages();
+    return new CursorListing(
+        all.listing.locks(), all.cursor.orElse(Long.toString(all.listing.revision())));
+  }
+
+  /** Returns all locks, with the revision and the cursor of the first page. */
+  private Page allPages() throws InterruptedException {
+    Page first = pageAfter("");
+    List<LockInfo> locks = new ArrayList<>(first.listing.locks());
+    for (Page page = first; page.next.isPresent(); ) {
+      page = pageAfter(page.next.get());
       locks.addAll(page.listing.locks());
-      revision = Math.min(revision, page.listing.revision());
-      after = page.next;
-    } while (after.isPresent());
-    return new Listing(List.copyOf(locks), revision);
+    }
+    return new Page(
+        new Listing(List.copyOf(locks), first.listing.revision()), Optional.empty(), first.cursor);
+  }
+
+  private Page pageAfter(String resource) throws InterruptedException {
+    return get("/locks", Map.of("limit", "1000", "after", resource), Page::parse);
   }
 
   /** Lets the node whose stream broke be the last to be asked. */
@@ -106,7 +120,8 @@ final class Reading {
 
   private List<Endpoint> nodes() throws InterruptedException {
     Futures.checkInterrupt();
-    Links.Known known = Futures.join(core.submit(result -> result.complete(core.links.known())));
+    Links.Known known =
+        Futures.join(core.submit(result -> result.complete(core.cells.best().links.known())));
     if (cluster == null) {
       cluster = known.cluster();
     }

@@ -9,15 +9,15 @@ import java.util.concurrent.CompletableFuture;
 final class Releases {
   private Releases() {}
 
-  static void release(Core core, Request.Release request, CompletableFuture<Void> done) {
-    warnAtFailure(core, request.resource(), request.session(), done);
-    send(core, request, done);
+  static void release(Cell cell, Request.Release request, CompletableFuture<Void> done) {
+    warnAtFailure(cell, request.resource(), request.session(), done);
+    send(cell, request, done);
   }
 
   /** Does the same with a future of its own, for which a close waits. */
-  static CompletableFuture<Void> release(Core core, Request.Release request) {
-    CompletableFuture<Void> done = core.track(new CompletableFuture<>());
-    release(core, request, done);
+  static CompletableFuture<Void> release(Cell cell, Request.Release request) {
+    CompletableFuture<Void> done = cell.core.track(new CompletableFuture<>());
+    release(cell, request, done);
     return done;
   }
 
@@ -25,18 +25,18 @@ final class Releases {
    * Cancels a request that nobody waits for, and releases its grant if that came first and nobody
    * can repeat the request.
    */
-  static void takeBack(Core core, Choices.Wanted wanted, Request.Acquire request) {
-    CompletableFuture<Void> done = core.track(new CompletableFuture<>());
-    warnAtFailure(core, request.resource(), request.session(), done);
+  static void takeBack(Cell cell, Choices.Wanted wanted, Request.Acquire request) {
+    CompletableFuture<Void> done = cell.core.track(new CompletableFuture<>());
+    warnAtFailure(cell, request.resource(), request.session(), done);
     var cancel = new Request.Cancel(request.resource(), request.requestId(), request.owner());
-    Runnable repeat = () -> repeat(core, cancel, request);
+    Runnable repeat = () -> repeat(cell, cancel, request);
     Insisting.ask(
-        core,
+        cell,
         cancel,
         undecided(repeat, done),
         decided -> {
           if (decided.answer() instanceof Answer.Granted grant && !wanted.mayBeRepeated()) {
-            send(core, request.releaseOf(grant), done);
+            send(cell, request.releaseOf(grant), done);
             return;
           }
           if (!settles(decided.answer())) {
@@ -46,11 +46,11 @@ final class Releases {
         });
   }
 
-  private static void send(Core core, Request.Release request, CompletableFuture<Void> done) {
+  private static void send(Cell cell, Request.Release request, CompletableFuture<Void> done) {
     Insisting.ask(
-        core,
+        cell,
         request,
-        undecided(() -> repeat(core, request), done),
+        undecided(() -> repeat(cell, request), done),
         decided -> {
           if (decided.answer() instanceof Answer.Released) {
             done.complete(null);
@@ -58,12 +58,12 @@ final class Releases {
           }
           KunciException error = Errors.ofHolder(request.resource(), decided.answer());
           if (refusesClose(request, decided.answer())) {
-            release(core, request.withoutClose())
+            release(cell, request.withoutClose())
                 .whenComplete((none, logged) -> done.completeExceptionally(error));
             return;
           }
           if (!settles(decided.answer())) {
-            repeat(core, request);
+            repeat(cell, request);
           }
           done.completeExceptionally(error);
         });
@@ -81,35 +81,38 @@ final class Releases {
   }
 
   /** Releases a lease in the background if it is in a session. */
-  static void repeat(Core core, Request.Release request) {
+  static void repeat(Cell cell, Request.Release request) {
     Repeating.start(
-        core,
+        cell,
         request,
         request.session(),
         answer -> {
           if (refusesClose(request, answer)) {
-            repeat(core, request.withoutClose());
+            repeat(cell, request.withoutClose());
             return true;
           }
           return settles(answer);
         });
   }
 
-  private static void repeat(Core core, Request.Cancel cancel, Request.Acquire request) {
+  private static void repeat(Cell cell, Request.Cancel cancel, Request.Acquire request) {
     Repeating.start(
-        core,
+        cell,
         cancel,
         request.session(),
         answer -> {
           if (answer instanceof Answer.Granted grant) {
-            repeat(core, request.releaseOf(grant));
+            repeat(cell, request.releaseOf(grant));
             return true;
           }
           return settles(answer);
         });
   }
 
-  /** Whether an answer says that the lease or the request is over. */
+  /**
+   * Whether an answer says that the lease or the request is over. A redirect doesn't, because a
+   * node that is cut off may send it from an old table.
+   */
   private static boolean settles(Answer answer) {
     return answer instanceof Answer.Released
         || answer instanceof Answer.Cancelled
@@ -121,7 +124,7 @@ final class Releases {
   }
 
   private static void warnAtFailure(
-      Core core, String resource, SessionProof session, CompletableFuture<Void> done) {
+      Cell cell, String resource, SessionProof session, CompletableFuture<Void> done) {
     done.whenComplete(
         (none, error) -> {
           // After an invalid release a plain one has followed, which warns for itself.
@@ -129,8 +132,8 @@ final class Releases {
               && e.kind() != ErrorKind.LOST
               && e.kind() != ErrorKind.INVALID) {
             String end =
-                core.sessions.isKept(session) ? "a server accepts its release" : "it expires";
-            core.workers.warn(
+                cell.sessions.isKept(session) ? "a server accepts its release" : "it expires";
+            cell.core.workers.warn(
                 "a lease of " + resource + " may last until " + end + ": " + error.getMessage());
           }
         });

@@ -9,27 +9,27 @@ import java.util.function.Predicate;
 final class Repeating {
   private static final long EVERY = Nanos.SECOND;
 
-  private final Core core;
+  private final Cell cell;
   private final SessionProof session;
   private final Predicate<Answer> settles;
   private final Round round;
 
-  private Repeating(Core core, Request request, SessionProof session, Predicate<Answer> settles) {
-    this.core = core;
+  private Repeating(Cell cell, Request request, SessionProof session, Predicate<Answer> settles) {
+    this.cell = cell;
     this.session = session;
     this.settles = settles;
-    round = new Round(core, request, EVERY, this::tried);
+    round = new Round(cell, request, EVERY, this::tried);
   }
 
   /** Goes on until {@code settles} accepts an answer. It does nothing if the session is null. */
-  static void start(Core core, Request request, SessionProof session, Predicate<Answer> settles) {
-    if (core.sessions.isKept(session)) {
-      new Repeating(core, request, session, settles).round.beginAnewAfter(Round.PAUSE);
+  static void start(Cell cell, Request request, SessionProof session, Predicate<Answer> settles) {
+    if (cell.sessions.isKept(session)) {
+      new Repeating(cell, request, session, settles).round.beginAnewAfter(Round.PAUSE);
     }
   }
 
   private void tried(Outcome outcome) {
-    if (!core.sessions.isKept(session)
+    if (!cell.sessions.isKept(session)
         || (outcome instanceof Outcome.Decided decided && settles.test(decided.answer()))) {
       round.cancel();
     } else {

@@ -18,6 +18,11 @@ sealed interface Request {
     return this instanceof Keep || this instanceof ListLeases;
   }
 
+  /** Whether it ends a lease or a wait. */
+  default boolean givesUp() {
+    return this instanceof Release || this instanceof Transfer || this instanceof Cancel;
+  }
+
   default byte[] line(long tag) {
     return (text() + " #" + tag + "\n").getBytes(UTF_8);
   }

@@ -21,7 +21,13 @@ final class Round {
 
   private static final int REDIRECTS_MAX = 3;
 
-  private final Core core;
+  /**
+   * How often a release, transfer or cancel is repeated after a node has named another cell. That
+   * node's table may be old, and the request can't go elsewhere.
+   */
+  private static final int DISOWNED_MAX = 3;
+
+  private final Cell cell;
   private final Request request;
   private final long answerWithin;
   private final Consumer<Outcome> listener;
@@ -39,21 +45,22 @@ final class Round {
   /** Why the last try failed that wasn't on a learned connection, or null. */
   private String lastFailure;
 
+  private int disowned;
   private long triedAt;
   private boolean wasCutShort;
 
-  Round(Core core, Request request, long answerWithin, Consumer<Outcome> listener) {
-    this.core = core;
+  Round(Cell cell, Request request, long answerWithin, Consumer<Outcome> listener) {
+    this.cell = cell;
     this.request = request;
     this.answerWithin = answerWithin;
     this.listener = listener;
-    timeout = core.loop.timer(() -> current.timedOut());
-    pause = core.loop.timer(this::tryNext);
+    timeout = cell.loop.timer(() -> current.timedOut());
+    pause = cell.loop.timer(this::tryNext);
   }
 
   void tryNext() {
     triedAt = Loop.now();
-    core.links
+    cell.links
         .pick(request, tried)
         .ifPresentOrElse(link -> send(link, 0), () -> end(new Outcome.NoneLeft()));
   }
@@ -111,7 +118,7 @@ final class Round {
   private final class Try implements Call {
     final Link link;
     private final int redirects;
-    private final long sentAt = core.clock.now();
+    private final long sentAt = cell.clock.now();
     private final long beganAt = Loop.now();
 
     Try(Link link, int redirects) {
@@ -136,6 +143,11 @@ final class Round {
       }
       if (answer instanceof Answer.Moved moved) {
         redirected(moved.leader());
+      } else if (answer instanceof Answer.Refused refusal && refusal.redirect().isPresent()) {
+        namedOtherCell(refusal);
+      } else if (request instanceof Request.Acquire && answer.isMoving()) {
+        // An acquire has its own time limit for a move.
+        decided(answer);
       } else if (request instanceof Request.Begin && answer.deniesSessions()) {
         decided(answer);
       } else {
@@ -146,7 +158,7 @@ final class Round {
     @Override
     public void failed(Certainty certainty, String why) {
       if (awaited.remove(this) && this == current) {
-        core.links.view.leadsNoMore(link.endpoint);
+        cell.links.view.leadsNoMore(link.endpoint);
         boolean isLeaderGone = redirects > 0 && certainty == Certainty.NOT_APPLIED;
         end(
             isLeaderGone
@@ -158,7 +170,7 @@ final class Round {
     @Override
     public void isLate(String why) {
       if (this == current) {
-        core.links.view.isLate(link.endpoint);
+        cell.links.view.isLate(link.endpoint);
         end(failure(Certainty.UNKNOWN, why));
       }
     }
@@ -170,7 +182,7 @@ final class Round {
 
     /** The failure of a learned address must not hide that of an address which the user knows. */
     private Outcome failure(Certainty certainty, String why) {
-      if (!link.isLearned) {
+      if (!link.isLearned && !link.isOfOtherCell) {
         lastFailure = why;
       }
       return new Outcome.Failed(certainty, lastFailure == null ? why : lastFailure);
@@ -178,11 +190,11 @@ final class Round {
 
     private void redirected(String address) {
       Optional<Endpoint> leader = Endpoint.parse(address);
-      leader.ifPresent(core.links.view::leads);
+      leader.ifPresent(cell.links.view::leads);
       if (this == current) {
         leader
             .filter(any -> redirects < REDIRECTS_MAX)
-            .flatMap(endpoint -> core.links.follow(endpoint, tried))
+            .flatMap(endpoint -> cell.links.follow(endpoint, tried))
             .ifPresentOrElse(
                 next -> send(next, redirects + 1),
                 () ->
@@ -192,10 +204,20 @@ final class Round {
       }
     }
 
+    private void namedOtherCell(Answer.Refused refusal) {
+      // A node that is cut off from its leader redirects too.
+      cell.links.view.leadsNoMore(link.endpoint);
+      if (request.givesUp() && disowned++ < DISOWNED_MAX) {
+        refused(Outcome.Passing.from(refusal));
+      } else {
+        decided(refusal);
+      }
+    }
+
     private void refused(Outcome.Passing passing) {
       if (this == current) {
         if (passing.isNoLeader()) {
-          core.links.view.leadsNoMore(link.endpoint);
+          cell.links.view.leadsNoMore(link.endpoint);
         }
         end(passing);
       }
@@ -203,8 +225,8 @@ final class Round {
 
     private void decided(Answer answer) {
       boolean isWithheld = answer instanceof Answer.Withheld;
-      if (!isWithheld) {
-        core.links.view.leads(link.endpoint);
+      if (!isWithheld && answer.redirect().isEmpty()) {
+        cell.links.view.leads(link.endpoint);
       }
       var decided = new Outcome.Decided(answer, sentAt);
       boolean endsLease =

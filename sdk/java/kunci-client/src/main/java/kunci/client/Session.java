@@ -26,7 +26,7 @@ final class Session {
   /** The rounds of keeps and lists that may still be answered. */
   final List<Round> rounds = new ArrayList<>();
 
-  private final Core core;
+  private final Cell cell;
   private final Secret secret = new Secret(Names.freshRequestId());
   private final Set<Acquisition> acquires = new LinkedHashSet<>();
   private final Map<Holding, Member> members = new LinkedHashMap<>();
@@ -78,10 +78,10 @@ final class Session {
     }
   }
 
-  Session(Core core, Timing timing) {
-    this.core = core;
+  Session(Cell cell, Timing timing) {
+    this.cell = cell;
     this.timing = timing;
-    key = core.keeper.nextKey();
+    key = cell.keeper.nextKey();
   }
 
   /** Null until the session has begun. */
@@ -91,7 +91,7 @@ final class Session {
 
   /** Reads the clock, because the keeper may not have seen yet that the deadline has passed. */
   boolean isOver() {
-    if (facts != null && facts.lossAt(core.clock.now()) != null) {
+    if (facts != null && facts.lossAt(cell.clock.now()) != null) {
       lose(Loss.DEADLINE);
     }
     return isOver;
@@ -110,15 +110,15 @@ final class Session {
   void enter(Acquisition acquire) {
     acquires.add(acquire);
     if (begin == null) {
-      var request = new Request.Begin(secret, timing.ttl(), core.owner, core.sessions.guard);
-      begin = new Asking(core, request, Wait.TRY, this::beginDecided, this::beginFailed).round;
+      var request = new Request.Begin(secret, timing.ttl(), cell.core.owner, cell.sessions.guard);
+      begin = new Asking(cell, request, Wait.TRY, this::beginDecided, this::beginFailed).round;
       begin.tryNext();
     }
   }
 
   void leave(Acquisition acquire) {
     acquires.remove(acquire);
-    usedAt = core.clock.now();
+    usedAt = cell.clock.now();
     if (proof == null && acquires.isEmpty()) {
       stop();
     }
@@ -126,7 +126,7 @@ final class Session {
 
   /** Makes a lock of a grant, with the session's deadline. */
   HeldLock add(Choices.Wanted wanted, Answer.Granted grant) {
-    HeldLock lock = core.keeper.keepInSession(wanted, grant, this, facts);
+    HeldLock lock = cell.keeper.keepInSession(wanted, grant, this, facts);
     Member member = new Member(lock.holding, grant.inSession().orElseThrow());
     members.put(lock.holding, member);
     if (newest.passesLimitOf(member)) {
@@ -137,34 +137,34 @@ final class Session {
 
   void remove(Holding holding) {
     members.remove(holding);
-    usedAt = core.clock.now();
+    usedAt = cell.clock.now();
   }
 
   /** Sends the keep that is due, or ends the session if nobody has used it for its TTL. */
   void keep() {
-    if (isUnused() && core.clock.now() - usedAt >= timing.ttl()) {
+    if (isUnused() && cell.clock.now() - usedAt >= timing.ttl()) {
       end(END_WITHIN);
       return;
     }
     BiConsumer<Request, Consumer<Outcome>> once =
-        (request, listener) -> core.keeper.tryOnce(request, timing, rounds, listener);
-    new Keep(core, this, once, core.keeper.resultsOfTry(key)).send();
+        (request, listener) -> cell.keeper.tryOnce(request, timing, rounds, listener);
+    new Keep(cell, this, once, cell.keeper.resultsOfTry(key)).send();
   }
 
   /** Sends a keep out of turn, and then runs {@code next}; or fails {@code done}. */
   void keepNow(CompletableFuture<Void> done, Runnable next) {
     BiConsumer<Request, Consumer<Outcome>> insistently =
-        (request, listener) -> Insisting.ask(core, request, done, listener::accept);
+        (request, listener) -> Insisting.ask(cell, request, done, listener::accept);
     Consumer<Renewal> onResult =
         renewal -> {
-          core.keeper.toldLate(key, renewal);
+          cell.keeper.toldLate(key, renewal);
           if (renewal instanceof Renewal.Refused) {
             done.completeExceptionally(Errors.keepRefused());
           } else {
             next.run();
           }
         };
-    new Keep(core, this, insistently, onResult).send();
+    new Keep(cell, this, insistently, onResult).send();
   }
 
   /** The locks that may have ended unnoticed, according to a keep's count of lost leases. */
@@ -210,17 +210,17 @@ final class Session {
     if (!isOver) {
       facts = facts.lostBy(how);
       stop();
-      List.copyOf(members.keySet()).forEach(holding -> core.keeper.lose(holding, how));
+      List.copyOf(members.keySet()).forEach(holding -> cell.keeper.lose(holding, how));
     }
   }
 
   /** Ends an unused session, and tells a server once. A close waits for that. */
   void end(long within) {
     stop();
-    CompletableFuture<Void> done = core.track(new CompletableFuture<>());
+    CompletableFuture<Void> done = cell.core.track(new CompletableFuture<>());
     Round round =
-        new Round(core, new Request.End(proof), Nanos.FOREVER, outcome -> done.complete(null));
-    Loop.Timer limit = core.loop.timer(() -> done.complete(null));
+        new Round(cell, new Request.End(proof), Nanos.FOREVER, outcome -> done.complete(null));
+    Loop.Timer limit = cell.loop.timer(() -> done.complete(null));
     done.thenRun(round::cancel).thenRun(limit::cancel);
     limit.ringAfter(within);
     round.tryNext();
@@ -231,11 +231,11 @@ final class Session {
     if (answer instanceof Answer.Kept kept) {
       proof = new SessionProof(kept.session(), secret);
       newest = new Extension(kept, decided.sentAt());
-      facts = core.keeper.keep(this, newest.time());
-      core.sessions.began(this);
+      facts = cell.keeper.keep(this, newest.time());
+      cell.sessions.began(this);
       List.copyOf(acquires).forEach(Acquisition::sessionBegan);
     } else if (answer.deniesSessions()) {
-      core.sessions.fallBack();
+      cell.sessions.fallBack();
       stop();
       List.copyOf(acquires).forEach(Acquisition::goOnWithoutSession);
     } else {
@@ -257,14 +257,14 @@ final class Session {
 
   private void makeFinal(Member member, Extension keep) {
     member.isFinal = true;
-    core.keeper.keepUntilLimit(member.holding, keep.lastTimeOf(member));
+    cell.keeper.keepUntilLimit(member.holding, keep.lastTimeOf(member));
   }
 
   private void stop() {
     isOver = true;
     begin.cancel();
     rounds.forEach(Round::cancel);
-    core.sessions.remove(this);
-    core.keeper.forget(this);
+    cell.sessions.remove(this);
+    cell.keeper.forget(this);
   }
 }

@@ -6,7 +6,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 
-/** The sessions of one client, one for each timing in use. It belongs to the loop. */
+/** A client's sessions in one cell, one for each timing in use. It belongs to the loop. */
 final class Sessions {
   /** How long no begin is sent after a cluster has said that it has no sessions. */
   private static final long FALLBACK_LASTS = 60 * Nanos.SECOND;
@@ -14,31 +14,31 @@ final class Sessions {
   /** Null without a guardian. */
   final Secret guard;
 
-  private final Core core;
+  private final Cell cell;
   private final boolean isOn;
   private final Map<Timing, Session> current = new HashMap<>();
   private final Set<SessionProof> begun = new HashSet<>();
   private long fallbackEndsAt = Long.MIN_VALUE;
 
-  Sessions(Core core, Core.Settings settings) {
-    this.core = core;
+  Sessions(Cell cell, Core.Settings settings) {
+    this.cell = cell;
     isOn = settings.usesSessions();
     guard = settings.guard();
   }
 
   /** Returns the session for an acquire, perhaps not yet begun; or null if it gets none. */
   Session of(Timing timing) {
-    if (!isOn || core.links.hasNodeWithoutSessions()) {
+    if (!isOn || cell.links.hasNodeWithoutSessions()) {
       return null;
     }
     Session session = current.get(timing);
     if (session != null && !session.isOver()) {
       return session;
     }
-    if (core.clock.now() < fallbackEndsAt) {
+    if (cell.clock.now() < fallbackEndsAt) {
       return null;
     }
-    session = new Session(core, timing);
+    session = new Session(cell, timing);
     current.put(timing, session);
     return session;
   }
@@ -59,7 +59,7 @@ final class Sessions {
 
   /** Notes that the cluster has no sessions. */
   void fallBack() {
-    fallbackEndsAt = core.clock.now() + FALLBACK_LASTS;
+    fallbackEndsAt = cell.clock.now() + FALLBACK_LASTS;
   }
 
   /** Ends the sessions without a lock or an acquire, and waits this long for each answer. */

@@ -14,15 +14,15 @@ final class Transfers {
    * decision the old or the new lease expires; only a session would keep the old one for ever.
    */
   static void transfer(
-      Core core, Holding holding, Request.Transfer request, CompletableFuture<Transferred> result) {
-    core.keeper.forget(holding);
+      Cell cell, Holding holding, Request.Transfer request, CompletableFuture<Transferred> result) {
+    cell.keeper.forget(holding);
     var release = holding.release(0);
     Duration ttl = Duration.ofNanos(request.ttl().orElse(holding.timing.ttl()));
     var decision = new CompletableFuture<Answer>();
     decision.whenComplete(
         (answer, undecided) -> {
           if (undecided != null) {
-            Releases.repeat(core, release);
+            Releases.repeat(cell, release);
             result.completeExceptionally(undecided);
           } else if (answer instanceof Answer.Granted grant) {
             result.complete(
@@ -35,11 +35,11 @@ final class Transfers {
           } else if (answer.ending().isPresent()) {
             result.completeExceptionally(Errors.ofHolder(holding.resource, answer));
           } else {
-            Releases.release(core, release)
+            Releases.release(cell, release)
                 .whenComplete((none, end) -> result.completeExceptionally(refusal(answer, end)));
           }
         });
-    Insisting.ask(core, request, decision, decided -> decision.complete(decided.answer()));
+    Insisting.ask(cell, request, decision, decided -> decision.complete(decided.answer()));
   }
 
   /**
@@ -52,13 +52,15 @@ final class Transfers {
     Request renew =
         new Request.Renew(
             wanted.resource(), grant.leaseId(), OptionalLong.of(wanted.timing().ttl()));
-    Insisting.ask(
-        core,
+    var routing = new Routing(core, wanted.resource());
+    Insisting.askOwner(
+        routing,
         renew,
         result,
         decided -> {
-          if (Renewal.of(decided, core.links.count()) instanceof Renewal.Renewed time) {
-            HeldLock lock = core.keeper.keep(wanted, grant, time);
+          Cell cell = routing.cell();
+          if (Renewal.of(decided, cell.links.count()) instanceof Renewal.Renewed time) {
+            HeldLock lock = cell.keeper.keep(wanted, grant, time);
             if (!result.complete(lock)) {
               lock.stopRenewing();
             }

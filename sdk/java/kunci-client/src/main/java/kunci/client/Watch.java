@@ -50,9 +50,10 @@ public final class Watch implements AutoCloseable {
    * Waits for the next event.
    *
    * @throws KunciException when the watch has ended: {@link ErrorKind#CLOSED} after a close, or a
-   *     refusal. Its code is {@code compacted} if the next events aren't kept any more, or {@code
-   *     other_history} if another cluster answers; then list again, and watch from that revision.
-   *     It is {@code unauthenticated} or {@code forbidden} if the client has lost its access
+   *     refusal. Its code is {@code compacted} if the next events aren't kept any more or names
+   *     have moved to another cell, or {@code other_history} if another cluster answers; then list
+   *     again, and watch from that revision. It is {@code unauthenticated} or {@code forbidden} if
+   *     the client has lost its access
    * @throws InterruptedException when the thread is interrupted; the watch goes on
    */
   public Event next() throws InterruptedException {

@@ -87,11 +87,13 @@ class BrokenServerTest {
     CompletableFuture<Integer> count =
         core.submit(
             result -> {
-              core.links.pick(new Request.Ping(), List.of());
+              core.cells.home.links.pick(new Request.Ping(), List.of());
               IntStream.range(2, 50)
                   .forEach(
-                      host -> core.links.follow(new Endpoint("127.0.0." + host, 1), List.of()));
-              result.complete(core.links.count());
+                      host ->
+                          core.cells.home.links.follow(
+                              new Endpoint("127.0.0." + host, 1), List.of()));
+              result.complete(core.cells.home.links.count());
             });
     assertEquals(2 + 16, count.get());
     core.close();

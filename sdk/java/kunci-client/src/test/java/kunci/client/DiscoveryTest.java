@@ -23,7 +23,9 @@ class DiscoveryTest {
         try (node) {
           eventually(() -> silent.count("H") > 0 && wasLeft(foreign) && wasLeft(locked));
           Core core = client.lock("r").call(lock -> lock.core);
-          assertEquals(2, core.<Integer>submit(count -> count.complete(core.links.count())).get());
+          assertEquals(
+              2,
+              core.<Integer>submit(count -> count.complete(core.cells.home.links.count())).get());
         }
         var error = assertThrows(KunciException.class, client.lock("r")::tryAcquire);
         assertEquals(ErrorKind.UNREACHABLE, error.kind());

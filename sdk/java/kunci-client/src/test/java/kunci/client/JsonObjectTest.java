@@ -14,8 +14,8 @@ class JsonObjectTest {
   void kindsAndFieldsOfALaterVersionArePassedOn() throws Exception {
     var event =
         new Event(
-            JsonObject.read(
-                "{\"revision\":7,\"kind\":\"new\",\"load\":1.5e+1,\"more\":[{},null]}"));
+            JsonObject.read("{\"revision\":7,\"kind\":\"new\",\"load\":1.5e+1,\"more\":[{},null]}"),
+            "7");
     assertEquals("new", event.kind());
     assertEquals(Optional.of("15.0"), event.field("load"));
   }
