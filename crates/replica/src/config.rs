@@ -65,6 +65,12 @@ impl ReplicaConfig {
         }
     }
 
+    /// Sets the election timeout, and the heartbeat to a quarter of it.
+    #[must_use]
+    pub fn with_election_timeout(self, election: Duration) -> Self {
+        Self { election, heartbeat: election / 4, ..self }
+    }
+
     /// This node's id in a priority cluster; `None` in a quorum, whose leader gives the ids.
     pub(crate) fn id_by_peers(&self) -> Result<Option<NodeId>, OpenError> {
         let Some(peers) = self.agreement.peers() else { return Ok(None) };

@@ -13,6 +13,7 @@ mod reports;
 mod settings;
 mod state_machine;
 mod succession;
+mod timeouts;
 
 use crate::agreement::{AgreementInputs, AgreementStatus};
 use crate::lead::Lead;
@@ -29,17 +30,13 @@ use openraft::async_runtime::WatchReceiver;
 use openraft::{RaftMetrics, ServerState};
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
+use timeouts::QuorumTimeouts;
 use tokio::sync::{Mutex, watch};
 
 /// A snapshot as the library passes it around: what it covers, and a handle to its file.
 type Snapshot = openraft::alias::SnapshotOf<TypeConfig, crate::storage::snapshot_store::SnapshotFile>;
 
 pub(crate) use proposing::ProposedEntry;
-
-/// A leader without answers from a quorum for this long acknowledges nothing. Answers wait for the members' disks, so
-/// this is longer than a slow sync.
-const QUORUM_SILENT_MAX: Duration = Duration::from_secs(1);
 
 pub(crate) type Raft = openraft::Raft<TypeConfig, StateMachine>;
 
@@ -49,6 +46,7 @@ pub(crate) struct Quorum {
     pub(crate) raft: Raft,
     peer_requests: PeerRequests,
     confirmations: Confirmations,
+    timeouts: QuorumTimeouts,
     /// Held while a change of the members is under way: there is one at a time.
     changing: Mutex<()>,
     /// The latest digest of this node's state.
@@ -88,6 +86,7 @@ impl Quorum {
             raft,
             peer_requests,
             confirmations,
+            timeouts: QuorumTimeouts::new(config.election),
             changing: Mutex::default(),
             digest: watch::Sender::new(None),
         });

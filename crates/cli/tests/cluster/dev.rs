@@ -1,7 +1,8 @@
 //! `kunci dev-cluster`.
 
 use kunci_harness::cluster::{
-    Dev, acquire, cluster, free_base_port, holder, is_alive, kunci, signal, until, voters, words,
+    Dev, Single, acquire, cluster, done, endpoints, free_base_port, holder, is_alive, kunci, signal, until,
+    voters, words,
 };
 use std::net::TcpListener;
 
@@ -59,6 +60,26 @@ fn a_leader_whose_process_has_ended_is_not_shown_as_healthy() {
         dev.log(1 - leader).contains("the process of the leader has ended").then_some(())
     });
     assert!(!is_healthy());
+}
+
+/// A lower bound, which a busy machine can't miss. With the default a silent leader is replaced in under a second.
+#[test]
+fn a_longer_election_timeout_keeps_a_silent_leader_for_longer() {
+    let folder = tempfile::tempdir().unwrap();
+    let nodes =
+        ["a", "b", "c"].map(|name| Single::start(folder.path(), name, &["--election-timeout-ms", "1000"]));
+    done(&format!("cluster form --open {}", endpoints(&nodes)));
+    let leader = until("one leads", || nodes[0].cluster()["leader"].as_u64());
+    let index = usize::try_from(leader - 1).unwrap();
+    let began_at = tokio::time::Instant::now();
+    acquire(nodes[index].http(), "a", "w");
+
+    signal(nodes[index].node.pid(), "STOP");
+
+    let other = &nodes[(index + 1) % 3];
+    until("another leads", || other.cluster()["leader"].as_u64().filter(|next| *next != leader));
+    assert!(began_at.elapsed().as_millis() >= 2_000, "{:?}", began_at.elapsed());
+    acquire(other.http(), "b", "w");
 }
 
 /// All nodes are stopped and started again, and locks and tokens are as they were.

@@ -5,7 +5,7 @@
 //! isn't elected.
 
 use super::Quorum;
-use super::metrics::{is_heard, matched};
+use super::metrics::matched;
 use crate::members::hand_over::HandsOver;
 use crate::members::membership::Membership;
 use crate::raft_types::LogId;
@@ -16,10 +16,6 @@ use openraft::async_runtime::WatchReceiver;
 use openraft::raft::TransferLeaderRequest;
 use std::time::Duration;
 
-/// How long the entries in flight may take to be applied here and copied to the target.
-const SETTLED_WITHIN: Duration = Duration::from_millis(500);
-/// How long the target may take to be elected.
-const ELECTED_WITHIN: Duration = Duration::from_millis(500);
 /// A member that lacks more entries than this can't take over: clients would wait until it has them.
 const LAG_MAX: u64 = 1_000;
 const PREFERRED_FOR: Duration = Duration::from_secs(10);
@@ -42,7 +38,9 @@ impl HandsOver for Quorum {
             .voters
             .iter()
             .copied()
-            .filter(|id| *id != self.parts.me.node_id && lacks(*id) <= LAG_MAX && is_heard(&metrics, *id))
+            .filter(|id| {
+                *id != self.parts.me.node_id && lacks(*id) <= LAG_MAX && self.is_heard(&metrics, *id)
+            })
             .filter(|id| {
                 self.parts
                     .member_health
@@ -66,10 +64,11 @@ impl HandsOver for Quorum {
     }
 
     async fn give_to(&self, target: NodeId) -> Option<NodeId> {
-        let last = timeout(SETTLED_WITHIN, self.settled(target)).await.ok()?;
+        let within = self.timeouts.hand_over_step;
+        let last = timeout(within, self.settled(target)).await.ok()?;
         let member = self.parts.roster.member(target)?;
         let request = TransferLeaderRequest::new(self.metrics().vote, target, last);
-        let asked = self.peer_requests.transfer(target, &member.peer, request, ELECTED_WITHIN).await;
+        let asked = self.peer_requests.transfer(target, &member.peer, request, within).await;
         if let Err(error) = asked
             .as_ref()
             .map_err(ToString::to_string)
@@ -82,7 +81,7 @@ impl HandsOver for Quorum {
                 return None;
             }
         }
-        timeout(ELECTED_WITHIN, self.elected_elsewhere()).await.ok()?
+        timeout(within, self.elected_elsewhere()).await.ok()?
     }
 }
 

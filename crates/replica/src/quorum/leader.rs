@@ -3,7 +3,7 @@
 //! The takeover is the entry with which a new leader begins to serve. "The library" is the consensus library. This file changes
 //! the lock table only through the log.
 
-use super::{QUORUM_SILENT_MAX, Quorum};
+use super::Quorum;
 use crate::lead::{Lead, NoLead};
 use crate::leadership::clock::SAMPLE_EVERY;
 use crate::leadership::own_entry;
@@ -17,15 +17,7 @@ use kunci_types::{NodeId, RaftTerm};
 use openraft::async_runtime::WatchReceiver;
 use openraft::{Instant as _, RaftMetrics, ServerState};
 use std::sync::Arc;
-use std::time::Duration;
 use tokio::time::Instant;
-
-/// A leader that was silent for this long may not lead any more, whatever the library last knew; heartbeats come every 50 ms.
-const LEADER_SILENT_MAX: Duration = Duration::from_millis(500);
-/// After this time without a leader the cause isn't an election any more, but a missing quorum.
-const ELECTION_MAX: Duration = Duration::from_secs(2);
-/// How long the first steps of a term may take before they are tried again.
-const TAKE_OVER_WITHIN: Duration = Duration::from_secs(1);
 
 /// The library's state, as far as a leader's term depends on it.
 struct RaftView {
@@ -156,7 +148,8 @@ impl Quorum {
             metrics.state == ServerState::Leader && metrics.current_leader == Some(self.parts.me.node_id);
         let is_alone = metrics.membership_config.membership().voter_ids().eq([self.parts.me.node_id]);
         // At the beginning of a term no answer can be overdue yet.
-        let is_late = metrics.last_quorum_acked.is_some_and(|acked| acked.elapsed() > QUORUM_SILENT_MAX);
+        let is_late =
+            metrics.last_quorum_acked.is_some_and(|acked| acked.elapsed() > self.timeouts.member_silent);
         let term = RaftTerm::new(metrics.current_term);
         RaftView {
             leads_in: leads.then_some(term),
@@ -171,10 +164,10 @@ impl Quorum {
     pub(crate) async fn take_over(&self, term: RaftTerm) -> bool {
         #[cfg(kunci_inject)]
         if crate::injected::is(crate::injected::Bug::TakeOverLate) {
-            kunci_process::sleep(Duration::from_secs(6)).await;
+            kunci_process::sleep(std::time::Duration::from_secs(6)).await;
         }
         self.parts.machine.leads_in(term);
-        let begun = timeout(TAKE_OVER_WITHIN, async {
+        let begun = timeout(self.timeouts.take_over, async {
             self.applied_in(term).await?;
             let (now, revision) =
                 self.parts.machine.view(|state| (state.table.now(), state.table.revision()));
@@ -232,7 +225,7 @@ impl Quorum {
         let roster = &self.parts.roster;
         let leader = metrics.current_leader.filter(|leader| *leader != self.parts.me.node_id)?;
         let member = roster.member(leader)?;
-        if roster.silent_for(leader).is_none_or(|silent| silent > LEADER_SILENT_MAX) {
+        if roster.silent_for(leader).is_none_or(|silent| silent > self.timeouts.leader_silent) {
             return None;
         }
         roster.note_followed();
@@ -242,7 +235,9 @@ impl Quorum {
     fn leaderless(&self, before: &Lead) -> Lead {
         before.then_nobody(match before {
             _ if self.parts.roster.is_removed() => NoLead::Removed,
-            Lead::Nobody { since, .. } if kunci_process::since(*since) > ELECTION_MAX => NoLead::NoQuorum,
+            Lead::Nobody { since, .. } if kunci_process::since(*since) > self.timeouts.leaderless => {
+                NoLead::NoQuorum
+            }
             _ => NoLead::Electing,
         })
     }

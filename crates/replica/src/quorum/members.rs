@@ -6,7 +6,7 @@
 mod tend;
 
 use super::Quorum;
-use super::metrics::{is_heard, matched};
+use super::metrics::matched;
 use super::proposing::{AGAIN_AFTER, puts_off};
 use crate::log_answer::Refusal;
 use crate::members::feature_level::check_knows;
@@ -30,8 +30,6 @@ pub(super) use tend::tend;
 
 /// How long a change may take to be committed before its outcome counts as unknown.
 const COMMITTED_WITHIN: Duration = Duration::from_secs(10);
-/// How long a removal waits for members that weren't heard of lately before it counts them as down.
-const HEARD_WITHIN: Duration = Duration::from_secs(1);
 /// How long a change waits for the one before it.
 const SETTLED_WITHIN: Duration = Duration::from_secs(2);
 
@@ -135,14 +133,14 @@ impl Quorum {
             return Err(ChangeRefused::LastVoter { node_id });
         }
         let mut metrics = self.raft.metrics();
-        let is_up = |id: &NodeId| *id == self.parts.me.node_id || is_heard(&self.metrics(), *id);
+        let is_up = |id: &NodeId| *id == self.parts.me.node_id || self.is_heard(&self.metrics(), *id);
         let healthy = || voters.iter().filter(|id| is_up(id)).count();
         // A leader that has just taken over hears of the others one after another.
         let enough = async { while healthy() * 2 <= voters.len() && metrics.changed().await.is_ok() {} };
         if removal == Removal::Forced {
             return Ok(());
         }
-        drop(timeout(HEARD_WITHIN, enough).await);
+        drop(timeout(self.timeouts.member_silent, enough).await);
         match healthy() {
             healthy if healthy * 2 > voters.len() => Ok(()),
             healthy => Err(ChangeRefused::Unsafe { node_id, healthy, voters: voters.len() }),

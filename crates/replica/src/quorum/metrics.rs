@@ -1,6 +1,6 @@
 //! What the consensus library's metrics say of the members.
 
-use super::QUORUM_SILENT_MAX;
+use super::Quorum;
 use crate::members::membership::{InForce, Membership};
 use crate::raft_types::TypeConfig;
 use kunci_transport::Member;
@@ -37,11 +37,13 @@ pub(super) fn matched(metrics: &RaftMetrics<TypeConfig>, node_id: NodeId) -> Opt
     metrics.replication.as_ref()?.get(&node_id).copied().flatten().map(|matched| LogIndex::new(matched.index))
 }
 
-/// Whether this node, as the leader, has had an answer from the member recently.
-pub(super) fn is_heard(metrics: &RaftMetrics<TypeConfig>, node_id: NodeId) -> bool {
-    let answered =
-        metrics.heartbeat.as_ref().and_then(|heartbeat| heartbeat.get(&node_id).copied().flatten());
-    answered.is_some_and(|answered| answered.elapsed() <= QUORUM_SILENT_MAX)
+impl Quorum {
+    /// Whether this node, as the leader, has had an answer from the member recently.
+    pub(super) fn is_heard(&self, metrics: &RaftMetrics<TypeConfig>, node_id: NodeId) -> bool {
+        let answered =
+            metrics.heartbeat.as_ref().and_then(|heartbeat| heartbeat.get(&node_id).copied().flatten());
+        answered.is_some_and(|answered| answered.elapsed() <= self.timeouts.member_silent)
+    }
 }
 
 #[cfg(test)]

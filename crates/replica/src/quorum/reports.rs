@@ -11,8 +11,6 @@ use tokio::sync::watch;
 
 /// The interval between two reports.
 const EVERY: Duration = Duration::from_secs(1);
-/// How long a member may take to answer one.
-const WITHIN: Duration = Duration::from_millis(700);
 
 /// Answers a member's report.
 pub(super) fn answer(
@@ -77,7 +75,8 @@ impl Quorum {
     async fn tell(&self, node_id: NodeId, report: &MemberReport) {
         let Some(member) = self.parts.roster.member(node_id) else { return };
         // No error is needed: an unreachable member is noticed by its missing reports.
-        if let Ok(reports) = self.peer_requests.report(node_id, &member.peer, report, WITHIN).await
+        if let Ok(reports) =
+            self.peer_requests.report(node_id, &member.peer, report, self.timeouts.report).await
             && reports.leader == Some(node_id)
         {
             self.parts.member_health.note_reports(reports);

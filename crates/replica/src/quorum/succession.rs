@@ -24,10 +24,10 @@ use std::time::Duration;
 use tokio::sync::Mutex;
 
 /// The delay from the leader's end until the first member stands for election. The others must have noticed the end by then, or
-/// they wouldn't vote.
-const SEEN_BY_ALL_AFTER: Duration = Duration::from_millis(20);
+/// they wouldn't vote. In percent of the heartbeat interval, which grows with the distance between the members.
+const SEEN_BY_ALL_PERCENT: u32 = 40;
 /// The time until the next member stands for election, in case the first one is behind with its log, or has ended too.
-const TURN: Duration = Duration::from_millis(60);
+const TURN_PERCENT: u32 = 120;
 /// An ending process may still accept connections for a moment, because its sockets are closed one after the other. These are
 /// the pauses between the tries, in ms.
 const LOOK_AGAIN_AFTER_MS: [u64; 3] = [20, 60, 180];
@@ -69,7 +69,8 @@ impl Succession {
         if self.raft.handle_transfer_leader(given_up).await.is_err() {
             return;
         }
-        kunci_process::sleep(SEEN_BY_ALL_AFTER + TURN * turn).await;
+        let heartbeat = Duration::from_millis(self.raft.config().heartbeat_interval);
+        kunci_process::sleep(heartbeat * (SEEN_BY_ALL_PERCENT + TURN_PERCENT * turn) / 100).await;
         if self.vote_of_leader(from) == Some(vote) && !self.abstention.is_on() {
             // Fails if the library has ended, or this node has voted for another one meanwhile. Nothing is left to do
             // then.

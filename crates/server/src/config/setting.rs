@@ -43,6 +43,8 @@ pub enum Setting {
     Zone,
     /// How much this node is preferred as leader.
     Priority,
+    /// The election timeout of a quorum.
+    ElectionTimeoutMs,
     /// The authority that signs the members' certificates.
     PeerCa,
     /// This member's certificate.
@@ -121,7 +123,7 @@ pub enum Setting {
 
 impl Setting {
     /// Every setting, in the order in which they are shown.
-    pub const ALL: [Self; 54] = [
+    pub const ALL: [Self; 55] = [
         Self::Data,
         Self::Listen,
         Self::Peer,
@@ -139,6 +141,7 @@ impl Setting {
         Self::FlushMs,
         Self::Zone,
         Self::Priority,
+        Self::ElectionTimeoutMs,
         Self::PeerCa,
         Self::PeerCert,
         Self::PeerKey,

@@ -46,6 +46,8 @@ pub struct Settings {
     pub zone: Option<String>,
     /// How much this node is preferred as leader; larger is more.
     pub priority: u8,
+    /// The election timeout of a quorum.
+    pub election_timeout: Duration,
     /// The certificates by which the members identify each other; without these their connections aren't encrypted.
     pub peer_tls: Option<PeerFiles>,
     /// The node's certificate for clients, and the authorities of theirs. Without these, client connections aren't encrypted.
@@ -114,6 +116,7 @@ impl Settings {
             zone: optional(layers, Setting::Zone, |text| name(Setting::Zone, text))?,
             priority: number(layers, Setting::Priority)
                 .map(|number| u8::try_from(number).unwrap_or(u8::MAX))?,
+            election_timeout: Duration::from_millis(number(layers, Setting::ElectionTimeoutMs)?),
             peer_tls,
             client_tls,
             wait_for_cluster: switch(layers, Setting::WaitForCluster)?,
@@ -383,6 +386,13 @@ mod tests {
         assert_eq!(format!("{:?}", settings.http_limits), format!("{:?}", HttpLimits::default()));
         assert_eq!(format!("{:?}", settings.native_limits), format!("{:?}", NativeLimits::default()));
         assert_eq!(settings.doors, DoorSettings::default());
+    }
+
+    #[test]
+    fn the_default_election_timeout_gives_the_timing_of_the_replica() {
+        let usual = kunci_replica::ReplicaConfig::new("", kunci_replica::Member::default());
+        let set = usual.clone().with_election_timeout(Settings::check(&flags(&[])).unwrap().election_timeout);
+        assert_eq!((set.election, set.heartbeat), (usual.election, usual.heartbeat));
     }
 
     #[test]

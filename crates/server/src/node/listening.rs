@@ -78,7 +78,7 @@ pub(super) fn open(
             agreement: settings.agreement.clone(),
             queued_commands_max: settings.queued_commands_max,
             slow_request: settings.slow_request,
-            ..ReplicaConfig::new(&settings.data, me)
+            ..ReplicaConfig::new(&settings.data, me).with_election_timeout(settings.election_timeout)
         },
         audit,
         doors: settings.doors.clone(),

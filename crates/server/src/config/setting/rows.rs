@@ -112,6 +112,13 @@ impl Setting {
                 ValueKind::Number { least: 0, most: 255 },
                 "With --replication quorum: leadership moves to the healthy member with the largest priority",
             ),
+            Self::ElectionTimeoutMs => (
+                "election_timeout_ms",
+                Some("200"),
+                ValueKind::Number { least: 200, most: 2_000 },
+                "With --replication quorum: at least 6 times the longest round trip between members, and the same on all. \
+                 Heartbeats come 4 times as often, and a silent leader is replaced after 3 to 4 times as long",
+            ),
             Self::PeerCa => (
                 "peer_ca",
                 None,

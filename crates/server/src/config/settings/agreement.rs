@@ -10,11 +10,12 @@ use kunci_types::AgreementName;
 use std::time::Duration;
 
 /// The settings that only one replication mode has.
-const OF_ONE_AGREEMENT: [(Setting, AgreementName); 4] = [
+const OF_ONE_AGREEMENT: [(Setting, AgreementName); 5] = [
     (Setting::Peers, AgreementName::Priority),
     (Setting::PreemptMs, AgreementName::Priority),
     (Setting::FlushMs, AgreementName::Priority),
     (Setting::Priority, AgreementName::Quorum),
+    (Setting::ElectionTimeoutMs, AgreementName::Quorum),
 ];
 
 /// The replication mode of the node that the others reach at `own`.
