@@ -20,6 +20,7 @@ const DAYS_MAX: i64 = 36_500;
 #[command(after_help = "\
 All files for a new cluster at once:
   kunci cert cluster db1 db2 db3
+  kunci cert cluster eu1 eu2 eu3 --dir eu --ca-dir .   a further cell, with the same authority
 Or one at a time:
   kunci cert ca                                      once for each cluster
   kunci cert node 1 --host db1.example.org           for each node, by its id
@@ -140,13 +141,19 @@ pub(crate) fn run(args: &CertArgs, output: &Output) -> Result<Exit, Failure> {
 /// Issues a certificate, signed by the certificate authority in the directory.
 fn issue(args: &IssueArgs, file: &str, names: &CertifiedNames, output: &Output) -> Result<Exit, Failure> {
     let folder = &args.place.folder;
-    let (cert, key) = (read(folder, "ca.pem")?, read(folder, "ca.key")?);
-    let authority = Authority::read(&cert, &key).map_err(|error| {
-        refused(format!("{}: {error}; expected what `kunci cert ca` made", folder.join("ca.pem").display()))
-    })?;
+    let (authority, _) = read_authority(folder, "--dir")?;
     let made = authority.issue(names, args.days).map_err(|error| cannot_make(&error))?;
     let existing = if args.replace { Existing::Replaced } else { Existing::Kept };
     keep(folder, file, &made, existing, output)
+}
+
+/// The certificate authority in the directory that `flag` names, and its certificate.
+fn read_authority(folder: &Path, flag: &str) -> Result<(Authority, String), Failure> {
+    let (cert, key) = (read(folder, "ca.pem", flag)?, read(folder, "ca.key", flag)?);
+    let authority = Authority::read(&cert, &key).map_err(|error| {
+        refused(format!("{}: {error}; expected what `kunci cert ca` made", folder.join("ca.pem").display()))
+    })?;
+    Ok((authority, cert))
 }
 
 #[expect(clippy::needless_pass_by_value, reason = "it stands in `map_err`")]
@@ -215,11 +222,11 @@ fn file_in(folder: &Path, name: &str) -> PathBuf {
     if folder == Path::new(".") { PathBuf::from(name) } else { folder.join(name) }
 }
 
-fn read(folder: &Path, name: &str) -> Result<String, Failure> {
+fn read(folder: &Path, name: &str, flag: &str) -> Result<String, Failure> {
     let file = file_in(folder, name);
     kunci_process::text_file::read_pem(&file).map_err(|error| {
         refused(format!(
-            "read {}: {error}; `kunci cert ca` makes it, and --dir says where it is",
+            "read {}: {error}; `kunci cert ca` makes it, and {flag} says where it is",
             file.display()
         ))
     })

@@ -3,7 +3,7 @@
 //! It never replaces a file: if one of its names is taken, it writes nothing.
 
 use super::issue::{Authority, CertifiedNames, Issued};
-use super::{CertFolder, DAYS_MAX, cannot_make, cannot_write, file_in, refused, unusable};
+use super::{CertFolder, DAYS_MAX, cannot_make, cannot_write, file_in, read_authority, refused, unusable};
 use crate::exit::{Exit, Failure};
 use crate::files::{PUBLIC, SECRET, draft};
 use crate::output::Output;
@@ -14,7 +14,7 @@ use std::fs::DirBuilder;
 use std::io::{self, Write as _};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::os::unix::fs::DirBuilderExt as _;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 /// The files next to the nodes' directories. `kunci cluster form` writes the last one.
 const SHARED_FILES: [&str; 4] = ["ca.key", "ca.pem", "node.token", "admin.token"];
@@ -33,6 +33,9 @@ pub(super) struct CertClusterArgs {
     /// How many days the nodes' certificates are valid.
     #[arg(long, default_value_t = 365, value_parser = value_parser!(u32).range(1..=DAYS_MAX), value_name = "N")]
     days: u32,
+    /// Sign with the authority in this directory (ca.pem, ca.key), and make no new one. The cells of a federation need the same.
+    #[arg(long, value_name = "DIR")]
+    ca_dir: Option<PathBuf>,
     #[command(flatten)]
     pub(super) place: CertFolder,
 }
@@ -52,15 +55,21 @@ type NewFile = (String, String, u32);
 pub(super) fn run(args: &CertClusterArgs, output: &Output) -> Result<Exit, Failure> {
     let directory = &args.place.folder;
     check_names_are_free(directory, &args.hosts)?;
-    let ca = Authority::make(args.days.max(AUTHORITY_DAYS)).map_err(|error| cannot_make(&error))?;
-    let authority = Authority::read(&ca.certificate, &ca.key).map_err(|error| cannot_make(&error))?;
+    let mut files = Vec::new();
+    let (authority, ca) = if let Some(folder) = &args.ca_dir {
+        read_authority(folder, "--ca-dir")?
+    } else {
+        let ca = Authority::make(args.days.max(AUTHORITY_DAYS)).map_err(|error| cannot_make(&error))?;
+        let authority = Authority::read(&ca.certificate, &ca.key).map_err(|error| cannot_make(&error))?;
+        files.push(("ca.key".to_owned(), ca.key, SECRET));
+        (authority, ca.certificate)
+    };
     let token = node_token()?;
-    let mut files = vec![
-        ("ca.key".to_owned(), ca.key.clone(), SECRET),
-        ("ca.pem".to_owned(), ca.certificate.clone(), PUBLIC),
+    files.extend([
+        ("ca.pem".to_owned(), ca.clone(), PUBLIC),
         ("node.token".to_owned(), token.clone(), SECRET),
-    ];
-    let mut ends = ca.ends;
+    ]);
+    let mut ends = jiff::Timestamp::MAX;
     for (id, host) in (1..).zip(&args.hosts) {
         let names = CertifiedNames::of_node(id, std::slice::from_ref(host)).map_err(unusable)?;
         let node = authority.issue(&names, args.days).map_err(|error| cannot_make(&error))?;
@@ -79,7 +88,7 @@ pub(super) fn run(args: &CertClusterArgs, output: &Output) -> Result<Exit, Failu
         written.push(path.display().to_string());
     }
     let body = ClusterFilesJson { commands: next_commands(args), ends: ends.to_string(), files: written };
-    output.answer(&body, |body| summary(directory, body))?;
+    output.answer(&body, |body| summary(args, body))?;
     Ok(Exit::Done)
 }
 
@@ -124,11 +133,11 @@ fn node_token() -> Result<String, Failure> {
     Ok(format!("{high:032x}{low:032x}\n"))
 }
 
-fn node_files(host: &str, port: u16, node: Issued, ca: &Issued, token: Option<&str>) -> Vec<NewFile> {
+fn node_files(host: &str, port: u16, node: Issued, ca: &str, token: Option<&str>) -> Vec<NewFile> {
     let mut files = vec![
         (format!("{host}/node.key"), node.key, SECRET),
         (format!("{host}/node.pem"), node.certificate, PUBLIC),
-        (format!("{host}/ca.pem"), ca.certificate.clone(), PUBLIC),
+        (format!("{host}/ca.pem"), ca.to_owned(), PUBLIC),
         (format!("{host}/kunci.toml"), settings(host, port, token.is_some()), PUBLIC),
     ];
     files.extend(token.map(|token| (format!("{host}/node.token"), token.to_owned(), SECRET)));
@@ -192,7 +201,9 @@ fn next_commands(args: &CertClusterArgs) -> Vec<String> {
     commands
 }
 
-fn summary(directory: &Path, body: &ClusterFilesJson) -> String {
+fn summary(args: &CertClusterArgs, body: &ClusterFilesJson) -> String {
+    let directory = &args.place.folder;
+    let key = if args.ca_dir.is_some() { "" } else { " ca.key," };
     let [copy, starts @ .., form] = body.commands.as_slice() else { return String::new() };
     let place = if directory == Path::new(".") {
         "this directory".to_owned()
@@ -200,7 +211,7 @@ fn summary(directory: &Path, body: &ClusterFilesJson) -> String {
         directory.display().to_string()
     };
     format!(
-        "Wrote ca.pem, ca.key, node.token and a directory for each node. The nodes' certificates expire at {}.\n\
+        "Wrote ca.pem,{key} node.token and a directory for each node. The nodes' certificates expire at {}.\n\
          Keep ca.key secret, and off the nodes.\n\n\
          From {place}, copy each node's directory to its machine:\n  {copy}\n\
          Start each node on its machine:\n  {}\n\
