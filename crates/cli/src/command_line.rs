@@ -6,6 +6,7 @@ use crate::commands::audit::AuditArgs;
 use crate::commands::backup::BackupArgs;
 use crate::commands::bench::BenchArgs;
 use crate::commands::cancel::CancelArgs;
+use crate::commands::cells::CellsArgs;
 use crate::commands::cert::CertArgs;
 use crate::commands::close::CloseArgs;
 use crate::commands::closures::ClosuresArgs;
@@ -147,6 +148,8 @@ pub(crate) enum Command {
     /// Form a cluster, change its members, show its state.
     #[command(arg_required_else_help = true)]
     Cluster(ClusterArgs),
+    /// Join clusters into a federation, and place namespaces in its cells.
+    Cells(CellsArgs),
     /// Save a backup, verify it, or restore a cluster from it.
     #[command(arg_required_else_help = true)]
     Backup(BackupArgs),
@@ -203,6 +206,7 @@ impl Command {
             Self::Closures(args) => args.ask.form(),
             Self::Policy(args) => args.ask.form(),
             Self::Cluster(args) => args.ask().form(),
+            Self::Cells(args) => args.ask().form(),
             Self::Ready(args) | Self::Live(args) => args.ask.form(),
             Self::Doctor(args) => args.ask.form(),
             Self::Backup(args) => args.form(),

@@ -6,6 +6,7 @@ pub(crate) mod audit;
 pub(crate) mod backup;
 pub(crate) mod bench;
 pub(crate) mod cancel;
+pub(crate) mod cells;
 pub(crate) mod cert;
 pub(crate) mod close;
 pub(crate) mod closures;

@@ -6,6 +6,7 @@ mod args;
 mod form;
 mod layout;
 mod nodes;
+mod summary;
 
 pub(crate) use args::DevClusterArgs;
 
@@ -23,6 +24,7 @@ Each node is a process of its own, `kunci server`, and keeps in DIR/node-<i>:
   data/  its data directory    pid  its process id, while it runs    log  what it says
 Kill one with `kill -9 $(cat DIR/node-0/pid)` and see the others go on. It isn't started again:
 stop dev-cluster with Ctrl-C, which stops all nodes, and start it again with the same DIR.
+With --cells the nodes are numbered through, the root's first.
 
 Exit codes:
    0  stopped, as TERM, INT, QUIT or the end of its terminal asked
@@ -59,16 +61,16 @@ async fn keep(
     for node in layout.nodes() {
         nodes.start(layout, node)?;
     }
-    let cluster = tokio::select! {
+    let clusters = tokio::select! {
         signal = next_stop(signals, output) => {
             output.say(&format!("{} received: stopping", name(signal)));
             return Ok(Exit::Done);
         }
         Some(ended) = nodes.next_end() => return Err(not_started(layout, &ended)),
-        cluster = form::form(layout, output) => cluster?,
+        clusters = form::form(layout, output) => clusters?,
     };
     // Standard output may be closed, or its reader may be stuck. The cluster runs on, and can be stopped.
-    let (summary, form) = (layout.summary(&cluster, nodes), output.form());
+    let (summary, form) = (summary::text(layout, &clusters, nodes), output.form());
     std::thread::spawn(move || drop(Output::new(form).line(&summary)));
     let mut orphans = Orphans::of_this_process();
     loop {

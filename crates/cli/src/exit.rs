@@ -139,6 +139,11 @@ impl Failure {
         Self::new(Exit::Unwritten, format!("{why}; {loss}"))
     }
 
+    /// Adds a clause to the message.
+    pub(crate) fn and(self, clause: &str) -> Self {
+        Self { text: format!("{}; {clause}", self.text), ..self }
+    }
+
     /// Leaves the body out: standard output has the whole answer already.
     pub(crate) fn without_body(self) -> Self {
         Self { body: None, ..self }

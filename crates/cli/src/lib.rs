@@ -11,6 +11,7 @@ mod elect;
 mod environment;
 mod exec;
 mod exit;
+mod federation;
 mod files;
 mod flags;
 mod grace;
@@ -118,6 +119,7 @@ async fn talk(command: Command, output: &Output) -> Result<Exit, Failure> {
         Command::Closures(args) => commands::closures::run(&args, output).await,
         Command::Top(args) => commands::top::run(&args, output).await,
         Command::Cluster(args) => commands::cluster::run(&args, output).await,
+        Command::Cells(args) => commands::cells::run(&args, output).await,
         Command::Ready(args) => commands::probe::ready(&args, output).await,
         Command::Live(args) => commands::probe::live(&args, output).await,
         Command::Doctor(args) => commands::doctor::run(&args, output).await,

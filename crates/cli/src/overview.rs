@@ -17,7 +17,7 @@ pub(crate) const GROUPS: [(&str, &[&str]); 7] = [
     ("Commands for operators", &["force-release", "close", "open", "closures", "policy", "doctor"]),
     (
         "Commands for nodes and clusters",
-        &["server", "config", "cluster", "backup", "repair", "ready", "live"],
+        &["server", "config", "cluster", "cells", "backup", "repair", "ready", "live"],
     ),
     ("Commands for security", &["cert", "access", "login", "logout", "whoami"]),
     ("Commands for development", &["dev-cluster", "test-server", "bench"]),

@@ -2,12 +2,16 @@
 
 use crate::exit::Exit;
 use crate::flags::BEST_EFFORT_VARIABLE;
-use kunci_api::{Applied, BEST_EFFORT_FIX, Code, Problem, TOKEN_NOT_IN_FORCE};
+use kunci_api::{
+    Applied, BEST_EFFORT_FIX, Code, Problem, REASON_CROSS_CELL, REASON_MOVING, REASON_WRONG_CELL,
+    TOKEN_NOT_IN_FORCE,
+};
 
 /// The exit code for this refusal.
 pub(crate) fn exit(problem: &Problem) -> Exit {
     match problem.status {
         _ if problem.applied == Applied::Unknown => Exit::Unknown,
+        _ if matches!(cell_reason(problem), Some(REASON_MOVING | REASON_WRONG_CELL)) => Exit::Unavailable,
         400 | 404 | 405 | 413 | 414 | 415 | 431 => Exit::Usage,
         500.. => Exit::Unavailable,
         _ => Exit::Refused,
@@ -17,7 +21,18 @@ pub(crate) fn exit(problem: &Problem) -> Exit {
 /// The refusal in one line: what is wrong, then the advice.
 pub(crate) fn text(problem: &Problem) -> String {
     let fact = if problem.detail.is_empty() { &problem.title } else { &problem.detail };
-    with_fix(problem.code, fact)
+    match cell_reason(problem) {
+        Some(REASON_MOVING) => format!("{fact}; `kunci cells` shows what the move waits for"),
+        Some(REASON_WRONG_CELL | REASON_CROSS_CELL) => {
+            format!("{fact}; `kunci cells` shows which cell owns what")
+        }
+        _ => with_fix(problem.code, fact),
+    }
+}
+
+/// The reason of an error that may be about cells. With other codes the reason can be an operator's own text.
+fn cell_reason(problem: &Problem) -> Option<&str> {
+    problem.reason.as_deref().filter(|_| matches!(problem.code, Code::NotReady | Code::OtherCluster))
 }
 
 /// Adds the advice for this code to a message.

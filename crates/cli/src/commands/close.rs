@@ -2,6 +2,7 @@
 
 use crate::duration::{as_ms, parse_positive};
 use crate::exit::{CODES, Exit, Failure};
+use crate::federation::warn_unconfirmed;
 use crate::flags::{AskArgs, ClosureScopeArgs, PatienceArgs};
 use crate::output::Output;
 use crate::trouble::patiently;
@@ -53,8 +54,9 @@ pub(crate) async fn run(args: &CloseArgs, output: &Output) -> Result<Exit, Failu
         close_for: args.close_for.map(as_ms).map(CloseFor::from_ms),
     });
     let (patience, calls) = (args.retry.patience, args.ask.calls(args.retry.patience)?);
-    let body = patiently(&calls, patience, output, calls.close(&id, &request)).await?;
-    output.answer(&body, |body| kinds::closure(&body.closure))?;
+    let closed = patiently(&calls, patience, output, calls.close_in_cells(&id, &request)).await?;
+    warn_unconfirmed(&closed.unconfirmed_cells, output);
+    output.answer(&closed, |closed| kinds::closure(&closed.body.closure))?;
     Ok(Exit::Done)
 }
 

@@ -1,10 +1,12 @@
 //! `kunci doctor`: collects data from a running cluster, and prints the findings of the checks with advice.
 
+mod cells;
 mod cluster;
 mod finding;
 mod nodes;
 
 use crate::exit::{CODES, Exit, Failure};
+use crate::federation;
 use crate::flags::AskArgs;
 use crate::output::Output;
 use crate::scrape::Scrape;
@@ -12,15 +14,16 @@ use crate::target::Target;
 use clap::Args;
 use finding::DoctorFinding;
 use futures::future::join_all;
-use kunci_api::NodeBody;
-use kunci_client::unstable::PageRequest;
+use kunci_api::{CellsBody, ClusterBody, NodeBody};
+use kunci_client::unstable::{Calls, PageRequest};
 use serde::Serialize;
 use std::time::Duration;
 
 const ABOUT: &str = "\
 It asks every member about its machine (clock, disk, open files, swap, certificates), and the cluster
 about members, backups, TTLs and queues. What a node tells covers the time since its start. It changes
-nothing, and needs the rights `monitor` and `read`. The exit code is 1 if there is a finding.";
+nothing, and needs the rights `monitor` and `read`. The exit code is 1 if there is a finding.
+In a federation it checks every cell, and the moves between them.";
 
 /// How many leases are looked at, from the beginning of the list.
 const LEASES_MAX: u64 = 1_000;
@@ -39,17 +42,58 @@ pub(crate) struct DoctorArgs {
 #[derive(Serialize)]
 struct ReportJson {
     findings: Vec<DoctorFinding>,
+    /// How many nodes have answered.
+    #[serde(skip)]
+    node_count: usize,
 }
 
 /// Prints every finding. A check that couldn't run is a finding too, so that it isn't mistaken for a pass.
 pub(crate) async fn run(args: &DoctorArgs, output: &Output) -> Result<Exit, Failure> {
     let (target, calls) = (args.ask.target()?, args.ask.reads()?);
     let status = calls.cluster().status().await?;
+    let report = match federation::read(&calls).await {
+        Ok(all) if !all.cells.is_empty() => check_cells(&target, &calls, &all).await,
+        read => {
+            let mut report = check_cluster(&target, &calls, &status).await;
+            // Whatever keeps a cluster from answering is reported once.
+            if let Err(why) = read
+                && report.findings.iter().all(|finding| finding.kind != "not_checked")
+            {
+                report.findings.push(DoctorFinding::not_checked("other cells", &why.text));
+            }
+            report
+        }
+    };
+    output.answer(&report, |report| human_form(&report.findings, report.node_count))?;
+    Ok(if report.findings.is_empty() { Exit::Done } else { Exit::Refused })
+}
+
+async fn check_cells(target: &Target, calls: &Calls, all: &CellsBody) -> ReportJson {
+    let checks = all.cells.iter().filter(|cell| federation::is_serving(cell)).map(async |cell| {
+        let calls = calls.in_cell(&cell.name);
+        let report = match calls.cluster().status().await {
+            Ok(status) => check_cluster(target, &calls, &status).await,
+            Err(why) => ReportJson {
+                findings: vec![DoctorFinding::not_checked("its nodes", &Failure::from(why).text)],
+                node_count: 0,
+            },
+        };
+        (&cell.name, report)
+    });
+    let mut whole = ReportJson { findings: cells::findings(all), node_count: 0 };
+    for (cell, report) in join_all(checks).await {
+        whole.findings.extend(report.findings.into_iter().map(|finding| finding.of_cell(cell)));
+        whole.node_count += report.node_count;
+    }
+    whole
+}
+
+async fn check_cluster(target: &Target, calls: &Calls, status: &ClusterBody) -> ReportJson {
     let page = PageRequest { limit: Some(LEASES_MAX), ..PageRequest::default() };
-    let scrapes = join_all(status.nodes.iter().map(|node| scrape(&target, node)));
+    let scrapes = join_all(status.nodes.iter().map(|node| scrape(target, node)));
     let (scrapes, leases, queues) = tokio::join!(scrapes, calls.list(&page), calls.hot(QUEUES_MAX));
 
-    let mut findings = cluster::members(&status);
+    let mut findings = cluster::members(status);
     let mut answered = Vec::new();
     for (node, scrape) in status.nodes.iter().zip(scrapes) {
         match scrape {
@@ -69,10 +113,7 @@ pub(crate) async fn run(args: &DoctorArgs, output: &Output) -> Result<Exit, Fail
         }
         Err(why) => findings.push(DoctorFinding::not_checked("leases and queues", &Failure::from(why).text)),
     }
-
-    let exit = if findings.is_empty() { Exit::Done } else { Exit::Refused };
-    output.answer(&ReportJson { findings }, |report| human_form(&report.findings, answered.len()))?;
-    Ok(exit)
+    ReportJson { findings, node_count: answered.len() }
 }
 
 async fn scrape(target: &Target, node: &NodeBody) -> Result<Scrape, Failure> {

@@ -2,11 +2,12 @@
 
 use crate::duration::human;
 use crate::exit::{Exit, Failure};
+use crate::federation::OneCellArgs;
 use crate::flags::AskArgs;
 use crate::kinds;
 use crate::output::{Output, or_dash, quoted, table_with_extras};
 use clap::Args;
-use kunci_api::{ListBody, ListedBody};
+use kunci_api::{AnyListBody, AnyListedBody};
 use kunci_client::unstable::PageRequest;
 
 /// `kunci ls`.
@@ -21,13 +22,15 @@ pub(crate) struct LsArgs {
     #[arg(long, value_name = "N")]
     pub(crate) limit: Option<u64>,
     #[command(flatten)]
+    cell: OneCellArgs,
+    #[command(flatten)]
     pub(crate) ask: AskArgs,
 }
 
 /// Lists one page of resources.
 pub(crate) async fn run(args: &LsArgs, output: &Output) -> Result<Exit, Failure> {
     let page = PageRequest { prefix: args.prefix.clone(), after: args.after.clone(), limit: args.limit };
-    let body = args.ask.reads()?.list(&page).await?;
+    let body = args.cell.narrow(args.ask.reads()?).any_list(&page).await?;
     output.answer(&body, human_form)?;
     if let Some(next) = &body.next {
         output.say(&format!("there are more: repeat with --after {next}"));
@@ -35,14 +38,15 @@ pub(crate) async fn run(args: &LsArgs, output: &Output) -> Result<Exit, Failure>
     Ok(Exit::Done)
 }
 
-fn human_form(body: &ListBody) -> String {
-    let row = |lock: &ListedBody| {
+fn human_form(body: &AnyListBody) -> String {
+    let row = |AnyListedBody { status: lock, cell }: &AnyListedBody| {
         vec![
             quoted(&lock.resource),
             or_dash(lock.holder.as_deref().map(quoted)),
             or_dash(lock.fencing_token),
             or_dash(lock.remaining_ms.map(human)),
             lock.queue_length.to_string(),
+            or_dash(cell.as_ref()),
             or_dash(
                 kinds::mode(lock.mode.as_deref(), lock.permits_used, lock.permits_of)
                     .or(kinds::key(lock.key)),
@@ -54,7 +58,7 @@ fn human_form(body: &ListBody) -> String {
     };
     table_with_extras(
         &["RESOURCE", "HOLDER", "TOKEN", "ENDS IN", "WAITING"],
-        &["MODE", "HOLDERS", "DELAY", "CLOSED"],
+        &["CELL", "MODE", "HOLDERS", "DELAY", "CLOSED"],
         &body.locks.iter().map(row).collect::<Vec<_>>(),
     )
 }

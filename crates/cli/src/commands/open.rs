@@ -2,6 +2,7 @@
 
 use super::close::derived_id;
 use crate::exit::{CODES, Exit, Failure};
+use crate::federation::warn_unconfirmed;
 use crate::flags::{AskArgs, ClosureScopeArgs, PatienceArgs};
 use crate::kinds;
 use crate::output::Output;
@@ -46,6 +47,9 @@ struct OpenedJson {
     already: bool,
     /// The closures that still cover the scope or a part of it.
     still_closed: Vec<ClosureBody>,
+    /// The cells of a federation that may still have the closures.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    unconfirmed_cells: Vec<String>,
 }
 
 /// Ends the closures of the resource or prefix, and lists the other closures that still overlap it.
@@ -53,6 +57,7 @@ pub(crate) async fn run(args: &OpenArgs, output: &Output) -> Result<Exit, Failur
     let scope = args.scope.read()?;
     let (patience, calls) = (args.retry.patience, args.ask.calls(args.retry.patience)?);
     let body = patiently(&calls, patience, output, open(&calls, &scope, args.id.as_ref())).await?;
+    warn_unconfirmed(&body.unconfirmed_cells, output);
     output.answer(&body, |body| human_form(&scope, body))?;
     Ok(Exit::Done)
 }
@@ -73,14 +78,17 @@ async fn open(calls: &Calls, scope: &ResourceScope, only: Option<&ClosureId>) ->
             still_closed.push(closure);
         }
     }
-    let mut already = true;
+    let (mut already, mut unconfirmed_cells) = (true, Vec::new());
     for id in ids {
-        already &= calls.open(&id).await?.already;
+        let opened = calls.open_in_cells(&id).await?;
+        already &= opened.body.already;
+        // A cell that confirms a change has the earlier ones too.
+        unconfirmed_cells = opened.unconfirmed_cells;
     }
     if let (ResourceScope::Resource(resource), None) = (scope, only) {
         already &= calls.open_resource(resource).await?.already;
     }
-    Ok(OpenedJson { opened: true, already, still_closed })
+    Ok(OpenedJson { opened: true, already, still_closed, unconfirmed_cells })
 }
 
 fn human_form(scope: &ResourceScope, body: &OpenedJson) -> String {

@@ -2,6 +2,7 @@
 
 use crate::duration::{as_ms, human, parse};
 use crate::exit::{CODES, Exit, Failure};
+use crate::federation::warn_unconfirmed;
 use crate::flags::AskArgs;
 use crate::names;
 use crate::output::{Output, table};
@@ -28,14 +29,17 @@ pub(crate) struct PolicyArgs {
 /// Shows the policy, or changes it and shows what it is then.
 pub(crate) async fn run(args: &PolicyArgs, output: &Output) -> Result<Exit, Failure> {
     let calls = args.ask.reads()?;
-    let mut answer = calls.whole_policy(None).await?;
-    if !args.changes.is_empty() {
+    let answer = calls.whole_policy(None).await?;
+    if args.changes.is_empty() {
+        output.answer(&answer, human_form)?;
+    } else {
         // If another client has changed the policy in between, the server refuses, and that change stays.
         let change = PolicyChangeRequest::new(answer.policy_revision, args.changes.iter().cloned().collect());
         // This isn't repeated: a second attempt would be refused because of the change that the first one made.
-        answer = calls.whole_policy(Some(&change.map_err(names::invalid)?)).await?;
+        let changed = calls.change_policy_in_cells(&change.map_err(names::invalid)?).await?;
+        warn_unconfirmed(&changed.unconfirmed_cells, output);
+        output.answer(&changed, |changed| human_form(&changed.body))?;
     }
-    output.answer(&answer, human_form)?;
     Ok(Exit::Done)
 }
 

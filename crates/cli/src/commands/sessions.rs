@@ -2,16 +2,18 @@
 
 use crate::duration::human;
 use crate::exit::{CODES, Exit, Failure};
+use crate::federation::OneCellArgs;
 use crate::flags::{AskArgs, PatienceArgs};
 use crate::names;
 use crate::output::{Form, Output, card, or_dash, quoted, table, table_with_extras};
 use crate::trouble::patiently;
 use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, Subcommand};
-use kunci_api::{Code, Invalid, ListedSessionBody, SessionLeaseBody, SessionStatusBody, SessionsBody};
+use kunci_api::{Code, Invalid, ListedSessionBody, SessionLeaseBody, SessionStatusBody};
 use kunci_client::Error;
 use kunci_client::unstable::problem;
 use kunci_types::{Reason, SessionId};
+use serde::{Deserialize, Serialize};
 
 /// The largest page that a node answers.
 const PAGE_MAX: u64 = 1_000;
@@ -32,6 +34,8 @@ pub(crate) struct SessionsArgs {
     /// Only sessions that hold this resource.
     #[arg(long, value_name = "NAME", allow_hyphen_values = true, value_parser = NonEmptyStringValueParser::new())]
     resource: Option<String>,
+    #[command(flatten)]
+    cell: OneCellArgs,
     #[command(flatten)]
     ask: AskArgs,
 }
@@ -72,6 +76,23 @@ struct EndArgs {
     ask: AskArgs,
 }
 
+/// A page of sessions, with the field that a federation adds.
+#[derive(Serialize, Deserialize)]
+struct SessionsJson {
+    sessions: Vec<SessionJson>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    next: Option<String>,
+    revision: u64,
+}
+
+#[derive(Serialize, Deserialize)]
+struct SessionJson {
+    #[serde(flatten)]
+    session: ListedSessionBody,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    cell: Option<String>,
+}
+
 impl SessionsArgs {
     /// Whether `--json` was given.
     pub(crate) fn form(&self) -> Form {
@@ -101,11 +122,15 @@ pub(crate) async fn run(args: &SessionsArgs, output: &Output) -> Result<Exit, Fa
 /// Prints all pages as one answer, which has the revision of the first.
 async fn list(args: &SessionsArgs, output: &Output) -> Result<(), Failure> {
     let resource = args.resource.as_deref().map(names::resource).transpose()?;
-    let calls = args.ask.reads()?;
-    let mut all = calls.sessions(resource.as_ref(), None, Some(PAGE_MAX)).await?;
-    while let Some(after) = &all.next {
-        let after = session_id(after).map_err(names::invalid)?;
-        let page = calls.sessions(resource.as_ref(), Some(after), Some(PAGE_MAX)).await?;
+    let calls = args.cell.narrow(args.ask.reads()?);
+    let page = async |after| {
+        let resource = resource.as_ref().map(|name| name.as_str().to_owned());
+        let query = [("resource", resource), ("after", after), ("limit", Some(PAGE_MAX.to_string()))];
+        calls.get::<SessionsJson>("/sessions", &query).await
+    };
+    let mut all = page(None).await?;
+    while all.next.is_some() {
+        let page = page(all.next).await?;
         all.sessions.extend(page.sessions);
         all.next = page.next;
     }
@@ -145,8 +170,8 @@ fn refused(error: Error) -> Failure {
     Failure { text: text.to_owned(), ..failure }
 }
 
-fn list_text(body: &SessionsBody) -> String {
-    let row = |session: &ListedSessionBody| {
+fn list_text(body: &SessionsJson) -> String {
+    let row = |SessionJson { session, cell }: &SessionJson| {
         vec![
             session.session_id.clone(),
             quoted(&session.owner),
@@ -154,6 +179,7 @@ fn list_text(body: &SessionsBody) -> String {
             session.waiter_count.to_string(),
             human(session.remaining_ms),
             human(session.age_ms),
+            or_dash(cell.as_ref()),
             or_dash(session.address.as_ref()),
             or_dash(session.caller.as_deref().map(quoted)),
             or_dash(session.guarded.then_some("yes")),
@@ -161,7 +187,7 @@ fn list_text(body: &SessionsBody) -> String {
     };
     table_with_extras(
         &["SESSION", "OWNER", "LEASES", "WAITING", "ENDS IN", "AGE"],
-        &["ADDRESS", "CALLER", "GUARDED"],
+        &["CELL", "ADDRESS", "CALLER", "GUARDED"],
         &body.sessions.iter().map(row).collect::<Vec<_>>(),
     )
 }

@@ -2,6 +2,7 @@
 
 use crate::duration::parse;
 use crate::exit::{CHECK, Exit, Failure};
+use crate::federation::OneCellArgs;
 use crate::flags::AskArgs;
 use crate::kinds;
 use crate::output::{Output, quoted};
@@ -9,6 +10,7 @@ use clap::Args;
 use kunci_api::{Code, EventBody};
 use kunci_client::unstable::{Watch, Watched};
 use kunci_process::boot_now;
+use serde::Serialize;
 use std::time::Duration;
 
 /// `kunci watch`.
@@ -16,9 +18,9 @@ use std::time::Duration;
 pub(crate) struct WatchArgs {
     /// Only resources whose name begins with this.
     pub(crate) prefix: Option<String>,
-    /// Begin after this revision. Without it: with the next event.
-    #[arg(long, value_name = "REVISION")]
-    pub(crate) after: Option<u64>,
+    /// Begin after this revision, or for several cells after a `cursor` from --json or `kunci ls --json`. Without it: with the next event.
+    #[arg(long, value_name = "REVISION", value_parser = cursor)]
+    pub(crate) after: Option<String>,
     /// How long to retry while no node is reachable.
     #[arg(
         long = "retry-timeout", visible_alias = "patience", default_value = "30s",
@@ -26,7 +28,28 @@ pub(crate) struct WatchArgs {
     )]
     pub(crate) patience: Duration,
     #[command(flatten)]
+    cell: OneCellArgs,
+    #[command(flatten)]
     pub(crate) ask: AskArgs,
+}
+
+/// An event under `--json`.
+#[derive(Serialize)]
+struct EventJson<'a> {
+    #[serde(flatten)]
+    event: &'a EventBody,
+    /// In a watch of several cells: the value of `--after` that goes on after this event.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    cursor: Option<&'a str>,
+}
+
+/// Reads a revision, or a cursor, which the server checks.
+fn cursor(text: &str) -> Result<String, &'static str> {
+    match text.parse::<u64>() {
+        Ok(revision) => Ok(revision.to_string()),
+        Err(_) if text.contains(':') => Ok(text.to_owned()),
+        Err(_) => Err("expected a revision such as 128, or a cursor such as 0:128,1:193"),
+    }
 }
 
 /// Prints events until it is stopped. After a broken connection it continues with the next event.
@@ -34,13 +57,14 @@ pub(crate) struct WatchArgs {
 /// If a new cluster was formed at the same address, its revisions begin again. The command then reports that, and prints all
 /// events of the new cluster.
 pub(crate) async fn run(args: &WatchArgs, output: &Output) -> Result<Exit, Failure> {
-    let mut watch = args.ask.reads()?.watch(args.prefix.clone(), args.after);
+    let mut watch = args.cell.narrow(args.ask.reads()?).watch_from(args.prefix.clone(), args.after.clone());
     let mut failing_since = boot_now();
     let mut has_said = false;
     loop {
         let why = match watch.next().await {
             Ok(Watched::Event(event)) => {
-                output.answer(&*event, human_form)?;
+                let cursor = watch.cursor().filter(|_| watch.last_seen().is_none());
+                output.answer(&EventJson { event: &event, cursor }, |_| human_form(&event))?;
                 failing_since = boot_now();
                 continue;
             }
@@ -54,7 +78,7 @@ pub(crate) async fn run(args: &WatchArgs, output: &Output) -> Result<Exit, Failu
                     .to_owned()
             }
             Ok(Watched::Interrupted(why)) => why,
-            Err(error) => return Err(refusal(error.into(), watch.last_seen())),
+            Err(error) => return Err(refusal(error.into(), watch.cursor())),
         };
         if boot_now().plus(Watch::PAUSE).since(failing_since) >= args.patience {
             return Err(Failure::new(Exit::Unavailable, format!("{why}; {CHECK}")));
@@ -77,9 +101,13 @@ fn human_form(event: &EventBody) -> String {
     format!("{:>8}  {:14}  {}", event.revision, event.kind, parts.join("  "))
 }
 
-fn refusal(failure: Failure, after: Option<u64>) -> Failure {
+fn refusal(failure: Failure, after: Option<&str>) -> Failure {
     if failure.code != Some(Code::Compacted) {
         return failure;
+    }
+    if after.is_some_and(|after| after.contains(':')) {
+        // With several cells the cause may be a move, which only the server's text says.
+        return failure.and("`kunci ls` shows what is held");
     }
     let after = after.map(|revision| format!(" after revision {revision}")).unwrap_or_default();
     let text = format!(

@@ -20,6 +20,9 @@ pub(crate) struct DevClusterArgs {
     /// How many nodes: 1 to 9, and 2 to 8 with --replication priority.
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..=9), value_name = "N")]
     pub(crate) nodes: u16,
+    /// How many cells, each a cluster of --nodes nodes: 1 to 64. Several form a federation, as root, cell-1, cell-2 and so on.
+    #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=64), value_name = "N")]
+    pub(crate) cells: u16,
     /// Where the nodes keep their data; a later start goes on with it.
     #[arg(long, default_value = "./kunci-dev", value_name = "DIR")]
     pub(crate) data: PathBuf,

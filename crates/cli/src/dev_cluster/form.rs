@@ -1,10 +1,12 @@
-//! Waits for the started nodes, forms a cluster of them, and waits until all of them serve.
+//! Waits for the started nodes, forms a cluster or a federation of them, and waits until all of them serve.
 
-use super::layout::{Layout, NodeLayout};
+use super::layout::{Layout, NodeLayout, addresses, cell_name};
+use crate::commands::cells::{JoiningCell, until_serving};
 use crate::commands::cluster::WantedCluster;
 use crate::exit::{Exit, Failure};
 use crate::output::Output;
 use crate::target::Target;
+use futures::future::try_join_all;
 use kunci_api::ClusterBody;
 use kunci_client::unstable::Calls;
 use kunci_process::boot_now;
@@ -16,17 +18,41 @@ const STEP_WITHIN: Duration = Duration::from_secs(60);
 /// The pause between two questions to a node.
 const PAUSE: Duration = Duration::from_millis(50);
 
+/// Forms the cluster of each cell, joins them if there are several, and returns their states.
+pub(super) async fn form(layout: &Layout, output: &Output) -> Result<Vec<ClusterBody>, Failure> {
+    let clusters = try_join_all(layout.cells().map(|nodes| form_cluster(nodes, output))).await?;
+    if clusters.len() > 1 {
+        join_cells(layout).await.map_err(|failure| Failure { exit: Exit::Refused, ..failure })?;
+    }
+    Ok(clusters)
+}
+
+/// Joins the cells one after the other, so that each gets the number in its name.
+async fn join_cells(layout: &Layout) -> Result<(), Failure> {
+    let calls = |nodes| Target::find(Some(&addresses(nodes)), None)?.calls(STEP_WITHIN);
+    let cells = layout.cells().map(calls).collect::<Result<Vec<_>, _>>()?;
+    for (number, calls) in cells.iter().enumerate().skip(1) {
+        let name = &cell_name(number);
+        JoiningCell { name, calls, root_name: None, replace: false }.join(&cells[0]).await?;
+        until_serving(&cells[0], name, STEP_WITHIN).await?;
+    }
+    // A cell that knows the last one knows all.
+    for calls in &cells[1..] {
+        until_serving(calls, &cell_name(cells.len() - 1), STEP_WITHIN).await?;
+    }
+    Ok(())
+}
+
 /// Waits for the nodes, forms a cluster of those that have none, and returns its state as a member reports it in the end.
-pub(super) async fn form(layout: &Layout, output: &Output) -> Result<ClusterBody, Failure> {
+async fn form_cluster(nodes: &[NodeLayout], output: &Output) -> Result<ClusterBody, Failure> {
     let mut all = Vec::new();
-    for node in layout.nodes() {
+    for node in nodes {
         let reads = Target::find(Some(&node.address().to_string()), None)?.calls(Duration::ZERO)?;
         up(node, &reads).await?;
         all.push((node, reads));
     }
-    let addresses: Vec<_> = layout.nodes().iter().map(|node| node.address().to_string()).collect();
     let wanted = WantedCluster {
-        nodes: Target::find(Some(&addresses.join(",")), None)?,
+        nodes: Target::find(Some(&addresses(nodes)), None)?,
         admin_token_file: None,
         token_floor: None,
         patience: STEP_WITHIN,

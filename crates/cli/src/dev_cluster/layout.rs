@@ -1,10 +1,7 @@
 //! Assigns each node of a dev-cluster its directory and ports, and checks that an existing `DIR` fits the options.
 
 use super::args::DevClusterArgs;
-use super::nodes::Nodes;
 use crate::exit::{Exit, Failure};
-use crate::output::{or_dash, table};
-use kunci_api::{BEST_EFFORT, ClusterBody, NodeBody};
 use kunci_server::config::PEERS_MAX;
 use kunci_server::protocols::OpenDoors;
 use kunci_types::AgreementName;
@@ -16,16 +13,20 @@ use std::path::{Path, PathBuf};
 const PORTS_EACH: u16 = 10;
 /// The file in `DIR` with the first port of its nodes.
 const BASE_PORT: &str = "base-port";
+/// The file in `DIR` with the size of its federation, if it has one.
+const CELLS: &str = "cells";
 /// Bytes of a log that are shown when a node doesn't start.
 const LOG_END_BYTES: usize = 2_000;
 
 /// All nodes.
 #[derive(Debug)]
 pub(super) struct Layout {
-    folder: PathBuf,
+    /// `DIR`.
+    pub(super) folder: PathBuf,
     base_port: u16,
     agreement: AgreementName,
     nodes: Vec<NodeLayout>,
+    nodes_per_cell: usize,
 }
 
 /// One node.
@@ -81,15 +82,23 @@ impl NodeLayout {
 impl Layout {
     /// Lays out the nodes.
     pub(super) fn new(args: &DevClusterArgs) -> Result<Self, Failure> {
-        let last = u32::from(args.base_port) + u32::from(PORTS_EACH * (args.nodes - 1)) + 1;
+        let count = args.nodes * args.cells;
+        let last = u32::from(args.base_port) + u32::from(PORTS_EACH * (count - 1)) + 1;
         if last > u32::from(u16::MAX) {
             return Err(Failure::usage(format!(
-                "--base-port {}: {} nodes would need ports up to {last}; use a smaller one",
-                args.base_port, args.nodes
+                "--base-port {}: {count} nodes would need ports up to {last}; use a smaller one",
+                args.base_port
             )));
         }
         if args.agreement == AgreementName::Priority && !(2..=PEERS_MAX).contains(&usize::from(args.nodes)) {
             let text = format!("--nodes {}: a priority cluster has 2 to {PEERS_MAX} nodes", args.nodes);
+            return Err(Failure::usage(text));
+        }
+        if args.agreement == AgreementName::Priority && args.cells > 1 {
+            let text = format!(
+                "--cells {}: a cell is a quorum cluster; leave out --replication priority",
+                args.cells
+            );
             return Err(Failure::usage(text));
         }
         let node = |index: u16| NodeLayout {
@@ -104,13 +113,19 @@ impl Layout {
             folder: args.data.clone(),
             base_port: args.base_port,
             agreement: args.agreement,
-            nodes: (0..args.nodes).map(node).collect(),
+            nodes: (0..count).map(node).collect(),
+            nodes_per_cell: usize::from(args.nodes),
         })
     }
 
     /// Every node, in order.
     pub(super) fn nodes(&self) -> &[NodeLayout] {
         &self.nodes
+    }
+
+    /// The nodes of each cell, in order. A lone cluster counts as one cell.
+    pub(super) fn cells(&self) -> std::slice::Chunks<'_, NodeLayout> {
+        self.nodes.chunks(self.nodes_per_cell)
     }
 
     /// The arguments of `kunci server` that set the replication mode.
@@ -147,19 +162,16 @@ impl Layout {
         for node in &self.nodes {
             std::fs::create_dir_all(&node.folder).map_err(|error| cannot("make", &node.folder, &error))?;
         }
-        let note = self.folder.join(BASE_PORT);
-        std::fs::write(&note, format!("{}\n", self.base_port)).map_err(|error| cannot("write", &note, &error))
+        if self.cells().len() > 1 {
+            self.write_note(CELLS, &self.cells_note(self.cells().len()))?;
+        }
+        self.write_note(BASE_PORT, &self.base_port.to_string())
     }
 
     /// An earlier cluster in `DIR` runs on only with the same ports and at least as many nodes: its members know each
     /// other by their ports, and it misses each one that isn't started.
     fn check_earlier_life(&self) -> Result<(), Failure> {
-        let note = self.folder.join(BASE_PORT);
-        let earlier = match std::fs::read_to_string(&note) {
-            Ok(text) => text.trim().to_owned(),
-            Err(error) if error.kind() == ErrorKind::NotFound => return Ok(()),
-            Err(error) => return Err(cannot("read", &note, &error)),
-        };
+        let Some(earlier) = self.read_note(BASE_PORT)? else { return Ok(()) };
         let folder = self.folder.display();
         if earlier != self.base_port.to_string() {
             return Err(Failure::new(
@@ -170,8 +182,11 @@ impl Layout {
                 ),
             ));
         }
+        if let Some(note) = self.read_note(CELLS)? {
+            return self.check_earlier_cells(&note);
+        }
         let is_there = |index: &usize| self.folder.join(format!("node-{index}")).exists();
-        match (self.nodes.len()..9).rev().find(is_there) {
+        match (self.nodes_per_cell..9).rev().find(is_there) {
             None => Ok(()),
             Some(last) => Err(Failure::new(
                 Exit::Refused,
@@ -184,44 +199,46 @@ impl Layout {
         }
     }
 
-    /// The text for people once the cluster is up.
-    pub(super) fn summary(&self, cluster: &ClusterBody, running: &Nodes) -> String {
-        let member = |node: &NodeLayout| {
-            let peer = node.peer().to_string();
-            cluster.nodes.iter().find(|member| member.peer == peer)
-        };
-        let row = |node: &NodeLayout| {
-            let member = member(node);
-            vec![
-                format!("node-{}", node.index),
-                or_dash(member.map(|member| member.id)),
-                or_dash(member.map(|member| &member.role)),
-                or_dash(member.and_then(|member| member.zone.as_ref())),
-                or_dash(running.process_id(node.index)),
-                node.address().to_string(),
-                node.peer().to_string(),
-            ]
-        };
-        let heads = ["NODE", "ID", "ROLE", "ZONE", "PROCESS", "ADDRESS", "PEERS"];
-        let rows: Vec<_> = self.nodes.iter().map(row).collect();
-        let is_leader = |member: &NodeBody| Some(member.id) == cluster.leader;
-        let leads = self.nodes.iter().find(|node| member(node).is_some_and(is_leader));
-        let leading_pid = leads.or(self.nodes.first()).map(NodeLayout::pid_file).unwrap_or_default();
-        let addresses: Vec<String> = self.nodes.iter().map(|node| node.address().to_string()).collect();
-        let (notice, option) = match cluster.is_best_effort() {
-            true => (format!("\nbest effort: {BEST_EFFORT}"), " --best-effort"),
-            false => (String::new(), ""),
-        };
-        format!(
-            "cluster {} is up{notice}\n{}\n\ntry, in another terminal:\n  export KUNCI_ENDPOINTS={}\n  kunci acquire demo{option}\n  \
-             kunci ls\n  kunci cluster status\n  kill -9 $(cat {})   # the leader; the others go on\nCtrl-C here stops all nodes; their data stays in {}",
-            cluster.cluster_id.as_deref().unwrap_or("?"),
-            table(&heads, &rows),
-            addresses.join(","),
-            leading_pid.display(),
+    /// An earlier federation in `DIR` may get more cells. Another size of a cell would give nodes the data of other cells.
+    fn check_earlier_cells(&self, note: &str) -> Result<(), Failure> {
+        let fits = |cells| note == self.cells_note(cells);
+        if (2..=self.cells().len()).any(fits) {
+            return Ok(());
+        }
+        let text = format!(
+            "the federation in {} was made with {note}; use that again, or another --data",
             self.folder.display()
-        )
+        );
+        Err(Failure::new(Exit::Refused, text))
     }
+
+    fn cells_note(&self, cells: usize) -> String {
+        format!("--cells {cells} --nodes {}", self.nodes_per_cell)
+    }
+
+    fn read_note(&self, name: &str) -> Result<Option<String>, Failure> {
+        let note = self.folder.join(name);
+        match std::fs::read_to_string(&note) {
+            Ok(text) => Ok(Some(text.trim().to_owned())),
+            Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
+            Err(error) => Err(cannot("read", &note, &error)),
+        }
+    }
+
+    fn write_note(&self, name: &str, text: &str) -> Result<(), Failure> {
+        let note = self.folder.join(name);
+        std::fs::write(&note, format!("{text}\n")).map_err(|error| cannot("write", &note, &error))
+    }
+}
+
+/// The name of the cell with this number.
+pub(super) fn cell_name(number: usize) -> String {
+    if number == 0 { "root".to_owned() } else { format!("cell-{number}") }
+}
+
+/// The client addresses of these nodes, with commas between them.
+pub(super) fn addresses(nodes: &[NodeLayout]) -> String {
+    nodes.iter().map(|node| node.address().to_string()).collect::<Vec<_>>().join(",")
 }
 
 fn cannot(action: &str, path: &Path, error: &std::io::Error) -> Failure {
@@ -239,6 +256,7 @@ mod tests {
         Layout::new(&DevClusterArgs {
             agreement: AgreementName::Quorum,
             nodes,
+            cells: 1,
             data: folder.to_owned(),
             base_port,
             doors: OpenDoors::default(),

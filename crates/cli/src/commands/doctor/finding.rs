@@ -11,6 +11,9 @@ use std::time::Duration;
 pub(super) struct DoctorFinding {
     /// One word for its kind, on which programs can rely.
     pub(super) kind: &'static str,
+    /// The cell, in a federation.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    cell: Option<String>,
     /// The node, if it concerns one alone.
     #[serde(skip_serializing_if = "Option::is_none")]
     node_id: Option<u64>,
@@ -20,7 +23,7 @@ pub(super) struct DoctorFinding {
 
 impl DoctorFinding {
     pub(super) fn new(kind: &'static str, found: String, advice: &'static str) -> Self {
-        Self { kind, node_id: None, found, advice }
+        Self { kind, cell: None, node_id: None, found, advice }
     }
 
     pub(super) fn not_checked(what: &str, why: &str) -> Self {
@@ -35,11 +38,16 @@ impl DoctorFinding {
         Self { node_id: Some(node_id), ..self }
     }
 
+    pub(super) fn of_cell(self, cell: &str) -> Self {
+        Self { cell: Some(cell.to_owned()), ..self }
+    }
+
     /// Formats the finding for people.
     pub(super) fn card(&self) -> String {
+        let cell = self.cell.as_ref().map(|name| format!(", cell {name}")).unwrap_or_default();
         let node = self.node_id.map(|id| format!(", node {id}")).unwrap_or_default();
         let fields = [("found", Some(self.found.clone())), ("to do", Some(self.advice.to_owned()))];
-        card(&format!("{}{node}", self.kind), &fields)
+        card(&format!("{}{cell}{node}", self.kind), &fields)
     }
 }
 

@@ -5,6 +5,7 @@
 //! one's.
 
 use crate::exit::Failure;
+use crate::federation;
 use crate::flags::SecurityArgs;
 use crate::target::Target;
 use clap::Args;
@@ -23,7 +24,7 @@ pub(super) struct ComparedCluster {
 
 /// The revision of a cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct ClusterRevision(u64);
+struct ClusterRevision(u64);
 
 impl ComparedCluster {
     /// Whether a cluster was named.
@@ -31,24 +32,29 @@ impl ComparedCluster {
         self.endpoints.is_some()
     }
 
-    /// Asks the cluster's leader; `None` if no cluster was named. Read the fence first: the cluster grants new tokens
-    /// all the time.
-    pub(super) fn revision(&self) -> Result<Option<ClusterRevision>, Failure> {
+    /// The error message if a cluster was named that can't have granted the fence's token `kept`.
+    pub(super) fn fault(&self, kept: u64) -> Result<Option<String>, Failure> {
         let Some(endpoints) = &self.endpoints else { return Ok(None) };
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
         let runtime = runtime.map_err(|error| Failure::usage(format!("start the runtime: {error}")))?;
         // Every response of the leader to a read contains the revision, so it doesn't matter what is read.
-        let answer = runtime.block_on(async {
+        runtime.block_on(async {
             let calls = Target::find(Some(endpoints), None)?.with(&self.security).calls(Duration::ZERO)?;
-            calls.cluster().policy().await.map_err(Failure::from)
-        })?;
-        Ok(Some(ClusterRevision(answer.revision)))
+            let mut revision = calls.cluster().policy().await?.revision;
+            if revision < kept {
+                // Another cell may have granted it. A caller that may not list the cells is judged by the asked one.
+                for cell in federation::read(&calls).await.unwrap_or_default().cells {
+                    revision = revision.max(calls.in_cell(&cell.name).cluster().policy().await?.revision);
+                }
+            }
+            Ok(ClusterRevision(revision).fault(kept))
+        })
     }
 }
 
 impl ClusterRevision {
     /// The error message if the fence's token `kept` is above this revision, so that this cluster can't have granted it.
-    pub(super) fn fault(self, kept: u64) -> Option<String> {
+    fn fault(self, kept: u64) -> Option<String> {
         let Self(revision) = self;
         (kept > revision).then(|| {
             format!(

@@ -158,7 +158,7 @@ SELECT json_build_object('database', current_database(), 'server', current_setti
 fn check(args: &PostgresCheck, output: &Output) -> Result<Exit, Failure> {
     let mut checked: Checked = Psql { database: args.database.database.as_deref() }.asked(CHECK)?;
     let kept = checked.token_max.unwrap_or_default();
-    let of_cluster = args.cluster.revision()?.and_then(|revision| revision.fault(kept));
+    let of_cluster = args.cluster.fault(kept)?;
     let found = version_fault(checked.version).into_iter().chain(of_cluster);
     checked.faults.splice(..0, found);
     output.answer(&checked, shown)?;

@@ -129,7 +129,7 @@ fn check(args: &RedisCheck, output: &Output) -> Result<Exit, Failure> {
         // This reads every fence key, and there may be millions.
         if args.cluster.is_named() {
             let kept = server.largest_token()?;
-            facts.other_cluster = args.cluster.revision()?.and_then(|revision| revision.fault(kept));
+            facts.other_cluster = args.cluster.fault(kept)?;
         }
         reports.push(RedisReport::of(server.address(), &facts));
     }

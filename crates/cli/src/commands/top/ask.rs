@@ -227,7 +227,7 @@ pub(super) async fn about_events(
             std::future::pending().await
         };
         if looks_back {
-            (last_seen, looks_back) = (Some(now.revision.saturating_sub(EVENTS_BEFORE)), false);
+            (last_seen, looks_back) = (Some(now.revision.saturating_sub(EVENTS_BEFORE).to_string()), false);
         }
         let why = tokio::select! {
             why = follow(clients.of(&way), &now.prefix, &mut last_seen, &learned) => why,
@@ -250,20 +250,25 @@ pub(super) async fn about_events(
 async fn follow(
     calls: Result<Calls, String>,
     prefix: &str,
-    last_seen: &mut Option<u64>,
+    last_seen: &mut Option<String>,
     learned: &mpsc::Sender<Learned>,
 ) -> Option<String> {
     let calls = match calls {
         Ok(calls) => calls,
         Err(why) => return Some(why),
     };
-    let mut watch = calls.watch(Some(prefix.to_owned()), *last_seen);
+    let mut watch = calls.watch_from(Some(prefix.to_owned()), last_seen.clone());
     loop {
         let news = match watch.next().await {
             Ok(Watched::Event(event)) => TopUpdate::Event((*event).into()),
             Ok(Watched::Connected) => TopUpdate::Stream(Ok(())),
             Ok(Watched::OtherCluster) => TopUpdate::OtherHistory,
             Ok(Watched::Interrupted(why)) => return Some(clean(&why)),
+            // One revision is no position in the events of several cells, so these begin with the next event.
+            Err(error) if error.code() == Some(Code::OtherCluster) && last_seen.take().is_some() => {
+                watch = calls.watch_from(Some(prefix.to_owned()), None);
+                continue;
+            }
             Err(error) => {
                 // The node doesn't have these events any more, or never had them. The stream begins with the next
                 // event.
@@ -275,7 +280,7 @@ async fn follow(
                 return Some(words(error));
             }
         };
-        *last_seen = watch.last_seen();
+        *last_seen = watch.cursor().map(str::to_owned);
         learned.send((boot_now(), news)).await.ok()?;
     }
 }

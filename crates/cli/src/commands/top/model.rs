@@ -148,8 +148,8 @@ impl Model {
                 }
             }
             TopUpdate::Event(event) => {
-                // A stream that was opened again may repeat events.
-                if self.events.front().is_none_or(|newest| newest.revision < event.revision) {
+                // A stream that was opened again may repeat events. Those of several cells come in no order of revisions.
+                if self.events.iter().all(|shown| shown.revision != event.revision) {
                     self.events.push_front(event);
                     self.events.truncate(EVENTS_MAX);
                 }

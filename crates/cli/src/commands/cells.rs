@@ -1,0 +1,33 @@
+//! `kunci cells`: shows a federation, adds cells to it, and moves namespaces between them.
+
+mod args;
+mod join;
+mod moves;
+mod placement;
+mod show;
+
+pub(crate) use args::CellsArgs;
+pub(crate) use join::{JoiningCell, until_serving};
+pub(crate) use show::progress;
+
+use crate::exit::{Exit, Failure};
+use crate::federation;
+use crate::output::Output;
+use args::CellsCommand;
+
+/// Runs the command.
+pub(crate) async fn run(args: &CellsArgs, output: &Output) -> Result<Exit, Failure> {
+    match &args.command {
+        None | Some(CellsCommand::List(_)) => {
+            output.answer(&federation::read(&args.ask().reads()?).await?, show::federation)
+        }
+        Some(CellsCommand::Join(args)) => join::run(args, output).await,
+        Some(CellsCommand::Assign { common, cell }) => moves::assign(common, cell, output).await,
+        Some(CellsCommand::Spread { common, cells }) => moves::spread(common, cells, output).await,
+        Some(CellsCommand::Move { common, cell, slots }) => {
+            moves::move_to(common, cell, *slots, output).await
+        }
+        Some(CellsCommand::Abort(common)) => moves::abort(common, output).await,
+    }?;
+    Ok(Exit::Done)
+}

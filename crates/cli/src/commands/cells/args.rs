@@ -1,0 +1,151 @@
+//! The arguments of `kunci cells`.
+
+use crate::duration::parse_positive;
+use crate::exit::CODES;
+use crate::flags::{AskArgs, PatienceArgs};
+use clap::{Args, Subcommand};
+use kunci_types::SlotRange;
+use std::path::PathBuf;
+use std::time::Duration;
+
+const ABOUT: &str = "\
+A cell is an ordinary quorum cluster. Each resource belongs to one cell, and any address of any cell
+serves it. The first cell is the root: it owns every namespace that isn't placed. See docs/cells.md.
+
+  kunci cells                      the cells, what they own, and the moves under way
+  kunci cells join eu eu1:7400     add the new, empty cluster at that address
+  kunci cells assign billing eu    billing/… lives in the cell eu
+  kunci cells spread orders        orders/… is divided among all cells
+  kunci cells move billing root    move a namespace that is in use";
+
+/// `kunci cells`.
+#[derive(Debug, Args)]
+#[command(after_help = format!("{ABOUT}\n\n{CODES}"), args_conflicts_with_subcommands = true)]
+pub(crate) struct CellsArgs {
+    #[command(subcommand)]
+    pub(super) command: Option<CellsCommand>,
+    #[command(flatten)]
+    ask: AskArgs,
+}
+
+#[derive(Debug, Subcommand)]
+pub(super) enum CellsCommand {
+    /// Show the cells, what they own, and the moves under way. This is the default.
+    #[command(after_help = CODES)]
+    List(AskArgs),
+    /// Add a new, empty cluster as a cell, and wait until it serves.
+    ///
+    /// --endpoints names the federation, or the lone cluster that becomes its root. The root's policy and access rules replace
+    /// those of the new cell. The command can be repeated, and then goes on where it stopped.
+    #[command(after_help = CODES)]
+    Join(JoinCellArgs),
+    /// Give a namespace a home cell. Refused if one of its locks is held.
+    #[command(after_help = CODES)]
+    Assign {
+        #[command(flatten)]
+        common: NamespaceArgs,
+        /// The name of the cell.
+        cell: String,
+    },
+    /// Divide a namespace equally among cells, by a hash of each name.
+    ///
+    /// Names that are equal up to their second / stay together. Slots that change their cell pause as in `kunci cells move`.
+    #[command(after_help = CODES)]
+    Spread {
+        #[command(flatten)]
+        common: NamespaceArgs,
+        /// The cells, in the order of their ranges. Without any: all cells.
+        #[arg(value_name = "CELL")]
+        cells: Vec<String>,
+    },
+    /// Move a namespace, or some of its slots, to another cell.
+    ///
+    /// Nothing in it is granted until its holders have released and the policy's retry window has passed. The cells drive the
+    /// move, so it goes on after Ctrl-C. The exit code is 1 if it was aborted.
+    #[command(after_help = CODES)]
+    Move {
+        #[command(flatten)]
+        common: NamespaceArgs,
+        /// The name of the target.
+        cell: String,
+        /// The slots to move.
+        #[arg(long, default_value = "0-1023", value_parser = slots, value_name = "FIRST-LAST")]
+        slots: SlotRange,
+    },
+    /// Abort the moves of a namespace, so that its old cell grants again.
+    ///
+    /// A sealed move can be aborted only while its target answers. The exit code is 1 if the target took over first.
+    #[command(after_help = CODES)]
+    Abort(NamespaceArgs),
+}
+
+/// The arguments of every command about the moves of one namespace.
+#[derive(Debug, Args)]
+pub(super) struct NamespaceArgs {
+    /// The part of resource names before their first /, such as orders.
+    #[arg(value_parser = namespace)]
+    pub(super) namespace: String,
+    /// Return once it has begun; `kunci cells` shows the progress.
+    #[arg(long)]
+    pub(super) no_wait: bool,
+    #[command(flatten)]
+    pub(super) retry: PatienceArgs,
+    #[command(flatten)]
+    pub(super) ask: AskArgs,
+}
+
+/// `kunci cells join`.
+#[derive(Debug, Args)]
+pub(super) struct JoinCellArgs {
+    /// The name of the new cell: 1 to 32 lower-case letters, digits and dashes.
+    pub(super) name: String,
+    /// Where the new cluster serves clients: host:port,… of its nodes.
+    pub(super) address: String,
+    /// The name that the root gets at the first join. Default: root.
+    #[arg(long, value_name = "NAME")]
+    pub(super) root_name: Option<String>,
+    /// The cluster was restored from a backup of the cell NAME, and takes its place. Make sure that the old nodes never run
+    /// again: they would grant the same locks.
+    #[arg(long)]
+    pub(super) replace: bool,
+    /// The file with an access token for the new cluster, if it needs another one than the federation.
+    #[arg(long, value_name = "FILE")]
+    pub(super) cell_access_token_file: Option<PathBuf>,
+    /// How long to wait until the cell serves.
+    #[arg(long, default_value = "1m", value_parser = parse_positive, value_name = "DURATION")]
+    pub(super) within: Duration,
+    #[command(flatten)]
+    pub(super) retry: PatienceArgs,
+    #[command(flatten)]
+    pub(super) ask: AskArgs,
+}
+
+impl CellsArgs {
+    /// Which federation is asked, and the form of the answer.
+    pub(crate) fn ask(&self) -> &AskArgs {
+        match &self.command {
+            None => &self.ask,
+            Some(CellsCommand::List(ask)) => ask,
+            Some(CellsCommand::Join(args)) => &args.ask,
+            Some(
+                CellsCommand::Assign { common, .. }
+                | CellsCommand::Spread { common, .. }
+                | CellsCommand::Move { common, .. }
+                | CellsCommand::Abort(common),
+            ) => &common.ask,
+        }
+    }
+}
+
+fn namespace(text: &str) -> Result<String, String> {
+    match text.split_once('/') {
+        Some((first, _)) => {
+            Err(format!("expected only the part of a name before its first /, here `{first}`"))
+        }
+        None => Ok(text.to_owned()),
+    }
+}
+
+fn slots(text: &str) -> Result<SlotRange, String> {
+    SlotRange::parse(text).ok_or_else(|| format!("expected a range within {}, such as 0-511", SlotRange::ALL))
+}

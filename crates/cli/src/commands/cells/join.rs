@@ -1,0 +1,108 @@
+//! `kunci cells join`: carries an invitation from a federation to a new cluster, and waits until that serves as a cell.
+
+use super::args::JoinCellArgs;
+use super::show;
+use crate::exit::{CHECK, Exit, Failure};
+use crate::federation;
+use crate::output::Output;
+use kunci_api::{AddCellRequest, CellsBody, Code};
+use kunci_client::Error;
+use kunci_client::unstable::Calls;
+use kunci_process::boot_now;
+use std::time::Duration;
+use tokio::time::sleep;
+
+/// The pause between two questions.
+const PAUSE: Duration = Duration::from_millis(100);
+
+/// A cluster that is to become a cell.
+pub(crate) struct JoiningCell<'a> {
+    pub(crate) name: &'a str,
+    pub(crate) calls: &'a Calls,
+    pub(crate) root_name: Option<String>,
+    pub(crate) replace: bool,
+}
+
+pub(super) async fn run(args: &JoinCellArgs, output: &Output) -> Result<(), Failure> {
+    let federation = args.ask.calls(args.retry.patience)?;
+    let calls = &calls_of_new_cluster(args).await?;
+    let cell =
+        JoiningCell { name: &args.name, calls, root_name: args.root_name.clone(), replace: args.replace };
+    cell.join(&federation).await?;
+    output.answer(&until_serving(&federation, &args.name, args.within).await?, show::federation)
+}
+
+async fn calls_of_new_cluster(args: &JoinCellArgs) -> Result<Calls, Failure> {
+    let target = args.ask.target()?.at(&args.address)?;
+    if let Some(file) = &args.cell_access_token_file {
+        let calls = target.clone().with_access_token_file(file).calls(args.retry.patience)?;
+        match calls.cell_candidate().await {
+            Ok(_) => return Ok(calls),
+            // If an earlier run has joined it, it knows only the root's access tokens.
+            Err(error) if error.code() == Some(Code::Unauthenticated) => {}
+            Err(error) => return Err(of_new_cluster(error)),
+        }
+    }
+    target.calls(args.retry.patience)
+}
+
+impl JoiningCell<'_> {
+    /// Makes the three calls of a join, each of which can be repeated.
+    pub(crate) async fn join(self, federation: &Calls) -> Result<(), Failure> {
+        let Self { name, calls, root_name, replace } = self;
+        let candidate = calls.cell_candidate().await.map_err(of_new_cluster)?.candidate;
+        let request = AddCellRequest { name: name.to_owned(), candidate, root_name, replace };
+        let invitation = federation.add_cell(&request).await.map_err(|error| of("the federation", error))?;
+        calls.join_cells(&invitation).await.map_err(|error| {
+            of_new_cluster(error)
+                .and("the federation lists the cell already, so repeat the command to finish")
+        })
+    }
+}
+
+/// Waits until the asked cell sees the cell `name` serve under the root's settings.
+pub(crate) async fn until_serving(calls: &Calls, name: &str, within: Duration) -> Result<CellsBody, Failure> {
+    let give_up_at = boot_now().plus(within);
+    loop {
+        let why = match federation::read(calls).await {
+            Ok(all) => match all.cells.iter().find(|cell| cell.name == name) {
+                None => "the asked cell hasn't heard of it".to_owned(),
+                Some(cell) if !federation::is_serving(cell) => federation::state(cell),
+                Some(cell) if federation::is_behind(cell, &all) => "it lacks the root's settings".to_owned(),
+                Some(_) => return Ok(all),
+            },
+            Err(failure) if failure.exit == Exit::Unavailable => failure.text,
+            Err(failure) => return Err(failure.and("the cell has joined, but its state can't be read")),
+        };
+        if boot_now() >= give_up_at {
+            let text = format!(
+                "{name} has joined, but doesn't serve after {within:?} ({why}); check that all cells run, reach each other's \
+                 peer addresses and trust each other's certificates, then repeat the command"
+            );
+            return Err(Failure::new(Exit::Unknown, text));
+        }
+        sleep(PAUSE).await;
+    }
+}
+
+fn of_new_cluster(error: Error) -> Failure {
+    let failure = of("the new cluster", error);
+    match failure.code {
+        Some(Code::Unauthenticated) => {
+            failure.and("--cell-access-token-file names an access token for that cluster")
+        }
+        _ => Failure { text: failure.text.replace(CHECK, "check its address"), ..failure },
+    }
+}
+
+/// Says which of the two clusters has failed.
+fn of(cluster: &str, error: Error) -> Failure {
+    let failure = Failure::from(error);
+    if failure.code == Some(Code::NotFound) {
+        let text = format!(
+            "{cluster} runs a release without cells: upgrade it, and run `kunci cluster raise-level`"
+        );
+        return Failure { exit: Exit::Refused, text, ..failure };
+    }
+    Failure { text: format!("{cluster}: {}", failure.text), ..failure }
+}

@@ -1,0 +1,212 @@
+//! Begins and aborts moves, and follows them to their end. The cells drive a move, so this process may end at any time.
+
+use super::args::NamespaceArgs;
+use super::placement::{NamespaceView, SlotTarget, equal_ranges};
+use super::show;
+use crate::duration::human;
+use crate::exit::{Exit, Failure};
+use crate::federation;
+use crate::output::{Output, quoted};
+use crate::signals::Signals;
+use kunci_api::{AbortMoveRequest, Code, MoveRequest};
+use kunci_client::unstable::{Calls, problem};
+use kunci_types::SlotRange;
+use std::time::Duration;
+use tokio::time::sleep;
+
+/// The first pause between two questions. It doubles up to `PAUSE_MAX`, since each question goes to every cell.
+const PAUSE_FIRST: Duration = Duration::from_millis(25);
+const PAUSE_MAX: Duration = Duration::from_secs(1);
+/// Progress is shown once the pause has grown to this. An unused namespace has usually moved by then.
+const SHOWN_FROM: Duration = Duration::from_millis(400);
+
+/// `kunci cells assign`.
+pub(super) async fn assign(args: &NamespaceArgs, cell: &str, output: &Output) -> Result<(), Failure> {
+    let mover = NamespaceMover { only_if_free: true, ..NamespaceMover::new(args, output)? };
+    mover.place(&[(SlotRange::ALL, cell.to_owned())]).await
+}
+
+/// `kunci cells move`.
+pub(super) async fn move_to(
+    args: &NamespaceArgs,
+    cell: &str,
+    slots: SlotRange,
+    output: &Output,
+) -> Result<(), Failure> {
+    NamespaceMover::new(args, output)?.place(&[(slots, cell.to_owned())]).await
+}
+
+/// `kunci cells spread`.
+pub(super) async fn spread(args: &NamespaceArgs, cells: &[String], output: &Output) -> Result<(), Failure> {
+    if let Some((_, twice)) = cells.iter().enumerate().find(|(index, cell)| cells[..*index].contains(cell)) {
+        return Err(Failure::usage(format!("{} is named twice: name each cell once", quoted(twice))));
+    }
+    let mover = NamespaceMover::new(args, output)?;
+    let cells = match cells {
+        [] => mover.view().await?.cells.into_iter().map(|cell| cell.name).collect(),
+        named => named.to_vec(),
+    };
+    mover.place(&equal_ranges(&cells)).await
+}
+
+/// `kunci cells abort`.
+pub(super) async fn abort(args: &NamespaceArgs, output: &Output) -> Result<(), Failure> {
+    let mover = NamespaceMover::new(args, output)?;
+    let moves = mover.view().await?.moves;
+    mover.calls.abort_move(&AbortMoveRequest { namespace: args.namespace.clone() }).await?;
+    if moves.is_empty() {
+        output.say(&format!("no move of {} was under way", quoted(&args.namespace)));
+    }
+    let targets: Vec<_> =
+        moves.into_iter().filter_map(|moving| Some((SlotRange::parse(&moving.slots)?, moving.to))).collect();
+    let view = mover.follow(&targets, "the abort goes on, and `kunci cells` shows it").await?;
+    if let Some((slots, cell)) =
+        targets.iter().find(|target| view.misplaced(std::slice::from_ref(target)).next().is_none())
+    {
+        let unit = show::unit(&args.namespace, &slots.to_string());
+        let text = format!("too late: {cell} has taken over {unit}; `kunci cells move` moves it back");
+        return Err(Failure::new(Exit::Refused, text));
+    }
+    output.answer(&view, show::namespace)
+}
+
+/// One command's calls about a namespace.
+struct NamespaceMover<'a> {
+    args: &'a NamespaceArgs,
+    calls: Calls,
+    output: &'a Output,
+    only_if_free: bool,
+}
+
+impl<'a> NamespaceMover<'a> {
+    fn new(args: &'a NamespaceArgs, output: &'a Output) -> Result<Self, Failure> {
+        Ok(Self { args, calls: args.ask.calls(args.retry.patience)?, output, only_if_free: false })
+    }
+
+    async fn view(&self) -> Result<NamespaceView, Failure> {
+        NamespaceView::of(federation::read(&self.calls).await?, &self.args.namespace)
+            .ok_or_else(|| Failure::new(Exit::Refused, show::NO_FEDERATION))
+    }
+
+    /// Moves slots to their targets, and prints where the namespace is then.
+    async fn place(&self, targets: &[SlotTarget]) -> Result<(), Failure> {
+        let before = self.view().await?;
+        check_targets(&before, targets)?;
+        if !self.only_if_free && before.misplaced(targets).next().is_some() {
+            self.announce_pause().await;
+        }
+        let to_abort = format!("to abort: kunci cells abort {}", quoted(&self.args.namespace));
+        for (index, target) in targets.iter().enumerate() {
+            self.begin(target).await.map_err(|failure| match index {
+                0 => failure,
+                _ => failure.and(&format!("the ranges before {} go on; {to_abort}", target.0)),
+            })?;
+        }
+        let view = self
+            .follow(targets, &format!("the move goes on, and `kunci cells` shows it; {to_abort}"))
+            .await?;
+        if let Some(left) = view.misplaced(targets).next().filter(|_| !self.args.no_wait) {
+            let text = format!(
+                "the move was aborted, by `kunci cells abort` or because its target didn't answer: {} stays in {}",
+                show::unit(&left.namespace, &left.slots),
+                left.cell
+            );
+            return Err(Failure::new(Exit::Refused, text));
+        }
+        self.output.answer(&view, show::namespace)
+    }
+
+    async fn announce_pause(&self) {
+        // A caller that can't read the policy may still move.
+        let window = self
+            .calls
+            .cluster()
+            .policy()
+            .await
+            .map(|answer| format!(" of {}", human(answer.policy.retry_window_ms)));
+        self.output.say(&format!(
+            "if {} is in use, the moving names get no grants for their longest hold and then the retry window{}",
+            quoted(&self.args.namespace),
+            window.unwrap_or_default()
+        ));
+    }
+
+    async fn begin(&self, (slots, cell): &SlotTarget) -> Result<(), Failure> {
+        let request = MoveRequest {
+            namespace: self.args.namespace.clone(),
+            slots: Some(slots.to_string()),
+            to: cell.clone(),
+            only_if_free: self.only_if_free,
+        };
+        let Err(error) = self.calls.move_slots(&request).await else { return Ok(()) };
+        Err(match problem(&error).filter(|problem| problem.code == Code::Held) {
+            Some(held) => Failure {
+                text: format!("{}; `kunci cells move` waits for the holders", held.detail),
+                ..Failure::refusal(held)
+            },
+            None => error.into(),
+        })
+    }
+
+    /// Waits until no move to these targets is left. If the wait ends before that, its message ends with `goes_on`.
+    async fn follow(&self, targets: &[SlotTarget], goes_on: &str) -> Result<NamespaceView, Failure> {
+        let unknown = |why: &str| Failure::new(Exit::Unknown, format!("{why}; {goes_on}"));
+        let mut signals =
+            Signals::catch_ending().map_err(|error| unknown(&format!("catch signals: {error}")))?;
+        tokio::select! {
+            view = self.poll(targets) => view.map_err(|failure| unknown(&failure.text)),
+            signal = signals.next_ending() => Err(Failure { exit: Exit::Signal(signal.as_raw()), ..unknown("interrupted") }),
+        }
+    }
+
+    async fn poll(&self, targets: &[SlotTarget]) -> Result<NamespaceView, Failure> {
+        let (mut pause, mut said) = (PAUSE_FIRST, Vec::new());
+        loop {
+            let view = self.view().await?;
+            // Each line has a key without its countdown, so that only a change is shown.
+            let moves = view.moves_to(targets).map(|moving| {
+                (
+                    format!("{} {} {}", moving.slots, moving.phase, moving.held),
+                    show::progress_and_holders(moving),
+                )
+            });
+            let silent = view
+                .silent_sources(targets)
+                .map(|cell| (cell.name.clone(), format!("waiting, since {}", federation::state(cell))));
+            let lines: Vec<_> = moves.chain(silent).collect();
+            if lines.is_empty() || self.args.no_wait {
+                return Ok(view);
+            }
+            if pause >= SHOWN_FROM {
+                lines
+                    .iter()
+                    .filter(|(key, _)| !said.contains(key))
+                    .for_each(|(_, text)| self.output.say(text));
+                said = lines.into_iter().map(|(key, _)| key).collect();
+            }
+            sleep(pause).await;
+            pause = (pause * 2).min(PAUSE_MAX);
+        }
+    }
+}
+
+/// Refuses an unknown target, or one that doesn't serve, before any range is paused.
+fn check_targets(view: &NamespaceView, targets: &[SlotTarget]) -> Result<(), Failure> {
+    for (_, name) in targets {
+        let Some(cell) = view.cells.iter().find(|cell| cell.name == *name) else {
+            let names: Vec<_> = view.cells.iter().map(|cell| cell.name.as_str()).collect();
+            return Err(Failure::usage(format!(
+                "found the cell {}, expected one of {}",
+                quoted(name),
+                names.join(", ")
+            )));
+        };
+        if !federation::is_serving(cell) {
+            return Err(Failure::new(
+                Exit::Unavailable,
+                format!("{}; no move was begun", federation::state(cell)),
+            ));
+        }
+    }
+    Ok(())
+}

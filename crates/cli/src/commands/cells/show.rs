@@ -1,0 +1,92 @@
+//! Formats cells, placements and moves for people.
+
+use super::placement::NamespaceView;
+use crate::duration::human;
+use crate::federation::{is_serving, state};
+use crate::output::{or_dash, quoted, table};
+use kunci_api::{CellBody, CellsBody, ListedBody, MoveBody, PlacementBody};
+use kunci_types::SlotRange;
+
+pub(super) const NO_FEDERATION: &str =
+    "this cluster belongs to no federation; `kunci cells join` makes it the root of one";
+
+pub(super) fn federation(all: &CellsBody) -> String {
+    let (Some(id), Some(root)) = (&all.federation, all.cells.first()) else {
+        return NO_FEDERATION.to_owned();
+    };
+    let row = |cell: &CellBody| {
+        vec![
+            cell.name.clone(),
+            cell.number.to_string(),
+            cell.state.clone(),
+            or_dash(cell.held),
+            or_dash(cell.waiters),
+            cell.addresses.join(","),
+        ]
+    };
+    let rows: Vec<_> = all.cells.iter().map(row).collect();
+    let mut lines = vec![
+        format!("federation {id}"),
+        table(&["CELL", "NUMBER", "STATE", "HELD", "WAITING", "ADDRESSES"], &rows),
+    ];
+    lines.extend(all.cells.iter().filter(|cell| !is_serving(cell)).map(state));
+    lines.push(match all.placements.as_slice() {
+        [] => format!("\nall namespaces are in {}", root.name),
+        placed => format!("\n{}\nall other namespaces are in {}", placements(placed), root.name),
+    });
+    with_moves(lines.join("\n"), &all.moves)
+}
+
+pub(super) fn namespace(view: &NamespaceView) -> String {
+    with_moves(placements(&view.placements), &view.moves)
+}
+
+fn placements(all: &[PlacementBody]) -> String {
+    let row =
+        |placed: &PlacementBody| vec![quoted(&placed.namespace), placed.slots.clone(), placed.cell.clone()];
+    table(&["NAMESPACE", "SLOTS", "CELL"], &all.iter().map(row).collect::<Vec<_>>())
+}
+
+fn with_moves(text: String, moves: &[MoveBody]) -> String {
+    moves.iter().fold(text, |text, moving| format!("{text}\n\n{}", progress_and_holders(moving)))
+}
+
+/// A namespace, with its slots unless they are all.
+pub(super) fn unit(namespace: &str, slots: &str) -> String {
+    match SlotRange::parse(slots) {
+        Some(SlotRange::ALL) => quoted(namespace),
+        _ => format!("{} (slots {slots})", quoted(namespace)),
+    }
+}
+
+/// A move and what it waits for, in one line.
+pub(crate) fn progress(moving: &MoveBody) -> String {
+    let MoveBody { from, to, phase, held, .. } = moving;
+    let cause = match (phase.as_str(), moving.remaining_ms) {
+        ("draining", _) => format!(", {held} still held"),
+        ("waiting", Some(ms)) => format!(" up to {} for the end of the retry window", human(ms)),
+        ("sealed", _) => format!(" until {to} takes over"),
+        ("aborting", _) => format!(" once {to} agrees"),
+        _ => String::new(),
+    };
+    format!("{} moves from {from} to {to}: {phase}{cause}", unit(&moving.namespace, &moving.slots))
+}
+
+pub(super) fn progress_and_holders(moving: &MoveBody) -> String {
+    if moving.holders.is_empty() {
+        return progress(moving);
+    }
+    let row = |lock: &ListedBody| {
+        vec![
+            quoted(&lock.resource),
+            or_dash(lock.holder.as_deref().map(quoted)),
+            or_dash(lock.fencing_token),
+            or_dash(lock.remaining_ms.or(lock.lock_delay_ms).map(human)),
+        ]
+    };
+    let holders = table(
+        &["RESOURCE", "HOLDER", "TOKEN", "ENDS IN"],
+        &moving.holders.iter().map(row).collect::<Vec<_>>(),
+    );
+    holders.lines().fold(progress(moving), |text, line| format!("{text}\n  {line}"))
+}

@@ -1,0 +1,71 @@
+//! Checks a federation: the states of its cells, their settings, and the moves between them.
+
+use super::finding::DoctorFinding;
+use crate::commands::cells::progress;
+use crate::federation::{is_behind, is_serving, state};
+use kunci_api::{CellBody, CellsBody, MoveBody};
+
+pub(super) fn findings(all: &CellsBody) -> Vec<DoctorFinding> {
+    all.cells
+        .iter()
+        .filter_map(|cell| of_cell(cell, all))
+        .chain(all.moves.iter().filter_map(of_move))
+        .collect()
+}
+
+fn of_cell(cell: &CellBody, all: &CellsBody) -> Option<DoctorFinding> {
+    let finding = if cell.state == "restored" {
+        let advice =
+            "run `kunci cells join NAME ADDRESS --replace`, and make sure that it reaches every other cell";
+        DoctorFinding::new("cell_restored", state(cell), advice)
+    } else if !is_serving(cell) {
+        let advice = "start its nodes, or repair the network to their peer addresses: no other cell takes over its names";
+        DoctorFinding::new("cell_unreachable", state(cell), advice)
+    } else if is_behind(cell, all) {
+        let found = "its policy, access rules or closures are older than the root's".to_owned();
+        DoctorFinding::new("cell_settings", found, "check that its nodes reach the root's peer addresses")
+    } else {
+        return None;
+    };
+    Some(finding.of_cell(&cell.name))
+}
+
+/// Reports a move whose end depends on a holder or on another cell.
+fn of_move(moving: &MoveBody) -> Option<DoctorFinding> {
+    let advice = match moving.phase.as_str() {
+        "waiting" => return None,
+        "draining" => {
+            "`kunci cells` shows the holders: let them finish, or use `kunci force-release` or `kunci cells abort`"
+        }
+        _ => "make sure that both cells run and reach each other: a seal never times out",
+    };
+    let found = format!("{}; its names get no grants", progress(moving));
+    Some(DoctorFinding::new("move", found, advice).of_cell(&moving.from))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    #[test]
+    fn a_cell_that_is_down_restored_or_behind_and_a_move_without_a_deadline_are_findings() {
+        let cells =
+            [("serving", Some(128)), ("serving", Some(64)), ("unreachable", None), ("restored", Some(0))]
+                .map(|(state, settings_revision)| CellBody {
+                    state: state.to_owned(),
+                    settings_revision,
+                    ..CellBody::default()
+                });
+        let moves = ["waiting", "sealed"].map(|phase| {
+            json!({ "namespace": "n", "slots": "0-7", "from": "a", "to": "b", "phase": phase, "held": 0, "holders": [] })
+        });
+        let all = json!({ "cells": cells, "placements": [], "moves": moves });
+
+        let found = findings(&serde_json::from_value(all).unwrap());
+
+        let kinds: Vec<_> = found.iter().map(|finding| finding.kind).collect();
+        assert_eq!(kinds, ["cell_settings", "cell_unreachable", "cell_restored", "move"]);
+        assert!(found[3].found.contains("(slots 0-7) moves from a to b: sealed"), "{found:?}");
+    }
+}
