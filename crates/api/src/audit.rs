@@ -7,6 +7,8 @@ use utoipa::ToSchema;
 
 /// The `kind` of the record that a leader writes when it begins to send a backup. [`AuditKind`] has most other kinds.
 pub const AUDIT_BACKUP: &str = "backup";
+/// The kind of the record of a cell's step in its federation.
+pub const AUDIT_CELLS_CHANGED: &str = "cells_changed";
 /// The `kind` of the record of a native session's beginning.
 pub const AUDIT_SESSION_BEGAN: &str = "session_began";
 /// The `kind` of the record of a native session's end.
@@ -14,7 +16,7 @@ pub const AUDIT_SESSION_ENDED: &str = "session_ended";
 
 /// Every kind of record that this release writes.
 pub fn audit_kinds() -> Vec<&'static str> {
-    let more = [AUDIT_BACKUP, AUDIT_SESSION_BEGAN, AUDIT_SESSION_ENDED];
+    let more = [AUDIT_BACKUP, AUDIT_SESSION_BEGAN, AUDIT_SESSION_ENDED, AUDIT_CELLS_CHANGED];
     AuditKind::ALL.map(AuditKind::as_str).into_iter().chain(more).collect()
 }
 

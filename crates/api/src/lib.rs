@@ -50,8 +50,8 @@ pub use access_view::{
 pub use acquire::{AcquireArguments, AcquireRequest, AcquireSeveralRequest};
 pub use agreement::{BEST_EFFORT, BEST_EFFORT_FIX, is_best_effort};
 pub use audit::{
-    AUDIT_BACKUP, AUDIT_SESSION_BEGAN, AUDIT_SESSION_ENDED, AnyAuditBody, AnyAuditRecord, AuditBody,
-    AuditRecord, audit_kinds,
+    AUDIT_BACKUP, AUDIT_CELLS_CHANGED, AUDIT_SESSION_BEGAN, AUDIT_SESSION_ENDED, AnyAuditBody,
+    AnyAuditRecord, AuditBody, AuditRecord, audit_kinds,
 };
 pub use body::parse;
 pub use cells::{

@@ -5,6 +5,8 @@
 
 mod changes;
 
+pub(crate) use changes::changes_of;
+
 use alloc::collections::BTreeSet;
 use alloc::sync::Arc;
 use alloc::vec::Vec;

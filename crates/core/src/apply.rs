@@ -63,6 +63,7 @@ impl LockTable {
                 is_behind |= self.is_behind();
             }
         }
+        self.note_settings(&effects.events);
         AppliedEntry {
             replies,
             answers: effects.answers,
@@ -75,7 +76,7 @@ impl LockTable {
 
     fn step(&mut self, effects: &mut Effects, command: &Command, origin: &Origin) -> Placed<Reply> {
         effects.step();
-        let reply = self.execute(effects, command, origin);
+        let reply = self.refusal_as_cell(command).unwrap_or_else(|| self.execute(effects, command, origin));
         effects.placed(reply, self.head.revision)
     }
 
@@ -102,6 +103,7 @@ impl LockTable {
             Command::RaiseFeatureLevel(raise) => Reply::RaiseFeatureLevel(self.raise_feature_level(raise)),
             Command::ChangeAccess(change) => Reply::ChangeAccess(self.change_access(effects, change)),
             Command::Merge(merge) => Reply::Merge(self.merge(effects, merge)),
+            Command::Cell(command) => Reply::Cell(self.cell_command(effects, command)),
         }
     }
 }
@@ -128,6 +130,7 @@ fn comes_before_time(command: &Command) -> bool {
         | Command::SetPolicy(_)
         | Command::RaiseFeatureLevel(_)
         | Command::Merge(_)
+        | Command::Cell(_)
         | Command::ChangeAccess(_) => false,
     }
 }

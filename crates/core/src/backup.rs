@@ -3,7 +3,7 @@
 //! Holders of the lost cluster may still be working, so resources start closed.
 
 use crate::access::AccessState;
-use crate::closure::ClosureRecord;
+use crate::closure::{ClosureRecord, RESTORE_CLOSURE};
 use crate::fingerprint::RetryFingerprint;
 use crate::head::Head;
 use crate::holding::{Holding, HoldingKind};
@@ -20,9 +20,6 @@ use kunci_types::{
 };
 use triomphe::Arc;
 
-/// The id of the closure over all resources with which a restored cluster begins.
-const RESTORE_CLOSURE: &str = "restored";
-
 impl LockTable {
     /// The table of a new cluster that goes on at `revision`, made from this table of a backup.
     ///
@@ -38,7 +35,9 @@ impl LockTable {
     #[must_use]
     pub fn after_restore(&self, revision: Revision, close_for: CloseFor) -> Self {
         assert!(revision >= self.head.revision, "I2: a restore goes back to revision {revision}");
+        let skipped = revision.get() - self.head.revision.get();
         let mut head = Head {
+            federation: self.federation().map(|view| view.after_restore(skipped).into()),
             revision,
             return_period: None,
             pending_grace: None,
@@ -59,7 +58,7 @@ impl LockTable {
         let stays =
             |key: &KeyRecord| key.end == KeyEnd::Never && self.feature_level() >= LEVEL_OF_LASTING_KEYS;
         for key in records.all_keys().filter(|key| stays(key)) {
-            let value = raised(&key.value, revision.get() - self.head.revision.get());
+            let value = raised(&key.value, skipped);
             table.store.set_key(&key.name, Some(&Arc::new(KeyRecord { value, ..key.clone() })));
         }
         records.znodes.written().for_each(|znode| table.store.restore_znode(znode.clone()));

@@ -6,6 +6,8 @@ use kunci_types::{ClosureId, ClusterTime, Reason, ResourceName, ResourceScope};
 
 /// The most closures in force at one time. Every grant looks at all of them.
 pub const CLOSURES_MAX: usize = 64;
+/// The id of the closure over all resources with which a restored cluster begins.
+pub const RESTORE_CLOSURE: &str = "restored";
 
 /// A closure, as shown to readers and to refused clients.
 #[derive(Clone, Debug, PartialEq, Eq)]

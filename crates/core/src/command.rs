@@ -1,11 +1,13 @@
 //! The commands of the lock table.
 
+use crate::cell::{CellCommand, LEVEL_OF_CELLS};
 pub use crate::entry::{Entry, Provenance};
 use crate::key::tree::{LEVEL_OF_TREE, TreeAction, TreeRequest};
 use crate::key::{KeyRequest, LEVEL_OF_LASTING_KEYS};
 pub use crate::merge::Merge;
 use crate::request_key::RequestKey;
 use crate::session::{LEVEL_OF_SESSIONS, SessionClaim, SessionCommand};
+use alloc::boxed::Box;
 use alloc::vec::Vec;
 use kunci_types::{
     AccessMode, AccessRule, AccessTokenId, AccessTokenRecord, Attempt, Caller, CallerName, CallerRecord,
@@ -52,6 +54,8 @@ pub enum Command {
     ChangeAccess(ChangeAccess),
     /// Merge in a part of the state of another leader that served at the same time.
     Merge(Merge),
+    /// Change what this cell is or owns in a federation.
+    Cell(Box<CellCommand>),
 }
 
 impl Command {
@@ -87,6 +91,7 @@ impl Command {
             Self::Session(_)
             | Self::Acquire(Acquire { session: Some(_), .. })
             | Self::Release(Release { session: Some(_), .. }) => LEVEL_OF_SESSIONS,
+            Self::Cell(_) => LEVEL_OF_CELLS,
             Self::SetPolicy(SetPolicy { keys_without_end_max: Some(_), .. }) => LEVEL_OF_LASTING_KEYS,
             Self::Keys(AskKeys { request: KeyRequest::Tree(_), .. }) => LEVEL_OF_TREE,
             Self::Keys(AskKeys { request: KeyRequest::Transact(transaction), .. }) => {

@@ -63,14 +63,16 @@ impl Effects {
 impl LockTable {
     /// The revision that the next event will have.
     pub(crate) fn next_revision(&self) -> Revision {
-        self.head
-            .revision
-            .next()
-            .unwrap_or_else(|| broken("I2: the revision reached 2^53 - 1: no token is left"))
+        self.revision_after(self.head.revision)
     }
 
-    /// Gives an event the next revision and adds it to the effects. Only this and a `RaiseRevision` command increase the
-    /// revision.
+    /// The revision of the event that follows one with this revision.
+    pub(crate) fn revision_after(&self, revision: Revision) -> Revision {
+        let next = self.federation().map_or(revision.next(), |view| view.me.revision_after(revision));
+        next.unwrap_or_else(|| broken("I2: the revision reached 2^53 - 1: no token is left"))
+    }
+
+    /// Gives an event the next revision and adds it to the effects.
     pub(crate) fn add_event(&mut self, effects: &mut Effects, kind: EventKind) -> Revision {
         let revision = self.next_revision();
         self.head.revision = revision;

@@ -2,6 +2,7 @@
 //!
 //! An event carries everything that these consumers need. Its [`Requester`] contains secrets, and never leaves the node.
 
+use crate::cell::CellEvent;
 use crate::closure::ClosureView;
 use crate::key::record::KeyRecord;
 use crate::key::{KeyEvent, KeySelection, KeyView};
@@ -67,6 +68,8 @@ pub enum EventKind {
     AccessChanged,
     /// The revision was raised to a floor. That floor is this event's revision.
     RevisionRaised,
+    /// This cell has taken a step in its federation, which may have raised its revision.
+    Cell(alloc::sync::Arc<CellEvent>),
 }
 
 impl EventKind {
@@ -90,7 +93,7 @@ impl EventKind {
             Self::Closed(_) => EventName::Closed,
             Self::Opened { .. } => EventName::Opened,
             Self::PolicyChanged => EventName::PolicyChanged,
-            Self::RevisionRaised => EventName::RevisionRaised,
+            Self::RevisionRaised | Self::Cell(_) => EventName::RevisionRaised,
             Self::AccessChanged => EventName::AccessChanged,
         }
     }

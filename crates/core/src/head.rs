@@ -1,6 +1,8 @@
 //! The state other than holdings, requests and access rules: single values, and work that spans several entries.
 
 use crate::closure::ClosureMap;
+use crate::federation::Federation;
+use alloc::sync::Arc;
 use kunci_types::{ClusterTime, FencingToken, Policy, ResourceName, Revision};
 
 #[derive(Clone, Debug)]
@@ -25,6 +27,8 @@ pub(crate) struct Head {
     pub(crate) policy_revision: Revision,
     /// Whether there has been a native session. Snapshots before format 7 store it as their format.
     pub(crate) has_had_sessions: bool,
+    /// Set if this cluster is a cell.
+    pub(crate) federation: Option<Arc<Federation>>,
 }
 
 /// The time in which waiters of earlier terms can reconnect; until its end they count as attached.

@@ -100,6 +100,16 @@ pub enum Bug {
     OldConnectionWrites,
     /// A node answers ZooKeeper's pings although it can't extend the session.
     PingWithoutQuorum,
+    /// The target of a move doesn't raise its revision.
+    MoveWithoutRaise,
+    /// The source gives a sealed move up without its target.
+    UnsealOnTimeout,
+    /// A shard is sealed while its requests are still remembered.
+    SealBeforeRetryWindow,
+    /// The source answers reads of a sealed shard.
+    ReadAfterSeal,
+    /// A restored cell serves what its backup owned.
+    RestoredOwner,
 }
 
 static BUG: AtomicU8 = AtomicU8::new(Bug::None as u8);

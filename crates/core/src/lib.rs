@@ -9,6 +9,7 @@
 extern crate alloc;
 
 pub mod access;
+pub mod cell;
 pub mod command;
 pub mod event;
 pub mod key;
@@ -26,6 +27,7 @@ mod countdown;
 mod due;
 mod effects;
 mod entry;
+mod federation;
 mod fingerprint;
 mod grace;
 mod grant;

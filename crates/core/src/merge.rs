@@ -2,8 +2,8 @@
 //!
 //! Only a priority cluster can have two leaders. Queues and remembered requests aren't included.
 
+use crate::access::changes_of;
 use crate::closure::ClosureRecord;
-use crate::codec::access::changes_of;
 use crate::command::AccessChange;
 use crate::holding::Holding;
 use crate::key::LEVEL_OF_LASTING_KEYS;

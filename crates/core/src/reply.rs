@@ -5,6 +5,7 @@
 mod access;
 mod acquire;
 
+use crate::cell::{CellRefusal, Misplaced};
 use crate::closure::ClosureView;
 use crate::event::Event;
 use crate::key::{KeyRefusal, KeyReply};
@@ -94,6 +95,10 @@ pub enum Reply {
     ChangeAccess(ChangeAccessReply),
     /// To a merge.
     Merge(MergeReply),
+    /// To a command about the federation, or to a change of settings outside the root.
+    Cell(Result<(), CellRefusal>),
+    /// To any command about a resource that this cell doesn't serve.
+    Misplaced(ResourceName, Misplaced),
 }
 
 /// Why a proof isn't accepted.
@@ -121,6 +126,8 @@ pub enum RenewReply {
     },
     /// The lease isn't the caller's.
     NotHolder(NotHolder),
+    /// This cell doesn't serve the resource.
+    Misplaced(Misplaced),
     /// The TTL breaks the policy.
     OutOfPolicy(OutOfPolicy),
 }

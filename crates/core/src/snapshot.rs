@@ -2,8 +2,9 @@
 //!
 //! Equal states have equal bytes. Files and checksums are the replica's job.
 
-use crate::access::AccessState;
-use crate::codec::access::{changes_of, read_change, write_change};
+use crate::access::{AccessState, changes_of};
+use crate::codec::access::{read_change, write_change};
+use crate::codec::cell::{read_federation, write_federation};
 use crate::codec::head::{read_head, write_head};
 use crate::codec::key_record::{read_key, read_session, write_key, write_session};
 use crate::codec::record::{
@@ -13,7 +14,7 @@ use crate::codec::session::{read_native_session, write_native_session};
 use crate::codec::znode::{read_tree_session, read_znode, write_tree_session, write_znode};
 use crate::codec::{
     ByteReader, ByteWriter, DecodeError, SNAPSHOT_FORMAT, SNAPSHOT_FORMAT_WITH_LASTING_KEYS,
-    SNAPSHOT_FORMAT_WITH_SESSIONS, SNAPSHOT_FORMAT_WITHOUT_SESSIONS,
+    SNAPSHOT_FORMAT_WITH_SESSIONS, SNAPSHOT_FORMAT_WITH_ZNODES, SNAPSHOT_FORMAT_WITHOUT_SESSIONS,
 };
 use crate::head::Head;
 use crate::holding::Holding;
@@ -75,8 +76,11 @@ impl LockTable {
 
     fn snapshot_format(&self) -> u8 {
         let (usage, tree) = (&self.store.index().usage, &self.store.index().tree);
-        if tree.written_count > 0 || tree.session_count > 0 {
+        if self.head.federation.is_some() {
             return SNAPSHOT_FORMAT;
+        }
+        if tree.written_count > 0 || tree.session_count > 0 {
+            return SNAPSHOT_FORMAT_WITH_ZNODES;
         }
         if self.head.keys_without_end_max > 0 || usage.tagged_values > 0 || usage.large_values > 0 {
             return SNAPSHOT_FORMAT_WITH_LASTING_KEYS;
@@ -118,6 +122,7 @@ impl Snapshot {
             head.u8(self.head.has_had_sessions.into());
             head.u64(self.head.keys_without_end_max);
         }
+        self.head.federation.iter().for_each(|view| write_federation(&mut head, view));
         head.mode(self.access.mode);
         head.u64(self.access.revision.get());
         self.counts.into_iter().for_each(|count| head.u64(count));
@@ -339,6 +344,9 @@ fn read_beginning(reader: &mut ByteReader<'_>) -> Result<(LockTable, RecordCount
     if found >= SNAPSHOT_FORMAT_WITH_LASTING_KEYS {
         head.has_had_sessions = reader.one_of("use of sessions", &[false, true])?;
         head.keys_without_end_max = reader.u64("policy")?;
+    }
+    if found == SNAPSHOT_FORMAT {
+        head.federation = Some(read_federation(reader)?);
     }
     let access = AccessState::begin(reader.mode()?, reader.revision()?);
     let mut counts = RecordCounts::default();

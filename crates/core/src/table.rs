@@ -8,7 +8,7 @@ use crate::store::RecordStore;
 use kunci_types::{ClusterTime, FencingToken, LeaseEnd, Policy, Revision};
 
 /// The feature level of this release: it knows every command up to it.
-pub const FEATURE_LEVEL: u32 = 5;
+pub const FEATURE_LEVEL: u32 = 6;
 /// The feature level of the first release, which every release knows.
 pub const FEATURE_LEVEL_FIRST: u32 = 1;
 
@@ -55,6 +55,7 @@ impl LockTable {
             keys_without_end_max: 0,
             policy_revision: Revision::ZERO,
             has_had_sessions: false,
+            federation: None,
         };
         Self::of(head, AccessState::default(), RecordStore::default())
     }

@@ -22,7 +22,8 @@ impl View<'_> {
             return self.answer_keys(&asked.request, &origin).map(Reply::Keys);
         }
         let Command::Acquire(acquire @ Acquire { wait: Wait::Try, .. }) = command else { return None };
-        self.refuse_try(acquire).map(|refusal| Reply::Acquire(AcquireReply::Refused(refusal)))
+        let refusal = self.refuse_try(acquire)?;
+        Some(self.refusal_as_cell(command).unwrap_or(Reply::Acquire(AcquireReply::Refused(refusal))))
     }
 
     /// As [`Self::answer`], for a request about keys.

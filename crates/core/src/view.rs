@@ -155,6 +155,8 @@ impl<'a> View<'a> {
         merge(held.peekable(), queues.map(|(name, queue)| (name, queue.all.len() as u64)).peekable())
             .skip_while(|(name, ..)| after == Some(name.as_str()))
             .take_while(|(name, ..)| name.as_str().starts_with(prefix))
+            // A restored cell may have records of names that it no longer owns.
+            .filter(|(name, ..)| self.misplaced(name).is_none())
             .take(limit)
             .map(|(name, holdings, queue_length)| ListedResource {
                 resource: name.clone(),
@@ -213,7 +215,7 @@ impl<'a> View<'a> {
         self.head.closures.iter().map(|closure| closure.seen_at(self.now)).collect()
     }
 
-    fn listed(&self, resource: &ResourceName) -> ListedResource {
+    pub(crate) fn listed(&self, resource: &ResourceName) -> ListedResource {
         ListedResource { resource: resource.clone(), status: self.status(resource) }
     }
 

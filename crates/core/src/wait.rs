@@ -17,6 +17,8 @@ pub(crate) enum WaitFailure {
     Cancelled,
     Dropped,
     SessionEnded(SessionEnd),
+    /// The request is forgotten, so that another cell can take it.
+    Moving,
 }
 
 impl WaitFailure {
@@ -40,7 +42,9 @@ impl LockTable {
             WaitFailure::Cancelled | WaitFailure::SessionEnded(_) => {
                 (ResourceChange::Cancelled, WaitEnd::Cancelled, RequestEnd::Cancelled)
             }
-            WaitFailure::Dropped => (ResourceChange::Dropped, WaitEnd::Dropped, RequestEnd::Cancelled),
+            WaitFailure::Dropped | WaitFailure::Moving => {
+                (ResourceChange::Dropped, WaitEnd::Dropped, RequestEnd::Cancelled)
+            }
         };
         self.add_events(
             effects,
@@ -49,6 +53,7 @@ impl LockTable {
             Some(Span { ms: now.ms_since(waiter.since), of: SpanOf::Wait(how) }),
         );
         let state = match (waiter.returnable, waiter.attempt()) {
+            _ if matches!(failure, WaitFailure::Moving) => RequestState::Forgotten,
             (Returnable::No, None) => RequestState::Forgotten,
             (Returnable::Yes, _) | (_, Some(_)) => RequestState::Ended(OutcomeRecord::of(terms, now, end)),
         };
@@ -56,6 +61,7 @@ impl LockTable {
         if let Some(attempt) = waiter.attempt() {
             let refusal = match failure {
                 WaitFailure::SessionEnded(how) => AcquireRefusal::Session(SessionFault::Ended(how)),
+                WaitFailure::Moving => AcquireRefusal::Moving,
                 WaitFailure::TimedOut | WaitFailure::Cancelled | WaitFailure::Dropped => {
                     end.refusal(Repeated::No)
                 }

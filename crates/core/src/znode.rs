@@ -128,6 +128,11 @@ impl Znode {
     pub(crate) fn is_written(&self) -> bool {
         self.stat.changed.max(self.stat.children_changed) > Revision::ZERO
     }
+
+    /// Whether a client has created it.
+    pub(crate) fn is_created(&self) -> bool {
+        self.stat.created > Revision::ZERO
+    }
 }
 
 pub(crate) fn bytes_of(data: &ZnodeData) -> u32 {

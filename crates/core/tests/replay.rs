@@ -5,6 +5,7 @@
 //! actual output to the transcripts instead of comparing it.
 #![expect(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "a test fails by panicking")]
 
+mod cells;
 pub(crate) mod harness;
 mod kept;
 
@@ -18,8 +19,12 @@ use std::path::{Path, PathBuf};
 
 #[test]
 fn transcripts_hold() {
+    check_transcripts("transcripts", run);
+}
+
+fn check_transcripts(folder: &str, run: fn(&str) -> String) {
     let mut differing = Vec::new();
-    for file in transcripts() {
+    for file in files_in(folder) {
         let wanted = std::fs::read_to_string(&file).unwrap();
         let found = run(&wanted);
         if std::env::var_os("KUNCI_BLESS").is_some() {
@@ -40,7 +45,7 @@ fn transcripts_hold() {
 #[test]
 fn the_corpus_of_the_fuzzer_can_be_read() {
     let corpus = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../fuzz/corpus");
-    for file in transcripts() {
+    for file in files_in("transcripts") {
         let entry = gathered(&std::fs::read_to_string(&file).unwrap());
         check_corpus(&corpus.join("log_entry").join(file.file_stem().unwrap()), &entry.encode());
     }
@@ -241,8 +246,8 @@ fn sixteen_locks_are_one_request() {
     assert!(found.ends_with("held=16 waiters=0 requests=2 next=@32000\n"), "{found}");
 }
 
-fn transcripts() -> Vec<PathBuf> {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/transcripts");
+fn files_in(folder: &str) -> Vec<PathBuf> {
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests").join(folder);
     let mut files: Vec<_> = std::fs::read_dir(folder).unwrap().map(|file| file.unwrap().path()).collect();
     files.sort();
     assert!(!files.is_empty(), "no transcript was found");

@@ -22,6 +22,7 @@ pub mod fuzzing {
 }
 
 mod agreement;
+mod cells;
 mod config;
 #[cfg(kunci_inject)]
 pub mod injected;

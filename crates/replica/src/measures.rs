@@ -262,7 +262,7 @@ impl Measures {
                 match lease {
                     RenewReply::Renewed { .. } => renewed += 1,
                     RenewReply::NotHolder(_) => lost += 1,
-                    RenewReply::OutOfPolicy(_) => rejected += 1,
+                    RenewReply::OutOfPolicy(_) | RenewReply::Misplaced(_) => rejected += 1,
                 }
             }
         }

@@ -210,7 +210,12 @@ impl Priority {
             Purpose::Standing => self.tell_standing(from, frames).await,
             Purpose::Follow => self.send_entries(frames).await,
             Purpose::Merge => self.receive_holders(from, frames).await,
-            Purpose::Append | Purpose::Ask | Purpose::Snapshot | Purpose::Calls | Purpose::Identify => Ok(()),
+            Purpose::Append
+            | Purpose::Ask
+            | Purpose::Snapshot
+            | Purpose::Calls
+            | Purpose::Cell
+            | Purpose::Identify => Ok(()),
         };
         if let Err(error) = served {
             tracing::debug!(from = from.get(), %purpose, %error, "the connection of a member ended");

@@ -21,6 +21,7 @@ use crate::state_machine::own_entries::{AppliedHere, OwnEntries};
 use crate::state_machine::pending_calls::PendingCalls;
 use crate::storage::snapshot_store::{SnapshotFile, SnapshotStore};
 use frozen_states::FrozenStates;
+use kunci_core::cell::Federation;
 use kunci_core::command::{Command, Entry};
 use kunci_core::reply::AppliedEntry;
 use kunci_core::{LockTable, Restore};
@@ -48,6 +49,8 @@ pub(crate) struct Machine {
     pub(crate) measures: Arc<Measures>,
     /// The access rules. They are updated before the replies of the entry that changes them are given.
     pub(crate) access: watch::Sender<AccessInForce>,
+    /// The view of the federation, updated as the access rules are.
+    pub(crate) federation: watch::Sender<Option<Arc<Federation>>>,
     /// Entries up to this one were in the log when this process started. They aren't measured, and this node may have made them.
     log_end_at_start: AtomicU64,
     /// The term in the ids of the entries that this node makes as the leader; 0 before it has led.
@@ -188,7 +191,7 @@ impl Machine {
         state.steps = applied.steps;
         state.unsnapped_bytes += bytes.0.len() as u64;
         let now = state.table.now();
-        self.access_is_of(&state.table);
+        self.publish(&state.table);
         if let Some(states) = self.frozen_states.get() {
             states.after_entry(index, before, &state.table);
         }
@@ -224,9 +227,14 @@ impl Machine {
         Ok(EntryReplies { now, replies })
     }
 
-    fn access_is_of(&self, table: &LockTable) {
+    fn publish(&self, table: &LockTable) {
         if !self.access.borrow().is_of(table) {
             self.access.send_replace(AccessInForce::of(table));
+        }
+        if let Some(view) = table.federation()
+            && self.federation.borrow().as_ref().is_none_or(|known| !Arc::ptr_eq(known, view))
+        {
+            self.federation.send_replace(Some(Arc::clone(view)));
         }
     }
 
@@ -272,7 +280,7 @@ impl Machine {
     fn install(&self, restored: MachineState) -> io::Result<()> {
         self.version.check_knows(restored.table.feature_level())?;
         let (revision, index) = (restored.table.revision(), restored.applied_index());
-        self.access_is_of(&restored.table);
+        self.publish(&restored.table);
         *self.state_mut() = restored;
         self.events.reset(revision);
         self.holders.let_go();
@@ -314,6 +322,7 @@ impl StateMachine {
         version.check_knows(state.table.feature_level())?;
         let events = Events::new(state.table.revision());
         let access = watch::Sender::new(AccessInForce::of(&state.table));
+        let federation = watch::Sender::new(state.table.federation().cloned());
         let machine = Arc::new(Machine {
             agreement,
             version,
@@ -325,6 +334,7 @@ impl StateMachine {
             observer,
             measures: Arc::default(),
             access,
+            federation,
             log_end_at_start: AtomicU64::new(0),
             own_term: AtomicU64::new(0),
             frozen_states: OnceLock::new(),

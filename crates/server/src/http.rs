@@ -10,6 +10,7 @@ mod answer;
 mod audit;
 mod backup;
 mod calls;
+mod cells;
 mod closures;
 mod cluster;
 mod connection;

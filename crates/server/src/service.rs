@@ -9,6 +9,7 @@ mod access;
 mod admission;
 mod backup;
 mod call_kind;
+mod cells;
 mod change;
 mod changed;
 mod closure;
@@ -30,12 +31,14 @@ pub(crate) use access::LeasesOfRemoved;
 pub(crate) use admission::AdmittedCall;
 pub use admission::CallSource;
 pub(crate) use call_kind::CallKind;
+pub(crate) use cells::{placement_bodies, shard_of};
 pub use change::Change;
 pub use changed::{Changed, GrantedLease, WaitingAcquire};
 pub use counters::Counters;
 pub(crate) use draw::draw_request_id;
 pub(crate) use key_intent::KeyIntent;
 pub use refusal::Refused;
+pub(crate) use refusal::{cross_cell, wrong_cell};
 pub use view::event_body;
 
 use crate::audit::Audit;
@@ -64,6 +67,7 @@ pub struct Service {
     /// One permit for each backup that may be in progress.
     backups: Arc<Semaphore>,
     refusals: Arc<Semaphore>,
+    cell_contacts: cells::CellContacts,
     /// The cluster's id as etcd's protocol has it: 64 bits, and never 0.
     short_cluster_id: u64,
 }
@@ -98,6 +102,7 @@ impl Service {
             rates: Arc::default(),
             backups,
             refusals,
+            cell_contacts: cells::CellContacts::default(),
             short_cluster_id,
         }
     }
@@ -178,7 +183,12 @@ impl Service {
         let proposed = self.replica.propose_from(command, admitted.origin());
         let position =
             |answered: &Result<LogAnswer<Reply>, _>| Some(answered.as_ref().ok()?.position.to_string());
-        trace::commit(proposed, position).await.map_err(|refusal| self.undecided(refusal))
+        let answered = trace::commit(proposed, position).await.map_err(|refusal| self.undecided(refusal))?;
+        match &answered.value {
+            Reply::Misplaced(name, why) => Err(self.refused_at(self.misplaced(name, *why), &answered)),
+            Reply::Cell(Err(why)) => Err(self.refused_at(refusal::cell_unchanged(why), &answered)),
+            _ => Ok(answered),
+        }
     }
 
     fn without_randomness(&self, error: &std::io::Error) -> Box<Refused> {

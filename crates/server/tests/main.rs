@@ -1,6 +1,7 @@
 //! The integration tests of this crate, as one program.
 
 mod allocations;
+mod cells;
 mod clients;
 mod doors;
 mod http_calls;

@@ -11,15 +11,15 @@ use tokio_util::sync::CancellationToken;
 
 /// A connection that another member made to forward its clients' calls. It is HTTP/2 from the first byte.
 pub struct CallsFrom {
-    /// The member.
-    pub node_id: NodeId,
+    /// The member; `None` for a node of another cell.
+    pub node_id: Option<NodeId>,
     /// The connection.
     pub stream: BoxedStream,
 }
 
 impl fmt::Debug for CallsFrom {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "calls from node {}", self.node_id)
+        write!(f, "calls from node {:?}", self.node_id)
     }
 }
 
@@ -49,9 +49,10 @@ impl IncomingConnections {
                 incoming = self.members.recv() => incoming,
             };
             match incoming {
-                Some(Incoming { from, purpose: Purpose::Calls, connection }) => {
+                Some(Incoming { from, purpose: purpose @ (Purpose::Calls | Purpose::Cell), connection }) => {
+                    let node_id = (purpose == Purpose::Calls).then_some(from);
                     // If calls aren't taken here, or too many connections wait, this one is closed.
-                    drop(self.calls.try_send(CallsFrom { node_id: from, stream: connection.into_stream() }));
+                    drop(self.calls.try_send(CallsFrom { node_id, stream: connection.into_stream() }));
                 }
                 Some(incoming) => drop(kunci_process::spawn_into(&mut served, serve(incoming))),
                 None => return,

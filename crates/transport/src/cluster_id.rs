@@ -16,6 +16,18 @@ impl ClusterId {
     }
 }
 
+impl From<u128> for ClusterId {
+    fn from(number: u128) -> Self {
+        Self(number.to_be_bytes())
+    }
+}
+
+impl From<ClusterId> for u128 {
+    fn from(id: ClusterId) -> Self {
+        Self::from_be_bytes(id.0)
+    }
+}
+
 impl fmt::Display for ClusterId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{:032x}", u128::from_be_bytes(self.0))

@@ -160,10 +160,32 @@ impl Dialer {
         address: &str,
         purpose: Purpose,
     ) -> Result<PeerConnection, DialError> {
-        let mut call = DialAttempt { dialer: self, address, until: kunci_process::now() + CONNECT_WITHIN };
-        let (stream, welcome) =
-            call.shake(self.roster.id_in_certificate(to), &self.hello(Some(to), purpose)).await?;
         let expected = NodeIdentity { cluster_id: self.me.cluster_id, node_id: to };
+        self.connect_to(expected, self.roster.id_in_certificate(to), address, purpose).await
+    }
+
+    /// Connects to a node of another cell, within 1 s. With TLS, its certificate must name the id `named`.
+    ///
+    /// # Errors
+    /// After an error, nothing but the handshake was sent.
+    pub async fn connect_cell(
+        &self,
+        to: LocalNode,
+        named: NodeId,
+        address: &str,
+    ) -> Result<PeerConnection, DialError> {
+        self.connect_to(to.into(), named, address, Purpose::Cell).await
+    }
+
+    async fn connect_to(
+        &self,
+        expected: NodeIdentity,
+        named: NodeId,
+        address: &str,
+        purpose: Purpose,
+    ) -> Result<PeerConnection, DialError> {
+        let mut call = DialAttempt { dialer: self, address, until: kunci_process::now() + CONNECT_WITHIN };
+        let (stream, welcome) = call.shake(named, &self.hello(Some(expected.node_id), purpose)).await?;
         match welcome.place {
             Some(place) if place == expected => Ok(PeerConnection::over(stream)),
             Some(place) => Err(call.stranger(format!("{place} answers, expected {expected}"))),

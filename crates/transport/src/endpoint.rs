@@ -135,8 +135,16 @@ impl PeerEndpoint {
     ) -> EndpointGuard {
         let Self { mut listener, security, .. } = self;
         let closed = CancellationToken::new();
-        let places = ConnectionLimit::default();
-        let host = CalledNode::Node(MemberNode { me, roster, member, to, places, closed: closed.clone() });
+        let (places, cell_places) = (ConnectionLimit::default(), ConnectionLimit::of_cells());
+        let host = CalledNode::Node(MemberNode {
+            me,
+            roster,
+            member,
+            to,
+            places,
+            cell_places,
+            closed: closed.clone(),
+        });
         let handshake_server = Arc::new(HandshakeServer { security, host, log: ThrottledLog::default() });
         let taking =
             kunci_process::spawn(

@@ -48,12 +48,14 @@ pub enum Purpose {
     Merge,
     /// HTTP/2 after the handshake: calls of clients, forwarded to the leader.
     Calls,
+    /// As [`Self::Calls`], from a node of another cell of the federation. Such a node has no other purpose.
+    Cell,
     /// Asks which node is there, and may invite a new one.
     Identify,
 }
 
 impl Purpose {
-    const ALL: [Self; 8] = [
+    const ALL: [Self; 9] = [
         Self::Append,
         Self::Ask,
         Self::Snapshot,
@@ -61,6 +63,7 @@ impl Purpose {
         Self::Follow,
         Self::Merge,
         Self::Calls,
+        Self::Cell,
         Self::Identify,
     ];
 
@@ -78,6 +81,7 @@ impl Purpose {
             Self::Follow => "follow",
             Self::Merge => "merge",
             Self::Calls => "calls",
+            Self::Cell => "cell",
             Self::Identify => "identify",
         }
     }

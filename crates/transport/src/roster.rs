@@ -52,6 +52,8 @@ struct KnownMembers {
     heard: BTreeMap<NodeId, Instant>,
     /// When each member last forwarded a client's call.
     called: BTreeMap<NodeId, Instant>,
+    /// The clusters of the federation, if this one is a cell.
+    cells: Vec<ClusterId>,
     /// Another member said that this node was removed.
     is_removed: bool,
 }
@@ -104,6 +106,16 @@ impl Roster {
         known.called.retain(|id, _| members.contains_key(id));
         known.members = members;
         self.publish_addresses(&known);
+    }
+
+    /// Stores the clusters of the federation.
+    pub fn set_cells(&self, cells: Vec<ClusterId>) {
+        self.known().cells = cells;
+    }
+
+    /// The number of the cell that a cluster is.
+    pub(crate) fn cell_of(&self, cluster_id: ClusterId) -> Option<usize> {
+        self.known().cells.iter().position(|cell| *cell == cluster_id)
     }
 
     /// Stores the largest node id that was ever given out.

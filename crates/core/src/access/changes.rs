@@ -124,3 +124,16 @@ impl AccessState {
         derived
     }
 }
+
+/// The changes that rebuild the access-control state from an empty one, in a fixed order: a role before the callers that have
+/// it, a caller before its tokens.
+pub(crate) fn changes_of(access: &AccessState) -> impl Iterator<Item = AccessChange> {
+    let roles = access
+        .roles()
+        .map(|(role, rules)| AccessChange::PutRole { role: role.clone(), rules: rules.to_vec() });
+    let callers = access
+        .callers()
+        .map(|(caller, record)| AccessChange::PutCaller { caller: caller.clone(), record: record.clone() });
+    let tokens = access.tokens().map(|(id, record)| AccessChange::PutToken { id, record: record.clone() });
+    roles.chain(callers).chain(tokens)
+}

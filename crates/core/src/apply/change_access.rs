@@ -61,7 +61,7 @@ fn can_lock_out(change: &AccessChange) -> bool {
 
 impl AccessState {
     /// Whether the state is already as this change would make it.
-    fn is_made(&self, change: &AccessChange) -> bool {
+    pub(crate) fn is_made(&self, change: &AccessChange) -> bool {
         match change {
             AccessChange::SetMode(mode) => self.mode == *mode,
             AccessChange::PutCaller { caller, record } => self.caller(caller) == Some(record),

@@ -15,6 +15,9 @@ impl LockTable {
     }
 
     fn renew_one(&mut self, effects: &mut Effects, renewal: &Renewal) -> RenewReply {
+        if let Some(why) = self.misplaced(&renewal.resource) {
+            return RenewReply::Misplaced(why);
+        }
         if self.head.pending_grace.is_some()
             && let Ok(token) = self.proven(&renewal.resource, &renewal.proof)
         {

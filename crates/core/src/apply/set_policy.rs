@@ -30,7 +30,7 @@ impl LockTable {
         SetPolicyReply::Changed { policy_revision: self.head.policy_revision }
     }
 
-    pub(super) fn replace_policy(&mut self, effects: &mut Effects, policy: &Policy) {
+    pub(crate) fn replace_policy(&mut self, effects: &mut Effects, policy: &Policy) {
         let before = core::mem::replace(&mut self.head.policy, policy.clone());
         self.head.policy_revision = self.add_event(effects, EventKind::PolicyChanged);
         if policy.holders_per_resource_max > before.holders_per_resource_max {

@@ -1,7 +1,6 @@
 //! The bytes of callers, roles, access tokens, and changes of them.
 
 use super::bytes::{ByteReader, ByteWriter, DecodeError};
-use crate::access::AccessState;
 use crate::command::{AccessChange, ChangeAccess};
 use kunci_types::{
     AccessMode, AccessNote, AccessRights, AccessRule, AccessTokenHash, AccessTokenId, AccessTokenKind,
@@ -177,17 +176,4 @@ impl ByteReader<'_> {
     fn note(&mut self) -> Result<Option<AccessNote>, DecodeError> {
         self.option("note", |reader| reader.text("note").map(AccessNote::from_log))
     }
-}
-
-/// The changes that rebuild the access-control state from an empty one, in a fixed order: a role before the callers that have
-/// it, a caller before its tokens.
-pub(crate) fn changes_of(access: &AccessState) -> impl Iterator<Item = AccessChange> {
-    let roles = access
-        .roles()
-        .map(|(role, rules)| AccessChange::PutRole { role: role.clone(), rules: rules.to_vec() });
-    let callers = access
-        .callers()
-        .map(|(caller, record)| AccessChange::PutCaller { caller: caller.clone(), record: record.clone() });
-    let tokens = access.tokens().map(|(id, record)| AccessChange::PutToken { id, record: record.clone() });
-    roles.chain(callers).chain(tokens)
 }

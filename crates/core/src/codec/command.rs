@@ -1,7 +1,7 @@
 //! Encodes and decodes commands. Each kind of command has a tag number, which is never reused for another kind.
 
 use super::bytes::{ByteReader, ByteWriter, DecodeError};
-use super::{access, key_request, merge, policy, session};
+use super::{access, cell, key_request, merge, policy, session};
 use crate::command::{
     Abandon, Acquire, AskKeys, Cancel, CloseResources, Command, Departure, Detach, ForceRelease,
     OpenResources, Proof, RaiseFeatureLevel, RaiseRevision, Release, Renew, Renewal, RequestIdFrom,
@@ -34,6 +34,7 @@ const SESSION: u8 = 19;
 const IN_SESSION: u8 = 20;
 /// As [`SET_POLICY`], followed by the limit on keys without an end.
 const SET_POLICY_AND_KEY_LIMIT: u8 = 21;
+const CELL: u8 = 22;
 
 pub(super) fn write(writer: &mut ByteWriter, command: &Command) {
     if let Some(claim) = command.session_of_lease() {
@@ -91,6 +92,7 @@ pub(super) fn write(writer: &mut ByteWriter, command: &Command) {
             writer.u8(CHANGE_ACCESS);
             access::write(writer, change);
         }
+        Command::Cell(command) => cell::write(writer, CELL, command),
         Command::Merge(part) => {
             writer.u8(MERGE);
             merge::write(writer, part);
@@ -260,6 +262,7 @@ pub(super) fn read(reader: &mut ByteReader<'_>) -> Result<Command, DecodeError> 
             Command::RaiseFeatureLevel(RaiseFeatureLevel { level })
         }
         CHANGE_ACCESS => Command::ChangeAccess(access::read(reader)?),
+        CELL => Command::Cell(cell::read(reader)?.into()),
         MERGE => Command::Merge(merge::read(reader)?),
         found => return Err(DecodeError::UnknownCommand { found }),
     })

@@ -99,6 +99,7 @@ impl View<'_> {
         if transaction.is_too_large(self.feature_level()) {
             return Err(KeyRefusal::TooLarge);
         }
+        self.check_cell_of_keys(transaction)?;
         let succeeded = transaction.compares.iter().all(|compare| self.holds(compare));
         #[cfg(kunci_inject)]
         let succeeded = succeeded || crate::injected::is(crate::injected::Bug::CompareIgnored);
@@ -124,6 +125,10 @@ impl View<'_> {
                     let (stored, caller) =
                         (self.store.key(&put.name).map(|key| &**key), origin.caller.as_ref());
                     let before = stored.filter(|_| !deleted.contains(&put.name));
+                    // A release may put a key that wakes waiters, and a drain must let it through.
+                    if before.is_none() && !put.value.form().is_signal() {
+                        self.check_cell_of_new_key(&put.name)?;
+                    }
                     self.check_put(&put.name, before, caller)?;
                     let Some(end) = self.end_of(put, before, caller, &mut endless)? else {
                         return Ok(KeyDecision::Unchanged(KeyReply::UnknownSession));

@@ -1,5 +1,6 @@
 //! Replies about keys and sessions.
 
+use crate::federation::Misplaced;
 use crate::key::tree::TreeReply;
 use crate::obstacle::{Obstacle, OverLimit};
 use alloc::vec::Vec;
@@ -105,6 +106,8 @@ pub enum KeyRefusal {
         /// What blocks the request.
         by: Obstacle,
     },
+    /// This cell doesn't serve the keys of this name's namespace.
+    Misplaced(ResourceName, Misplaced),
     /// The key is another caller's, and this one has no right to force it.
     OthersKey(ResourceName),
     /// One branch puts this name, and then puts or deletes it again.

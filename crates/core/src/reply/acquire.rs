@@ -57,6 +57,8 @@ pub enum AcquireRefusal {
     TimedOut(Repeated),
     /// The request was cancelled, or dropped after its client stayed away.
     Cancelled(Repeated),
+    /// One of its resources is moving to another cell. The request has left the queue, and may be made again.
+    Moving,
     /// A newer call of the same request gets the answer.
     Superseded,
     /// It was granted, and that lease has ended.

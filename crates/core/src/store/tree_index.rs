@@ -3,7 +3,7 @@
 use super::usage::Delta;
 use crate::znode::{Znode, parent_of};
 use alloc::collections::{BTreeMap, BTreeSet};
-use kunci_types::{ClusterTime, FencingToken, ResourceName, Revision};
+use kunci_types::{ClusterTime, FencingToken, ResourceName};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct TreeIndex {
@@ -20,7 +20,7 @@ pub(crate) struct TreeIndex {
 impl TreeIndex {
     pub(super) fn znode(&mut self, znode: &Znode, delta: Delta) {
         delta.count(&mut self.written_count);
-        if znode.stat.created > Revision::ZERO {
+        if znode.is_created() {
             delta.count(&mut self.created_count);
         }
         if let Some(at) = znode.ends_at {

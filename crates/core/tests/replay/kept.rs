@@ -2,6 +2,8 @@
 //!
 //! A file has one record for each entry of a transcript: its length as a `u32`, its bytes, and the digest of the state after it.
 
+use crate::replay::cells::Clusters;
+use crate::replay::files_in;
 use crate::replay::harness::names::Names;
 use crate::replay::harness::parse;
 use kunci_core::LockTable;
@@ -45,16 +47,30 @@ fn replay(file: &Path) -> usize {
 }
 
 fn keep(folder: &Path) {
-    for transcript in crate::replay::transcripts() {
-        let (mut names, mut table, mut bytes) = (Names::default(), LockTable::new(), Vec::new());
-        let script = std::fs::read_to_string(&transcript).unwrap();
-        for line in script.lines().filter_map(|line| line.strip_prefix('@')) {
-            let entry = parse::entry(line, &table, &mut names);
-            table.apply(&entry);
-            bytes.extend(u32::try_from(entry.encode().len()).unwrap().to_be_bytes());
-            bytes.extend(entry.encode());
-            bytes.extend(table.digest().to_be_bytes());
-        }
-        std::fs::write(folder.join(transcript.file_stem().unwrap()), bytes).unwrap();
+    for transcript in files_in("transcripts") {
+        let (mut names, script) = (Names::default(), std::fs::read_to_string(&transcript).unwrap());
+        let mut lines = script.lines().filter_map(|line| line.strip_prefix('@'));
+        write(&folder.join(transcript.file_stem().unwrap()), |table| {
+            Some(parse::entry(lines.next()?, table, &mut names))
+        });
     }
+    for transcript in files_in("federations") {
+        let mut clusters = Clusters::default();
+        clusters.run(&std::fs::read_to_string(&transcript).unwrap());
+        for (cell, log) in clusters.logs {
+            let (name, mut entries) = (transcript.file_stem().unwrap().display(), log.into_iter());
+            write(&folder.join(format!("cells_{name}_{cell}")), |_| entries.next());
+        }
+    }
+}
+
+fn write(file: &Path, mut next: impl FnMut(&LockTable) -> Option<Entry>) {
+    let (mut table, mut bytes) = (LockTable::new(), Vec::new());
+    while let Some(entry) = next(&table) {
+        table.apply(&entry);
+        bytes.extend(u32::try_from(entry.encode().len()).unwrap().to_be_bytes());
+        bytes.extend(entry.encode());
+        bytes.extend(table.digest().to_be_bytes());
+    }
+    std::fs::write(file, bytes).unwrap();
 }

@@ -82,8 +82,12 @@ fn is_over(command: &Command, waited: Duration) -> bool {
         }
 }
 
+/// Whether the request may have been decided before: here, or in the cell that owns it.
 fn is_remembered(machine: &Machine, command: &Command) -> bool {
     let Command::Acquire(acquire) = command else { return true };
     let request = RequestKey::new(&acquire.caller, &acquire.request_id);
-    machine.view(|state| state.table.remembers(&request))
+    machine.view(|state| {
+        state.table.remembers(&request)
+            || acquire.locks.resources().iter().any(|name| state.table.misplaced(name).is_some())
+    })
 }

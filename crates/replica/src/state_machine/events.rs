@@ -100,6 +100,7 @@ impl Events {
                 scope.contains(resource)
             }
             EventKind::Znode { .. }
+            | EventKind::Cell(_)
             | EventKind::PolicyChanged
             | EventKind::RevisionRaised
             | EventKind::AccessChanged => false,

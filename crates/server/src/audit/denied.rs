@@ -89,7 +89,8 @@ pub(super) fn refused(command: &Command, origin: &Origin, why: Option<Refusal>) 
         | Command::TakeOver
         | Command::RaiseRevision(_)
         | Command::RaiseFeatureLevel(_)
-        | Command::Merge(_) => return None,
+        | Command::Merge(_)
+        | Command::Cell(_) => return None,
     };
     let (token, lease_id) = match shown {
         Some(ShownProof::Token(token)) => (Some(token), None),

@@ -102,6 +102,8 @@ fn not_granted(refusal: &AcquireRefusal) -> Option<DenialReason> {
         AcquireRefusal::TimedOut(Repeated::Yes) | AcquireRefusal::Cancelled(Repeated::Yes) => return None,
         AcquireRefusal::TimedOut(Repeated::No) => DenialReason::of(Code::TimedOut),
         AcquireRefusal::Cancelled(Repeated::No) => DenialReason::of(Code::Cancelled),
+        // Only a waiter gets this, and its event has the record.
+        AcquireRefusal::Moving => return None,
         AcquireRefusal::Superseded => DenialReason::of(Code::Superseded),
         AcquireRefusal::LeaseEnded { how, token } => DenialReason::ended(*how, Some(*token)),
         AcquireRefusal::RequestIdReused => DenialReason::of(Code::RequestIdReused),
@@ -113,7 +115,7 @@ fn not_granted(refusal: &AcquireRefusal) -> Option<DenialReason> {
 
 pub(super) fn renew(reply: &RenewReply) -> Option<DenialReason> {
     match reply {
-        RenewReply::Renewed { .. } => None,
+        RenewReply::Renewed { .. } | RenewReply::Misplaced(_) => None,
         RenewReply::NotHolder(why) => Some(DenialReason::not_holder(*why)),
         RenewReply::OutOfPolicy(_) => Some(DenialReason::of(Code::OutOfPolicy)),
     }

@@ -4,7 +4,7 @@ use super::agreement::AGREEMENT;
 use super::connections::HttpConnections;
 use super::doors::{HttpDoors, through_door};
 use super::routes::router;
-use super::{calls, connection, keys};
+use super::{calls, cells, connection, keys};
 use crate::streams::{ClientStream, end};
 use axum::middleware::from_fn_with_state;
 use http::StatusCode;
@@ -30,7 +30,12 @@ pub(super) async fn run<S: ClientStream>(mut streams: mpsc::Receiver<S>, doors: 
     let tasks = TaskTracker::new();
     let cut = CancellationToken::new();
     let routes = router(shared.clone());
-    let on_links = keys::link_routes(shared.clone()).merge(routes.clone());
+    let of_cells = cells::link_routes(shared.clone()).merge(routes.clone());
+    let on_links =
+        calls::LinkRoutes { of_members: keys::link_routes(shared.clone()).merge(of_cells.clone()), of_cells };
+    kunci_process::spawn(
+        shared.stop.clone().run_until_cancelled_owned(cells::exchange_reports(shared.clone())),
+    );
     kunci_process::spawn(tasks.track_future(calls::run(shared.clone(), on_links, cut.clone())));
     let routes = routes.layer(from_fn_with_state(doors, through_door));
     let refusals = Arc::new(Semaphore::new(REFUSALS_AT_A_TIME));
@@ -71,6 +76,7 @@ pub(super) async fn run<S: ClientStream>(mut streams: mpsc::Receiver<S>, doors: 
         tasks.wait().await;
     }
     shared.link.close().await;
+    shared.cell_links.close();
 }
 
 /// The response for a connection over the limit, sent before any request was read.

@@ -19,7 +19,7 @@ use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
 use kunci_api::Code;
 use kunci_replica::CallsFrom;
-use kunci_types::{ClientAddress, RequestId};
+use kunci_types::{ClientAddress, NodeId, RequestId};
 use std::convert::Infallible;
 use std::net::SocketAddr;
 use std::pin::pin;
@@ -46,8 +46,18 @@ impl PassedOn {
     }
 }
 
+/// Marks a call that a node of another cell has forwarded. It may go on to this cell's leader, and never to another cell.
+#[derive(Clone, Debug)]
+pub(super) struct FromCell(pub(super) PassedOn);
+
+/// What other nodes can reach.
+pub(super) struct LinkRoutes {
+    pub(super) of_members: Router,
+    pub(super) of_cells: Router,
+}
+
 /// Serves the links that other members make until the server stops, then waits for their last calls.
-pub(super) async fn run(shared: HttpConnections, routes: Router, cut: CancellationToken) {
+pub(super) async fn run(shared: HttpConnections, routes: LinkRoutes, cut: CancellationToken) {
     let service = tokio::select! {
         biased;
         service = shared.service.wait() => service,
@@ -57,19 +67,24 @@ pub(super) async fn run(shared: HttpConnections, routes: Router, cut: Cancellati
         tracing::error!("calls that other members pass on are served elsewhere already");
         return;
     };
-    let mut links = JoinSet::new();
+    // The peer endpoint limits the links of other cells.
+    let (mut links, mut of_cells) = (JoinSet::new(), JoinSet::new());
     loop {
         tokio::select! {
             biased;
             () = shared.stop.cancelled() => break,
             // Remove ended links first, so that they don't count against the limit.
             Some(_) = links.join_next() => {}
+            Some(_) = of_cells.join_next() => {}
             arrived = arrivals.recv() => match arrived {
-                Some(CallsFrom { node_id, .. }) if links.len() >= LINKS_MAX => {
+                Some(calls @ CallsFrom { node_id: None, .. }) => {
+                    kunci_process::spawn_into(&mut of_cells, serve(calls, shared.clone(), routes.of_cells.clone()));
+                }
+                Some(CallsFrom { node_id: Some(node_id), .. }) if links.len() >= LINKS_MAX => {
                     tracing::warn!(node_id = node_id.get(), "too many links for calls: this one is closed");
                 }
-                Some(calls @ CallsFrom { node_id, .. }) => {
-                    let (shared, routes) = (shared.clone(), routes.clone());
+                Some(calls @ CallsFrom { node_id: Some(node_id), .. }) => {
+                    let (shared, routes) = (shared.clone(), routes.of_members.clone());
                     kunci_process::spawn_into(&mut links, async move {
                         serve(calls, shared, routes).await;
                         tracing::debug!(node_id = node_id.get(), "a link for calls ended");
@@ -81,7 +96,7 @@ pub(super) async fn run(shared: HttpConnections, routes: Router, cut: Cancellati
     }
     tokio::select! {
         biased;
-        () = async { while links.join_next().await.is_some() {} } => {}
+        () = async { while links.join_next().await.is_some() || of_cells.join_next().await.is_some() {} } => {}
         () = cut.cancelled() => {}
     }
 }
@@ -92,10 +107,10 @@ pub(super) async fn serve(calls: CallsFrom, shared: HttpConnections, routes: Rou
     let ended = CancellationToken::new();
     let _guard = ended.clone().drop_guard();
     let service = service_fn(|request| {
-        if let Some(service) = shared.service.get() {
+        if let Some((service, node_id)) = shared.service.get().zip(node_id) {
             service.note_call_from(node_id);
         }
-        answer(request, shared.clone(), routes.clone())
+        answer(request, node_id, shared.clone(), routes.clone())
     });
     let limits = &shared.limits;
     let calls_max = limits.connections_max;
@@ -132,6 +147,7 @@ pub(super) async fn serve(calls: CallsFrom, shared: HttpConnections, routes: Rou
 
 async fn answer(
     request: Request<Incoming>,
+    member: Option<NodeId>,
     shared: HttpConnections,
     routes: Router,
 ) -> Result<Response, Infallible> {
@@ -140,10 +156,16 @@ async fn answer(
     let drawn = drawn.and_then(|drawn| RequestId::parse(drawn.to_str().ok()?).ok());
     let client = request.headers_mut().remove(CLIENT);
     let client: Option<SocketAddr> = client.and_then(|client| client.to_str().ok()?.parse().ok());
-    let credentials = credentials::passed_on(request.headers_mut());
+    let mut credentials = credentials::passed_on(request.headers_mut());
+    if member.is_some() {
+        request.extensions_mut().insert(PassedOn { drawn });
+    } else {
+        // A cell with laxer settings is no way around this node's.
+        credentials.must_prove |= shared.limits.proof.credentials(None, &[]).must_prove;
+        request.extensions_mut().insert(FromCell(PassedOn { drawn }));
+    }
     let address = client.map(ClientAddress::from);
     request.extensions_mut().insert(CallSource { address, credentials });
-    request.extensions_mut().insert(PassedOn { drawn });
     // Continues the trace that the other member started.
     let trace = shared.traces.of_http(request.headers(), request.method(), request.uri().path());
     let passed = trace.follow("a request was passed on to this node, which leads", routes.oneshot(request));

@@ -2,6 +2,7 @@
 
 use super::HttpLimits;
 use super::answer::HttpRefusal;
+use super::cells::CellLinks;
 use super::init::FormRequest;
 use super::keys::KeyBatches;
 use super::link::LeaderLink;
@@ -50,6 +51,8 @@ pub(super) struct HttpParts {
     pub(super) forming: mpsc::Sender<FormRequest>,
     /// The way to the leader, when that is another member.
     pub(super) link: LeaderLink,
+    /// The ways to the other cells of a federation.
+    pub(super) cell_links: CellLinks,
     /// The requests about keys that wait to be forwarded together.
     pub(super) key_batches: KeyBatches,
     /// The subscribers of Redis channels at all members.
@@ -93,6 +96,7 @@ impl HttpConnections {
             service: SetOnce::new(),
             forming,
             link: LeaderLink::new(&limits),
+            cell_links: CellLinks::default(),
             key_batches: KeyBatches::default(),
             subscribers: Arc::default(),
             draining: SetOnce::new(),

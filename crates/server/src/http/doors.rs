@@ -20,7 +20,8 @@ use kunci_compat::etcd::{EtcdDoor, GATEWAY_BYTES_MAX, gateway_too_large, is_gate
 use std::sync::Arc;
 
 /// The first segments of the paths that are served even when the protocol `http` is off, because operators need them.
-const OPERATING: [&str; 8] = ["livez", "readyz", "metrics", "cluster", "policy", "access", "whoami", "audit"];
+const OPERATING: [&str; 9] =
+    ["livez", "readyz", "metrics", "cluster", "cells", "policy", "access", "whoami", "audit"];
 
 /// The response of etcd's gateway to a call that is ended because the node stops.
 const STOPPED: &str =

@@ -16,6 +16,7 @@ use futures::stream::unfold;
 use http::header::CONTENT_TYPE;
 use http::{HeaderMap, HeaderName};
 use kunci_api::{Code, EventBody, Invalid, Problem};
+use kunci_core::cell::CellStep;
 use kunci_core::event::{Event, EventKind};
 use kunci_core::view::ClosureView;
 use kunci_process::Slot;
@@ -29,6 +30,8 @@ use tokio::sync::watch;
 /// The most events in one chunk. A reader that reconnects gets many events in few writes.
 const EVENTS_PER_CHUNK: usize = 256;
 
+pub(super) const LAST_EVENT_ID: HeaderName = HeaderName::from_static("last-event-id");
+
 /// Stream the events of the locks, from a given revision, as Server-Sent Events.
 ///
 /// An event's `id` is its revision, its name is the `kind`, and its data is one line of JSON. A comment is sent as a keep-alive
@@ -38,7 +41,8 @@ const EVENTS_PER_CHUNK: usize = 256;
     get, path = "/events", tag = "events",
     params(
         ("prefix" = Option<String>, Query, description = "Only resources whose names begin with this, and closures that touch them; without it also events about no resource."),
-        ("after" = Option<u64>, Query, description = "Only events after this revision, 0 to 2^53 − 1. Without it: from now on."),
+        ("after" = Option<u64>, Query, description = "Only events after this revision, 0 to 2^53 − 1. Without it: from now on. A prefix that spans cells takes a cursor, such as `0:128,1:193`, and has cursors as its ids."),
+        ("cell" = Option<String>, Query, description = "In a federation: only the events of this cell."),
         ("cluster" = Option<String>, Query, description = "The cluster that the revision is of, as `Kunci-Cluster` said: for readers such as a browser's EventSource, which can't send that header."),
         ("Last-Event-ID" = Option<u64>, Header, description = "As browsers send it when they connect again; goes before `after`."),
     ),
@@ -99,15 +103,32 @@ struct EventsQuery {
 }
 
 fn wanted(query: Option<&str>, headers: &HeaderMap) -> Result<EventsQuery, Invalid> {
-    let [prefix, after, cluster] = parameters(query, ["prefix", "after", "cluster"])?;
+    let [prefix, after, cluster, _] = parameters(query, ["prefix", "after", "cluster", "cell"])?;
     let revision = |field: &str, text: &str| number(field, text, 0, Revision::MAX.get()).map(Revision::new);
     let after = after.map(|text| revision("after", &text)).transpose()?.flatten();
-    let after = match headers.get("last-event-id") {
+    let after = match headers.get(LAST_EVENT_ID) {
         // Browsers reconnect to the same URL, with its old `after`. This header has their real position.
         Some(last) => revision("Last-Event-ID", last.to_str().unwrap_or("not text"))?,
         None => after,
     };
     Ok(EventsQuery { prefix: prefix.unwrap_or_default(), after, cluster })
+}
+
+/// The error for a reader whose names have moved between cells.
+pub(super) fn moved() -> Problem {
+    Problem::new(
+        Code::Compacted,
+        "names under the prefix have moved to another cell: list the locks and watch from that list",
+    )
+}
+
+/// The message that ends a stream with an error.
+fn last(problem: &Problem) -> String {
+    format!(
+        "event: {}\ndata: {}\n\n",
+        problem.code.as_str(),
+        serde_json::to_string(problem).unwrap_or_default()
+    )
 }
 
 /// One reader.
@@ -162,6 +183,9 @@ impl EventStream {
                 StreamStep::from(next)
             };
             match step {
+                StreamStep::Event(event) if self.is_moved_by(&event) => {
+                    return Some((chunk + &last(&moved()), None));
+                }
                 StreamStep::Event(event) => self.push(&event, &mut chunk),
                 StreamStep::Alive => {
                     chunk.push_str(": alive\n");
@@ -169,17 +193,10 @@ impl EventStream {
                     break;
                 }
                 StreamStep::Compacted(compacted) => {
-                    let problem = self.context.service.compacted(compacted);
-                    let data = serde_json::to_string(&problem).unwrap_or_default();
-                    // Writing to a `String` can't fail.
-                    let _ = write!(chunk, "event: compacted\ndata: {data}\n\n");
-                    return Some((chunk, None));
+                    return Some((chunk + &last(&self.context.service.compacted(compacted)), None));
                 }
                 StreamStep::NoLongerAdmitted(refused) => {
-                    let data = serde_json::to_string(&refused.problem).unwrap_or_default();
-                    // Writing to a `String` can't fail.
-                    let _ = write!(chunk, "event: {}\ndata: {data}\n\n", refused.problem.code.as_str());
-                    return Some((chunk, None));
+                    return Some((chunk + &last(&refused.problem), None));
                 }
                 StreamStep::End => return (!chunk.is_empty()).then_some((chunk, None)),
             }
@@ -203,6 +220,13 @@ impl EventStream {
         }
     }
 
+    /// Whether the events of some of the reader's names are in another cell before or after this one.
+    fn is_moved_by(&self, event: &Event) -> bool {
+        let EventKind::Cell(event) = &event.kind else { return false };
+        matches!(event.step, CellStep::Sealed | CellStep::TookOver)
+            && event.shard.as_ref().is_some_and(|shard| shard.touches(&self.prefix))
+    }
+
     fn push(&mut self, event: &Event, chunk: &mut String) {
         self.seen = event.revision;
         let is_wanted = match &event.kind {
@@ -210,7 +234,7 @@ impl EventStream {
             EventKind::Closed(ClosureView { scope, .. }) | EventKind::Opened { scope, .. } => {
                 scope.overlaps(&ResourceScope::Prefix(self.prefix.as_str().into()))
             }
-            EventKind::Znode { .. } => false,
+            EventKind::Znode { .. } | EventKind::Cell(_) => false,
             EventKind::PolicyChanged | EventKind::RevisionRaised | EventKind::AccessChanged => {
                 self.prefix.is_empty()
             }

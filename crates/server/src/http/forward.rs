@@ -2,10 +2,10 @@
 //!
 //! A call is never forwarded twice, and never repeated if it may have taken effect.
 
-mod request_id;
+pub(super) mod request_id;
 pub(super) mod tries;
 
-use super::calls::PassedOn;
+use super::calls::{FromCell, PassedOn};
 use super::connections::HttpConnections;
 use super::context::{HandlerContext, PeerClosed};
 use super::credentials;
@@ -16,7 +16,7 @@ use crate::audit::Denied;
 use crate::service::CallSource;
 use crate::trace::{TRACEPARENT, Trace, pass_on};
 use axum::body::{Body, Bytes};
-use axum::extract::{Request, State};
+use axum::extract::{MatchedPath, Request, State};
 use axum::middleware::Next;
 use axum::response::{IntoResponse as _, Response};
 use http::header::{self, HeaderName};
@@ -87,7 +87,7 @@ async fn led(way: LeaderRoute, gone: PeerClosed, request: Request, next: Next) -
     let Some(context) = HandlerContext::of(&shared) else {
         return shared.refuse_without_cluster().into_response();
     };
-    let (parts, body) = request.into_parts();
+    let (mut parts, body) = request.into_parts();
     let body = match shared.read(&parts, body, way.bytes_max).await {
         Ok(body) => body,
         Err(failure) => return failure.into_response(),
@@ -95,8 +95,12 @@ async fn led(way: LeaderRoute, gone: PeerClosed, request: Request, next: Next) -
     if parts.extensions.get::<PassedOn>().is_some() {
         return next.run(Request::from_parts(parts, Body::from(body))).await;
     }
+    // The id that another cell has drawn for the request goes to its handler, here or at the leader.
+    let passed = parts.extensions.get().map(|FromCell(passed)| passed.clone());
+    let request_id = passed.as_ref().and_then(PassedOn::request_id).map(|id| RequestId::Drawn(id.into()));
+    passed.into_iter().for_each(|passed| drop(parts.extensions.insert(passed)));
     let changes = context.service.lead_changes();
-    let asked = BufferedCall { context, answered: way.answer, gone, parts, body, request_id: None, next };
+    let asked = BufferedCall { context, answered: way.answer, gone, parts, body, request_id, next };
     until_answered(asked, changes).await
 }
 
@@ -122,11 +126,7 @@ impl LeaderCall for BufferedCall {
 
     async fn here(&mut self) -> ForwardOutcome<Response> {
         let request = Request::from_parts(self.parts.clone(), Body::from(self.body.clone()));
-        let response = self.next.clone().run(request).await;
-        match response.extensions().get() {
-            Some(Code::NoLeader) => ForwardOutcome::InVain(response),
-            _ => ForwardOutcome::Over(response),
-        }
+        outcome_of(self.next.clone().run(request).await)
     }
 
     async fn there(
@@ -139,13 +139,14 @@ impl LeaderCall for BufferedCall {
         self.context.count_passed_on();
         let (waits, is_read) = (self.answered == AnswerTime::WhileClientWaits, self.parts.method.is_safe());
         let connect = self.context.service.open_calls(node_id);
+        let call = forwarded(&self.parts, &self.body, self.request_id.as_ref());
         let answered = tokio::select! {
             biased;
             // Nobody waits for the response any more. The leader notices when the forwarded call is dropped.
             () = self.gone.0.cancelled(), if waits => {
                 return ForwardOutcome::Over(self.unknown("the client closed the connection before its answer came"));
             }
-            answered = pass_on(node_id, self.context.link.call(node_id, self.call(), connect, end)) => answered,
+            answered = pass_on(node_id, self.context.link.call(node_id, call, connect, end)) => answered,
             // The connection to an unresponsive leader may still be open. A read is retried as soon as that node no longer leads.
             () = deposed(changes, node_id), if is_read => return ForwardOutcome::InVain(self.unreached()),
             () = self.context.waits_end(), if waits => {
@@ -180,65 +181,19 @@ impl LeaderCall for BufferedCall {
 }
 
 impl BufferedCall {
-    /// The call as it goes to the leader.
-    fn call(&self) -> Call {
-        let mut call = Call::new(Full::new(self.body.clone()));
-        call.method_mut().clone_from(&self.parts.method);
-        let path = self.parts.uri.path_and_query().map_or("/", PathAndQuery::as_str);
-        // A valid path and query always parse again.
-        *call.uri_mut() = format!("http://leader{path}").parse().unwrap_or_default();
-        let headers = call.headers_mut();
-        headers.clone_from(&self.parts.headers);
-        without_connection(headers);
-        headers.remove(DRAWN_REQUEST_ID);
-        if let Some(trace) = self.parts.extensions.get::<Trace>().and_then(Trace::traceparent) {
-            headers.insert(TRACEPARENT, trace);
-        }
-        let from = self.parts.extensions.get::<CallSource>().cloned().unwrap_or_default();
-        credentials::pass_on_source(&from, headers);
-        if let Some(RequestId::Drawn(id)) = &self.request_id {
-            headers.extend(HeaderValue::try_from(id.as_str()).ok().map(|id| (DRAWN_REQUEST_ID, id)));
-        }
-        call
-    }
-
     /// The leader's answer as it goes to the client.
     fn passed_back(&self, answer: http::Response<Incoming>) -> ForwardOutcome<Response> {
-        let (mut parts, body) = answer.into_parts();
-        let refusal = parts.headers.remove(REFUSAL);
-        without_connection(&mut parts.headers);
-        let body = match self.answered {
+        outcome_of(passed_back(answer.map(|body| match self.answered {
             AnswerTime::AtOnce => Body::new(body),
             AnswerTime::WhileClientWaits => {
                 Body::new(PassedBody::new(body, [self.gone.0.clone(), self.context.stop.clone()]))
             }
-        };
-        let mut response = Response::new(body);
-        *response.status_mut() = parts.status;
-        *response.headers_mut() = parts.headers;
-        let code = Code::ALL.iter().find(|code| refusal.as_ref().is_some_and(|text| text == code.as_str()));
-        if let Some(code) = code {
-            response.extensions_mut().insert(*code);
-        }
-        if code == Some(&Code::NoLeader) {
-            return ForwardOutcome::InVain(response);
-        }
-        ForwardOutcome::Over(response)
+        })))
     }
 
-    fn is_acquire(&self) -> bool {
-        self.answered == AnswerTime::WhileClientWaits && self.parts.uri.path().ends_with("/acquire")
-    }
-
-    fn is_transfer(&self) -> bool {
-        let path = self.parts.uri.path();
-        self.parts.method == Method::POST && path.starts_with("/locks/") && path.ends_with("/transfer")
-    }
-
-    /// Gives an acquire or a transfer a request id, so that its client can retry with it whatever happens.
     fn find_request_id(&mut self) {
-        if (self.is_acquire() || self.is_transfer()) && self.request_id.is_none() {
-            self.request_id = RequestId::of(&self.body);
+        if self.request_id.is_none() {
+            self.request_id = RequestId::of_call(&self.parts, &self.body);
         }
     }
 
@@ -261,10 +216,61 @@ impl BufferedCall {
     }
 
     fn refusal(&self, problem: Problem) -> Response {
-        let acquired = (self.is_acquire() && problem.applied == Applied::No).then_some(false);
+        let acquired = (is_acquire(&self.parts) && problem.applied == Applied::No).then_some(false);
         let request_id = self.request_id.as_ref().map(|id| id.as_str().to_owned());
         self.context.refuse(Problem { acquired, request_id, ..problem }).into_response()
     }
+}
+
+fn outcome_of(response: Response) -> ForwardOutcome<Response> {
+    match response.extensions().get() {
+        Some(Code::NoLeader) => ForwardOutcome::InVain(response),
+        _ => ForwardOutcome::Over(response),
+    }
+}
+
+pub(super) fn is_acquire(parts: &Parts) -> bool {
+    parts.method == Method::POST && matches!(route_of(parts), "/acquire" | "/locks/{resource}/acquire")
+}
+
+fn route_of(parts: &Parts) -> &str {
+    parts.extensions.get().map_or("", MatchedPath::as_str)
+}
+
+/// A client's call as it goes to another node.
+pub(super) fn forwarded(parts: &Parts, body: &Bytes, request_id: Option<&RequestId>) -> Call {
+    let mut call = Call::new(Full::new(body.clone()));
+    call.method_mut().clone_from(&parts.method);
+    let path = parts.uri.path_and_query().map_or("/", PathAndQuery::as_str);
+    // A valid path and query always parse again.
+    *call.uri_mut() = format!("http://leader{path}").parse().unwrap_or_default();
+    let headers = call.headers_mut();
+    headers.clone_from(&parts.headers);
+    without_connection(headers);
+    headers.remove(DRAWN_REQUEST_ID);
+    if let Some(trace) = parts.extensions.get::<Trace>().and_then(Trace::traceparent) {
+        headers.insert(TRACEPARENT, trace);
+    }
+    let from = parts.extensions.get::<CallSource>().cloned().unwrap_or_default();
+    credentials::pass_on_source(&from, headers);
+    if let Some(RequestId::Drawn(id)) = request_id {
+        headers.extend(HeaderValue::try_from(id.as_str()).ok().map(|id| (DRAWN_REQUEST_ID, id)));
+    }
+    call
+}
+
+/// Another node's answer as it goes to the client.
+pub(super) fn passed_back(answer: Response) -> Response {
+    let (mut parts, body) = answer.into_parts();
+    let code = parts.headers.remove(REFUSAL).and_then(|code| Code::read(code.to_str().ok()?));
+    without_connection(&mut parts.headers);
+    let mut response = Response::new(body);
+    *response.status_mut() = parts.status;
+    *response.headers_mut() = parts.headers;
+    if let Some(code) = code {
+        response.extensions_mut().insert(code);
+    }
+    response
 }
 
 /// Removes the hop-by-hop headers.

@@ -25,11 +25,13 @@ pub(super) async fn of_this_cluster(
 }
 
 impl HttpConnections {
-    /// Refuses a call that names another cluster than the one that this node belongs to.
+    /// Refuses a call that names another cluster than the one that this node belongs to, or a cell of its federation.
     pub(super) fn check_cluster(&self, named: Option<&str>) -> Result<(), HttpRefusal> {
         let (Some(named), Some(service)) = (named, self.service.get()) else { return Ok(()) };
         let ours = service.cluster_id().to_string();
-        if named.eq_ignore_ascii_case(&ours) {
+        let is_cell =
+            |id| service.federation().is_some_and(|view| view.cells.iter().any(|cell| cell.cluster == id));
+        if named.eq_ignore_ascii_case(&ours) || u128::from_str_radix(named, 16).is_ok_and(is_cell) {
             return Ok(());
         }
         let detail =

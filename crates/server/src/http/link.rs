@@ -25,6 +25,8 @@ pub(super) const ALIVE_WITHIN: Duration = Duration::from_millis(700);
 /// The most bytes in flight in one answer, unread by its client. Each call has its own window, so that a client that
 /// doesn't read holds up its own answer only.
 const ANSWER_WINDOW_BYTES: u32 = 16 << 10;
+/// The same between cells, where a round trip takes a hundred times as long.
+const CELL_WINDOW_BYTES: u32 = 256 << 10;
 /// The most bytes in flight in one request. The leader reads requests at once.
 pub(super) const REQUEST_WINDOW_BYTES: u32 = 64 << 10;
 /// The largest window that HTTP/2 has.
@@ -60,6 +62,7 @@ pub(super) struct LeaderLink {
     /// The number of failed connection attempts so far.
     failures: AtomicU64,
     calls_max: u32,
+    window_bytes: u32,
 }
 
 #[derive(Default)]
@@ -79,7 +82,17 @@ struct FailedConnect {
 impl LeaderLink {
     pub(super) fn new(limits: &HttpLimits) -> Self {
         let calls_max = u32::try_from(limits.connections_max).unwrap_or(u32::MAX);
-        Self { state: Mutex::default(), failures: AtomicU64::new(0), calls_max }
+        Self {
+            state: Mutex::default(),
+            failures: AtomicU64::new(0),
+            calls_max,
+            window_bytes: ANSWER_WINDOW_BYTES,
+        }
+    }
+
+    /// A link to a member of another cell.
+    pub(super) fn to_cell(limits: &HttpLimits) -> Self {
+        Self { window_bytes: CELL_WINDOW_BYTES, ..Self::new(limits) }
     }
 
     /// Forwards a call to a member. If there is no live connection to it, `connect` makes one, which may take until `end`.
@@ -142,14 +155,14 @@ impl LeaderLink {
     }
 
     async fn begin(&self, stream: BoxedStream) -> hyper::Result<SendRequest<Full<Bytes>>> {
-        let all_answers = ANSWER_WINDOW_BYTES.saturating_mul(self.calls_max).clamp(1 << 20, WINDOW_BYTES_MAX);
+        let all_answers = self.window_bytes.saturating_mul(self.calls_max).clamp(1 << 20, WINDOW_BYTES_MAX);
         let calls_max = usize::try_from(self.calls_max).unwrap_or(usize::MAX);
         let (sender, connection) = Builder::new(OwnTasks)
             .timer(TokioTimer::new())
             .keep_alive_interval(ASK_AFTER)
             .keep_alive_timeout(ALIVE_WITHIN)
             .keep_alive_while_idle(true)
-            .initial_stream_window_size(ANSWER_WINDOW_BYTES)
+            .initial_stream_window_size(self.window_bytes)
             // Room for the windows of all calls, so that no call waits because the answers of others aren't read.
             .initial_connection_window_size(all_answers)
             // Many clients may disconnect at once, and the resulting stream resets must not be treated as an attack.

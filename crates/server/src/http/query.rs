@@ -48,6 +48,11 @@ pub(super) fn parameters<const N: usize>(
     Ok(values)
 }
 
+/// One parameter, if it is there and can be read. The others aren't checked.
+pub(super) fn parameter(query: Option<&str>, name: &str) -> Option<String> {
+    query?.split('&').find_map(|pair| parameters(Some(pair), [name]).ok().and_then(|[value]| value))
+}
+
 /// Reads a whole number between two bounds.
 ///
 /// # Errors

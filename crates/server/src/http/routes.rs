@@ -7,7 +7,7 @@ use super::forward::{AnswerTime, LeaderRoute, to_leader};
 use super::history::of_this_cluster;
 use super::query::parameters;
 use super::{
-    access, acquire, audit, backup, closures, cluster, dashboard, events, health, init, leases, locks,
+    access, acquire, audit, backup, cells, closures, cluster, dashboard, events, health, init, leases, locks,
     metrics, openapi, policy, sessions, terraform,
 };
 use axum::Router;
@@ -18,8 +18,20 @@ use axum::routing::{MethodRouter, any, get, post, put};
 use http::{Method, Uri};
 use kunci_api::{Code, Problem};
 
-/// All routes. The node answers those about itself, and the leader answers all others.
+/// All that clients can reach.
 pub(super) fn router(shared: HttpConnections) -> Router {
+    api_routes(&shared)
+        .merge(dashboard::routes())
+        .fallback(no_such_path)
+        .method_not_allowed_fallback(no_such_method)
+        .layer(from_fn_with_state(shared.clone(), cells::across_cells))
+        .layer(from_fn_with_state(shared.clone(), of_this_cluster))
+        .layer(from_fn_with_state(shared.clone(), of_this_agreement))
+        .with_state(shared)
+}
+
+/// The node answers the routes about itself, and the leader answers all others.
+fn api_routes(shared: &HttpConnections) -> Router<HttpConnections> {
     let way = |answer, bytes_max| {
         from_fn_with_state(LeaderRoute { shared: shared.clone(), answer, bytes_max }, to_leader)
     };
@@ -41,7 +53,7 @@ pub(super) fn router(shared: HttpConnections) -> Router {
         .route("/acquire", post(acquire::acquire_several).route_layer(waiting.clone()))
         .route("/closures", asked(get(closures::closures)))
         .route("/closures/{id}", asked(put(closures::put_closure).delete(closures::delete_closure)))
-        .route("/leases/renew", post(leases::renew_many).route_layer(large))
+        .route("/leases/renew", post(leases::renew_many).route_layer(large.clone()))
         .route("/sessions", asked(post(sessions::begin_session)))
         .route("/sessions/{sessionId}/keep", asked(post(sessions::keep_session)))
         .route("/sessions/{sessionId}/leases", asked(post(sessions::session_tokens)))
@@ -64,6 +76,12 @@ pub(super) fn router(shared: HttpConnections) -> Router {
         .route("/cluster/remove", asked(post(cluster::remove)))
         .route("/cluster/transfer", asked(post(cluster::transfer)))
         .route("/cluster/raise-level", asked(post(cluster::raise_level)))
+        .route("/cells", asked(get(cells::cells)))
+        .route("/cells/candidate", asked(get(cells::candidate)))
+        .route("/cells/add", asked(post(cells::add_cell)))
+        .route("/cells/join", post(cells::join_federation).route_layer(large))
+        .route("/cells/move", asked(post(cells::begin_move)))
+        .route("/cells/abort", asked(post(cells::abort_moves)))
         .route("/backup", asked(get(backup::backup)))
         .route("/livez", get(health::livez))
         .route("/readyz", get(health::readyz))
@@ -83,12 +101,6 @@ pub(super) fn router(shared: HttpConnections) -> Router {
         .route("/audit", get(audit::audit))
         // axum has no routing for the methods LOCK and UNLOCK, and `route_layer` would skip them. So this uses `any` and `layer`.
         .route(terraform::ROUTE, any(terraform::terraform).layer(leader.clone()))
-        .merge(dashboard::routes())
-        .fallback(no_such_path)
-        .method_not_allowed_fallback(no_such_method)
-        .layer(from_fn_with_state(shared.clone(), of_this_cluster))
-        .layer(from_fn_with_state(shared.clone(), of_this_agreement))
-        .with_state(shared)
 }
 
 async fn without_parameters(State(shared): State<HttpConnections>, request: Request, next: Next) -> Response {

@@ -1,5 +1,6 @@
 //! All metrics, grouped by the headings of `docs/metrics.md`.
 
+mod cells;
 mod connections;
 mod disk;
 mod leadership;
@@ -12,7 +13,7 @@ mod time;
 use super::row::Section;
 
 /// All of them, in the order in which they are shown.
-pub(super) const ALL: [Section; 8] = [
+pub(super) const ALL: [Section; 9] = [
     node::SECTION,
     requests::SECTION,
     connections::SECTION,
@@ -21,4 +22,5 @@ pub(super) const ALL: [Section; 8] = [
     log::SECTION,
     disk::SECTION,
     time::SECTION,
+    cells::SECTION,
 ];

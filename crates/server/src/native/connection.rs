@@ -13,7 +13,7 @@ use super::members::MemberWatch;
 use super::order::{AnswerOrder, AnswerSlot, DueAnswer, Echo};
 use super::output::NativeOutput;
 use super::proof::ProofWatch;
-use super::route::changed;
+use super::route::{cell_fields, changed};
 use crate::service::{CallSource, Refused};
 use crate::streams::ClientStream;
 use futures::FutureExt as _;
@@ -241,7 +241,11 @@ impl<'a, S: ClientStream> Connection<'a, S> {
         self.proof.of_answer(self.shared, subject.as_ref(), &outcome);
         self.ends.of_answer(&outcome);
         self.members.of_answer(&outcome);
-        self.output.push(&Answer { subject, outcome, at: at(position), tag });
+        let answer = Answer { subject, outcome, at: at(position), tag };
+        match self.shared.service.get().and_then(|service| cell_fields(service, &answer)) {
+            Some(fields) => self.output.push_line(&ServerLine::OfCell(answer, fields)),
+            None => self.output.push(&answer),
+        }
     }
 
     /// Queues the responses of all calls that have finished.

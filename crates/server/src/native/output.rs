@@ -39,7 +39,7 @@ impl NativeOutput {
         answer.write(&mut self.bytes);
     }
 
-    /// Appends a line about a session or about the members.
+    /// Appends a line about a session, the members or a cell.
     pub(super) fn push_line(&mut self, line: &ServerLine) {
         line.write(&mut self.bytes);
     }

@@ -3,11 +3,12 @@
 use super::calls::Peer;
 use crate::audit::{Action, Denied};
 use crate::service::{Refused, Service, draw_request_id};
-use kunci_api::native::{ClientLine, Line, Outcome, Request};
-use kunci_api::{Applied, Code, Problem, SessionRequest};
+use kunci_api::native::{Answer, CellFields, ClientLine, Line, Outcome, Request};
+use kunci_api::{Applied, Code, Problem, REASON_WRONG_CELL, SessionRequest};
 use kunci_process::timeout;
-use kunci_replica::{Lead, NoLead, Position};
-use kunci_types::{AgreementName, Origin};
+use kunci_replica::{ClusterId, Lead, NoLead, Position};
+use kunci_types::{AgreementName, Origin, ResourceName};
+use std::slice;
 use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -32,7 +33,16 @@ pub(super) fn route_of(
     peer: &Peer,
     waited: Option<Instant>,
 ) -> RequestRoute {
-    match service.lead() {
+    let lead = service.lead();
+    // A leader knows best which cell owns a name. Without one, other cells' names are still served there.
+    if !matches!(lead, Lead::At { .. })
+        && let Some(problem) = service.redirect(resources_of(line), &peer.source)
+    {
+        let Refused { problem, position } =
+            *service.refuse(Problem { request_id: request_id(line), ..problem });
+        return RequestRoute::Elsewhere(Box::new((problem.into(), position)));
+    }
+    match lead {
         Lead::Here => RequestRoute::Here,
         Lead::At { address, .. } => {
             RequestRoute::Elsewhere(Box::new(moved(service, request_id(line), address)))
@@ -48,6 +58,34 @@ pub(super) fn route_of(
             let Refused { problem, position } = *service.refuse(problem);
             RequestRoute::Elsewhere(Box::new((problem.into(), position)))
         }
+    }
+}
+
+fn resources_of(line: &ClientLine) -> &[ResourceName] {
+    let ClientLine::Lock(Line { request, .. }, ..) = line else { return &[] };
+    match request {
+        Request::Acquire(acquire) => acquire.locks.resources(),
+        Request::Renew { key, .. }
+        | Request::Release { key, .. }
+        | Request::Cancel { key, .. }
+        | Request::Status { key } => slice::from_ref(key),
+        Request::Transfer(asked) => slice::from_ref(&asked.resource),
+        Request::Hello(_) | Request::Ping => &[],
+    }
+}
+
+/// The fields that a cell adds to a response: its federation to a welcome, and the owner to a redirect.
+pub(super) fn cell_fields(service: &Service, answer: &Answer) -> Option<CellFields> {
+    match &answer.outcome {
+        Outcome::Welcome(_) => {
+            Some(CellFields::Federation(ClusterId::from(service.federation()?.id).to_string()))
+        }
+        Outcome::Refused(problem)
+            if problem.code == Code::OtherCluster && problem.reason.as_deref() == Some(REASON_WRONG_CELL) =>
+        {
+            Some(CellFields::Owner(Box::new(service.owning_cell(answer.subject.as_ref()?.key.as_ref()?)?)))
+        }
+        _ => None,
     }
 }
 

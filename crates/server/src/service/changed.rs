@@ -140,6 +140,7 @@ impl Service {
             Ok(self.granted(answer.clone().map(|_| *grant), request_id.clone(), None))
         };
         let problem = match (submission, &answer.value) {
+            (_, Reply::Misplaced(name, why)) => self.misplaced(name, *why),
             (Submission::Acquire(locks, _), Reply::Acquire(AcquireReply::Refused(refused))) => {
                 refusal::acquire(refused, (!locks.is_several()).then(|| locks.first()))
             }

@@ -23,7 +23,7 @@ impl Service {
         if let KeyRequest::Transact(asked) = &request
             && asked.is_too_large(LEVEL_OF_LASTING_KEYS)
         {
-            return Err(self.counted(Refused::without_state(not_done(&KeyRefusal::TooLarge))));
+            return Err(self.counted(Refused::without_state(not_done(self, &KeyRefusal::TooLarge))));
         }
         let intent = KeyIntent::of(&request, |name| self.guess_key(name).is_some());
         let admitted = self.admit_keys(from, intent, &request).await?;
@@ -35,7 +35,7 @@ impl Service {
             Ok(reply) => return Ok(Stamped { body: KeyAnswer { reply, revision }, position }),
             Err(ref refusal) => refusal,
         };
-        let problem = not_done(refusal);
+        let problem = not_done(self, refusal);
         // Most errors are found by reading and have no log entry, so this node records all of them.
         if let Some(audit) = &self.audit {
             let resource = problem.resource.as_deref().map(ResourceName::from_log).or(denied.resource);
@@ -152,13 +152,14 @@ fn denial_of(request: &KeyRequest, intent: KeyIntent, origin: Origin) -> Denied 
     }
 }
 
-fn not_done(refusal: &KeyRefusal) -> Problem {
+fn not_done(service: &Service, refusal: &KeyRefusal) -> Problem {
     let about =
         |resource: &ResourceName, problem| Problem { resource: Some(resource.to_string()), ..problem };
     let too_large =
         |max: usize, detail| Problem { max: Some(max as u64), ..Problem::new(Code::TooLarge, detail) };
     match refusal {
         KeyRefusal::Blocked { resource, by } => about(resource, refusal::obstacle(by)),
+        KeyRefusal::Misplaced(resource, why) => about(resource, service.misplaced(resource, *why)),
         KeyRefusal::OthersKey(resource) => {
             let right = AccessRight::Force.as_str();
             let detail = format!(

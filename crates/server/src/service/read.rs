@@ -1,5 +1,6 @@
 //! Reads of the locks: linearizable, unless stated otherwise.
 
+use super::cells::unreadable;
 use super::view::{event_body, holder, listed, waiter};
 use super::{AdmittedCall, CallKind, CallSource, Outcome, Refused, Service, Stamped, core_proof, refusal};
 use kunci_api::{
@@ -37,7 +38,7 @@ impl Service {
             (status, if may_be_many { table.holders(&resource, HOLDERS_SHOWN_MAX) } else { Vec::new() })
         };
         let LogAnswer { value: (status, holders), revision, position, .. } =
-            self.read(&admitted, with_holders).await?;
+            self.read_of(&admitted, &resource, with_holders).await?;
         let body = StatusBody {
             status: listed(ListedResource { resource, status }),
             holders: holders.into_iter().map(holder).collect(),
@@ -57,20 +58,24 @@ impl Service {
         from: &CallSource,
     ) -> Outcome<Vec<Result<StatusBody, Box<Problem>>>> {
         let (admitted, refused) = self.admit_each(from, CallKind::Status, &resources).await?;
-        let status = |table: &View<'_>| resources.iter().map(|name| table.status(name)).collect::<Vec<_>>();
+        let status = |table: &View<'_>| {
+            resources.iter().map(|name| (table.status(name), unreadable(table, name))).collect::<Vec<_>>()
+        };
         let answered = self.read(&admitted, status).await?;
         let (revision, position) = (answered.revision.get(), answered.position);
         let named = resources.into_iter().zip(answered.value).zip(refused);
-        let body = named.map(|((resource, status), refused)| match refused {
-            Some(problem) => {
-                self.counters.count_refusal(problem.code);
-                Err(Box::new(problem))
+        let body = named.map(|((resource, (status, why)), refused)| {
+            match refused.or_else(|| Some(self.misplaced(&resource, why?))) {
+                Some(problem) => {
+                    self.counters.count_refusal(problem.code);
+                    Err(Box::new(problem))
+                }
+                None => Ok(StatusBody {
+                    status: listed(ListedResource { resource, status }),
+                    holders: Vec::new(),
+                    revision: Some(revision),
+                }),
             }
-            None => Ok(StatusBody {
-                status: listed(ListedResource { resource, status }),
-                holders: Vec::new(),
-                revision: Some(revision),
-            }),
         });
         Ok(Stamped { body: body.collect(), position })
     }
@@ -108,7 +113,7 @@ impl Service {
         }
         let proven =
             |table: &View<'_>| table.proven(&resource, &proof).map(|own| (own, table.status(&resource)));
-        let answered = self.read(&admitted, proven).await?;
+        let answered = self.read_of(&admitted, &resource, proven).await?;
         let (own, mut status) =
             answered.value.clone().map_err(|why| self.refused_at(refusal::not_holder(why), &answered))?;
         // A holder may lack the right to read, so it isn't shown a closure or another holder's metadata.
@@ -130,7 +135,7 @@ impl Service {
     /// See [`Self::status`].
     pub async fn queue(&self, resource: ResourceName, from: &CallSource) -> Outcome<QueueBody> {
         let admitted = self.admit_for(from, CallKind::Queue, &resource).await?;
-        let answered = self.read(&admitted, |table| table.queue(&resource)).await?;
+        let answered = self.read_of(&admitted, &resource, |table| table.queue(&resource)).await?;
         let waiters = answered.value.iter().map(waiter).collect();
         let resource = resource.to_string();
         Ok(stamped(&answered, |revision| QueueBody { resource, waiters, revision }))
@@ -155,7 +160,7 @@ impl Service {
         from: &CallSource,
     ) -> Outcome<HistoryBody> {
         let admitted = self.admit_for(from, CallKind::History, &resource).await?;
-        let answered = self.read(&admitted, |table| table.now().as_ms()).await?;
+        let answered = self.read_of(&admitted, &resource, |table| table.now().as_ms()).await?;
         let cluster_time_ms = answered.value;
         // Events read after the read barrier may be newer than the revision, so those are cut off.
         let events = self.replica.history(&resource, limit).into_iter();

@@ -18,9 +18,10 @@ impl Service {
     /// When the lease isn't the caller's, has ended, or the node can't commit the renewal.
     pub async fn renew(&self, renewed: Renewed, from: &CallSource) -> Outcome<RenewBody> {
         let admitted = self.admit_for(from, CallKind::Renew, &renewed.resource).await?;
+        let name = renewed.resource.clone();
         let answered = self.renew_all(vec![renewed], &admitted).await?;
         let Some(reply) = answered.value.first() else { return Err(self.astray(&answered)) };
-        match answer_of(reply, answered.revision.get()) {
+        match answer_of(self, &name, reply, answered.revision.get()) {
             Ok(body) => {
                 let new_expires_at = Some(wall_clock::in_ms(body.remaining_ms));
                 Ok(Stamped { body: RenewBody { new_expires_at, ..body }, position: answered.position })
@@ -70,9 +71,9 @@ impl Service {
             self.renew_all(allowed, &admitted).await?
         };
         let (revision, mut replies) = (answered.revision.get(), answered.value.iter());
-        let answers = refused.into_iter().filter_map(|refused| match refused {
+        let answers = refused.into_iter().zip(&names).filter_map(|(refused, name)| match refused {
             Some(problem) => Some(Err(not_renewed(problem))),
-            None => Some(answer_of(replies.next()?, revision)),
+            None => Some(answer_of(self, name, replies.next()?, revision)),
         });
         let answers: Vec<_> = answers.collect();
         for problem in answers.iter().filter_map(|answer| answer.as_ref().err()) {
@@ -103,7 +104,7 @@ impl Service {
     }
 }
 
-fn answer_of(reply: &RenewReply, revision: u64) -> RenewalAnswer {
+fn answer_of(service: &Service, name: &ResourceName, reply: &RenewReply, revision: u64) -> RenewalAnswer {
     match reply {
         RenewReply::Renewed { remaining_ms, hold_limit, queue_length } => Ok(RenewBody {
             renewed: true,
@@ -114,6 +115,7 @@ fn answer_of(reply: &RenewReply, revision: u64) -> RenewalAnswer {
             revision: Some(revision),
         }),
         RenewReply::NotHolder(why) => Err(not_renewed(refusal::not_holder(*why))),
+        RenewReply::Misplaced(why) => Err(not_renewed(service.misplaced(name, *why))),
         RenewReply::OutOfPolicy(out) => Err(not_renewed(refusal::out_of_policy(*out))),
     }
 }

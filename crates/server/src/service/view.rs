@@ -87,6 +87,7 @@ pub fn event_body(event: &Event) -> EventBody {
     };
     match &event.kind {
         EventKind::Znode { .. }
+        | EventKind::Cell(_)
         | EventKind::PolicyChanged
         | EventKind::AccessChanged
         | EventKind::RevisionRaised => body,

@@ -59,7 +59,7 @@ impl Service {
         from: &CallSource,
     ) -> Outcome<ListedBody> {
         let admitted = self.admit_for(from, CallKind::ForceRelease, &resource).await?;
-        let answered = self.read(&admitted, |table| table.status(&resource)).await?;
+        let answered = self.read_of(&admitted, &resource, |table| table.status(&resource)).await?;
         let body = listed(ListedResource { resource, status: answered.value });
         Ok(Stamped { body, position: answered.position })
     }

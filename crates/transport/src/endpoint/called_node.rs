@@ -41,6 +41,7 @@ pub(super) struct MemberNode {
     pub(super) member: Member,
     pub(super) to: mpsc::Sender<Incoming>,
     pub(super) places: ConnectionLimit,
+    pub(super) cell_places: ConnectionLimit,
     pub(super) closed: CancellationToken,
 }
 
@@ -66,6 +67,7 @@ impl CalledNode {
         self.check_peers(hello)?;
         let way = match (purpose, self) {
             (Purpose::Identify, _) => Destination::Identity,
+            (Purpose::Cell, Self::Node(node)) => Destination::Through(node, purpose),
             (_, Self::Node(node)) => {
                 node.check(hello)?;
                 Destination::Through(node, purpose)
@@ -84,6 +86,8 @@ impl CalledNode {
         let named = hello.certificate_of.unwrap_or(node_id);
         shown.check_is(named)?;
         match self {
+            // The roster says nothing about the nodes of other clusters.
+            Self::Node(node) if hello.caller.cluster_id != node.me.cluster_id => Ok(()),
             Self::Node(node) if !node.roster.allows_certificate(node_id, named) => {
                 Err(format!("it shows the certificate of node {named}, which the cluster didn't let it keep"))
             }
@@ -192,12 +196,30 @@ impl MemberNode {
         }
     }
 
+    /// The number of the caller's cell. A caller that is of no other cell of this federation is refused.
+    fn cell_of(&self, caller: NodeIdentity) -> Result<NodeId, HandshakeRefusal> {
+        let cell = self.roster.cell_of(caller.cluster_id).filter(|_| caller.cluster_id != self.me.cluster_id);
+        cell.map(|number| NodeId::new(number as u64)).ok_or_else(|| {
+            let here = NodeIdentity::from(self.me);
+            let text = format!(
+                "{here} doesn't have the cluster of {caller} as another cell: run `kunci cells join`"
+            );
+            HandshakeRefusal::new(RefusalCode::OtherCluster, text)
+        })
+    }
+
     pub(super) async fn let_in(
         &self,
-        from: NodeId,
+        caller: NodeIdentity,
         purpose: Purpose,
     ) -> Result<AdmittedPeer<'_>, HandshakeRefusal> {
-        let place = self.places.take(from).map_err(|text| HandshakeRefusal::new(RefusalCode::Busy, text))?;
+        let from = caller.node_id;
+        let place = if purpose == Purpose::Cell {
+            self.cell_places.take(self.cell_of(caller)?)
+        } else {
+            self.places.take(from)
+        };
+        let place = place.map_err(|text| HandshakeRefusal::new(RefusalCode::Busy, text))?;
         match timeout(SERVED_WITHIN, self.to.reserve()).await {
             Ok(Ok(parts)) => Ok(AdmittedPeer::Node { node: self, from, purpose, place, parts }),
             Ok(Err(_)) => Err(HandshakeRefusal::new(RefusalCode::Busy, "the node called is stopping")),

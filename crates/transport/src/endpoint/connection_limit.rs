@@ -16,12 +16,24 @@ pub(super) const PLACES_MAX: usize = 256;
 pub(super) const PLACES_OF_ONE_MAX: usize = 64;
 
 /// The connection counts. Clones share the same state.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug)]
 pub(super) struct ConnectionLimit {
     taken: Arc<Mutex<BTreeMap<NodeId, usize>>>,
+    max: usize,
+}
+
+impl Default for ConnectionLimit {
+    fn default() -> Self {
+        Self { taken: Arc::default(), max: PLACES_MAX }
+    }
 }
 
 impl ConnectionLimit {
+    /// The counts of other cells' connections, which never take the places of members. Each cell counts as one node.
+    pub(super) fn of_cells() -> Self {
+        Self { taken: Arc::default(), max: 4 * PLACES_MAX }
+    }
+
     /// Takes a permit for a connection of node `from`.
     ///
     /// # Errors
@@ -31,8 +43,8 @@ impl ConnectionLimit {
         if taken.get(&from).is_some_and(|of_one| *of_one >= PLACES_OF_ONE_MAX) {
             return Err(format!("node {from} has {PLACES_OF_ONE_MAX} connections here already"));
         }
-        if taken.values().sum::<usize>() >= PLACES_MAX {
-            return Err(format!("{PLACES_MAX} connections of nodes are open here already"));
+        if taken.values().sum::<usize>() >= self.max {
+            return Err(format!("{} connections of nodes are open here already", self.max));
         }
         *taken.entry(from).or_default() += 1;
         Ok(ConnectionPermit { places: self.clone(), from })

@@ -122,7 +122,7 @@ impl HandshakeServer {
         let (version, way) = self.host.way(hello, shown).map_err(HandshakeError::Refused)?;
         match way {
             Destination::Through(node, purpose) => {
-                let let_in = node.let_in(caller.node_id, purpose).await.map_err(HandshakeError::Refused)?;
+                let let_in = node.let_in(caller, purpose).await.map_err(HandshakeError::Refused)?;
                 let welcome = HandshakeWelcome { version, place: Some(node.me.into()), member: None };
                 handshake::write(stream, &HandshakeAnswer::Welcome(welcome))
                     .await

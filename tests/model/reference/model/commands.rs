@@ -32,8 +32,12 @@ impl Reference {
                 Reply::RaiseFeatureLevel(self.level)
             }
             // Other tests cover these commands, such as the transcripts in `crates/core/tests`.
-            Command::ChangeAccess(_) | Command::Keys(_) | Command::Session(_) | Command::Merge(_) => {
-                panic!("the naive table knows nothing of access, keys, sessions and merges")
+            Command::ChangeAccess(_)
+            | Command::Keys(_)
+            | Command::Session(_)
+            | Command::Merge(_)
+            | Command::Cell(_) => {
+                panic!("the naive table knows nothing of access, keys, sessions, merges and cells")
             }
         };
         (reply, self.revision)

@@ -60,6 +60,7 @@ pub(super) async fn run(args: &RestoreArgs, output: &Output) -> Result<Exit, Fai
         token_floor: args.token_floor,
         close_for: args.close_for,
         agreement: args.agreement,
+        leaves_federation: false,
     };
     let restored = backup.restore(&args.data, options).await;
     let restored = restored.map_err(|error| Failure::new(Exit::Refused, error.to_string()))?;

@@ -1,7 +1,6 @@
 //! Checks a call against ZooKeeper's rules and then against kunci's, without changing the table.
 
 use super::{CallResult, TreeCall, TreeCalls, ZnodeFault, ZnodeMode, ZnodeWrite};
-use crate::broken::broken;
 use crate::key::{KeyRefusal, SESSION_KEYS_MAX};
 use crate::obstacle::OverLimit;
 use crate::state_bytes;
@@ -32,6 +31,7 @@ impl View<'_> {
         call: &TreeCall,
         writer: &TreeWriter<'_>,
     ) -> Result<CheckedCall, KeyRefusal> {
+        call.names().try_for_each(|name| self.check_cell_of_znode(name))?;
         let unchanged = |result| Ok(CheckedCall { edits: Vec::new(), result });
         let writes = match call {
             TreeCall::Read(name, of) => return unchanged(self.read_znode(name, *of)),
@@ -39,9 +39,8 @@ impl View<'_> {
         };
         let mut draft = Cow::Borrowed(&self.store.records().znodes);
         let (mut edits, mut written) = (Vec::new(), Vec::with_capacity(writes.len()));
+        let mut revision = self.next_revision();
         for (index, (name, write)) in writes.iter().enumerate() {
-            let revision = Revision::new(self.next_revision().get() + edits.len() as u64);
-            let revision = revision.unwrap_or_else(|| broken("I2: no revision is left for a znode"));
             let (change, znode) = match writer.write(&draft, name, write, revision) {
                 Ok(edit) => edit,
                 Err(fault) => return unchanged(CallResult::Failed(index, fault)),
@@ -52,6 +51,7 @@ impl View<'_> {
                 draft.to_mut().edit(change, znode.clone(), (revision, self.now()), |_, _| {});
             }
             edits.push((change, znode));
+            revision = self.revision_after(revision);
         }
         self.check_edits(&edits, writer)?;
         Ok(CheckedCall { edits, result: CallResult::Written(written) })
@@ -61,6 +61,9 @@ impl View<'_> {
     fn check_edits(&self, edits: &[(ZnodeChange, Znode)], writer: &TreeWriter<'_>) -> Result<(), KeyRefusal> {
         let (mut keys, mut grown) = (Vec::new(), Vec::new());
         for (change, znode @ Znode { name, .. }) in edits {
+            if *change == ZnodeChange::Created {
+                self.check_cell_of_new_key(name)?;
+            }
             match (change, znode.stat.session) {
                 (_, None) => {}
                 (ZnodeChange::Created, Some(_)) => {

@@ -58,6 +58,10 @@ fn in_the_way(command: &Command, reply: &Reply) -> String {
 
 fn reply(reply: &Reply, names: &Names) -> String {
     match reply {
+        Reply::Cell(done) => {
+            done.as_ref().map_or_else(|why| format!("refused: {why:?}"), |()| "done".to_owned())
+        }
+        Reply::Misplaced(name, why) => format!("{name}: {why:?}"),
         Reply::Acquire(reply) => acquire(reply, names),
         Reply::Renew(replies) => replies.iter().map(|reply| renew(*reply)).collect::<Vec<_>>().join(" + "),
         Reply::Release(ReleaseReply::Released(repeated)) => format!("released{}", again(*repeated)),
@@ -123,6 +127,7 @@ fn acquire(reply: &AcquireReply, names: &Names) -> String {
 
 fn refusal(refusal: &AcquireRefusal) -> String {
     match refusal {
+        AcquireRefusal::Moving => "moving".to_owned(),
         AcquireRefusal::Blocked { by, .. } => obstacle(by),
         AcquireRefusal::OtherMode { in_force } => format!("other mode, {in_force}"),
         AcquireRefusal::TimedOut(repeated) => format!("timed out{}", again(*repeated)),
@@ -147,6 +152,7 @@ pub(crate) fn obstacle(by: &Obstacle) -> String {
 
 fn renew(reply: RenewReply) -> String {
     match reply {
+        RenewReply::Misplaced(why) => format!("{why:?}"),
         RenewReply::Renewed { remaining_ms, hold_limit, queue_length } => {
             let last = match hold_limit {
                 HoldLimit::NotReached => "",
@@ -241,6 +247,10 @@ pub(crate) fn again(repeated: Repeated) -> &'static str {
 
 fn show_event(event: &Event) -> String {
     let about = match &event.kind {
+        EventKind::Cell(event) => {
+            let shard = event.shard.as_ref().map(|shard| format!(" {}:{}", shard.namespace, shard.slots));
+            format!("{:?}{} cell={}", event.step, shard.unwrap_or_default(), event.cell)
+        }
         EventKind::Resource { resource, owner, mode, change, .. } => {
             format!("{resource} {owner}: {}{}", show_change(change, event.revision), show_mode(*mode))
         }

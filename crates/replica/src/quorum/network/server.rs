@@ -74,7 +74,12 @@ pub(crate) async fn serve(host: RaftServer, incoming: Incoming) {
         Purpose::Append => appends::serve(&host, from, connection).await,
         Purpose::Ask => answers::serve(&host, from, connection).await,
         Purpose::Snapshot => snapshot_link::receive(&host, from, connection).await,
-        Purpose::Standing | Purpose::Follow | Purpose::Merge | Purpose::Calls | Purpose::Identify => Ok(()),
+        Purpose::Standing
+        | Purpose::Follow
+        | Purpose::Merge
+        | Purpose::Calls
+        | Purpose::Cell
+        | Purpose::Identify => Ok(()),
     };
     match ended {
         Ok(()) => tracing::debug!(from = from.get(), %purpose, "a member closed its connection"),

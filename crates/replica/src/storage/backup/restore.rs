@@ -6,6 +6,7 @@ use crate::open::FOUNDER;
 use crate::raft_types::{LogId, Membership, SnapshotMeta, StoredMembership, Vote};
 use crate::storage::data_folder::{DataFolder, FolderError, Identity, Stores, doing, draw_cluster_id};
 use kunci_core::LockTable;
+use kunci_core::cell::CELLS_MAX;
 use kunci_transport::{ClusterId, Member};
 use kunci_types::{AgreementName, CloseFor, Revision, WallTime};
 use std::collections::{BTreeMap, BTreeSet};
@@ -27,11 +28,18 @@ pub struct RestoreOptions {
     pub token_floor: Option<Revision>,
     /// How long the new cluster grants nothing. The default is [`LockTable::close_after_restore`].
     pub close_for: Option<CloseFor>,
+    /// Whether the backup of a cell becomes a lone cluster, which owns every name.
+    pub leaves_federation: bool,
 }
 
 impl Default for RestoreOptions {
     fn default() -> Self {
-        Self { agreement: AgreementName::Quorum, token_floor: None, close_for: None }
+        Self {
+            agreement: AgreementName::Quorum,
+            token_floor: None,
+            close_for: None,
+            leaves_federation: false,
+        }
     }
 }
 
@@ -44,6 +52,8 @@ pub struct RestoredCluster {
     pub revision: Revision,
     /// How long it grants nothing, from when it first serves.
     pub close_for: CloseFor,
+    /// Whether it is a cell, which owns nothing until it has replaced the lost one in its federation.
+    pub is_cell: bool,
 }
 
 /// Why a backup wasn't restored.
@@ -52,6 +62,11 @@ pub enum RestoreError {
     /// The directory isn't empty, or can't be written.
     #[error(transparent)]
     Folder(#[from] FolderError),
+    /// A cell needs a quorum.
+    #[error(
+        "the backup is of a cell, which can't be a priority cluster: restore it as a quorum, or with --leave-federation"
+    )]
+    PriorityCell,
     /// Too few revisions would be left.
     #[error(
         "the new cluster would begin at revision {found}, expected at most {}; check the token floor, and this machine's date",
@@ -76,8 +91,13 @@ impl Backup {
     ) -> Result<RestoredCluster, RestoreError> {
         let revision = self.revision_after_restore(options.token_floor, kunci_process::wall_time())?;
         let close_for = options.close_for.unwrap_or_else(|| self.table.close_after_restore());
-        let table = self.table.after_restore(revision, close_for);
+        let mut table = self.table.after_restore(revision, close_for);
         let cluster_id = draw_cluster_id(data)?;
+        table.set_restored_cell((!options.leaves_federation).then(|| cluster_id.into()));
+        let is_cell = table.federation().is_some();
+        if is_cell && options.agreement == AgreementName::Priority {
+            return Err(RestoreError::PriorityCell);
+        }
         let identity = Identity {
             cluster_id,
             node_id: FOUNDER,
@@ -89,7 +109,7 @@ impl Backup {
         let fill =
             async |stores| write_beginning(stores, &table).await.map_err(doing("fill data directory", data));
         DataFolder::make_filled(data, identity, fill).await?;
-        Ok(RestoredCluster { cluster_id, revision, close_for })
+        Ok(RestoredCluster { cluster_id, revision, close_for, is_cell })
     }
 
     pub(super) fn revision_after_restore(
@@ -99,7 +119,8 @@ impl Backup {
     ) -> Result<Revision, RestoreError> {
         let times = now.zip(self.header.saved_at_ms);
         let age_ms = times.map_or(0, |(now, saved_at_ms)| now.as_ms().saturating_sub(saved_at_ms));
-        let ahead = REVISIONS_AHEAD.saturating_add(age_ms.saturating_mul(REVISIONS_PER_MS));
+        let per_event = if self.table.federation().is_some() { CELLS_MAX } else { 1 };
+        let ahead = REVISIONS_AHEAD.saturating_add(age_ms.saturating_mul(REVISIONS_PER_MS * per_event));
         let found =
             self.table.revision().get().saturating_add(ahead).max(token_floor.map_or(0, Revision::get));
         Revision::new(found)

@@ -3,6 +3,8 @@
 use super::{EntryContext, from};
 use crate::audit::line::AuditLine;
 use crate::audit::outcome::Action;
+use kunci_api::AUDIT_CELLS_CHANGED;
+use kunci_core::cell::{CellEvent, CellStep};
 use kunci_core::event::{Event, EventKind, Requester, ResourceChange};
 use kunci_types::{AuditKind, ClosureId, FencingToken, LockMode, Origin, Permits, ResourceScope, WaitEnd};
 
@@ -49,11 +51,36 @@ impl EntryContext<'_> {
                 about_closure(line, event, scope, id.as_ref());
                 from(line, asked_by);
             }),
+            EventKind::Cell(step) => self.line_of_kind(AUDIT_CELLS_CHANGED, |line| {
+                line.number("revision", event.revision.get());
+                line.text("outcome", "done");
+                from(line, asked_by);
+                line.json("changes", &serde_json::to_string(&[words_of_step(step)]).unwrap_or_default());
+            }),
             // No lock has begun or ended.
             EventKind::Znode { .. } => {}
             // The lines for these events are made from their commands, which say what changed.
             EventKind::PolicyChanged | EventKind::AccessChanged | EventKind::RevisionRaised => {}
         }
+    }
+}
+
+fn words_of_step(CellEvent { step, cell, shard }: &CellEvent) -> String {
+    let what = shard
+        .as_ref()
+        .map(|shard| format!("slots {} of {}", shard.slots, shard.namespace))
+        .unwrap_or_default();
+    match step {
+        CellStep::Added => format!("cell {cell} added"),
+        CellStep::Replaced => format!("cell {cell} replaced by a restored cluster"),
+        CellStep::Joined => format!("joined the federation of cell {cell}"),
+        CellStep::Confirmed => format!("restore confirmed by cell {cell}"),
+        CellStep::Drained => format!("{what} draining for cell {cell}"),
+        CellStep::Sealed => format!("{what} sealed for cell {cell}"),
+        CellStep::Dropped => format!("{what} moved to cell {cell}"),
+        CellStep::Aborted => format!("{what} stay: the move to cell {cell} was aborted"),
+        CellStep::TookOver => format!("{what} taken over from cell {cell}"),
+        CellStep::Declined => format!("{what} left to cell {cell}"),
     }
 }
 

@@ -1,11 +1,13 @@
 //! Finds or generates the request id of a forwarded call, so that its client can retry when the response is lost.
 
+use super::{is_acquire, route_of};
 use crate::service::draw_request_id;
+use http::request::Parts;
 use kunci_api::parse;
 use serde::Deserialize;
 
 /// The request id of an acquire or a transfer.
-pub(super) enum RequestId {
+pub(in crate::http) enum RequestId {
     /// The client's.
     Given(String),
     /// Generated here, since the client gave none.
@@ -13,8 +15,14 @@ pub(super) enum RequestId {
 }
 
 impl RequestId {
+    /// The request id of an acquire or a transfer, so that its client can retry with it whatever happens.
+    pub(in crate::http) fn of_call(parts: &Parts, body: &[u8]) -> Option<Self> {
+        let has_id = is_acquire(parts) || route_of(parts) == "/locks/{resource}/transfer";
+        if has_id { Self::of(body) } else { None }
+    }
+
     /// The request id in a body, or a new one. `None` if the body can't be parsed; the leader then says what is wrong with it.
-    pub(super) fn of(body: &[u8]) -> Option<Self> {
+    fn of(body: &[u8]) -> Option<Self> {
         #[derive(Deserialize)]
         #[serde(rename_all = "camelCase")]
         struct NamedRequest {
@@ -27,7 +35,7 @@ impl RequestId {
         })
     }
 
-    pub(super) fn as_str(&self) -> &str {
+    pub(in crate::http) fn as_str(&self) -> &str {
         let (Self::Given(id) | Self::Drawn(id)) = self;
         id
     }

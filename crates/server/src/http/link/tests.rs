@@ -68,7 +68,7 @@ impl Leader {
         self.made.fetch_add(1, Ordering::Relaxed);
         let (here, there) = duplex(64 << 10);
         let there = Box::new(Wire { stream: there, is_cut: Arc::clone(&self.is_cut) });
-        let calls = kunci_replica::CallsFrom { node_id: NodeId::new(2), stream: there };
+        let calls = kunci_replica::CallsFrom { node_id: Some(NodeId::new(2)), stream: there };
         tokio::spawn(serve(calls, self.shared.clone(), self.routes.clone()));
         Ok(Box::new(Wire { stream: here, is_cut: Arc::clone(&self.is_cut) }))
     }

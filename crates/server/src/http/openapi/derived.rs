@@ -2,8 +2,8 @@
 
 use super::{openapi_json, shapes};
 use crate::http::{
-    access, acquire, audit, backup, closures, cluster, events, health, init, leases, locks, metrics, openapi,
-    policy, sessions,
+    access, acquire, audit, backup, cells, closures, cluster, events, health, init, leases, locks, metrics,
+    openapi, policy, sessions,
 };
 use utoipa::OpenApi;
 
@@ -66,6 +66,12 @@ use utoipa::OpenApi;
         cluster::remove,
         cluster::transfer,
         cluster::raise_level,
+        cells::cells,
+        cells::candidate,
+        cells::add_cell,
+        cells::join_federation,
+        cells::begin_move,
+        cells::abort_moves,
         backup::backup,
         health::livez,
         health::readyz,

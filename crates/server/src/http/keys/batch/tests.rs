@@ -16,7 +16,11 @@ const LEADER: NodeId = NodeId::new(1);
 async fn follower_of(routes: Router) -> HttpConnections {
     let new = || HttpConnections::new(HttpLimits::default(), Member::default(), AgreementName::Quorum).0;
     let (follower, (here, there)) = (new(), tokio::io::duplex(64 << 10));
-    tokio::spawn(calls::serve(CallsFrom { node_id: NodeId::new(2), stream: Box::new(there) }, new(), routes));
+    tokio::spawn(calls::serve(
+        CallsFrom { node_id: Some(NodeId::new(2)), stream: Box::new(there) },
+        new(),
+        routes,
+    ));
     let first_call = single::post("http://leader/", Bytes::new());
     follower.link.call(LEADER, first_call, async { Ok(Box::new(here) as _) }, end()).await.unwrap();
     follower

@@ -1,0 +1,95 @@
+//! The endpoints of a federation. Each answers for this cell; `route` sends a client's call to the cells that it is about.
+
+mod call;
+mod events;
+mod links;
+mod merge;
+mod plan;
+mod reports;
+mod route;
+
+pub(super) use links::CellLinks;
+pub(super) use reports::{exchange_reports, link_routes};
+pub(super) use route::across_cells;
+
+use super::answer::{Answer, ok};
+use super::context::HandlerContext;
+use crate::service::CallSource;
+use axum::extract::Request;
+use kunci_api::{AbortMoveRequest, AddCellRequest, InvitationBody, MoveRequest};
+#[cfg(test)]
+use kunci_api::{CandidateBody, CellsBody, MovesBody};
+
+/// Read the federation: its cells, who owns what, and the moves that are under way.
+#[cfg_attr(test, utoipa::path(
+    get, path = "/cells", tag = "cells",
+    responses((status = 200, description = "As the cells that answer know it.", body = CellsBody))
+))]
+pub(super) async fn cells(context: HandlerContext, from: CallSource) -> Answer {
+    ok(context.service.cells(&from).await)
+}
+
+/// Describe this cluster to a federation: the first of the three calls that join it.
+#[cfg_attr(test, utoipa::path(
+    get, path = "/cells/candidate", tag = "cells",
+    responses(
+        (status = 200, description = "It can join.", body = CandidateBody),
+        (status = 409, description = "It has locks: `unsafe_change`. Or it is a priority cluster, or below feature level 6: `not_enabled`."),
+    )
+))]
+pub(super) async fn candidate(context: HandlerContext, from: CallSource) -> Answer {
+    ok(context.service.candidate(&from).await)
+}
+
+/// Add a candidate to the federation: the second call. A cell can't be removed.
+#[cfg_attr(test, utoipa::path(
+    post, path = "/cells/add", tag = "cells",
+    request_body = AddCellRequest,
+    responses(
+        (status = 200, description = "Added, now or before.", body = InvitationBody),
+        (status = 409, description = "The name is taken: `already_formed`. The cluster is another cell: `other_cluster`. The cell to replace still answers: `unsafe_change`."),
+    )
+))]
+pub(super) async fn add_cell(context: HandlerContext, from: CallSource, request: Request) -> Answer {
+    let asked: AddCellRequest = context.json(request).await?;
+    ok(context.service.add_cell(asked, &from).await)
+}
+
+/// Make this cluster a cell: the third call. The root's policy, access rules and closures then replace its own.
+#[cfg_attr(test, utoipa::path(
+    post, path = "/cells/join", tag = "cells",
+    request_body = InvitationBody,
+    responses(
+        (status = 200, description = "Joined, now or before.", body = CellsBody),
+        (status = 409, description = "The invitation is for another cluster: `other_cluster`."),
+    )
+))]
+pub(super) async fn join_federation(context: HandlerContext, from: CallSource, request: Request) -> Answer {
+    let asked: InvitationBody = context.json_up_to(request, context.limits.renew_many_bytes_max).await?;
+    ok(context.service.join(&asked, &from).await)
+}
+
+/// Begin to move a namespace, or some of its slots. They give no new grants until the move has ended.
+#[cfg_attr(test, utoipa::path(
+    post, path = "/cells/move", tag = "cells",
+    request_body = MoveRequest,
+    responses(
+        (status = 200, description = "Begun. `GET /cells` shows the progress.", body = MovesBody),
+        (status = 409, description = "Refused by a cell that owns some of the slots: `held`, `change_in_progress`, `unsafe_change` or `unknown_node`. Other cells may have begun."),
+    )
+))]
+pub(super) async fn begin_move(context: HandlerContext, from: CallSource, request: Request) -> Answer {
+    let asked: MoveRequest = context.json(request).await?;
+    ok(context.service.begin_move(&asked, &from).await)
+}
+
+/// Abort the moves of a namespace. After the seal, a move is aborted only if its target hasn't taken over yet.
+#[cfg_attr(test, utoipa::path(
+    post, path = "/cells/abort", tag = "cells",
+    request_body = AbortMoveRequest,
+    responses((status = 200, description = "The moves whose target has still to decide.", body = MovesBody))
+))]
+pub(super) async fn abort_moves(context: HandlerContext, from: CallSource, request: Request) -> Answer {
+    let asked: AbortMoveRequest = context.json(request).await?;
+    ok(context.service.abort_moves(&asked.namespace, &from).await)
+}

@@ -1,0 +1,107 @@
+//! The service's part in a federation: what this node knows of it, and the errors for names that are elsewhere.
+
+mod contacts;
+mod join;
+mod moves;
+mod reports;
+
+pub(crate) use contacts::CellContacts;
+pub(crate) use moves::{placement_bodies, shard_of};
+
+use super::{AdmittedCall, CallSource, Refused, Service, refusal};
+use kunci_api::Problem;
+use kunci_api::native::OwningCell;
+use kunci_core::access::AccessNeed;
+use kunci_core::cell::{CellCommand, CellMember, CellRecord, Federation, Misplaced};
+use kunci_core::command::Command;
+use kunci_core::view::View;
+use kunci_process::BoxedStream;
+use kunci_replica::{ClusterId, LogAnswer};
+use kunci_types::ResourceName;
+use std::io;
+use std::sync::Arc;
+use tokio::sync::watch;
+
+impl Service {
+    /// The federation as this node knows it, if its cluster is a cell.
+    pub(crate) fn federation(&self) -> Option<Arc<Federation>> {
+        self.replica.federation()
+    }
+
+    /// The federation as this node knows it, and each change of it.
+    pub(crate) fn federation_changes(&self) -> watch::Receiver<Option<Arc<Federation>>> {
+        self.replica.federation_changes()
+    }
+
+    /// Lets the nodes of these cells forward calls to this one.
+    pub(crate) fn admit_cells(&self, view: &Federation) {
+        self.replica.admit_cells(view);
+    }
+
+    /// Opens a connection for calls to a member of another cell.
+    pub(crate) async fn open_cell(&self, cluster: u128, member: &CellMember) -> io::Result<BoxedStream> {
+        self.replica.open_cell(cluster.into(), member).await
+    }
+
+    /// What this node has heard from the other cells while it leads.
+    pub(crate) fn cell_contacts(&self) -> &CellContacts {
+        &self.cell_contacts
+    }
+
+    /// The cell that owns a resource, as far as this node knows.
+    pub(crate) fn owning_cell(&self, name: &ResourceName) -> Option<OwningCell> {
+        let view = self.federation()?;
+        let placement = view.placements.of_name(name);
+        let cell = view.cell(placement.cell)?;
+        let cluster = ClusterId::from(cell.cluster).to_string();
+        Some(OwningCell {
+            cell: cell.name.clone(),
+            cluster,
+            slots: placement.slots,
+            members: addresses_of(cell),
+        })
+    }
+
+    /// The redirect for a request whose resources are all in other cells. It is only a hint, so it needs no quorum.
+    pub(crate) fn redirect(&self, names: &[ResourceName], from: &CallSource) -> Option<Problem> {
+        let (name, why) = self.federation()?.first_misplaced(names)?;
+        let is_told =
+            matches!(why, Misplaced::Elsewhere(_)) && self.allows_here(from, &AccessNeed::AnyCaller);
+        is_told.then(|| self.misplaced(name, why))
+    }
+
+    pub(super) fn misplaced(&self, name: &ResourceName, why: Misplaced) -> Problem {
+        refusal::misplaced(self.federation().as_deref(), name, why)
+    }
+
+    /// As [`Self::read`], about one resource, which this cell must serve at the instant of the read.
+    pub(super) async fn read_of<T>(
+        &self,
+        admitted: &AdmittedCall,
+        name: &ResourceName,
+        view: impl FnOnce(&View<'_>) -> T,
+    ) -> Result<LogAnswer<T>, Box<Refused>> {
+        let answered = self.read(admitted, |table| (unreadable(table, name), view(table))).await?;
+        match answered.value.0 {
+            Some(why) => Err(self.refused_at(self.misplaced(name, why), &answered)),
+            None => Ok(answered.map(|(_, value)| value)),
+        }
+    }
+
+    async fn change_cell(&self, command: CellCommand, admitted: &AdmittedCall) -> Result<(), Box<Refused>> {
+        self.propose(Command::Cell(Box::new(command)), admitted).await.map(drop)
+    }
+}
+
+/// Why this cell doesn't answer a read of a resource.
+pub(super) fn unreadable(table: &View<'_>, name: &ResourceName) -> Option<Misplaced> {
+    #[cfg(kunci_inject)]
+    if kunci_core::injected::is(kunci_core::injected::Bug::ReadAfterSeal) {
+        return table.misplaced(name).filter(|why| *why != Misplaced::Moving);
+    }
+    table.misplaced(name)
+}
+
+fn addresses_of(cell: &CellRecord) -> Vec<String> {
+    cell.members.iter().map(|member| member.address.clone()).collect()
+}

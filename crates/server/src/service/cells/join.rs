@@ -1,0 +1,140 @@
+//! The three calls by which a cluster joins a federation. An operator of each side has to agree, since cells trust each other.
+
+use crate::service::read::stamped;
+use crate::service::{AdmittedCall, CallKind, CallSource, Outcome, Refused, Service, refusal};
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use futures::future::join_all;
+use kunci_api::{AddCellRequest, CandidateBody, CellsBody, Code, Invalid, InvitationBody, Problem};
+use kunci_core::DecodeError;
+use kunci_core::cell::{
+    Candidate, CellCommand, CellRecord, CellReport, Federation, LEVEL_OF_CELLS, Placements,
+};
+use kunci_types::{AgreementName, Quoted, ResourceScope, Revision};
+use std::sync::Arc;
+
+const NAME_BYTES_MAX: usize = 32;
+/// More than a cluster has.
+const MEMBERS_MAX: usize = 32;
+
+impl Service {
+    /// Describes this cluster to the federation that it is to join.
+    pub(crate) async fn candidate(&self, from: &CallSource) -> Outcome<CandidateBody> {
+        let admitted = self.admit_joining(from).await?;
+        let (cluster, members) = (self.cluster_id().into(), self.replica.cell_members());
+        let answered = self.read(&admitted, |table| table.candidate(cluster, members)).await?;
+        let candidate = answered.value.as_ref().map_err(|why| self.refuse(refusal::cell_unchanged(why)))?;
+        Ok(stamped(&answered, |_| CandidateBody { candidate: URL_SAFE_NO_PAD.encode(candidate.encode()) }))
+    }
+
+    /// Adds a candidate to this cluster's federation, or puts it in place of a lost cell.
+    pub(crate) async fn add_cell(&self, asked: AddCellRequest, from: &CallSource) -> Outcome<InvitationBody> {
+        let admitted = self.admit_joining(from).await?;
+        let AddCellRequest { name, candidate, root_name, replace } = asked;
+        let root_name = root_name.unwrap_or_else(|| "root".to_owned());
+        let candidate = check_name("name", &name)
+            .and(check_name("rootName", &root_name))
+            .and(decoded("candidate", &candidate, Candidate::decode))
+            .map_err(|invalid| self.refuse(invalid))?;
+        self.check_reaches(&candidate).await?;
+        let command = if replace {
+            self.check_is_silent(&name, &candidate)?;
+            CellCommand::Replace(name, candidate)
+        } else {
+            let (cluster, members) = (self.cluster_id().into(), self.replica.cell_members());
+            let root = CellRecord { name: root_name, cluster, since: Revision::ZERO, version: 0, members };
+            CellCommand::Add { name, candidate, root }
+        };
+        self.change_cell(command, &admitted).await?;
+        let answered = self.read(&admitted, |table| table.cell_report()).await?;
+        let Some(CellReport { view, revision }) = answered.value.clone() else {
+            return Err(self.astray(&answered));
+        };
+        // The new cell reads the rest from the others.
+        let view =
+            Arc::new(Federation { placements: Placements::default(), moves: Vec::new(), ..(*view).clone() });
+        let invitation = URL_SAFE_NO_PAD.encode(CellReport { view, revision }.encode());
+        Ok(stamped(&answered, |_| InvitationBody { invitation }))
+    }
+
+    /// Makes this cluster the cell that the invitation has for it.
+    pub(crate) async fn join(&self, asked: &InvitationBody, from: &CallSource) -> Outcome<CellsBody> {
+        let admitted = self.admit_joining(from).await?;
+        let report = decoded("invitation", &asked.invitation, CellReport::decode)
+            .map_err(|invalid| self.refuse(invalid))?;
+        self.change_cell(CellCommand::Join(self.cluster_id().into(), report), &admitted).await?;
+        self.read_cells(&admitted, from).await
+    }
+
+    /// A cell reads the root's access rules and speaks for its callers, so joining needs the right `access` too.
+    async fn admit_joining(&self, from: &CallSource) -> Result<AdmittedCall, Box<Refused>> {
+        let mut admitted = self.admit(from, CallKind::ChangeMembers, ResourceScope::everything()).await?;
+        self.admit_also(&mut admitted, CallKind::ChangeAccess, ResourceScope::everything()).await?;
+        let level = self.local_feature_level();
+        let problem = if self.agreement() == AgreementName::Priority {
+            Problem::new(Code::NotEnabled, "a priority cluster can't be a cell: expected a quorum cluster")
+        } else if level < LEVEL_OF_CELLS {
+            let fix = "upgrade all nodes, and run `kunci cluster raise-level`";
+            Problem::new(
+                Code::NotEnabled,
+                format!("the cluster has feature level {level}, and cells need {LEVEL_OF_CELLS}: {fix}"),
+            )
+        } else if self.replica.cell_members().is_empty() {
+            Problem::new(
+                Code::NoLeader,
+                "the cluster hasn't recorded its addresses yet; nothing was proposed",
+            )
+        } else {
+            return Ok(admitted);
+        };
+        Err(self.refuse(problem))
+    }
+
+    /// A cell can't be removed, so one that could never be reached isn't added.
+    async fn check_reaches(&self, candidate: &Candidate) -> Result<(), Box<Refused>> {
+        let members = candidate.members.iter().take(MEMBERS_MAX);
+        let checks =
+            join_all(members.map(|member| self.replica.check_reaches(candidate.cluster.into(), member)))
+                .await;
+        if checks.iter().any(Result::is_ok) {
+            return Ok(());
+        }
+        let why = checks.into_iter().find_map(Result::err).unwrap_or_default();
+        Err(self.refuse(Problem::new(
+            Code::PeerUnreachable,
+            format!("no member of that cluster answers at its peer address: {why}"),
+        )))
+    }
+
+    fn check_is_silent(&self, name: &str, candidate: &Candidate) -> Result<(), Box<Refused>> {
+        let Some(view) = self.federation() else { return Ok(()) };
+        let mut answering = self.cell_contacts.reachable(&view).iter().filter_map(|number| view.cell(number));
+        if answering.any(|cell| cell.name == name && cell.cluster != candidate.cluster) {
+            let detail = format!(
+                "cell {name} has answered within the last seconds: stop all its old nodes for good, then ask again"
+            );
+            return Err(self.refuse(Problem::new(Code::UnsafeChange, detail)));
+        }
+        Ok(())
+    }
+}
+
+fn check_name(field: &str, name: &str) -> Result<(), Invalid> {
+    let is_plain = name.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-'));
+    if is_plain && (1..=NAME_BYTES_MAX).contains(&name.len()) && !name.starts_with('-') {
+        return Ok(());
+    }
+    let text = format!(
+        "{} can't name a cell: expected 1 to {NAME_BYTES_MAX} lower-case letters, digits and dashes, such as eu-west",
+        Quoted(name)
+    );
+    Err(Invalid::Value { field: field.to_owned(), text })
+}
+
+fn decoded<T>(field: &str, text: &str, decode: fn(&[u8]) -> Result<T, DecodeError>) -> Result<T, Invalid> {
+    let bytes = URL_SAFE_NO_PAD.decode(text).map_err(|_| "it isn't base64url".to_owned());
+    bytes.and_then(|bytes| decode(&bytes).map_err(|error| error.to_string())).map_err(|why| Invalid::Value {
+        field: field.to_owned(),
+        text: format!("{why}: expected the text that the other cluster returned"),
+    })
+}

@@ -1,0 +1,117 @@
+//! The errors of a cell. They use the codes of a lone cluster with a reason, so that every client can show them.
+
+use kunci_api::{Code, Problem, REASON_CROSS_CELL, REASON_MOVING, REASON_WRONG_CELL};
+use kunci_core::cell::{CellNumber, CellRefusal, Federation, Misplaced};
+use kunci_types::{Quoted, ResourceName};
+
+/// When to ask again for a resource that is moving, in ms.
+const MOVING_RETRY_MS: u64 = 250;
+
+/// The error for a resource that this cell doesn't serve.
+pub(in crate::service) fn misplaced(
+    view: Option<&Federation>,
+    name: &ResourceName,
+    why: Misplaced,
+) -> Problem {
+    let cell = |number: CellNumber| view.map_or("unknown", |view| view.name_of(number));
+    match why {
+        Misplaced::Elsewhere(owner) => wrong_cell(format!(
+            "the resource is in cell {}: connect to that cell, or use a kunci library that routes between cells",
+            cell(owner)
+        )),
+        Misplaced::Spread => wrong_cell(format!(
+            "namespace {} is spread over several cells, so Redis, etcd and ZooKeeper clients can't use it: use another \
+             namespace, or move all of it to one cell",
+            Quoted(name.namespace_str())
+        )),
+        Misplaced::CrossCell(owner) => {
+            let detail = format!(
+                "resource {} is in cell {}, and other resources of the request aren't: take them one by one, in order of name",
+                Quoted(name.as_str()),
+                cell(owner)
+            );
+            Problem { resource: Some(name.to_string()), ..cross_cell(detail) }
+        }
+        Misplaced::Moving => moving(),
+        Misplaced::Unconfirmed => Problem::new(Code::NoQuorum, UNCONFIRMED),
+    }
+}
+
+const UNCONFIRMED: &str = "this cell was restored from a backup or replaced, and serves nothing until all other cells have \
+                           confirmed it: see `kunci cells`";
+
+/// The error for a request that belongs to another cell.
+pub(crate) fn wrong_cell(detail: String) -> Problem {
+    Problem { reason: Some(REASON_WRONG_CELL.to_owned()), ..Problem::new(Code::OtherCluster, detail) }
+}
+
+/// The error for a request that only one cell could serve, and that is about several.
+pub(crate) fn cross_cell(detail: impl Into<String>) -> Problem {
+    Problem { reason: Some(REASON_CROSS_CELL.to_owned()), ..Problem::new(Code::OtherCluster, detail) }
+}
+
+pub(super) fn moving() -> Problem {
+    let detail = "the resource is moving to another cell: ask again; `kunci cells` shows the progress";
+    Problem {
+        reason: Some(REASON_MOVING.to_owned()),
+        retry_after_ms: Some(MOVING_RETRY_MS),
+        ..Problem::new(Code::NotReady, detail)
+    }
+}
+
+/// The error for a command about the federation.
+pub(in crate::service) fn cell_unchanged(why: &CellRefusal) -> Problem {
+    let about = |name: &ResourceName, code, what: &str| {
+        let detail = format!("{} {what}", Quoted(name.as_str()));
+        Problem { resource: Some(name.to_string()), ..Problem::new(code, detail) }
+    };
+    let (code, detail) = match why {
+        CellRefusal::NoFederation => {
+            (Code::NotEnabled, "this cluster belongs to no federation: `kunci cells join` adds a second cell")
+        }
+        CellRefusal::NotRoot => {
+            return wrong_cell("only the root cell takes this call: name no other cell".to_owned());
+        }
+        CellRefusal::Unconfirmed => (Code::NotReady, UNCONFIRMED),
+        CellRefusal::OtherCell => (
+            Code::OtherCluster,
+            "the cluster is a cell already, or is this cluster: expected another, new cluster",
+        ),
+        CellRefusal::NotItsBackup => (
+            Code::OtherCluster,
+            "the cluster can't replace that cell here: restore it from a backup of that cell, and ask one of the other cells",
+        ),
+        CellRefusal::NotInvited => (
+            Code::OtherCluster,
+            "the invitation is for another cluster: add this one to the federation first",
+        ),
+        CellRefusal::NameTaken => (
+            Code::AlreadyFormed,
+            "another cluster is the cell with this name: choose another name, or use --replace for its restored backup",
+        ),
+        CellRefusal::UnknownCell => (Code::UnknownNode, "no cell has this name: `kunci cells` lists them"),
+        CellRefusal::NotEmpty => (
+            Code::UnsafeChange,
+            "the cluster has locks, waiters or znodes, whose names other cells own: expected a new, empty cluster",
+        ),
+        CellRefusal::Held(name) => {
+            return about(name, Code::Held, "is held: use `kunci cells move`, which waits for the holders");
+        }
+        CellRefusal::Lasting(name) => {
+            return about(
+                name,
+                Code::UnsafeChange,
+                "is a key or znode without an end, which can't move: delete it first",
+            );
+        }
+        CellRefusal::Moving => (
+            Code::ChangeInProgress,
+            "another move of these slots is under way: wait for its end, or abort it",
+        ),
+        CellRefusal::TooMany { what, max } => {
+            let detail = format!("there would be more than {max} {what}, which is the limit");
+            return Problem { max: Some(*max), ..Problem::new(Code::TooLarge, detail) };
+        }
+    };
+    Problem::new(code, detail)
+}
