@@ -33,7 +33,7 @@ rm -rf "$out"/{dist,docs,project}
 # The README's examples run in the project, which has nothing but the wheel.
 run_tests() { KUNCI_PROJECT_PYTHON=$out/project/bin/python "$tools/python" -m pytest --quiet -p no:cacheprovider "$@"; }
 # Most tests wait more than they compute, so the slowest files run beside the others.
-slow=(tests/test_{install,watch}.py)
+slow=(tests/test_{cells,install,watch}.py)
 run_tests "${slow[@]}" &
 status=0
 run_tests "${slow[@]/#/--ignore=}" || status=$?

@@ -7,6 +7,7 @@ from typing import NamedTuple
 
 import pytest
 
+from kunci_client import _wire as wire
 from nodes import run_kunci, serve
 from support import forget_configuration, until
 
@@ -20,6 +21,20 @@ def no_thread_and_no_bug_is_left(caplog: pytest.LogCaptureFixture) -> Iterator[N
     for record in (*caplog.get_records("call"), *caplog.records):
         assert (record.name, record.levelname) != ("asyncio", "ERROR")
         assert "bug in kunci_client" not in record.getMessage()
+
+
+@pytest.fixture
+def sent(monkeypatch: pytest.MonkeyPatch) -> list[str]:
+    """Collects the requests that name a resource, from all clients."""
+    requests, line = [], wire.Request.line
+
+    def noting(request: wire.Request, tag: int) -> bytes:
+        if request.resource:
+            requests.append(request.text)
+        return line(request, tag)
+
+    monkeypatch.setattr(wire.Request, "line", noting)
+    return requests
 
 
 class TlsNode(NamedTuple):

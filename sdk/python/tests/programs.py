@@ -71,6 +71,18 @@ def the_child_loses_the_locks_and_the_parent_keeps_them() -> None:
         assert client.status("dropped").holder
 
 
+def the_child_finds_another_cell_by_itself() -> None:
+    def child() -> None:
+        assert lock.loss is Loss.FORKED
+        assert client.try_acquire("eu/parent") is None
+        with client, client.lock("eu/child") as own:
+            assert own.token % 64 == 1
+
+    with client, client.lock("eu/parent", renew_every=0.1) as lock:
+        in_child(child)
+        wait_for_a_renewal("eu/parent")
+
+
 def the_child_neither_uses_nor_ends_the_session_of_its_parent() -> None:
     def child() -> None:
         assert lock.loss is Loss.FORKED

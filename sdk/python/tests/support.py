@@ -12,9 +12,12 @@ from concurrent.futures import Future
 from contextlib import contextmanager
 from pathlib import Path
 from threading import Thread
-from typing import Any, ParamSpec, TypeVar
+from typing import TYPE_CHECKING, Any, ParamSpec, TypeVar
 
 from kunci_client.testing import TestServer
+
+if TYPE_CHECKING:
+    from nodes import Node
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -85,7 +88,7 @@ def until_waiters(kunci: TestServer, count: int, resource: str = "r") -> None:
 
 
 @contextmanager
-def python(kunci: TestServer, *arguments: str | Path) -> Iterator[subprocess.Popen[str]]:
+def python(kunci: "TestServer | Node", *arguments: str | Path) -> Iterator[subprocess.Popen[str]]:
     with subprocess.Popen(
         [PYTHON, "-B", *arguments],
         env={**os.environ, "KUNCI_ENDPOINTS": kunci.endpoint},

@@ -174,7 +174,7 @@ async def test_a_cancelled_adoption_can_be_repeated(kunci: TestServer) -> None:
     async with kunci.async_client() as client:
         transferred = await (await client.acquire("r", ttl=HOUR)).transfer("next")
         task = await begin(client.adopt(transferred))
-        until(lambda: client._core.engine and client._core.engine.keeper.leases)
+        until(lambda: client._core.engine and client._core.engine.cells.home.keeper.leases)
         await cancel(task)
     async with await kunci.async_client().adopt(transferred):
         assert holder(kunci) == "next"
@@ -220,7 +220,7 @@ async def test_a_cancellation_while_an_answer_is_missing_releases_the_grant(
 async def test_a_cancellation_just_before_the_hand_out_releases_the_lock(kunci: TestServer) -> None:
     client = kunci.async_client()
     task = await begin(client.acquire("r", ttl=HOUR))
-    until(lambda: client._core.engine and client._core.engine.keeper.leases)
+    until(lambda: client._core.engine and client._core.engine.cells.home.keeper.leases)
     await cancel(task)
     until(lambda: holder(kunci) is None)
 
@@ -268,7 +268,7 @@ async def test_an_abandoned_grant_under_an_own_request_id_is_left_for_its_repeat
         task = await begin(client.acquire("r", request_id="mine", ttl=HOUR))
         until(lambda: holder(kunci))
         if is_answered:
-            until(lambda: client._core.engine and client._core.engine.keeper.leases)
+            until(lambda: client._core.engine and client._core.engine.cells.home.keeper.leases)
         await cancel(task)
     async with kunci.async_client().lock("r", request_id="mine", ttl=HOUR):
         assert "release" not in [entry.op for entry in kunci.journal()]

@@ -228,7 +228,7 @@ def test_members_that_are_malformed_or_foreign_cost_nothing(
         proxy.edit = lambda line: line + members if line.startswith("W ") else line
         with Client(proxy.address, access_token="kunci_0123456789abcdef_secret") as client:
             assert client._core.engine is not None
-            links = client._core.engine.links
+            links = client._core.engine.cells.home.links
             until(lambda: sum("can't connect" in it.why_down for it in links._all()) == 2)
             assert len(links._all()) == 4
             assert {link.address for link in links.usable()} == {proxy.address}

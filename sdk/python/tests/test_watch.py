@@ -119,7 +119,7 @@ async def test_a_watch_outlives_the_leader_without_a_gap_or_a_repeat(
         writer = stack.enter_context(Client(others, patience=LONG))
         # This client knows the other nodes only as members.
         async with AsyncClient(leader.endpoint, patience=LONG) as client:
-            until(lambda: client._core.engine and len(client._core.engine.links.view.members) == 3)
+            until(lambda: len(client._core._open_engine().cells.home.links.view.members) == 3)
             busy, quiet = await client.watch("r/"), await client.watch("r/2")
             stack.enter_context(writer.lock("r/1", ttl=HOUR))
             assert (await anext(busy)).resource == "r/1"
@@ -155,7 +155,7 @@ def test_over_tls_a_replaced_token_is_read_again_and_a_lost_right_ends_the_watch
         tls_node.run("access token new reader --file reader.token")
         tls_node.run(f"access token remove {old}")
         # The node ends the stream within a second.
-        until(lambda: client._core.engine and client._core.engine.links.view.http_failed_at)
+        until(lambda: client._core._open_engine().cells.home.links.view.http_failed_at)
         tls_node.run("acquire rotated --ttl 1h")
         assert next(watch).kind == "granted"
         assert list(client.list("rotated").locks) == ["rotated"]

@@ -42,7 +42,7 @@ class Core:
             self.engine.reactor.post(self.engine.close)
 
     def connect(self) -> Job[None]:
-        return RequestJob(self._open_engine(), lambda engine: engine.links.connect())
+        return RequestJob(self._open_engine(), lambda engine: engine.cells.connect())
 
     def acquire(self, wanted: Wanted) -> AcquireJob:
         return self._lease_job(wanted, partial(acquire, wanted))
@@ -60,7 +60,7 @@ class Core:
 
     def read(self, read: Read[T]) -> Feed[T]:
         """Starts a read over HTTP. The caller closes the feed."""
-        nodes = partial(Nodes, self._settings, self._open_engine().links.view)
+        nodes = partial(Nodes, self._settings, self._open_engine().cells.connected.links.view)
         feed = Feed(lambda stop: read(nodes(stop)), self._feeds)
         # Another thread may have closed the client meanwhile.
         if self._is_closed:

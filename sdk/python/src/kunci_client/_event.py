@@ -10,7 +10,7 @@ class Event:
     """A change of ownership, of a queue or of the cluster."""
 
     revision: int
-    """Its number in the cluster's history."""
+    """Its number in the cluster's history. Each cell of a federation counts by itself."""
     kind: str
     """What happened, such as `queued`, `granted`, `released` or `expired`. docs/http.md lists the
     kinds, and a newer server may send others."""
@@ -22,3 +22,5 @@ class Event:
     """The token of the lease that began or ended, as in `HeldLock.grant_token`."""
     fields: Mapping[str, Any] = field(repr=False, hash=False)
     """The whole event under the names of the HTTP API, such as `ttlMs`, `mode` and `reason`."""
+    cursor: str | None = field(default=None, repr=False, compare=False)
+    """In a watch of several cells: what to pass as `after` in place of the revision."""

@@ -50,7 +50,7 @@ class Due(NamedTuple):
 
 
 class Renewer:
-    """All leases of one client, by key. Methods that note an event return the new facts, if any."""
+    """The leases in one cell, by key. Methods that note an event return the new facts, if any."""
 
     def __init__(self) -> None:
         self._plans: dict[int, _Plan] = {}

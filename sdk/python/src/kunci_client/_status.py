@@ -1,6 +1,6 @@
 """The status of a resource, as the cluster reports it."""
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -46,3 +46,5 @@ class Listing:
     revision: int
     """The revision of the first page of 1,000. A watch after it misses no change, but may report
     one that a later page already shows."""
+    cursor: str | None = field(default=None, repr=False, compare=False)
+    """For a list of several cells: what a watch takes as `after` in place of the revision."""

@@ -9,23 +9,33 @@ from ._core import Core
 from ._errors import Closed
 from ._event import Event
 from ._http.feed import Feed
+from ._http.reads import Position
 from ._options import Duration, nanoseconds
 
 
 class _Watching:
-    def __init__(self, core: Core, feed: Feed[Event | int]) -> None:
+    def __init__(self, core: Core, feed: Feed[Event | Position]) -> None:
         # A dropped client would stop following the cluster's members.
         self._core, self._feed = core, feed
         self._revision = 0
+        self._cursor: str | None = None
 
     @property
     def revision(self) -> int:
         """The revision up to which all events were handed out. Pass it as `after` to go on."""
         return self._revision
 
-    def _note(self, found: Event | int) -> Event | None:
-        self._revision = found if isinstance(found, int) else found.revision
-        return None if isinstance(found, int) else found
+    @property
+    def cursor(self) -> str | None:
+        """For a watch of several cells: what to pass as `after` in place of the revision."""
+        return self._cursor
+
+    def _note(self, found: Event | Position) -> Event | None:
+        if isinstance(found, Event):
+            self._revision, self._cursor = found.revision, found.cursor
+            return found
+        self._revision, self._cursor = (found, None) if isinstance(found, int) else (0, found)
+        return None
 
     def __del__(self) -> None:
         # An interrupt may have come before `__init__` ran.
@@ -41,8 +51,9 @@ class Watch(_Watching):
     and in a forked child. Each watch has a thread and a connection.
 
     The iteration raises `Refused` with the code `compacted` when the next events aren't retained
-    any more, and `other_history` when another cluster answers. Then list again, and watch from the
-    list's revision. `unauthenticated` and `forbidden` mean that the right to read has ended.
+    any more or names have moved to another cell, and `other_history` when another cluster answers.
+    Then list again, and watch from the list's cursor or revision. `unauthenticated` and `forbidden`
+    mean that the right to read has ended.
     """
 
     def next(self, timeout: Duration | None = None) -> Event | None:
@@ -103,7 +114,7 @@ class AsyncWatch(_Watching):
         await self.close()
 
 
-def establish(core: Core, feed: Feed[Event | int]) -> Watch:
+def establish(core: Core, feed: Feed[Event | Position]) -> Watch:
     watch = Watch(core, feed)
     try:
         watch._note(feed.next())
@@ -113,7 +124,7 @@ def establish(core: Core, feed: Feed[Event | int]) -> Watch:
     return watch
 
 
-async def establish_async(core: Core, feed: Feed[Event | int]) -> AsyncWatch:
+async def establish_async(core: Core, feed: Feed[Event | Position]) -> AsyncWatch:
     watch = AsyncWatch(core, feed)
     try:
         watch._note(await feed.next_async())

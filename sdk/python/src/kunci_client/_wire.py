@@ -18,6 +18,7 @@ LINE_BYTES_MAX = 4_096
 TOKEN_MAX = 2**53 - 1
 LEASE_ENDS = frozenset({"released", "expired", "forced", "abandoned", "transferred"})
 SESSIONS_SINCE_VERSION = 3
+SLOTS = 1_024
 
 _VERSION = 3
 _TAG_MAX = 2**64 - 1
@@ -29,6 +30,7 @@ _BADLY_CODED = re.compile(r"[\x00-\x20\x7f=#,]|%(?![0-9a-fA-F]{2})")
 _NUMBER = re.compile(r"0|[1-9][0-9]{0,19}")
 _LEASE_ID = re.compile(r"[A-Za-z0-9_-]{22}")
 _SESSION_ID = re.compile(r"[0-9a-f]{1,16}")
+_SLOT_RANGE = re.compile(r"([0-9]{1,4})(?:-([0-9]{1,4}))?")
 # The first grant of an exclusive lock, or a release, with a key that needs no decoding.
 _USUAL = re.compile(
     r"(?:A A ([^\x00-\x20\x7f%=#,]+) token=([1-9][0-9]{0,18}) lease=([A-Za-z0-9_-]{22})"
@@ -253,6 +255,7 @@ class Welcome:
     cluster: str | None
     leader: str | None
     is_best_effort: bool
+    federation: str | None
 
 
 @dataclass(slots=True)
@@ -270,6 +273,16 @@ class Ended:
 
 
 @dataclass(slots=True)
+class OwningCell:
+    """The cell that owns some slots of a resource's namespace, as far as a node knows."""
+
+    name: str
+    cluster: str
+    slots: range
+    addresses: list[str]
+
+
+@dataclass(slots=True)
 class Refusal:
     code: str
     detail: str = ""
@@ -279,6 +292,8 @@ class Refusal:
     delay_ms: int | None = None
     # For the code `held`: who holds the resource.
     status: Listed | None = None
+    # For the reason `wrong_cell`.
+    cell: OwningCell | None = None
 
 
 Outcome: TypeAlias = (
@@ -405,9 +420,8 @@ def _outcome(result: str, op: str, fields: _Fields) -> Outcome:
             version = fields.number("version")
             # A replication mode of a later version may guarantee as little as `priority` does.
             is_best_effort = fields.text_if("agreement") not in (None, "quorum")
-            return Welcome(
-                version, fields.text_if("cluster"), fields.text_if("leader"), is_best_effort
-            )
+            cluster, leader = fields.text_if("cluster"), fields.text_if("leader")
+            return Welcome(version, cluster, leader, is_best_effort, fields.text_if("federation"))
         case "P":
             return Pong()
         case "L":
@@ -476,7 +490,17 @@ def _refusal(fields: _Fields) -> Refusal:
         reason=reason,
         retry_ms=fields.number_if("retry_ms"),
         delay_ms=fields.number_if("delay_ms"),
+        cell=_owning_cell(fields) if reason == "wrong_cell" and "cell" in fields else None,
     )
+
+
+def _owning_cell(fields: _Fields) -> OwningCell:
+    found = _SLOT_RANGE.fullmatch(fields.text("slots"))
+    slots = range(int(found[1]), int(found[2] or found[1]) + 1) if found else None
+    if not slots or slots.stop > SLOTS:
+        raise BadAnswer("slots")
+    addresses = _members(fields).addresses
+    return OwningCell(fields.text("cell"), fields.text("cluster"), slots, addresses)
 
 
 def _seconds(ms: int) -> str:

@@ -203,12 +203,13 @@ class AsyncClient:
         with closing(self._core.read(read)) as feed:
             return await feed.next_async()
 
-    async def watch(self, prefix: str = "", *, after: int | None = None) -> AsyncWatch:
+    async def watch(self, prefix: str = "", *, after: int | str | None = None) -> AsyncWatch:
         """Follows events over the HTTP API. The watch misses none once this call has returned.
 
         Args:
             prefix: Only events of resources whose names begin with this.
-            after: A revision, such as `Listing.revision`. Default: the current one.
+            after: A revision, such as `Listing.revision`. Default: the current one. A prefix that
+                spans several cells needs a cursor, such as `Listing.cursor`.
 
         Raises:
             KunciError: A server refused, or none answered within the retry timeout.

@@ -4,7 +4,7 @@ All of it runs on the library's thread, unless its documentation says "any threa
 locks, and neither a `KeyboardInterrupt` nor a caller's cancellation can stop it halfway.
 
 The layers, from the top: `engine` runs the `job`s of one client; `acquire`, `release`, `transfer`,
-`sessions` and `keeper` do the work; `decide` repeats a request; `tries` follows redirects and
-collects late answers; `links`, `link`, `connection` and `dial` carry the lines; `reactor` is the
-thread.
+`sessions` and `keeper` do the work; `routing` takes a request to one of the `cells`; `decide`
+repeats it there; `tries` follows redirects to the leader and collects late answers; `links`,
+`link`, `connection` and `dial` carry the lines; `reactor` is the thread.
 """

@@ -4,10 +4,20 @@ However an acquire ends, it leaves no request behind: one that a server may know
 """
 
 import asyncio
+from functools import partial
 
 from .. import _wire as wire
 from .._clock import MS, SECOND
-from .._errors import Certainty, Invalid, KunciError, LeaseEnded, Retry, TimedOut, Unreachable
+from .._errors import (
+    Certainty,
+    Invalid,
+    KunciError,
+    LeaseEnded,
+    Retry,
+    TimedOut,
+    Unavailable,
+    Unreachable,
+)
 from .._log import warn
 from .._names import new_request_id
 from .._options import Wait, Wanted
@@ -15,18 +25,35 @@ from .._renewer import Failure, Term
 from .._state import Loss
 from .._timing import Timing
 from .._transferred import Transferred
-from .decide import Patience, decide, insist
+from .cells import Cell
+from .decide import Patience, decide, insist, limits_of
 from .engine import Engine
 from .keeper import renew_once
 from .lease import Lease
-from .refusals import BEST_EFFORT, PAUSE, astray, best_effort, error_of, session_ending, timed_out
+from .links import Links
+from .refusals import (
+    BEST_EFFORT,
+    PAUSE,
+    NotHere,
+    astray,
+    best_effort,
+    error_of,
+    raise_if_not_here,
+    session_ending,
+    timed_out,
+)
+from .routing import routed
 from .session import Session
-from .tries import Tries
+from .tries import Decision, Tries
 
 # A candidate asks again after this time, even if a server names a longer one.
 _CAMPAIGN_PAUSE_MAX = 60.0
 # No wait takes more characters in a line.
 _LONGEST_WAIT = 99_999_999_999 * MS
+# The least wait that is left after a redirect or a move. A busy node lets a shorter one time out
+# even if the lock is free.
+_LATER_WAIT_MIN = 100 * MS
+_REDIRECT_WITHIN = 1.0
 
 
 async def adopt(wanted: Wanted, transferred: Transferred, engine: Engine) -> Lease:
@@ -41,17 +68,22 @@ async def adopt(wanted: Wanted, transferred: Transferred, engine: Engine) -> Lea
     )
     if not grant.is_usable():
         raise Invalid("the lease id or a token is malformed: expected the values of a transfer")
-    request = wire.renew(wanted.resource, grant.lease_id, ttl_ms)
-    await engine.links.first_lookup()
+    return await routed(engine, wanted.resource, partial(_adopt_in, wanted, grant, engine))
+
+
+async def _adopt_in(wanted: Wanted, grant: wire.Granted, engine: Engine, cell: Cell) -> Lease:
+    request = wire.renew(wanted.resource, grant.lease_id, grant.ttl_ms)
+    await cell.links.first_lookup()
     sent_at = engine.clock()
     # Unlike an acquirer, this caller may lack the right to renew, and must get that error.
-    outcome = await insist(engine.links, request)
+    outcome = await insist(cell.links, request)
     if not isinstance(outcome, wire.Renewed):
+        raise_if_not_here(outcome)
         raise error_of(outcome)
     term = Term(sent_at, outcome.ttl_ms * MS, outcome.is_final, outcome.queue)
     if not _is_exact(term, wanted.timing, engine):
-        term = await _renew_at_once(request, wanted.timing, engine)
-    return engine.keeper.keep(wanted, grant, term, is_repeatable=True)
+        term = await _renew_at_once(cell.links, request, wanted.timing, engine)
+    return cell.keeper.keep(wanted, grant, term, is_repeatable=True)
 
 
 async def campaign(wanted: Wanted, engine: Engine) -> Lease:
@@ -69,7 +101,6 @@ async def campaign(wanted: Wanted, engine: Engine) -> Lease:
 async def acquire(wanted: Wanted, engine: Engine) -> Lease:
     """Acquires a lock, as soon as the client may ask for it."""
     if wanted.wait is Wait.TRY:
-        await engine.links.first_lookup()
         return await _ask(wanted, engine)
     waited = 0
     if engine.waits.locked() and isinstance(wanted.wait, int):
@@ -91,22 +122,18 @@ async def acquire(wanted: Wanted, engine: Engine) -> Lease:
 async def _ask(wanted: Wanted, engine: Engine, waited: int = 0) -> Lease:
     """Sends one request after another, until there is a lease or the wait is over."""
     began_at = asked_at = engine.clock()
-    sessions = engine.sessions if engine.sessions and _suits_session(wanted, engine) else None
     has_lost_session = False
     while True:
         wait = _rest_of(wanted.wait, waited + asked_at - began_at)
-        session = await sessions.find(wanted.timing) if sessions else None
-        if sessions and isinstance(wait, int):
-            # The begin counts towards the wait, but even after a slow one a free lock is taken.
-            wait = max(wait - (engine.clock() - asked_at) // MS * MS, MS)
+        request = _Request(wanted, wait, engine)
         try:
-            return await _request(wanted, wait, engine, session)
+            return await request.run()
         except TimedOut:
             # Without a limit, only the policy's longest wait is over.
             if wanted.request_id or wait is not Wait.NO_LIMIT:
                 raise
         except LeaseEnded:
-            if session and session.facts.loss and not has_lost_session:
+            if request.session and request.session.facts.loss and not has_lost_session:
                 has_lost_session, asked_at = True, engine.clock()
                 continue
             # The lease was granted while no connection was up, and has ended since.
@@ -153,61 +180,121 @@ def _line(
     )
 
 
-async def _request(
-    wanted: Wanted, wait: Wait | int, engine: Engine, session: Session | None
-) -> Lease:
-    """Asks under one request id."""
-    request_id = wanted.request_id or new_request_id()
-    request = _line(wanted, wait, request_id, engine, session.proof if session else None)
-    if wanted.also and (size := request.bytes_max()) > wire.LINE_BYTES_MAX:
-        raise Invalid(
-            f"the names make a request of {size} bytes, and {wire.LINE_BYTES_MAX} fit: "
-            "use fewer or shorter names, or less metadata"
-        )
-    patience = Patience(engine.patience)
-    if session:
-        session.acquires += 1
-    try:
-        decision = await decide(engine.links, request, wait, patience)
-        if decision.outcome is BEST_EFFORT:
-            raise best_effort(patience.certainty)
-        if not isinstance(decision.outcome, wire.Granted):
-            if session and (loss := session_ending(decision.outcome)):
-                engine.keeper.lose_session(session, loss)
-            raise error_of(decision.outcome)
-        if not decision.outcome.is_usable():
+class _Request:
+    """Asks under one request id, in as many cells as that takes."""
+
+    def __init__(self, wanted: Wanted, wait: Wait | int, engine: Engine) -> None:
+        self._wanted, self._wait, self._engine = wanted, wait, engine
+        self._id = wanted.request_id or new_request_id()
+        self._began_at, self._cells_asked = engine.clock(), 0
+        # The session of the newest try.
+        self.session: Session | None = None
+        # The cells that may have the request. None gets a cancel before the end, because a redirect
+        # may lead back to it, or after a grant, which shows that no other cell owns the resource.
+        self._to_cancel: dict[Cell, Session | None] = {}
+
+    async def run(self) -> Lease:
+        waits_for, _ = limits_of(self._wait)
+        try:
+            return await routed(self._engine, self._wanted.resource, self._ask_in, waits_for)
+        except (Exception, asyncio.CancelledError) as error:
+            for cell, session in self._to_cancel.items():
+                self._engine.take_back(cell, self._wanted, self._id, session)
+            if self._to_cancel and isinstance(error, Unavailable | Unreachable):
+                error.certainty = Certainty.UNKNOWN
+            raise
+
+    async def _ask_in(self, cell: Cell) -> Lease:
+        wanted, engine = self._wanted, self._engine
+        self._cells_asked += 1
+        if self._wait is Wait.TRY:
+            await cell.links.first_lookup()
+        session = self.session = await _find_session(wanted, engine, cell)
+        wait = self._wait_left(cell)
+        request = _line(wanted, wait, self._id, engine, session.proof if session else None)
+        if wanted.also and (size := request.bytes_max()) > wire.LINE_BYTES_MAX:
+            raise Invalid(
+                f"the names make a request of {size} bytes, and {wire.LINE_BYTES_MAX} fit: "
+                "use fewer or shorter names, or less metadata"
+            )
+        patience = Patience(engine.patience)
+        if session:
+            session.acquires += 1
+        try:
+            decision = await decide(cell.links, request, wait, patience)
+            grant = self._grant_in(decision.outcome, cell, patience.certainty)
+            if session:
+                return cell.keeper.keep_in(session, wanted, grant, decision.sent_at)
+            return await _hand_out(wanted, grant, decision.sent_at, engine, cell)
+        except (Exception, asyncio.CancelledError) as error:
+            is_refused = isinstance(error, NotHere) or (
+                isinstance(error, KunciError) and error.certainty is Certainty.NOT_APPLIED
+            )
+            # After a try without an answer even a refusal isn't certain: that try may still arrive.
+            if not is_refused or patience.certainty is Certainty.UNKNOWN:
+                self._to_cancel[cell] = session
+            raise
+        finally:
+            if session:
+                session.acquires -= 1
+                session.used_at = engine.clock()
+
+    def _wait_left(self, cell: Cell) -> Wait | int:
+        is_first = self._cells_asked == 1 and cell is self._engine.cells.home
+        if not isinstance(self._wait, int) or (is_first and not cell.sessions):
+            return self._wait
+        # A session's begin counts towards the wait, but even after a slow one a free lock is taken.
+        at_least = MS if is_first else min(self._wait, _LATER_WAIT_MIN)
+        return max(self._wait - (self._engine.clock() - self._began_at) // MS * MS, at_least)
+
+    def _grant_in(self, outcome: wire.Outcome, cell: Cell, certainty: Certainty) -> wire.Granted:
+        if outcome is BEST_EFFORT:
+            raise best_effort(certainty)
+        if not isinstance(outcome, wire.Granted):
+            raise_if_not_here(outcome)
+            if self.session and (loss := session_ending(outcome)):
+                cell.keeper.lose_session(self.session, loss)
+            raise error_of(outcome)
+        if not outcome.is_usable():
             raise astray()
-        if session:
-            return engine.keeper.keep_in(session, wanted, decision.outcome, decision.sent_at)
-        return await _hand_out(wanted, decision.outcome, decision.sent_at, engine)
-    except (Exception, asyncio.CancelledError) as error:
-        # After a try without an answer even a refusal isn't certain: that try may still arrive.
-        is_refused = isinstance(error, KunciError) and error.certainty is Certainty.NOT_APPLIED
-        if not is_refused or patience.certainty is Certainty.UNKNOWN:
-            engine.take_back(wanted, request_id, session)
+        return outcome
+
+
+async def _find_session(wanted: Wanted, engine: Engine, cell: Cell) -> Session | None:
+    if not cell.sessions or not _suits_session(wanted, engine):
+        return None
+    try:
+        return await cell.sessions.find(wanted.timing)
+    except Unavailable:
+        # A cell without a leader begins no session, but still redirects a request with a name.
+        if cell.links.view.federation:
+            with Tries(cell.links, wire.status(wanted.resource)) as tries:
+                if isinstance(result := await tries.next(_REDIRECT_WITHIN), Decision):
+                    raise_if_not_here(result.outcome)
         raise
-    finally:
-        if session:
-            session.acquires -= 1
-            session.used_at = engine.clock()
 
 
-async def _hand_out(wanted: Wanted, grant: wire.Granted, sent_at: int, engine: Engine) -> Lease:
+async def _hand_out(
+    wanted: Wanted, grant: wire.Granted, sent_at: int, engine: Engine, cell: Cell
+) -> Lease:
     term, timing = Term(sent_at, grant.ttl_ms * MS), wanted.timing
     # The client doesn't know when the lease began during a wait, and a repeated answer may leave
     # little time. A renewal gives the lease its full time and an exact deadline.
     if not _is_exact(term, timing, engine):
-        term = await _renew_at_once(wire.renew(wanted.resource, grant.lease_id), timing, engine)
-    return engine.keeper.keep(wanted, grant, term, is_repeatable=wanted.request_id is not None)
+        term = await _renew_at_once(
+            cell.links, wire.renew(wanted.resource, grant.lease_id), timing, engine
+        )
+    return cell.keeper.keep(wanted, grant, term, is_repeatable=wanted.request_id is not None)
 
 
 def _is_exact(term: Term, timing: Timing, engine: Engine) -> bool:
     return engine.clock() - term.sent_at <= timing.margin and term.remaining >= timing.ttl // 2
 
 
-async def _renew_at_once(request: wire.Request, timing: Timing, engine: Engine) -> Term:
+async def _renew_at_once(
+    links: Links, request: wire.Request, timing: Timing, engine: Engine
+) -> Term:
     """Retries a renewal until the retry timeout or the lease ends."""
-    links = engine.links
     give_up_at = links.loop.time() + min(timing.ttl / SECOND, engine.patience)
     failed = 0
     with Tries(links, request) as tries:

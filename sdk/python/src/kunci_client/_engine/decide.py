@@ -13,7 +13,7 @@ from .._errors import Certainty, KunciError, Unavailable
 from .._options import Wait
 from .call import Fate, NoAnswer
 from .links import Links
-from .refusals import PAUSE, Passing, describe, unreachable
+from .refusals import PAUSE, Passing, describe, is_not_here, is_wrong_cell, unreachable
 from .tries import Decision, Tries
 
 # How long a release, transfer, cancellation or status request is repeated, and an answer may take.
@@ -26,6 +26,8 @@ _WAITED_ANSWER_WITHIN = 5.0
 # A try that took this long may have waited in the queue.
 _WAITED_LONG = 1.0
 PAUSE_MAX = 1.0
+# After so many answers `wrong_cell`, more than a cell has nodes, it is taken as true.
+_WRONG_CELL_MAX = 20
 
 
 class Patience:
@@ -80,7 +82,7 @@ async def decide(
 ) -> Decision:
     """Retries an acquire until it is decided, each link has failed, or the retry timeout ends."""
     now = links.loop.time
-    waits_for, within = _limits(wait)
+    waits_for, within = limits_of(wait)
     # One slow try may have been a wait in the queue, but all tries together have a limit.
     give_up_at = now() + waits_for + patience.limit
     may_be_cut = True
@@ -116,7 +118,7 @@ async def decide(
             await asyncio.sleep(pause)
 
 
-def _limits(wait: Wait | int) -> tuple[float, float | None]:
+def limits_of(wait: Wait | int) -> tuple[float, float | None]:
     """Returns how long an acquire may be in the queue, and how long its answer may take."""
     if isinstance(wait, int):
         return wait / SECOND, wait / SECOND + _WAITED_ANSWER_WITHIN
@@ -124,12 +126,22 @@ def _limits(wait: Wait | int) -> tuple[float, float | None]:
     return (0.0, _TRY_ANSWER_WITHIN) if wait is Wait.TRY else (math.inf, None)
 
 
-async def insist(links: Links, request: wire.Request) -> wire.Outcome:
-    """Repeats a request every 200 ms until it is decided, for 5 s at most."""
+async def insist(links: Links, request: wire.Request, *, stays: bool = False) -> wire.Outcome:
+    """Repeats a request every 200 ms until it is decided, for 5 s at most.
+
+    For a request that `stays` with the cell of its lease, `wrong_cell` and `moving` decide nothing.
+    """
+
+    async def try_next() -> Decision | Passing | NoAnswer | None:
+        result = await tries.next(_INSIST_ANSWER_WITHIN)
+        if stays and isinstance(result, Decision) and is_not_here(result.outcome):
+            return Passing(result.outcome)
+        return result
+
     give_up_at = links.loop.time() + _INSIST_FOR
     with Tries(links, request) as tries:
         # The first try and its redirects end before that time, so most requests need no timeout.
-        if isinstance(result := await tries.next(_INSIST_ANSWER_WITHIN), Decision):
+        if isinstance(result := await try_next(), Decision):
             return result.outcome
         patience = Patience(_INSIST_FOR)
         try:
@@ -140,7 +152,7 @@ async def insist(links: Links, request: wire.Request) -> wire.Outcome:
                     if not isinstance(result, NoAnswer):
                         tries.begin_round()
                         await asyncio.sleep(PAUSE)
-                    result = await tries.next(_INSIST_ANSWER_WITHIN)
+                    result = await try_next()
                 return result.outcome
         except TimeoutError:
             if tries.open_calls:
@@ -151,13 +163,15 @@ async def insist(links: Links, request: wire.Request) -> wire.Outcome:
 async def persist(
     links: Links, request: wire.Request, is_enough: Callable[[wire.Outcome], bool]
 ) -> wire.Outcome:
-    """Tries a request once a second, until an answer is enough."""
-    tried_at = links.loop.time()
+    """Tries a request once a second, until an answer is enough or the resource has left."""
+    tried_at, wrong_cells = links.loop.time(), 0
     with Tries(links, request) as tries:
         while True:
             await asyncio.sleep(tried_at + PAUSE_MAX - links.loop.time())
             tried_at = links.loop.time()
             tries.begin_round()
             result = await tries.next(_INSIST_ANSWER_WITHIN)
-            if isinstance(result, Decision) and is_enough(result.outcome):
-                return result.outcome
+            if isinstance(result, Decision):
+                wrong_cells += is_wrong_cell(result.outcome)
+                if is_enough(result.outcome) or wrong_cells >= _WRONG_CELL_MAX:
+                    return result.outcome

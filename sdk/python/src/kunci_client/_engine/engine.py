@@ -17,13 +17,12 @@ from .._errors import KunciError
 from .._options import Recipient, Settings, Wanted
 from .._state import OWN_LOSSES, Loss
 from .._transferred import Transferred
-from .keeper import Keeper
+from .cells import Cell, Cells
 from .lease import Lease
-from .links import Links
 from .reactor import Reactor
 from .release import cancel, release
 from .session import Session
-from .sessions import Sessions, send_end
+from .sessions import send_end
 from .transfer import transfer
 
 T = TypeVar("T")
@@ -45,9 +44,10 @@ class Engine:
         self._closers: list[Callable[[], None]] = []
         self._stopping: asyncio.Task[None] | None = None
         self.reactor = Reactor.attach(self)
-        self.keeper = Keeper(self)
-        self.links = Links(settings, self.reactor, self.keeper.on_ended)
-        self.sessions = Sessions(self, settings) if settings.sessions else None
+        self.cells: Cells = Cells(self, settings)
+
+    def leases(self) -> list[Lease]:
+        return [lease for cell in self.cells.all() for lease in cell.keeper.leases.values()]
 
     def start_request(
         self,
@@ -74,12 +74,12 @@ class Engine:
             return False
         self._stop_keeping(lease)
         if lease.is_repeatable:
-            self.keeper.renounce(lease, Loss.RELEASED)
+            lease.cell.keeper.renounce(lease, Loss.RELEASED)
         loss = lease.loss()
         is_awaited = self._stopping is None and loss is None
         # After the client's own deadline, a release spares others the wait for the server's.
         if self._stopping is None and (loss is None or loss in OWN_LOSSES):
-            chore = release(self.links, lease.resource, lease, lease.session, close_for)
+            chore = release(lease.cell.links, lease.resource, lease, lease.session, close_for)
             self._start_chore(chore, on_done if is_awaited else None)
         self.settle()
         return is_awaited
@@ -93,28 +93,32 @@ class Engine:
         """Starts to transfer a lease that is still kept."""
         self._stop_keeping(lease)
         if lease.is_repeatable:
-            self.keeper.renounce(lease, Loss.TRANSFERRED)
-        self._start_chore(transfer(self.links, lease, to), on_done)
+            lease.cell.keeper.renounce(lease, Loss.TRANSFERRED)
+        self._start_chore(transfer(lease.cell.links, lease, to), on_done)
 
-    def discard_transferred(self, lease: Transferred) -> None:
+    def discard_transferred(self, cell: Cell, lease: Transferred) -> None:
         """Starts to release the new lease of a transfer whose caller has gone."""
         if self._stopping is None:
-            self._start_chore(release(self.links, lease.resources[0], lease, None))
+            self._start_chore(release(cell.links, lease.resources[0], lease, None))
 
-    def take_back(self, wanted: Wanted, request_id: str, session: Session | None) -> None:
+    def take_back(
+        self, cell: Cell, wanted: Wanted, request_id: str, session: Session | None
+    ) -> None:
         """Starts to cancel a request, and to release its grant if there is one."""
         owner = wanted.owner or self.owner
         request = wire.cancel(wanted.resource, request_id=request_id, owner=owner)
-        self._start_chore(cancel(self.links, wanted, request, session))
+        self._start_chore(cancel(cell.links, wanted, request, session))
 
-    def discard_grant(self, wanted: Wanted, grant: wire.Granted, session: Session) -> None:
+    def discard_grant(
+        self, cell: Cell, wanted: Wanted, grant: wire.Granted, session: Session
+    ) -> None:
         """Starts to release a grant that came too late to be handed out."""
-        self._start_chore(release(self.links, wanted.resource, grant, session))
+        self._start_chore(release(cell.links, wanted.resource, grant, session))
 
-    def end_session(self, session: Session) -> None:
+    def end_session(self, cell: Cell, session: Session) -> None:
         """Stops keeping a session that holds no lock, and starts to tell the server."""
-        self.keeper.lose_session(session, Loss.RELEASED)
-        self._start_chore(send_end(self.links, session))
+        cell.keeper.lose_session(session, Loss.RELEASED)
+        self._start_chore(send_end(cell.links, session))
 
     def discard(self, lease: Lease) -> None:
         """Gives up a lease that never reached its caller, by the rule of `cancel`."""
@@ -138,10 +142,12 @@ class Engine:
         """Takes the next step towards the end of a closed engine."""
         if not self.is_closed or self._requests or self._chores:
             return
-        if unused := [each for each in self.keeper.sessions.values() if not each.leases]:
-            for session in unused:
-                self.end_session(session)
-        elif self._stopping is None and not self.keeper.leases:
+        cells = self.cells.all()
+        sessions = [(cell, each) for cell in cells for each in cell.keeper.sessions.values()]
+        if unused := [(cell, each) for cell, each in sessions if not each.leases]:
+            for cell, session in unused:
+                self.end_session(cell, session)
+        elif self._stopping is None and not any(cell.keeper.leases for cell in cells):
             self._stopping = self.reactor.loop.create_task(self._stop())
         elif self._stopping is None or self._stopping.done():
             self._tell_closers()
@@ -150,7 +156,7 @@ class Engine:
         lease.is_given_back = True
         lease.end()
         # The cancelled renewals withdraw their calls before a task that starts later begins.
-        self.keeper.forget(lease)
+        lease.cell.keeper.forget(lease)
 
     def _start_chore(
         self,
@@ -178,8 +184,7 @@ class Engine:
             self.settle()
 
     async def _stop(self) -> None:
-        self.keeper.stop_timer()
-        await self.links.close()
+        await asyncio.gather(*(cell.close() for cell in self.cells.all()))
         self.reactor.detach(self)
         self._tell_closers()
 

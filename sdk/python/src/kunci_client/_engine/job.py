@@ -223,7 +223,7 @@ class TransferJob(Job[Transferred]):
     def _start(self) -> None:
         lease = self._lease
         # Another thread's release or transfer, or a loss, may have come first.
-        if lease.ending() is PASSED_ON and lease.key in self._engine.keeper.leases:
+        if lease.ending() is PASSED_ON and lease.key in lease.cell.keeper.leases:
             self._engine.pass_on(lease, self._to, self._finish)
         else:
             self._error = self._lost()
@@ -246,7 +246,7 @@ class TransferJob(Job[Transferred]):
 
     def _undo_if_abandoned(self) -> None:
         if self._is_abandoned and self._has_value:
-            self._engine.discard_transferred(self._value)
+            self._engine.discard_transferred(self._lease.cell, self._value)
 
 
 class CloseJob(Job[None]):

@@ -1,4 +1,4 @@
-"""Keeps a client's leases: sends the renewals that the renewer asks for, and tells the holders.
+"""Keeps one cell's leases: sends the renewals that the renewer asks for, and tells the holders.
 
 To the renewer, a session is one lease, and a keep is its renewal. A lease in a session has the
 session's facts, and goes to the renewer itself only when it is final.
@@ -27,6 +27,7 @@ from .session import Session
 from .tries import Decision, Tries
 
 if TYPE_CHECKING:
+    from .cells import Cell
     from .engine import Engine
 
 # The loop's timers stand still in a suspend, so the clock is read this often while a lock is held.
@@ -38,8 +39,9 @@ _RENOUNCED_MAX = 4_096
 
 
 class Keeper:
-    def __init__(self, engine: "Engine") -> None:
+    def __init__(self, engine: "Engine", cell: "Cell") -> None:
         self._engine, self._loop, self._clock = engine, engine.reactor.loop, engine.clock
+        self._cell = cell
         self._renewer = Renewer()
         self.leases: dict[int, Lease] = {}
         self.sessions: dict[Timing, Session] = {}
@@ -80,7 +82,7 @@ class Keeper:
         if not loss and self._clock() >= wanted.timing.deadline(term.sent_at, end_age - term.age):
             loss = Loss.HOLD_LIMIT
         if loss:
-            self._engine.discard_grant(wanted, grant, session)
+            self._engine.discard_grant(self._cell, wanted, grant, session)
             raise LeaseEnded(loss)
         lease = self._add(next(self._keys), wanted, grant, session.facts)
         lease.session, lease.current_at, lease.end_age = session, grant.lost, end_age
@@ -137,6 +139,7 @@ class Keeper:
     def _add(self, key: int, wanted: Wanted, grant: wire.Granted, facts: Facts) -> Lease:
         lease = self.leases[key] = Lease(
             engine=self._engine,
+            cell=self._cell,
             key=key,
             resource=wanted.resource,
             also=wanted.also,
@@ -217,7 +220,7 @@ class Keeper:
             if (entry := self._planned.get(key)) is None:
                 continue
             if isinstance(entry, Session) and entry.is_idle(now):
-                self._engine.end_session(entry)
+                self._engine.end_session(self._cell, entry)
                 continue
             renewals = self._renewals.setdefault(key, set())
             task = self._loop.create_task(self._renew(entry))
@@ -239,7 +242,7 @@ class Keeper:
             self._timer = self._loop.call_at(at, self.tick)
 
     async def _renew(self, entry: Lease | Session) -> None:
-        links, renewer = self._engine.links, self._renewer
+        links, renewer = self._cell.links, self._renewer
         if isinstance(entry, Session):
             request = wire.keep(entry.proof)
         else:
@@ -265,7 +268,7 @@ class Keeper:
         if not isinstance(entry, Session) or not isinstance(renewal, Term):
             return renewal
         if doubted := [lease for lease in entry.leases if lease.current_at != renewal.lost]:
-            tokens = await entry.list_tokens(self._engine.links, within)
+            tokens = await entry.list_tokens(self._cell.links, within)
             if not isinstance(tokens, set):
                 return tokens
             for lease in doubted:

@@ -16,6 +16,7 @@ from .._timing import Timing
 
 if TYPE_CHECKING:
     from .._hooks import Reporter
+    from .cells import Cell
     from .engine import Engine
     from .session import Session
 
@@ -34,6 +35,8 @@ PASSED_ON = End(Loss.TRANSFERRED, is_by_holder=True)
 @dataclass(slots=True, eq=False, repr=False, kw_only=True)
 class Lease:
     engine: "Engine"
+    # The cell that granted it, which gets all requests about it.
+    cell: "Cell"
     key: int
     resource: str
     also: tuple[str, ...]
@@ -81,7 +84,7 @@ class Lease:
         if loss := facts.loss_at(now):
             # The engine may be about to publish a renewal, but a lost lock stays lost.
             self.end(End(loss))
-            self.engine.reactor.post(partial(self.engine.keeper.lose, self, loss))
+            self.engine.reactor.post(partial(self.cell.keeper.lose, self, loss))
         return facts.state_at(now), facts.remaining_at(now)
 
     def ending(self) -> End | None:

@@ -49,6 +49,8 @@ class Link:
         self.address = address
         # The address is from a list of members, and may be unreachable from here.
         self._is_learned = is_learned
+        # The address led to another cell, so it is tried again only when no other link works.
+        self.is_of_other_cell = False
         self.tags = itertools.count(1)
         self.why_down = f"{address} isn't connected"
         self.is_before_first_lookup = True
@@ -106,6 +108,8 @@ class Link:
 
     def close(self) -> None:
         self.task.cancel()
+        self._wanted.clear()
+        self._view.link_settled.set()
         self._fail_queued()
         for connection in self._connections:
             connection.close("the client no longer uses it")
@@ -137,7 +141,7 @@ class Link:
         self._wanted.clear()
         self._view.link_settled.set()
         with suppress(TimeoutError):
-            async with asyncio.timeout(_RETRY_EVERY):
+            async with asyncio.timeout(None if self.is_of_other_cell else _RETRY_EVERY):
                 await self._wanted.wait()
         self._wanted.set()
 
@@ -218,8 +222,13 @@ class Link:
         if connection.greeting is None:
             raise ConnectionError(connection.why_closed)
         if isinstance(connection.greeting, wire.Welcome):
-            self._view.admit(self.address, connection.greeting, is_learned=self._is_learned)
-        elif self._is_learned:
+            is_own = self._view.admit(
+                self.address, connection.greeting, is_learned=self._is_learned
+            )
+            self.is_of_other_cell = not is_own
+            if not is_own:
+                raise ConnectionError("it belongs to another cell")
+        elif self._is_learned or self.is_of_other_cell:
             # The node may be another cluster's, and would refuse requests that others accept.
             raise ConnectionError(describe(connection.greeting))
 

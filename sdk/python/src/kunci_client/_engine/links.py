@@ -1,4 +1,4 @@
-"""The links of one client, and the choice among them for each try."""
+"""The links to one cluster, and the choice among them for each try."""
 
 import asyncio
 import math
@@ -9,7 +9,7 @@ from .._options import Settings
 from .link import Health, Link
 from .reactor import Reactor
 from .refusals import unreachable
-from .view import ClusterView
+from .view import ClusterView, Identity
 
 # The most addresses from redirects, and the most from lists of members. No cluster has more.
 _LEARNED_MAX = 16
@@ -19,23 +19,44 @@ class Links:
     """The links to the given addresses, and to those that redirects and lists of members name."""
 
     def __init__(
-        self, settings: Settings, reactor: Reactor, on_ended: Callable[[wire.Ended], None]
+        self,
+        settings: Settings,
+        reactor: Reactor,
+        on_ended: Callable[[wire.Ended], None],
+        identity: Identity,
     ) -> None:
-        self.view = ClusterView(on_ended, self._follow_members)
+        self.view = ClusterView(on_ended, self._follow_members, identity)
         self.loop, self.clock = reactor.loop, settings.clock
         self._settings, self._reactor = settings, reactor
-        # A second connection to a single server survives the end of the first.
-        self._given = settings.addresses * (2 if len(settings.addresses) == 1 else 1)
+        self._given: list[str] = []
         self._links: list[Link] = []
         # The links to members that have no other. Each counts only while it is up.
         self._learned: dict[str, Link] = {}
         self._turn = 0
 
+    def add(self, addresses: list[str]) -> bool:
+        """Adds addresses, and says whether one was new. Before the first use, nothing connects."""
+        self.view.addresses = addresses or self.view.addresses
+        known = {*self._given, *(link.address for link in self._all())}
+        new = [address for address in dict.fromkeys(addresses) if address not in known]
+        if not self._links:
+            self._given += new
+        else:
+            for address in new[:_LEARNED_MAX]:
+                self._add_link(address)
+        return bool(new)
+
     def usable(self) -> list[Link]:
         """Returns the links that count. The first call starts those to the given addresses."""
         if not self._links:
+            # A second connection to a single server survives the end of the first.
+            self._given *= 2 if len(self._given) == 1 else 1
             self._links = [self._start(address) for address in self._given]
-        return self._links + [link for link in self._learned.values() if link.health() is Health.UP]
+        own = [link for link in self._links if not link.is_of_other_cell] or self._links
+        return own + [link for link in self._learned.values() if link.health() is Health.UP]
+
+    def is_up(self) -> bool:
+        return any(link.health() is Health.UP for link in self._all())
 
     def has_old_node(self) -> bool:
         return any(link.is_old() for link in self.usable())
@@ -43,14 +64,14 @@ class Links:
     async def connect(self) -> None:
         """Returns when one link is up, and raises `Unreachable` when each has failed."""
         trying = self.usable()
-        if any(link.health() is Health.UP for link in trying):
+        if self.is_up():
             return
         for link in self._all():
             link.wake()
         while trying := [link for link in trying if link.health() is Health.CONNECTING]:
             self.view.link_settled.clear()
             await self.view.link_settled.wait()
-            if any(link.health() is Health.UP for link in self._all()):
+            if self.is_up():
                 return
         raise unreachable("; ".join(sorted({link.why_down for link in self._links})))
 
@@ -74,8 +95,9 @@ class Links:
                 elif rank == best_rank:
                     best.append(link)
         if not best or best[0].health() is not Health.UP:
-            for link in self._learned.values():
-                link.wake_unless_just_failed()
+            for link in self._all():
+                if link.is_of_other_cell or link.address in self._learned:
+                    link.wake_unless_just_failed()
         if not best:
             return None
         self._turn += 1
@@ -88,15 +110,19 @@ class Links:
             return None
         if known := [link for link in self._all() if link.address == leader]:
             return min(known, key=Link.health)
-        if len(self._links) >= len(self._given) + _LEARNED_MAX:
-            self._links.pop(len(self._given)).close()
-        self._links.append(self._start(leader))
-        return self._links[-1]
+        return self._add_link(leader)
 
-    async def close(self) -> None:
+    def close(self) -> asyncio.Future[list[BaseException | None]]:
+        """Closes the links, and returns the end of their tasks."""
         for link in self._all():
             link.close()
-        await asyncio.gather(*(link.task for link in self._all()), return_exceptions=True)
+        return asyncio.gather(*(link.task for link in self._all()), return_exceptions=True)
+
+    def _add_link(self, address: str) -> Link:
+        if len(self._links) >= len(self._given) + _LEARNED_MAX:
+            self._links.pop(len(self._given)).close()
+        self._links.append(self._start(address))
+        return self._links[-1]
 
     def _all(self) -> list[Link]:
         return [*self._links, *self._learned.values()]

@@ -3,6 +3,7 @@
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
+from typing import TypeGuard
 
 from .. import _wire as wire
 from .._errors import (
@@ -71,6 +72,28 @@ def passing(outcome: wire.Outcome) -> Passing | None:
         return None
     pause = PAUSE if outcome.retry_ms is None else min(outcome.retry_ms / 1_000, PAUSE)
     return Passing(outcome, pause)
+
+
+class NotHere(Exception):
+    """The resource belongs to another cell, or is moving. No caller gets this error."""
+
+    def __init__(self, refusal: wire.Refusal) -> None:
+        self.refusal = refusal
+
+
+def is_wrong_cell(outcome: wire.Outcome) -> bool:
+    return isinstance(outcome, wire.Refusal) and outcome.cell is not None
+
+
+def is_not_here(outcome: wire.Outcome) -> TypeGuard[wire.Refusal]:
+    return isinstance(outcome, wire.Refusal) and (
+        outcome.cell is not None or (outcome.code, outcome.reason) == ("not_ready", "moving")
+    )
+
+
+def raise_if_not_here(outcome: wire.Outcome) -> None:
+    if is_not_here(outcome):
+        raise NotHere(outcome)
 
 
 def ending(outcome: wire.Outcome) -> Loss | None:

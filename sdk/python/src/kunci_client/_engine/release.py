@@ -13,7 +13,7 @@ from .._transferred import Transferred
 from .decide import insist, persist
 from .lease import Lease
 from .links import Links
-from .refusals import ending, error_of
+from .refusals import ending, error_of, is_not_here
 from .session import Session
 
 _Releasable = Lease | wire.Granted | Transferred
@@ -25,7 +25,7 @@ async def release(
     """Releases a lease within 5 s, or returns why not."""
     try:
         request = wire.release(resource, lease.lease_id, close_for // MS, _proof(session))
-        outcome = await insist(links, request)
+        outcome = await insist(links, request, stays=True)
         if isinstance(outcome, wire.Released):
             return None
         if loss := ending(outcome):
@@ -74,7 +74,10 @@ async def cancel(
 
     try:
         outcome = await insist(links, request)
-        if session and not _is_answer(outcome):
+        if session and is_not_here(outcome):
+            # The cancel wasn't recorded. A grant is unlikely, but would never expire.
+            session.while_kept(cancel_later())
+        elif session and not _is_answer(outcome):
             raise error_of(outcome)
     except KunciError as error:
         then = "any grant will expire"

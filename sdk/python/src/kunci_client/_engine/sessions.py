@@ -19,6 +19,7 @@ from .session import Session
 from .tries import Tries
 
 if TYPE_CHECKING:
+    from .cells import Cell
     from .engine import Engine
 
 # After a cluster has said that it has no sessions, it isn't asked again for this long.
@@ -28,18 +29,18 @@ _END_WITHIN = 1.0
 
 
 class Sessions:
-    def __init__(self, engine: "Engine", settings: Settings) -> None:
-        self._engine, self._guard = engine, settings.guard
+    def __init__(self, engine: "Engine", cell: "Cell", settings: Settings) -> None:
+        self._engine, self._cell, self._guard = engine, cell, settings.guard
         self._beginning: dict[Timing, asyncio.Task[KunciError | None]] = {}
         self._refused_at: int | None = None
 
     async def find(self, timing: Timing) -> Session | None:
         """Returns the session for this timing, or `None` if the cluster has no sessions."""
-        engine, now = self._engine, self._engine.links.loop.time
+        engine, now = self._engine, self._cell.links.loop.time
         give_up_at = now() + engine.patience
         error: KunciError | None = None
-        while not engine.links.has_old_node():
-            if session := engine.keeper.session_for(timing):
+        while not self._cell.links.has_old_node():
+            if session := self._cell.keeper.session_for(timing):
                 return session
             if self._refused_at is not None:
                 if engine.clock() - self._refused_at < _ASK_AGAIN_AFTER:
@@ -70,7 +71,7 @@ class Sessions:
         return None
 
     async def _begin(self, timing: Timing) -> None:
-        engine, links = self._engine, self._engine.links
+        engine, links = self._engine, self._cell.links
         await links.first_lookup()
         give_up_at = links.loop.time() + engine.patience
         while True:
@@ -81,7 +82,7 @@ class Sessions:
                 case wire.Kept():
                     term = term_of(outcome, decision.sent_at)
                     if engine.clock() < timing.deadline(term.sent_at, term.remaining):
-                        engine.keeper.keep_session(
+                        self._cell.keeper.keep_session(
                             wire.Proof(outcome.session, secret), timing, term
                         )
                         return

@@ -3,15 +3,20 @@
 from .. import _wire as wire
 from .._errors import Certainty, KunciError
 from .._status import Holder, Status
+from .cells import Cell
 from .decide import insist
 from .engine import Engine
-from .refusals import astray, error_of
+from .refusals import astray, error_of, raise_if_not_here
+from .routing import routed
 
 
 async def status(resource: str, engine: Engine) -> Status:
-    await engine.links.first_lookup()
+    async def ask(cell: Cell) -> Status:
+        await cell.links.first_lookup()
+        return _read(await insist(cell.links, wire.status(resource)))
+
     try:
-        return _read(await insist(engine.links, wire.status(resource)))
+        return await routed(engine, resource, ask)
     except KunciError as error:
         # A read changes nothing, whatever became of it.
         error.certainty = Certainty.NOT_APPLIED
@@ -20,6 +25,7 @@ async def status(resource: str, engine: Engine) -> Status:
 
 def _read(found: wire.Outcome) -> Status:
     if not isinstance(found, wire.Listed):
+        raise_if_not_here(found)
         raise error_of(found)
     holder = None
     if found.is_held:

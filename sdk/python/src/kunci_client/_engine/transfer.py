@@ -24,7 +24,7 @@ async def transfer(links: Links, lease: Lease, to: Recipient) -> Transferred | K
         request_id=new_request_id(),
     )
     try:
-        outcome = await insist(links, request)
+        outcome = await insist(links, request, stays=True)
         is_granted = isinstance(outcome, wire.Granted) and outcome.is_usable()
         if not is_granted and not isinstance(outcome, wire.Refusal):
             raise astray()

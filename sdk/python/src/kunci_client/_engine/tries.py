@@ -10,7 +10,7 @@ from .call import Call, Fate, NoAnswer
 from .link import Link
 from .links import Links
 from .reactor import resolve
-from .refusals import BEST_EFFORT, NO_LEADER, OLD_NODE, PAUSE, Passing, passing
+from .refusals import BEST_EFFORT, NO_LEADER, OLD_NODE, PAUSE, Passing, is_wrong_cell, passing
 
 # The members notice the end of the leader's process too, and elect another in about this time.
 _SUCCESSOR_AFTER = 0.05
@@ -148,7 +148,11 @@ class Tries:
             if passes.refusal.code in NO_LEADER:
                 self._links.view.leads_no_more(call.link.address)
             return passes
-        self._links.view.leads(call.link.address)
+        if is_wrong_cell(outcome):
+            # A node without a leader answers this too, from a table that may be old.
+            self._links.view.leads_no_more(call.link.address)
+        else:
+            self._links.view.leads(call.link.address)
         return Decision(outcome, call.sent_at)
 
 

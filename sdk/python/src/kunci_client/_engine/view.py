@@ -1,7 +1,8 @@
-"""What a client knows about its cluster: its id, its members, and which node leads."""
+"""What a client knows about one cluster: its id, its members, and which node leads."""
 
 import asyncio
 from collections.abc import Callable
+from typing import Protocol, TypeAlias
 
 from .. import _wire as wire
 from .._log import warn
@@ -10,40 +11,70 @@ from .._log import warn
 _LATE_MAX = 2
 
 
+class Federation(Protocol):
+    """The other cells, as the home cell sees them."""
+
+    def claim(self, address: str, cluster: str, federation: str | None) -> bool:
+        """Says whether an endpoint belongs to one of them, and if so, notes that."""
+
+    def leave(self) -> None:
+        """Notes that the endpoints now lead to an unrelated cluster."""
+
+
+# The id that a cluster must have. The home cell takes its id from its endpoints instead.
+Identity: TypeAlias = str | Federation
+
+
 class ClusterView:
-    """The knowledge that all links of a client share."""
+    """The knowledge that all links to a cluster share."""
 
     def __init__(
-        self, on_ended: Callable[[wire.Ended], None], on_change: Callable[[], None]
+        self,
+        on_ended: Callable[[wire.Ended], None],
+        on_change: Callable[[], None],
+        identity: Identity,
     ) -> None:
+        self._identity = identity
         self.on_ended = on_ended
         # This is called when there is a new list of members, and when a connection has ended.
         self.on_change = on_change
         self.members: list[str] = []
+        # The endpoints, or the addresses in the newest redirect to this cell.
+        self.addresses: list[str] = []
         self.leader: str | None = None
         self.links_up = 0
         # This is set whenever a link has come up or failed.
         self.link_settled = asyncio.Event()
-        self.cluster: str | None = None
+        self.cluster = identity if isinstance(identity, str) else None
+        self.federation: str | None = None
         # When each address last failed a list or a watch. Their threads keep this, and also read
-        # `members` and `cluster`.
+        # `addresses`, `members` and `cluster`.
         self.http_failed_at: dict[str, float] = {}
         self._late = 0
 
-    def admit(self, address: str, welcome: wire.Welcome, *, is_learned: bool) -> None:
-        """Notes a welcome. Raises for a node of another cluster, whose locks are other locks."""
+    def admit(self, address: str, welcome: wire.Welcome, *, is_learned: bool) -> bool:
+        """Notes a welcome. Returns `False` for an endpoint of another cell of the federation.
+
+        Raises for a node of any other cluster, whose locks are other locks.
+        """
         found = welcome.cluster
         if found is None:
             raise ConnectionError("the node belongs to no cluster yet")
         if self.cluster not in (None, found):
-            if not is_learned:
-                warn("%s belongs to cluster %r, and not to %r", address, found, self.cluster)
-            if self.links_up or is_learned:
+            if isinstance(self._identity, str) or is_learned:
+                raise ConnectionError(f"its cluster is {found!r}: expected {self.cluster!r}")
+            if self._identity.claim(address, found, welcome.federation):
+                return False
+            warn("%s belongs to cluster %r, and not to %r", address, found, self.cluster)
+            if self.links_up:
                 raise ConnectionError(f"its cluster is {found!r}, the others' {self.cluster!r}")
-            self.leader = None
+            self._identity.leave()
+            self.leader = self.federation = None
             self.has_members([])
         self.cluster = found
         self.leader = welcome.leader or self.leader
+        self.federation = welcome.federation or self.federation
+        return True
 
     def has_members(self, addresses: list[str]) -> None:
         self.members = addresses

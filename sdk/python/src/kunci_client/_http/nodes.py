@@ -12,7 +12,7 @@ from urllib.parse import quote, urlencode
 
 from .. import _wire as wire
 from .._credentials import HTTP, explain
-from .._engine.refusals import describe, error_of, unreachable
+from .._engine.refusals import describe, error_of, is_not_here, unreachable
 from .._engine.view import ClusterView
 from .._errors import KunciError, Refused, Unavailable
 from .._names import split_address
@@ -83,7 +83,7 @@ class Nodes:
 
     def _addresses(self) -> list[str]:
         members = self._view.members if self._settings.discover else []
-        known = dict.fromkeys([*self._settings.addresses, *members])
+        known = dict.fromkeys([*self._settings.addresses, *self._view.addresses, *members])
         return sorted(known, key=lambda address: self._view.http_failed_at.get(address, 0))
 
     def _sum_up(self, failures: dict[str, Exception]) -> KunciError:
@@ -134,13 +134,18 @@ def read_json(response: HTTPResponse) -> Any:
 
 
 def refusal_of(problem: Any) -> wire.Refusal:
-    return wire.Refusal(problem["code"], problem["detail"], retry_ms=problem.get("retryAfterMs"))
+    return wire.Refusal(
+        problem["code"],
+        problem["detail"],
+        reason=problem.get("reason"),
+        retry_ms=problem.get("retryAfterMs"),
+    )
 
 
 def _error_in(response: HTTPResponse) -> Exception:
     if response.headers.get_content_type() != "application/problem+json":
         return ConnectionError(f"it answers HTTP {response.status}: expected a kunci node")
     refusal = refusal_of(read_json(response))
-    if response.status == HTTPStatus.SERVICE_UNAVAILABLE:
+    if response.status == HTTPStatus.SERVICE_UNAVAILABLE or is_not_here(refusal):
         return Unavailable(describe(refusal), code=refusal.code, retry=PAUSE)
     return error_of(refusal)

@@ -2,6 +2,7 @@
 
 import json
 import math
+import re
 from collections.abc import Callable, Generator, Iterator
 from contextlib import suppress
 from functools import partial
@@ -19,9 +20,13 @@ from .nodes import MALFORMED, PAUSE, Nodes, read_json, refusal_of
 
 T = TypeVar("T")
 Read: TypeAlias = Callable[[Nodes], Generator[T, None, None]]
+# A place in a stream of events: a revision, or the cursor of several cells.
+Position: TypeAlias = int | str
 
 _PAGE_MAX = 1_000
 _LINE_BYTES_MAX = 1 << 20
+# Only the servers know what a cursor means.
+_CURSOR = re.compile(r"(?![0-9]+\Z)[!-~]{1,4096}")
 
 
 def close_ms_max(nodes: Nodes) -> Generator[int, None, None]:
@@ -52,7 +57,8 @@ def _listing(prefix: str, nodes: Nodes) -> Generator[Listing, None, None]:
 def _read_page(response: HTTPResponse) -> tuple[Listing, str | None]:
     body = read_json(response)
     locks = {each["resource"]: _status(each) for each in body["locks"]}
-    return Listing(locks=locks, revision=body["revision"]), body.get("next")
+    page = Listing(locks=locks, revision=body["revision"], cursor=body.get("cursor"))
+    return page, body.get("next")
 
 
 def _status(body: Any) -> Status:
@@ -78,19 +84,24 @@ def _status(body: Any) -> Status:
 class _Message(NamedTuple):
     """A Server-Sent Event. One without data only reports progress."""
 
-    revision: int | None
+    position: Position | None
     kind: bytes
     data: bytes
 
 
-def events(prefix: str, after: int | None) -> Read[Event | int]:
-    """Returns a read that yields the revision after which it begins, and then the events."""
-    if after is not None and (type(after) is not int or not 0 <= after <= TOKEN_MAX):
-        raise Invalid(f"after is {after!r}: expected a revision from 0 to {TOKEN_MAX}, or None")
+def events(prefix: str, after: Position | None) -> Read[Event | Position]:
+    """Returns a read that yields the position after which it begins, and then the events."""
+    is_revision = type(after) is int and 0 <= after <= TOKEN_MAX
+    is_cursor = isinstance(after, str) and _CURSOR.fullmatch(after)
+    if after is not None and not is_revision and not is_cursor:
+        expected = f"a revision from 0 to {TOKEN_MAX}, a cursor, or None"
+        raise Invalid(f"after is {after!r}: expected {expected}")
     return partial(_events, check_prefix(prefix), after)
 
 
-def _events(prefix: str, after: int | None, nodes: Nodes) -> Generator[Event | int, None, None]:
+def _events(
+    prefix: str, after: Position | None, nodes: Nodes
+) -> Generator[Event | Position, None, None]:
     has_begun = False
     while True:
         with nodes.get("/events", {"prefix": prefix, "after": after}, _begin) as (start, messages):
@@ -104,18 +115,18 @@ def _events(prefix: str, after: int | None, nodes: Nodes) -> Generator[Event | i
                         break
                     if message.data:
                         yield _event(message)
-                    after = message.revision or after
+                    after = message.position or after
         nodes.avoid_last()
         nodes.stop.sleep(PAUSE)
 
 
-def _begin(response: HTTPResponse) -> tuple[int, Iterator[_Message]]:
+def _begin(response: HTTPResponse) -> tuple[Position, Iterator[_Message]]:
     """Reads where a stream begins. Without that, a second stream would skip events."""
     messages = _messages(response)
     first = next(messages, None)
-    if first is None or first.revision is None:
+    if first is None or first.position is None:
         raise ConnectionError("the stream of events doesn't begin with a revision")
-    return first.revision, chain([first], messages)
+    return first.position, chain([first], messages)
 
 
 def _messages(response: HTTPResponse) -> Iterator[_Message]:
@@ -126,9 +137,15 @@ def _messages(response: HTTPResponse) -> Iterator[_Message]:
         if name in (b"id", b"event", b"data"):
             fields[name] = value.removeprefix(b" ")
         elif fields and not name and not colon:
-            revision = int(fields[b"id"]) if fields.get(b"id", b"").isdigit() else None
-            yield _Message(revision, fields.get(b"event", b""), fields.get(b"data", b""))
+            position = _position(fields.get(b"id", b""))
+            yield _Message(position, fields.get(b"event", b""), fields.get(b"data", b""))
             fields = {}
+
+
+def _position(raw: bytes) -> Position | None:
+    if raw.isdigit():
+        return int(raw)
+    return text if _CURSOR.fullmatch(text := raw.decode("latin-1")) else None
 
 
 def _event(message: _Message) -> Event:
@@ -142,6 +159,7 @@ def _event(message: _Message) -> Event:
                 owner=body.get("owner"),
                 token=body.get("fencingToken"),
                 fields=body,
+                cursor=message.position if isinstance(message.position, str) else None,
             )
         refusal = refusal_of(body)
     except MALFORMED:

@@ -208,12 +208,13 @@ class Client:
         with closing(self._core.read(read)) as feed:
             return feed.next()
 
-    def watch(self, prefix: str = "", *, after: int | None = None) -> Watch:
+    def watch(self, prefix: str = "", *, after: int | str | None = None) -> Watch:
         """Follows events over the HTTP API. The watch misses none once this call has returned.
 
         Args:
             prefix: Only events of resources whose names begin with this.
-            after: A revision, such as `Listing.revision`. Default: the current one.
+            after: A revision, such as `Listing.revision`. Default: the current one. A prefix that
+                spans several cells needs a cursor, such as `Listing.cursor`.
 
         Raises:
             KunciError: A server refused, or none answered within the retry timeout.

@@ -83,7 +83,7 @@ class TestServer:
         leap = nanoseconds("the leap", by)
         self._process.post("clock", prepare=True)
         self._clock.advance(leap)
-        self._on_engines(lambda engine: engine.keeper.tick())
+        self._on_engines(_tick)
         self._process.post("clock", advanceMs=leap // MS)
 
     def freeze(self) -> None:
@@ -223,7 +223,12 @@ def _run_on(engine: Engine, action: Callable[[Engine], object]) -> None:
         raise TestServerError(f"the library's thread hasn't answered within {WITHIN:g} s")
 
 
+def _tick(engine: Engine) -> None:
+    for cell in engine.cells.all():
+        cell.keeper.tick()
+
+
 def _wind_up(engine: Engine) -> None:
     engine.close()
-    for lease in list(engine.keeper.leases.values()):
+    for lease in engine.leases():
         engine.give_back(lease)
