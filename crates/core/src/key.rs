@@ -40,3 +40,5 @@ pub const SESSION_KEYS_MAX: usize = 1_024;
 /// The most names that the ranges of one transaction look at. No other command is applied meanwhile. A key counts
 /// once for each KiB of its value.
 pub const RANGE_NAMES_MAX: usize = 16_384;
+/// Marks the name of a Redis channel. It is a suffix, so that an access right on a prefix also covers the channels under that prefix.
+pub const CHANNEL_SUFFIX: &str = "#channel";

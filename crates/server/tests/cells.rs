@@ -244,3 +244,18 @@ async fn a_bad_join_or_move_says_what_was_expected_and_changes_nothing() {
     assert!(!ok(used.acquire("a", "a").await).headers.contains_key("kunci-cell"));
     assert!(used.get("/cells/candidate").await.is(409, "unsafe_change"));
 }
+
+/// Libraries repeat an acquire with what is left of its wait. A timeout would tell them that the lock isn't free.
+#[tokio::test]
+async fn an_acquire_whose_wait_is_over_in_the_node_still_hears_of_the_move() {
+    let (root, _eu) = two_cells().await;
+    ok(root.acquire("busy%2F1", "a").await);
+    ok(root.post("/cells/move", json!({"namespace": "busy", "to": "eu"})).await);
+
+    let answers = sent(&root, &("A busy/2 - 0.001\n".repeat(1_000) + "A busy/2 - try req=last\n"))
+        .await
+        .read_until("req=last")
+        .await;
+
+    assert_eq!(answers.lines().take(1_000).filter(|line| line.contains("reason=moving")).count(), 1_000);
+}

@@ -4,12 +4,11 @@
 
 use crate::redis::fault::{CommandFault, CommandResult};
 use crate::redis::number::integer;
+use kunci_core::key::CHANNEL_SUFFIX;
 use kunci_types::ResourceName;
 
 /// The number of databases: as many as Redis has by default.
 const DATABASES: u8 = 16;
-/// Marks the name of a channel. It is a suffix, so that an access right on a prefix also covers the channels under that prefix.
-const CHANNEL_SUFFIX: &str = "#channel";
 
 /// A database of Redis. The keys of database 0 are names as they are, and those of database 1 begin with `db1/`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

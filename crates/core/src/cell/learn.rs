@@ -1,8 +1,8 @@
 //! What a cell does with another cell's report: it merges the views, ends its decided moves, and decides those that come to it.
 
 use super::{
-    CellNumber, CellRecord, CellReport, CellStep, Federation, Move, MovePhase, PendingRestore, Placement,
-    Placements,
+    CellNumber, CellRecord, CellReport, CellSet, CellStep, Federation, Move, MovePhase, PendingRestore,
+    Placement, Placements,
 };
 use crate::effects::Effects;
 use crate::table::LockTable;
@@ -36,7 +36,12 @@ impl Federation {
     pub(super) fn merge_cells(&mut self, theirs: &Self) {
         for (at, cell) in theirs.cells.iter().enumerate() {
             match self.cells.get_mut(at) {
-                Some(own) if is_newer(cell, Some(own)) => own.clone_from(cell),
+                Some(own) if is_newer(cell, Some(own)) => {
+                    if let Some(restore) = self.restore.as_mut().filter(|_| own.cluster != cell.cluster) {
+                        restore.confirmed = CellSet::default();
+                    }
+                    own.clone_from(cell);
+                }
                 Some(_) => {}
                 None => self.cells.push(cell.clone()),
             }
@@ -44,9 +49,16 @@ impl Federation {
     }
 
     /// The pending restore, if this view of another cell newly confirms it.
+    ///
+    /// A second lost cluster may have told a cell something that its own successor lacks. So a confirmation counts only if that
+    /// cell knows of every replacement that this one knows, and all begin again with each new replacement.
     fn confirmation_by(&self, theirs: &Self) -> Option<PendingRestore> {
         let knows_this_cluster = theirs.cell(self.me).is_some_and(|cell| cell.cluster == self.cluster);
-        self.restore.filter(|restore| knows_this_cluster && !restore.confirmed.contains(theirs.me))
+        let knows_the_others =
+            self.cells.iter().zip(&theirs.cells).all(|(own, cell)| cell.since >= own.since);
+        self.restore.filter(|restore| {
+            knows_this_cluster && knows_the_others && !restore.confirmed.contains(theirs.me)
+        })
     }
 
     /// The seal of another cell's move, if this cell is its target and hasn't decided yet.

@@ -2,7 +2,7 @@
 
 use super::{CellNumber, CellRefusal, Federation, Misplaced, RESTORE_CLOSURE};
 use crate::command::{CloseResources, Command, OpenResources};
-use crate::key::{KeyRefusal, Transaction};
+use crate::key::{CHANNEL_SUFFIX, KeyRefusal, Transaction};
 use crate::reply::Reply;
 use crate::request_key::RequestKey;
 use crate::table::LockTable;
@@ -31,7 +31,7 @@ impl LockTable {
     }
 
     /// The reply to a command that this cell must not execute. Renewals and requests about keys are checked name by name.
-    pub(crate) fn refusal_as_cell(&self, command: &Command) -> Option<Reply> {
+    pub fn refusal_as_cell(&self, command: &Command) -> Option<Reply> {
         let view = self.federation()?;
         let (names, request) = match command {
             Command::Acquire(acquire) => {
@@ -76,12 +76,14 @@ impl LockTable {
     }
 
     /// Checks the names of a transaction. A prefix that ends within the namespace selects among this cell's own keys.
+    /// Each cell has all Redis channels, for its own clients.
     pub(crate) fn check_cell_of_keys(&self, transaction: &Transaction) -> Result<(), KeyRefusal> {
         if self.federation().is_none() {
             return Ok(());
         }
         transaction.selections().try_for_each(|keys| match keys.scope() {
             ResourceScope::Prefix(prefix) if !prefix.contains('/') => Ok(()),
+            ResourceScope::Resource(name) if name.as_str().ends_with(CHANNEL_SUFFIX) => Ok(()),
             scope @ (ResourceScope::Prefix(_) | ResourceScope::Resource(_)) => {
                 self.check_cell_of_key(&ResourceName::from_log(scope.as_str()))
             }

@@ -126,7 +126,8 @@ impl View<'_> {
                         (self.store.key(&put.name).map(|key| &**key), origin.caller.as_ref());
                     let before = stored.filter(|_| !deleted.contains(&put.name));
                     // A release may put a key that wakes waiters, and a drain must let it through.
-                    if before.is_none() && !put.value.form().is_signal() {
+                    if before.is_none_or(|key| key.value.form().is_signal()) && !put.value.form().is_signal()
+                    {
                         self.check_cell_of_new_key(&put.name)?;
                     }
                     self.check_put(&put.name, before, caller)?;

@@ -55,7 +55,7 @@ impl LateAcquires {
         for mut proposal in proposals {
             if let Err(refusal) = proven {
                 proposal.refuse(&machine, refusal);
-            } else if proposal.commands.iter().all(|command| is_remembered(&machine, command)) {
+            } else if proposal.commands.iter().all(|command| has_answer(&machine, command)) {
                 proposal.arrived = None;
                 again.put_back(&proposal.origin.clone(), proposal);
             } else {
@@ -82,12 +82,10 @@ fn is_over(command: &Command, waited: Duration) -> bool {
         }
 }
 
-/// Whether the request may have been decided before: here, or in the cell that owns it.
-fn is_remembered(machine: &Machine, command: &Command) -> bool {
+/// Whether the table has a better answer than a timeout: an earlier one, or that the request is for another cell or has to
+/// wait for a move.
+fn has_answer(machine: &Machine, command: &Command) -> bool {
     let Command::Acquire(acquire) = command else { return true };
     let request = RequestKey::new(&acquire.caller, &acquire.request_id);
-    machine.view(|state| {
-        state.table.remembers(&request)
-            || acquire.locks.resources().iter().any(|name| state.table.misplaced(name).is_some())
-    })
+    machine.view(|state| state.table.remembers(&request) || state.table.refusal_as_cell(command).is_some())
 }

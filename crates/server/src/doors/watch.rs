@@ -98,7 +98,7 @@ impl KeyWatcher {
     async fn wait(&mut self, mut waiting: WaitingWatch) -> DoorResult<()> {
         loop {
             self.check_right()?;
-            if is_progress_due(*self.progress.borrow(), self.wanted.after) {
+            if is_progress_due(&self.service, *self.progress.borrow(), self.wanted.after) {
                 self.progress.send_replace(self.wanted.after);
             }
             tokio::select! {

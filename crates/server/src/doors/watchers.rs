@@ -4,8 +4,10 @@
 //! the same memory however slow its client is.
 
 use crate::http::KeyRoute;
+use crate::service::Service;
 use kunci_api::{Code, Problem};
 use kunci_compat::DoorResult;
+use kunci_core::cell::CELLS_MAX;
 use kunci_core::event::{Event, EventKind};
 use kunci_core::key::KeySelection;
 use kunci_process::{SharedSlots, Slot};
@@ -14,12 +16,13 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::{Notify, oneshot};
 
-/// Every watch reports its progress once in this many revisions: an eighth of the events that a node keeps.
+/// Every watch reports its progress once in this many events: an eighth of the events that a node keeps.
 pub(super) const PROGRESS_EVERY: u64 = 8_192;
 
-/// Whether a multiple of [`PROGRESS_EVERY`] has passed between two revisions.
-pub(super) fn is_progress_due(before: Revision, now: Revision) -> bool {
-    before.get() / PROGRESS_EVERY < now.get() / PROGRESS_EVERY
+/// Whether a multiple of [`PROGRESS_EVERY`] events has passed between two revisions. In a cell, an event takes 64 revisions.
+pub(super) fn is_progress_due(service: &Service, before: Revision, now: Revision) -> bool {
+    let has_passed = |every: u64| before.get() / every < now.get() / every;
+    has_passed(PROGRESS_EVERY) && (service.federation().is_none() || has_passed(PROGRESS_EVERY * CELLS_MAX))
 }
 
 /// The watches of one node.
@@ -121,7 +124,7 @@ impl KeyWatchers {
                 self.waiting().begin_at(revision);
                 while self.places.taken() > 0 {
                     match events.next().await {
-                        Some(Ok(event)) => self.waiting().wake(&event),
+                        Some(Ok(event)) => self.waiting().wake(service, &event),
                         Some(Err(_)) => break,
                         None => return,
                     }
@@ -147,8 +150,8 @@ impl WaitingWatches {
         self.dispatched = revision;
     }
 
-    fn wake(&mut self, event: &Event) {
-        if is_progress_due(self.dispatched, event.revision) {
+    fn wake(&mut self, service: &Service, event: &Event) {
+        if is_progress_due(service, self.dispatched, event.revision) {
             return self.begin_at(event.revision);
         }
         let before = std::mem::replace(&mut self.dispatched, event.revision);
