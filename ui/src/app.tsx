@@ -9,6 +9,7 @@ import { Empty, Foreign } from "./parts/text";
 import { View } from "./parts/view";
 import { silentMs, OLD_MS, cluster, denied } from "./state/cluster";
 import { route, type Route } from "./state/route";
+import { CellsView } from "./views/cells";
 import { ClusterView } from "./views/cluster";
 import { EventsView } from "./views/events";
 import { ExpiringView } from "./views/expiring";
@@ -43,6 +44,8 @@ function Current({ at }: { at: Route }) {
   switch (at.view) {
     case "cluster":
       return <ClusterView />;
+    case "cells":
+      return <CellsView />;
     case "locks":
       return <LocksView prefix={at.prefix} />;
     case "lock":
@@ -58,7 +61,7 @@ function Current({ at }: { at: Route }) {
     case "sessions":
       return <SessionsView after={at.after} />;
     case "session":
-      return <SessionView key={at.id} id={at.id} after={at.after} />;
+      return <SessionView key={`${at.id} ${at.cell}`} id={at.id} after={at.after} cell={at.cell} />;
     case "login":
       return <LoginView />;
     case "nowhere":

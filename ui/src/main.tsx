@@ -2,6 +2,7 @@
 import { render } from "preact";
 import { App } from "./app";
 import { listen } from "./parts/keys";
+import { chosenCell } from "./state/cells";
 import { start as startCluster } from "./state/cluster";
 import { start as startMetrics } from "./metrics/history";
 import { start as startSession } from "./state/session";
@@ -11,7 +12,7 @@ import "./style/rows.css";
 import "./style/parts.css";
 
 startCluster();
-startMetrics();
+startMetrics(chosenCell);
 startSession();
 listen();
 const root = document.getElementById("app");

@@ -6,6 +6,8 @@ export interface Answer<T> {
   body: T;
   /** On the page's clock, in ms. */
   sentAt: number;
+  /** In a federation: the cell that answered. */
+  cell?: string | undefined;
 }
 
 /** The node answered, and refused. */
@@ -48,13 +50,18 @@ export function lockPath(resource: string, rest = ""): string {
   return `locks/${encodeURIComponent(resource)}${rest}`;
 }
 
-export async function get<T>(path: string, signal?: AbortSignal): Promise<Answer<T>> {
-  const { response, sentAt } = await ask(path, {}, signal);
+/** The header that sends a request to one cell. A valid name needs no encoding, and the node refuses any other. */
+export function cellHeader(cell: string | undefined): Record<string, string> {
+  return cell === undefined ? {} : { "kunci-cell": encodeURIComponent(cell) };
+}
+
+export async function get<T>(path: string, signal?: AbortSignal, cell?: string): Promise<Answer<T>> {
+  const { response, sentAt } = await ask(path, { headers: cellHeader(cell) }, signal);
   return read<T>(response, sentAt);
 }
 
-export async function getText(path: string, signal?: AbortSignal): Promise<Answer<string>> {
-  const { response, sentAt } = await ask(path, {}, signal);
+export async function getText(path: string, signal?: AbortSignal, cell?: string): Promise<Answer<string>> {
+  const { response, sentAt } = await ask(path, { headers: cellHeader(cell) }, signal);
   if (!response.ok) return read<string>(response, sentAt);
   return { body: await finished(response.text()), sentAt };
 }
@@ -93,5 +100,5 @@ async function read<T>(response: Response, sentAt: number): Promise<Answer<T>> {
     throw new Unanswered(`the response (status ${response.status}) isn't JSON, so it may come from a proxy`);
   }
   if (!response.ok) throw new Refusal(response.status, body as Problem);
-  return { body: body as T, sentAt };
+  return { body: body as T, sentAt, cell: response.headers.get("kunci-cell") ?? undefined };
 }

@@ -1,5 +1,5 @@
 // Follows the event stream. It uses fetch because EventSource hides error responses and events of unknown kinds.
-import { pauseAfter, Refusal } from "./call";
+import { cellHeader, pauseAfter, Refusal } from "./call";
 import type { LockEvent, Problem } from "./types";
 
 export interface Listener {
@@ -20,21 +20,25 @@ const ENDS = ["compacted", "unauthenticated", "forbidden"];
 /** The node gives a sign of life every 10 s. */
 const SILENCE_MS = 15_000;
 
-/** Follows the events whose resource begins with `prefix`, from now on, until `signal`. */
-export async function follow(prefix: string, listener: Listener, signal: AbortSignal): Promise<void> {
-  let after: string | null = null;
-  const cluster: Cluster = { id: null };
+/** Which events are followed: those whose resource begins with `prefix`, in one cell or in all. */
+interface Filter {
+  prefix: string;
+  cell: string | undefined;
+}
+
+/** Follows the events from now on, until `signal`. */
+export async function follow(filter: Filter, listener: Listener, signal: AbortSignal): Promise<void> {
+  const position: Position = { after: null, cluster: null };
   while (!signal.aborted) {
     let pause = AGAIN_AFTER_MS;
     try {
-      after = await once(prefix, after, cluster, listener, signal);
+      await once(filter, position, listener, signal);
       listener.interrupted("the stream ended");
     } catch (error) {
       if (signal.aborted) return;
       pause = pauseAfter(error, AGAIN_AFTER_MS);
       if (error instanceof Lost) {
-        after = null;
-        cluster.id = null;
+        position.after = null;
         if (error.code === "other_history") listener.otherHistory(error.message);
         else listener.gap(error.message);
       } else {
@@ -52,41 +56,45 @@ class Lost extends Error {
   }
 }
 
-/** Whose events are followed: a revision means something in the history of one cluster only. */
-interface Cluster {
-  id: string | null;
+/** Where the next stream continues, however the last one ended. */
+interface Position {
+  /** The last id: a revision, or a cursor if the events are of several cells. */
+  after: string | null;
+  /** An id means something in the history of one cluster only. */
+  cluster: string | null;
 }
 
-async function once(prefix: string, from: string | null, cluster: Cluster, listener: Listener, signal: AbortSignal) {
+async function once({ prefix, cell }: Filter, position: Position, listener: Listener, signal: AbortSignal) {
   const query = new URLSearchParams();
   if (prefix) query.set("prefix", prefix);
-  if (from !== null) query.set("after", from);
-  if (from !== null && cluster.id !== null) query.set("cluster", cluster.id);
+  if (position.after !== null) query.set("after", position.after);
+  if (position.after !== null && position.cluster !== null) query.set("cluster", position.cluster);
   const silence = new AbortController();
   let timer = setTimeout(() => silence.abort(), SILENCE_MS);
-  let after = from;
   try {
     const ends = AbortSignal.any([signal, silence.signal]);
-    const response = await fetch(`./events?${query}`, { cache: "no-store", signal: ends });
+    const response = await fetch(`./events?${query}`, { cache: "no-store", headers: cellHeader(cell), signal: ends });
     if (!response.ok || !response.body) {
       const problem = (await response.json()) as Problem;
-      const isLost = problem.code === "compacted" || problem.code === "other_history";
+      // `cross_cell`: the prefix has spread to other cells since the last id, which is a single revision.
+      const isLost = problem.code === "compacted" || problem.code === "other_history" || problem.reason === "cross_cell";
       throw isLost ? new Lost(problem.code, problem.detail ?? problem.title) : new Refusal(response.status, problem);
     }
-    cluster.id = response.headers.get("kunci-cluster");
+    position.cluster = response.headers.get("kunci-cluster");
     listener.opened();
     const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
     const parser = new Parser();
     for (;;) {
       const { value, done } = await reader.read();
-      if (done) return after;
+      if (done) return;
       clearTimeout(timer);
       timer = setTimeout(() => silence.abort(), SILENCE_MS);
       const batch: LockEvent[] = [];
       for (const message of parser.take(value)) {
-        after = message.id ?? after;
+        position.after = message.id ?? position.after;
         if (message.data === "") continue;
         if (ENDS.includes(message.event)) {
+          listener.events(batch);
           const problem = JSON.parse(message.data) as Problem;
           throw problem.code === "compacted" ? new Lost(problem.code, problem.detail ?? "") : new Refusal(problem.status, problem);
         }

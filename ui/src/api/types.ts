@@ -47,6 +47,7 @@ export interface Listed {
   permitsUsed?: number;
   permitsOf?: number;
   closure?: Closure;
+  cell?: string;
 }
 
 export interface Holder {
@@ -69,6 +70,8 @@ export interface ListBody {
   locks: Listed[];
   next?: string;
   revision: number;
+  /** A list of several cells has a revision for each in this. */
+  cursor?: string;
 }
 
 export interface Waiter extends Moded {
@@ -126,6 +129,7 @@ export interface Session {
   waiterCount: number;
   /** A guardian ends it when its processes have exited. */
   guarded: boolean;
+  cell?: string;
 }
 
 export interface SessionsBody {
@@ -161,6 +165,35 @@ export interface ClusterBody {
   warnings: string[];
   revision: number;
   clusterTimeMs: number;
+}
+
+export interface Cell {
+  name: string;
+  number: number;
+  addresses: string[];
+  state: string;
+  detail?: string;
+  settingsRevision?: number;
+  held?: number;
+  waiters?: number;
+}
+
+export interface Move {
+  namespace: string;
+  slots: string;
+  from: string;
+  to: string;
+  phase: string;
+  held: number;
+  holders: Listed[];
+  remainingMs?: number;
+}
+
+export interface CellsBody {
+  /** The first is the root. */
+  cells: Cell[];
+  placements: { namespace: string; slots: string; cell: string }[];
+  moves: Move[];
 }
 
 export interface PolicyBody {
@@ -219,4 +252,5 @@ export interface Problem {
   title: string;
   detail?: string;
   applied?: string;
+  reason?: string;
 }

@@ -22,9 +22,10 @@ export interface Taken {
 export const history = signal<Taken[]>([]);
 export const metricsError = signal<Error | null>(null);
 
-export function start(): void {
+/** The metrics of another `cell` are those of its leader. */
+export function start(cell: string | undefined): void {
   poll<string>(
-    (ends) => getText("metrics", ends),
+    (ends) => getText("metrics", ends, cell),
     EVERY_MS,
     (told) => {
       if ("error" in told) {
@@ -33,7 +34,9 @@ export function start(): void {
       }
       metricsError.value = null;
       const next = { at: Date.now(), sample: parse(told.answer.body) };
-      history.value = [...history.value.slice(1 - KEPT), next];
+      // The counters of a new leader don't continue those of the old one.
+      const isOtherNode = cell !== undefined && total(next.sample, "kunci_term") !== latest("kunci_term");
+      history.value = isOtherNode ? [next] : [...history.value.slice(1 - KEPT), next];
     },
   );
 }

@@ -1,9 +1,10 @@
 // The top bar: the menu, the state of this node, and the logged-in user.
+import { ownCell } from "../state/cells";
 import { cluster, denied, OLD_MS, silentMs } from "../state/cluster";
 import { route } from "../state/route";
 import { logOut, who } from "../state/session";
 import { choose, theme, type Theme } from "../state/theme";
-import { helpIsOpen, VIEWS } from "./keys";
+import { helpIsOpen, views } from "./keys";
 import { Foreign } from "./text";
 import { duration, plain } from "./words";
 
@@ -20,7 +21,7 @@ export function TopBar() {
       </a>
       {!denied.value?.isUnauthenticated && (
         <nav aria-label="Views">
-          {VIEWS.map(({ key, to, name }) => (
+          {views.value.map(({ key, to, name }) => (
             <a key={to} href={to} title={`key ${key}`} {...(to === `#/${view}` ? { "aria-current": "page" as const } : {})}>
               {name}
             </a>
@@ -51,7 +52,7 @@ function Here() {
     <span class="here">
       {body?.clusterId && (
         <span class="dim wide" title={body.clusterId}>
-          cluster {body.clusterId.slice(0, 8)}
+          {ownCell.value === undefined ? `cluster ${body.clusterId.slice(0, 8)}` : `cell ${plain(ownCell.value)}`}
         </span>
       )}
       {body && <span>{body.nodeId === null ? "no cluster" : `node ${body.nodeId} of ${body.nodes.length}`}</span>}

@@ -1,9 +1,10 @@
 // Keyboard shortcuts and their help dialog.
 import { useLayoutEffect, useRef } from "preact/hooks";
-import { signal } from "@preact/signals";
+import { computed, signal } from "@preact/signals";
+import { ownCell } from "../state/cells";
 import { go } from "../state/route";
 
-export const VIEWS = [
+const VIEWS = [
   { key: "1", to: "#/cluster", name: "Cluster" },
   { key: "2", to: "#/locks", name: "Locks" },
   { key: "3", to: "#/hot", name: "Hot" },
@@ -13,19 +14,21 @@ export const VIEWS = [
   { key: "7", to: "#/sessions", name: "Sessions" },
 ];
 
+export const views = computed(() => (ownCell.value === undefined ? VIEWS : [...VIEWS, { key: "8", to: "#/cells", name: "Cells" }]));
+
 export const helpIsOpen = signal(false);
 
 export function listen(): void {
   addEventListener("keydown", (event) => {
     const target = event.target;
-    const typing = target instanceof HTMLInputElement || (target instanceof HTMLElement && target.closest("dialog"));
+    const typing = target instanceof HTMLInputElement || (target instanceof HTMLElement && target.closest("dialog, select"));
     if (event.ctrlKey || event.metaKey || event.altKey) return;
     if (typing) {
       // Out of the field and into what was found.
       if (event.key === "Escape" && target instanceof HTMLInputElement && target.matches("[data-search]")) firstRow();
       return;
     }
-    const view = VIEWS.find((one) => one.key === event.key);
+    const view = views.value.find((one) => one.key === event.key);
     if (view) go(view.to);
     else if (event.key === "/") search();
     else if (event.key === "?") helpIsOpen.value = true;
@@ -55,7 +58,6 @@ function search(): void {
 }
 
 const KEYS = [
-  ["1 … 7", "switch to a view, in the order of the menu"],
   ["/", "search locks, or filter events"],
   ["Esc", "leave the search field for the first row"],
   ["↓ ↑ or j k", "move between rows; Page Down, Page Up, Home and End too"],
@@ -71,12 +73,13 @@ export function Help() {
     if (open) dialog.current?.showModal();
   }, [open]);
   if (!open) return null;
+  const digits = [`1 … ${views.value.length}`, "switch to a view, in the order of the menu"];
   return (
     <dialog ref={dialog} onClose={() => (helpIsOpen.value = false)} aria-labelledby="help-title">
       <form method="dialog">
         <h2 id="help-title">Keyboard shortcuts</h2>
         <dl class="keys">
-          {KEYS.map(([keys, what]) => (
+          {[digits, ...KEYS].map(([keys, what]) => (
             <div key={keys}>
               <dt>{keys}</dt>
               <dd>{what}</dd>

@@ -2,7 +2,7 @@
 import type { ComponentChildren } from "preact";
 import type { Listed } from "../api/types";
 import { HeldBy } from "./held-by";
-import { Rows } from "./rows";
+import { FederatedRows } from "./federated-rows";
 import { Bar, Elapsed, LockLink, Remaining } from "./text";
 import { count } from "./words";
 import { now } from "../state/clock";
@@ -13,11 +13,12 @@ interface LockRowsProps {
   at: (index: number) => { lock: Listed; sentAt: number } | undefined;
   onVisible?: (first: number, last: number) => void;
   empty: ComponentChildren;
+  most?: number;
 }
 
 const HEAD = ["lock", "holder", "token", "remaining", "", "held for", "waiting"];
 
-export function LockRows({ label, count: rows, at, onVisible, empty }: LockRowsProps) {
+export function LockRows({ label, count: rows, at, ...more }: LockRowsProps) {
   const cells = (index: number) => {
     const found = at(index);
     if (!found) return [];
@@ -38,15 +39,15 @@ export function LockRows({ label, count: rows, at, onVisible, empty }: LockRowsP
     ];
   };
   return (
-    <Rows
+    <FederatedRows
       label={label}
       columns="locks"
       head={HEAD}
       count={rows}
       cells={cells}
       name={(index) => at(index)?.lock.resource ?? String(index)}
-      {...(onVisible ? { onVisible } : {})}
-      empty={empty}
+      from={(index) => at(index)?.lock.cell}
+      {...more}
     />
   );
 }

@@ -17,7 +17,7 @@ export function PageLinks({ first, after, next }: PageLinksProps) {
   return (
     <>
       {after && <a href={first}>First page</a>}
-      {next !== undefined && <a href={`${first}?after=${next}`}>Next page</a>}
+      {next !== undefined && <a href={`${first}${first.includes("?") ? "&" : "?"}after=${encodeURIComponent(next)}`}>Next page</a>}
     </>
   );
 }

@@ -7,7 +7,7 @@ import { useRowHeight } from "./row-height";
 /** Rows beyond what is visible, so that scrolling shows no gap. */
 const SPARE = 12;
 
-interface RowsProps {
+export interface RowsProps {
   label: string;
   /** Class that says how wide the columns are. */
   columns: string;

@@ -3,7 +3,7 @@ import type { ComponentChildren } from "preact";
 import type { Answer } from "../api/call";
 import type { SessionsBody } from "../api/types";
 import { toSession } from "../state/route";
-import { Rows } from "./rows";
+import { FederatedRows } from "./federated-rows";
 import { Elapsed, Foreign, Remaining } from "./text";
 import { clientName, count } from "./words";
 
@@ -17,11 +17,12 @@ interface SessionRowsProps {
 
 export function SessionRows({ answer, ...more }: SessionRowsProps) {
   const sessions = answer?.body.sessions ?? [];
+  const from = (index: number) => sessions[index]?.cell ?? answer?.cell;
   const cells = (index: number) => {
     const session = sessions[index];
     if (!session || !answer) return [];
     return [
-      <a href={toSession(session.sessionId)} tabIndex={-1}>
+      <a href={toSession(session.sessionId, from(index))} tabIndex={-1}>
         {session.sessionId}
       </a>,
       <Foreign text={session.owner} />,
@@ -33,12 +34,13 @@ export function SessionRows({ answer, ...more }: SessionRowsProps) {
     ];
   };
   return (
-    <Rows
+    <FederatedRows
       label="Sessions"
       columns="sessions"
       head={HEAD}
       count={sessions.length}
-      name={(index) => sessions[index]?.sessionId ?? String(index)}
+      name={(index) => `${sessions[index]?.sessionId} ${from(index)}`}
+      from={from}
       cells={cells}
       {...more}
     />

@@ -2,14 +2,16 @@
 import type { ComponentChildren } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import { Refusal } from "../api/call";
+import { chosenCell } from "../state/cells";
 import { now } from "../state/clock";
 import { OLD_MS } from "../state/cluster";
 import type { Polled } from "../state/poll";
 import { who } from "../state/session";
+import { CellChoice, ServingCells, type CellScope } from "./cell-choice";
 import { count, duration, quoted } from "./words";
 
 interface Seen {
-  polled: Polled<{ revision: number }>;
+  polled: Polled<object & { revision?: number; cursor?: string }>;
   /** How often it is asked for, in ms. */
   everyMs: number;
 }
@@ -20,18 +22,28 @@ export function Freshness({ polled, everyMs }: Seen) {
   if (!answer) return <span class="fresh">{error ? "no data yet" : "loading…"}</span>;
   const age = now.value - answer.sentAt;
   const old = age > OLD_MS + everyMs;
+  // Data of several cells has no single revision.
+  const revision = answer.body.cursor === undefined ? answer.body.revision : undefined;
   return (
     <span class={`fresh ${old ? "bad" : ""}`} data-old={old}>
-      revision {count(answer.body.revision)} · {old ? `${duration(age)} old` : "live"}
+      {revision !== undefined && `revision ${count(revision)} · `}
+      {old ? `${duration(age)} old` : "live"}
     </span>
   );
 }
 
+interface CurlProps {
+  path: string;
+  more?: string;
+  cell?: string | undefined;
+}
+
 /** The same question for a terminal. */
-export function Curl({ path, more = "" }: { path: string; more?: string }) {
+export function Curl({ path, more = "", cell }: CurlProps) {
   // curl hides this argument from the list of processes.
   const proof = who.value?.caller === undefined ? "" : '--oauth2-bearer "$KUNCI_ACCESS_TOKEN" ';
-  const command = `curl ${proof}${more}${quoted(new URL(path, location.href.split("#")[0]).href)}`;
+  const header = cell === undefined ? "" : `-H ${quoted(`Kunci-Cell: ${cell}`)} `;
+  const command = `curl ${proof}${header}${more}${quoted(new URL(path, location.href.split("#")[0]).href)}`;
   const [copied, setCopied] = useState(false);
   useEffect(() => {
     const timer = setTimeout(() => setCopied(false), 1_500);
@@ -69,27 +81,31 @@ export function Failed({ error }: { error: Error | null }) {
 interface ViewProps {
   title: ComponentChildren;
   seen?: Seen;
-  curl?: { path: string; more?: string }[];
+  curl?: CurlProps[];
+  /** Set for a view in which the user may choose a cell. */
+  scope?: CellScope;
   tools?: ComponentChildren;
   children: ComponentChildren;
   /** The content fills the rest of the window and scrolls by itself. */
   fills?: boolean;
 }
 
-export function View({ title, seen, curl = [], tools, children, fills = false }: ViewProps) {
+export function View({ title, seen, curl = [], scope, tools, children, fills = false }: ViewProps) {
   return (
     <main class={fills ? "view fills" : "view"} id="view" tabIndex={-1}>
       <div class="head">
         <h1>{title}</h1>
+        {scope && <CellChoice scope={scope} />}
         {tools}
         <span class="gap" />
         {seen && <Freshness {...seen} />}
       </div>
       {seen && <Failed error={seen.polled.error} />}
+      {scope === "all cells" && <ServingCells />}
       {children}
       <footer class="curls" aria-label="curl commands for this view">
         {curl.map((one) => (
-          <Curl key={one.path} {...one} />
+          <Curl key={one.path} cell={scope && chosenCell} {...one} />
         ))}
       </footer>
     </main>

@@ -2,6 +2,8 @@
 import { computed, signal } from "@preact/signals";
 import { get, Refusal } from "../api/call";
 import type { ClusterBody, ClusterNode } from "../api/types";
+import { plain } from "../parts/words";
+import { failedCells, federation, noteOwnCell, ownCell } from "./cells";
 import { now } from "./clock";
 import { poll, type Polled } from "./poll";
 import { isBestEffort, service, type Finding } from "./service";
@@ -29,6 +31,7 @@ export function start(): void {
         cluster.value = { answer: isDenied ? null : cluster.value.answer, error: told.error };
         return;
       }
+      noteOwnCell(told.answer);
       const before = cluster.value.answer?.body.leader;
       const leader = told.answer.body.leader;
       if (leader === null) leaderlessSince.value ??= told.answer.sentAt;
@@ -87,8 +90,24 @@ export const findings = computed<Finding[]>(() => {
     // Said above, and louder.
     if (text !== "this node knows no leader") found.push({ level: "warn", text });
   }
-  return found;
+  const cell = ownCell.value;
+  if (cell === undefined) return found;
+  return [...found.map((one) => ({ ...one, text: `Cell ${plain(cell)}: ${one.text}` })), ...federationFindings()];
 });
+
+function federationFindings(): Finding[] {
+  const found: Finding[] = [];
+  const failed = failedCells.value.map(({ name, state }) => `${plain(name)} (${state})`);
+  if (failed.length > 0) {
+    found.push({ level: "bad", text: `This node can't serve the locks of ${failed.length === 1 ? "cell" : "cells"} ${failed.join(", ")}.` });
+  }
+  const moving = new Set(federation.value.answer?.body.moves.map((move) => move.namespace)).size;
+  if (moving > 0) {
+    const what = moving === 1 ? "1 namespace is" : `${moving} namespaces are`;
+    found.push({ level: "warn", text: `${what} moving between cells. The locks that move aren't granted meanwhile.` });
+  }
+  return found;
+}
 
 /** The other members, for a way out when this one is in trouble. */
 export const others = computed<ClusterNode[]>(() => {
@@ -99,5 +118,5 @@ export const others = computed<ClusterNode[]>(() => {
 /** The dashboard of a node; null for an address that isn't `host:port`, which comes from the cluster and may be anything. */
 export function dashboardOf(node: ClusterNode): string | null {
   if (!/^(\[[0-9a-fA-F:.]+\]|[A-Za-z0-9._-]+):\d{1,5}$/.test(node.address)) return null;
-  return `${location.protocol}//${node.address}/${location.hash}`;
+  return `${location.protocol}//${node.address}/${location.search}${location.hash}`;
 }

@@ -2,6 +2,7 @@
 import { useEffect, useState } from "preact/hooks";
 import { follow } from "../api/stream";
 import type { LockEvent } from "../api/types";
+import { chosenCell } from "./cells";
 
 /** More than anybody reads; older ones are in each lock's history. */
 const KEPT = 2_000;
@@ -44,7 +45,7 @@ export function useEvents(prefix: string, paused: boolean): Followed {
     }, STEP_MS);
     const tell = (change: Partial<Followed>) => setShown((before) => ({ ...before, ...change }));
     void follow(
-      prefix,
+      { prefix, cell: chosenCell },
       {
         opened: () => tell({ state: "open" }),
         events: (batch) => {

@@ -2,6 +2,7 @@
 import { useCallback, useEffect, useRef, useState } from "preact/hooks";
 import { get, pauseAfter, type Answer } from "../api/call";
 import type { ListBody } from "../api/types";
+import { chosenCell } from "./cells";
 import { PAGE, Pages } from "./pages";
 import type { Polled } from "./poll";
 
@@ -34,7 +35,7 @@ export function useLocks(prefix: string): Locks {
       const query = new URLSearchParams({ limit: String(PAGE) });
       if (prefix) query.set("prefix", prefix);
       if (after !== null) query.set("after", after);
-      const answer: Answer<ListBody> = await get<ListBody>(`locks?${query}`, ends.signal);
+      const answer: Answer<ListBody> = await get<ListBody>(`locks?${query}`, ends.signal, chosenCell);
       if (ends.signal.aborted) return;
       latest.current = { prefix, pages: current().with(after, answer), answer, error: null };
       setState(latest.current);

@@ -54,24 +54,25 @@ export function poll<T>(
   };
 }
 
-/** What `GET path` answers, asked again `everyMs` after each answer. Another path begins anew. */
-export function usePoll<T>(path: string, everyMs: number): Polled<T> & { again: () => void } {
-  const [known, setKnown] = useState<Polled<T> & { path: string }>({ path, answer: null, error: null });
+/** What `GET path` answers, asked again `everyMs` after each answer. Another path or cell begins anew. */
+export function usePoll<T>(path: string, everyMs: number, cell?: string): Polled<T> & { again: () => void } {
+  const key = `${cell ?? ""} ${path}`;
+  const [known, setKnown] = useState<Polled<T> & { key: string }>({ key, answer: null, error: null });
   const again = useRef(() => {});
   useEffect(() => {
     const polling = poll<T>(
-      (signal) => get<T>(path, signal),
+      (signal) => get<T>(path, signal, cell),
       everyMs,
       (told) =>
         setKnown((before) => {
-          const answer = before.path === path ? before.answer : null;
-          return "answer" in told ? { path, answer: told.answer, error: null } : { path, answer, error: told.error };
+          const answer = before.key === key ? before.answer : null;
+          return "answer" in told ? { key, answer: told.answer, error: null } : { key, answer, error: told.error };
         }),
     );
     again.current = polling.again;
     return polling.stop;
-  }, [path, everyMs]);
+  }, [key, everyMs]);
   const ask = useCallback(() => again.current(), []);
-  const current = known.path === path ? known : { answer: null, error: null };
+  const current = known.key === key ? known : { answer: null, error: null };
   return { answer: current.answer, error: current.error, again: ask };
 }

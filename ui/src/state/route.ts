@@ -2,11 +2,11 @@
 import { computed, signal } from "@preact/signals";
 
 export type Route =
-  | { view: "cluster" | "hot" | "rates" | "expiring" | "login" }
+  | { view: "cluster" | "cells" | "hot" | "rates" | "expiring" | "login" }
   | { view: "locks" | "events"; prefix: string }
   | { view: "lock"; resource: string }
   | { view: "sessions"; after: string }
-  | { view: "session"; id: string; after: string }
+  | { view: "session"; id: string; after: string; cell: string | undefined }
   | { view: "nowhere"; path: string };
 
 const hash = signal(location.hash);
@@ -16,15 +16,20 @@ addEventListener("hashchange", () => {
 
 export const route = computed<Route>(() => parse(hash.value));
 
+/** The current view without its page, which means nothing in another cell. */
+export const firstPage = computed(() => (route.value.view === "sessions" ? "#/sessions" : hash.value));
+
 export function parse(text: string): Route {
   const [path = "", query = ""] = text.replace(/^#/, "").split("?", 2);
   const prefix = new URLSearchParams(query).get("prefix") ?? "";
   const after = new URLSearchParams(query).get("after") ?? "";
+  const cell = new URLSearchParams(query).get("cell") || undefined;
   const [, view = "", rest] = path.split("/", 3);
   switch (view) {
     case "":
     case "cluster":
       return { view: "cluster" };
+    case "cells":
     case "hot":
     case "rates":
     case "expiring":
@@ -40,7 +45,7 @@ export function parse(text: string): Route {
     case "sessions":
       return { view, after };
     case "session":
-      return rest && /^[0-9a-f]{1,16}$/.test(rest) ? { view, id: rest, after } : { view: "nowhere", path: text };
+      return rest && /^[0-9a-f]{1,16}$/.test(rest) ? { view, id: rest, after, cell } : { view: "nowhere", path: text };
     default:
       return { view: "nowhere", path: text };
   }
@@ -58,8 +63,8 @@ export function toLock(resource: string): string {
   return `#/lock/${encodeURIComponent(resource)}`;
 }
 
-export function toSession(id: string): string {
-  return `#/session/${id}`;
+export function toSession(id: string, cell: string | undefined): string {
+  return `#/session/${id}${cell === undefined ? "" : `?${new URLSearchParams({ cell })}`}`;
 }
 
 export function toPrefix(view: "locks" | "events", prefix: string): string {

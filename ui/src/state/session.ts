@@ -2,6 +2,7 @@
 import { signal } from "@preact/signals";
 import { get, post, Refusal } from "../api/call";
 import type { WhoAmIBody } from "../api/types";
+import { noteOwnCell } from "./cells";
 import { poll } from "./poll";
 import { go, route } from "./route";
 
@@ -15,8 +16,10 @@ export function start(): void {
     (ends) => get<WhoAmIBody>("whoami", ends),
     EVERY_MS,
     (told) => {
-      if ("answer" in told) who.value = told.answer.body;
-      else if (told.error instanceof Refusal && told.error.isDenied) who.value = null;
+      if ("answer" in told) {
+        who.value = told.answer.body;
+        noteOwnCell(told.answer);
+      } else if (told.error instanceof Refusal && told.error.isDenied) who.value = null;
     },
   );
 }

@@ -4,24 +4,36 @@ import { View } from "../parts/view";
 import { bytes, count, duration, seconds, short } from "../parts/words";
 import type { ClusterBody, ClusterNode, ListBody } from "../api/types";
 import { gauge, history, latest, quantile, rate } from "../metrics/history";
+import { chosenCell, measuredNode, ownCell, remoteCell } from "../state/cells";
 import { now } from "../state/clock";
 import { cluster, dashboardOf, leaderChange } from "../state/cluster";
 import { EVERY_MS } from "../state/locks";
 import { PAGE } from "../state/pages";
-import { usePoll } from "../state/poll";
+import { usePoll, type Polled } from "../state/poll";
+import { service } from "../state/service";
 import { ClusterPolicy } from "./cluster-policy";
 
 export function ClusterView() {
-  const { answer, error } = cluster.value;
+  const cell = remoteCell.value;
+  return cell === undefined ? <Overview {...cluster.value} /> : <RemoteOverview cell={cell} />;
+}
+
+function RemoteOverview({ cell }: { cell: string }) {
+  return <Overview {...usePoll<ClusterBody>("cluster", 1_000, cell)} />;
+}
+
+function Overview({ answer, error }: Polled<ClusterBody>) {
   const body = answer?.body;
   return (
     <View
       title="Cluster"
+      scope="own cell"
       seen={{ polled: { answer, error }, everyMs: 1_000 }}
       curl={[{ path: "cluster" }, { path: "locks" }, { path: "metrics" }, { path: "policy" }, { path: "closures" }]}
     >
       {body ? (
         <>
+          {remoteCell.value !== undefined && !error && <Health body={body} />}
           <Nodes body={body} />
           <Numbers body={body} />
           <ClusterPolicy />
@@ -31,6 +43,16 @@ export function ClusterView() {
       )}
     </View>
   );
+}
+
+/** The banner says this only of the page's own cell. */
+function Health({ body }: { body: ClusterBody }) {
+  const first = body.leader === null ? { level: "bad", text: "This cell has no leader." } : service(body);
+  return [first, ...body.warnings.map((text) => ({ level: "warn", text }))].map(({ level, text }) => (
+    <p key={text} class={`note ${level}`}>
+      {text}
+    </p>
+  ));
 }
 
 function Nodes({ body }: { body: ClusterBody }) {
@@ -67,11 +89,11 @@ function NodeRow({ node, body, most }: { node: ClusterNode; body: ClusterBody; m
   return (
     <tr class={node.healthy ? "" : "down"} data-node={node.id} data-role={node.role} data-healthy={node.healthy}>
       <td>
-        {node.id} {here && <span class="tag">this node</span>}
+        {node.id} {here && !remoteCell.value && <span class="tag">this node</span>}
       </td>
       <td>{node.role === "leader" ? <b class="leader">leader</b> : node.role}</td>
       <td>{node.healthy ? <span class="state good">up</span> : <span class="state bad">down</span>}</td>
-      <td class="mono">{link && !here ? <a href={link}>{node.address}</a> : <Foreign text={node.address || "unknown"} />}</td>
+      <td class="mono">{link && (!here || remoteCell.value) ? <a href={link}>{node.address}</a> : <Foreign text={node.address || "unknown"} />}</td>
       <td>{node.zone ? <Foreign text={node.zone} /> : <span class="dim">none</span>}</td>
       <td class="right">{node.priority}</td>
       <td class="right">{unknown ? <span class="dim">unknown</span> : count(node.appliedIndex)}</td>
@@ -109,13 +131,13 @@ function Numbers({ body }: { body: ClusterBody }) {
         <Tile label="commit latency, p99" value={time(last(quantile("kunci_commit_duration_seconds", 0.99)))} href="#/rates" />
       </div>
       <dl class="facts numbers">
-        <Fact name={leaderChange.value ? "last election" : "elections"}>{lastElection()}</Fact>
+        <Fact name={leaderChange.value && !remoteCell.value ? "last election" : "elections"}>{lastElection()}</Fact>
         <Fact name="renewals that found no lease">{whole(renewals)}</Fact>
         <Fact name="expiries">{perSecond(last(rate("kunci_events_total", { kind: "expired" })))}</Fact>
         <Fact name="renewals">{perSecond(last(rate("kunci_renewals_total")))}</Fact>
         <Fact name="locks with waiters">{whole(last(gauge("kunci_contended_resources")))}</Fact>
-        <Fact name="fsync on this node, p99">{time(last(quantile("kunci_fsync_duration_seconds", 0.99)))}</Fact>
-        <Fact name="log and snapshot on this node">
+        <Fact name={`fsync on ${measuredNode.value}, p99`}>{time(last(quantile("kunci_fsync_duration_seconds", 0.99)))}</Fact>
+        <Fact name={`log and snapshot on ${measuredNode.value}`}>
           {size(latest("kunci_log_bytes"))} and {size(latest("kunci_snapshot_bytes"))}
         </Fact>
         <Fact name="term">{whole(latest("kunci_term"))}</Fact>
@@ -132,7 +154,7 @@ function size(value: number | null): string {
 
 function lastElection(): string {
   const seen = leaderChange.value;
-  if (seen && seen.to !== null) {
+  if (seen && seen.to !== null && !remoteCell.value) {
     const from = seen.from === null ? "no leader" : `node ${seen.from}`;
     return `${from} → node ${seen.to}, ${duration(now.value - seen.at)} ago`;
   }
@@ -140,12 +162,12 @@ function lastElection(): string {
   const times = latest("kunci_election_duration_seconds_count");
   if (elections === null) return "–";
   const each = took !== null && times ? `, ${seconds(took / times)} each` : "";
-  return `${elections} since this node started${each}`;
+  return `${elections} since ${measuredNode.value} started${each}`;
 }
 
 /** Counts the list that the view of locks shows. `kunci_leases` differs: a lock may have several leases, and a lease several locks. */
 function LocksTile() {
-  const { answer, error } = usePoll<ListBody>(`locks?limit=${PAGE}`, EVERY_MS);
+  const { answer, error } = usePoll<ListBody>(`locks?limit=${PAGE}`, EVERY_MS, chosenCell ?? ownCell.value);
   const body = error ? undefined : answer?.body;
   const value = body ? `${body.next === undefined ? "" : "more than "}${count(body.locks.length)}` : "–";
   return <Tile label="locks" value={value} href="#/locks" />;

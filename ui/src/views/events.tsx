@@ -4,11 +4,12 @@ import type { LockEvent } from "../api/types";
 import { ScopeName } from "../parts/closures";
 import { Details } from "../parts/details";
 import { Kind } from "../parts/kind";
-import { Rows } from "../parts/rows";
+import { FederatedRows } from "../parts/federated-rows";
 import { Search } from "../parts/search";
 import { Empty, Foreign, LockLink } from "../parts/text";
 import { View } from "../parts/view";
 import { clockTime, count, duration } from "../parts/words";
+import { cellOfRevision, chosenCell } from "../state/cells";
 import { cluster } from "../state/cluster";
 import { useEvents, type Arrived } from "../state/events";
 
@@ -24,6 +25,7 @@ export function EventsView({ prefix }: { prefix: string }) {
     <View
       title="Events"
       fills
+      scope="all cells"
       curl={[{ path: `events${query}`, more: "-N " }]}
       tools={
         <>
@@ -38,12 +40,13 @@ export function EventsView({ prefix }: { prefix: string }) {
       }
     >
       {!paused && state === "interrupted" && <p class="note warn">{leader === null ? "No leader: events resume when one is elected." : note}</p>}
-      <Rows
+      <FederatedRows
         label="Events"
         columns="events"
         head={HEAD}
         count={events.length}
         name={(index) => String(events[index]?.revision ?? index)}
+        from={(index) => chosenCell ?? cellOfRevision(events[index]?.revision ?? 0)}
         cells={(index) => eventCells(events[index])}
         empty={<Empty>{paused ? "Paused. No events so far." : "No events since this view was opened. New ones appear here."}</Empty>}
       />

@@ -3,10 +3,11 @@ import { useRef } from "preact/hooks";
 import type { ListBody } from "../api/types";
 import type { Answer } from "../api/call";
 import { HeldBy } from "../parts/held-by";
-import { Rows } from "../parts/rows";
+import { FederatedRows } from "../parts/federated-rows";
 import { Empty, LockLink, Remaining } from "../parts/text";
 import { View } from "../parts/view";
 import { count } from "../parts/words";
+import { chosenCell } from "../state/cells";
 import { usePoll } from "../state/poll";
 
 const EVERY_MS = 2_000;
@@ -16,23 +17,25 @@ const OVER_MS = 20_000;
 const HEAD = ["lock", "waiting", "last 20 s", "holder", "token", "remaining"];
 
 export function HotView() {
-  const { answer, error } = usePoll<ListBody>(PATH, EVERY_MS);
+  const { answer, error } = usePoll<ListBody>(PATH, EVERY_MS, chosenCell);
   const grown = useGrowth(answer);
   const locks = answer?.body.locks ?? [];
   return (
     <View
       title="Hot locks"
       fills
+      scope="all cells"
       seen={{ polled: { answer, error }, everyMs: EVERY_MS }}
       curl={[{ path: PATH }]}
       tools={<span class="dim">longest queue first</span>}
     >
-      <Rows
+      <FederatedRows
         label="Hot locks"
         columns="hot"
         head={HEAD}
         count={locks.length}
         name={(index) => locks[index]?.resource ?? String(index)}
+        from={(index) => locks[index]?.cell}
         cells={(index) => {
           const lock = locks[index];
           if (!lock || !answer) return [];

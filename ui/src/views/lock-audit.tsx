@@ -7,7 +7,8 @@ import { Kind } from "../parts/kind";
 import { Rows } from "../parts/rows";
 import { Empty, Foreign } from "../parts/text";
 import { Curl, Failed } from "../parts/view";
-import { clientName } from "../parts/words";
+import { clientName, plain } from "../parts/words";
+import { ownCell } from "../state/cells";
 
 const LIMIT = 100;
 const HEAD = ["time", "event", "owner", "client", "token", "details"];
@@ -18,7 +19,7 @@ interface Known {
   next: string | undefined;
 }
 
-export function LockAudit({ resource }: { resource: string }) {
+export function LockAudit({ resource, cell }: { resource: string; cell: string | undefined }) {
   const [known, setKnown] = useState<Known | null>(null);
   const [reading, setReading] = useState(false);
   const [error, setError] = useState<Error | null>(null);
@@ -28,18 +29,19 @@ export function LockAudit({ resource }: { resource: string }) {
     setError(null);
     try {
       const before = known?.next;
-      const { body } = await get<AuditBody>(before === undefined ? path : `${path}&${new URLSearchParams({ before })}`);
+      const { body } = await get<AuditBody>(before === undefined ? path : `${path}&${new URLSearchParams({ before })}`, undefined, cell);
       setKnown({ records: [...(known?.records ?? []), ...body.records], next: body.next });
     } catch (failure) {
       setError(failure instanceof Error ? failure : new Error(String(failure)));
     }
     setReading(false);
   };
+  const isLocal = cell === undefined || cell === ownCell.value;
   const records = known?.records ?? [];
   return (
     <section aria-label="Audit log">
       <h2>
-        Audit log <span class="dim">of this node, newest first</span>
+        Audit log <span class="dim">of {isLocal ? "this node" : `a node of cell ${plain(cell)}`}, newest first</span>
       </h2>
       <Failed error={error} />
       {known && (
@@ -51,7 +53,7 @@ export function LockAudit({ resource }: { resource: string }) {
           most={16}
           name={(index) => String(index)}
           cells={(index) => recordCells(records[index])}
-          empty={<Empty>This node has no records of this lock{known.next === undefined ? "." : " in the part of the log that was read."}</Empty>}
+          empty={<Empty>{isLocal ? "This" : "That"} node has no records of this lock{known.next === undefined ? "." : " in the part of the log that was read."}</Empty>}
         />
       )}
       {(known === null || known.next !== undefined) && (
@@ -61,7 +63,7 @@ export function LockAudit({ resource }: { resource: string }) {
           </button>
         </p>
       )}
-      <Curl path={path} />
+      <Curl path={path} cell={cell} />
     </section>
   );
 }

@@ -5,8 +5,8 @@ import { usePoll } from "../state/poll";
 
 const EVERY_MS = 1_000;
 
-export function LockSessions({ resource }: { resource: string }) {
-  const { answer } = usePoll<SessionsBody>(`sessions?${new URLSearchParams({ resource })}`, EVERY_MS);
+export function LockSessions({ resource, cell }: { resource: string; cell: string | undefined }) {
+  const { answer } = usePoll<SessionsBody>(`sessions?${new URLSearchParams({ resource })}`, EVERY_MS, cell);
   const shown = answer?.body.sessions.length ?? 0;
   if (shown === 0) return null;
   return (

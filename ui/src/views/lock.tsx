@@ -9,7 +9,8 @@ import { Kind } from "../parts/kind";
 import { Rows } from "../parts/rows";
 import { Bar, Elapsed, Empty, Fact, Foreign, Remaining } from "../parts/text";
 import { View } from "../parts/view";
-import { clockTime, count, duration } from "../parts/words";
+import { clockTime, count, duration, plain } from "../parts/words";
+import { chosenCell, toCell } from "../state/cells";
 import { now } from "../state/clock";
 import { toPrefix } from "../state/route";
 import { usePoll, type Polled } from "../state/poll";
@@ -36,6 +37,7 @@ export function LockView({ resource }: { resource: string }) {
   const token = body?.held ? (body.fencingToken ?? null) : null;
   const sentAt = status.answer?.sentAt ?? 0;
   const current = body?.holders?.map((one) => one.fencingToken) ?? (token === null ? [] : [token]);
+  const cell = status.answer?.cell;
   const hasList = body?.holders !== undefined;
   const mayForce = may("force", resource);
   const forceOne = ({ holder, fencingToken }: Holder) => setMeant({ resource, holder, token: fencingToken });
@@ -50,7 +52,8 @@ export function LockView({ resource }: { resource: string }) {
       tools={
         <>
           {body && <Stands body={body} />}
-          <a href={toPrefix("events", resource)}>Live events</a>
+          {cell !== undefined && <span class="tag">cell {plain(cell)}</span>}
+          <a href={toCell(chosenCell === cell ? (cell ?? "") : "", toPrefix("events", resource))}>Live events</a>
           {mayForce && !hasList && (
             <button type="button" class="danger" disabled={token === null} onClick={force}>
               Force release…
@@ -67,14 +70,14 @@ export function LockView({ resource }: { resource: string }) {
       {!body && <Empty>{status.error ? "" : "Loading…"}</Empty>}
       {body && !hasList && <OnlyHolder body={body} sentAt={sentAt} />}
       {body && hasList && <LockHolders body={body} sentAt={sentAt} onForce={mayForce ? forceOne : null} />}
-      {body?.held && !body.key && <LockSessions resource={resource} />}
+      {body?.held && !body.key && <LockSessions resource={resource} cell={cell} />}
       <h2>Waiters {queue.answer && <span class="dim">{count(queue.answer.body.waiters.length)}</span>}</h2>
       <Waiters polled={queue} />
       <h2>
         History <span class="dim">up to {HISTORY_MAX} recent events, newest first</span>
       </h2>
       <Past polled={past} />
-      {may("audit", resource) && <LockAudit resource={resource} />}
+      {may("audit", resource) && <LockAudit key={cell} resource={resource} cell={cell} />}
       {meant && <Force meant={meant} current={current} onClose={() => setMeant(null)} onDone={again} />}
     </View>
   );

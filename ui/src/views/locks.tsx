@@ -14,6 +14,7 @@ export function LocksView({ prefix }: { prefix: string }) {
     <View
       title="Locks"
       fills
+      scope="all cells"
       seen={{ polled: { answer, error }, everyMs: EVERY_MS }}
       curl={[{ path: `locks${query}` }]}
       tools={

@@ -1,12 +1,10 @@
-// Rates and latencies over the last minutes, from /metrics of this node.
+// Rates and latencies over the last minutes, from /metrics of one node.
 import { Plot, type Line } from "../parts/plot";
 import { Empty } from "../parts/text";
 import { Failed, View } from "../parts/view";
 import { seconds, short } from "../parts/words";
 import { gauge, history, metricsError, quantile, rate, type Labels } from "../metrics/history";
-
-const HERE = "Measured on this node only.";
-const ALL = "Counted for the whole cluster.";
+import { measuredNode, ownCell } from "../state/cells";
 
 const perSecond = (value: number) => `${short(value)}/s`;
 
@@ -14,7 +12,7 @@ export function RatesView() {
   const taken = history.value;
   const times = taken.map((one) => one.at);
   return (
-    <View title="Rates and latencies" curl={[{ path: "metrics" }]} tools={<span class="dim">Each point covers 10 s. Data is collected while this page is open.</span>}>
+    <View title="Rates and latencies" scope="own cell" curl={[{ path: "metrics" }]} tools={<span class="dim">Each point covers 10 s. Data is collected while this page is open.</span>}>
       <Failed error={metricsError.value} />
       {taken.length < 2 ? <Empty>Loading metrics…</Empty> : <Plots times={times} />}
     </View>
@@ -22,6 +20,9 @@ export function RatesView() {
 }
 
 function Plots({ times }: { times: number[] }) {
+  const node = measuredNode.value;
+  const here = `Measured on ${node} only.`;
+  const all = `Counted for the whole ${ownCell.value === undefined ? "cluster" : "cell"}.`;
   const events = (kinds: string[]): Line[] =>
     kinds.map((kind) => ({ label: kind.replace("_", " "), points: rate("kunci_events_total", { kind }) }));
   const latency = (name: string, labels: Labels = {}): Line[] => [
@@ -32,37 +33,37 @@ function Plots({ times }: { times: number[] }) {
     values.map((outcome) => ({ label: outcome, points: rate(name, { outcome }) }));
   const request = "kunci_request_duration_seconds";
   const plots = [
-    { title: "Leases granted and ended", about: ALL, form: perSecond, lines: events(["granted", "released", "expired", "forced"]) },
-    { title: "Queues", about: ALL, form: perSecond, lines: events(["queued", "timed_out", "dropped"]) },
+    { title: "Leases granted and ended", about: all, form: perSecond, lines: events(["granted", "released", "expired", "forced"]) },
+    { title: "Queues", about: all, form: perSecond, lines: events(["queued", "timed_out", "dropped"]) },
     {
       title: "Leases and waiters",
-      about: ALL,
+      about: all,
       form: short,
       lines: [
         { label: "leases", points: gauge("kunci_leases") },
         { label: "waiters", points: gauge("kunci_waiters") },
       ],
     },
-    { title: "Renewals", about: ALL, form: perSecond, lines: outcomes("kunci_renewals_total", ["renewed", "late", "lost"]) },
-    { title: "Waiting time until granted", about: ALL, form: seconds, lines: latency("kunci_lease_wait_seconds", { end: "granted" }) },
+    { title: "Renewals", about: all, form: perSecond, lines: outcomes("kunci_renewals_total", ["renewed", "late", "lost"]) },
+    { title: "Waiting time until granted", about: all, form: seconds, lines: latency("kunci_lease_wait_seconds", { end: "granted" }) },
     {
-      title: "Acquire latency on this node",
-      about: `${HERE} Granted requests only, including their time in the queue.`,
+      title: `Acquire latency on ${node}`,
+      about: `${here} Granted requests only, including their time in the queue.`,
       form: seconds,
       lines: latency(request, { op: "acquire", outcome: "granted" }),
     },
-    { title: "Renewal latency on this node", about: HERE, form: seconds, lines: latency(request, { op: ["renew", "keep"], outcome: "done" }) },
-    { title: "Release latency on this node", about: HERE, form: seconds, lines: latency(request, { op: "release", outcome: "done" }) },
+    { title: `Renewal latency on ${node}`, about: here, form: seconds, lines: latency(request, { op: ["renew", "keep"], outcome: "done" }) },
+    { title: `Release latency on ${node}`, about: here, form: seconds, lines: latency(request, { op: "release", outcome: "done" }) },
     {
       title: "Commit latency on the leader",
       about: "The time from proposing a log entry until it is applied and, in a quorum cluster, on a majority of disks. Empty on a follower.",
       form: seconds,
       lines: latency("kunci_commit_duration_seconds"),
     },
-    { title: "Fsync latency on this node", about: HERE, form: seconds, lines: latency("kunci_fsync_duration_seconds") },
+    { title: `Fsync latency on ${node}`, about: here, form: seconds, lines: latency("kunci_fsync_duration_seconds") },
     {
-      title: "Errors on this node",
-      about: HERE,
+      title: `Errors on ${node}`,
+      about: here,
       form: perSecond,
       lines: [
         { label: "all", points: rate("kunci_refusals_total") },
@@ -71,8 +72,8 @@ function Plots({ times }: { times: number[] }) {
       ],
     },
     {
-      title: "Unapplied log entries on this node",
-      about: "Committed, as far as this node knows, and not applied yet.",
+      title: `Unapplied log entries on ${node}`,
+      about: `Committed, as far as ${node} knows, and not applied yet.`,
       form: short,
       lines: [{ label: "lag", points: gauge("kunci_apply_lag_entries") }],
     },

@@ -1,22 +1,22 @@
 // One session: whose it is, which locks it holds, and the way to end it.
 import { useState } from "preact/hooks";
-import { post, Refusal } from "../api/call";
+import { cellHeader, post, Refusal } from "../api/call";
 import type { Session, SessionStatusBody } from "../api/types";
 import { EndDialog } from "../parts/end-dialog";
 import { PageLinks, pagePath } from "../parts/paging";
 import { Rows } from "../parts/rows";
 import { Elapsed, Empty, Fact, Foreign, LockLink, Remaining } from "../parts/text";
 import { View } from "../parts/view";
-import { clientName, count, duration } from "../parts/words";
+import { clientName, count, duration, plain } from "../parts/words";
 import { usePoll } from "../state/poll";
 import { toSession } from "../state/route";
 import { may } from "../state/session";
 
 const EVERY_MS = 1_000;
 
-export function SessionView({ id, after }: { id: string; after: string }) {
+export function SessionView({ id, after, cell }: { id: string; after: string; cell: string | undefined }) {
   const path = pagePath(`sessions/${id}`, after);
-  const polled = usePoll<SessionStatusBody>(path, EVERY_MS);
+  const polled = usePoll<SessionStatusBody>(path, EVERY_MS, cell);
   const [meant, setMeant] = useState<Session | null>(null);
   const isGone = polled.error instanceof Refusal && polled.error.problem.code === "not_holder";
   const answer = isGone ? null : polled.answer;
@@ -25,10 +25,11 @@ export function SessionView({ id, after }: { id: string; after: string }) {
       title={`Session ${id}`}
       fills
       {...(isGone ? {} : { seen: { polled, everyMs: EVERY_MS } })}
-      curl={[{ path }]}
+      curl={[{ path, cell }]}
       tools={
         <>
-          <PageLinks first={toSession(id)} after={after} next={answer?.body.next} />
+          {cell !== undefined && <span class="tag">cell {plain(cell)}</span>}
+          <PageLinks first={toSession(id, cell)} after={after} next={answer?.body.next} />
           {/* The empty name is covered only by a rule for all resources, which this needs. */}
           {may("force", "") && (
             <button type="button" class="danger" disabled={!answer} onClick={() => setMeant(answer?.body ?? null)}>
@@ -46,7 +47,7 @@ export function SessionView({ id, after }: { id: string; after: string }) {
       {!isGone && !answer && <Empty>{polled.error ? "Could not be loaded." : "Loading…"}</Empty>}
       {answer && <Facts session={answer.body} sentAt={answer.sentAt} />}
       {answer && <Leases leases={answer.body.leases} />}
-      {meant && <EndSession session={answer?.body ?? meant} isGone={isGone} onClose={() => setMeant(null)} onDone={polled.again} />}
+      {meant && <EndSession session={answer?.body ?? meant} cell={cell} isGone={isGone} onClose={() => setMeant(null)} onDone={polled.again} />}
     </View>
   );
 }
@@ -91,12 +92,13 @@ function Leases({ leases }: Pick<SessionStatusBody, "leases">) {
 
 interface EndSessionProps {
   session: Session;
+  cell: string | undefined;
   isGone: boolean;
   onClose: () => void;
   onDone: () => void;
 }
 
-function EndSession({ session, isGone, ...handlers }: EndSessionProps) {
+function EndSession({ session, cell, isGone, ...handlers }: EndSessionProps) {
   return (
     <EndDialog
       title="End session"
@@ -114,7 +116,7 @@ function EndSession({ session, isGone, ...handlers }: EndSessionProps) {
         </>
       }
       isConfirmed={!isGone}
-      end={(reason) => post(`sessions/${session.sessionId}/force-end`, { reason })}
+      end={(reason) => post(`sessions/${session.sessionId}/force-end`, { reason }, cellHeader(cell))}
       doneText="The session was ended, with all its leases."
       advice="check the session again"
       {...handlers}

@@ -4,19 +4,21 @@ import { PageLinks, pagePath } from "../parts/paging";
 import { SessionRows } from "../parts/session-rows";
 import { Empty } from "../parts/text";
 import { View } from "../parts/view";
+import { chosenCell } from "../state/cells";
 import { usePoll } from "../state/poll";
 
 const EVERY_MS = 1_000;
 
 export function SessionsView({ after }: { after: string }) {
   const path = pagePath("sessions", after);
-  const polled = usePoll<SessionsBody>(path, EVERY_MS);
+  const polled = usePoll<SessionsBody>(path, EVERY_MS, chosenCell);
   const { answer, error } = polled;
   const none = after ? "There are no more sessions." : "No client has a session. Leases that are renewed one by one need none.";
   return (
     <View
       title="Sessions"
       fills
+      scope="all cells"
       seen={{ polled, everyMs: EVERY_MS }}
       curl={[{ path }]}
       tools={<PageLinks first="#/sessions" after={after} next={answer?.body.next} />}
