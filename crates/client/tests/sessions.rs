@@ -5,6 +5,7 @@
 
 include!("doc/node.inc");
 
+mod cells;
 mod guardian;
 
 use futures::future::try_join_all;

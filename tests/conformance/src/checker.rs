@@ -144,6 +144,10 @@ fn cluster_options<'s, 'a>(
     let usual = ClusterOptions::default();
     Ok(match steps.first().map(|first| &first.words[..]) {
         Some(["secure"]) => (ClusterOptions { is_secure: true, ..usual }, &steps[1..]),
+        Some(["cells"]) => (ClusterOptions { has_cells: true, ..usual }, &steps[1..]),
+        Some(["secure", "cells"]) => {
+            (ClusterOptions { is_secure: true, has_cells: true, ..usual }, &steps[1..])
+        }
         Some(["priority"]) => (ClusterOptions { is_priority: true, ..usual }, &steps[1..]),
         Some(["floor", floor]) => (ClusterOptions { token_floor: floor.parse()?, ..usual }, &steps[1..]),
         _ => (usual, steps),

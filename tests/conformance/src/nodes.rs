@@ -1,8 +1,9 @@
-//! Starts and stops the three `kunci server` processes of a test cluster.
+//! Starts and stops the three `kunci server` processes of a test cluster or a test federation.
 
 use crate::operator::ClusterOperator;
 use crate::wait::{SETUP_WITHIN, until_ok};
 use anyhow::{Context, ensure};
+use futures::future::try_join_all;
 use rustix::process::{Pid, Signal, kill_process};
 use std::fs::{self, File};
 use std::net::{Ipv4Addr, SocketAddr};
@@ -24,6 +25,8 @@ pub(crate) struct ClusterOptions {
     pub(crate) is_secure: bool,
     /// Use priority replication, which needs no quorum.
     pub(crate) is_priority: bool,
+    /// Each node is a cell of a federation.
+    pub(crate) has_cells: bool,
     /// Every fencing token is larger than this.
     pub(crate) token_floor: u64,
 }
@@ -92,11 +95,30 @@ impl NodeProcesses {
         self.start_missing().await?;
         let floor = self.options.token_floor;
         let access = if self.options.is_secure { "--admin-token-file admin.token" } else { "--open" };
-        self.operator.insist(&format!("cluster form {access} --token-floor {floor}")).await?;
+        let form = format!("cluster form {access} --token-floor {floor}");
+        if self.options.has_cells {
+            self.form_cells(&form).await?;
+        } else {
+            self.operator.insist(&form).await?;
+        }
         if self.options.is_secure {
             self.operator.make_caller().await?;
         }
         Ok(())
+    }
+
+    /// Makes a cluster of each node with the command `form`, and joins them. Later commands go to the root.
+    async fn form_cells(&mut self, form: &str) -> anyhow::Result<()> {
+        for number in (0..NODES).rev() {
+            self.operator.use_endpoints(&[self.addresses[number]]);
+            self.operator.insist(form).await?;
+        }
+        for number in 1..NODES {
+            self.operator.insist(&format!("cells join cell-{number} {}", self.addresses[number])).await?;
+        }
+        let assign =
+            async |number| self.operator.insist(&format!("cells assign r{number} cell-{number}")).await;
+        try_join_all((1..NODES).map(assign)).await.map(drop)
     }
 
     /// Starts every node that doesn't run, and returns when all accept connections.

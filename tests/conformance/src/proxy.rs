@@ -207,7 +207,7 @@ impl ProxyRoutes {
         self.note(node, "answers", line);
         self.traffic.send_modify(|traffic| traffic.note_answer(line));
         let mut line = format!("{line}\n");
-        if line.starts_with(['M', 'W', 'U']) {
+        if line.starts_with(['M', 'W', 'U', 'E']) {
             for (node, own) in self.nodes.iter().zip(&self.own) {
                 line = line.replace(&node.to_string(), &own.to_string());
             }

@@ -29,7 +29,7 @@ fn each_request_is_written_as_its_line() {
 fn each_line_is_read_with_its_meaning() {
     for (line, record) in pairs("read ", "means ") {
         let found = match read(&bytes(line)) {
-            Ok(Some(ServerLine::Lock(answer, _))) => {
+            Ok(Some(ServerLine::Lock(answer, _) | ServerLine::OfCell(answer, _))) => {
                 format!("{} | tag={}", meaning(answer.outcome), or_none(answer.tag.map(Tag::get)))
             }
             Ok(Some(other)) => format!("{other:?}"),

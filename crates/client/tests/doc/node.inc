@@ -28,15 +28,16 @@ mod node {
         tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build().unwrap()
     }
 
-    async fn start() -> (String, tempfile::TempDir) {
+    pub(crate) async fn start() -> (String, tempfile::TempDir) {
         let listener = kunci_process::listen(([127, 0, 0, 1], 0).into()).unwrap();
         let address = listener.address().to_string();
-        let me = Member { address: address.clone(), ..Member::default() };
+        let peers = kunci_process::listen(([127, 0, 0, 1], 0).into()).unwrap();
+        let me = Member { address: address.clone(), peer: peers.address().to_string(), ..Member::default() };
         let http = HttpServer::new(HttpLimits::default(), me.clone(), kunci_types::AgreementName::Quorum);
         let native = NativeServer::new(NativeLimits::default(), me.clone(), kunci_types::AgreementName::Quorum);
         let stop = tokio_util::sync::CancellationToken::new();
         tokio::spawn(kunci_server::clients::serve(listener, None, Default::default(), http.clone(), native.clone(), stop));
-        let peers = PeerEndpoint::new(kunci_process::listen(([127, 0, 0, 1], 0).into()).unwrap(), PeerSecurity::Plain);
+        let peers = PeerEndpoint::new(peers, PeerSecurity::Plain);
         let data = tempfile::tempdir().unwrap();
         let replica = Replica::form(ReplicaConfig::new(data.path(), me), peers, None).await.unwrap();
         assert!(replica.serving(Duration::from_secs(10)).await);

@@ -73,6 +73,10 @@ impl<'a> ScenarioChecker<'a> {
             ["connects"] => self.connect(letter, Some(step)).await,
             ["error"] => self.errors.remove(letter).context("the client has reported no error"),
             [verb @ ("token" | "grant_token"), key] => self.token(letter, verb, key).await,
+            ["cell", key] => {
+                let token: u64 = self.ask(letter, &format!("token key={key}"), AT_ONCE).await?.parse()?;
+                Ok((token % 64).to_string())
+            }
             // A keep doesn't report the length of a queue.
             ["queue", ..] if self.settings.has_sessions => Ok(step.first_expected().to_owned()),
             [verb @ ("final" | "role" | "queue" | "state"), key, ref time @ ..] => {

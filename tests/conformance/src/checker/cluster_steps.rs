@@ -46,6 +46,8 @@ impl ScenarioChecker<'_> {
             }
             ["operator", "opens", resource] => drop(operator.run(&format!("open {resource}")).await?),
             ["policy"] => drop(operator.insist(step.line).await?),
+            ["cells", _, ..] => drop(operator.run(step.line).await?),
+            ["root", "dies"] => self.nodes.kill(0).await?,
             ["token", "bad"] => fs::write(self.nodes.file(TOKEN_FILE), UNKNOWN_TOKEN)?,
             ["token", "new"] => operator.rotate_token().await?,
             ["certificate", "changes"] => operator.rotate_certificate().await?,

@@ -39,6 +39,7 @@ impl<'a> ScenarioChecker<'a> {
         let addresses = match option("to") {
             None => all.to_vec(),
             Some("follower") => vec![of_nodes[self.nodes.others(self.nodes.operator.leader().await?)?[0]]],
+            Some("root") => vec![all[0]],
             Some("dead") => vec![dead],
             Some("dead,all") => [&[dead], all].concat(),
             Some("other_name") => {

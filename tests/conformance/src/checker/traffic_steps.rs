@@ -23,6 +23,7 @@ impl ScenarioChecker<'_> {
                 ["sent", operation] => {
                     traffic.requests.get(&request_letter(operation)?).copied().unwrap_or(0)
                 }
+                ["redirects"] => traffic.redirects,
                 ["sessions"] => traffic.sessions.len(),
                 ["renews"] => {
                     let is_new = |at| at > Some(self.changed_at);

@@ -10,6 +10,8 @@ pub(crate) struct ClientTraffic {
     pub(crate) requests: BTreeMap<char, usize>,
     /// The id of each session, and when it was begun. The newest is last.
     pub(crate) sessions: Vec<(String, Instant)>,
+    /// How many answers have named another cell.
+    pub(crate) redirects: usize,
     /// How many keeps have succeeded.
     pub(crate) keeps: u32,
     /// When a keep last succeeded.
@@ -24,6 +26,7 @@ impl ClientTraffic {
     }
 
     pub(super) fn note_answer(&mut self, line: &str) {
+        self.redirects += usize::from(field(line, "reason=") == Some("wrong_cell"));
         match (line.get(..4), field(line, "session=")) {
             (Some("N N "), _) => self.renewed_at = Some(Instant::now()),
             (Some("K K "), _) => (self.keeps, self.kept_at) = (self.keeps + 1, Some(Instant::now())),
