@@ -31,6 +31,14 @@ export class Cancellation {
     });
   }
 
+  /** Returns a cancellation for the next step of the call. This one cancels it, but not the other way round. */
+  child(): Cancellation {
+    this.throwIfCancelled();
+    const child = new Cancellation();
+    this.#reject = (reason) => child.cancel(reason);
+    return child;
+  }
+
   async sleep(ms: number): Promise<void> {
     let timer: NodeJS.Timeout | undefined;
     try {

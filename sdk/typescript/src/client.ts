@@ -34,7 +34,7 @@ import { checkPrefix, checkResource } from "./validate.js";
 import { Watch } from "./watch.js";
 
 /**
- * A client of one cluster. A program needs one, however many locks it holds.
+ * A client of one cluster, or of a federation of them. A program needs one, however many locks it holds.
  *
  * A resource name has 1 to 256 bytes of UTF-8 in NFC, without control characters or white space at its ends.
  * The client keeps the process alive only while one of its calls is under way. A lock that is held at exit expires.
@@ -128,7 +128,8 @@ export class Client implements AsyncDisposable {
    * for each other. It blocks the queues where it is first, so it can deadlock with a program that holds one lock and
    * then waits for another. Such a program must ask for all its locks at once too.
    *
-   * @throws {@link KunciError} as {@link acquire} does. The names must fit a request of 4,096 bytes.
+   * @throws {@link KunciError} as {@link acquire} does. The names must fit a request of 4,096 bytes. In a
+   * federation they must be in one cell, or the code is `other_cluster`.
    */
   async acquireAll(
     resources: Iterable<string>,
@@ -191,7 +192,8 @@ export class Client implements AsyncDisposable {
    * a prefix it also has the events of the whole cluster, such as `policy_changed`.
    *
    * @throws {@link KunciError} as {@link list} does. The code is `compacted` if the cluster no longer has the events
-   * that follow `after`, and `other_history` if it hasn't reached that revision.
+   * that follow `after`, and `other_history` if it hasn't reached that revision. It is `other_cluster` if the prefix
+   * spans several cells, and `after` comes without a `cursor`.
    */
   async watch(prefix = "", options: WatchOptions = {}): Promise<Watch> {
     checkPrefix(prefix);

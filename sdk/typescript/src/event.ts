@@ -4,8 +4,10 @@ import type { Permits } from "./options.js";
 
 /** A change of ownership or of a queue. A field is `undefined` if it doesn't apply to the kind. */
 export interface LockEvent {
-  /** The event's number. Revisions grow across all resources. */
+  /** The event's number. Revisions grow across all resources of a cluster, but not across the cells of a federation. */
   readonly revision: number;
+  /** In a watch of several cells: the {@link WatchOptions.cursor} that continues after this event. */
+  readonly cursor?: string;
   /**
    * What happened, such as `queued`, `granted`, `released` or `expired`. `docs/http.md` lists the kinds, and a later
    * server may add others.

@@ -10,7 +10,15 @@ import { timingOf } from "./lease/timing.js";
 import { parseEndpoints } from "./links/endpoints.js";
 import { securityOf } from "./security.js";
 import type { TestClock } from "./testing/test-clock.js";
-import { checkMetadata, checkMs, checkName, checkResource, checkResources, LABEL_BYTES_MAX } from "./validate.js";
+import {
+  checkMetadata,
+  checkMs,
+  checkName,
+  checkResource,
+  checkResources,
+  isCursor,
+  LABEL_BYTES_MAX,
+} from "./validate.js";
 import type { Mode, Recipient } from "./wire/request.js";
 
 /**
@@ -29,7 +37,7 @@ export interface ClientOptions {
   /**
    * The addresses of the cluster's nodes, each as `host:port`: an array, or one string with commas. One is enough to
    * find the leader; with several, the client keeps working when a node fails. The default is the environment variable
-   * `KUNCI_ENDPOINTS`, and without it `127.0.0.1:7400`.
+   * `KUNCI_ENDPOINTS`, and without it `127.0.0.1:7400`. In a federation, they may be of any of its cells.
    */
   readonly endpoints?: string | readonly string[] | undefined;
   /** The name under which others see this client's locks: 1 to 128 bytes. The default is `host-pid`. */
@@ -178,6 +186,11 @@ export interface TransferOptions {
 export interface WatchOptions extends Abortable {
   /** The revision after which to begin, such as {@link Listing.revision}. The default is the cluster's current one. */
   readonly after?: number | undefined;
+  /**
+   * Where to begin if the prefix spans several cells of a federation, such as {@link Listing.cursor}. It overrides
+   * {@link after}, so `{ after: listing.revision, cursor: listing.cursor }` is right for any prefix.
+   */
+  readonly cursor?: string | undefined;
 }
 
 const ENDPOINTS_DEFAULT = "127.0.0.1:7400";
@@ -312,10 +325,14 @@ export function signalOf(options: Abortable): AbortSignal | undefined {
 }
 
 /** @internal */
-export function afterOf(options: WatchOptions): number | undefined {
-  checkObject("the watch", options, { after: true, signal: true });
-  const { after } = options;
-  if (after === undefined || (Number.isSafeInteger(after) && after >= 0)) return after;
+export function afterOf(options: WatchOptions): number | string | undefined {
+  checkObject("the watch", options, { after: true, cursor: true, signal: true });
+  const { after, cursor } = options;
+  if (cursor !== undefined && !isCursor(cursor)) {
+    const found = typeof cursor === "string" ? "malformed" : `of type ${typeof cursor}`;
+    throw invalid(`cursor is ${found}: expected the cursor of a listing, an event or a watch`);
+  }
+  if (after === undefined || (Number.isSafeInteger(after) && after >= 0)) return cursor ?? after;
   const found = typeof after === "number" ? after : `of type ${typeof after}`;
   throw invalid(`after is ${found}: expected a revision, which is a whole number from 0 to 2^53 - 1`);
 }

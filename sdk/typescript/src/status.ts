@@ -47,6 +47,8 @@ export interface FreeStatus {
 export type ListedLock = Status & {
   /** The name of the resource. */
   readonly resource: string;
+  /** In a federation: the name of its cell. */
+  readonly cell?: string;
 };
 
 /** The result of {@link Client.list}. */
@@ -58,4 +60,6 @@ export interface Listing {
    * rest of the list shows already.
    */
   readonly revision: number;
+  /** If the prefix spans several cells: the {@link WatchOptions.cursor} that a watch needs in place of the revision. */
+  readonly cursor?: string;
 }

@@ -78,6 +78,11 @@ export function isLeaseId(text: string): boolean {
   return typeof text === "string" && /^[\w-]{22}$/.test(text);
 }
 
+/** Only the server knows what a cursor means. */
+export function isCursor(text: unknown): boolean {
+  return typeof text === "string" && /^[!-~]{1,4096}$/.test(text);
+}
+
 /** A token that a number can't hold exactly is refused, never rounded. */
 export function isToken(token: number): boolean {
   return Number.isSafeInteger(token) && token > 0;

@@ -1,4 +1,4 @@
-// Follows the cluster's events. A broken stream continues at another node, after the last revision.
+// Follows the cluster's events. A broken stream continues at another node, after the last id.
 
 import { sleep } from "./cancellation.js";
 import { KunciError } from "./errors.js";
@@ -21,7 +21,8 @@ interface Source {
 
 interface Position {
   readonly stream: EventStream;
-  revision: number;
+  /** The last id: a revision, or a cursor. */
+  after: number | string;
 }
 
 /**
@@ -34,6 +35,7 @@ export class Watch implements AsyncIterable<LockEvent>, Disposable {
   readonly #source: Source;
   readonly #events = this.#all();
   #position: Position;
+  #eventRevision = 0;
   #isClosed = false;
 
   private constructor(source: Source, position: Position) {
@@ -42,7 +44,7 @@ export class Watch implements AsyncIterable<LockEvent>, Disposable {
   }
 
   /** @internal */
-  static async begin(source: Source, after: number | undefined): Promise<Watch> {
+  static async begin(source: Source, after: number | string | undefined): Promise<Watch> {
     try {
       return new Watch(source, await keepAlive(open(source, after)));
     } catch (error) {
@@ -51,9 +53,19 @@ export class Watch implements AsyncIterable<LockEvent>, Disposable {
     }
   }
 
-  /** The revision up to which the program has got every event. Pass it as `after` to continue in another watch. */
+  /**
+   * The revision up to which the program has got every event. Pass it as `after` to continue in another watch. If the
+   * watch has a {@link cursor}, this is only the revision of the last event, or 0.
+   */
   get revision(): number {
-    return this.#position.revision;
+    const { after } = this.#position;
+    return typeof after === "number" ? after : this.#eventRevision;
+  }
+
+  /** If the prefix spans several cells of a federation: the option `cursor` that continues in another watch. */
+  get cursor(): string | undefined {
+    const { after } = this.#position;
+    return typeof after === "string" ? after : undefined;
   }
 
   /**
@@ -102,8 +114,10 @@ export class Watch implements AsyncIterable<LockEvent>, Disposable {
       }
       if (sent.name === "compacted" || sent.name === "forbidden") throw errorOf(parseProblem(sent.data ?? ""));
       const event = sent.data ? parseEvent(sent.data) : undefined;
-      this.#position.revision = sent.id ?? this.revision;
-      if (event) return event;
+      this.#position.after = sent.id ?? this.#position.after;
+      if (!event) continue;
+      this.#eventRevision = event.revision;
+      return this.cursor === undefined ? event : { ...event, cursor: this.cursor };
     }
   }
 
@@ -113,7 +127,7 @@ export class Watch implements AsyncIterable<LockEvent>, Disposable {
     for (let pauseMs = PAUSE_MS; ; ) {
       await sleep(pauseMs, this.#source.controller.signal);
       try {
-        return await open(this.#source, this.revision, broken);
+        return await open(this.#source, this.#position.after, broken);
       } catch (error) {
         if (!(error instanceof KunciError) || error.retryAfterMs === undefined) throw error;
         pauseMs = Math.max(error.retryAfterMs, PAUSE_MS);
@@ -122,7 +136,11 @@ export class Watch implements AsyncIterable<LockEvent>, Disposable {
   }
 }
 
-function open({ api, prefix, controller }: Source, after: number | undefined, broken?: Exchange): Promise<Position> {
+function open(
+  { api, prefix, controller }: Source,
+  after: number | string | undefined,
+  broken?: Exchange,
+): Promise<Position> {
   return api.get({
     path: "/events",
     query: { prefix, after },
@@ -131,10 +149,10 @@ function open({ api, prefix, controller }: Source, after: number | undefined, br
     signal: controller.signal,
     async read(exchange) {
       const stream = new EventStream(exchange);
-      // A stream first names its revision. Without that, a second stream would skip the events in between.
-      let revision = after;
-      while (revision === undefined) revision = (await stream.next(ANSWER_WITHIN_MS)).id;
-      return { stream, revision };
+      // A stream first names its position. Without that, a second stream would skip the events in between.
+      let id = after;
+      while (id === undefined) id = (await stream.next(ANSWER_WITHIN_MS)).id;
+      return { stream, after: id };
     },
   });
 }

@@ -1,49 +1,43 @@
 // One acquire, from the first try to a lease that the caller can rely on. It leaves no request behind.
 
 import type { Cancellation } from "../cancellation.js";
-import { bestEffort, KunciError, leaseEnded, timedOut, wrongAnswer } from "../errors.js";
+import { bestEffort, hasKind, KunciError, leaseEnded, timedOut, wrongAnswer } from "../errors.js";
 import { deadlineOf, type Term } from "../lease/lease.js";
 import { lossAt } from "../lease/state.js";
-import type { Links } from "../links/links.js";
 import { Round } from "../links/round.js";
 import { steadyNow } from "../timers.js";
 import type { Grant, GrantNames } from "../wire/answer.js";
 import { BEST_EFFORT, errorOf, PAUSE_MS, sessionEndingOf } from "../wire/refusal.js";
 import { type AcquireRequest, checkLength, hasRoomForSession, type Wait } from "../wire/request.js";
+import type { Cell } from "./cell.js";
+import type { Cells } from "./cells.js";
 import { answerWithinMs, decide } from "./decide.js";
-import type { KeptLease, LeaseNames, LockSpec, Settings } from "./engine.js";
+import type { KeptLease, LockSpec } from "./engine.js";
 import { renewalOf } from "./keeper.js";
-import type { Leases } from "./leases.js";
 import { Patience } from "./patience.js";
 import { randomRequestId } from "./request-id.js";
+import { NotHere, Routing } from "./routing.js";
 import type { Session } from "./session.js";
-import type { Sessions } from "./sessions.js";
 
-export interface AcquireContext {
-  readonly settings: Settings;
-  readonly links: Links;
-  readonly leases: Leases;
-  readonly sessions: Sessions;
-  release(names: LeaseNames): Promise<void>;
-  /** Cancels a request in the background, and releases its grant unless the caller chose the id. */
-  takeBack(spec: LockSpec, request: AcquireRequest): void;
-}
+type CellAnswer = KeptLease | KunciError | NotHere;
 
 export class Acquisition {
-  readonly #context: AcquireContext;
+  readonly #cells: Cells;
   readonly #spec: LockSpec;
   readonly #cancellation: Cancellation;
+  /** The cells that may have the current request, and what each was sent. */
+  readonly #inDoubt = new Map<Cell, AcquireRequest>();
   #hasLostSession = false;
 
-  constructor(context: AcquireContext, spec: LockSpec, cancellation: Cancellation) {
-    this.#context = context;
+  constructor(cells: Cells, spec: LockSpec, cancellation: Cancellation) {
+    this.#cells = cells;
     this.#spec = spec;
     this.#cancellation = cancellation;
   }
 
   /** Sends one request after another, each with its own id, until there is a lease or the wait is over. */
   async run(): Promise<KeptLease> {
-    const { clock } = this.#context.links;
+    const { clock } = this.#cells.home.links;
     const beganAt = clock.now();
     for (let askedAt = beganAt, requests = 1; ; askedAt = clock.now(), requests++) {
       const result = await this.#askAnew(restOf(this.#spec.wait, askedAt - beganAt));
@@ -54,10 +48,10 @@ export class Acquisition {
   }
 
   /** Keeps a transferred lease, whose first renewal was answered with `renewed`. */
-  async adopt(grant: GrantNames, renewed: Term): Promise<KeptLease> {
-    const term = this.#isExact(renewed) ? renewed : await this.#renewAtOnce(grant);
+  async adopt(cell: Cell, grant: GrantNames, renewed: Term): Promise<KeptLease> {
+    const term = this.#isExact(renewed) ? renewed : await this.#renewAtOnce(cell, grant);
     if (term instanceof KunciError) throw term;
-    return this.#context.leases.keep(this.#spec, grant, term);
+    return cell.leases.keep(this.#spec, grant, term);
   }
 
   /** Returns whether a refusal ends only its request id, and not the wait as a whole. */
@@ -70,35 +64,56 @@ export class Acquisition {
   }
 
   /** Asks under a new request id. Returns the lease or the server's refusal, and throws if there is neither. */
-  #askAnew(wait: Wait): Promise<KeptLease | KunciError> {
+  async #askAnew(wait: Wait): Promise<KeptLease | KunciError> {
     const { resource, owner, timing, lockDelayMs, metadata, mode, also, requestId = randomRequestId() } = this.#spec;
     const { ttlMs } = timing;
     const request = { op: "A", resource, owner, requestId, ttlMs, wait, lockDelayMs, metadata, mode, also } as const;
     if (also) checkLength(request);
-    // Another process may repeat an id that the program chose, and couldn't keep this client's session.
-    const wantsSession = this.#context.settings.usesSessions && this.#spec.requestId === undefined;
-    return wantsSession && (!also || hasRoomForSession(request)) ? this.#askInSession(request) : this.#ask(request);
+    const { clock } = this.#cells.home.links;
+    let askedAt: number | undefined;
+    try {
+      return await new Routing(this.#cells, resource, this.#cancellation, wait === "try" ? 0 : wait).run((cell) => {
+        const rest = askedAt === undefined ? request : afterWaiting(request, clock.now() - askedAt);
+        askedAt ??= clock.now();
+        return this.#wantsSession(request) ? this.#askInSession(cell, rest) : this.#ask(cell, rest);
+      });
+    } catch (error) {
+      // The last cell's error doesn't know of earlier tries.
+      const isTooSure = hasKind(error, "unreachable", "unavailable") && error.certainty === "not_applied";
+      if (!isTooSure || this.#inDoubt.size === 0) throw error;
+      this.#cancellation.throwIfCancelled();
+      throw new KunciError(error.message, { ...error, certainty: "unknown" });
+    } finally {
+      // No cancel is sent before this, because a redirect may lead back to a cell with the same request id.
+      for (const [cell, sent] of this.#inDoubt) cell.takeBack(this.#spec, sent);
+      this.#inDoubt.clear();
+    }
   }
 
-  async #askInSession(request: AcquireRequest): Promise<KeptLease | KunciError> {
-    const { sessions, links } = this.#context;
+  #wantsSession(request: AcquireRequest): boolean {
+    // Another process may repeat an id that the program chose, and couldn't keep this client's session.
+    if (!this.#cells.home.settings.usesSessions || this.#spec.requestId !== undefined) return false;
+    return !request.also || hasRoomForSession(request);
+  }
+
+  async #askInSession(cell: Cell, request: AcquireRequest): Promise<CellAnswer> {
+    const { sessions, links } = cell;
     const askedAt = links.clock.now();
     const session = await sessions.get(this.#spec.timing, this.#cancellation);
-    // The begin counts towards the wait, but the request is sent even if that has used the wait up.
-    const waitedMs = Math.floor(links.clock.now() - askedAt);
-    const wait = request.wait === "try" ? "try" : Math.max(request.wait - waitedMs, 1);
-    if (!session) return this.#ask({ ...request, wait });
+    const rest = afterWaiting(request, links.clock.now() - askedAt);
+    if (!session) return this.#ask(cell, rest);
     if (session instanceof KunciError) {
+      if (session.kind === "unreachable" || session.kind === "unavailable") throw session;
       this.#hasLostSession = session.kind === "lease_ended";
       return session;
     }
-    const result = await session.during(() => this.#ask({ ...request, wait, session: session.proof }, session));
+    const result = await session.during(() => this.#ask(cell, { ...rest, session: session.proof }, session));
     this.#hasLostSession = session.loss !== undefined;
     return result;
   }
 
-  async #ask(request: AcquireRequest, session?: Session): Promise<KeptLease | KunciError> {
-    const { links, settings } = this.#context;
+  async #ask(cell: Cell, request: AcquireRequest, session?: Session): Promise<CellAnswer> {
+    const { links, settings } = cell;
     const { wait } = request;
     const round = new Round(links, request, answerWithinMs(wait));
     const patience = new Patience(settings.patienceMs);
@@ -110,45 +125,46 @@ export class Acquisition {
       if (outcome.type === "refused") {
         const how = sessionEndingOf(outcome);
         if (how) session?.lose(how);
-        return errorOf(outcome);
+        return NotHere.from(outcome) ?? errorOf(outcome);
       }
       if (outcome.type !== "granted") throw wrongAnswer();
-      const lease = session ? this.#join(outcome, session) : await this.#keep(outcome, sentAt);
+      const lease = session ? this.#join(cell, outcome, session) : await this.#keep(cell, outcome, sentAt);
       isKeptOrReleased = session !== undefined || !(lease instanceof KunciError);
       return lease;
     } finally {
       round.end();
+      if (isKeptOrReleased) this.#inDoubt.clear();
       // Even after a refusal, an earlier try without an answer may still reach a server.
-      if (!isKeptOrReleased && patience.certainty === "unknown") this.#context.takeBack(this.#spec, request);
+      else if (patience.certainty === "unknown") this.#inDoubt.set(cell, request);
     }
   }
 
-  async #keep(grant: Grant, sentAt: number): Promise<KeptLease | KunciError> {
+  async #keep(cell: Cell, grant: Grant, sentAt: number): Promise<KeptLease | KunciError> {
     const granted = { sentAt, remainingMs: grant.remainingMs, isFinal: false };
-    const term = this.#isExact(granted) ? granted : await this.#renewAtOnce(grant);
-    return term instanceof KunciError ? term : this.#context.leases.keep(this.#spec, grant, term);
+    const term = this.#isExact(granted) ? granted : await this.#renewAtOnce(cell, grant);
+    return term instanceof KunciError ? term : cell.leases.keep(this.#spec, grant, term);
   }
 
   /** Gives the lease the deadline of its session, or releases it if that has passed. */
-  #join(grant: Grant, session: Session): KeptLease | KunciError {
-    const { leases, links } = this.#context;
+  #join(cell: Cell, grant: Grant, session: Session): KeptLease | KunciError {
+    const { leases, links } = cell;
     if (!grant.inSession) throw wrongAnswer();
     const lease = leases.join(this.#spec, { ...grant, ...grant.inSession }, session);
     const loss = lossAt(lease.facts, links.clock.now());
     if (!loss) return lease;
-    void this.#context.release(lease.names);
+    void cell.release(lease.names);
     return leaseEnded(loss);
   }
 
   /** After a wait the client doesn't know when the lease began, and a repeated grant may have little left. */
   #isExact({ sentAt, remainingMs }: Term): boolean {
     const { marginMs, ttlMs } = this.#spec.timing;
-    return this.#context.links.clock.now() - sentAt <= marginMs && remainingMs >= ttlMs / 2;
+    return this.#cells.home.links.clock.now() - sentAt <= marginMs && remainingMs >= ttlMs / 2;
   }
 
   /** Gives the lease its full time and an exact deadline, or returns how it has ended. */
-  async #renewAtOnce({ leaseId }: GrantNames): Promise<Term | KunciError> {
-    const { links, settings } = this.#context;
+  async #renewAtOnce(cell: Cell, { leaseId }: GrantNames): Promise<Term | KunciError> {
+    const { links, settings } = cell;
     const { resource, timing } = this.#spec;
     const giveUpAt = steadyNow() + Math.min(timing.ttlMs, settings.patienceMs);
     const round = new Round(links, { op: "N", resource, leaseId }, timing.answerWithinMs);
@@ -170,6 +186,11 @@ export class Acquisition {
       round.end();
     }
   }
+}
+
+/** Redirects, a move and the begin of a session count towards the wait, but the request is sent even after its end. */
+function afterWaiting(request: AcquireRequest, waitedMs: number): AcquireRequest {
+  return request.wait === "try" ? request : { ...request, wait: Math.max(request.wait - Math.floor(waitedMs), 1) };
 }
 
 /** Returns what is left of a wait, or throws when it is over. */

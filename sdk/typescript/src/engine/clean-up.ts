@@ -23,6 +23,7 @@ export async function cleanUp(request: CleanUp, session: Session, links: Links):
   const { resource } = request;
   const round = new Round(links, request, TRY_EVERY_MS);
   let next: CleanUp | undefined = request;
+  let redirectedSince: number | undefined;
   while (next === request && !session.loss) {
     const triedAt = steadyNow();
     const attempt = await round.attempt();
@@ -30,6 +31,9 @@ export async function cleanUp(request: CleanUp, session: Session, links: Links):
       const { outcome } = attempt;
       if (outcome.type !== "granted") next = repeatAfter(request, outcome);
       else next = releaseOf({ resource, leaseId: outcome.leaseId, session: session.proof });
+      // A node that lags may redirect wrongly. Within a TTL the session's keeps find the leader, which doesn't.
+      redirectedSince = outcome.type === "refused" && outcome.redirect ? (redirectedSince ?? triedAt) : undefined;
+      if (triedAt - (redirectedSince ?? triedAt) > session.timing.ttlMs) next = undefined;
     }
     if (attempt.type !== "failed") round.beginAnew();
     if (next !== request || attempt.type === "none_left") continue;

@@ -38,6 +38,8 @@ export interface LockSpec {
 export interface LeaseNames extends GrantNames {
   /** The id of the lease within its client. */
   readonly key: number;
+  /** The index of the cell that granted it. */
+  readonly cell: number;
   readonly resource: string;
   readonly also: LockSpec["also"];
   readonly owner: string;

@@ -1,4 +1,4 @@
-// Gives the renewer a clock and a network: one timer and the renewals for all leases and sessions of a client.
+// Gives the renewer a clock and a network: one timer and the renewals for all leases and sessions in one cell.
 
 import { clearTimeout } from "node:timers";
 import type { Renewal, Term } from "../lease/lease.js";
@@ -14,6 +14,9 @@ import type { LeaderRequest } from "../wire/request.js";
 
 /** Timers stand still during a suspend, so the clock is read this often while a lock is held. */
 const TICK_MS = 250;
+
+/** The keepers of all cells count together, so that a key names one lease of a client. */
+let lastKey = 0;
 
 /** What one request renews: a lease or a session. */
 export interface Renewable {
@@ -36,7 +39,6 @@ export class Keeper {
   readonly #kept = new Map<number, Renewable>();
   /** Each round has all renewals of its key, from the first one on. */
   readonly #rounds = new Map<number, Round>();
-  #lastKey = 0;
   #timer: NodeJS.Timeout | undefined;
   #ringsAt = Infinity;
 
@@ -45,7 +47,7 @@ export class Keeper {
   }
 
   newKey(): number {
-    return ++this.#lastKey;
+    return ++lastKey;
   }
 
   /** Returns the first facts. */

@@ -1,4 +1,4 @@
-// The leases that a client holds, by their keys and by their tokens.
+// The leases that a client holds in one cell, by their keys and by their tokens.
 
 import type { Term } from "../lease/lease.js";
 import type { GrantNames, LeaseEnded, SessionGrant } from "../wire/answer.js";
@@ -9,11 +9,13 @@ import type { Session } from "./session.js";
 
 export class Leases implements LeaseContext {
   readonly keeper: Keeper;
+  readonly #cell: number;
   readonly #byKey = new Map<number, HeldLease>();
   /** A program that repeats a request id has the same lease twice. */
   readonly #byToken = new Map<number, readonly HeldLease[]>();
 
-  constructor(keeper: Keeper) {
+  constructor(keeper: Keeper, cell: number) {
+    this.#cell = cell;
     this.keeper = keeper;
   }
 
@@ -64,7 +66,7 @@ export class Leases implements LeaseContext {
     const key = this.keeper.newKey();
     const { leaseId, token, epoch } = grant;
     const session = "proof" in start ? start.proof : undefined;
-    const names = { key, resource, also, owner, leaseId, token, epoch, ttlMs: timing.ttlMs, session };
+    const names = { key, cell: this.#cell, resource, also, owner, leaseId, token, epoch, ttlMs: timing.ttlMs, session };
     const lease = new HeldLease(this, names, timing, start);
     this.#byKey.set(key, lease);
     this.#byToken.set(token, [...(this.#byToken.get(token) ?? []), lease]);

@@ -56,18 +56,21 @@ export class Patience {
   /** Returns the error for when the time is up. */
   error(certainty: Certainty = this.certainty): KunciError {
     if (!this.#lastPassing) return this.#unreachable(certainty);
-    const { refusal, afterMs } = this.#lastPassing;
-    const message = `no decision within ${this.#limitMs} ms: ${detailOf(refusal)}`;
-    return new KunciError(message, {
-      kind: "unavailable",
-      code: refusal.code,
-      certainty,
-      retry: "after",
-      retryAfterMs: afterMs,
-    });
+    return unavailable(this.#lastPassing, this.#limitMs, certainty);
   }
 
   #unreachable(certainty: Certainty): KunciError {
     return unreachable(this.#lastFailure?.why ?? "no answer has come", certainty);
   }
+}
+
+export function unavailable({ refusal, afterMs }: Passing, limitMs: number, certainty: Certainty): KunciError {
+  const message = `no decision within ${limitMs} ms: ${detailOf(refusal)}`;
+  return new KunciError(message, {
+    kind: "unavailable",
+    code: refusal.code,
+    certainty,
+    retry: "after",
+    retryAfterMs: afterMs,
+  });
 }

@@ -1,4 +1,4 @@
-// The sessions of a client, one for each TTL and renewal interval. The first acquire that needs one begins it.
+// The sessions in one cell, one for each TTL and renewal interval. The first acquire that needs one begins it.
 
 import { Cancellation } from "../cancellation.js";
 import { bestEffort, KunciError, leaseEnded, timedOut, wrongAnswer } from "../errors.js";

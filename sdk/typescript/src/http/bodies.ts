@@ -52,18 +52,22 @@ export function parsePage(text: string): Listing & { next: string | undefined } 
   const body = Body.parse(text);
   const locks = body.required("locks", "object");
   if (!Array.isArray(locks)) throw wrongAnswer();
+  const cursor = body.optional("cursor", "string");
   return {
     locks: locks.map((lock) => listedLock(new Body(lock))),
     revision: body.required("revision", "number"),
+    ...(cursor && { cursor }),
     next: body.optional("next", "string"),
   };
 }
 
 function listedLock(body: Body): ListedLock {
+  const cell = body.optional("cell", "string");
   const common = {
     resource: body.required("resource", "string"),
     queueLength: body.required("queueLength", "number"),
     isClosed: body.optional("closure", "object") !== undefined,
+    ...(cell && { cell }),
   };
   if (!body.required("held", "boolean")) {
     return { ...common, held: false, lockDelayMs: body.optional("lockDelayMs", "number") ?? 0 };

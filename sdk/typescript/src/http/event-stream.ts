@@ -1,10 +1,12 @@
 // Splits the body of a response into Server-Sent Events.
 
 import { wrongAnswer } from "../errors.js";
+import { isCursor } from "../validate.js";
 import { type Exchange, TEXT_LENGTH_MAX } from "./exchange.js";
 
 export interface SentEvent {
-  id?: number;
+  /** A revision, or a cursor if the events are of several cells. */
+  id?: number | string;
   name?: string;
   data?: string;
 }
@@ -39,8 +41,8 @@ function parse(block: string): SentEvent {
     const [, field, value = ""] = /^(\w+): ?(.*)$/s.exec(line) ?? [];
     if (field === "event") event.name = value;
     if (field === "data") event.data = event.data === undefined ? value : `${event.data}\n${value}`;
-    if (field === "id") event.id = Number.parseInt(value, 10);
+    if (field === "id") event.id = /^\d+$/.test(value) ? Number(value) : value;
   }
-  if (event.id !== undefined && !Number.isSafeInteger(event.id)) throw wrongAnswer();
+  if (event.id !== undefined && !Number.isSafeInteger(event.id) && !isCursor(event.id)) throw wrongAnswer();
   return event;
 }

@@ -24,5 +24,5 @@ export async function list(api: HttpApi, prefix: string, signal: AbortSignal): P
     locks.push(...page.locks);
     after = page.next;
   }
-  return { locks, revision: first.revision };
+  return { locks, revision: first.revision, ...(first.cursor && { cursor: first.cursor }) };
 }

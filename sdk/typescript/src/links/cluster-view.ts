@@ -1,4 +1,4 @@
-// What the connections of a client know together: the id of the cluster, and its leader.
+// What the connections to one cluster know together: its id, and its leader.
 
 import type { Welcome } from "../wire/answer.js";
 import type { Link } from "./link.js";
@@ -9,12 +9,16 @@ const LATE_ANSWERS_MAX = 2;
 export class ClusterView {
   readonly #connected = new Set<Link>();
   readonly #onOtherCluster: () => void;
+  readonly #isFixed: boolean;
   #id: string | undefined;
+  #federation: string | undefined;
   #leader: string | undefined;
   #lateAnswers = 0;
 
-  /** `onOtherCluster` is called when the client takes a cluster for its own, in place of any earlier one. */
-  constructor(onOtherCluster: () => void) {
+  /** Without an `id`, the client may take a cluster for its own in place of any earlier one, and calls `onOtherCluster`. */
+  constructor(id: string | undefined, onOtherCluster: () => void) {
+    this.#id = id;
+    this.#isFixed = id !== undefined;
     this.#onOtherCluster = onOtherCluster;
   }
 
@@ -22,21 +26,27 @@ export class ClusterView {
     return this.#id;
   }
 
+  get federation(): string | undefined {
+    return this.#federation;
+  }
+
   get leader(): string | undefined {
     return this.#leader;
   }
 
   /** Notes a welcome, or returns why its node is left out: the locks of another cluster are other locks. */
-  admit(link: Link, { cluster, leader }: Welcome): string | undefined {
+  admit(link: Link, { cluster, federation, leader }: Welcome): string | undefined {
     if (cluster === undefined) return "the node belongs to no cluster yet";
     if (cluster !== this.#id) {
+      if (this.#isFixed) return `it belongs to cluster ${cluster}, and its cell is cluster ${this.#id}`;
       const staysHere = this.#connected.size > 0 || link.isLearned;
       if (staysHere) return `it belongs to cluster ${cluster}, the others to ${this.#id}`;
       this.#id = cluster;
-      this.#leader = undefined;
+      this.#leader = this.#federation = undefined;
       this.#onOtherCluster();
     }
     this.#connected.add(link);
+    this.#federation = federation ?? this.#federation;
     this.#leader = leader ?? this.#leader;
     return undefined;
   }

@@ -23,12 +23,14 @@ const RETRY_AT_ONCE_EVERY_MS = 100;
 
 export type Health = "up" | "connecting" | "down";
 
-/** What all links of a client share. */
+/** What all links to one cluster share. */
 export interface LinkContext {
   readonly tls: Tls | undefined;
   readonly accessToken: AccessToken;
   readonly allowsBestEffort: boolean;
   readonly cluster: ClusterView;
+  /** Returns whether the node is of another cell of the federation, whose own links then get the address. */
+  takeIfOtherCell(address: Address, welcome: Welcome): boolean;
   /** A link has come up or gone down. */
   changed(): void;
   leaseEnded(ended: LeaseEnded): void;
@@ -42,6 +44,8 @@ export class Link {
   why = "";
   /** Whether the address is from a list of members. Such an address may be out of the client's reach. */
   isLearned = false;
+  /** Whether the address last led to another cell. It is tried again only when this one is out of reach. */
+  isOfOtherCell = false;
   readonly #context: LinkContext;
   /** Acquires have their own queues, so that none of them delays a renewal, and none that waits delays a try. */
   readonly #waits = new Set<Call>();
@@ -168,6 +172,11 @@ export class Link {
   }
 
   #opened(connection: Connection, welcome: Welcome | undefined): void {
+    this.isOfOtherCell = welcome !== undefined && this.#context.takeIfOtherCell(this.address, welcome);
+    if (this.isOfOtherCell) {
+      connection.close("it belongs to another cell");
+      return;
+    }
     const withoutWelcome = this.isLearned ? "the node doesn't know this client, and names no cluster" : undefined;
     const objection = welcome ? this.#context.cluster.admit(this, welcome) : withoutWelcome;
     if (objection) {
@@ -218,7 +227,7 @@ export class Link {
 
   #rest(why: string): void {
     this.why = why;
-    if (!this.#opening) this.#retry = startTimer(RETRY_EVERY_MS, () => void this.#open());
+    if (!this.#opening && !this.isOfOtherCell) this.#retry = startTimer(RETRY_EVERY_MS, () => void this.#open());
     this.#context.changed();
   }
 }

@@ -1,14 +1,14 @@
-// All connections of a client, and the choice among them.
+// All connections of a client to one cluster, and the choice among them.
 
 import type { Clock } from "../clock.js";
 import { unreachable } from "../errors.js";
 import type { LeaseEnded } from "../wire/answer.js";
-import { AccessToken, type AccessTokenSource } from "./access-token.js";
+import type { AccessTokenSource } from "./access-token.js";
 import { ClusterView } from "./cluster-view.js";
 import { type Address, parseAddress } from "./endpoints.js";
 import { type Health, Link, type LinkContext } from "./link.js";
 import { Members } from "./members.js";
-import { Tls, type TlsFiles } from "./tls.js";
+import type { TlsFiles } from "./tls.js";
 
 /** The most addresses that are taken from redirects. A cluster has fewer members. */
 const REDIRECTED_MAX = 16;
@@ -21,6 +21,15 @@ export interface LinkSettings extends AccessTokenSource {
   readonly allowsBestEffort: boolean;
   /** Whether to connect to the members that nodes name. */
   readonly discovers: boolean;
+  /** The cluster id of a cell other than the home, which is whatever cluster its addresses reach. */
+  readonly cluster?: string;
+}
+
+/** What the connections to all cells have in common. */
+export interface SharedByCells extends Pick<LinkContext, "tls" | "accessToken" | "takeIfOtherCell"> {
+  readonly clock: Clock;
+  /** The endpoints lead to another cluster than before, which is no cell of the same federation. */
+  homeReplaced(): void;
 }
 
 /** Where a client can reach its cluster. */
@@ -31,22 +40,29 @@ export interface Nodes {
 }
 
 export class Links {
-  readonly cluster: ClusterView = new ClusterView(() => this.#members.forget());
+  readonly cluster: ClusterView;
   readonly clock: Clock;
   readonly #context: LinkContext;
   /** The links to the given addresses, and then those that redirects have added. */
   readonly #links: Link[];
   readonly #members = new Members((address) => this.#linkToLearn(address));
-  readonly #givenCount: number;
+  readonly #isHome: boolean;
+  #givenCount: number;
   #turn = 0;
   #onChange: (() => void) | undefined;
 
-  constructor(settings: LinkSettings, clock: Clock, leaseEnded: (ended: LeaseEnded) => void) {
-    const { addresses, tls, allowsBestEffort, discovers } = settings;
-    this.clock = clock;
+  constructor(settings: LinkSettings, shared: SharedByCells, leaseEnded: (ended: LeaseEnded) => void) {
+    const { addresses, cluster, allowsBestEffort, discovers } = settings;
+    this.clock = shared.clock;
+    this.#isHome = cluster === undefined;
+    this.cluster = new ClusterView(cluster, () => {
+      this.#members.forget();
+      shared.homeReplaced();
+    });
     this.#context = {
-      tls: tls && new Tls(tls),
-      accessToken: new AccessToken(settings),
+      tls: shared.tls,
+      accessToken: shared.accessToken,
+      takeIfOtherCell: (address, welcome) => this.#isHome && shared.takeIfOtherCell(address, welcome),
       allowsBestEffort,
       cluster: this.cluster,
       changed: () => {
@@ -58,10 +74,8 @@ export class Links {
         if (discovers) this.#members.listed(listed);
       },
     };
-    // A second connection to a single server survives the end of the first.
-    const given = addresses.length === 1 ? [...addresses, ...addresses] : addresses;
-    this.#links = given.map((address) => new Link(address, this.#context));
-    this.#givenCount = given.length;
+    this.#links = atLeastTwo(addresses).map((address) => new Link(address, this.#context));
+    this.#givenCount = this.#links.length;
   }
 
   get count(): number {
@@ -72,6 +86,29 @@ export class Links {
     const ranked = this.#usable.toSorted((one, other) => this.#rank(one) - this.#rank(other));
     const distinct = new Map(ranked.map(({ address }) => [address.text, address]));
     return { addresses: [...distinct.values()], cluster: this.cluster.id };
+  }
+
+  has(health: Health): boolean {
+    return this.#usable.some((link) => link.health === health);
+  }
+
+  /** Takes addresses of this cell from a redirect or an endpoint. The home needs them only when its own have failed. */
+  refresh(addresses: readonly Address[]): void {
+    if (this.#isHome) {
+      if (!this.has("up")) this.#members.listed(addresses.map(({ text }) => text));
+      return;
+    }
+    const known = new Set(this.#usable.map((link) => link.address.text));
+    const fresh = addresses.slice(0, REDIRECTED_MAX).filter(({ text }) => !known.has(text));
+    for (const address of known.size === 0 ? atLeastTwo(fresh) : fresh) {
+      if (this.#givenCount >= REDIRECTED_MAX) {
+        const oldest = this.#links.slice(0, this.#givenCount).findIndex((link) => !isUp(link));
+        if (oldest < 0) return;
+        this.#givenCount--;
+        this.#links.splice(oldest, 1)[0]?.close();
+      }
+      this.#links.splice(this.#givenCount++, 0, new Link(address, this.#context));
+    }
   }
 
   /** Returns whether a node whose connection is up speaks an older protocol than `version`. */
@@ -96,7 +133,9 @@ export class Links {
   /** Returns the leader's link, else the working ones in turn, and a broken one only if there is no other. */
   pick(tried: readonly Link[]): Link | undefined {
     const usable = this.#usable;
-    if (!usable.some(isUp)) for (const link of this.#members.links) link.connectSoon();
+    if (!usable.some(isUp)) {
+      for (const link of [...this.#members.links, ...this.#links.filter(isOfOtherCell)]) link.connectSoon();
+    }
     return this.#best(usable.filter((link) => !tried.includes(link)));
   }
 
@@ -116,7 +155,9 @@ export class Links {
   /** A learned address may be out of reach, so it counts only while its connection is up. */
   get #usable(): readonly Link[] {
     const learned = this.#members.links;
-    return learned.length === 0 ? this.#links : [...this.#links, ...learned.filter(isUp)];
+    const isMixed = this.#links.some(isOfOtherCell) && !this.#links.every(isOfOtherCell);
+    const own = isMixed ? this.#links.filter((link) => !link.isOfOtherCell) : this.#links;
+    return learned.length === 0 ? own : [...own, ...learned.filter(isUp)];
   }
 
   #rank(link: Link): number {
@@ -144,6 +185,15 @@ export class Links {
     if (index < 0) return new Link(address, this.#context);
     return index < this.#givenCount ? undefined : this.#links.splice(index, 1)[0];
   }
+}
+
+/** A second connection to a single server survives the end of the first. */
+function atLeastTwo(addresses: readonly Address[]): readonly Address[] {
+  return addresses.length === 1 ? [...addresses, ...addresses] : addresses;
+}
+
+function isOfOtherCell(link: Link): boolean {
+  return link.isOfOtherCell;
 }
 
 function isUp(link: Link): boolean {

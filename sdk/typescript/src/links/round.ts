@@ -150,7 +150,9 @@ export class Round {
     const { cluster } = this.#links;
     const afterMs = outcome.type === "refused" ? this.#pauseAfter(outcome) : undefined;
     if (outcome.type !== "refused" || afterMs === undefined) {
-      if (outcome !== BEST_EFFORT) cluster.leads(link.address.text);
+      // A node that knows no leader redirects to another cell too.
+      const isRedirect = outcome.type === "refused" && outcome.redirect;
+      if (outcome !== BEST_EFFORT && !isRedirect) cluster.leads(link.address.text);
       return { type: "decided", outcome, sentAt };
     }
     if (outcome.code === "no_leader" || outcome.code === "no_quorum") cluster.leadsNoMore(link.address.text);

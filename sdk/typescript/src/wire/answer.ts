@@ -4,7 +4,7 @@ import type { Ending } from "../lease/state.js";
 import type { Status } from "../status.js";
 import { isLeaseId, isToken } from "../validate.js";
 import { decode, Fields, malformed, wholeNumber, wordAt } from "./fields.js";
-import { endingNamed, type Refusal } from "./refusal.js";
+import { endingNamed, type Redirect, type Refusal, SLOT_COUNT } from "./refusal.js";
 
 export interface GrantNames {
   /** The lease's own token. */
@@ -43,6 +43,7 @@ export interface Welcome {
   readonly type: "welcome";
   readonly version: number;
   readonly cluster: string | undefined;
+  readonly federation: string | undefined;
   readonly leader: string | undefined;
   readonly isBestEffort: boolean;
 }
@@ -190,7 +191,14 @@ function welcome(fields: Fields): Welcome {
   const version = fields.number("version");
   // A replication mode of a later version may guarantee as little as `priority` does.
   const isBestEffort = (fields.textIf("agreement") ?? "quorum") !== "quorum";
-  return { type: "welcome", version, cluster: fields.textIf("cluster"), leader: fields.textIf("leader"), isBestEffort };
+  return {
+    type: "welcome",
+    version,
+    cluster: fields.textIf("cluster"),
+    federation: fields.textIf("federation"),
+    leader: fields.textIf("leader"),
+    isBestEffort,
+  };
 }
 
 function leaseEnded(fields: Fields): LeaseEnded {
@@ -211,5 +219,15 @@ function refusal(fields: Fields): Refusal {
     detail: fields.textIf("detail") ?? "",
     reason: fields.textIf("reason"),
     retryMs: fields.numberIf("delay_ms") ?? fields.numberIf("retry_ms"),
+    redirect: redirect(fields),
   };
+}
+
+function redirect(fields: Fields): Redirect | undefined {
+  const cluster = fields.textIf("reason") === "wrong_cell" ? fields.textIf("cluster") : undefined;
+  if (cluster === undefined) return undefined;
+  const [, from, to = from] = /^(\d+)(?:-(\d+))?$/.exec(fields.text("slots")) ?? [];
+  const slots = { first: Number(from), last: Number(to) };
+  if (!(slots.first <= slots.last && slots.last < SLOT_COUNT)) return malformed("slots");
+  return { cluster, slots, members: fields.list("members") };
 }

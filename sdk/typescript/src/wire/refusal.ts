@@ -7,6 +7,21 @@ import type { HeldStatus } from "../status.js";
 /** The pause between two tries when the server names no shorter one. */
 export const PAUSE_MS = 200;
 
+/** The names of a namespace are spread over this many slots. */
+export const SLOT_COUNT = 1_024;
+
+export interface Slots {
+  readonly first: number;
+  readonly last: number;
+}
+
+/** The cell that owns a name, and with it these slots of its namespace. */
+export interface Redirect {
+  readonly cluster: string;
+  readonly slots: Slots;
+  readonly members: readonly string[];
+}
+
 export interface Refusal {
   readonly type: "refused";
   readonly code: string;
@@ -15,6 +30,7 @@ export interface Refusal {
   readonly reason?: string | undefined;
   /** When to ask again. */
   readonly retryMs?: number | undefined;
+  readonly redirect?: Redirect | undefined;
   /** The lease for which a try was refused. */
   readonly current?: Pick<HeldStatus, "holder" | "token" | "remainingMs" | "queueLength">;
 }
@@ -59,6 +75,11 @@ function kindOf({ code, certainty }: Refusal): ErrorKind {
 /** Returns the pause after a refusal that passes, or nothing for one that decides. */
 export function pauseOf(refusal: Refusal): number | undefined {
   return kindOf(refusal) === "unavailable" ? Math.min(refusal.retryMs ?? PAUSE_MS, PAUSE_MS) : undefined;
+}
+
+/** Returns whether the name is on its way to another cell. */
+export function isMoving({ code, reason }: Refusal): boolean {
+  return code === "not_ready" && reason === "moving";
 }
 
 /** Returns how a lease ended, when the refusal says that it has. */
