@@ -22,7 +22,10 @@ pub(crate) fn exit(problem: &Problem) -> Exit {
 pub(crate) fn text(problem: &Problem) -> String {
     let fact = if problem.detail.is_empty() { &problem.title } else { &problem.detail };
     match cell_reason(problem) {
-        Some(REASON_MOVING) => format!("{fact}; `kunci cells` shows what the move waits for"),
+        // The server has given its own advice.
+        _ if matches!(problem.code, Code::NotReady | Code::UnknownNode) && fact.contains("`kunci cells") => {
+            fact.clone()
+        }
         Some(REASON_WRONG_CELL | REASON_CROSS_CELL) => {
             format!("{fact}; `kunci cells` shows which cell owns what")
         }

@@ -51,19 +51,14 @@ struct ReportJson {
 pub(crate) async fn run(args: &DoctorArgs, output: &Output) -> Result<Exit, Failure> {
     let (target, calls) = (args.ask.target()?, args.ask.reads()?);
     let status = calls.cluster().status().await?;
-    let report = match federation::read(&calls).await {
-        Ok(all) if !all.cells.is_empty() => check_cells(&target, &calls, &all).await,
-        read => {
-            let mut report = check_cluster(&target, &calls, &status).await;
-            // Whatever keeps a cluster from answering is reported once.
-            if let Err(why) = read
-                && report.findings.iter().all(|finding| finding.kind != "not_checked")
-            {
-                report.findings.push(DoctorFinding::not_checked("other cells", &why.text));
-            }
-            report
-        }
+    let cells = if calls.is_in_federation() { Some(federation::read(&calls).await) } else { None };
+    let mut report = match &cells {
+        Some(Ok(all)) => check_cells(&target, &calls, all).await,
+        Some(Err(_)) | None => check_cluster(&target, &calls, &status).await,
     };
+    if let Some(Err(why)) = cells {
+        report.findings.push(DoctorFinding::not_checked("the other cells", &why.text));
+    }
     output.answer(&report, |report| human_form(&report.findings, report.node_count))?;
     Ok(if report.findings.is_empty() { Exit::Done } else { Exit::Refused })
 }

@@ -78,7 +78,7 @@ pub(crate) async fn run(args: &WatchArgs, output: &Output) -> Result<Exit, Failu
                     .to_owned()
             }
             Ok(Watched::Interrupted(why)) => why,
-            Err(error) => return Err(refusal(error.into(), watch.cursor())),
+            Err(error) => return Err(refusal(error.into(), watch.last_seen())),
         };
         if boot_now().plus(Watch::PAUSE).since(failing_since) >= args.patience {
             return Err(Failure::new(Exit::Unavailable, format!("{why}; {CHECK}")));
@@ -101,13 +101,10 @@ fn human_form(event: &EventBody) -> String {
     format!("{:>8}  {:14}  {}", event.revision, event.kind, parts.join("  "))
 }
 
-fn refusal(failure: Failure, after: Option<&str>) -> Failure {
-    if failure.code != Some(Code::Compacted) {
+fn refusal(failure: Failure, after: Option<u64>) -> Failure {
+    // A move between cells ends a watch with the same code.
+    if failure.code != Some(Code::Compacted) || failure.text.contains("another cell") {
         return failure;
-    }
-    if after.is_some_and(|after| after.contains(':')) {
-        // With several cells the cause may be a move, which only the server's text says.
-        return failure.and("`kunci ls` shows what is held");
     }
     let after = after.map(|revision| format!(" after revision {revision}")).unwrap_or_default();
     let text = format!(

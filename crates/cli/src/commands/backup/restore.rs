@@ -35,6 +35,10 @@ pub(super) struct RestoreArgs {
     /// know that none holds a lock. Without it: the default TTL of the policy, or the longest TTL of a session in the backup.
     #[arg(long, value_name = "DURATION", value_parser = parse_close_for)]
     close_for: Option<CloseFor>,
+    /// For the backup of a cell: make a lone cluster, which grants every name. Use it only when the other cells are gone for
+    /// good, with a --token-floor above their tokens.
+    #[arg(long)]
+    leave_federation: bool,
     /// Print the result as JSON.
     #[arg(long)]
     pub(super) json: bool,
@@ -49,6 +53,9 @@ struct RestoredJson {
     agreement: &'static str,
     revision: u64,
     close_ms: u64,
+    /// Whether it has to join its federation again.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    is_cell: bool,
     backup: BackupJson,
 }
 
@@ -60,7 +67,7 @@ pub(super) async fn run(args: &RestoreArgs, output: &Output) -> Result<Exit, Fai
         token_floor: args.token_floor,
         close_for: args.close_for,
         agreement: args.agreement,
-        leaves_federation: false,
+        leaves_federation: args.leave_federation,
     };
     let restored = backup.restore(&args.data, options).await;
     let restored = restored.map_err(|error| Failure::new(Exit::Refused, error.to_string()))?;
@@ -70,6 +77,7 @@ pub(super) async fn run(args: &RestoreArgs, output: &Output) -> Result<Exit, Fai
         agreement: args.agreement.as_str(),
         revision: restored.revision.get(),
         close_ms: restored.close_for.as_ms(),
+        is_cell: restored.is_cell,
         backup: json,
     };
     output.answer(&body, human_form)?;
@@ -92,8 +100,15 @@ fn human_form(body: &RestoredJson) -> String {
             "Start the node with this directory. Then start the others with empty directories, and add each: kunci cluster add"
         }
     };
+    let rejoin = match body.is_cell {
+        true => {
+            "\nIt is a cell, and grants nothing yet. Stop the lost cell's nodes for good, then run at another cell:\n  \
+             kunci cells join NAME ADDRESS --replace"
+        }
+        false => "",
+    };
     format!(
-        "{}\n{}\n{next}",
+        "{}\n{}\n{next}{rejoin}",
         body.backup.card("is restored"),
         card(&format!("{} is node 1 of a new cluster", body.data), &fields),
     )

@@ -36,7 +36,7 @@ pub(super) enum CellsCommand {
     /// Add a new, empty cluster as a cell, and wait until it serves.
     ///
     /// --endpoints names the federation, or the lone cluster that becomes its root. The root's policy and access rules replace
-    /// those of the new cell. The command can be repeated, and then goes on where it stopped.
+    /// those of the new cell, and a cell can't be removed. The command can be repeated, and then goes on where it stopped.
     #[command(after_help = CODES)]
     Join(JoinCellArgs),
     /// Give a namespace a home cell. Refused if one of its locks is held.
@@ -105,7 +105,7 @@ pub(super) struct JoinCellArgs {
     #[arg(long, value_name = "NAME")]
     pub(super) root_name: Option<String>,
     /// The cluster was restored from a backup of the cell NAME, and takes its place. Make sure that the old nodes never run
-    /// again: they would grant the same locks.
+    /// again: they would grant the same locks. For a lost root, --endpoints names another cell.
     #[arg(long)]
     pub(super) replace: bool,
     /// The file with an access token for the new cluster, if it needs another one than the federation.

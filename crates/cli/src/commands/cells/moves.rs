@@ -140,10 +140,8 @@ impl<'a> NamespaceMover<'a> {
         };
         let Err(error) = self.calls.move_slots(&request).await else { return Ok(()) };
         Err(match problem(&error).filter(|problem| problem.code == Code::Held) {
-            Some(held) => Failure {
-                text: format!("{}; `kunci cells move` waits for the holders", held.detail),
-                ..Failure::refusal(held)
-            },
+            // The usual advice for this code is meant for an acquire.
+            Some(held) => Failure { text: held.detail.clone(), ..Failure::refusal(held) },
             None => error.into(),
         })
     }

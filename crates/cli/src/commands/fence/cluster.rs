@@ -41,9 +41,9 @@ impl ComparedCluster {
         runtime.block_on(async {
             let calls = Target::find(Some(endpoints), None)?.with(&self.security).calls(Duration::ZERO)?;
             let mut revision = calls.cluster().policy().await?.revision;
-            if revision < kept {
-                // Another cell may have granted it. A caller that may not list the cells is judged by the asked one.
-                for cell in federation::read(&calls).await.unwrap_or_default().cells {
+            if revision < kept && calls.is_in_federation() {
+                // Another cell may have granted it.
+                for cell in federation::read(&calls).await?.cells {
                     revision = revision.max(calls.in_cell(&cell.name).cluster().policy().await?.revision);
                 }
             }
