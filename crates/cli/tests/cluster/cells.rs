@@ -1,0 +1,137 @@
+//! `kunci cells`, and the other commands in a federation of one-node cells.
+
+mod commands;
+mod moves;
+mod restore;
+mod secure;
+
+use kunci_harness::cluster::{Dev, free_base_port, is_alive, signal, until};
+use kunci_harness::processes::{Ran, finish, kunci, run};
+use serde_json::Value;
+use std::fs::File;
+use std::process::{Child, Command};
+use tempfile::{NamedTempFile, TempDir};
+
+/// A `kunci dev-cluster --cells`.
+struct DevCells {
+    dev: Dev,
+    folder: TempDir,
+}
+
+impl DevCells {
+    fn start(count: &str) -> Self {
+        let folder = tempfile::tempdir().unwrap();
+        Self { dev: Dev::start_with(folder.path(), free_base_port(), 1, &["--cells", count]), folder }
+    }
+
+    /// A command that knows only the address of this cell.
+    fn at(&self, cell: u16, words: &str) -> Command {
+        let mut command = kunci(Some(&self.dev.http(cell).to_string()), words);
+        command.current_dir(&self.folder);
+        command
+    }
+
+    #[track_caller]
+    fn done(&self, cell: u16, words: &str) -> Ran {
+        exits(0, &mut self.at(cell, words))
+    }
+
+    #[track_caller]
+    fn json(&self, cell: u16, words: &str) -> Value {
+        exits(0, self.at(cell, words).arg("--json")).json()
+    }
+
+    #[track_caller]
+    fn fails(&self, cell: u16, words: &str, code: i32, message: &str) {
+        let ran = exits(code, &mut self.at(cell, words));
+        assert!(ran.stderr.contains(message), "{words}: {ran:?}");
+    }
+
+    fn kill(&self, cell: u16) {
+        let pid = self.dev.pid(cell).unwrap();
+        signal(pid, "KILL");
+        until("the cell has ended", || (!is_alive(pid)).then_some(()));
+    }
+}
+
+/// A running command whose output can be read meanwhile. It is killed when this is dropped.
+struct Background {
+    child: Option<Child>,
+    output: NamedTempFile,
+}
+
+impl Background {
+    fn start(mut command: Command) -> Self {
+        let output = NamedTempFile::new().unwrap();
+        let file = || File::options().append(true).open(&output).unwrap();
+        Self { child: Some(command.stdout(file()).stderr(file()).spawn().unwrap()), output }
+    }
+
+    /// Waits for a whole line with this text, and returns all output so far.
+    fn until_said(&self, text: &str) -> String {
+        until(text, || {
+            std::fs::read_to_string(&self.output).ok().filter(|all| all.contains(text) && all.ends_with('\n'))
+        })
+    }
+
+    fn signal(&self, name: &str) {
+        signal(self.child.as_ref().unwrap().id(), name);
+    }
+
+    #[track_caller]
+    fn exits(mut self, code: i32, message: &str) {
+        let ran = finish(self.child.take().unwrap());
+        let all = std::fs::read_to_string(&self.output).unwrap();
+        assert!(ran.code == Some(code) && all.contains(message), "{:?}: {all}", ran.code);
+    }
+}
+
+impl Drop for Background {
+    fn drop(&mut self) {
+        if let Some(child) = &mut self.child {
+            drop((child.kill(), child.wait()));
+        }
+    }
+}
+
+#[track_caller]
+fn exits(code: i32, command: &mut Command) -> Ran {
+    let ran = run(command);
+    assert_eq!(ran.code, Some(code), "{command:?}: {ran:?}");
+    ran
+}
+
+fn token(grant: &Value) -> u64 {
+    grant["fencingToken"].as_u64().unwrap()
+}
+
+/// The flag that proves this grant.
+fn lease(grant: &Value) -> String {
+    format!("--lease={}", grant["leaseId"].as_str().unwrap())
+}
+
+/// Two text fields of each item, with a space between them.
+fn pairs(items: &Value, fields: [&str; 2]) -> Vec<String> {
+    let pair = |item: &Value| fields.map(|field| item[field].as_str().unwrap_or("-")).join(" ");
+    items.as_array().unwrap().iter().map(pair).collect()
+}
+
+#[test]
+fn a_dev_cluster_restarts_with_its_placements_and_may_gain_cells_but_not_change_their_size() {
+    let mut cells = DevCells::start("2");
+    cells.done(0, "cells assign eu cell-1");
+    let grant = cells.json(0, "acquire eu/1 --ttl 10m");
+    cells.dev.signal("TERM");
+    assert_eq!(cells.dev.wait().code(), Some(0));
+
+    let port = cells.dev.http(0).port();
+    let again = format!("dev-cluster --data dev --base-port {port} --nodes 2");
+    cells.fails(0, &again, 1, "made with --cells 2 --nodes 1");
+    cells.fails(0, &format!("{again} --cells 2"), 1, "made with --cells 2 --nodes 1");
+    cells.fails(0, &format!("{again} --cells 2 --replication priority"), 2, "a cell is a quorum cluster");
+    cells.dev = Dev::start_with(cells.folder.path(), port, 1, &["--cells", "3"]);
+
+    let states = pairs(&cells.json(2, "cells")["cells"], ["name", "state"]);
+    assert_eq!(states, ["root serving", "cell-1 serving", "cell-2 serving"]);
+    assert_eq!(token(&cells.json(2, "status eu/1")), token(&grant));
+}

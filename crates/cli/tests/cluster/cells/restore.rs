@@ -1,0 +1,64 @@
+//! Restoring a cell from its backup.
+
+use super::{DevCells, exits, pairs, token};
+use kunci_harness::cluster::{Single, until};
+
+/// Two cells, and a backup of the cell `lost` from when it owned `kept` and `left`. Then `left` has moved, and the cell has died.
+/// Also returns the last token of `kept`.
+fn after_loss(lost: u16, name: &str, other: &str) -> (DevCells, u64) {
+    let cells = DevCells::start("2");
+    cells.done(0, &format!("cells assign kept {name}"));
+    cells.done(0, &format!("cells assign left {name}"));
+    cells.done(lost, "backup save backup");
+    cells.done(0, &format!("cells assign left {other}"));
+    cells.done(0, "acquire left/1 --owner survivor --ttl 10m");
+    let last = token(&cells.json(0, "acquire kept/1"));
+    cells.kill(lost);
+    (cells, last)
+}
+
+fn replace(lost: u16, name: &str, other: &str) {
+    let (cells, last) = after_loss(lost, name, other);
+    assert!(cells.done(0, "backup restore backup --data new --close-for 0s").stdout.contains("--replace"));
+    let node = Single::start(cells.folder.path(), "new", &[]);
+    until("it has a leader", || node.cluster()["leader"].as_u64());
+    let (alive, at_new) = (1 - lost, format!("--endpoints {}", node.http()));
+    exits(69, &mut cells.at(alive, &format!("acquire left/1 --try --retry-timeout 1s {at_new}")));
+    let join = format!("cells join {name} {}", node.http());
+    exits(if lost == 0 { 69 } else { 1 }, &mut cells.at(alive, &format!("{join} --retry-timeout 1s")));
+    let report = exits(1, &mut cells.at(alive, &format!("doctor {at_new}"))).stdout;
+    assert!(report.contains(&format!("cell_restored, cell {name}")), "{report}");
+
+    for _ in 0..2 {
+        let joined = cells.json(alive, &format!("{join} --replace"));
+        assert_eq!(pairs(&joined["cells"], ["name", "state"]), ["root serving", "cell-1 serving"]);
+    }
+
+    let next = token(&cells.json(alive, "acquire kept/1"));
+    assert!(next > last && next % 64 == u64::from(lost), "{next} after {last}");
+    cells.fails(alive, &format!("acquire left/1 --try {at_new}"), 1, "survivor");
+}
+
+#[test]
+fn a_restored_cell_grants_only_after_its_join_and_never_what_has_left_it() {
+    replace(1, "cell-1", "root");
+}
+
+#[test]
+fn a_restored_root_grants_only_after_its_join_and_never_what_has_left_it() {
+    replace(0, "root", "cell-1");
+}
+
+#[test]
+fn a_backup_that_leaves_its_federation_is_a_lone_cluster_with_every_name() {
+    let (cells, last) = after_loss(1, "cell-1", "root");
+    let restored = cells.done(0, "backup restore backup --data new --close-for 0s --leave-federation");
+    assert!(!restored.stdout.contains("--replace"));
+    let node = Single::start(cells.folder.path(), "new", &[]);
+    let alone = |words: &str| format!("{words} --endpoints {}", node.http());
+
+    assert!(token(&cells.json(0, &alone("acquire us/1"))) > last);
+    assert!(!cells.done(0, &alone("ls")).stdout.contains("CELL"));
+    assert!(cells.done(0, &alone("cells")).stdout.contains("no federation"));
+    cells.fails(0, &alone("cells assign us root"), 1, "no federation");
+}
