@@ -1,4 +1,4 @@
-//! Kunci nodes on this machine: three by `kunci dev-cluster`, or one side of a priority cluster that is split.
+//! Kunci nodes on this machine: a cluster or two cells by `kunci dev-cluster`, or one side of a priority cluster that is split.
 
 use crate::worker::TTL;
 use std::fs::File;
@@ -27,7 +27,17 @@ pub(crate) struct Cluster {
 impl Cluster {
     /// Starts it in a directory of its own and waits until it serves.
     pub(crate) fn start(folder: &Path) -> Self {
-        Self::start_prepared(folder, "quorum", NODES, |_| ())
+        Self::start_prepared(folder, &format!("--nodes {NODES}"), NODES, |_| ())
+    }
+
+    /// Starts a federation of the cells `root` and `cell-1`, with one node each.
+    pub(crate) fn two_cells(folder: &Path) -> Self {
+        Self::start_prepared(folder, "--cells 2 --nodes 1", 2, |_| ())
+    }
+
+    /// Runs a command of `kunci` against it, and returns the standard output.
+    pub(crate) fn command(&self, arguments: &str) -> Vec<u8> {
+        succeed(kunci().args(arguments.split(' ')).args(["--endpoints", &self.endpoints().join(",")]))
     }
 
     /// Saves a backup, and returns its file.
@@ -40,7 +50,7 @@ impl Cluster {
     /// Kills this cluster, and starts a new one from a backup.
     pub(crate) fn replace_by(&self, backup: &Path, folder: &Path) -> Self {
         succeed(Command::new("kill").args(["-KILL", &self.process.id().to_string()]));
-        Self::start_prepared(folder, "quorum", NODES, |folder| {
+        Self::start_prepared(folder, &format!("--nodes {NODES}"), NODES, |folder| {
             let mut restore = kunci();
             restore.args(["backup", "restore", "--close-for", &format!("{}ms", TTL.as_millis())]).arg(backup);
             succeed(restore.arg("--data").arg(folder.join("dev/node-0/data")));
@@ -49,7 +59,7 @@ impl Cluster {
 
     /// The two nodes of one priority cluster, which both lead; the one with the smaller tokens comes first.
     pub(crate) fn split(folder: &Path) -> [Self; 2] {
-        let mut whole = Self::start_prepared(folder, "priority", 2, |_| ());
+        let mut whole = Self::start_prepared(folder, "--agreement priority --nodes 2", 2, |_| ());
         succeed(Command::new("kill").arg(whole.process.id().to_string()));
         whole.process.wait().unwrap();
         let mut halves = [0, 1].map(|index| {
@@ -71,29 +81,20 @@ impl Cluster {
         halves
     }
 
-    fn next_token(&self) -> u64 {
-        let endpoints = self.endpoints().join(",");
-        let grant = succeed(kunci().args([
-            "acquire",
-            "probe",
-            "--try",
-            "--best-effort",
-            "--json",
-            "--endpoints",
-            &endpoints,
-        ]));
+    /// Acquires the resource `probe`, and returns its token.
+    pub(crate) fn next_token(&self) -> u64 {
+        let grant = self.command("acquire probe --try --best-effort --json");
         serde_json::from_slice::<serde_json::Value>(&grant).unwrap()["fencingToken"].as_u64().unwrap()
     }
 
-    fn start_prepared(folder: &Path, agreement: &str, nodes: u16, prepare: impl Fn(&Path)) -> Self {
+    /// `nodes` is how many nodes `kunci dev-cluster` starts with these options.
+    fn start_prepared(folder: &Path, options: &str, nodes: u16, prepare: impl Fn(&Path)) -> Self {
         for attempt in 0..TRIES {
             let folder = folder.join(format!("cluster-{attempt}"));
             std::fs::create_dir_all(&folder).unwrap();
             prepare(&folder);
             let base_port = free_base_port();
-            let arguments = format!(
-                "dev-cluster --data dev --agreement {agreement} --nodes {nodes} --base-port {base_port}"
-            );
+            let arguments = format!("dev-cluster --data dev {options} --base-port {base_port}");
             let mut cluster = Self::spawn(folder, base_port, nodes, &arguments);
             if cluster.says("Ctrl-C here") {
                 return cluster;

@@ -59,7 +59,7 @@ pub(crate) fn play_with_two_leaders<T: Target>(folder: &Path, target: &T) -> [Ou
 }
 
 /// Runs one round. `of_b` is called once A is stopped, and returns the cluster that B asks.
-fn play_over<T: Target, C: Borrow<Cluster>>(
+pub(crate) fn play_over<T: Target, C: Borrow<Cluster>>(
     of_b: impl FnOnce() -> C,
     of_a: &Cluster,
     target: &T,

@@ -1,0 +1,76 @@
+//! The zombie test across a move: the late writers have tokens of one cell, and the newer holders those of another.
+
+use crate::cluster::Cluster;
+use crate::redis::Redis;
+use crate::round::{Outcome, play_over};
+use crate::target::{Fence, Target};
+use crate::worker::{Order, TTL, Worker};
+use std::sync::{RwLock, mpsc};
+
+const ROUNDS: usize = 8;
+/// A token's remainder of this is the number of its cell.
+const CELLS_MAX: u64 = 64;
+
+/// Guarantees S2 and S9 across a move. Each B asks during the move, and waits until the target has taken over.
+#[test]
+fn a_late_write_is_refused_after_its_namespace_has_moved_to_another_cell() {
+    let folder = tempfile::Builder::new().prefix("kunci-zombie-").tempdir().unwrap();
+    let cells = Cluster::two_cells(folder.path());
+    let store = Redis::start(folder.path());
+    cells.command("policy retryWindowMs=10s");
+    cells.command("cells assign probe cell-1");
+    let mut live = Worker::start(&Order::new(&cells, &store, "moved/live", "C", Fence::On));
+    live.granted();
+    live.looked();
+
+    let (outcomes, target_before) = rounds_around(&cells, &store, || {
+        let target_before = cells.next_token();
+        cells.command("cells move moved cell-1 --no-wait");
+        // The stopped holders' leases end meanwhile.
+        std::thread::sleep(TTL);
+        live.tell("C's work during the drain");
+        assert_eq!(live.wrote(), Ok(()));
+        assert_ne!(live.looked(), "Lost", "a holder that renews keeps its lock during the drain");
+        live.end();
+        target_before
+    });
+
+    let (control, fenced) = outcomes.split_first().unwrap();
+    assert!(control.is_lost(), "without the fence nothing is lost, so this shows nothing:\n{control}");
+    fenced.iter().for_each(Outcome::check);
+    let source_last = outcomes.iter().map(|outcome| outcome.older).max().unwrap();
+    assert!(
+        target_before + CELLS_MAX < source_last,
+        "the target's token {target_before} wasn't behind the source's {source_last}, so this shows nothing"
+    );
+    for outcome in &outcomes {
+        print!("{outcome}");
+        assert_eq!([outcome.older % CELLS_MAX, outcome.newer % CELLS_MAX], [0, 1], "the cells of A and B");
+        assert!(outcome.newer > source_last, "the target begins above the source's token {source_last}");
+    }
+}
+
+/// Runs all rounds at once, the first without the fence. Calls `between` when every A is stopped and no B has started.
+fn rounds_around<R>(cells: &Cluster, store: &Redis, between: impl FnOnce() -> R) -> (Vec<Outcome>, R) {
+    // Unlike a barrier, these two leave no thread waiting when another one panics.
+    let (running, all_stopped) = mpsc::channel::<()>();
+    let gate = &RwLock::new(());
+    std::thread::scope(|scope| {
+        let closed = gate.write().unwrap();
+        let start = move |round| {
+            let running = running.clone();
+            let of_b = move || {
+                drop(running);
+                drop(gate.read().unwrap());
+                cells
+            };
+            let fence = if round == 0 { Fence::Off } else { Fence::On };
+            scope.spawn(move || play_over(of_b, cells, store, &format!("moved/round-{round}"), fence))
+        };
+        let rounds: Vec<_> = (0..=ROUNDS).map(start).collect();
+        all_stopped.recv().unwrap_err();
+        let result = between();
+        drop(closed);
+        (rounds.into_iter().map(|round| round.join().unwrap()).collect(), result)
+    })
+}
