@@ -85,22 +85,6 @@ impl Calls {
         self.get("/locks", &page.query()).await
     }
 
-    /// As [`Calls::hot`], with the cell of each resource.
-    ///
-    /// # Errors
-    /// Only the [common errors](crate::Error#common-errors).
-    pub async fn any_hot(&self, limit: usize) -> Result<AnyListBody, Error> {
-        self.get("/hot", &[("limit", Some(limit.to_string()))]).await
-    }
-
-    /// As [`Calls::expiring`], with the cell of each resource.
-    ///
-    /// # Errors
-    /// Only the [common errors](crate::Error#common-errors).
-    pub async fn any_expiring(&self, limit: usize) -> Result<AnyListBody, Error> {
-        self.get("/expiring", &[("limit", Some(limit.to_string()))]).await
-    }
-
     /// As [`Calls::change_policy`], with all limits and the cells that haven't confirmed.
     ///
     /// # Errors

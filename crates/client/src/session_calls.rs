@@ -22,12 +22,14 @@ impl Calls {
             SessionBody::GuardEnded(body) => Some(body),
             _ => None,
         };
-        let mut ended = self.ask(&Request::Session(SessionRequest::EndGuarded(*guard)), body).await?;
-        // The native request ends only the sessions of one cell.
-        if self.core().cells.home.links.reach_cell() {
-            let call = HttpCall::post("/guards/end", &EndGuardedRequest::new(guard));
-            ended.sessions += self.call::<GuardEndedBody>(call).await?.sessions;
+        let at_home = self.ask(&Request::Session(SessionRequest::EndGuarded(*guard)), body).await;
+        if !self.core().cells.home.links.reach_cell() {
+            return at_home;
         }
+        // The native request ends only the sessions of one cell. The others can end theirs even if that one has no quorum.
+        let mut ended: GuardEndedBody =
+            self.call(HttpCall::post("/guards/end", &EndGuardedRequest::new(guard))).await?;
+        ended.sessions += at_home.map_or(0, |body| body.sessions);
         Ok(ended)
     }
 
