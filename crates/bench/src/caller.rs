@@ -65,10 +65,15 @@ impl Caller {
         Self { calls, common }
     }
 
-    /// A resource name with this bench's prefix.
+    /// A resource name with this bench's prefix. In a federation, each name is hashed whole.
     pub(crate) fn key(&self, name: impl std::fmt::Display) -> Result<ResourceName, Failed> {
-        ResourceName::parse(&format!("{}{name}", self.common.prefix))
-            .map_err(|error| Failed::here(error.to_string()))
+        let prefix = &self.common.prefix;
+        let name = match prefix.ends_with('/') {
+            true => format!("{prefix}{name}"),
+            // Names that differ only in their last digit fall into the same half of the slots, so the number isn't last.
+            false => format!("{prefix}{}-lock", name.to_string().replace('/', "-")),
+        };
+        ResourceName::parse(&name).map_err(|error| Failed::here(error.to_string()))
     }
 
     /// 128 fresh random bits.
