@@ -200,7 +200,8 @@ def test_a_watch_of_several_cells_goes_on_from_a_cursor(cells: list[Node]) -> No
         with client.watch("orders/", after=first.cursor) as watch:
             assert watch.next(LONG) == second
             watch._feed._stop._hang_up()
-            with client.lock("orders/42") as lock:
+            # A repeat would come before the next event of its own cell.
+            with client.lock(str(second.resource)) as lock:
                 event = watch.next(LONG)
             assert event is not None
             assert (event.kind, event.token) == ("granted", lock.token)

@@ -71,17 +71,17 @@ def test_a_redirect_needs_an_address_of_the_cluster_that_it_names() -> None:
             client.status("r")
 
 
-def test_the_route_to_an_unreachable_cell_is_forgotten(sent: list[str]) -> None:
+def test_the_route_to_an_unreachable_cell_is_forgotten() -> None:
     with (
         cell("b", A=lambda _: None) as other,
         cell("a", Q=redirect("Q", "b", other)) as home,
         Client(home) as client,
     ):
         client.status("r")
+        routes = client._core._open_engine().cells.routes
+        assert routes.find("r") == "b"
         client.acquire("r").release()
-        sent.clear()
-        client.acquire("r").release()
-        assert [line[0] for line in sent] == ["A", "R"]
+        assert routes.find("r") is None
 
 
 def test_an_unanswered_acquire_stays_unknown_after_other_cells_have_answered(
