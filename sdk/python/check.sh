@@ -18,11 +18,11 @@ tools=$out/tools/bin
 install_tools() { "$tools/pip" install --quiet --no-deps --no-compile --requirement requirements-dev.txt; }
 install_tools || { sleep 5 && install_tools; } || { sleep 20 && install_tools; }
 
-benchmark=$repo/bench/libraries/sessions.py
-"$tools/ruff" format --check --config pyproject.toml . "$benchmark"
-"$tools/ruff" check --config pyproject.toml . "$benchmark"
+benchmarks=("$repo"/bench/{libraries/sessions,cells/measure}.py)
+"$tools/ruff" format --check --config pyproject.toml . "${benchmarks[@]}"
+"$tools/ruff" check --config pyproject.toml . "${benchmarks[@]}"
 "$tools/mypy"
-"$tools/mypy" --follow-imports silent "$benchmark"
+"$tools/mypy" --follow-imports silent "${benchmarks[@]}"
 
 rm -rf "$out"/{dist,docs,project}
 "$tools/pip" wheel --quiet --no-index --no-build-isolation --wheel-dir "$out/dist" .
