@@ -15,10 +15,12 @@ pub(crate) const PACKAGES: [&str; 5] =
     ["kunci-cli", "kunci-conformance", "kunci-model", "kunci-sim", "kunci-system-tests"];
 
 /// The checks of the simulator itself: whether a seed always gives the same run, and whether injected bugs are found.
-const CHECKS: [&[&str]; 2] = [&["--meta", "0..4"], &["--check-injected-bugs"]];
+const CHECKS: [&[&str]; 3] =
+    [&["--meta", "0..4"], &["--cells", "--meta", "0..1"], &["--check-injected-bugs"]];
 
 /// The seeds of every CI run.
-const SEEDS: [&str; 3] = ["--seeds", "0..300", "--check-coverage"];
+const SEEDS: [&[&str]; 2] =
+    [&["--seeds", "0..300", "--check-coverage"], &["--cells", "--seeds", "0..10", "--check-coverage"]];
 
 /// The step of `ci --full` that runs further seeds.
 pub(crate) const MORE_SEEDS: &str = "cargo xtask sim --seeds 300..1000 --check-coverage";
@@ -31,7 +33,7 @@ pub(crate) fn run(repo: &Repo, arguments: &[String]) -> anyhow::Result<()> {
         all.arg("--bins")
             .args(["model", "system", "zombie", "faults"].iter().flat_map(|name| ["--test", name]));
         run::shown(all)?;
-        return CHECKS.into_iter().chain([&SEEDS[..]]).try_for_each(|check| simulate(repo, check));
+        return CHECKS.into_iter().chain(SEEDS).try_for_each(|check| simulate(repo, check));
     }
     simulate(repo, arguments)
 }

@@ -3,8 +3,7 @@
 //! A failure doesn't stop the batch, because other seeds may fail differently.
 
 use crate::minimums::RunMinimums;
-use crate::show_broken;
-use kunci_sim::plan::Plan;
+use crate::{Arguments, show_broken};
 use kunci_sim::report::SimulationCounts;
 use kunci_sim::simulation;
 use kunci_sim::trace::TraceLines;
@@ -20,8 +19,8 @@ const PROGRESS_EVERY: Duration = Duration::from_secs(30);
 const SHOWN_MAX: usize = 10;
 
 /// Runs a batch of seeds in parallel.
-pub(crate) struct Batch {
-    threads: usize,
+pub(crate) struct Batch<'a> {
+    cli: &'a Arguments,
     began: Duration,
     sum: Mutex<BatchResult>,
 }
@@ -37,10 +36,10 @@ pub(crate) struct BatchResult {
     last_progress: Duration,
 }
 
-impl Batch {
+impl<'a> Batch<'a> {
     /// An empty batch.
-    pub(crate) fn new(threads: usize) -> Self {
-        Self { threads: threads.max(1), began: uptime(), sum: Mutex::default() }
+    pub(crate) fn new(cli: &'a Arguments) -> Self {
+        Self { cli, began: uptime(), sum: Mutex::default() }
     }
 
     /// Runs the seeds until the last one, or until `is_enough`.
@@ -51,7 +50,7 @@ impl Batch {
     ) -> BatchResult {
         let next = AtomicU64::new(0);
         std::thread::scope(|scope| {
-            for _ in 0..self.threads {
+            for _ in 0..self.cli.threads.max(1) {
                 scope.spawn(|| {
                     while !is_enough(&self.sum().counts) {
                         let seed = seeds.start.saturating_add(next.fetch_add(1, Ordering::Relaxed));
@@ -70,13 +69,13 @@ impl Batch {
     }
 
     fn run_one(&self, seed: u64) {
-        match simulation::run(&Plan::drawn(seed), TraceLines::Dropped) {
+        match simulation::run(&self.cli.plan(seed), TraceLines::Dropped) {
             Ok(report) => {
                 let mut sum = self.sum();
                 sum.counts.add(&report.counts);
                 let Some(first) = report.broken.first() else { return };
                 if sum.failed.len() < SHOWN_MAX {
-                    show_broken(&report);
+                    show_broken(&report, self.cli);
                 }
                 sum.failed.insert(seed, first.property);
             }
@@ -116,7 +115,7 @@ impl BatchResult {
     }
 
     /// Prints the total, and returns whether all properties held and the batch reached the minimum coverage `least`.
-    pub(crate) fn is_well(&self, least: &RunMinimums) -> bool {
+    pub(crate) fn is_well(&self, least: &RunMinimums, cli: &Arguments) -> bool {
         println!("{}", self.counts);
         println!("took             {} s", self.took.as_secs());
         let lacks = least.lacks(&self.counts);
@@ -124,7 +123,7 @@ impl BatchResult {
             println!("too little       expected at least {lack}");
         }
         for (seed, property) in &self.failed {
-            println!("failed           seed {seed}, {property}: cargo xtask sim {seed} --trace");
+            println!("failed           seed {seed}, {property}: {}", cli.trace_command(*seed));
         }
         lacks.is_empty() && self.failed.is_empty()
     }

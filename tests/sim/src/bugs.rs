@@ -8,6 +8,8 @@ mod access;
 #[cfg(kunci_inject)]
 mod answers;
 #[cfg(kunci_inject)]
+mod cells;
+#[cfg(kunci_inject)]
 mod keys;
 #[cfg(kunci_inject)]
 mod kinds;
@@ -139,6 +141,7 @@ pub fn all() -> impl Iterator<Item = &'static InjectedBug> {
     let of_the_product = [
         access::ALL,
         answers::ALL,
+        cells::ALL,
         keys::ALL,
         kinds::ALL,
         log::ALL,

@@ -180,7 +180,7 @@ pub(crate) async fn storm(sim: &Simulation) {
 async fn strike_for(sim: &Simulation, time: Duration, random: &mut Seeded, striking: &mut JoinSet<()>) {
     let end = Instant::now() + time;
     let every_ms = u64::try_from(sim.plan().fault_every.as_millis()).unwrap_or(u64::MAX);
-    while Instant::now() < end {
+    while Instant::now() < end && !sim.is_storm_over() {
         sleep(Duration::from_millis(random.between(every_ms / 4, every_ms * 7 / 4))).await;
         while striking.try_join_next().is_some() {}
         if striking.len() < AT_ONCE_MAX {

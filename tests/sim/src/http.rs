@@ -50,6 +50,12 @@ pub async fn call(
     Ok(HttpAnswer { status, position, body: serde_json::from_slice(&bytes).unwrap_or(Value::Null) })
 }
 
+/// Gets a whole body that isn't JSON; `None` at any error.
+pub(crate) async fn download(from: CallFrom<'_>, address: &str, path: &str) -> Option<Bytes> {
+    let (answer, _connection) = send(from, address, Method::GET, path, None).await.ok()?;
+    Some(answer.into_body().collect().await.ok()?.to_bytes())
+}
+
 /// Opens a stream of events, and calls `on_event` with each event when it comes, until the stream ends. An error counts as an
 /// event.
 ///

@@ -55,6 +55,8 @@ mod znode_history;
 mod znode_watches;
 mod znodes;
 
+pub(crate) use committed::asked_mode;
+
 use crate::report::RarePath;
 use crate::simulation::Simulation;
 use crate::workload::{AccessRecord, KeyRecord, Write};
@@ -181,6 +183,12 @@ const REPORTED_MAX: usize = 5;
 
 /// Checks all properties against the record of a load.
 pub(crate) fn check_all(sim: &Simulation, gathered: &LoadRecord) {
+    if sim.plan().cells.is_some() {
+        for (property, text, call) in crate::cells::wrong_answers(sim, &gathered.calls) {
+            sim.broken(property, || describe(&Violation::new(text, &[call]), &gathered.calls));
+        }
+        return;
+    }
     let is_quorum = sim.plan().priority.is_none();
     let calls = if is_quorum { &gathered.calls[..] } else { &[] };
     let (summary, breaches) = check_in_order(&retry_window::within_window(calls, gathered.retry_window_ms));

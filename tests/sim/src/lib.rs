@@ -20,6 +20,7 @@ pub mod simulation;
 pub mod trace;
 pub mod workload;
 
+mod cells;
 mod log;
 mod trials;
 mod upgrade;

@@ -32,6 +32,9 @@ struct Arguments {
     /// Run this one seed.
     #[arg(required_unless_present_any = ["seeds", "hours", "meta", "inject", "injected_bugs", "check_injected_bugs", "check_injected_bug"])]
     seed: Option<u64>,
+    /// Simulate three cells with moves and restores, in place of one cluster.
+    #[arg(long)]
+    cells: bool,
     /// Print every event of the run to stderr.
     #[arg(long, requires = "seed")]
     trace: bool,
@@ -67,6 +70,17 @@ struct Arguments {
     elsewhere: bool,
 }
 
+impl Arguments {
+    fn plan(&self, seed: u64) -> Plan {
+        if self.cells { Plan::of_cells(seed) } else { Plan::drawn(seed) }
+    }
+
+    /// The command that shows the run of a seed line by line.
+    fn trace_command(&self, seed: u64) -> String {
+        format!("cargo xtask sim {seed}{} --trace", if self.cells { " --cells" } else { "" })
+    }
+}
+
 /// The most violations that are printed for one run. One bug often causes many.
 const BROKEN_SHOWN_MAX: usize = 8;
 
@@ -93,8 +107,8 @@ fn main() -> ExitCode {
         );
     }
     let is_well = match &cli {
-        Arguments { seed: Some(seed), trace, .. } => one(*seed, *trace),
-        Arguments { meta: Some(seeds), .. } => meta::check(seeds.clone()),
+        Arguments { seed: Some(seed), .. } => one(*seed, &cli),
+        Arguments { meta: Some(seeds), .. } => meta::check(seeds.clone(), &cli),
         Arguments { seeds: Some(seeds), .. } => many(seeds, &cli),
         Arguments { inject: Some(name), .. } => injection::run(name),
         Arguments { injected_bugs: true, .. } => injection::list(),
@@ -107,12 +121,12 @@ fn main() -> ExitCode {
 }
 
 /// Runs one seed and prints its whole result.
-fn one(seed: u64, trace: bool) -> bool {
-    let lines = if trace { TraceLines::Shown } else { TraceLines::Dropped };
-    match simulation::run(&Plan::drawn(seed), lines) {
+fn one(seed: u64, cli: &Arguments) -> bool {
+    let lines = if cli.trace { TraceLines::Shown } else { TraceLines::Dropped };
+    match simulation::run(&cli.plan(seed), lines) {
         Ok(report) => {
             println!("{}", report.counts);
-            show_broken(&report);
+            show_broken(&report, cli);
             println!("trace hash       {:016x}", report.hash);
             report.broken.is_empty()
         }
@@ -126,7 +140,7 @@ fn one(seed: u64, trace: bool) -> bool {
 /// Runs a range of seeds.
 fn many(seeds: &Range<u64>, cli: &Arguments) -> bool {
     println!("seeds {seeds:?}");
-    is_well(&Batch::new(cli.threads).run(seeds, |_| false), cli)
+    is_well(&Batch::new(cli).run(seeds, |_| false), cli)
 }
 
 /// Runs seeds that nobody ran before.
@@ -140,16 +154,19 @@ fn soak(hours: f64, cli: &Arguments) -> bool {
     let from = u64::from_le_bytes(bits) % 1_000_000_000_000;
     println!("seeds from {from} on, for {hours} simulated hours");
     let is_enough = |counts: &SimulationCounts| counts.time.as_secs_f64() >= hours * 3_600.0;
-    is_well(&Batch::new(cli.threads).run(&(from..u64::MAX), is_enough), cli)
+    is_well(&Batch::new(cli).run(&(from..u64::MAX), is_enough), cli)
 }
 
 fn is_well(result: &BatchResult, cli: &Arguments) -> bool {
-    let least =
-        if cli.check_coverage { RunMinimums::of_seeds(result.seeds()) } else { RunMinimums::default() };
-    result.is_well(&least)
+    let least = match (cli.check_coverage, cli.cells) {
+        (false, _) => RunMinimums::default(),
+        (true, false) => RunMinimums::of_seeds(result.seeds()),
+        (true, true) => RunMinimums::of_cells(result.seeds()),
+    };
+    result.is_well(&least, cli)
 }
 
-fn show_broken(report: &SimulationReport) {
+fn show_broken(report: &SimulationReport, cli: &Arguments) {
     for broken in report.broken.iter().take(BROKEN_SHOWN_MAX) {
         println!("seed {}: {} is broken: {}", report.seed, broken.property, broken.what);
     }
@@ -157,6 +174,6 @@ fn show_broken(report: &SimulationReport) {
         println!("seed {}: and {more} more", report.seed);
     }
     if !report.broken.is_empty() {
-        println!("seed {}: see it again with: cargo xtask sim {} --trace", report.seed, report.seed);
+        println!("seed {}: see it again with: {}", report.seed, cli.trace_command(report.seed));
     }
 }

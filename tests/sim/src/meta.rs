@@ -1,6 +1,6 @@
 //! Checks the simulator itself: a seed gives the same run each time.
 
-use crate::elsewhere;
+use crate::{Arguments, elsewhere};
 use kunci_sim::plan::Plan;
 use kunci_sim::report::SimulationReport;
 use kunci_sim::simulation;
@@ -9,10 +9,10 @@ use std::ops::Range;
 use std::process::Command;
 
 /// Runs each seed twice at the same time in this process, once in a fresh one, and once as on another machine.
-pub(crate) fn check(seeds: Range<u64>) -> bool {
+pub(crate) fn check(seeds: Range<u64>, cli: &Arguments) -> bool {
     let count = seeds.end - seeds.start;
     for seed in seeds {
-        if let Err(why) = same(seed) {
+        if let Err(why) = same(&cli.plan(seed)) {
             println!("seed {seed} doesn't give the same run each time: {why}");
             return false;
         }
@@ -23,8 +23,7 @@ pub(crate) fn check(seeds: Range<u64>) -> bool {
     true
 }
 
-fn same(seed: u64) -> Result<(), String> {
-    let plan = &Plan::drawn(seed);
+fn same(plan: &Plan) -> Result<(), String> {
     let here = std::thread::scope(|scope| {
         // One run keeps its trace lines and the other doesn't, which must make no difference.
         let threads = [TraceLines::Kept, TraceLines::Dropped]
@@ -40,7 +39,7 @@ fn same(seed: u64) -> Result<(), String> {
         ));
     }
     let here = format!("{:016x}", first.hash);
-    let fresh = [("in a fresh one", fresh(seed, |_| {})?), ("elsewhere", fresh(seed, elsewhere::begin)?)];
+    let fresh = [("in a fresh one", fresh(plan, |_| {})?), ("elsewhere", fresh(plan, elsewhere::begin)?)];
     match fresh.iter().find(|(_, hash)| *hash != here) {
         Some((place, hash)) => Err(format!("{here} in this process, {hash} {place}")),
         None => Ok(()),
@@ -57,10 +56,10 @@ fn difference(first: &SimulationReport, second: &SimulationReport) -> String {
 }
 
 /// The trace hash of a run in its own process, whose start `prepare` may change.
-fn fresh(seed: u64, prepare: impl FnOnce(&mut Command)) -> Result<String, String> {
+fn fresh(plan: &Plan, prepare: impl FnOnce(&mut Command)) -> Result<String, String> {
     let program = std::env::current_exe().map_err(|error| format!("find this program: {error}"))?;
     let mut command = Command::new(program);
-    command.arg(seed.to_string());
+    command.arg(plan.seed.to_string()).args(plan.cells.map(|_| "--cells"));
     prepare(&mut command);
     let output = command.output().map_err(|error| format!("start a fresh process: {error}"))?;
     let shown = String::from_utf8_lossy(&output.stdout);

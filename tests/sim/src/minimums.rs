@@ -1,7 +1,7 @@
 //! The minimum coverage of a batch of runs, so that a change can't reduce it unnoticed.
 
 use kunci_sim::faults;
-use kunci_sim::report::{KeyUse, KindUse, RarePath, SentOver, SimulationCounts};
+use kunci_sim::report::{FederationStep, KeyUse, KindUse, RarePath, SentOver, SimulationCounts};
 
 /// The number of runs for which [`FULL_RUN`] gives its totals.
 const FULL_RUN_SEEDS: u64 = 2_000;
@@ -17,7 +17,24 @@ const FULL_RUN: RunMinimums = RunMinimums {
     kinds_least: 300,
     keys_least: 400,
     mixed_minutes_least: 60,
+    runs_of_cells: 0,
 };
+
+/// How often each step happens in 100 runs with cells.
+const CELL_STEPS: [(FederationStep, u64); 12] = [
+    (FederationStep::HomeMoved, 200),
+    (FederationStep::SlotsMoved, 200),
+    (FederationStep::AbortBeforeSeal, 50),
+    (FederationStep::AbortAfterSeal, 20),
+    (FederationStep::Cut, 150),
+    (FederationStep::AimedCut, 150),
+    (FederationStep::GrantAfterMove, 700),
+    (FederationStep::NativeGrantElsewhere, 200),
+    (FederationStep::RetryAfterMove, 30),
+    (FederationStep::PolicyConfirmed, 200),
+    (FederationStep::RootRestored, 10),
+    (FederationStep::CellRestored, 30),
+];
 
 /// The minimums of a batch. The default asks for nothing.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -42,6 +59,8 @@ pub(crate) struct RunMinimums {
     keys_least: u64,
     /// Simulated minutes in which nodes of two releases ran together.
     mixed_minutes_least: u64,
+    /// The number of runs for which it asks for [`CELL_STEPS`].
+    runs_of_cells: u64,
 }
 
 impl RunMinimums {
@@ -57,6 +76,17 @@ impl RunMinimums {
             keys_least: share(FULL_RUN.keys_least),
             mixed_minutes_least: share(FULL_RUN.mixed_minutes_least),
             ..FULL_RUN
+        }
+    }
+
+    /// The minimums for so many runs with cells.
+    pub(crate) fn of_cells(seeds: u64) -> Self {
+        Self {
+            faults_least: seeds.div_ceil(16),
+            faults_a_seed_least: 60,
+            operations_least: 5,
+            runs_of_cells: seeds,
+            ..Self::default()
         }
     }
 
@@ -102,6 +132,11 @@ impl RunMinimums {
             let count = counts.key_use_count(used);
             want(count >= self.keys_least, format!("{} of {used:?}, found {count}", self.keys_least));
         }
+        for (step, in_100) in CELL_STEPS {
+            let (least, count) =
+                (in_100 * self.runs_of_cells / 100, counts.cell_steps.get(&step).copied().unwrap_or(0));
+            want(count >= least, format!("{least} of {step:?}, found {count}"));
+        }
         for name in faults::names() {
             let count = counts.faults.get(name).copied().unwrap_or(0);
             want(count >= self.faults_least, format!("{} of {name}, found {count}", self.faults_least));
@@ -138,6 +173,7 @@ mod tests {
             kinds_least: 4,
             keys_least: 5,
             mixed_minutes_least: 7,
+            runs_of_cells: 0,
         };
         let mut counts = SimulationCounts {
             seeds: 2,

@@ -76,6 +76,17 @@ pub struct Plan {
     pub bug: &'static str,
     /// The further parameters of a run with a priority cluster; `None` for a quorum.
     pub priority: Option<PriorityPlan>,
+    /// The further parameters of a run whose cluster becomes the root of three cells.
+    pub cells: Option<CellsPlan>,
+}
+
+/// The parameters of a federation.
+#[derive(Clone, Copy, Debug)]
+pub struct CellsPlan {
+    /// The first members of each cell.
+    pub nodes: [usize; 3],
+    /// How often a cell is lost and restored.
+    pub losses: u32,
 }
 
 /// A test of native sessions, in a run without other faults.
@@ -150,6 +161,36 @@ impl Plan {
             }
         } else {
             plan
+        }
+    }
+
+    /// Draws the parameters of a run with three cells from any seed.
+    pub fn of_cells(seed: u64) -> Self {
+        let (plan, mut random) = (Self::of_quorum(seed), Seeded::of(seed, "cells"));
+        let nodes = [(); 3].map(|()| *random.pick(&[1, 3, 3, 5]).unwrap_or(&3));
+        // This release can't restore a backup of the next one.
+        let upgrades = seed % 4 == 3;
+        let heartbeat = Duration::from_millis(200);
+        Self {
+            nodes: nodes[0],
+            heartbeat,
+            election: heartbeat * 4,
+            // A move of names in use takes more than the retry window, and needs two cells that serve.
+            storm: Duration::from_secs(100),
+            fault_every: Duration::from_millis(random.between(1_000, 4_000)),
+            constants: Constants {
+                retry_window_ms: constants::RETRY_WINDOW_MS_MIN,
+                ..plan.constants.clone()
+            },
+            requires_access: false,
+            has_keys: false,
+            has_znodes: false,
+            upgrades,
+            cells: Some(CellsPlan {
+                nodes,
+                losses: if upgrades { 0 } else { 1 + u32::from(random.below(2) == 0) },
+            }),
+            ..plan
         }
     }
 
@@ -247,6 +288,7 @@ impl Plan {
             mixed_percent: random.between(30, 70),
             bug: "",
             priority: None,
+            cells: None,
         }
     }
 }

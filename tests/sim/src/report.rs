@@ -203,6 +203,35 @@ impl RarePath {
     ];
 }
 
+/// Something that happened in a federation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum FederationStep {
+    /// A cell took over a whole namespace.
+    HomeMoved,
+    /// A cell took over a part of a namespace.
+    SlotsMoved,
+    /// A move ended before its seal.
+    AbortBeforeSeal,
+    /// A cell got back what it had sealed.
+    AbortAfterSeal,
+    /// Routes between cells were cut at a random time.
+    Cut,
+    /// They were cut at the instant of a seal or a takeover.
+    AimedCut,
+    /// A resource was granted by another cell than the last time.
+    GrantAfterMove,
+    /// The product's own client got a lock from another cluster than the first.
+    NativeGrantElsewhere,
+    /// A request began in one cell after it had ended in another.
+    RetryAfterMove,
+    /// All cells confirmed a change of the policy.
+    PolicyConfirmed,
+    /// The root was lost, restored and replaced.
+    RootRestored,
+    /// Another cell was.
+    CellRestored,
+}
+
 /// The protocol of a call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum SentOver {
@@ -247,6 +276,8 @@ pub struct SimulationCounts {
     pub digests_compared: u64,
     /// How often each rare path was taken.
     pub paths: BTreeMap<RarePath, u64>,
+    /// What happened in federations.
+    pub cell_steps: BTreeMap<FederationStep, u64>,
 }
 
 impl SimulationCounts {
@@ -285,6 +316,11 @@ impl SimulationCounts {
         *self.paths.entry(path).or_default() += times;
     }
 
+    /// Counts a step of a federation.
+    pub(crate) fn add_cell_step(&mut self, step: FederationStep) {
+        *self.cell_steps.entry(step).or_default() += 1;
+    }
+
     /// The simulated time in which all clients worked.
     pub fn busy_time(&self) -> Duration {
         self.time.saturating_sub(self.lulls)
@@ -315,6 +351,9 @@ impl SimulationCounts {
         }
         for (kind, count) in &other.kinds {
             *self.kinds.entry(*kind).or_default() += count;
+        }
+        for (step, count) in &other.cell_steps {
+            *self.cell_steps.entry(*step).or_default() += count;
         }
         for (used, count) in &other.key_uses {
             *self.key_uses.entry(*used).or_default() += count;
@@ -366,6 +405,11 @@ impl fmt::Display for SimulationCounts {
         writeln!(f, "by priority      {simulations} seeds; a lock had two believers for {overlap:.1} s")?;
         writeln!(f, "two releases     {} simulated minutes", self.mixed_releases.as_secs() / 60)?;
         writeln!(f, "states compared  {}", self.digests_compared)?;
+        if !self.cell_steps.is_empty() {
+            let steps: Vec<_> =
+                self.cell_steps.iter().map(|(step, count)| format!("{step:?} {count}")).collect();
+            writeln!(f, "cells            {}", steps.join(", "))?;
+        }
         let paths = RarePath::ALL.map(|path| format!("{path:?} {}", self.path_count(path)));
         write!(f, "rare paths       {}", paths.join(", "))
     }

@@ -2,11 +2,13 @@
 //!
 //! A cluster is formed, clients work, faults occur and end, and then the cluster must be healthy again.
 
+mod clusters;
 mod members;
 mod observations;
 mod processes;
 
 use crate::bugs;
+use crate::cells::{self, CellLedger};
 use crate::faults;
 use crate::invariants::apply_record::ApplyRecord;
 use crate::log;
@@ -19,6 +21,7 @@ use crate::runtime;
 use crate::trace::{Trace, TraceLines};
 use crate::upgrade;
 use crate::workload;
+use clusters::SimulatedCluster;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -36,31 +39,27 @@ const WELL_WITHIN: Duration = Duration::from_secs(150);
 /// How long the first members may take to become a cluster.
 const FORMED_WITHIN: Duration = Duration::from_secs(60);
 
-/// One run. A clone is another handle to the same.
+/// One run, and the one of its clusters that calls about machines and members refer to. A clone is another handle to the same.
 #[derive(Clone)]
 pub struct Simulation {
     inner: Arc<SimulationState>,
+    cluster: Arc<SimulatedCluster>,
 }
 
 struct SimulationState {
     plan: Plan,
     trace: Trace,
     network: Network,
-    machines: Mutex<BTreeMap<String, Machine>>,
+    clusters: Mutex<Vec<Arc<SimulatedCluster>>>,
     /// How many processes each removed machine has had.
     starts_of_removed: Mutex<BTreeMap<String, u64>>,
     counts: Mutex<SimulationCounts>,
     broken: Mutex<Vec<BrokenProperty>>,
-    observed: Mutex<Observations>,
-    watched: Mutex<ApplyRecord>,
+    ledger: Mutex<CellLedger>,
     /// Whether the run is in its lull.
     is_lull: watch::Sender<bool>,
-    /// Cancelled when no more faults begin.
-    storm_over: CancellationToken,
     /// Cancelled when all faults are over.
     calm: CancellationToken,
-    /// Locked while the members change or a member's data is lost, so that this happens one at a time.
-    changing: tokio::sync::Mutex<()>,
 }
 
 /// Runs the simulation of a seed on a thread of its own.
@@ -84,22 +83,21 @@ impl Simulation {
         let trace = Trace::new(lines);
         let _logging = log::into(&trace, lines);
         let network = Network::new(plan.seed, plan.quality, trace.clone());
+        let cluster = SimulatedCluster::first();
         let sim = Self {
             inner: Arc::new(SimulationState {
                 plan,
                 trace,
                 network,
-                machines: Mutex::default(),
+                clusters: Mutex::new(vec![Arc::clone(&cluster)]),
                 starts_of_removed: Mutex::default(),
                 counts: Mutex::default(),
                 broken: Mutex::default(),
-                observed: Mutex::default(),
-                watched: Mutex::default(),
+                ledger: Mutex::default(),
                 is_lull: watch::Sender::new(false),
-                storm_over: CancellationToken::new(),
                 calm: CancellationToken::new(),
-                changing: tokio::sync::Mutex::default(),
             }),
+            cluster,
         };
         #[cfg(kunci_inject)]
         let _looking = crate::invariants::apply_record::WatcherGuard::at(&sim);
@@ -114,15 +112,19 @@ impl Simulation {
     async fn run(&self) {
         let plan = self.plan();
         self.tell(|| format!("a run with {} members: {plan:?}", plan.nodes));
-        if timeout(FORMED_WITHIN, self.form()).await.is_err() {
+        if timeout(FORMED_WITHIN, self.form(plan.nodes)).await.is_err() {
             self.broken("l4_serves", || format!("no cluster within {FORMED_WITHIN:?}"));
             return;
         }
-        tokio::spawn(self.clone().observe());
         let working = tokio::spawn(workload::run(self.clone()));
-        tokio::join!(biased; faults::storm(self), upgrade::run(self));
+        match plan.cells {
+            Some(cells) => cells::storm(self, cells).await,
+            None => self.clone().storm().await,
+        }
         self.inner.calm.cancel();
-        self.heal().await;
+        for cluster in self.announced() {
+            cluster.heal().await;
+        }
         self.tell(|| "calm: everything is mended".to_owned());
         if plan.priority.is_some() {
             crate::invariants::priority::check_heals(self).await;
@@ -135,8 +137,13 @@ impl Simulation {
                 format!("the load hasn't come to its end {WELL_WITHIN:?} after everything was mended")
             }),
         }
-        upgrade::finish(self).await;
-        self.check_at_the_end().await;
+        for cluster in self.announced() {
+            upgrade::finish(&cluster).await;
+            cluster.check_at_the_end().await;
+        }
+        if plan.cells.is_some() {
+            return cells::check_all_served(self).await;
+        }
         if let Some(trial) = plan.sessions {
             workload::run_session_trial(self, trial).await;
         }
@@ -148,6 +155,11 @@ impl Simulation {
         }
     }
 
+    /// Causes the faults and the upgrade of this cluster, and waits until they are over.
+    pub(crate) async fn storm(self) {
+        tokio::join!(biased; faults::storm(&self), upgrade::run(&self));
+    }
+
     fn report(&self) -> SimulationReport {
         let mut counts = self.counts().clone();
         counts.seeds = 1;
@@ -155,8 +167,10 @@ impl Simulation {
         counts.seeds_by_priority = u64::from(self.plan().priority.is_some());
         counts.lulls = self.plan().lull;
         counts.time = self.began().elapsed();
-        self.machines().values().for_each(|machine| counts.add_disk(machine.disk.counts()));
-        self.observed().add_paths(&mut counts);
+        for cluster in self.clusters() {
+            cluster.machines().values().for_each(|machine| counts.add_disk(machine.disk.counts()));
+            cluster.observed().add_paths(&mut counts);
+        }
         let mut broken = std::mem::take(&mut *lock(&self.inner.broken));
         broken.extend(log::panics().into_iter().map(|what| BrokenProperty { property: "no_panic", what }));
         SimulationReport {
@@ -188,9 +202,9 @@ impl Simulation {
         self.inner.trace.began()
     }
 
-    /// Random numbers for one purpose, which follow from the seed.
+    /// Random numbers for one purpose, which follow from the seed and the cluster.
     pub fn random(&self, purpose: &str) -> Seeded {
-        Seeded::of(self.plan().seed, purpose)
+        Seeded::of(self.plan().seed ^ ((self.place() as u64) << 48), purpose)
     }
 
     /// Cancelled when all faults are over.
@@ -215,12 +229,17 @@ impl Simulation {
 
     /// Begins no more faults, and ends the current ones.
     pub(crate) fn end_storm(&self) {
-        self.inner.storm_over.cancel();
+        self.cluster.storm_over.cancel();
     }
 
     /// Waits until no more faults begin.
     pub(crate) async fn storm_over(&self) {
-        self.inner.storm_over.cancelled().await;
+        self.cluster.storm_over.cancelled().await;
+    }
+
+    /// Whether no more faults begin.
+    pub(crate) fn is_storm_over(&self) -> bool {
+        self.cluster.storm_over.is_cancelled()
     }
 
     /// Whether faults are over.
@@ -251,26 +270,31 @@ impl Simulation {
     }
 
     fn machines(&self) -> MutexGuard<'_, BTreeMap<String, Machine>> {
-        lock(&self.inner.machines)
+        lock(&self.cluster.machines)
     }
 
     /// The observations of the nodes while they applied their log.
     pub(crate) fn watched(&self) -> MutexGuard<'_, ApplyRecord> {
-        lock(&self.inner.watched)
+        lock(&self.cluster.watched)
+    }
+
+    /// The history of a federation's resources. It is empty in a run without cells.
+    pub(crate) fn ledger(&self) -> MutexGuard<'_, CellLedger> {
+        lock(&self.inner.ledger)
     }
 
     fn observed(&self) -> MutexGuard<'_, Observations> {
-        lock(&self.inner.observed)
+        lock(&self.cluster.observed)
     }
 
     /// Locks out other changes of the members and other losses of a member's data, so that acknowledged data stays on a quorum.
     pub async fn changing(&self) -> tokio::sync::MutexGuard<'_, ()> {
-        self.inner.changing.lock().await
+        self.cluster.changing.lock().await
     }
 
     /// As [`Simulation::changing`], but `None` if it is locked.
     pub fn try_changing(&self) -> Option<tokio::sync::MutexGuard<'_, ()>> {
-        self.inner.changing.try_lock().ok()
+        self.cluster.changing.try_lock().ok()
     }
 }
 

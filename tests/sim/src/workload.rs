@@ -25,6 +25,7 @@ pub(crate) use keys::{
 #[cfg(kunci_inject)]
 pub(crate) use large_table::PREFIX as LARGE_TABLE;
 pub(crate) use policy::HOLD_MS_MIN;
+pub(crate) use recording_client::now_us;
 pub(crate) use sessions::{SESSION_HOLDS, run_trial as run_session_trial};
 pub(crate) use store::Write;
 
@@ -164,7 +165,7 @@ fn check_beliefs(shared: &HolderContext) -> bool {
     invariants::session_losses::check_against_log(&shared.sim, &mut beliefs);
     let overlaps = invariants::beliefs::check(&shared.sim, &beliefs);
     if shared.sim.plan().has_keys {
-        let now_us = recording_client::now_us(&shared.sim);
+        let now_us = now_us(&shared.sim);
         let believed = beliefs.into_iter().filter(|belief| belief.is_promised);
         shared.keys.lock().beliefs.extend(believed.map(|belief| (now_us, belief)));
     }

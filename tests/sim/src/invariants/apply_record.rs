@@ -98,7 +98,10 @@ impl ApplyRecord {
 pub(crate) fn entered(sim: &Simulation, name: &str, node_id: NodeId) {
     if let Some(disk) = sim.with_machine(name, |machine| machine.disk.clone()) {
         let wipes = disk.wipes();
-        sim.watched().disks.insert(node_id, (disk, wipes));
+        let mut watched = sim.watched();
+        watched.disks.insert(node_id, (disk, wipes));
+        // The first membership of a restored cluster is in no entry.
+        watched.memberships.entry(LogIndex::default()).or_insert_with(|| vec![[node_id].into()]);
     }
 }
 
@@ -127,35 +130,50 @@ struct ApplyWatcher {
 }
 
 #[cfg(kunci_inject)]
+impl ApplyWatcher {
+    /// The cluster of the node that calls.
+    fn cluster(&self) -> Simulation {
+        let letter = kunci_process::Process::current().and_then(|process| process.name().chars().next());
+        let found = self.sim.clusters().into_iter().rfind(|cluster| Some(cluster.letter()) == letter);
+        found.unwrap_or_else(|| self.sim.clone())
+    }
+}
+
+#[cfg(kunci_inject)]
 impl Watching for ApplyWatcher {
     fn applies(&self, entry: &EntryToApply<'_>) {
-        if self.sim.plan().priority.is_some() {
-            return super::priority::check_entry(&self.sim, entry);
+        let sim = &self.cluster();
+        if sim.plan().priority.is_some() {
+            return super::priority::check_entry(sim, entry);
         }
         let EntryToApply { term, index, .. } = *entry;
-        let mut watched = self.sim.watched();
+        let mut watched = sim.watched();
         if let Some(before) = watched.terms.get(&index).copied() {
             drop(watched);
             if before != term {
-                self.sim.broken("s1_one_history", || {
+                sim.broken("s1_one_history", || {
                     format!("entry {index} is one of term {term}, and was one of term {before} elsewhere")
                 });
             }
             return;
         }
-        watched.take_note(entry, self.sim.began().elapsed().as_micros() as u64);
+        watched.take_note(entry, sim.began().elapsed().as_micros() as u64);
         drop(watched);
-        s4_quorum::check_at_acknowledgement(&self.sim, term, index);
+        s4_quorum::check_at_acknowledgement(sim, term, index);
     }
 
     fn applied(&self, index: LogIndex, commands: &[Command], results: &AppliedEntry, table: &LockTable) {
-        if self.sim.plan().sessions.is_some() && self.sim.plan().priority.is_none() {
-            self.sim.watched().sessions.check_entry(&self.sim, index, commands, results, table);
+        let sim = &self.cluster();
+        if sim.plan().cells.is_some() {
+            sim.ledger().check_entry(sim, index, results, table);
+        }
+        if sim.plan().sessions.is_some() && sim.plan().priority.is_none() {
+            sim.watched().sessions.check_entry(sim, index, commands, results, table);
         }
     }
 
     fn leads(&self, term: RaftTerm, node_id: NodeId) {
-        one_leader::check(&self.sim, term, node_id);
+        one_leader::check(&self.cluster(), term, node_id);
     }
 }
 

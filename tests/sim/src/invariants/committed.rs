@@ -135,6 +135,15 @@ impl CommittedHistory {
     }
 }
 
+/// A mode in the oracle's terms.
+pub(crate) fn asked_mode(mode: LockMode) -> AskedMode {
+    match mode {
+        LockMode::Exclusive => AskedMode::Exclusive,
+        LockMode::Shared => AskedMode::Shared,
+        LockMode::Permits(permits) => AskedMode::Permits { count: permits.count(), of: permits.total() },
+    }
+}
+
 fn closure(event: &Event) -> Option<(ClosureId, Option<AskedScope>)> {
     match &event.kind {
         EventKind::Closed(closure) => {
@@ -165,11 +174,7 @@ fn happened(event: &Event) -> Option<CommittedEvent> {
         owner: owner.to_string(),
         request,
         key,
-        mode: match mode {
-            LockMode::Exclusive => AskedMode::Exclusive,
-            LockMode::Shared => AskedMode::Shared,
-            LockMode::Permits(permits) => AskedMode::Permits { count: permits.count(), of: permits.total() },
-        },
+        mode: asked_mode(*mode),
         change: change.clone(),
         at_ms: event.at.as_ms(),
     })

@@ -27,9 +27,9 @@ pub(crate) struct LostLock<'a> {
     pub(crate) served_for: Duration,
 }
 
-/// Checks a lost lock. A priority cluster may lose a lease at any fault.
+/// Checks a lost lock. A priority cluster may lose a lease at any fault, and a lost cell loses all.
 pub(crate) fn check(sim: &Simulation, lost: &LostLock<'_>) {
-    if sim.plan().priority.is_some() {
+    if sim.plan().priority.is_some() || sim.ledger().was_lost(lost.token) {
         return;
     }
     let LostLock { who, resource, token, loss, was_well, was_frozen, served_for } = lost;

@@ -14,7 +14,8 @@ use tokio::time::Instant;
 /// Compares beliefs with the log. Removes those in leases that an operator has ended, since others may rightly hold these locks.
 pub(crate) fn check_against_log(sim: &Simulation, seen: &mut Vec<Belief>) {
     seen.retain(|belief| {
-        let Some(end) = sim.watched().sessions.end_of(belief.grant_token) else { return true };
+        let end_in = |cluster: &Simulation| cluster.watched().sessions.end_of(belief.grant_token);
+        let Some(end) = sim.clusters().iter().find_map(end_in) else { return true };
         if belief.is_promised && end.is_forced {
             // A grant may reach its holder after the lease has ended.
             check_known_in_time(sim, belief, end.at.max(belief.since));

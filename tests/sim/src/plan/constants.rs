@@ -11,7 +11,7 @@ use kunci_types::Policy;
 use std::time::Duration;
 
 /// The shortest retry window that a policy may have.
-const RETRY_WINDOW_MS_MIN: u64 = 10_000;
+pub(super) const RETRY_WINDOW_MS_MIN: u64 = 10_000;
 
 /// The constants of a run.
 #[derive(Clone, Debug)]

@@ -32,10 +32,10 @@ impl Simulation {
         })
     }
 
-    /// Forms the cluster.
-    pub(super) async fn form(&self) {
-        let founder = self.add_machine();
-        let others: Vec<String> = (1..self.plan().nodes).map(|_| self.add_machine()).collect();
+    /// Forms the cluster, and observes it from then on. Its first machine may be there already, with a restored backup.
+    pub(crate) async fn form(&self, nodes: usize) {
+        let founder = self.names().pop().unwrap_or_else(|| self.add_machine());
+        let others: Vec<String> = (1..nodes).map(|_| self.add_machine()).collect();
         self.machines().values_mut().for_each(|machine| machine.may_go_back = true);
         self.start(&founder, Founding::AtOnce);
         for name in &others {
@@ -47,6 +47,7 @@ impl Simulation {
                 None => self.admit(name, None).await,
             }
         }
+        tokio::spawn(self.clone().observe());
     }
 
     /// Waits until a node of a priority cluster has a state on its disk. It joins by itself.

@@ -40,14 +40,14 @@ impl Simulation {
         self.machines().get_mut(name).map(work)
     }
 
-    /// Every machine of the run, by name.
+    /// Every machine of the cluster, by name.
     pub fn names(&self) -> Vec<String> {
         self.machines().keys().cloned().collect()
     }
 
-    /// The nodes' addresses for clients.
+    /// The nodes' addresses for clients, of all cells.
     pub fn addresses(&self) -> Vec<String> {
-        self.machines().keys().map(|name| format!("{name}:{CLIENTS}")).collect()
+        self.announced_names().iter().map(|name| format!("{name}:{CLIENTS}")).collect()
     }
 
     /// Every machine with a process, and that process.
@@ -79,7 +79,7 @@ impl Simulation {
         let mut machines = self.machines();
         let number =
             machines.keys().filter_map(|name| name.get(1..)?.parse::<u64>().ok()).max().unwrap_or(0) + 1;
-        let name = format!("n{number}");
+        let name = format!("{}{number}", self.letter());
         let disk = Disk::new(self.random(&format!("disk of {name}")));
         // A process's random bits follow from its name and number. So the numbering continues, or lease ids would repeat.
         let starts = lock(&self.inner.starts_of_removed).remove(&name).unwrap_or(0);

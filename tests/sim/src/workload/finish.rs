@@ -52,7 +52,7 @@ impl Finish {
 
     async fn look(self, sim: Simulation) {
         sim.calm().cancelled().await;
-        while !is_whole(&sim) {
+        while !sim.announced().iter().all(is_whole) {
             sleep(Duration::from_millis(50)).await;
         }
         // A slowed connection is silent until its late data has arrived. That is no node's fault, so the time without faults
@@ -62,7 +62,10 @@ impl Finish {
         self.well().since = Some(Instant::now());
         sleep(WELL_FOR).await;
         self.well().until = Some(Instant::now());
-        trial::kill_the_leader(&sim).await;
+        match sim.plan().cells {
+            Some(_) => crate::cells::check_moves_end(&sim).await,
+            None => trial::kill_the_leader(&sim).await,
+        }
         self.finished.cancel();
     }
 

@@ -132,7 +132,12 @@ pub(super) async fn connect(
     builder: impl Fn() -> ClientBuilder,
 ) -> Option<(Client, Vec<String>)> {
     while !shared.finish.is_finished() {
-        let endpoints = shared.sim.addresses();
+        let mut endpoints = shared.sim.addresses();
+        // In a federation, two programs of three know only one cell.
+        let mut random = shared.sim.random(&format!("endpoints at {}", now_us(&shared.sim)));
+        if let Some(home) = random.pick(&shared.sim.announced()).filter(|_| random.below(3) > 0) {
+            endpoints.retain(|endpoint| endpoint.starts_with(home.letter()));
+        }
         match builder().connect(endpoints.clone()).await {
             Ok(client) => return Some((client, endpoints)),
             Err(_) => kunci_process::sleep(Duration::from_millis(100)).await,

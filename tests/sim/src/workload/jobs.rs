@@ -62,7 +62,8 @@ pub(super) fn mixed_prefix(sim: &Simulation) -> String {
 }
 
 fn epoch(sim: &Simulation) -> u64 {
-    sim.began().elapsed().as_secs() / EPOCH.as_secs()
+    // In a federation the same names must be used before and after a move.
+    if sim.plan().cells.is_some() { 0 } else { sim.began().elapsed().as_secs() / EPOCH.as_secs() }
 }
 
 impl Worker {

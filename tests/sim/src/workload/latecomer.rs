@@ -33,8 +33,16 @@ pub(super) async fn work(sim: Simulation, number: u64, history: History, finish:
         sim.rest().await;
         caller.turn();
         if let Some(due) = waiting.first_entry().filter(|first| *first.key() <= Instant::now()) {
-            for op in &due.remove() {
-                ask(&mut caller, op).await;
+            let ops = due.remove();
+            if plan.cells.is_some()
+                && caller.settle(&ops[0], TRIES).await.is_none_or(|(answer, _)| !answer.is_decided())
+            {
+                // Its name may be moving, so it is repeated until the next owner answers.
+                waiting.insert(Instant::now(), ops);
+            } else {
+                for op in &ops {
+                    ask(&mut caller, op).await;
+                }
             }
         } else if waiting.len() < WAITING_MAX {
             let acquire = acquire(&mut random);

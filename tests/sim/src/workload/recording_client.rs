@@ -9,6 +9,7 @@ use crate::http::CallFrom;
 use crate::network::HostNetwork;
 use crate::report::RarePath;
 use crate::simulation::Simulation;
+use kunci_api::{REASON_CROSS_CELL, REASON_MOVING};
 use kunci_oracle::{History, Operation, ParsedAnswer, RecordedAnswer, RecordedCall, RecordedOutcome};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -66,14 +67,14 @@ impl Drop for OpenCall {
 }
 
 /// The simulation's time, which is the clock of every history.
-pub(super) fn now_us(sim: &Simulation) -> u64 {
+pub(crate) fn now_us(sim: &Simulation) -> u64 {
     u64::try_from(sim.began().elapsed().as_micros()).unwrap_or(u64::MAX)
 }
 
 impl RecordingClient {
     /// A client of all current nodes. Clients begin at different ones.
     pub(super) fn new(sim: &Simulation, number: u64, host: HostNetwork, history: &History) -> Self {
-        let names = sim.names();
+        let names = sim.announced_names();
         let at = usize::try_from(number).unwrap_or(0) % names.len().max(1);
         Self {
             sim: sim.clone(),
@@ -178,13 +179,19 @@ impl RecordingClient {
         for turn in 0..tries {
             if let RecordedOutcome::Answer(answer) = self.once_within(op, within).await
                 && let Ok(parsed) = ParsedAnswer::read(op, &answer)
-                && is_final(&parsed)
+                && (is_final(&parsed) || self.gives_up(&answer, turn))
             {
                 return Some((parsed, answer));
             }
             kunci_process::sleep(Duration::from_millis(u64::from(30 + 40 * turn.min(10)))).await;
         }
         None
+    }
+
+    /// Whether it takes a federation's refusal as final. Few clients wait for the end of a move, or soon all would be waiting.
+    fn gives_up(&self, answer: &RecordedAnswer, turn: u32) -> bool {
+        let reason = &answer.body["reason"];
+        reason == REASON_CROSS_CELL || (reason == REASON_MOVING && turn > 0 && self.number > 1)
     }
 
     fn leave_out(&mut self) {
@@ -195,7 +202,7 @@ impl RecordingClient {
     /// Goes on to the next node that isn't left out, or else the one that comes back first.
     pub(super) fn turn(&mut self) {
         let now = now_us(&self.sim);
-        let mut in_turn = self.sim.names();
+        let mut in_turn = self.sim.announced_names();
         let first = in_turn.iter().position(|name| *name > self.at).unwrap_or(0);
         in_turn.rotate_left(first);
         in_turn.sort_by_key(|name| {

@@ -6,6 +6,7 @@
 use super::access;
 use crate::http::{self, CallFrom};
 use crate::network::HostNetwork;
+use crate::node::member;
 use crate::simulation::Simulation;
 use ::http::Method;
 use kunci_client::{HeldLock, State};
@@ -42,10 +43,16 @@ impl ServiceProbe {
         lock: &Arc<HeldLock>,
     ) -> Self {
         let witness = Self::default();
+        // Other cells would forward the reads, but renewals need a route to the lock's own cell.
+        let granter = sim
+            .ledger()
+            .granter(lock.grant_token().get())
+            .and_then(|place| sim.clusters().into_iter().nth(place));
+        let of_cell = granter.map(|cell| cell.names().iter().map(|name| member(name).address).collect());
         kunci_process::spawn(witness.clone().ask(
             sim.clone(),
             host.clone(),
-            endpoints.to_vec(),
+            of_cell.unwrap_or_else(|| endpoints.to_vec()),
             Arc::downgrade(lock),
         ));
         witness

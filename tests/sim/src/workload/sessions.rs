@@ -40,7 +40,9 @@ pub(super) fn begin(shared: &HolderContext, clients: &mut JoinSet<()>) {
         clients.spawn(live(shared.clone(), format!("s{number}")));
     }
     clients.spawn(operator::work(shared.clone()));
-    clients.spawn(look(shared.clone()));
+    if shared.sim.plan().cells.is_none() {
+        clients.spawn(look(shared.clone()));
+    }
 }
 
 /// Runs one process after another, until the time of faults is over.

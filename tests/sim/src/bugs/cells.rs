@@ -1,0 +1,57 @@
+//! Injected bugs in the moves and restores of cells.
+
+use super::InjectedBug;
+use crate::plan::{CellsPlan, Plan};
+use kunci_core::injected::{Bug, inject};
+use std::time::Duration;
+
+pub(super) static ALL: &[InjectedBug] = &[
+    InjectedBug {
+        name: "move_without_raise",
+        what: "the target of a move doesn't raise its revision",
+        breaks: &["cell_tokens"],
+        aim: |plan| with_cells(plan, 0),
+        begin: || inject(Bug::MoveWithoutRaise),
+    },
+    InjectedBug {
+        name: "unseal_on_timeout",
+        what: "the source takes a sealed move back without the target's decision",
+        breaks: &["cell_one_owner"],
+        aim: |plan| with_cells(plan, 0),
+        begin: || inject(Bug::UnsealOnTimeout),
+    },
+    InjectedBug {
+        name: "seal_before_retry_window",
+        what: "a move is sealed while the source still remembers requests",
+        breaks: &["cell_one_effect"],
+        aim: |plan| with_cells(plan, 0),
+        begin: || inject(Bug::SealBeforeRetryWindow),
+    },
+    InjectedBug {
+        name: "read_after_seal",
+        what: "the source of a move answers reads after the seal",
+        breaks: &["cell_reads"],
+        aim: |plan| with_cells(plan, 0),
+        begin: || inject(Bug::ReadAfterSeal),
+    },
+    InjectedBug {
+        name: "restored_owner",
+        what: "a restored cell serves what its backup owned",
+        breaks: &["cell_one_owner"],
+        aim: |plan| with_cells(plan, 2),
+        begin: || inject(Bug::RestoredOwner),
+    },
+];
+
+/// These bugs are between cells, so each cell is one node with few faults.
+fn with_cells(plan: &mut Plan, losses: u32) {
+    *plan = Plan {
+        bug: plan.bug,
+        nodes: 1,
+        fault_every: Duration::from_secs(10),
+        sessions: None,
+        upgrades: false,
+        cells: Some(CellsPlan { nodes: [1; 3], losses }),
+        ..Plan::of_cells(plan.seed)
+    };
+}

@@ -1,0 +1,249 @@
+//! Follows the owners, leases and requests of all cells, and checks each entry when the first node has applied it.
+//!
+//! That instant is before any client or other cell can know of the entry, so simulated time orders the entries of all logs.
+#![cfg_attr(not(kunci_inject), expect(dead_code, reason = "only the nodes' hooks report entries"))]
+
+use super::units::{PROBES, Quarter, quarter_of};
+use crate::invariants::asked_mode;
+use crate::report::FederationStep;
+use crate::simulation::Simulation;
+use crate::workload::now_us;
+use kunci_core::event::{Event, EventKind, Requester, ResourceChange};
+use kunci_core::reply::AppliedEntry;
+use kunci_core::{LockTable, RequestKey};
+use kunci_oracle::AskedMode;
+use kunci_types::{LogIndex, Policy};
+use std::collections::{BTreeMap, BTreeSet};
+use tokio::sync::broadcast;
+
+/// The place of a cluster that has gained or lost names, and their namespace.
+type OwnerChange = (usize, &'static str);
+
+/// The history of a federation. It knows clusters by their place in the run.
+#[derive(Default)]
+pub(crate) struct CellLedger {
+    pub(super) clusters: BTreeMap<usize, ClusterRecord>,
+    pub(super) owners: BTreeMap<Quarter, Vec<Tenure>>,
+    /// The leases of each resource, by token.
+    pub(super) leases: BTreeMap<String, BTreeMap<u64, (AskedMode, Tenure)>>,
+    /// The cluster and the request of each token.
+    tokens: BTreeMap<u64, (usize, RequestKey)>,
+    /// Where each request has ended, and when by that cluster's time, in ms.
+    ended: BTreeMap<RequestKey, (usize, u64)>,
+    changes: Option<broadcast::Sender<OwnerChange>>,
+}
+
+/// The newest state of a cluster.
+#[derive(Default)]
+pub(super) struct ClusterRecord {
+    applied: LogIndex,
+    now_ms: u64,
+    /// The quarters that it is moving away.
+    draining: BTreeSet<Quarter>,
+    policy: Policy,
+    /// Since when it has had each revision of the policy, in µs.
+    pub(super) policies_us: BTreeMap<u64, u64>,
+    pub(super) lost_us: Option<u64>,
+}
+
+/// The time in which a cluster had a quarter or a lease, in µs of simulated time.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Tenure {
+    pub(super) place: usize,
+    pub(super) from_us: u64,
+    pub(super) until_us: Option<u64>,
+}
+
+impl Tenure {
+    fn begin(sim: &Simulation) -> Self {
+        Self { place: sim.place(), from_us: now_us(sim), until_us: None }
+    }
+
+    fn lasts_in(&self, sim: &Simulation) -> bool {
+        self.place == sim.place() && self.until_us.is_none()
+    }
+}
+
+impl CellLedger {
+    /// The place of the cluster that has granted a token.
+    pub(crate) fn granter(&self, token: u64) -> Option<usize> {
+        self.tokens.get(&token).map(|(place, _)| *place)
+    }
+
+    /// Whether that cluster was lost.
+    pub(crate) fn was_lost(&self, token: u64) -> bool {
+        self.granter(token).is_some_and(|place| self.clusters[&place].lost_us.is_some())
+    }
+
+    pub(super) fn policy(&self, cluster: &Simulation) -> Policy {
+        self.clusters.get(&cluster.place()).map(|record| record.policy.clone()).unwrap_or_default()
+    }
+
+    /// Reports the seals and takeovers from now on, before another cell can hear of them.
+    pub(super) fn owner_changes(&mut self) -> broadcast::Receiver<OwnerChange> {
+        self.changes.get_or_insert_with(|| broadcast::Sender::new(64)).subscribe()
+    }
+
+    /// Ends all that a lost cluster had.
+    pub(super) fn lose(&mut self, sim: &Simulation) {
+        let now = Some(now_us(sim));
+        self.clusters.entry(sim.place()).or_default().lost_us = now;
+        self.ended.retain(|_, (place, _)| *place != sim.place());
+        let leases = self.leases.values_mut().flatten().map(|(_, (_, tenure))| tenure);
+        for tenure in leases.chain(self.owners.values_mut().flatten()).filter(|tenure| tenure.lasts_in(sim)) {
+            tenure.until_us = now;
+        }
+    }
+
+    pub(crate) fn check_entry(
+        &mut self,
+        sim: &Simulation,
+        index: LogIndex,
+        results: &AppliedEntry,
+        table: &LockTable,
+    ) {
+        let record = self.clusters.entry(sim.place()).or_default();
+        // The second and third cluster have no clients until they have joined.
+        if index <= record.applied || (matches!(sim.place(), 1 | 2) && table.federation().is_none()) {
+            return;
+        }
+        (record.applied, record.now_ms) = (index, table.now().as_ms());
+        record.policy.clone_from(table.policy());
+        record.policies_us.entry(table.policy_revision().get()).or_insert(now_us(sim));
+        let (mut gained, mut given_up, mut steps) = (Vec::new(), Vec::new(), BTreeSet::new());
+        for (quarter, name) in PROBES.iter() {
+            let had = self.owners.entry(*quarter).or_default().iter().any(|tenure| tenure.lasts_in(sim));
+            let has = table.misplaced(name).is_none();
+            if had != has {
+                if has { &mut gained } else { &mut given_up }.push(*quarter);
+            }
+            if has
+                && table
+                    .federation()
+                    .is_some_and(|view| view.moves.iter().any(|one| one.shard.contains(name)))
+            {
+                record.draining.insert(*quarter);
+            } else if record.draining.remove(quarter) && has {
+                steps.insert((quarter.0, FederationStep::AbortBeforeSeal));
+            }
+        }
+        for quarter in &gained {
+            let is_whole = gained.iter().filter(|other| other.0 == quarter.0).count() == 4;
+            steps.extend(self.gain(sim, *quarter, is_whole).map(|step| (quarter.0, step)));
+        }
+        steps.into_iter().for_each(|(_, step)| sim.counts().add_cell_step(step));
+        results.events.iter().for_each(|event| self.happened(sim, event));
+        given_up.iter().for_each(|quarter| self.give_up(sim, *quarter));
+        if let Some((namespace, _)) = gained.first().or(given_up.first()) {
+            sim.tell(|| format!("cluster {} gains {gained:?}, and gives up {given_up:?}", sim.letter()));
+            // Mostly nobody listens.
+            let _ = self.changes.as_ref().map(|changes| changes.send((sim.place(), namespace)));
+        }
+    }
+
+    fn gain(&mut self, sim: &Simulation, quarter: Quarter, is_whole: bool) -> Option<FederationStep> {
+        let owners = self.owners.entry(quarter).or_default();
+        if let Some(other) = owners.iter().find(|tenure| tenure.until_us.is_none()) {
+            sim.broken("cell_one_owner", || {
+                format!("cluster {} owns {quarter:?} beside {other:?}", sim.place())
+            });
+        }
+        let before = owners.last().map(|tenure| tenure.place);
+        owners.push(Tenure::begin(sim));
+        match before.filter(|place| self.clusters[place].lost_us.is_none())? {
+            place if place == sim.place() => Some(FederationStep::AbortAfterSeal),
+            _ if is_whole => Some(FederationStep::HomeMoved),
+            _ => Some(FederationStep::SlotsMoved),
+        }
+    }
+
+    fn give_up(&mut self, sim: &Simulation, quarter: Quarter) {
+        for tenure in self.owners.entry(quarter).or_default().iter_mut().filter(|tenure| tenure.lasts_in(sim))
+        {
+            tenure.until_us = Some(now_us(sim));
+        }
+        for (resource, leases) in self.leases.iter().filter(|(resource, _)| quarter_of(resource) == quarter) {
+            if let Some(lease) = leases.iter().find(|(_, (_, tenure))| tenure.lasts_in(sim)) {
+                sim.broken("cell_keeps_leases", || {
+                    format!("{resource} leaves its cell with the lease {lease:?}")
+                });
+            }
+        }
+    }
+
+    fn happened(&mut self, sim: &Simulation, event: &Event) {
+        let EventKind::Resource { resource, owner, mode, change, requester, .. } = &event.kind else {
+            return;
+        };
+        let Requester::Request { request, .. } = requester else { return };
+        match change {
+            ResourceChange::Queued => self.begin(sim, request),
+            ResourceChange::Granted { token, .. } => {
+                self.begin(sim, request);
+                self.grant(sim, resource.as_str(), (token.get(), asked_mode(*mode)), request);
+                // Only the programs with the product's own client have such owners.
+                if sim.place() > 0
+                    && owner.as_str().starts_with(['h', 's'])
+                    && !owner.as_str().starts_with("heir")
+                {
+                    sim.counts().add_cell_step(FederationStep::NativeGrantElsewhere);
+                }
+            }
+            // A waiter that a drain sends away is forgotten.
+            ResourceChange::Dropped => {}
+            _ => {
+                self.ended.insert(request.clone(), (sim.place(), event.at.as_ms()));
+                let leases = self.leases.entry(resource.to_string()).or_default();
+                if let Some((_, tenure)) = change.token().and_then(|token| leases.get_mut(&token.get())) {
+                    tenure.until_us = Some(now_us(sim));
+                }
+            }
+        }
+    }
+
+    fn begin(&mut self, sim: &Simulation, request: &RequestKey) {
+        let Some((place, ended_ms)) = self.ended.remove(request) else { return };
+        let after_ms = self.clusters[&place].now_ms - ended_ms;
+        if after_ms < sim.plan().constants.retry_window_ms {
+            sim.broken("cell_one_effect", || {
+                format!("{request:?} begins again {after_ms} ms after its end in cluster {place}")
+            });
+        } else if place != sim.place() {
+            sim.counts().add_cell_step(FederationStep::RetryAfterMove);
+        }
+    }
+
+    fn grant(
+        &mut self,
+        sim: &Simulation,
+        resource: &str,
+        (token, mode): (u64, AskedMode),
+        request: &RequestKey,
+    ) {
+        let broken = |property, why: &str| {
+            sim.broken(property, || {
+                format!("cluster {} grants {resource} with token {token}, {why}", sim.place())
+            });
+        };
+        if !self.owners.entry(quarter_of(resource)).or_default().iter().any(|tenure| tenure.lasts_in(sim)) {
+            broken("cell_one_owner", "and doesn't own it");
+        }
+        let leases = self.leases.entry(resource.to_owned()).or_default();
+        if !mode.fits(leases.values().filter(|(_, tenure)| tenure.until_us.is_none()).map(|(mode, _)| *mode))
+        {
+            broken("cell_one_holder", "beside a conflicting lease");
+        }
+        match leases.last_key_value() {
+            Some((last, _)) if *last >= token => broken("cell_tokens", &format!("after token {last}")),
+            Some((_, (_, last))) if last.place != sim.place() => {
+                sim.counts().add_cell_step(FederationStep::GrantAfterMove);
+            }
+            _ => {}
+        }
+        leases.insert(token, (mode, Tenure::begin(sim)));
+        let grant = (sim.place(), request.clone());
+        if let Some(other) = self.tokens.insert(token, grant.clone()).filter(|other| *other != grant) {
+            broken("cell_tokens", &format!("which {other:?} had too"));
+        }
+    }
+}
