@@ -1,6 +1,6 @@
 //! A run with three cells: two clusters join the first while its clients work, names move all the time, and cells are lost.
 //!
-//! Each cell has all faults and node checks of a lone cluster. The cells share no log, so resources are checked in simulated time.
+//! Each cell has all faults and node checks of a lone cluster. Resources are checked in simulated time.
 
 mod answers;
 mod cuts;

@@ -1,6 +1,6 @@
 //! Compares the answers of the HTTP clients with the history of all cells: each must have been true at some instant of its call.
 
-use super::ledger::{CellLedger, Tenure};
+use super::ledger::{CellLedger, CellTenure};
 use super::units::quarter_of;
 use crate::report::FederationStep;
 use crate::simulation::Simulation;
@@ -8,7 +8,7 @@ use kunci_oracle::{Operation, ParsedAnswer, RecordedCall};
 use std::collections::BTreeMap;
 
 /// A broken property, and what was found.
-type Finding = (&'static str, String);
+type WrongAnswer = (&'static str, String);
 
 struct AnswerCheck<'a> {
     sim: &'a Simulation,
@@ -37,7 +37,7 @@ pub(crate) fn wrong_answers<'c>(
     calls.iter().filter_map(|call| check.call(call).map(|(property, text)| (property, text, call))).collect()
 }
 
-impl Tenure {
+impl CellTenure {
     fn meets(&self, call: &RecordedCall) -> bool {
         self.from_us <= call.ended_us && self.until_us.is_none_or(|until_us| call.began_us <= until_us)
     }
@@ -48,7 +48,7 @@ impl Tenure {
 }
 
 impl<'a> AnswerCheck<'a> {
-    fn call(&mut self, call: &'a RecordedCall) -> Option<Finding> {
+    fn call(&mut self, call: &'a RecordedCall) -> Option<WrongAnswer> {
         if let Some(request) = call.op.request() {
             self.sent_us.entry(request).or_insert(call.began_us);
         }
@@ -114,7 +114,7 @@ impl<'a> AnswerCheck<'a> {
     }
 
     /// A request has one outcome within the retry window, unless a cell is lost meanwhile.
-    fn second_outcome(&mut self, call: &'a RecordedCall, outcome: Option<u64>) -> Option<Finding> {
+    fn second_outcome(&mut self, call: &'a RecordedCall, outcome: Option<u64>) -> Option<WrongAnswer> {
         let request = call.op.request()?;
         let (first, sent_us) = (*self.outcomes.entry(request).or_insert(outcome), self.sent_us[&request]);
         // A margin of a thousandth covers the rate error of a cluster's clock.
@@ -127,7 +127,7 @@ impl<'a> AnswerCheck<'a> {
     }
 
     /// A change that all cells have confirmed is in force in each, unless a later one is.
-    fn policy_lags(&self, call: &RecordedCall, revision: u64) -> Option<Finding> {
+    fn policy_lags(&self, call: &RecordedCall, revision: u64) -> Option<WrongAnswer> {
         self.sim.counts().add_cell_step(FederationStep::PolicyConfirmed);
         let (place, _) = self.ledger.clusters.iter().find(|(_, cluster)| {
             let is_cell = cluster.policies_us.values().any(|at_us| *at_us < call.began_us)

@@ -1,4 +1,4 @@
-//! Cuts the routes between cells, mostly at the instant when one has sealed a move or taken it over. Clients still reach all cells.
+//! Cuts the routes between cells, mostly just when one has sealed a move or taken it over. Clients still reach all cells.
 
 use super::operator::CellOperator;
 use crate::report::FederationStep;

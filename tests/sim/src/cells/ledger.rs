@@ -23,9 +23,9 @@ type OwnerChange = (usize, &'static str);
 #[derive(Default)]
 pub(crate) struct CellLedger {
     pub(super) clusters: BTreeMap<usize, ClusterRecord>,
-    pub(super) owners: BTreeMap<Quarter, Vec<Tenure>>,
+    pub(super) owners: BTreeMap<Quarter, Vec<CellTenure>>,
     /// The leases of each resource, by token.
-    pub(super) leases: BTreeMap<String, BTreeMap<u64, (AskedMode, Tenure)>>,
+    pub(super) leases: BTreeMap<String, BTreeMap<u64, (AskedMode, CellTenure)>>,
     /// The cluster and the request of each token.
     tokens: BTreeMap<u64, (usize, RequestKey)>,
     /// Where each request has ended, and when by that cluster's time, in ms.
@@ -48,13 +48,13 @@ pub(super) struct ClusterRecord {
 
 /// The time in which a cluster had a quarter or a lease, in µs of simulated time.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Tenure {
+pub(super) struct CellTenure {
     pub(super) place: usize,
     pub(super) from_us: u64,
     pub(super) until_us: Option<u64>,
 }
 
-impl Tenure {
+impl CellTenure {
     fn begin(sim: &Simulation) -> Self {
         Self { place: sim.place(), from_us: now_us(sim), until_us: None }
     }
@@ -149,7 +149,7 @@ impl CellLedger {
             });
         }
         let before = owners.last().map(|tenure| tenure.place);
-        owners.push(Tenure::begin(sim));
+        owners.push(CellTenure::begin(sim));
         match before.filter(|place| self.clusters[place].lost_us.is_none())? {
             place if place == sim.place() => Some(FederationStep::AbortAfterSeal),
             _ if is_whole => Some(FederationStep::HomeMoved),
@@ -240,7 +240,7 @@ impl CellLedger {
             }
             _ => {}
         }
-        leases.insert(token, (mode, Tenure::begin(sim)));
+        leases.insert(token, (mode, CellTenure::begin(sim)));
         let grant = (sim.place(), request.clone());
         if let Some(other) = self.tokens.insert(token, grant.clone()).filter(|other| *other != grant) {
             broken("cell_tokens", &format!("which {other:?} had too"));

@@ -44,7 +44,8 @@ pub(crate) async fn check_all_served(sim: &Simulation) {
             // What follows the second slash doesn't change the slot.
             let (name, began) = (format!("{probe}/{}", cell.place()), Instant::now());
             let path = format!("/locks/{}/acquire", name.replace('/', "%2F"));
-            let body = json!({ "clientId": "last", "requestId": format!("{:032x}", sim.random(&name).bits()), "waitTimeoutMs": 0 });
+            let request = format!("{:032x}", sim.random(&name).bits());
+            let body = json!({ "clientId": "last", "requestId": request, "waitTimeoutMs": 0 });
             while let Err(why) = operator.ask(&cell.names(), &path, Some(&body)).await {
                 if began.elapsed() > SERVED_WITHIN {
                     return sim
