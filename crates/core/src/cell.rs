@@ -17,12 +17,12 @@ use alloc::boxed::Box;
 use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
-use kunci_types::{ClusterTime, Policy, ResourceName, Revision};
+use kunci_types::{ClusterTime, Policy, Revision};
 
 pub use crate::closure::RESTORE_CLOSURE;
 pub use crate::federation::{
-    CELLS_MAX, CellMember, CellNumber, CellRecord, CellSet, Federation, Misplaced, Move, MovePhase,
-    PendingRestore, Placement, Placements, Shard,
+    CELLS_MAX, CellMember, CellNumber, CellRecord, CellRefusal, CellSet, Federation, Misplaced, Move,
+    MovePhase, PendingRestore, Placement, Placements, Shard,
 };
 
 /// The feature level from which a cluster can be a cell.
@@ -103,42 +103,6 @@ pub struct RootSettings {
     pub(crate) closures: Vec<crate::closure::ClosureRecord>,
     /// From the root: all rules. In a cell's log: what differs from its own.
     pub(crate) access: Vec<AccessChange>,
-}
-
-/// Why a command about the federation changed nothing.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum CellRefusal {
-    /// This cluster belongs to no federation.
-    NoFederation,
-    /// Only the root does this.
-    NotRoot,
-    /// This cell was restored and isn't confirmed yet, or was replaced.
-    Unconfirmed,
-    /// The cluster is another cell already, or of another federation.
-    OtherCell,
-    /// The cluster wasn't restored from a backup of that cell, or a later one has replaced it.
-    NotItsBackup,
-    /// The report doesn't have this cluster as a cell.
-    NotInvited,
-    /// Another cluster has this name.
-    NameTaken,
-    /// There is no such cell.
-    UnknownCell,
-    /// The cluster that is to join has locks, waiters or znodes.
-    NotEmpty,
-    /// This resource is held.
-    Held(ResourceName),
-    /// This key or znode never ends, so a drain wouldn't.
-    Lasting(ResourceName),
-    /// Some of the slots are moving to another cell, or their move is being aborted.
-    Moving,
-    /// A limit is reached.
-    TooMany {
-        /// Of what.
-        what: &'static str,
-        /// The limit.
-        max: u64,
-    },
 }
 
 /// A step of this cell in its federation.

@@ -118,6 +118,42 @@ pub enum Misplaced {
     Unconfirmed,
 }
 
+/// Why a command about the federation changed nothing.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum CellRefusal {
+    /// This cluster belongs to no federation.
+    NoFederation,
+    /// Only the root does this.
+    NotRoot,
+    /// This cell was restored and isn't confirmed yet, or was replaced.
+    Unconfirmed,
+    /// The cluster is another cell already, or of another federation.
+    OtherCell,
+    /// The cluster wasn't restored from a backup of that cell, or a later one has replaced it.
+    NotItsBackup,
+    /// The report doesn't have this cluster as a cell.
+    NotInvited,
+    /// Another cluster has this name.
+    NameTaken,
+    /// There is no such cell.
+    UnknownCell,
+    /// The cluster that is to join has locks, waiters or znodes.
+    NotEmpty,
+    /// This resource is held.
+    Held(ResourceName),
+    /// This key or znode never ends, so a drain wouldn't.
+    Lasting(ResourceName),
+    /// Some of the slots are moving to another cell, or their move is being aborted.
+    Moving,
+    /// A limit is reached.
+    TooMany {
+        /// Of what.
+        what: &'static str,
+        /// The limit.
+        max: u64,
+    },
+}
+
 impl Shard {
     /// Whether the resource is in it.
     pub fn contains(&self, name: &ResourceName) -> bool {

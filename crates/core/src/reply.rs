@@ -5,9 +5,9 @@
 mod access;
 mod acquire;
 
-use crate::cell::{CellRefusal, Misplaced};
 use crate::closure::ClosureView;
 use crate::event::Event;
+use crate::federation::{CellRefusal, Misplaced};
 use crate::key::{KeyRefusal, KeyReply};
 use crate::session::{SessionChange, SessionReply};
 use alloc::vec::Vec;

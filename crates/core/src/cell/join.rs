@@ -71,7 +71,7 @@ impl LockTable {
         check_revision(candidate.revision)?;
         let floor = candidate.revision.max(view.cells[at].since);
         let since = self.add_cell_event(effects, floor, (CellStep::Replaced, number), None);
-        self.change_federation(|view| view.cells[at] = CellRecord::of(name, candidate, since));
+        self.change_federation(|view| view.set_cell(at, CellRecord::of(name, candidate, since)));
         Ok(())
     }
 

@@ -35,17 +35,20 @@ impl Federation {
 
     pub(super) fn merge_cells(&mut self, theirs: &Self) {
         for (at, cell) in theirs.cells.iter().enumerate() {
-            match self.cells.get_mut(at) {
-                Some(own) if is_newer(cell, Some(own)) => {
-                    if let Some(restore) = self.restore.as_mut().filter(|_| own.cluster != cell.cluster) {
-                        restore.confirmed = CellSet::default();
-                    }
-                    own.clone_from(cell);
-                }
+            match self.cells.get(at) {
+                Some(own) if is_newer(cell, Some(own)) => self.set_cell(at, cell.clone()),
                 Some(_) => {}
                 None => self.cells.push(cell.clone()),
             }
         }
+    }
+
+    /// Changes a cell's record. Another cluster in it voids the confirmations of a pending restore.
+    pub(super) fn set_cell(&mut self, at: usize, cell: CellRecord) {
+        if let Some(restore) = self.restore.as_mut().filter(|_| self.cells[at].cluster != cell.cluster) {
+            restore.confirmed = CellSet::default();
+        }
+        self.cells[at] = cell;
     }
 
     /// The pending restore, if this view of another cell newly confirms it.
