@@ -13,15 +13,16 @@ use crate::decision::{Decision, session_ending};
 use crate::error::{Certainty, Error};
 use crate::grant::GrantedLease;
 use crate::held::HeldLock;
-use crate::keeper::{KeeperCommand, LeaseNames, UnclaimedGrant};
+use crate::keeper::{KeeperCommand, LeaseNames};
 use crate::links::Round;
+use crate::release::UnclaimedGrant;
 use crate::renew;
 use crate::renewer::{Failure, LeaseTime, Renewal};
 use crate::request::{AcquireOne, Request};
 use crate::session::{Session, SessionUse};
 use crate::sessions::SessionChoice;
 use crate::state::Ending;
-use crate::timing::Timing;
+use crate::timing::{Timing, as_ms};
 use crate::wire::PAUSE;
 use futures::future::BoxFuture;
 use kunci_api::native::WaitFor;
@@ -313,10 +314,6 @@ fn may_begin_anew(wait: Wait, refused: &Error) -> bool {
         (Wait::NoLimit | Wait::UpTo(_), LeaseEnded(_)) => true,
         _ => false,
     }
-}
-
-pub(crate) fn as_ms(duration: Duration) -> u64 {
-    u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
 }
 
 /// Turns a grant into a lock that the caller can rely on, or returns how the lease ended before that.

@@ -2,7 +2,7 @@
 //!
 //! The lease is renewed before the caller gets the lock, because nobody knows how long the transfer was under way.
 
-use crate::acquire::{as_ms, reported, until_closed};
+use crate::acquire::{reported, until_closed};
 use crate::client::Client;
 use crate::decide;
 use crate::decision::Decision;
@@ -11,7 +11,7 @@ use crate::grant::GrantedLease;
 use crate::held::HeldLock;
 use crate::renew;
 use crate::request::Request;
-use crate::timing::Timing;
+use crate::timing::{Timing, as_ms};
 use kunci_api::{Proof, Renewed, lease_id_text, parse_lease_id};
 use kunci_types::{FencingToken, LeaseId, LockSet, ResourceName, Ttl};
 use serde::{Deserialize, Serialize};

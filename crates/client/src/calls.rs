@@ -1,6 +1,6 @@
 //! One typed function for each call of the server's API. None of them renews a lease in the background.
 
-use crate::acquire::{self, as_ms};
+use crate::acquire;
 use crate::backup::BackupStream;
 use crate::client::{Client, Core};
 use crate::cluster_calls::ClusterCalls;
@@ -11,6 +11,7 @@ use crate::http::HttpCall;
 use crate::keeper::LeaseNames;
 use crate::lock::LockRequest;
 use crate::request::{AcquireOne, Request, lock_path, with_query};
+use crate::timing::as_ms;
 use crate::transfer::NextHolder;
 use crate::trouble::Trouble;
 use crate::watch::Watch;

@@ -1,6 +1,5 @@
 //! A held lock, and its release when it is dropped. The keeper task renews it.
 
-use crate::acquire::as_ms;
 use crate::adopt::Transferred;
 use crate::cells::CellClient;
 use crate::client::Core;
@@ -11,7 +10,7 @@ use crate::renewer::{Granted, LeaseTime};
 use crate::session::SessionUse;
 use crate::shared::Shared;
 use crate::state::{Ending, Loss, State};
-use crate::timing::Timing;
+use crate::timing::{Timing, as_ms};
 use crate::transfer::{NextHolder, TransferOrder};
 use kunci_api::SessionGrant;
 use kunci_process::Moment;

@@ -25,7 +25,7 @@ use std::sync::Arc;
 use tokio::sync::{mpsc, oneshot};
 use tokio_util::sync::CancellationToken;
 
-pub(crate) use command::{Keep, KeeperCommand, LeaseNames, LockKey, OpenRequest, Orders, UnclaimedGrant};
+pub(crate) use command::{Keep, KeeperCommand, LeaseNames, LockKey, Orders};
 pub(crate) use sessions::Join;
 
 /// The most leases for which an HTTP call stays open to learn of their end, since each call needs a connection. For other

@@ -2,23 +2,53 @@
 //!
 //! A lease in a session doesn't expire by itself. So there a release or a cancel that has failed goes on in the background.
 
-use crate::cells::CellRoute;
+use crate::cells::{CellClient, CellRoute, ClientCells};
 use crate::decision::{Decision, ending};
 use crate::error::{Certainty, Error, ErrorKind};
 use crate::insist::{ANSWER_WITHIN, Addressee, insist};
-use crate::keeper::{LeaseNames, OpenRequest, UnclaimedGrant};
+use crate::keeper::{KeeperCommand, LeaseNames};
 use crate::links::{AttemptOutcome, Links, Round};
 use crate::request::Request;
 use crate::session::Session;
 use crate::state::Loss;
 use kunci_api::{Cancelled, Code, Proof, parse_lease_id};
 use kunci_process::sleep;
-use kunci_types::CloseFor;
+use kunci_types::{CloseFor, Owner, RequestId, ResourceName};
 use std::sync::Arc;
 use std::time::Duration;
 
 /// How often a release or a cancel in a session is tried after its time limit.
 const REPEAT_EVERY: Duration = Duration::from_secs(1);
+
+/// What identifies an acquire that may have reached a server, so that it can be cancelled.
+#[derive(Clone, Debug)]
+pub(crate) struct OpenRequest {
+    pub(crate) cells: Arc<ClientCells>,
+    /// The cell to which it was sent.
+    pub(crate) cell: Arc<CellClient>,
+    pub(crate) resource: ResourceName,
+    pub(crate) owner: Owner,
+    pub(crate) request_id: RequestId,
+    pub(crate) unclaimed: UnclaimedGrant,
+    pub(crate) session: Option<Arc<Session>>,
+}
+
+impl OpenRequest {
+    /// Cancels the request in the background.
+    pub(crate) fn take_back(self) {
+        // If the keeper is gone, nothing can be cancelled. But then the connections end too, and so do the requests on them.
+        let _ = self.cell.orders.clone().send(KeeperCommand::TakeBack(self));
+    }
+}
+
+/// What becomes of a grant that came before the cancel of its request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum UnclaimedGrant {
+    /// It is released, so that others needn't wait for its TTL.
+    Release,
+    /// It is left to expire. The caller chose the request id, and may hold that very lease after repeating the request.
+    Leave,
+}
 
 /// Releases a lease for its holder. If the policy refuses to keep the resource closed for `close`, the lease is released
 /// without that option, because its holder no longer uses it.

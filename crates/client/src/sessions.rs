@@ -2,7 +2,6 @@
 //!
 //! The first acquire that needs a session begins it. On a cluster without sessions, leases are renewed singly.
 
-use crate::acquire::as_ms;
 use crate::cells::CellClient;
 use crate::client::Core;
 use crate::decide;
@@ -12,7 +11,7 @@ use crate::keeper::KeeperCommand;
 use crate::random;
 use crate::request::Request;
 use crate::session::{Kept, Session, SessionUse};
-use crate::timing::Timing;
+use crate::timing::{Timing, as_ms};
 use crate::unstable::guard;
 use futures::FutureExt as _;
 use futures::future::{BoxFuture, Shared, WeakShared};

@@ -8,13 +8,13 @@ mod process;
 
 pub use journal::{AnswerFault, JournalEntry, RequestJournal, RequestKind};
 
-use crate::acquire::as_ms;
 use crate::builder::ClientBuilder;
 use crate::client::Client;
 use crate::clock::MovableClock;
 use crate::error::Error;
 use crate::held::HeldLock;
 use crate::state::Ending;
+use crate::timing::as_ms;
 use kunci_api::Code;
 use kunci_process::timeout;
 use kunci_types::Owner;

@@ -87,6 +87,10 @@ pub fn safety_margin(ttl: Duration) -> Duration {
     ttl / 100 + Duration::from_millis(20)
 }
 
+pub(crate) fn as_ms(duration: Duration) -> u64 {
+    u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

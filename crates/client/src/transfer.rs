@@ -1,6 +1,5 @@
 //! Transfers a lease to another holder. The old holder loses the lock even if the transfer fails.
 
-use crate::acquire::as_ms;
 use crate::decision::{Decision, ending};
 use crate::error::{Certainty, Error, ErrorKind};
 use crate::grant::GrantedLease;
@@ -11,6 +10,7 @@ use crate::random::RequestIds;
 use crate::release::{release, release_if_in_session};
 use crate::request::Request;
 use crate::state::{Ending, Loss};
+use crate::timing::as_ms;
 use kunci_api::TransferArguments;
 use kunci_process::Moment;
 use kunci_types::{CallerName, LockSet, Owner, RequestId, Ttl};

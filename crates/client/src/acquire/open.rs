@@ -2,13 +2,12 @@
 
 use super::AcquireLoop;
 use super::{LockSpec, SessionPlan, Wait};
-use crate::cells::CellClient;
-use crate::cells::CellRoute;
+use crate::cells::{CellClient, CellRoute};
 use crate::client::Core;
 use crate::decide::{Repeats, RepeatsEnd};
 use crate::decision::{Decision, is_wrong_cell};
 use crate::error::{Certainty, Error};
-use crate::keeper::{OpenRequest, UnclaimedGrant};
+use crate::release::{OpenRequest, UnclaimedGrant};
 use crate::session::SessionUse;
 use kunci_process::Moment;
 use kunci_types::RequestId;

@@ -3,7 +3,7 @@
 //! Under a guardian the lease gets a session of its own, so that it ends when the guarded processes have exited. That session
 //! is kept only while the request waits. A renewal of the lease keeps it too.
 
-use super::{AcquireLoop, DecidedAcquire, LockSpec, SessionPlan, Wait, as_ms, until_closed};
+use super::{AcquireLoop, DecidedAcquire, LockSpec, SessionPlan, Wait, until_closed};
 use crate::cells::CellClient;
 use crate::client::Core;
 use crate::decide;
@@ -12,7 +12,7 @@ use crate::error::{Certainty, Error};
 use crate::http::HttpCall;
 use crate::request::Request;
 use crate::session::{Session, SessionUse};
-use crate::timing::Timing;
+use crate::timing::{Timing, as_ms};
 use kunci_api::{Code, GrantBody, PolicyAnswer, SessionRequest};
 use kunci_types::{RequestId, SessionSecret};
 use sha2::{Digest as _, Sha256};

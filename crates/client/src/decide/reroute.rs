@@ -1,11 +1,11 @@
 //! Decides when a request goes on, and when it fails, after a redirect, during a move, and while a cell can't be reached.
 
 use super::{ANSWER_WITHIN, Repeats};
-use crate::acquire::as_ms;
 use crate::cells::NextHop;
 use crate::error::{Error, ErrorKind};
 use crate::links::{AttemptOutcome, Round};
 use crate::request::{AcquireOne, Request};
+use crate::timing::as_ms;
 use crate::wire::{PAUSE, Passing};
 use kunci_api::native::WaitFor;
 use kunci_types::ResourceName;

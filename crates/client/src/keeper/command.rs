@@ -1,14 +1,14 @@
 //! The commands that the keeper takes, and what names a lease in them.
 
 use super::Join;
-use crate::cells::{CellClient, ClientCells};
 use crate::error::Error;
+use crate::release::OpenRequest;
 use crate::renewer::{Granted, Key};
 use crate::session::Session;
 use crate::shared::Shared;
 use crate::state::Ending;
 use crate::transfer::TransferOrder;
-use kunci_types::{CloseFor, LeaseId, Owner, RequestId, ResourceName};
+use kunci_types::{CloseFor, LeaseId, ResourceName};
 use std::sync::Arc;
 use tokio::sync::{mpsc, oneshot};
 
@@ -56,36 +56,6 @@ pub(crate) struct LeaseNames {
     pub(crate) resource: ResourceName,
     pub(crate) lease_id: LeaseId,
     pub(crate) session: Option<Arc<Session>>,
-}
-
-/// What identifies an acquire that may have reached a server, so that it can be cancelled.
-#[derive(Clone, Debug)]
-pub(crate) struct OpenRequest {
-    pub(crate) cells: Arc<ClientCells>,
-    /// The cell to which it was sent.
-    pub(crate) cell: Arc<CellClient>,
-    pub(crate) resource: ResourceName,
-    pub(crate) owner: Owner,
-    pub(crate) request_id: RequestId,
-    pub(crate) unclaimed: UnclaimedGrant,
-    pub(crate) session: Option<Arc<Session>>,
-}
-
-impl OpenRequest {
-    /// Cancels the request in the background.
-    pub(crate) fn take_back(self) {
-        // If the keeper is gone, nothing can be cancelled. But then the connections end too, and so do the requests on them.
-        let _ = self.cell.orders.clone().send(KeeperCommand::TakeBack(self));
-    }
-}
-
-/// What becomes of a grant that came before the cancel of its request.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum UnclaimedGrant {
-    /// It is released, so that others needn't wait for its TTL.
-    Release,
-    /// It is left to expire. The caller chose the request id, and may hold that very lease after repeating the request.
-    Leave,
 }
 
 #[derive(Debug)]
