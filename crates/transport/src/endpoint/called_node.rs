@@ -202,7 +202,7 @@ impl MemberNode {
         cell.map(|number| NodeId::new(number as u64)).ok_or_else(|| {
             let here = NodeIdentity::from(self.me);
             let text = format!(
-                "{here} doesn't have the cluster of {caller} as another cell: run `kunci cells join`"
+                "{here} doesn't have the cluster of {caller} as another cell yet: if that lasts, run `kunci cells join`"
             );
             HandshakeRefusal::new(RefusalCode::OtherCluster, text)
         })

@@ -112,7 +112,7 @@ fn why_unconfirmed(view: &Federation) -> Option<String> {
     }
     let awaited = view.others().without(view.restore?.confirmed);
     Some(format!(
-        "it waits for {}",
+        "it waits for {}; if that lasts although they run, repeat `kunci cells join … --replace` at each",
         awaited.iter().map(|cell| view.name_of(cell)).collect::<Vec<_>>().join(", ")
     ))
 }
