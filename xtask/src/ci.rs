@@ -39,9 +39,10 @@ const WAITING: [&str; 7] = [
 const LINTERS: [&str; 3] = ["cargo xtask clippy", "cargo xtask docs", "cargo xtask semver"];
 
 /// What `--full` adds.
-const FULL_STEPS: [&str; 17] = [
+const FULL_STEPS: [&str; 18] = [
     "cargo xtask system model exhaustive::",
     sim::MORE_SEEDS,
+    "cargo xtask sim --cells --seeds 10..150",
     "cargo xtask system long-faults",
     "cargo xtask upgrade",
     "cargo xtask zombie --without-fence --expect-loss",
@@ -75,7 +76,7 @@ pub(crate) fn run(repo: &Repo) -> anyhow::Result<()> {
     let mut outcomes = run_each(repo, &FIRST);
     if have_passed(&outcomes) {
         outcomes.extend(run_each(repo, &BUSY));
-        outcomes.extend(run_beside(repo, &WAITING, &LINTERS.join(" && "))?);
+        outcomes.extend(run_beside(repo, &WAITING, &LINTERS)?);
     }
     close(&outcomes)
 }
@@ -108,10 +109,11 @@ fn run_each(repo: &Repo, steps: &[impl AsRef<str>]) -> Vec<EndedStep> {
 }
 
 /// Runs `steps`, and meanwhile `background` at the lowest priority. Its output comes last, and its time is the wait for its end.
-fn run_beside(repo: &Repo, steps: &[&str], background: &str) -> anyhow::Result<Vec<EndedStep>> {
+fn run_beside(repo: &Repo, steps: &[&str], background: &[&str]) -> anyhow::Result<Vec<EndedStep>> {
     let log = repo.target().join("ci-background.log");
-    let mut niced = shell(repo, r#"exec nice -n 19 sh -c "$1" >"$2" 2>&1"#);
-    let mut child = niced.args(["sh", background]).arg(&log).spawn().context("start sh")?;
+    let mut niced =
+        shell(repo, r#"for step; do nice -n 19 sh -c "$step" || code=1; done >"$LOG" 2>&1; exit ${code:-0}"#);
+    let mut child = niced.arg("sh").args(background).env("LOG", &log).spawn().context("start sh")?;
     let run_step = |step: &&str| {
         // Cargo would wait for the background's lock before it starts this program.
         let mut direct = shell(repo, &step.replace("cargo xtask", r#""$XTASK""#));
@@ -119,7 +121,7 @@ fn run_beside(repo: &Repo, steps: &[&str], background: &str) -> anyhow::Result<V
         timed(step, || run::shown(direct))
     };
     let mut outcomes: Vec<_> = steps.iter().map(run_step).collect();
-    outcomes.push(timed(background, || {
+    outcomes.push(timed(&background.join("; "), || {
         let status = child.wait()?;
         print!("{}", String::from_utf8_lossy(&fs::read(&log)?));
         ensure!(status.success(), "ended with {status}");
@@ -205,10 +207,11 @@ mod tests {
 
     #[test]
     fn a_step_in_the_background_decides_the_run_too() {
-        let run = |background| close(&run_beside(&Repo::find().unwrap(), &["true"], background).unwrap());
+        let run =
+            |background: &[&str]| close(&run_beside(&Repo::find().unwrap(), &["true"], background).unwrap());
 
-        assert!(run("true && false").unwrap_err().to_string().ends_with(":\ntrue && false"));
-        assert!(run("test $(nice) -gt 0").is_ok());
+        assert!(run(&["false", "true"]).unwrap_err().to_string().ends_with(":\nfalse; true"));
+        assert!(run(&["test $(nice) -gt 0"]).is_ok());
     }
 
     #[test]

@@ -14,12 +14,13 @@ use std::process::{Command, Stdio};
 const SECONDS_MAX: &str = "600";
 
 /// The screenshots that the documentation shows, by their names in `target/ui-screenshots`.
-const SHOWN: [&str; 13] = [
+const SHOWN: [&str; 14] = [
     "locks-light",
     "lock-dark",
     "holders-light",
     "closures-light",
     "rates-light",
+    "cells-light",
     "force-release-light",
     "leader-dead-light",
     "hot-queue-light",
