@@ -29,6 +29,8 @@ use kunci_api::Problem;
 use kunci_process::BoxedStream;
 use multi::MultiState;
 use pushes::Pushes;
+use std::convert::Infallible;
+use std::pin::pin;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use tracking::Tracking;
@@ -132,18 +134,34 @@ impl RedisConnection {
     }
 
     pub(crate) async fn serve(mut self) {
-        let hangup = loop {
-            if let Err(hangup) = self.turn().await {
-                break hangup;
-            }
-        };
+        let Err(hangup) = self.serve_commands().await;
         tracing::debug!(connection = self.id, reason = ?hangup, "a Redis connection ends");
         if hangup != Hangup::TooSlow {
             self.wire.close().await;
         }
     }
 
-    /// Answers every command that has arrived, and waits for more.
+    async fn serve_commands(&mut self) -> Result<Infallible, Hangup> {
+        // Both are registered once, since that takes locks which all connections share.
+        let mut stopped = pin!(self.stop.clone().cancelled_owned());
+        let mut timer = pin!(kunci_process::sleep(IDLE_WITHIN));
+        loop {
+            self.turn().await?;
+            let deadline = self.input_due();
+            if let Some(deadline) = deadline {
+                timer.as_mut().reset(deadline);
+            }
+            tokio::select! {
+                biased;
+                () = &mut stopped => return Err(Hangup::NodeStops),
+                () = &mut timer, if deadline.is_some() => return Err(Hangup::TooSlow),
+                read = self.wire.read() => read?,
+                push = self.pushes.next() => self.deliver(push?),
+            }
+        }
+    }
+
+    /// Answers every command that has arrived.
     async fn turn(&mut self) -> Result<(), Hangup> {
         loop {
             let limits = if self.is_admitted() { COMMAND } else { STRANGERS_COMMAND };
@@ -163,24 +181,13 @@ impl RedisConnection {
         }
         self.decide_jobs().await?;
         self.deliver_ready_pushes()?;
-        self.wire.flush().await?;
-        self.wait_for_input().await
+        self.wire.flush().await
     }
 
-    async fn wait_for_input(&mut self) -> Result<(), Hangup> {
+    fn input_due(&mut self) -> Option<Instant> {
         let is_listening = !self.subscriptions.is_empty() || self.tracking.is_some();
         let idle_at = (!is_listening).then(|| kunci_process::now() + IDLE_WITHIN);
-        let deadline = [self.stranger_until, self.wire.command_due(), idle_at].into_iter().flatten().min();
-        tokio::select! {
-            biased;
-            () = self.stop.cancelled() => Err(Hangup::NodeStops),
-            () = until(deadline) => Err(Hangup::TooSlow),
-            read = self.wire.read() => read,
-            push = self.pushes.next() => {
-                self.deliver(push?);
-                Ok(())
-            }
-        }
+        [self.stranger_until, self.wire.command_due(), idle_at].into_iter().flatten().min()
     }
 
     /// Whether the client may send more than connection setup commands. The node checks each request on keys again.

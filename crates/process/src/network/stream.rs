@@ -1,6 +1,6 @@
 //! One end of a TCP connection or a simulated one. It buffers nothing.
 
-use rustix::net::{Shutdown, shutdown, sockopt};
+use rustix::net::{RecvFlags, Shutdown, recv, shutdown, sockopt};
 use std::fmt;
 use std::future::poll_fn;
 use std::io::{self, IoSlice};
@@ -154,7 +154,7 @@ impl Stream {
     /// `WouldBlock` if there is nothing to read, and another I/O error if the stream is broken.
     pub fn try_read(&self, bytes: &mut [u8]) -> io::Result<usize> {
         match &self.kind {
-            StreamKind::Tcp(stream) => stream.try_read(bytes),
+            StreamKind::Tcp(stream) => read_tcp(stream, bytes),
             StreamKind::Simulated(stream) => readiness(&**stream)?.try_read(bytes),
         }
     }
@@ -207,6 +207,17 @@ impl Stream {
             }
         }
     }
+}
+
+/// A short read has emptied the socket. Clearing its readiness then, as tokio's `poll_read` does, saves a system call for each request.
+fn read_tcp(stream: &TcpStream, bytes: &mut [u8]) -> io::Result<usize> {
+    let mut short = None;
+    let read = stream.try_io(Interest::READABLE, || {
+        let (count, _) = recv(stream, &mut *bytes, RecvFlags::empty())?;
+        short = (0 < count && count < bytes.len()).then_some(count);
+        if short.is_some() { Err(io::ErrorKind::WouldBlock.into()) } else { Ok(count) }
+    });
+    short.map_or(read, Ok)
 }
 
 fn readiness(stream: &dyn SimulatedStream) -> io::Result<&dyn Readiness> {
@@ -270,5 +281,28 @@ impl AsyncWrite for Stream {
 impl fmt::Debug for Stream {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Stream").field("peer", &self.peer).finish_non_exhaustive()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use tokio::io::AsyncWriteExt as _;
+
+    #[tokio::test]
+    async fn only_a_short_read_clears_readiness_and_the_end_is_still_seen() {
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let mut client = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
+        let (served, _) = listener.accept().await.unwrap();
+        let is_ready = || served.try_io(Interest::READABLE, || Ok(())).is_ok();
+        let read = async || served.readable().await.and_then(|()| read_tcp(&served, &mut [0; 4])).unwrap();
+
+        client.write_all(b"123456").await.unwrap();
+        assert_eq!((read().await, is_ready()), (4, true));
+        assert_eq!((read().await, is_ready()), (2, false));
+
+        client.write_all(b"7").await.unwrap();
+        drop(client);
+        assert_eq!((read().await, read().await), (1, 0));
     }
 }
