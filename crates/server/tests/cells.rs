@@ -6,7 +6,7 @@ use kunci_harness::http_node::cluster::{leader, three};
 use kunci_harness::http_node::{Connection, Node, Reply, request, until};
 use serde_json::{Value, json};
 
-async fn join(root: &Node, name: &str, new: &Node) {
+pub(crate) async fn join(root: &Node, name: &str, new: &Node) {
     for node in [root, new] {
         until("the cluster has its feature level", async || node.get("/cells/candidate").await.status == 200)
             .await;

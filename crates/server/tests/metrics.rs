@@ -49,12 +49,16 @@ async fn there_are_as_many_series_with_many_names_as_with_one() {
 /// Every number of the page is shown by a member, with the labels that the page says.
 #[tokio::test]
 async fn a_node_shows_every_metric_of_the_page_with_its_labels() {
-    let node = Node::start().await;
-    let text = node.get("/metrics").await.text;
+    let (node, other) = tokio::join!(Node::start(), Node::start());
+    let alone = node.get("/metrics").await.text;
+    assert!(!alone.contains("kunci_cell_"), "{alone}");
+    crate::cells::join(&node, "eu", &other).await;
+    let of_cell = node.get("/metrics").await.text;
     for row in page().lines().filter(|row| row.starts_with("| `kunci_") || row.starts_with("| `process_")) {
         let mut cells = row.split('|').map(str::trim).skip(1);
         let [name, kind, labels] = [(); 3].map(|()| cells.next().unwrap());
         let name = name.trim_matches('`');
+        let text = if name.starts_with("kunci_cell_") { &of_cell } else { &alone };
         assert!(text.contains(&format!("# TYPE {name} {kind}\n")), "{name} isn't shown as a {kind}");
         let labels = labels.split("; ").filter_map(|label| label.split('`').nth(1));
         let labels: BTreeSet<&str> = labels.collect();

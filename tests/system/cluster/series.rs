@@ -140,7 +140,8 @@ fn a_fresh_node_shows_every_series_that_alerts_panels_and_docs_name() {
             }
         }
     }
-    for (name, lists) in documented() {
+    // A lone cluster has no metrics of cells.
+    for (name, lists) in documented().into_iter().filter(|(name, _)| !name.starts_with("kunci_cell_")) {
         let one_each = lists.iter().flat_map(|(label, values)| {
             values.iter().map(|value| Labels::from([(label.clone(), value.clone())]))
         });

@@ -1,6 +1,6 @@
 //! Restoring a cell from its backup.
 
-use super::{DevCells, exits, pairs, token};
+use super::{DevCells, exits, pairs, run, token};
 use kunci_harness::cluster::{Single, until};
 
 /// Two cells, and a backup of the cell `lost` from when it owned `kept` and `left`. Then `left` has moved, and the cell has died.
@@ -29,8 +29,12 @@ fn replace(lost: u16, name: &str, other: &str) {
     let report = exits(1, &mut cells.at(alive, &format!("doctor {at_new}"))).stdout;
     assert!(report.contains(&format!("cell_restored, cell {name}")), "{report}");
 
-    for _ in 0..2 {
-        let joined = cells.json(alive, &format!("{join} --replace"));
+    let replace = format!("{join} --replace");
+    let first = until("the lost cell has been silent for long enough", || {
+        Some(run(cells.at(alive, &replace).arg("--json")).json())
+            .filter(|body| body["code"] != "unsafe_change")
+    });
+    for joined in [first, cells.json(alive, &replace)] {
         assert_eq!(pairs(&joined["cells"], ["name", "state"]), ["root serving", "cell-1 serving"]);
     }
 

@@ -9,7 +9,7 @@ use std::sync::Arc;
 pub(super) const SECTION: Section = Section {
     title: "Cells",
     rows: ROWS,
-    below: "Only the nodes of a [federation](cells.md) have these metrics.",
+    below: "\nOnly the nodes of a [federation](cells.md) have these metrics.\n",
 };
 
 const ROWS: &[Row] = &[
