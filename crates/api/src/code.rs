@@ -124,10 +124,12 @@ codes! {
     UnsafeChange = "unsafe_change", 409, "the change is unsafe", "First bring back the members that are down, or add others. Use `force` only for a member that can't come back.";
     /// This node belongs to a cluster already.
     AlreadyFormed = "already_formed", 409, "the node has a cluster", "Nothing, if it is the cluster that you mean; otherwise start a node with an empty data directory.";
-    /// The node and its data belong to another cluster.
-    OtherCluster = "other_cluster", 409, "the node is of another cluster", "Check the address. To move a node to this cluster, start it with an empty data directory.";
-    /// The node can't take that role yet: it hasn't caught up, or isn't healthy.
-    NotReady = "not_ready", 409, "the node isn't ready", "Wait until `GET /cluster` shows it healthy and caught up, then ask again.";
+    /// The node and its data belong to another cluster. With the reason `wrong_cell`, another cell owns the resource; with `cross_cell`, the
+    /// resources are in several cells.
+    OtherCluster = "other_cluster", 409, "the node is of another cluster", "For a resource, ask the cell that owns it. For a node, check the address; to move it to this cluster, start it with an empty data directory.";
+    /// The node can't take that role yet: it hasn't caught up, or isn't healthy. With the reason `moving`, the resource moves
+    /// to another cell.
+    NotReady = "not_ready", 409, "the node isn't ready", "Wait until `GET /cluster` shows it healthy and caught up, or the move has ended, then ask again.";
     /// The cluster doesn't take this call: a priority cluster has its members from its settings, and sessions need feature
     /// level 3; or, with `retryAfterMs`, not every node knows the call yet. Nothing was proposed.
     NotEnabled = "not_enabled", 409, "not enabled", "Change the setting `peers` instead; or finish the upgrade of all nodes first.";

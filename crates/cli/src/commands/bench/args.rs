@@ -19,8 +19,8 @@ finds how long a user waits.
 
 --shared and --permits apply to every lock of the run; only in hand-off do the clients meet.
 
-KUNCI_ENDPOINTS is taken only where it names this machine. Names and locks are under bench/<random>/
-only. Ctrl-C ends it early, with the figures so far, and gives back what is held; a second one ends
+KUNCI_ENDPOINTS is taken only where it names this machine. All its names begin with bench/<random>.
+Ctrl-C ends it early, with the figures so far, and gives back what is held; a second one ends
 it at once, and locks run out.
 
 Exit codes:
