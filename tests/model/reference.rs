@@ -393,7 +393,7 @@ fn what_another_release_wrote_is_refused_in_plain_words() {
     let refusal = Entry::decode(&entry).unwrap_err().to_string();
     assert!(refusal.contains("format 9") && refusal.contains("run the release"), "{refusal}");
     let mut head = LockTable::new().snapshot().chunks().next().unwrap();
-    head[1] = 9;
+    head[1] = 200;
     let refusal = Restore::default().chunk(&head).unwrap_err().to_string();
-    assert!(refusal.contains("a snapshot has format 9"), "{refusal}");
+    assert!(refusal.contains("a snapshot has format 200"), "{refusal}");
 }

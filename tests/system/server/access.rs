@@ -20,6 +20,8 @@ use std::time::{Duration, Instant};
 const PUBLIC: &str = "";
 /// In place of a right: any authenticated caller may make the call.
 const ANY: &str = "any";
+/// In place of a right: the call needs both of these, so no caller with one right may make it.
+const JOIN: &str = "cluster access";
 
 /// Every HTTP call, with a valid body and the right that it needs. `R` stands for a resource.
 fn calls() -> Vec<(&'static str, &'static str, Value, &'static str)> {
@@ -79,6 +81,12 @@ fn calls() -> Vec<(&'static str, &'static str, Value, &'static str)> {
         ("POST", "/cluster/remove", json!({"nodeId": 99}), "cluster"),
         ("POST", "/cluster/transfer", json!({"to": 99}), "cluster"),
         ("POST", "/cluster/raise-level", json!({"featureLevel": 1}), "cluster"),
+        ("GET", "/cells", Value::Null, "monitor"),
+        ("POST", "/cells/move", json!({"namespace": "n", "to": "eu"}), "cluster"),
+        ("POST", "/cells/abort", json!({"namespace": "n"}), "cluster"),
+        ("GET", "/cells/candidate", Value::Null, JOIN),
+        ("POST", "/cells/add", json!({"name": "eu", "candidate": "AA"}), JOIN),
+        ("POST", "/cells/join", json!({"invitation": "AA"}), JOIN),
         ("GET", "/backup", Value::Null, "backup"),
         ("POST", "/cluster/init", json!({}), PUBLIC),
         ("GET", "/livez", Value::Null, PUBLIC),
@@ -222,7 +230,12 @@ async fn walk_calls(node: &Node) {
                 reply.status, reply.text
             );
             if is_refused && of_one.is_null() && !is_stream(path) {
-                assert!(reply.is(403, "forbidden") && reply.body["right"] == needed, "{}", reply.text);
+                let missing = needed.split(' ').find(|one| *one != right);
+                assert!(
+                    reply.is(403, "forbidden") && reply.body["right"].as_str() == missing,
+                    "{}",
+                    reply.text
+                );
             }
         }
     }
