@@ -2,6 +2,7 @@ package kunci.client.junit;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 import static java.time.Duration.ZERO;
+import static java.time.Duration.ofMillis;
 import static java.time.Duration.ofMinutes;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
@@ -56,7 +57,13 @@ class SessionTest extends WithServer {
     // New connections get no notifications until their first keep.
     kunci.cutLinks();
     kunci.lose("r700");
-    advanceToKeep(locks.get(0));
+    kunci.advance(ofMinutes(21));
+    // The keep may meet a cut connection, and its next try waits for the frozen clock.
+    eventually(
+        () -> {
+          kunci.advance(ofMillis(50));
+          return locks.stream().filter(lock -> lock.remaining().toMinutes() > 50).count() >= 1_499;
+        });
     assertEquals(Loss.UNKNOWN, locks.get(700).lost().get());
     assertEquals(1_499, locks.stream().filter(lock -> lock.state() == LockState.HELD).count());
   }
