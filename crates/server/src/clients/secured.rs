@@ -29,6 +29,8 @@ struct TlsState {
     session: ServerConnection,
     /// Bytes that were decrypted and not read yet.
     unread: usize,
+    /// Whether a `close_notify` has arrived. The socket may stay open, and never become readable again.
+    peer_has_closed: bool,
     /// Bytes from a writer that are encrypted but not completely in the socket yet. They are reported as written once they are,
     /// and until then the writer offers the same bytes again.
     under_way: usize,
@@ -54,7 +56,7 @@ impl<S: ClientStream> Secured<S> {
     ) -> io::Result<(Self, Option<Protocol>)> {
         let changes = tls.changes();
         let session = tls.session().map_err(io::Error::other)?;
-        let mut state = TlsState { session, unread: 0, under_way: 0, ends: None };
+        let mut state = TlsState { session, unread: 0, peer_has_closed: false, under_way: 0, ends: None };
         let mut first = first;
         state.session.read_tls(&mut first)?;
         if let Err(error) = state.agree(&self.stream).await {
@@ -132,6 +134,7 @@ impl TlsState {
         match self.session.process_new_packets() {
             Ok(state) => {
                 self.unread = state.plaintext_bytes_to_read();
+                self.peer_has_closed = state.peer_has_closed();
                 Ok(())
             }
             Err(error) => {
@@ -212,7 +215,7 @@ impl<S: ClientStream> ClientStream for Secured<S> {
 
     fn poll_readable(&self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         self.poll_certificate(cx)?;
-        if self.tls().is_some_and(|tls| tls.unread > 0) {
+        if self.tls().is_some_and(|tls| tls.unread > 0 || tls.peer_has_closed) {
             return Poll::Ready(Ok(()));
         }
         self.stream.poll_readable(cx)
@@ -334,6 +337,20 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn a_close_notify_that_arrives_with_data_ends_the_stream_while_the_socket_is_open() {
+        let (served, mut client) = connected(CertificateParams::default()).await;
+        let session = client.get_mut().1;
+        session.writer().write_all(b"last").unwrap();
+        session.send_close_notify();
+        tokio::io::AsyncWriteExt::flush(&mut client).await.unwrap();
+
+        for expected in [4, 0] {
+            timeout(Duration::from_secs(9), poll_fn(|cx| served.poll_readable(cx))).await.unwrap().unwrap();
+            assert_eq!(served.try_read(&mut [0; 8]).unwrap(), expected);
+        }
+    }
+
+    #[tokio::test]
     async fn a_connection_ends_with_its_clients_certificate() {
         let mut params = CertificateParams::default();
         params.not_after =
@@ -342,7 +359,7 @@ mod tests {
         let ending = async {
             loop {
                 match poll_fn(|cx| served.poll_readable(cx)).await {
-                    // Readiness is cleared only by a read that would block.
+                    // Readiness is cleared only by a read.
                     Ok(()) => drop(served.try_read(&mut [0; 1])),
                     Err(error) => return error,
                 }
