@@ -102,16 +102,14 @@ impl RecordStore {
             let (_, Occupants::Key(old)) = self.records.resources.at_mut(slot) else {
                 broken("I1: a key is set where a lease is")
             };
-            self.index.key(old, Delta::Out);
+            self.index.replace_key(Some(old), new.map(|new| &**new));
             match new {
                 Some(new) => old.clone_from(new),
                 None => self.remove_resource(slot),
             }
         } else if let Some(new) = new {
             self.add_resource(name, Occupants::Key(new.clone()));
-        }
-        if let Some(new) = new {
-            self.index.key(new, Delta::In);
+            self.index.replace_key(None, Some(new));
         }
     }
 
@@ -380,7 +378,7 @@ impl StoredRecords {
     fn derive_index(&self) -> Index {
         let mut index = Index::default();
         self.all_holdings().for_each(|holding| index.replace_holding(None, Some(holding)));
-        self.all_keys().for_each(|key| index.key(key, Delta::In));
+        self.all_keys().for_each(|key| index.replace_key(None, Some(key)));
         self.all_sessions().for_each(|session| index.replace_session(None, Some(session)));
         self.znodes.written().for_each(|znode| index.replace_znode(None, Some(znode)));
         self.requests.iter().for_each(|(_, record)| index.request(record, Delta::In));

@@ -53,7 +53,7 @@ impl View<'_> {
         Some(AcquireRefusal::Blocked { resource: resource.clone(), by: self.obstacle(resource) })
     }
 
-    fn is_anything_due(&self) -> bool {
+    pub(crate) fn is_anything_due(&self) -> bool {
         self.next_change().is_some_and(|at| at <= self.now())
     }
 }

@@ -8,7 +8,7 @@ use crate::key::decide::{Branch, KeyDecision};
 use crate::key::{KeyOperation, KeyRange, KeyRefusal, KeyReply, OperationResult, TransactionOutcome};
 use crate::table::LockTable;
 use alloc::vec::Vec;
-use kunci_types::{ClientAddress, Origin};
+use kunci_types::{ClientAddress, Origin, ResourceName};
 
 impl LockTable {
     pub(super) fn ask_keys(
@@ -40,7 +40,7 @@ impl LockTable {
         branch: &Branch<'_>,
         origin: &Origin,
     ) -> TransactionOutcome {
-        let (mut results, mut written) = (Vec::with_capacity(branch.operations.len()), Vec::new());
+        let mut results = Vec::with_capacity(branch.operations.len());
         for operation in branch.operations {
             results.push(match operation {
                 KeyOperation::Range(range) => self.view().range(range),
@@ -48,14 +48,12 @@ impl LockTable {
                     let keys: Vec<_> = self.view().key(&put.name).into_iter().collect();
                     let Some(end) = branch.ends.get(&put.name) else { broken("I10: a put wasn't decided") };
                     self.put_key(effects, put, *end, (&branch.transaction.owner, origin));
-                    written.push(put.name.clone());
                     OperationResult { count: keys.len() as u64, keys }
                 }
                 KeyOperation::Delete(keys) => {
                     let result = self.view().range(&KeyRange::of(keys.clone()));
                     for key in &result.keys {
                         self.end_key(effects, &key.name, KeyEnding::Released);
-                        written.push(key.name.clone());
                     }
                     result
                 }
@@ -63,8 +61,13 @@ impl LockTable {
         }
         // Grant freed names to waiters only after all operations. Otherwise a later operation could find a lease that didn't
         // exist when the request was checked.
-        for name in written {
-            self.hand_off(effects, &name.into());
+        let mut hand_off = |name: &ResourceName| _ = self.hand_off(effects, &name.clone().into());
+        for (operation, result) in branch.operations.iter().zip(&results) {
+            match operation {
+                KeyOperation::Range(_) => {}
+                KeyOperation::Put(put) => hand_off(&put.name),
+                KeyOperation::Delete(_) => result.keys.iter().for_each(|key| hand_off(&key.name)),
+            }
         }
         TransactionOutcome { succeeded: branch.succeeded, results }
     }

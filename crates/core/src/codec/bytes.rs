@@ -172,9 +172,9 @@ impl<'a> ByteReader<'a> {
         read: impl Fn(&mut Self) -> Result<T, DecodeError>,
     ) -> Result<Vec<T>, DecodeError> {
         let count = self.count(what)?;
-        // A damaged count reserves no more memory than there are bytes; the vector grows with the items that are really
-        // there.
-        let mut items = Vec::with_capacity(count.min(self.bytes.len() / size_of::<T>().max(1)));
+        // A damaged count reserves a few items, or no more memory than there are bytes; the vector grows with the items that
+        // are really there.
+        let mut items = Vec::with_capacity(count.min((self.bytes.len() / size_of::<T>().max(1)).max(4)));
         for _ in 0..count {
             items.push(read(self)?);
         }

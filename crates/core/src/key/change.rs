@@ -180,7 +180,9 @@ impl LockTable {
         if let Some(request) = request.of_tree() {
             self.catch_up_tree(effects, request);
         }
-        let KeyRequest::Transact(transaction) = request else { return };
+        let Some(transaction) = request.transaction().filter(|_| self.view().is_anything_due()) else {
+            return;
+        };
         let selections: Vec<KeySelection> = transaction.selections().collect();
         let view = self.view();
         let candidates = selections.iter().flat_map(|keys| view.candidates(keys));

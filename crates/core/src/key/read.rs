@@ -114,6 +114,10 @@ impl<'a> View<'a> {
 
     /// Reads a range.
     pub(crate) fn range(&self, range: &'a KeyRange) -> OperationResult {
+        if let (KeySelection::One(name), None) = (&range.keys, range.limit) {
+            let keys = Vec::from_iter(self.key(name).filter(|key| range.created.contains(&key.token.get())));
+            return OperationResult { count: keys.len() as u64, keys };
+        }
         let mut found: Vec<_> =
             self.selected(&range.keys).filter(|(_, token)| range.created.contains(&token.get())).collect();
         let count = found.len() as u64;

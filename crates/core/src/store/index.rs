@@ -5,7 +5,7 @@
 use super::key_index::KeyIndex;
 use super::session_index::SessionIndex;
 use super::tree_index::TreeIndex;
-use super::usage::{Delta, Usage};
+use super::usage::{Delta, KeyUsage, Usage};
 use crate::holding::Holding;
 use crate::key::record::{KeyEnd, KeyRecord};
 use crate::request::{LeaseTerms, RequestRecord, Waiter};
@@ -78,12 +78,19 @@ impl Index {
         }
     }
 
-    pub(super) fn key(&mut self, key: &KeyRecord, delta: Delta) {
-        if let KeyEnd::Time(countdown) = key.end {
-            delta.set(&mut self.deadlines, (countdown.until, key.token), &key.name);
+    /// Updates the indexes for a changed key. Most changes leave its usage as it is.
+    pub(super) fn replace_key(&mut self, old: Option<&KeyRecord>, new: Option<&KeyRecord>) {
+        let same_usage = old.map(KeyUsage::of) == new.map(KeyUsage::of);
+        for (key, delta) in [(old, Delta::Out), (new, Delta::In)] {
+            let Some(key) = key else { continue };
+            if let KeyEnd::Time(countdown) = key.end {
+                delta.set(&mut self.deadlines, (countdown.until, key.token), &key.name);
+            }
+            self.keys.key(key, delta);
+            if !same_usage {
+                self.usage.key(&KeyUsage::of(key), delta);
+            }
         }
-        self.keys.key(key, delta);
-        self.usage.key(key, delta);
     }
 
     pub(super) fn replace_znode(&mut self, old: Option<&Znode>, new: Option<&Znode>) {

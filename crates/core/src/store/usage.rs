@@ -59,6 +59,23 @@ pub(crate) struct ByteUsage {
     pub(crate) sources: BTreeMap<ClientNetwork, u64>,
 }
 
+/// All of a key that its usage depends on.
+#[derive(PartialEq)]
+pub(super) struct KeyUsage<'a> {
+    name: &'a ResourceName,
+    origin: &'a Origin,
+    is_endless: bool,
+    is_tagged: bool,
+    value_bytes: u64,
+}
+
+impl<'a> KeyUsage<'a> {
+    pub(super) fn of(KeyRecord { name, origin, end, value, .. }: &'a KeyRecord) -> Self {
+        let (is_endless, is_tagged) = (*end == KeyEnd::Never, value.tag() != 0);
+        Self { name, origin, is_endless, is_tagged, value_bytes: state_bytes::of_value(value) }
+    }
+}
+
 impl Usage {
     pub(super) fn holding(&mut self, holding: &Holding, delta: Delta) {
         let terms = &holding.terms;
@@ -77,25 +94,24 @@ impl Usage {
         self.leases.count(terms, terms.address.map(ClientNetwork::of), delta);
     }
 
-    pub(super) fn key(&mut self, key: &KeyRecord, delta: Delta) {
+    pub(super) fn key(&mut self, key: &KeyUsage<'_>, delta: Delta) {
         delta.count(&mut self.keys);
-        if key.end == KeyEnd::Never {
+        if key.is_endless {
             delta.count(&mut self.keys_without_end);
         }
-        if key.value.tag() != 0 {
+        if key.is_tagged {
             delta.count(&mut self.tagged_values);
         }
-        let value_bytes = state_bytes::of_value(&key.value);
-        if value_bytes > 0 {
+        if key.value_bytes > 0 {
             delta.count(&mut self.large_values);
         }
-        self.leases.count_namespace(&key.name, delta);
-        self.leases.count_origin(&key.origin, delta);
+        self.leases.count_namespace(key.name, delta);
+        self.leases.count_origin(key.origin, delta);
         let source = key.origin.address.map(ClientNetwork::of);
         self.state.count(
-            NamespaceBucket::of(&key.name),
+            NamespaceBucket::of(key.name),
             source,
-            state_bytes::of_key(&key.name) + value_bytes,
+            state_bytes::of_key(key.name) + key.value_bytes,
             delta,
         );
     }
