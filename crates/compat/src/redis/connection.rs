@@ -210,7 +210,8 @@ impl RedisConnection {
 
     /// Queues a command on keys. A command about the connection is carried out after those before it.
     async fn take(&mut self, mut words: Vec<Bytes>) -> Result<(), Hangup> {
-        let name = words.remove(0).to_ascii_lowercase();
+        let mut name = Vec::from(words.remove(0));
+        name.make_ascii_lowercase();
         let bytes = words.iter().map(|word| size_of::<Bytes>() + word.len()).sum();
         let job = match self.check(&name) {
             Ok(()) => self.job(&name, &mut words),

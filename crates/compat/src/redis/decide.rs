@@ -98,7 +98,7 @@ impl KeyUser {
             let is_worth_a_try = knowledge.trust == GuessUse::Writes
                 && !(footprint.is_timed || is_too_large)
                 && !answers.iter().any(|answer| matches!(answer, RedisAnswer::Error(_)));
-            let names: Vec<ResourceName> = footprint.looked.keys().cloned().collect();
+            let names = || footprint.looked.keys().cloned().collect::<Vec<_>>();
             let asked = match (is_certain, footprint.written.is_empty()) {
                 (true, true) => return Ok(Decided { answers, footprint, revision }),
                 (true, false) if is_too_large => return Ok(Decided::refused(too_many_names(), 1)),
@@ -109,11 +109,11 @@ impl KeyUser {
                     // A write on a guess may have failed only because this node is behind.
                     asked => asked.inspect(|_| has_lost |= is_certain),
                 },
-                _ => self.read(&names).await,
+                _ => self.read(&names()).await,
             };
             let problem = match asked {
                 Ok((outcome, at)) => {
-                    knowledge.learn(names, outcome.results);
+                    knowledge.learn(names(), outcome.results);
                     revision = Some(at);
                     if is_worth_a_try && footprint.written.is_empty() && knowledge.confirms(&footprint) {
                         return Ok(Decided { answers, footprint, revision });

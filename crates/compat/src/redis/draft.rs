@@ -193,11 +193,14 @@ impl<'a> KeyDraft<'a> {
 
     /// The state of a name before the run.
     pub(crate) fn before(&mut self, name: &ResourceName) -> CommandResult<NameState> {
-        if self.footprint.looked.len() >= NAMES_MAX && !self.footprint.looked.contains_key(name) {
+        let is_new = !self.footprint.looked.contains_key(name);
+        if is_new && self.footprint.looked.len() >= NAMES_MAX {
             return Err(too_many_names());
         }
         let state = self.source.state(name);
-        self.footprint.looked.insert(name.clone(), state.changed());
+        if is_new {
+            self.footprint.looked.insert(name.clone(), state.changed());
+        }
         Ok(if self.hidden.contains(name) { NameState::Free } else { state })
     }
 

@@ -31,8 +31,9 @@ pub fn script(text: &[u8]) -> bool {
     let Ok(script) = LuaScript::compile(&Bytes::copy_from_slice(text)) else { return false };
     let words = ["a", "b", "c", "1", "30000", "1", "publish", "100"].map(Bytes::from);
     let script = std::sync::Arc::new(script);
-    let inputs =
-        [b"3", b"1"].into_iter().flat_map(|count| ScriptInput::parse(count, &words, ScriptAccess::Writes));
+    let inputs = [b"3", b"1"].into_iter().flat_map(|count| {
+        ScriptInput::parse([&[Bytes::from_static(count)], &words[..]].concat(), ScriptAccess::Writes)
+    });
     inputs.for_each(|input| run(&KeyJob::Script(script.clone(), input)));
     true
 }

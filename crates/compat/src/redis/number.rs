@@ -47,7 +47,8 @@ fn with_digits(number: f64, digits: usize) -> String {
         return number.to_string().to_ascii_lowercase();
     }
     if number.fract() == 0.0 && number.abs() < 1e14 {
-        return number.to_string();
+        // An integer is quicker to print, but has no -0.
+        return if number == 0.0 { number.to_string() } else { (number as i64).to_string() };
     }
     let without_zeros = |text: &str| match text.contains('.') {
         true => text.trim_end_matches('0').trim_end_matches('.').to_owned(),

@@ -131,24 +131,29 @@ fn without_shebang(text: &[u8]) -> CommandResult<(ScriptAccess, &[u8])> {
 /// `KEYS` and `ARGV`.
 #[derive(Debug)]
 pub(crate) struct ScriptInput {
-    keys: Vec<Bytes>,
-    arguments: Vec<Bytes>,
+    /// The number of keys, the keys, and the arguments.
+    words: Vec<Bytes>,
+    key_count: usize,
     access: ScriptAccess,
 }
 
 impl ScriptInput {
-    /// Splits the words after `count`, the number of keys, into `KEYS` and `ARGV`.
-    pub(crate) fn parse(count: &[u8], words: &[Bytes], access: ScriptAccess) -> CommandResult<Self> {
-        let count = usize::try_from(integer(count)?);
-        let count = count.map_err(|_| CommandFault::mistake("Number of keys can't be negative"))?;
-        let Some((keys, arguments)) = words.split_at_checked(count) else {
+    /// Takes the words after the script. The first is the number of keys.
+    pub(crate) fn parse(words: Vec<Bytes>, access: ScriptAccess) -> CommandResult<Self> {
+        let count = usize::try_from(integer(words.first().map_or(&[], |count| count))?);
+        let key_count = count.map_err(|_| CommandFault::mistake("Number of keys can't be negative"))?;
+        if key_count >= words.len() {
             return Err(CommandFault::mistake("Number of keys can't be greater than number of args"));
-        };
-        Ok(Self { keys: keys.to_vec(), arguments: arguments.to_vec(), access })
+        }
+        Ok(Self { words, key_count, access })
+    }
+
+    fn keys(&self) -> &[Bytes] {
+        &self.words[1..=self.key_count]
     }
 
     pub(crate) fn arguments(&self) -> &[Bytes] {
-        &self.arguments
+        &self.words[self.key_count + 1..]
     }
 }
 

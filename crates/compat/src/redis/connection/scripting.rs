@@ -8,16 +8,14 @@ use crate::redis::script::{ScriptAccess, ScriptInput};
 use bytes::Bytes;
 
 impl RedisConnection {
-    pub(super) fn eval(&mut self, words: &[Bytes], access: ScriptAccess) -> CommandResult<KeyJob> {
-        let [text, count, rest @ ..] = words else { return Err(CommandFault::arguments("eval")) };
-        let input = ScriptInput::parse(count, rest, access)?;
-        Ok(KeyJob::Script(self.scripts.load(text)?.0, input))
+    pub(super) fn eval(&mut self, words: &mut Vec<Bytes>, access: ScriptAccess) -> CommandResult<KeyJob> {
+        let (text, input) = script_and_input("eval", words, access)?;
+        Ok(KeyJob::Script(self.scripts.load(&text)?.0, input))
     }
 
-    pub(super) fn eval_by_hash(&self, words: &[Bytes], access: ScriptAccess) -> CommandResult<KeyJob> {
-        let [hash, count, rest @ ..] = words else { return Err(CommandFault::arguments("evalsha")) };
-        let input = ScriptInput::parse(count, rest, access)?;
-        Ok(match self.scripts.get(hash) {
+    pub(super) fn eval_by_hash(&self, words: &mut Vec<Bytes>, access: ScriptAccess) -> CommandResult<KeyJob> {
+        let (hash, input) = script_and_input("evalsha", words, access)?;
+        Ok(match self.scripts.get(&hash) {
             Some(script) => KeyJob::Script(script, input),
             None => {
                 KeyJob::Failed(CommandFault::Mistake("NOSCRIPT No matching script. Please use EVAL.".into()))
@@ -41,4 +39,15 @@ impl RedisConnection {
             _ => Err(CommandFault::unknown("subcommand", word)),
         }
     }
+}
+
+fn script_and_input(
+    command: &'static str,
+    words: &mut Vec<Bytes>,
+    access: ScriptAccess,
+) -> CommandResult<(Bytes, ScriptInput)> {
+    if words.len() < 2 {
+        return Err(CommandFault::arguments(command));
+    }
+    Ok((words.remove(0), ScriptInput::parse(std::mem::take(words), access)?))
 }

@@ -5,7 +5,7 @@ use crate::redis::answer::{RedisAnswer, RespVersion};
 use crate::redis::frame::{BadFrame, RespReader};
 use crate::redis::limits::{COMMAND, COMMAND_WITHIN, CommandSize, UNSENT_BYTES_MAX, WRITE_WITHIN};
 use bytes::{Bytes, BytesMut};
-use kunci_process::{BoxedStream, now, timeout};
+use kunci_process::{BoxedStream, now, sleep, timeout};
 use std::time::Duration;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::time::Instant;
@@ -83,10 +83,15 @@ impl RespWire {
             self.stream.write_all(&self.unsent).await?;
             self.stream.flush().await
         };
-        let written = timeout(WRITE_WITHIN, write).await;
+        // The timer is made only if the socket is full.
+        let written = tokio::select! {
+            biased;
+            written = write => written.map_err(|_| Hangup::ClientLeft),
+            () = async { sleep(WRITE_WITHIN).await } => Err(Hangup::TooSlow),
+        };
         self.unsent.clear();
         self.unsent.shrink_to(READ_BYTES);
-        written.map_err(|_| Hangup::TooSlow)?.map_err(|_| Hangup::ClientLeft)
+        written
     }
 
     /// Writes the last answers and ends the connection.

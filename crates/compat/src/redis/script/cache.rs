@@ -76,10 +76,12 @@ impl OwnScripts {
     }
 
     pub(crate) fn get(&self, hash: &[u8]) -> Option<Arc<LuaScript>> {
-        let hash = str::from_utf8(hash).ok()?.to_ascii_lowercase();
+        let mut digits = <[u8; 40]>::try_from(hash).ok()?;
+        digits.make_ascii_lowercase();
+        let hash = str::from_utf8(&digits).ok()?;
         match self.sent.iter().find(|(own, _)| *own == hash) {
-            Some((_, text)) => self.shared.load(&hash, text).ok(),
-            None => self.shared.get(&hash),
+            Some((_, text)) => self.shared.load(hash, text).ok(),
+            None => self.shared.get(hash),
         }
     }
 

@@ -7,7 +7,7 @@ use crate::redis::draft::answer_too_large;
 use crate::redis::fault::{CommandFault, CommandResult};
 use crate::redis::limits::{ANSWER_BYTES_MAX, COMMAND, TABLE_DEPTH_MAX};
 use crate::redis::number::score_text;
-use bytes::Bytes;
+use bytes::{Bytes, BytesMut};
 use mlua::{IntoLua, Lua, MultiValue, Table, Value};
 
 /// `KEYS` or `ARGV`.
@@ -20,29 +20,42 @@ pub(super) fn number(value: &Value) -> Option<f64> {
     value.as_number().or_else(|| value.as_integer().map(|number| number as f64))
 }
 
-/// The arguments of `redis.call`.
-pub(super) fn words(values: &MultiValue) -> CommandResult<Vec<Bytes>> {
-    let mut bytes = 0;
-    let words = values.iter().map(|value| {
-        let word = match (value, number(value)) {
-            (Value::String(text), _) => Bytes::copy_from_slice(&text.as_bytes()),
-            (_, Some(number)) => score_text(number).into(),
-            _ => {
-                return Err(CommandFault::mistake(
-                    "Lua redis lib command arguments must be strings or integers",
-                ));
+/// The arguments of `redis.call`, in buffers that each call uses again.
+#[derive(Default)]
+pub(super) struct CallWords {
+    bytes: BytesMut,
+    words: Vec<Bytes>,
+}
+
+impl CallWords {
+    /// Enough for most commands.
+    const BYTES: usize = 256;
+
+    pub(super) fn read(&mut self, values: &MultiValue) -> CommandResult<&[Bytes]> {
+        self.words.clear();
+        self.bytes.reserve(Self::BYTES);
+        let mut size = 0;
+        for value in values {
+            match (value, number(value)) {
+                (Value::String(text), _) => self.bytes.extend_from_slice(&text.as_bytes()),
+                (_, Some(number)) => self.bytes.extend_from_slice(score_text(number).as_bytes()),
+                _ => {
+                    return Err(CommandFault::mistake(
+                        "Lua redis lib command arguments must be strings or integers",
+                    ));
+                }
             }
-        };
-        bytes += word.len();
-        if bytes > COMMAND.bytes_max || values.len() > COMMAND.words_max {
-            return Err(CommandFault::refused(format_args!(
-                "a command of the script has more than {} words or {} bytes",
-                COMMAND.words_max, COMMAND.bytes_max
-            )));
+            size += self.bytes.len();
+            self.words.push(self.bytes.split().freeze());
+            if size > COMMAND.bytes_max || values.len() > COMMAND.words_max {
+                return Err(CommandFault::refused(format_args!(
+                    "a command of the script has more than {} words or {} bytes",
+                    COMMAND.words_max, COMMAND.bytes_max
+                )));
+            }
         }
-        Ok(word)
-    });
-    words.collect()
+        Ok(&self.words)
+    }
 }
 
 /// A command's answer, for a script that has chosen this version with `redis.setresp`.

@@ -2,7 +2,7 @@
 //!
 //! All scripts of a thread share the state. Every table that they can reach is read-only, so none leaves anything for the next.
 
-use super::convert::{self, TableReader};
+use super::convert::{self, CallWords, TableReader};
 use super::meter::{Meter, Stop};
 use super::{LuaScript, ScriptAccess, ScriptInput, json, sha1_hex};
 use crate::redis::answer::{RedisAnswer, RespVersion};
@@ -32,6 +32,7 @@ struct Interpreter {
     /// Scripts by their id.
     loaded: BTreeMap<u64, Function>,
     meter: Rc<RefCell<Meter>>,
+    words: CallWords,
     /// The size of the state after the last collection of its garbage.
     live_bytes: usize,
 }
@@ -86,7 +87,15 @@ impl Interpreter {
         lua.set_interrupt(move |_| {
             if of_interrupt.borrow_mut().step() { Ok(VmState::Continue) } else { Err(stopped()) }
         });
-        Ok(Self { lua, environment, run, loaded: BTreeMap::new(), meter, live_bytes: 0 })
+        Ok(Self {
+            lua,
+            environment,
+            run,
+            loaded: BTreeMap::new(),
+            meter,
+            words: CallWords::default(),
+            live_bytes: 0,
+        })
     }
 
     fn run(
@@ -103,13 +112,13 @@ impl Interpreter {
             self.live_bytes = self.lua.used_memory();
         }
         let bytes_max = self.live_bytes + script.memory_bytes_max;
-        let Self { lua, meter, run, .. } = &*self;
+        let Self { lua, meter, run, words, .. } = self;
         let (keys, arguments) =
-            (convert::strings(lua, &input.keys)?, convert::strings(lua, &input.arguments)?);
+            (convert::strings(lua, input.keys())?, convert::strings(lua, input.arguments())?);
         let (access, seed) = (script.access.min(input.access), draft.context.arrived.subsec_nanos());
         let (has_returned, result, resp): (bool, Value, u8) = lua.scope(|scope| {
-            let command = scope.create_function_mut(|lua, (resp, words): (u8, MultiValue)| {
-                let answer = match convert::words(&words).and_then(|words| call(draft, &words, access)) {
+            let command = scope.create_function_mut(|lua, (resp, values): (u8, MultiValue)| {
+                let answer = match words.read(&values).and_then(|words| call(draft, words, access)) {
                     Ok(answer) => answer,
                     Err(mistake @ CommandFault::Mistake(_)) => mistake.into(),
                     Err(refusal) => return Err(stop(meter, refusal)),
