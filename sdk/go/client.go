@@ -5,6 +5,7 @@ package kunci
 import (
 	"context"
 	"log/slog"
+	"sync/atomic"
 	"time"
 )
 
@@ -24,7 +25,8 @@ type Client struct {
 	cells    *cells
 	life     *lifetime
 
-	silenceMax time.Duration // of an HTTP response
+	silenceMax     time.Duration // of an HTTP response
+	checkedAtLeast atomic.Int64  // the longest time that RunOnce has compared with the policy
 }
 
 // Connect returns a client as soon as one node has answered. The context bounds only this call. The

@@ -4,6 +4,7 @@ package kunci_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log"
 	"os"
@@ -13,6 +14,7 @@ import (
 	"time"
 
 	kunci "kunci.example/kunci-client"
+	"kunci.example/kunci-client/kuncitest"
 )
 
 // reportVariable makes the test program call sendReport in place of the tests.
@@ -65,8 +67,18 @@ func TestAJobThatFailsPanicsOrLosesItsLockLeavesTheResourceFree(t *testing.T) {
 		server.Lose(lock)
 		return nil
 	}), kunci.ErrLost)
-	equal(t, is(t, runs(1000*time.Hour, succeed), kunci.ErrInvalid).Code, "out_of_policy")
+	server.RefuseAnswers(kuncitest.Next{Op: kuncitest.Release}, "out_of_policy")
+	equal(t, is(t, runs(time.Hour, succeed), kunci.ErrInvalid).Code, "out_of_policy")
 	equal(t, runs(time.Hour, succeed), nil)
+}
+
+func TestATimeBeyondThePolicyIsRefusedBeforeEachJob(t *testing.T) {
+	_, client := fixture(t)
+	for _, hours := range []time.Duration{25, 24, 25, 25} {
+		ran, err := client.RunOnce(background, fmt.Sprint(hours), hours*time.Hour, succeed)
+		equal(t, ran, hours == 24)
+		equal(t, errors.Is(err, kunci.ErrInvalid), !ran)
+	}
 }
 
 func TestAnUnreachableClusterIsNoSkip(t *testing.T) {

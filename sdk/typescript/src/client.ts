@@ -80,6 +80,11 @@ export class Client implements AsyncDisposable {
     return client.#core;
   }
 
+  /** @internal */
+  static apiOf(client: Client): HttpApi {
+    return client.#api;
+  }
+
   /** The owner of this client's locks, as other clients see it. */
   get owner(): string {
     return this.#core.owner;

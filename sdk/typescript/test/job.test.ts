@@ -29,9 +29,19 @@ test("a job that fails or loses its lock rejects, and may run again at once", as
   assert.equal((await lockedJob("r", options, () => {})()).ran, true);
 });
 
-test("an atLeastMs beyond the policy is a warning, which doesn't hide the result", async (t) => {
+test("an atLeastMs beyond the policy is refused before each job", async (t) => {
+  const client = await (await TestServer.forTest(t)).client();
+  const job = lockedJob("r", { client, atLeastMs: 25 * 3_600_000 }, () => assert.fail("it ran"));
+  await assert.rejects(job(), { kind: "invalid", message: /raise closeMsMax/ });
+  await assert.rejects(job(), { kind: "invalid" });
+  assert.equal((await lockedJob("r", { client, atLeastMs: 24 * 3_600_000 }, () => {})()).ran, true);
+});
+
+test("an atLeastMs that only the release refuses is a warning, which doesn't hide the result", async (t) => {
   const warnings = warningsOf(t);
-  const options = { client: await (await TestServer.forTest(t)).client(), atLeastMs: 48 * 3_600_000 };
+  const server = await TestServer.forTest(t);
+  await server.refuseAnswers("release", "out_of_policy");
+  const options = { client: await server.client(), atLeastMs: 600_000 };
   assert.deepEqual(await lockedJob("r", options, () => 7)(), { ran: true, value: 7 });
   await until(() => warnings.some((text) => text.includes("doesn't stay closed")));
 });

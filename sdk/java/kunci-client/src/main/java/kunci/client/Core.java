@@ -32,6 +32,7 @@ final class Core {
   final Loop loop = new Loop();
   final Cells cells;
   final HookCalls hooks;
+  final AtLeastCheck atLeast = new AtLeastCheck(this);
 
   /** The open watches, which a close ends. Any thread may change the set. */
   final Set<Watch> watches = ConcurrentHashMap.newKeySet();

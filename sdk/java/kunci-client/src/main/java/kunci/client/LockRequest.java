@@ -196,15 +196,16 @@ public final class LockRequest {
    * @return whether the job ran
    * @throws E the job's own error
    * @throws LockLostException when the lock was lost before the job ended
-   * @throws KunciException when no server is available, which is never a skip; and after the job,
-   *     when {@code atLeast} is beyond the policy (24 h by default)
+   * @throws KunciException when no server is available, which is never a skip; and when {@code
+   *     atLeast} is beyond the policy (24 h by default): before the job if the policy can be read,
+   *     and otherwise after it
    * @throws InterruptedException when somebody else interrupted the thread
    */
   public <E extends Exception> boolean runOnce(Duration atLeast, LockedTask<E> job)
       throws E, InterruptedException {
     Objects.requireNonNull(job, "job");
-    Nanos.of("atLeast", atLeast);
     Futures.checkInterrupt();
+    core.atLeast.check(Nanos.of("atLeast", atLeast));
     Optional<HeldLock> taken = tryAcquire();
     if (taken.isPresent()) {
       new Scope(taken.get())

@@ -4,6 +4,7 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
+import static org.junit.jupiter.api.Assertions.fail;
 
 import java.io.IOException;
 import java.time.Duration;
@@ -12,6 +13,7 @@ import kunci.client.ErrorKind;
 import kunci.client.KunciException;
 import kunci.client.LockLostException;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.function.Executable;
 
 /** Tests a job that runs once. */
 class RunOnceTest extends WithServer {
@@ -54,11 +56,18 @@ class RunOnceTest extends WithServer {
   }
 
   @Test
-  void aTimeBeyondThePolicyIsReported() {
-    assertEquals(
-        ErrorKind.INVALID,
-        assertThrows(KunciException.class, () -> request.runOnce(Duration.ofDays(2), lock -> {}))
-            .kind());
+  void aTimeBeyondThePolicyIsRefusedBeforeEachJob() throws Exception {
+    for (int call = 0; call < 2; call++) {
+      assertInvalid(() -> request.runOnce(Duration.ofHours(25), lock -> fail("it ran")));
+    }
+    assertTrue(request.runOnce(Duration.ofHours(24), lock -> {}));
+  }
+
+  @Test
+  void aTimeThatOnlyTheReleaseRefusesIsReported() throws Exception {
+    kunci.answers(Operation.RELEASE).refuse("out_of_policy");
+    assertInvalid(() -> request.runOnce(HOUR, lock -> {}));
+    assertTrue(runs());
   }
 
   @Test
@@ -70,6 +79,10 @@ class RunOnceTest extends WithServer {
           assertThrows(KunciException.class, () -> late.lock("r").runOnce(HOUR, lock -> {}))
               .kind());
     }
+  }
+
+  private static void assertInvalid(Executable call) {
+    assertEquals(ErrorKind.INVALID, assertThrows(KunciException.class, call).kind());
   }
 
   private boolean runs() throws InterruptedException {
