@@ -125,6 +125,31 @@ class StarterTest extends WithProcesses {
   }
 
   @Test
+  void propertiesGiveTheClientItsAuthorityAndCertificate() throws Exception {
+    for (String arguments : List.of("ca", "node 1 --host 127.0.0.1", "client shop")) {
+      outputOf(kunci("cert " + arguments));
+    }
+    String address = "127.0.0.1:" + freePort();
+    kunci(
+        "server --tls-cert node-1.pem --tls-key node-1.key --client-ca ca.pem"
+            + " --client-cert-required --data data --listen "
+            + address);
+    String files = " --ca ca.pem --cert client-shop.pem --key client-shop.key";
+    while (kunci("ready --endpoints " + address + files).waitFor() != 0) {
+      Thread.sleep(50);
+    }
+    String endpoints = "--kunci.client.endpoints=" + address;
+    String ca = "--kunci.client.ca-file=" + folder.resolve("ca.pem");
+    String cert = "--kunci.client.cert-file=" + folder.resolve("client-shop.pem");
+    String key = "--kunci.client.key-file=" + folder.resolve("client-shop.key");
+    try (var with = SpringApplication.run(Plain.class, endpoints, ca, cert, key);
+        var without = SpringApplication.run(Plain.class, endpoints, ca)) {
+      assertEquals("UP", health(with));
+      assertEquals("DOWN", health(without));
+    }
+  }
+
+  @Test
   void aMistypedPropertyOrHalfAPairStopsTheStart() {
     for (String name : List.of("kunci.endpoints", "kunci.client.cafil", "kunci.client.key-file")) {
       Throwable error = assertThrows(RuntimeException.class, () -> run(Plain.class, name + "=x"));
