@@ -311,10 +311,14 @@ mod tests {
             .unwrap();
         let mut listener = kunci_process::listen(([127, 0, 0, 1], 0).into()).unwrap();
         let stream = TcpStream::connect(listener.address()).await.unwrap();
-        let accepted = listener.accept().await.unwrap();
+        let mut accepted = listener.accept().await.unwrap();
         let connector = TlsConnector::from(Arc::new(config));
         let (served, connected) = tokio::join!(
-            Secured::plain(accepted).shake_hands(&tls, &[]),
+            async {
+                // As a node does. Without a first byte, the session would take the stream for ended.
+                let first = tokio::io::AsyncReadExt::read_u8(&mut accepted).await.unwrap();
+                Secured::plain(accepted).shake_hands(&tls, &[first]).await
+            },
             connector.connect(ServerName::try_from("localhost").unwrap(), stream),
         );
         (served.unwrap().0, connected.unwrap())
