@@ -98,7 +98,9 @@ async function checkAtLeast(client: Client, closeMs: number, signal: AbortSignal
   timeLimit.clear();
   controller.abort();
   if (closeMs > max) {
-    throw invalid(`atLeastMs is ${closeMs}, expected at most ${max}: use less, or raise closeMsMax with \`kunci policy\``);
+    throw invalid(
+      `atLeastMs is ${closeMs}, expected at most ${max}: use less, or raise closeMsMax with \`kunci policy\``,
+    );
   }
 }
 
