@@ -37,6 +37,8 @@ export TEST_DATABASE="host=$database port=5432 user=postgres dbname=postgres ssl
 
 diff <(sed -n '/^func /,/^}/p' kubernetes/README.md) <(sed -n '/^func /,/^}/p' integrations/election/manager.go)
 go -C integrations vet ./... kunci.example/kunci-kubernetes
+# A line may be added to this list, and never removed.
+go -C integrations run ../dev/names/main.go kunci.example/kunci-kubernetes | LC_ALL=C sort -u | diff integrations/kubernetes-names.txt -
 go -C integrations test -vet=off -count=1 -parallel=8 -timeout=10m ./...
 
 ./pack.sh
