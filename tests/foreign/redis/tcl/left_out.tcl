@@ -76,3 +76,18 @@ rename s foreign::info_field
 proc s {args} {
     return [expr {$args eq "mem_allocator" ? "" : [foreign::info_field {*}$args]}]
 }
+
+# Without channels, Redis' helpers don't wait for the answer, and a PUBLISH on another connection may come first.
+foreach command {unsubscribe punsubscribe} {
+    rename $command foreign::$command
+    interp alias {} $command {} foreign::await_answer foreign::$command
+}
+proc foreign::await_answer {helper client {channels {}}} {
+    set counts [::$helper $client $channels]
+    if {$channels eq ""} {
+        fileevent [$client channel] readable {set ::foreign::is_answered true}
+        vwait ::foreign::is_answered
+        fileevent [$client channel] readable {}
+    }
+    return $counts
+}
