@@ -127,7 +127,7 @@ impl RedisConnection {
             subscriptions: Subscriptions::default(),
             tracking: None,
             pushes: Pushes::default(),
-            user: KeyUser { door, keys, owner, database: RedisDatabase::default() },
+            user: KeyUser { door, keys, owner, database: RedisDatabase::default(), successes: 0.into() },
             client,
             stop,
         }

@@ -4,7 +4,7 @@
 //!
 //! A command first runs on a guess: this node's own, possibly stale, state. If it would write, one transaction compares every
 //! name that it looked at and does its writes, so taking or releasing a lock is one round trip. Otherwise the names are read, and
-//! it runs again unless the guess was right. A failed compare returns the state for the next run. Consecutive commands in a
+//! it runs again unless the guess was right. After a failed compare it runs on the real state. Consecutive commands in a
 //! pipeline share their transaction, as long as none touches a name that an earlier one writes.
 
 use crate::redis::RedisDoor;
@@ -25,6 +25,7 @@ use kunci_core::key::{
 use kunci_process::{now, since, sleep, timeout};
 use kunci_types::{Owner, ResourceName, Revision};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU8, Ordering::Relaxed};
 use std::time::Duration;
 use tokio::sync::MutexGuard;
 
@@ -36,6 +37,9 @@ const TURN_WITHIN: Duration = Duration::from_secs(2);
 /// The clients of the leader would always win a contended key. So each node pauses once in this many turns.
 const PAUSE_EVERY: u32 = 8;
 const PAUSE: Duration = Duration::from_millis(1);
+/// After this many successful writes in a row, a connection's transactions don't ask for the state in case they fail. That part
+/// repeats every name in the log, and without it a failure costs one more read.
+const SUCCESSES_TO_OMIT_READS: u8 = 16;
 
 /// A request may have taken effect. RESP has no response for that: after an error, the client could hold a lock without knowing
 /// it.
@@ -63,6 +67,8 @@ pub(crate) struct KeyUser {
     pub(crate) keys: Arc<dyn Keys>,
     pub(crate) owner: Owner,
     pub(crate) database: RedisDatabase,
+    /// How many writes have succeeded since a compare failed.
+    pub(crate) successes: AtomicU8,
 }
 
 impl KeyUser {
@@ -245,13 +251,17 @@ impl KeyUser {
             with: Compared::Changed(*changed),
         });
         let has_room = 2 * looked.len() + footprint.write_count() <= SMALL_TRANSACTION_SIZE_MAX;
-        self.transact(Transaction {
+        let successes = self.successes.load(Relaxed);
+        let reads_on_failure = has_room && successes < SUCCESSES_TO_OMIT_READS;
+        let transaction = Transaction {
             owner: self.owner.clone(),
             compares: compares.collect(),
             then: footprint.operations().collect(),
-            otherwise: if has_room { ranges(looked.keys()) } else { Vec::new() },
-        })
-        .await
+            otherwise: if reads_on_failure { ranges(looked.keys()) } else { Vec::new() },
+        };
+        let (outcome, revision) = self.transact(transaction).await?;
+        self.successes.store(if outcome.succeeded { successes.saturating_add(1) } else { 0 }, Relaxed);
+        Ok((outcome, revision))
     }
 
     async fn transact(&self, transaction: Transaction) -> DoorResult<(TransactionOutcome, Revision)> {

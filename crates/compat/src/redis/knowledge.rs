@@ -63,7 +63,7 @@ impl<'a> NameKnowledge<'a> {
 
     pub(crate) fn learn(&mut self, names: Vec<ResourceName>, results: Vec<OperationResult>) {
         if results.len() < names.len() && self.trust == GuessUse::Writes {
-            // The transaction was too large to also read the names, and a write based on the same guess would fail again.
+            // The transaction didn't also read the names, and a write based on the same guess would fail again.
             self.trust = GuessUse::Names;
         }
         let states = names.into_iter().zip(results).map(|(name, result)| {

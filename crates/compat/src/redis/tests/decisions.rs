@@ -43,6 +43,20 @@ async fn a_stale_guess_costs_a_round_and_changes_no_answer() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn after_many_right_guesses_only_the_first_wrong_one_costs_a_read() {
+    let node = FakeNode::default();
+    let mut client = node.connect();
+    for _ in 0..300 {
+        client.ask("SET k a").await;
+    }
+    node.fixture().stale = Some(Default::default());
+    node.asked();
+    assert_eq!((client.ask("SET k b NX").await, node.asked()), ("$-1".into(), "write read".into()));
+    assert_eq!((client.ask("SET k b NX").await, node.asked()), ("$-1".into(), "write".into()));
+    assert_eq!(client.ask("GET k").await, "a");
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_remaining_time_is_read_and_never_guessed() {
     let node = FakeNode::default();
     let mut client = node.connect();
