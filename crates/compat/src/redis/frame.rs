@@ -8,6 +8,8 @@ use bytes::{Buf as _, Bytes, BytesMut};
 
 /// The longest header line: a type byte such as `*`, the digits of any allowed length, and CRLF.
 const HEADER_BYTES_MAX: usize = 16;
+/// Words share allocations of this size. A word that is kept, such as a channel's name, keeps no more than that.
+const SHARED_BYTES: usize = 512;
 
 /// Why no more commands can be read from a connection.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -28,6 +30,8 @@ pub(crate) enum BadFrame {
 #[derive(Debug, Default)]
 pub(crate) struct RespReader {
     words: Vec<Bytes>,
+    /// Room for the next words.
+    room: BytesMut,
     /// How many words are still to come.
     missing: usize,
     bytes: usize,
@@ -47,6 +51,8 @@ impl RespReader {
             }
             input.advance(header_bytes);
             (self.missing, self.bytes) = (count, 0);
+            // Succeeds if the words of earlier commands are dropped.
+            _ = self.room.try_reclaim(SHARED_BYTES);
             self.words.reserve_exact(count.min(STRANGERS_COMMAND.words_max));
         }
         while self.missing > 0 {
@@ -60,13 +66,23 @@ impl RespReader {
                 Some(b"\r\n") => {}
                 Some(_) => return Err(BadFrame::End),
             }
-            // A copy, so that a word that is kept doesn't keep the whole buffer.
-            self.words.push(Bytes::copy_from_slice(&input[start..end]));
+            self.push_word(&input[start..end]);
             input.advance(end + 2);
             self.missing -= 1;
             self.bytes += length;
         }
         Ok(Some(std::mem::take(&mut self.words)))
+    }
+
+    fn push_word(&mut self, word: &[u8]) {
+        if word.len() > SHARED_BYTES / 2 {
+            return self.words.push(Bytes::copy_from_slice(word));
+        }
+        if self.room.capacity() < word.len() {
+            self.room = BytesMut::with_capacity(SHARED_BYTES);
+        }
+        self.room.extend_from_slice(word);
+        self.words.push(self.room.split().freeze());
     }
 
     /// Whether a command has begun.

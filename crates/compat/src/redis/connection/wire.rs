@@ -20,6 +20,8 @@ const LINGER: Duration = Duration::from_millis(100);
 pub(super) struct RespWire {
     stream: BoxedStream,
     pub(super) version: RespVersion,
+    /// Reads go here first, because the stream would fill the spare room of `unread` with zeros each time.
+    read_buffer: Box<[u8; READ_BYTES]>,
     unread: BytesMut,
     frames: RespReader,
     /// When the first bytes of an incomplete command arrived.
@@ -32,6 +34,7 @@ impl RespWire {
         Self {
             stream,
             version: RespVersion::Two,
+            read_buffer: Box::new([0; READ_BYTES]),
             unread: BytesMut::new(),
             frames: RespReader::default(),
             command_began: None,
@@ -59,11 +62,11 @@ impl RespWire {
         if self.unread.len() > UNREAD_BYTES_MAX {
             return Err(Hangup::Unreadable);
         }
-        self.unread.reserve(READ_BYTES);
-        match self.stream.read_buf(&mut self.unread).await {
-            Ok(1..) => Ok(()),
-            Ok(0) | Err(_) => Err(Hangup::ClientLeft),
-        }
+        let Ok(count @ 1..) = self.stream.read(&mut *self.read_buffer).await else {
+            return Err(Hangup::ClientLeft);
+        };
+        self.unread.extend_from_slice(&self.read_buffer[..count]);
+        Ok(())
     }
 
     pub(super) fn answer(&mut self, answer: &RedisAnswer) {

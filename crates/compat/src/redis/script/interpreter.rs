@@ -119,6 +119,7 @@ impl Interpreter {
         let (has_returned, result, resp): (bool, Value, u8) = lua.scope(|scope| {
             let command = scope.create_function_mut(|lua, (resp, values): (u8, MultiValue)| {
                 let answer = match words.read(&values).and_then(|words| call(draft, words, access)) {
+                    Ok(answer) if answer == RedisAnswer::OK => return Ok(Value::NULL),
                     Ok(answer) => answer,
                     Err(mistake @ CommandFault::Mistake(_)) => mistake.into(),
                     Err(refusal) => return Err(stop(meter, refusal)),

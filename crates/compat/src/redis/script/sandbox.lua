@@ -129,15 +129,18 @@ local redis = {
 	REDIS_VERSION = "7.0.0",
 	REDIS_VERSION_NUM = 0x070000,
 }
+-- `command` returns this for the status OK, whose table is quicker to make here.
+local OK = host.null
 function redis.pcall(...)
-	return command(resp, ...)
+	local reply = command(resp, ...)
+	return reply == OK and { ok = "OK" } or reply
 end
 function redis.call(...)
 	local reply = command(resp, ...)
 	if type(reply) == "table" and reply.err then
 		error(reply)
 	end
-	return reply
+	return reply == OK and { ok = "OK" } or reply
 end
 function redis.status_reply(text)
 	return type(text) == "string" and { ok = text } or { err = "ERR wrong number or type of arguments" }
