@@ -12,11 +12,8 @@ use std::time::{Duration, Instant};
 const FIRST: [&str; 3] = ["cargo xtask fmt --check", "cargo xtask tidy", "cargo xtask layers"];
 
 /// The steps that keep the processors busy, or that build in the `dev` profile.
-const BUSY: [&str; 9] = [
+const BUSY: [&str; 6] = [
     "cargo test --locked --no-fail-fast",
-    "cargo xtask site",
-    "cargo xtask deny",
-    "python3 tests/foreign/harness/lint.py",
     "cargo xtask examples",
     "cargo xtask system tools",
     "cargo xtask sim",
@@ -36,7 +33,14 @@ const WAITING: [&str; 7] = [
 ];
 
 /// The steps that have no timeouts, and so can use the processor time that [`WAITING`] leaves.
-const LINTERS: [&str; 3] = ["cargo xtask clippy", "cargo xtask docs", "cargo xtask semver"];
+const LINTERS: [&str; 6] = [
+    "python3 tests/foreign/harness/lint.py",
+    "cargo xtask site",
+    "cargo xtask deny",
+    "cargo xtask clippy",
+    "cargo xtask docs",
+    "cargo xtask semver",
+];
 
 /// What `--full` adds.
 const FULL_STEPS: [&str; 18] = [
