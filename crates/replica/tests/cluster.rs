@@ -123,7 +123,9 @@ async fn an_emptied_member_comes_back_only_under_a_new_id() {
 
     let mut new = cluster.new_node(0).await;
     new.member.peer = lost.member.peer.clone();
-    let listener = kunci_process::listen(lost.member.peer.parse().unwrap()).unwrap();
+    let address = lost.member.peer.parse().unwrap();
+    until("the stopped node's port is free", || kunci_process::listen(address).is_ok()).await;
+    let listener = kunci_process::listen(address).unwrap();
     new.endpoint = kunci_replica::PeerEndpoint::new(listener, kunci_replica::PeerSecurity::Plain);
     let joining = tokio::spawn(new.join());
     let refused = leader.add_member(&lost.member.peer).await.unwrap_err();
