@@ -37,8 +37,8 @@ const TURN_WITHIN: Duration = Duration::from_secs(2);
 /// The clients of the leader would always win a contended key. So each node pauses once in this many turns.
 const PAUSE_EVERY: u32 = 8;
 const PAUSE: Duration = Duration::from_millis(1);
-/// After this many successful writes in a row, a connection's transactions don't ask for the state in case they fail. That part
-/// repeats every name in the log, and without it a failure costs one more read.
+/// After this many successful writes in a row, a connection's transactions omit the reads of their `otherwise` branch. Those
+/// repeat every name in the log. Without them a failed compare costs one more read.
 const SUCCESSES_TO_OMIT_READS: u8 = 16;
 
 /// A request may have taken effect. RESP has no response for that: after an error, the client could hold a lock without knowing
