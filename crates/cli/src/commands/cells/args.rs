@@ -82,7 +82,7 @@ pub(super) enum CellsCommand {
 /// The arguments of every command about the moves of one namespace.
 #[derive(Debug, Args)]
 pub(super) struct NamespaceArgs {
-    /// The part of resource names before their first /, such as orders.
+    /// The part of resource names before their first /, such as orders; or / for the names that begin with /.
     #[arg(value_parser = namespace)]
     pub(super) namespace: String,
     /// Return once it has begun; `kunci cells` shows the progress.
@@ -139,6 +139,12 @@ impl CellsArgs {
 
 fn namespace(text: &str) -> Result<String, String> {
     match text.split_once('/') {
+        // An unset shell variable must not move the names that begin with `/`.
+        None if text.is_empty() => Err("expected a namespace, such as `orders`".to_owned()),
+        Some(("", "")) => Ok(String::new()),
+        Some(("", _)) => {
+            Err("all names that begin with / are in one namespace: expected only `/`".to_owned())
+        }
         Some((first, _)) => {
             Err(format!("expected only the part of a name before its first /, here `{first}`"))
         }

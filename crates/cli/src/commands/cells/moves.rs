@@ -55,7 +55,7 @@ pub(super) async fn abort(args: &NamespaceArgs, output: &Output) -> Result<(), F
     let moves = mover.view().await?.moves;
     mover.calls.abort_move(&AbortMoveRequest { namespace: args.namespace.clone() }).await?;
     if moves.is_empty() {
-        output.say(&format!("no move of {} was under way", quoted(&args.namespace)));
+        output.say(&format!("no move of {} was under way", show::name(&args.namespace)));
     }
     let targets: Vec<_> =
         moves.into_iter().filter_map(|moving| Some((SlotRange::parse(&moving.slots)?, moving.to))).collect();
@@ -95,7 +95,7 @@ impl<'a> NamespaceMover<'a> {
         if !self.only_if_free && before.misplaced(targets).next().is_some() {
             self.announce_pause().await;
         }
-        let to_abort = format!("to abort: kunci cells abort {}", quoted(&self.args.namespace));
+        let to_abort = format!("to abort: kunci cells abort {}", show::name(&self.args.namespace));
         for (index, target) in targets.iter().enumerate() {
             self.begin(target).await.map_err(|failure| match index {
                 0 => failure,
@@ -126,7 +126,7 @@ impl<'a> NamespaceMover<'a> {
             .map(|answer| format!(" of {}", human(answer.policy.retry_window_ms)));
         self.output.say(&format!(
             "if {} is in use, the moving names get no grants for their longest hold and then the retry window{}",
-            quoted(&self.args.namespace),
+            show::name(&self.args.namespace),
             window.unwrap_or_default()
         ));
     }

@@ -43,7 +43,7 @@ pub(super) fn namespace(view: &NamespaceView) -> String {
 
 fn placements(all: &[PlacementBody]) -> String {
     let row =
-        |placed: &PlacementBody| vec![quoted(&placed.namespace), placed.slots.clone(), placed.cell.clone()];
+        |placed: &PlacementBody| vec![name(&placed.namespace), placed.slots.clone(), placed.cell.clone()];
     table(&["NAMESPACE", "SLOTS", "CELL"], &all.iter().map(row).collect::<Vec<_>>())
 }
 
@@ -51,11 +51,16 @@ fn with_moves(text: String, moves: &[MoveBody]) -> String {
     moves.iter().fold(text, |text, moving| format!("{text}\n\n{}", progress_and_holders(moving)))
 }
 
+/// A namespace as the commands take it. The empty one, of the names that begin with `/`, is `/`.
+pub(super) fn name(namespace: &str) -> String {
+    if namespace.is_empty() { "/".to_owned() } else { quoted(namespace) }
+}
+
 /// A namespace, with its slots unless they are all.
 pub(super) fn unit(namespace: &str, slots: &str) -> String {
     match SlotRange::parse(slots) {
-        Some(SlotRange::ALL) => quoted(namespace),
-        _ => format!("{} (slots {slots})", quoted(namespace)),
+        Some(SlotRange::ALL) => name(namespace),
+        _ => format!("{} (slots {slots})", name(namespace)),
     }
 }
 

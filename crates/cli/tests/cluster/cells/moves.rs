@@ -8,6 +8,8 @@ fn a_spread_namespace_has_equal_ranges_and_each_grants_in_its_own_cell() {
     cells.fails(0, "cells spread orders cell-1 mars", 2, "expected one of root, cell-1, cell-2");
     cells.fails(0, "cells spread orders root root", 2, "named twice");
     cells.fails(0, "cells spread orders/", 2, "here `orders`");
+    cells.fails(0, "cells spread /service", 2, "expected only `/`");
+    exits(2, cells.at(0, "cells spread").arg(""));
     cells.fails(0, "cells move orders root --slots 9-1024", 2, "within 0-1023");
     assert!(cells.done(0, "cells list").stdout.contains("all namespaces are in root"));
 
@@ -19,6 +21,9 @@ fn a_spread_namespace_has_equal_ranges_and_each_grants_in_its_own_cell() {
     // Their slots are 350 and 456.
     let granted_by = |name| token(&cells.json(0, &format!("acquire {name}"))) % 64;
     assert_eq!(["orders/42", "orders/43"].map(granted_by), [1, 2]);
+
+    assert!(cells.done(0, "cells assign / cell-2").stdout.contains("\n/ "));
+    assert_eq!(granted_by("/service/leader"), 2);
 }
 
 #[test]
