@@ -166,6 +166,9 @@ impl From<Error> for Failure {
                 (ErrorKind::Invalid, _) => return Self::usage(error.to_string()),
                 (_, Some(id)) if is_unknown => (Exit::Unknown, format!("{repeat}; add --request-id {id}")),
                 _ if is_unknown => (Exit::Unknown, repeat.to_owned()),
+                _ if unstable::unreachable_cell(&error).is_some() => {
+                    (Exit::Unavailable, "`kunci cells` shows its state".to_owned())
+                }
                 _ => (Exit::Unavailable, CHECK.to_owned()),
             };
             return Self::of_request(exit, format!("{error}; {fix}"), request_id.as_deref());

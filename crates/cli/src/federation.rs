@@ -4,6 +4,7 @@ use crate::exit::Failure;
 use crate::output::Output;
 use clap::Args;
 use kunci_api::{CellBody, CellsBody, Code};
+use kunci_client::Error;
 use kunci_client::unstable::Calls;
 
 /// The flag that limits a command to one cell.
@@ -18,6 +19,14 @@ impl OneCellArgs {
     /// The calls of the named cell, or else of all.
     pub(crate) fn narrow(&self, calls: Calls) -> Calls {
         self.cell.as_ref().map(|cell| calls.in_cell(cell)).unwrap_or(calls)
+    }
+
+    /// The failure of a list. If one of several cells is down, it names the flag.
+    pub(crate) fn failure(&self, error: Error) -> Failure {
+        if self.cell.is_none() && error.code() == Some(Code::PeerUnreachable) {
+            return Failure::from(error).and("--cell NAME lists one of the others");
+        }
+        error.into()
     }
 }
 

@@ -6,7 +6,7 @@ use crate::decision::ending;
 use crate::state::{Ending, Loss};
 use crate::wire;
 use kunci_api::{Applied, Code, Problem};
-use kunci_types::{FencingToken, RequestId};
+use kunci_types::{FencingToken, Quoted, RequestId};
 use std::fmt;
 use std::time::Duration;
 
@@ -110,6 +110,8 @@ struct ErrorDetails {
     problem: Option<Box<Problem>>,
     /// The acquire or transfer that failed.
     request_id: Option<RequestId>,
+    /// The cell that owns the resource, if a redirect has named it and it can't be reached.
+    unreachable_cell: Option<String>,
 }
 
 impl Error {
@@ -119,8 +121,8 @@ impl Error {
         retry: Retry,
         detail: impl Into<String>,
     ) -> Self {
-        let detail = detail.into();
-        Self(Box::new(ErrorDetails { kind, certainty, retry, detail, problem: None, request_id: None }))
+        let (detail, problem, request_id, unreachable_cell) = (detail.into(), None, None, None);
+        Self(Box::new(ErrorDetails { kind, certainty, retry, detail, problem, request_id, unreachable_cell }))
     }
 
     pub(crate) fn with_problem(mut self, problem: Problem) -> Self {
@@ -130,6 +132,13 @@ impl Error {
 
     pub(crate) fn of_request(mut self, request_id: Option<RequestId>) -> Self {
         self.0.request_id = request_id;
+        self
+    }
+
+    /// Names the cell that owns the resource as the one that can't be reached.
+    pub(crate) fn of_cell(mut self, cell: &str) -> Self {
+        self.0.detail = format!("{}; the resource is in cell {}", self.0.detail, Quoted(cell));
+        self.0.unreachable_cell = Some(cell.to_owned());
         self
     }
 
@@ -151,6 +160,10 @@ impl Error {
 
     pub(crate) fn request_id(&self) -> Option<&RequestId> {
         self.0.request_id.as_ref()
+    }
+
+    pub(crate) fn unreachable_cell(&self) -> Option<&str> {
+        self.0.unreachable_cell.as_deref()
     }
 
     /// What went wrong.

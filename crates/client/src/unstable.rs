@@ -29,3 +29,8 @@ pub fn problem(error: &Error) -> Option<&Problem> {
 pub fn request_id(error: &Error) -> Option<&RequestId> {
     error.request_id()
 }
+
+/// The cell that owns the resource and can't be reached, although another cell has answered.
+pub fn unreachable_cell(error: &Error) -> Option<&str> {
+    error.unreachable_cell()
+}

@@ -157,6 +157,7 @@ async fn the_route_to_an_unreachable_cell_is_forgotten() {
     let error = client.lock("b/r").acquire().await.unwrap_err();
     assert_eq!((error.kind(), error.certainty()), (&ErrorKind::Unreachable, Certainty::NotApplied));
     assert!(error.to_string().contains(B), "{error}");
+    assert_eq!(kunci_client::unstable::unreachable_cell(&error), Some(B), "{error}");
 
     cells.place("b", C);
     let began_at = Instant::now();

@@ -30,7 +30,12 @@ pub(crate) struct LsArgs {
 /// Lists one page of resources.
 pub(crate) async fn run(args: &LsArgs, output: &Output) -> Result<Exit, Failure> {
     let page = PageRequest { prefix: args.prefix.clone(), after: args.after.clone(), limit: args.limit };
-    let body = args.cell.narrow(args.ask.reads()?).any_list(&page).await?;
+    let body = args
+        .cell
+        .narrow(args.ask.reads()?)
+        .any_list(&page)
+        .await
+        .map_err(|error| args.cell.failure(error))?;
     output.answer(&body, human_form)?;
     if let Some(next) = &body.next {
         output.say(&format!("there are more: repeat with --after {next}"));

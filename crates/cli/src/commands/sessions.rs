@@ -126,7 +126,7 @@ async fn list(args: &SessionsArgs, output: &Output) -> Result<(), Failure> {
     let page = async |after| {
         let resource = resource.as_ref().map(|name| name.as_str().to_owned());
         let query = [("resource", resource), ("after", after), ("limit", Some(PAGE_MAX.to_string()))];
-        calls.get::<SessionsJson>("/sessions", &query).await
+        calls.get::<SessionsJson>("/sessions", &query).await.map_err(|error| args.cell.failure(error))
     };
     let mut all = page(None).await?;
     while all.next.is_some() {

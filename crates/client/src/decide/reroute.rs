@@ -15,10 +15,12 @@ impl Repeats<'_> {
     /// Handles a redirect to another cell, or the response that the resource is moving.
     pub(super) fn reroute(&mut self, passing: Passing) -> Result<(), Error> {
         let now = self.core.clock.now();
-        self.pause = match passing.owner.as_ref().map(|owner| self.route.follow(owner)) {
-            Some(NextHop::Now) => Duration::ZERO,
-            Some(NextHop::AfterPause) => self.pause_after(passing)?,
-            Some(NextHop::Unreachable) => self.pause_in_outage(now)?,
+        self.pause = match passing.owner.as_ref().map(|owner| (self.route.follow(owner), owner)) {
+            Some((NextHop::Now, _)) => Duration::ZERO,
+            Some((NextHop::AfterPause, _)) => self.pause_after(passing)?,
+            Some((NextHop::Unreachable, owner)) => {
+                self.pause_in_outage(now).map_err(|error| error.of_cell(&owner.cell))?
+            }
             None => {
                 self.route.begin_anew();
                 self.core.trouble.is_that(now, &passing.problem.detail);

@@ -103,9 +103,11 @@ fn without_the_root_other_cells_grant_and_move_and_doctor_names_it() {
     assert_eq!(token(&cells.json(2, "acquire eu/1 --ttl 10m")) % 64, 1);
     cells.done(2, "cells move asia cell-2");
     assert_eq!(token(&cells.json(1, "acquire asia/1")) % 64, 2);
-    cells.fails(2, "acquire us/1 --try --retry-timeout 200ms", 69, "");
+    cells.fails(2, "acquire us/1 --try --retry-timeout 200ms", 69, "in cell root; `kunci cells` shows");
     cells.fails(2, "cells move eu root", 69, "cell root is unreachable");
-    cells.fails(2, "ls", 69, "root");
+    for list in ["ls", "sessions"] {
+        cells.fails(2, list, 69, "cell root can't be reached from cell cell-2; --cell NAME");
+    }
     assert!(cells.done(2, "ls --cell cell-1").stdout.contains("eu/1"));
     let report = exits(1, &mut cells.at(2, "doctor")).stdout;
     assert!(
