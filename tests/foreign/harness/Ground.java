@@ -24,7 +24,7 @@ public final class Ground implements TestExecutionListener {
   static final int PORT = Integer.parseInt(System.getenv("FOREIGN_PORT"));
 
   private volatile boolean failed;
-  /** The test that FOREIGN_RACY_TEST names has a race of its own, and gets three attempts. */
+  /** A test in FOREIGN_RACY_TESTS has a race of its own, and gets three attempts. A suite has at most one. */
   private volatile int rerunsLeft = 2;
   private volatile DiscoverySelector rerun;
 
@@ -71,7 +71,8 @@ public final class Ground implements TestExecutionListener {
   public void executionFinished(TestIdentifier test, TestExecutionResult result) {
     if (result.getThrowable().isPresent()) {
       result.getThrowable().get().printStackTrace();
-      if (name(test).equals(System.getenv("FOREIGN_RACY_TEST")) && rerunsLeft-- > 0) {
+      var racy = List.of(System.getenv().getOrDefault("FOREIGN_RACY_TESTS", "").split(" "));
+      if (racy.contains(name(test)) && rerunsLeft-- > 0) {
         rerun = selectUniqueId(test.getUniqueId());
         return;
       }

@@ -14,8 +14,9 @@ ZKCLI = "/usr/share/zookeeper/bin/zkCli.sh"
 JAVA_ENV = {
     # One test of the semaphore takes thousands of leases, one after the other.
     "FOREIGN_TEST_TIMEOUT": "600s",
-    # It reads a count that another thread is about to raise.
-    "FOREIGN_RACY_TEST": "TestInterProcessSemaphoreCluster.testKilledServerWithEnsembleProvider",
+    # Each reads a count that another thread is about to raise.
+    "FOREIGN_RACY_TESTS": "TestInterProcessSemaphoreCluster.testKilledServerWithEnsembleProvider "
+    "TestLeaderLatch.testCallbackNotifyLeader",
 }
 
 

@@ -40,7 +40,9 @@ class Calls:
     """Draws calls about a few paths, so that they often meet."""
 
     def __init__(self, chance):
-        self.pick, self.root = chance.choice, f"/random-{uuid.uuid4().hex[:8]}"
+        # The root's path is also created as a sequential node. Under `/`, its number would depend on other suites.
+        self.parent = f"/random-{uuid.uuid4().hex[:6]}"
+        self.pick, self.root = chance.choice, f"{self.parent}/r"
         self.usual = [self.root + path for path in PLAIN * 2 + chance.sample(ODD, 2)]
         self.created = []
 
@@ -100,6 +102,7 @@ class Trial:
         return pair
 
     def run(self):
+        self.same(*self.send(0, [("create", self.calls.parent, b"", OPEN, 0)]))
         self.compare(0, [("create", self.calls.root, b"", OPEN, 0)], "to itself")
         for _ in range(STEPS):
             self.step(self.chance.randrange(3))
