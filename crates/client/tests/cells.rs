@@ -156,7 +156,10 @@ async fn the_route_to_an_unreachable_cell_is_forgotten() {
     sleep(SECOND).await;
     let error = client.lock("b/r").acquire().await.unwrap_err();
     assert_eq!((error.kind(), error.certainty()), (&ErrorKind::Unreachable, Certainty::NotApplied));
-    assert!(error.to_string().contains(B), "{error}");
+    // The cell's name is also its address, so the cause is checked without the name.
+    let text = error.to_string();
+    let cause = text.strip_suffix(&format!("; the resource is in cell {B}"));
+    assert!(cause.is_some_and(|cause| cause.contains(B)), "{error}");
     assert_eq!(kunci_client::unstable::unreachable_cell(&error), Some(B), "{error}");
 
     cells.place("b", C);
