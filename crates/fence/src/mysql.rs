@@ -13,7 +13,7 @@ pub use crate::postgres::{MALFORMED_RESOURCE, MALFORMED_TOKEN, NO_TOKEN, OTHER_R
 pub const SQL: &str = include_str!("mysql/fence.sql");
 
 /// The version of [`SQL`], which it adds to the table `kunci.fence_version`.
-pub const VERSION: u32 = 1;
+pub const VERSION: u32 = 2;
 
 /// SQLSTATE: `kunci.admit` was called outside a transaction, or [`SQL`] would replace a newer version.
 pub const MISUSED: &str = "KF006";

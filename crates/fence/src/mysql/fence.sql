@@ -1,5 +1,5 @@
 -- The fence of kunci for MySQL and MariaDB: refuses writers whose fencing token is older than one that was admitted.
--- Version 1. How it is used, its errors and its limits: docs/fence-mysql.md of kunci.
+-- Version 2. How it is used, its errors and its limits: docs/fence-mysql.md of kunci.
 --
 -- Run it with a client that knows DELIMITER and stops at the first error. Running it again keeps all tokens and guards.
 -- It has procedures and no functions: a function can't roll back, and creating one needs SUPER if there is a binary log.
@@ -20,8 +20,9 @@ DELIMITER //
 -- MySQL has IF only in stored programs.
 DROP PROCEDURE IF EXISTS kunci.refuse_downgrade//
 CREATE PROCEDURE kunci.refuse_downgrade()
-IF EXISTS (SELECT 1 FROM kunci.fence_version WHERE version > 1) THEN
-  SIGNAL SQLSTATE 'KF006' SET MESSAGE_TEXT = 'the installed fence is newer than version 1: install with a newer kunci';
+IF EXISTS (SELECT 1 FROM kunci.fence_version WHERE version > 2) THEN
+  SIGNAL SQLSTATE 'KF006' SET MYSQL_ERRNO = 50006,
+    MESSAGE_TEXT = 'the installed fence is newer than version 2: install with a newer kunci';
 END IF//
 CALL kunci.refuse_downgrade()//
 DROP PROCEDURE kunci.refuse_downgrade//
@@ -49,7 +50,7 @@ BEGIN
   DECLARE message TEXT CHARACTER SET utf8mb4;
   IF given < kept THEN
     CALL kunci.describe_error(message, CONCAT('fencing token ', given, ' is rejected: ', kept, ' was admitted before for'), name);
-    SIGNAL SQLSTATE 'KF001' SET MESSAGE_TEXT = message;
+    SIGNAL SQLSTATE 'KF001' SET MYSQL_ERRNO = 50001, MESSAGE_TEXT = message;
   END IF;
 END//
 
@@ -59,13 +60,13 @@ BEGIN
   DECLARE message TEXT CHARACTER SET utf8mb4;
   IF name IS NULL OR OCTET_LENGTH(name) NOT BETWEEN 1 AND 256 OR name REGEXP '\\p{Cc}|^\\p{Z}|\\p{Z}$' THEN
     CALL kunci.describe_error(message, 'expected a resource of 1 to 256 bytes without control characters or outer spaces, found', name);
-    SIGNAL SQLSTATE 'KF004' SET MESSAGE_TEXT = message;
+    SIGNAL SQLSTATE 'KF004' SET MYSQL_ERRNO = 50004, MESSAGE_TEXT = message;
   ELSEIF given IS NULL THEN
     CALL kunci.describe_error(message, 'no fencing token: pass the one that came with the lock', name);
-    SIGNAL SQLSTATE 'KF002' SET MESSAGE_TEXT = message;
+    SIGNAL SQLSTATE 'KF002' SET MYSQL_ERRNO = 50002, MESSAGE_TEXT = message;
   ELSEIF given NOT REGEXP '\\A[1-9][0-9]{0,15}\\z' OR CAST(given AS SIGNED) > 9007199254740991 THEN
     CALL kunci.describe_error(message, 'expected a fencing token from 1 to 9007199254740991, found', given);
-    SIGNAL SQLSTATE 'KF003' SET MESSAGE_TEXT = message;
+    SIGNAL SQLSTATE 'KF003' SET MYSQL_ERRNO = 50003, MESSAGE_TEXT = message;
   END IF;
 END//
 
@@ -82,7 +83,8 @@ BEGIN
   BEGIN
     -- MySQL has no @@in_transaction. But outside a transaction, a savepoint is gone at once.
     DECLARE EXIT HANDLER FOR 1305
-      SIGNAL SQLSTATE 'KF006' SET MESSAGE_TEXT = 'kunci.admit protects nothing outside a transaction: run START TRANSACTION first';
+      SIGNAL SQLSTATE 'KF006' SET MYSQL_ERRNO = 50006,
+        MESSAGE_TEXT = 'kunci.admit protects nothing outside a transaction: run START TRANSACTION first';
     SAVEPOINT kunci_admit;
     RELEASE SAVEPOINT kunci_admit;
   END;
@@ -134,7 +136,7 @@ BEGIN
   IF given IS NOT NULL THEN
     IF NOT (bytes <=> CAST(name AS BINARY)) THEN
       CALL kunci.describe_error(message, 'another resource was admitted last: call kunci.admit for', name);
-      SIGNAL SQLSTATE 'KF005' SET MESSAGE_TEXT = message;
+      SIGNAL SQLSTATE 'KF005' SET MYSQL_ERRNO = 50005, MESSAGE_TEXT = message;
     END IF;
     SELECT token, admitted_by INTO kept, latest_connection FROM kunci.fence WHERE resource = bytes FOR UPDATE;
   END IF;
@@ -143,7 +145,7 @@ BEGIN
   ELSE
     CALL kunci.reject_older(name, given, kept);
     CALL kunci.describe_error(message, 'no fencing token: call kunci.admit for', name);
-    SIGNAL SQLSTATE 'KF002' SET MESSAGE_TEXT = message;
+    SIGNAL SQLSTATE 'KF002' SET MYSQL_ERRNO = 50002, MESSAGE_TEXT = message;
   END IF;
 END//
 
@@ -170,5 +172,5 @@ CREATE OR REPLACE SQL SECURITY INVOKER VIEW kunci.protected AS
   ) g
   JOIN information_schema.tables t ON CAST(t.table_schema AS BINARY) = g.in_schema AND CAST(t.table_name AS BINARY) = g.on_table;
 
-REPLACE INTO kunci.fence_version VALUES (1);
+REPLACE INTO kunci.fence_version VALUES (2);
 DO RELEASE_LOCK('kunci.install');
