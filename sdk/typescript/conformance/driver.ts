@@ -3,9 +3,11 @@
 import { once } from "node:events";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
-import { type AcquireOptions, Client, type HeldLock, KunciError, type LockEvent, LockLostError } from "kunci-client";
+import { type AcquireOptions, Client, type HeldLock, type LockEvent, LockLostError } from "kunci-client";
 import { TestClock } from "kunci-client/testing";
 import { Command } from "./command.js";
+import { describe } from "./describe.js";
+import { hold } from "./hold.js";
 import { soak } from "./soak.js";
 
 interface Background {
@@ -133,6 +135,7 @@ const verbs: Record<string, (command: Command) => string | Promise<string>> = {
       .join(","),
   closes: () => client.close().then(() => "closed"),
   soak,
+  hold,
 };
 
 function keep(lock: HeldLock, key = lock.resource): string {
@@ -197,12 +200,6 @@ function find<T>(map: Map<string, T>, key: string): T {
   const found = map.get(key);
   if (found === undefined) throw new Error(`no earlier command has the key ${key}`);
   return found;
-}
-
-function describe(error: unknown): string {
-  if (!(error instanceof KunciError)) return `failed ${error}`;
-  const { kind, code, certainty, retry, message } = error;
-  return `${kind === "refused" ? code : kind} certainty=${certainty} retry=${retry} ${message}`;
 }
 
 async function play(command: Command): Promise<string> {
