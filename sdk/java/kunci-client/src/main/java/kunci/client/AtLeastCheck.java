@@ -1,57 +1,40 @@
 package kunci.client;
 
-import java.io.IOException;
-import java.util.Map;
-import java.util.concurrent.ExecutionException;
-import java.util.concurrent.FutureTask;
-import java.util.concurrent.TimeUnit;
-import java.util.concurrent.TimeoutException;
+import java.util.concurrent.CompletableFuture;
 
 /**
- * Refuses an {@code atLeast} beyond the policy, with which every process would run the job. Any
- * thread may use it.
+ * Asks the cluster whether a release may stay closed for some time. Beyond the policy, every
+ * process would run the job. It runs on the loop.
  */
 final class AtLeastCheck {
-  private static final long POLICY_WITHIN = 2 * Nanos.SECOND;
+  private AtLeastCheck() {}
 
-  private final Core core;
-
-  /** The longest time that was compared with the policy. */
-  private volatile long checked;
-
-  AtLeastCheck(Core core) {
-    this.core = core;
+  static void ask(
+      Core core, String resource, String setting, long atLeast, CompletableFuture<Void> result) {
+    Insisting.askOwner(
+        new Routing(core, resource),
+        new Request.CloseCheck(resource, atLeast),
+        result,
+        decided -> {
+          if (decided.answer().ending().isPresent()) {
+            result.complete(null);
+          } else {
+            result.completeExceptionally(error(setting, atLeast, decided.answer()));
+          }
+        });
   }
 
-  void check(long atLeast) throws InterruptedException {
-    if (atLeast <= checked) {
-      return;
+  private static KunciException error(String setting, long atLeast, Answer answer) {
+    if (answer instanceof Answer.Refused refused && refused.code().equals("out_of_policy")) {
+      return new KunciException(
+          ErrorKind.INVALID,
+          Certainty.NOT_APPLIED,
+          Retry.NEVER,
+          0,
+          refused.code(),
+          "%s is %s (%s): use less, or raise closeMsMax with `kunci policy`"
+              .formatted(setting, Nanos.text(atLeast), refused.words()));
     }
-    long max = limit();
-    if (atLeast > max) {
-      throw Errors.invalid(
-          "atLeast is %s, expected at most %s: use less, or raise closeMsMax with `kunci policy`"
-              .formatted(Nanos.text(atLeast), Nanos.text(max)));
-    }
-    checked = atLeast;
-  }
-
-  private long limit() throws InterruptedException {
-    var reading =
-        new FutureTask<>(() -> new Reading(core, "").get("/policy", Map.of(), AtLeastCheck::parse));
-    core.workers.execute(reading);
-    try {
-      return reading.get(POLICY_WITHIN, TimeUnit.NANOSECONDS);
-    } catch (ExecutionException | TimeoutException unreadable) {
-      // The client may lack the right, or the nodes may serve no HTTP.
-      return Nanos.FOREVER;
-    } finally {
-      reading.cancel(true);
-    }
-  }
-
-  private static long parse(HttpBody body) throws IOException, InterruptedException {
-    var policy = new JsonObject(JsonObject.read(body.readAll()).get("policy", Map.class));
-    return Nanos.ofMillis(policy.get("closeMsMax", Long.class));
+    return Errors.of(answer).with(Certainty.NOT_APPLIED);
   }
 }

@@ -32,7 +32,6 @@ final class Core {
   final Loop loop = new Loop();
   final Cells cells;
   final HookCalls hooks;
-  final AtLeastCheck atLeast = new AtLeastCheck(this);
 
   /** The open watches, which a close ends. Any thread may change the set. */
   final Set<Watch> watches = ConcurrentHashMap.newKeySet();
@@ -110,7 +109,7 @@ final class Core {
           }
         };
     if (!loop.offer(task)) {
-      result.completeExceptionally(Errors.closed(Certainty.NOT_APPLIED));
+      result.completeExceptionally(stoppedError(Certainty.NOT_APPLIED));
     }
     return result;
   }
@@ -230,12 +229,16 @@ final class Core {
     }
   }
 
+  private KunciException stoppedError(Certainty certainty) {
+    return isClosed ? Errors.closed(certainty) : Errors.loopFailed(certainty);
+  }
+
   private void loopEnded() {
     try {
       cells.all().forEach(cell -> cell.keeper.giveUp());
-      underWay.forEach(result -> result.completeExceptionally(Errors.closed(Certainty.UNKNOWN)));
-      workers.retire();
     } finally {
+      underWay.forEach(result -> result.completeExceptionally(stoppedError(Certainty.UNKNOWN)));
+      workers.retire();
       stopped.complete(null);
     }
   }

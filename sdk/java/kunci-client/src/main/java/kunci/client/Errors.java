@@ -20,6 +20,14 @@ final class Errors {
         ErrorKind.CLOSED, certainty, Retry.NEVER, "the client is closed: connect again");
   }
 
+  static KunciException loopFailed(Certainty certainty) {
+    return new KunciException(
+        ErrorKind.CLOSED,
+        certainty,
+        Retry.NEVER,
+        "the client's thread has failed, for instance for lack of memory: make a new client");
+  }
+
   static KunciException timedOut() {
     return new KunciException(
         ErrorKind.TIMED_OUT,
@@ -120,6 +128,7 @@ final class Errors {
       return new KunciException(kind, refused.certainty(), Retry.ANYTIME, 0, code, refused.words());
     }
     boolean isTaken = TAKEN.contains(code);
+    boolean isDone = code.equals("lock_delay") && !refused.texts().containsKey("reason");
     OptionalLong after = refused.time(isTaken ? "delay_ms" : "retry_ms");
     Retry withoutTime = isTaken ? Retry.ANYTIME : Retry.NEVER;
     return new KunciException(
@@ -128,6 +137,7 @@ final class Errors {
         after.isPresent() ? Retry.AFTER : withoutTime,
         after.orElse(0),
         code,
-        code + ": " + refused.words());
+        code + ": " + refused.words(),
+        isTaken && !isDone);
   }
 }

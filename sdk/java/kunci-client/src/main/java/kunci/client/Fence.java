@@ -6,8 +6,8 @@ import java.sql.SQLException;
 import java.util.Objects;
 
 /**
- * Shows a lock's token to the fence in PostgreSQL, which {@code kunci fence postgres install} sets
- * up. It works with any JDBC driver.
+ * Shows a lock's token to the fence in PostgreSQL, MySQL or MariaDB, which {@code kunci fence}
+ * installs. It works with any JDBC driver, and asks that driver which database it serves.
  *
  * <pre>{@code
  * connection.setAutoCommit(false);
@@ -22,6 +22,7 @@ import java.util.Objects;
  */
 public final class Fence {
   private static final String STALE_TOKEN = "KF001";
+  private static final String NO_TRANSACTION = "KF006";
 
   private Fence() {}
 
@@ -33,7 +34,7 @@ public final class Fence {
    * {@linkplain #admit(Connection, HeldLock, String) name the table's} before you write it.
    *
    * @throws LockLostException when a newer token was admitted before; roll back. Its code is {@code
-   *     fenced}, its reason {@link Loss#UNKNOWN}, and its cause the database's error
+   *     fenced}, its reason {@link Loss#FENCED}, and its cause the database's error
    * @throws KunciException {@link ErrorKind#INVALID} when the connection is in auto-commit mode
    * @throws SQLException any other error of the database, such as {@code 40001}, after which the
    *     transaction may be retried
@@ -49,11 +50,12 @@ public final class Fence {
       throws SQLException {
     Names.resource(Objects.requireNonNull(resource, "resource"));
     if (connection.getAutoCommit()) {
-      throw Errors.invalid(
-          "the connection is in auto-commit mode, where the fence protects nothing: call"
-              + " setAutoCommit(false) first");
+      throw noTransaction();
     }
-    try (PreparedStatement admit = connection.prepareStatement("SELECT kunci.admit(?, ?)")) {
+    String product = connection.getMetaData().getDatabaseProductName();
+    boolean isMysql = "MySQL".equalsIgnoreCase(product) || "MariaDB".equalsIgnoreCase(product);
+    String sql = isMysql ? "CALL kunci.admit(?, ?)" : "SELECT kunci.admit(?, ?)";
+    try (PreparedStatement admit = connection.prepareStatement(sql)) {
       admit.setString(1, resource);
       admit.setLong(2, lock.token());
       admit.execute();
@@ -61,7 +63,18 @@ public final class Fence {
       if (STALE_TOKEN.equals(e.getSQLState())) {
         throw new LockLostException(lock.resource(), e);
       }
+      if (isMysql && NO_TRANSACTION.equals(e.getSQLState())) {
+        KunciException invalid = noTransaction();
+        invalid.initCause(e);
+        throw invalid;
+      }
       throw e;
     }
+  }
+
+  private static KunciException noTransaction() {
+    return Errors.invalid(
+        "the connection is in auto-commit mode, where the fence protects nothing: call"
+            + " setAutoCommit(false) first");
   }
 }

@@ -226,8 +226,8 @@ public final class HeldLock implements AutoCloseable {
    * long after it was granted. Use it for a job that must not run again too soon. If that time has
    * passed, this is a plain release.
    *
-   * @throws KunciException also when the time is beyond the policy (24 h by default); then the kind
-   *     is {@link ErrorKind#INVALID}, and a plain release has followed
+   * @throws KunciException also when the time is beyond the policy (35 days on a new cluster); then
+   *     the kind is {@link ErrorKind#INVALID}, and a plain release has followed
    */
   public void releaseAndStayClosed(Duration afterGrant) {
     Futures.join(giveBack(afterGrant));
@@ -299,11 +299,14 @@ public final class HeldLock implements AutoCloseable {
     }
   }
 
-  /** Does the same as {@link #close}, and also reports a time that the policy forbids. */
+  /**
+   * Does the same as {@link #close}, and also reports a time that the policy forbids. A lock that
+   * was lost doesn't stay closed, because its job may have stopped early.
+   */
   void closeAndStayClosed(Duration afterGrant) {
     try {
       if (!isGivenBack.get()) {
-        releaseAndStayClosed(afterGrant);
+        Futures.join(giveBack(Nanos.of("atLeast", afterGrant), 0));
       }
     } catch (KunciException e) {
       if (e.kind() == ErrorKind.LOST || e.kind() == ErrorKind.INVALID) {
@@ -339,9 +342,13 @@ public final class HeldLock implements AutoCloseable {
     return giveBack(Duration.ZERO);
   }
 
-  /** Starts the release once, from any thread. */
   private CompletableFuture<Void> giveBack(Duration closed) {
     long close = closed.isNegative() ? 0 : Nanos.of("afterGrant", closed);
+    return giveBack(close, close);
+  }
+
+  /** Starts the release once, from any thread. */
+  private CompletableFuture<Void> giveBack(long closeIfHeld, long closeIfLost) {
     if (isGivenBack.compareAndSet(false, true)) {
       Loss before = holding.giveUp();
       if (before != null) {
@@ -350,6 +357,7 @@ public final class HeldLock implements AutoCloseable {
       // After the client's own deadline the server may still count the lease. A release spares
       // others the wait.
       if (before == null || !before.isServersWord()) {
+        long close = before == null ? closeIfHeld : closeIfLost;
         Futures.forward(
             core.submitEvenIfClosed(done -> cell.keeper.release(holding, close, done)), released);
       }

@@ -106,7 +106,7 @@ final class Insisting {
     }
     result.completeExceptionally(
         patience.over(
-            request instanceof Request.Query
+            request instanceof Request.Query || request instanceof Request.CloseCheck
                 ? Certainty.NOT_APPLIED
                 : patience.certaintyWith(round)));
   }

@@ -145,6 +145,12 @@ final class Keeper {
 
   /** Counts every lock as lost, because the loop has ended. */
   void giveUp() {
+    // The loop may have failed in the middle of a change, when the renewer doesn't have the lease.
+    for (Kept lock : kept.values()) {
+      if (lock.holding.loss() == null) {
+        lock.holding.lose(Loss.CLIENT_GONE);
+      }
+    }
     renewer.giveUp().forEach(this::publish);
   }
 

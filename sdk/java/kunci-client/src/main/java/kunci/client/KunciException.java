@@ -16,6 +16,7 @@ public sealed class KunciException extends RuntimeException
   private final Retry retry;
   private final Duration retryAfter;
   private final String code;
+  private final boolean isBusy;
 
   KunciException(ErrorKind kind, Certainty certainty, Retry retry, String message) {
     this(kind, certainty, retry, 0, null, message);
@@ -28,12 +29,24 @@ public sealed class KunciException extends RuntimeException
       long retryAfter,
       String code,
       String message) {
+    this(kind, certainty, retry, retryAfter, code, message, /* isBusy= */ false);
+  }
+
+  KunciException(
+      ErrorKind kind,
+      Certainty certainty,
+      Retry retry,
+      long retryAfter,
+      String code,
+      String message,
+      boolean isBusy) {
     super(message);
     this.kind = kind;
     this.certainty = certainty;
     this.retry = retry;
     this.retryAfter = Duration.ofNanos(retryAfter);
     this.code = code;
+    this.isBusy = isBusy;
   }
 
   /** Returns what went wrong. */
@@ -61,7 +74,16 @@ public sealed class KunciException extends RuntimeException
     return retryAfter;
   }
 
+  /**
+   * Returns whether the resource wasn't free although no job is known to be done, so that it is
+   * worth trying later; see {@link LockRequest#failIfBusy}.
+   */
+  public boolean isBusy() {
+    return isBusy;
+  }
+
   KunciException with(Certainty outcome) {
-    return new KunciException(kind, outcome, retry, retryAfter.toNanos(), code, getMessage());
+    return new KunciException(
+        kind, outcome, retry, retryAfter.toNanos(), code, getMessage(), isBusy);
   }
 }

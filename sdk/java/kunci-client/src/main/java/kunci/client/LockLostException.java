@@ -25,12 +25,10 @@ public final class LockLostException extends KunciException {
         Retry.NEVER,
         0,
         "fenced",
-        "the lock on "
-            + resource
-            + " is lost: the fence has admitted a newer holder; roll back, and stop");
+        "the lock on " + resource + " is lost: " + Loss.FENCED.words + "; roll back, and stop");
     initCause(refusal);
     this.resource = resource;
-    this.reason = Loss.UNKNOWN;
+    this.reason = Loss.FENCED;
   }
 
   /** Returns the resource of the lock. For a lock on several, it returns the first by name. */

@@ -20,11 +20,17 @@ public final class LockRequest {
   private final Core core;
   private final List<String> resources;
   private final Choices choices;
+  private final boolean failsIfBusy;
 
   LockRequest(Core core, List<String> resources, Choices choices) {
+    this(core, resources, choices, /* failsIfBusy= */ false);
+  }
+
+  private LockRequest(Core core, List<String> resources, Choices choices, boolean failsIfBusy) {
     this.core = core;
     this.resources = resources;
     this.choices = choices;
+    this.failsIfBusy = failsIfBusy;
   }
 
   /**
@@ -50,7 +56,7 @@ public final class LockRequest {
 
   /**
    * Sets how long the lease still blocks others after it expires or an operator ends it. The
-   * default is zero; the default policy allows up to 60 s.
+   * default is zero; a new cluster's policy allows up to 10 minutes.
    */
   public LockRequest lockDelay(Duration delay) {
     return with(choices.withLockDelay(Objects.requireNonNull(delay, "delay")));
@@ -113,6 +119,15 @@ public final class LockRequest {
    */
   public LockRequest withoutSession() {
     return with(choices.withoutSession());
+  }
+
+  /**
+   * Lets {@link #runOnce} skip only a job that is done. If the lock isn't free for another reason,
+   * such as a holder that may have died, it throws an error that {@linkplain KunciException#isBusy
+   * is busy}.
+   */
+  public LockRequest failIfBusy() {
+    return new LockRequest(core, resources, choices, /* failsIfBusy= */ true);
   }
 
   /**
@@ -196,30 +211,58 @@ public final class LockRequest {
    * @return whether the job ran
    * @throws E the job's own error
    * @throws LockLostException when the lock was lost before the job ended
-   * @throws KunciException when no server is available, which is never a skip; and when {@code
-   *     atLeast} is beyond the policy (24 h by default): before the job if the policy can be read,
-   *     and otherwise after it
+   * @throws KunciException when no server is available, which is never a skip; before the job when
+   *     {@code atLeast} is beyond the policy (35 days on a new cluster); and as {@link #failIfBusy}
+   *     says
    * @throws InterruptedException when somebody else interrupted the thread
    */
   public <E extends Exception> boolean runOnce(Duration atLeast, LockedTask<E> job)
       throws E, InterruptedException {
     Objects.requireNonNull(job, "job");
     Futures.checkInterrupt();
-    core.atLeast.check(Nanos.of("atLeast", atLeast));
-    Optional<HeldLock> taken = tryAcquire();
-    if (taken.isPresent()) {
-      new Scope(taken.get())
-          .<E>run(
-              lock -> {
-                job.run(lock);
-                lock.closeAndStayClosed(atLeast);
-              });
+    Futures.await(startCheck("atLeast", atLeast), none -> {});
+    HeldLock taken;
+    try {
+      taken = Futures.join(start(() -> Wait.TRY));
+    } catch (KunciException e) {
+      if (!Errors.isTaken(e) || (failsIfBusy && e.isBusy())) {
+        throw e;
+      }
+      return false;
     }
-    return taken.isPresent();
+    new Scope(taken)
+        .<E>run(
+            lock -> {
+              job.run(lock);
+              lock.closeAndStayClosed(atLeast);
+            });
+    return true;
+  }
+
+  /**
+   * Asks whether the policy allows {@link HeldLock#releaseAndStayClosed} with this time, as {@link
+   * #runOnce} does before each job. It changes nothing, and waits as {@link Client#status} does. A
+   * node of an older version allows any time.
+   *
+   * @param setting the name of the time in the error's message
+   * @throws KunciException {@link ErrorKind#INVALID} with the code {@code out_of_policy} when the
+   *     time is too long; or when no server answers
+   */
+  public void checkAtLeast(String setting, Duration atLeast) {
+    Futures.join(startCheck(setting, atLeast));
+  }
+
+  private CompletableFuture<Void> startCheck(String setting, Duration atLeast) {
+    long time = Nanos.of(setting, atLeast);
+    if (time < Nanos.MILLI) {
+      return CompletableFuture.completedFuture(null);
+    }
+    String resource = choices.check(resources, core.owner).resource();
+    return core.submit(result -> AtLeastCheck.ask(core, resource, setting, time, result));
   }
 
   private LockRequest with(Choices changed) {
-    return new LockRequest(core, resources, changed);
+    return new LockRequest(core, resources, changed, failsIfBusy);
   }
 
   CompletableFuture<HeldLock> start() {

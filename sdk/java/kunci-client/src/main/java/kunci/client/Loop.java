@@ -13,6 +13,7 @@ import java.util.Set;
 import java.util.TreeSet;
 import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.locks.LockSupport;
 
 /**
  * The one thread of a client that serves sockets and timers. It never blocks on anything else.
@@ -24,6 +25,7 @@ final class Loop {
   /** A flood of tasks must not delay answers and renewals. */
   private static final int TASKS_PER_TURN_MAX = 1_024;
 
+  private static final long MEMORY_PAUSE = 20 * Nanos.MILLI;
   private static final long ORIGIN = System.nanoTime();
 
   private final Selector selector;
@@ -48,7 +50,10 @@ final class Loop {
     return System.nanoTime() - ORIGIN;
   }
 
-  /** Starts the thread. It runs {@code atEnd} last, also after a failure. */
+  /**
+   * Starts the thread. It runs {@code atEnd} last, also after a failure, and again if that lacks
+   * memory.
+   */
   void start(Runnable atEnd) {
     thread =
         Workers.daemon(
@@ -62,10 +67,7 @@ final class Loop {
                 throw new UncheckedIOException("wait for the connections of a kunci client", e);
               } finally {
                 isStopped = true;
-                selector.keys().forEach(key -> closeQuietly(key.channel()));
-                closeQuietly(selector);
-                tasks.clear();
-                atEnd.run();
+                finish(atEnd);
               }
             });
     thread.start();
@@ -119,6 +121,23 @@ final class Loop {
       unwanted.close();
     } catch (IOException e) {
       // Nothing more can be done with it, and nobody waits for its bytes.
+    }
+  }
+
+  /** The loop may have ended for lack of memory. Its callers must learn of that all the same. */
+  private void finish(Runnable atEnd) {
+    while (true) {
+      try {
+        tasks.clear();
+        if (selector.isOpen()) {
+          selector.keys().forEach(key -> closeQuietly(key.channel()));
+          closeQuietly(selector);
+        }
+        atEnd.run();
+        return;
+      } catch (OutOfMemoryError e) {
+        LockSupport.parkNanos(MEMORY_PAUSE);
+      }
     }
   }
 

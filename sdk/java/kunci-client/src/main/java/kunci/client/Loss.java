@@ -16,13 +16,12 @@ public enum Loss {
   RELEASED("it was released"),
   /** The lock was transferred, by this program or by another with its lease id. */
   TRANSFERRED("it was transferred"),
-  /**
-   * The server doesn't know the lease: it ended long ago, or belongs to another cluster. Also the
-   * reason when a {@link Fence} refuses the token.
-   */
+  /** The server doesn't know the lease: it ended long ago, or belongs to another cluster. */
   UNKNOWN("the server doesn't know it"),
   /** The thread that renewed the lease has failed, for instance for lack of memory. */
-  CLIENT_GONE("the thread that renewed it has failed");
+  CLIENT_GONE("the thread that renewed it has failed"),
+  /** A {@link Fence} refused the token. Only {@link LockLostException#reason} has this reason. */
+  FENCED("the fence has admitted a newer holder");
 
   final String words;
 

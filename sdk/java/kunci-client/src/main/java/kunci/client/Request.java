@@ -93,6 +93,14 @@ sealed interface Request {
     }
   }
 
+  /** The release of a lease that can't exist. A node only compares its time with the policy. */
+  record CloseCheck(String resource, long close) implements Request {
+    @Override
+    public String text() {
+      return new Release(resource, new Secret("A".repeat(22)), close, null).text();
+    }
+  }
+
   /** The caller may be null. */
   record Transfer(
       String resource,

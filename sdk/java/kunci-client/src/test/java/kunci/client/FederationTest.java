@@ -92,6 +92,16 @@ class FederationTest {
   }
 
   @Test
+  void theCellThatOwnsAJobChecksItsTime() {
+    var error =
+        assertThrows(
+            KunciException.class,
+            () -> at(0).lock("us/job").checkAtLeast("time", Duration.ofDays(36)));
+    assertEquals(Optional.of("out_of_policy"), error.code());
+    at(0).lock("us/job").checkAtLeast("time", HOUR);
+  }
+
+  @Test
   void aLockIsTransferredAndAdoptedInItsCell() throws Exception {
     at(2).adopt(acquireIn(1, at(0), "eu/1").transfer(NextHolder.of("next"))).release();
   }

@@ -17,6 +17,7 @@ import java.util.Optional;
 import java.util.Queue;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentLinkedQueue;
+import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.ExecutionException;
 import java.util.logging.Logger;
 import org.junit.jupiter.api.AfterEach;
@@ -72,6 +73,39 @@ class LifetimeTest {
     assertEquals(Loss.CLIENT_GONE, lock.lost().get());
     assertThrows(ExecutionException.class, waiter::get);
     assertThrows(LockLostException.class, lock::release);
+    String later = assertThrows(KunciException.class, client.lock("s")::acquire).getMessage();
+    assertTrue(later.contains("thread has failed"), later);
+  }
+
+  @Test
+  void aHolderIsToldWhenTheLoopFailsInTheMiddleOfARenewal() throws Exception {
+    HeldLock lock = client.lock("r").acquire();
+    // The renewer takes a lease out of its tables while it changes it.
+    Keeper keeper = lock.core.cells.home.keeper;
+    var field = Keeper.class.getDeclaredField("renewer");
+    field.setAccessible(true);
+    Renewer renewer = (Renewer) field.get(keeper);
+    lock.core.loop.offer(
+        () -> {
+          renewer.forget(lock.holding.key);
+          throw new InternalError("the test ends the loop");
+        });
+    assertEquals(Loss.CLIENT_GONE, lock.lost().get());
+  }
+
+  @Test
+  void theEndOfTheLoopIsReportedOnceThereIsMemoryAgain() throws Exception {
+    var tries = new CountDownLatch(2);
+    Loop loop = new Loop();
+    loop.stop();
+    loop.start(
+        () -> {
+          tries.countDown();
+          if (tries.getCount() > 0) {
+            throw new OutOfMemoryError("the test has no memory");
+          }
+        });
+    tries.await();
   }
 
   @Test

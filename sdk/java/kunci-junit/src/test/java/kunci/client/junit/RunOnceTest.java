@@ -8,10 +8,13 @@ import static org.junit.jupiter.api.Assertions.fail;
 
 import java.io.IOException;
 import java.time.Duration;
+import java.util.List;
 import kunci.client.Client;
 import kunci.client.ErrorKind;
+import kunci.client.HeldLock;
 import kunci.client.KunciException;
 import kunci.client.LockLostException;
+import kunci.client.TestClock;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.function.Executable;
 
@@ -57,10 +60,46 @@ class RunOnceTest extends WithServer {
 
   @Test
   void aTimeBeyondThePolicyIsRefusedBeforeEachJob() throws Exception {
-    for (int call = 0; call < 2; call++) {
-      assertInvalid(() -> request.runOnce(Duration.ofHours(25), lock -> fail("it ran")));
+    for (Duration time : List.of(Duration.ofDays(35).plusMillis(1), Duration.ofDays(99_999))) {
+      assertInvalid(() -> request.runOnce(time, lock -> fail("it ran")));
     }
-    assertTrue(request.runOnce(Duration.ofHours(24), lock -> {}));
+    assertTrue(request.runOnce(Duration.ofDays(35), lock -> {}));
+  }
+
+  @Test
+  void aPolicyThatWasJustLoweredRefusesTheNextJob() throws Exception {
+    assertTrue(client.lock("earlier").runOnce(HOUR, lock -> {}));
+    String program = System.getenv().getOrDefault("KUNCI_BIN", "kunci");
+    var lower =
+        new ProcessBuilder(program, "policy", "closeMsMax=1m", "--endpoints", kunci.endpoint());
+    assertEquals(0, lower.start().waitFor());
+    var error =
+        assertThrows(KunciException.class, () -> request.runOnce(HOUR, lock -> fail("it ran")));
+    assertEquals("out_of_policy", error.code().orElseThrow());
+    assertTrue(error.getMessage().startsWith("atLeast is 3600000 ms"), error.getMessage());
+  }
+
+  @Test
+  void withFailIfBusyOnlyAJobThatIsDoneIsSkipped() throws Exception {
+    kunci.freeze();
+    HeldLock holder = request.lockDelay(Duration.ofSeconds(9)).acquire();
+    assertEquals("held", busy().code().orElseThrow());
+    kunci.lose(holder);
+    assertEquals(Duration.ofSeconds(9), busy().retryAfter());
+    kunci.advance(Duration.ofSeconds(10));
+    assertTrue(request.failIfBusy().runOnce(HOUR, lock -> {}));
+    assertFalse(request.failIfBusy().runOnce(HOUR, lock -> fail("it ran twice")));
+  }
+
+  @Test
+  void aJobThatReturnsAfterItsDeadlineIsNotDoneThoughTheServerStillHasItsLease() throws Exception {
+    TestClock clock = new TestClock();
+    try (Client late = kunci.client(options -> options.clock(clock))) {
+      assertThrows(
+          LockLostException.class,
+          () -> late.lock("r").ttl(HOUR).runOnce(HOUR, lock -> clock.leap(HOUR)));
+    }
+    assertTrue(runs());
   }
 
   @Test
@@ -83,6 +122,16 @@ class RunOnceTest extends WithServer {
 
   private static void assertInvalid(Executable call) {
     assertEquals(ErrorKind.INVALID, assertThrows(KunciException.class, call).kind());
+  }
+
+  private KunciException busy() throws InterruptedException {
+    assertFalse(runs());
+    var error =
+        assertThrows(
+            KunciException.class,
+            () -> request.failIfBusy().ttl(HOUR).runOnce(HOUR, lock -> fail("it ran")));
+    assertTrue(error.isBusy(), error.getMessage());
+    return error;
   }
 
   private boolean runs() throws InterruptedException {
