@@ -7,6 +7,7 @@ import static java.time.Duration.ofSeconds;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
+import static org.junit.jupiter.api.Assertions.fail;
 
 import java.time.Clock;
 import java.time.Duration;
@@ -14,6 +15,9 @@ import java.time.Instant;
 import java.time.ZoneOffset;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
+import java.util.concurrent.ScheduledFuture;
+import java.util.concurrent.ScheduledThreadPoolExecutor;
+import java.util.concurrent.TimeUnit;
 import java.util.function.BooleanSupplier;
 import kunci.client.Client;
 import kunci.client.KunciException;
@@ -26,10 +30,13 @@ import net.javacrumbs.shedlock.core.DefaultLockingTaskExecutor;
 import net.javacrumbs.shedlock.core.ExtensibleLockProvider;
 import net.javacrumbs.shedlock.core.LockExtender;
 import net.javacrumbs.shedlock.core.SimpleLock;
+import net.javacrumbs.shedlock.support.KeepAliveLockProvider;
 import net.javacrumbs.shedlock.test.support.AbstractExtensibleLockProviderIntegrationTest;
 import net.javacrumbs.shedlock.test.support.FuzzTester;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /**
  * ShedLock's own suite for providers, and kunci's rules through ShedLock's executor. All clocks are
@@ -37,6 +44,9 @@ import org.junit.jupiter.api.extension.ExtendWith;
  */
 @ExtendWith(KunciExtension.class)
 class KunciLockProviderTest extends AbstractExtensibleLockProviderIntegrationTest {
+  private static final Duration CLOSE_MAX = Duration.ofDays(35);
+  private static final Duration YEAR = Duration.ofDays(365);
+
   private final TestServer kunci;
   private final Client client;
   private final KunciLockProvider provider;
@@ -142,10 +152,83 @@ class KunciLockProviderTest extends AbstractExtensibleLockProviderIntegrationTes
     execute(ofMinutes(30), ofMinutes(10), () -> assertEquals(ofMinutes(10), lease()));
   }
 
+  @ParameterizedTest
+  @ValueSource(strings = {"PT200M", "PT167H", "P31D", "P35D"})
+  void theClusterKeepsLockAtLeastForEvenBeyondTheLongestTtl(Duration atLeast) {
+    execute(atLeast, atLeast, () -> advance(ofSeconds(1)));
+    assertEquals(atLeast.minusSeconds(1), closedFor());
+  }
+
   @Test
-  void theClusterKeepsLockAtLeastForEvenBeyondTheLongestTtl() {
-    execute(ofMinutes(300), ofMinutes(200), () -> advance(ofSeconds(1)));
-    assertEquals(ofMinutes(200).minusSeconds(1), closedFor());
+  void aLockAtLeastForBeyondThePolicyIsRefusedBeforeTheTask() {
+    var error =
+        assertThrows(
+            KunciException.class,
+            () -> execute(YEAR, CLOSE_MAX.plusMillis(1), () -> fail("it ran")));
+    assertTrue(error.getMessage().startsWith("lockAtLeastFor of job"), error.getMessage());
+    assertUnlocked("job");
+  }
+
+  @Test
+  void anExtensionBeyondThePolicyIsRefusedAndTheEarlierTimeHolds() {
+    assertThrows(
+        KunciException.class,
+        () -> execute(YEAR, ofMinutes(2), () -> LockExtender.extendActiveLock(YEAR, YEAR)));
+    assertEquals(ofMinutes(2), closedFor());
+  }
+
+  @Test
+  void aLateKeepAliveDoesNotPushLockAtLeastForBeyondThePolicy() {
+    SimpleLock lock = provider.lock(lockConfig("job", YEAR, CLOSE_MAX)).orElseThrow();
+    advance(ofMillis(1_005));
+    lock.extend(YEAR, CLOSE_MAX.minusSeconds(1)).orElseThrow().unlock();
+    assertEquals(CLOSE_MAX.minusMillis(1_005), closedFor());
+  }
+
+  @Test
+  void aTaskWhoseExtensionFailedKeepsThatErrorAndItsLockAtLeastFor() {
+    assertThrows(
+        LockExtender.LockCanNotBeExtendedException.class,
+        () ->
+            execute(
+                YEAR,
+                CLOSE_MAX,
+                () -> {
+                  advance(ofMinutes(1));
+                  LockExtender.extendActiveLock(YEAR, ZERO);
+                }));
+    eventually(() -> closedFor().equals(CLOSE_MAX.minusMinutes(1)));
+  }
+
+  @Test
+  void keepAliveGoesOnAfterAnOutage() {
+    var timer =
+        new ScheduledThreadPoolExecutor(1) {
+          Runnable tick;
+
+          @Override
+          public ScheduledFuture<?> scheduleAtFixedRate(
+              Runnable task, long delay, long period, TimeUnit unit) {
+            tick = task;
+            return super.scheduleAtFixedRate(task, delay, period, unit);
+          }
+        };
+    SimpleLock lock =
+        new KeepAliveLockProvider(getLockProvider(), timer)
+            .lock(lockConfig("job", ofMinutes(10), ZERO))
+            .orElseThrow();
+    kunci.noLeader(ofMinutes(60));
+    advance(ofMinutes(5));
+    timer.tick.run();
+    kunci.restoreLeader();
+    for (int period = 0; period < 3; period++) {
+      advance(ofMinutes(4));
+      timer.tick.run();
+    }
+    assertTrue(KunciLockProvider.currentLock().loss().isEmpty());
+    lock.unlock();
+    timer.shutdown();
+    assertUnlocked("job");
   }
 
   @Test

@@ -30,9 +30,9 @@ import org.springframework.context.annotation.Configuration;
  * kunci.locks.ttl} (30s).
  *
  * <p><b>A {@link KunciLockProvider}</b>, with {@code kunci.shedlock.prefix} ({@code shedlock/}) and
- * {@code kunci.shedlock.ttl-max} (1h). Unless the application has its own
- * {@code @EnableSchedulerLock}, the starter turns {@code @SchedulerLock} on, with {@code
- * kunci.shedlock.default-lock-at-most-for} (1h).
+ * {@code kunci.shedlock.ttl-max} (1h, but 15s for a task without a lockAtMostFor in any annotation
+ * or property). Unless the application has its own {@code @EnableSchedulerLock}, the starter turns
+ * {@code @SchedulerLock} on, with {@code kunci.shedlock.default-lock-at-most-for} (1h).
  *
  * <p><b>{@code kunciHealthIndicator}</b>, if Actuator is present and {@code
  * management.health.kunci.enabled} isn't false. It reads the status of {@code
@@ -66,12 +66,16 @@ public final class KunciAutoConfiguration {
   @ConditionalOnMissingBean(LockProvider.class)
   KunciLockProvider kunciLockProvider(Client client, KunciProperties properties) {
     return new KunciLockProvider(
-        client, properties.shedlock().prefix(), properties.shedlock().ttlMax());
+        client, properties.shedlock().prefix(), properties.shedlock()::ttlMaxOf);
   }
 
   @Configuration(proxyBeanMethods = false)
   @ConditionalOnMissingBean(ExtendedLockConfigurationExtractor.class)
-  @EnableSchedulerLock(defaultLockAtMostFor = "${kunci.shedlock.default-lock-at-most-for:1h}")
+  @EnableSchedulerLock(
+      defaultLockAtMostFor =
+          "${kunci.shedlock.default-lock-at-most-for:"
+              + KunciProperties.Shedlock.UNNAMED_LIMIT
+              + "}")
   static class SchedulerLocks {}
 
   @Configuration(proxyBeanMethods = false)

@@ -3,6 +3,7 @@ package kunci.client.boot;
 import java.time.Duration;
 import kunci.client.ThreadLocks;
 import kunci.client.shedlock.KunciLockProvider;
+import net.javacrumbs.shedlock.core.LockConfiguration;
 import org.springframework.boot.context.properties.ConfigurationProperties;
 import org.springframework.boot.context.properties.NestedConfigurationProperty;
 import org.springframework.boot.context.properties.bind.DefaultValue;
@@ -28,13 +29,29 @@ record KunciProperties(
    * The options of {@link KunciLockProvider}.
    *
    * @param prefix What comes before the name of a task in its resource.
-   * @param ttlMax Longest time that a task stays locked after its process died.
+   * @param ttlMax Longest time that a task stays locked after its process died. By default 15s for
+   *     a task without any lockAtMostFor, and 1h for others.
    * @param defaultLockAtMostFor Limit for a task without its own. ShedLock reads it.
    */
   record Shedlock(
       @DefaultValue("shedlock/") String prefix,
-      @DefaultValue("1h") Duration ttlMax,
-      @DefaultValue("1h") String defaultLockAtMostFor) {}
+      Duration ttlMax,
+      @DefaultValue("1h") String defaultLockAtMostFor) {
+    /**
+     * The lockAtMostFor of a task for which the application names none. A provider sees only the
+     * time, so the nanosecond tells it from an hour that the application has asked for.
+     */
+    static final String UNNAMED_LIMIT = "PT1H0.000000001S";
+
+    Duration ttlMaxOf(LockConfiguration task) {
+      if (ttlMax != null) {
+        return ttlMax;
+      }
+      return task.getLockAtMostFor().equals(Duration.parse(UNNAMED_LIMIT))
+          ? Duration.ofSeconds(15)
+          : Duration.ofHours(1);
+    }
+  }
 
   /**
    * The options of the health indicator.

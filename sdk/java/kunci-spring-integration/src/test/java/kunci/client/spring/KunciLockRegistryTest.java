@@ -5,17 +5,23 @@ import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.Callable;
+import java.util.concurrent.ExecutionException;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
 import java.util.concurrent.locks.Lock;
 import java.util.function.BooleanSupplier;
+import java.util.logging.Logger;
 import kunci.client.Client;
+import kunci.client.HeldLock;
+import kunci.client.KunciException;
 import kunci.client.LockLostException;
 import kunci.client.RememberedNames;
 import kunci.client.junit.KunciExtension;
@@ -165,6 +171,46 @@ class KunciLockRegistryTest {
       initiator.stop();
     }
     eventually(() -> !client.status("app/r").isHeld());
+  }
+
+  @Test
+  void theLastHeartbeatOfALeaderThatIsCutOffEndsWithTheLoss() throws Exception {
+    kunci.freeze();
+    HeldLock held =
+        other
+            .submit(
+                () -> {
+                  lock.lock();
+                  return lock.held();
+                })
+            .get();
+    kunci.silenceLinks();
+    kunci.advance(held.remaining().minusMillis(100));
+    Future<Boolean> heartbeat =
+        other.submit(
+            () ->
+                lock.tryLock(
+                    LockRegistryLeaderInitiator.DEFAULT_HEART_BEAT_TIME, TimeUnit.MILLISECONDS));
+    assertThrows(TimeoutException.class, () -> heartbeat.get(100, TimeUnit.MILLISECONDS));
+    kunci.advance(Duration.ofMillis(100));
+    assertTrue(
+        assertThrows(ExecutionException.class, heartbeat::get).getCause()
+            instanceof LockLostException);
+    kunci.restoreLinks();
+    other.submit(() -> assertThrows(LockLostException.class, lock::unlock)).get();
+  }
+
+  @Test
+  void aFinalRefusalIsLoggedOnceBecauseSpringsLeaderSwallowsIt() {
+    BlockingQueue<String> logged = new LinkedBlockingQueue<>();
+    Logger logger = Logger.getLogger("kunci.client");
+    logger.setFilter(entry -> logged.add(entry.getMessage()));
+    Lock refused = new KunciLockRegistry(client, "", Duration.ofDays(1)).obtain("r");
+    for (int heartbeat = 0; heartbeat < 2; heartbeat++) {
+      assertThrows(KunciException.class, () -> refused.tryLock(1, TimeUnit.MINUTES));
+    }
+    logger.setFilter(null);
+    assertEquals(1, logged.stream().filter(line -> line.contains("out_of_policy")).count());
   }
 
   private void awaitWaiters(int count) throws InterruptedException {
