@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
-# Tests the package that check.sh has built with node-cron, PostgreSQL and OpenTelemetry, and on the oldest supported
-# Node. It needs micromamba, and pg_virtualenv from Debian's PostgreSQL.
+# Tests the package that check.sh has built with node-cron, PostgreSQL, MariaDB and OpenTelemetry, and on the oldest
+# supported Node. It needs micromamba, and Debian's PostgreSQL and MariaDB. KUNCI_MYSQL_BIN may name a directory with
+# MySQL's mysqld and mysql, which then replace MariaDB.
 set -euo pipefail
 
 sdk=$(cd "$(dirname "$0")" && pwd)

@@ -24,7 +24,7 @@ export async function hold(command: Command): Promise<string> {
       client ??= await connect(command);
       return lineOf("ended", await call(client, command));
     } catch (error) {
-      const mayRetry = !hasStarted && error instanceof KunciError && error.retry !== "never";
+      const mayRetry = !hasStarted && error instanceof KunciError && (error.isBusy || error.retry !== "never");
       if (!mayRetry) return lineOf("ended", `error ${describe(error)}`);
       report("retrying", describe(error).split(" ")[0]);
       await sleep(250);
@@ -46,7 +46,7 @@ async function call(client: Client, command: Command): Promise<"ok" | "done"> {
   const lease = { ttlMs: command.number("ttl"), lockDelayMs: command.number("delay") };
   const body = (lock: HeldLock) => work(client, command, lock);
   if (command.text("way") === "once") {
-    const options = { ...lease, client, atLeastMs: command.numberIf("at_least") };
+    const options = { ...lease, client, failIfBusy: true, atLeastMs: command.numberIf("at_least") };
     return (await lockedJob(command.key, options, body)()).ran ? "ok" : "done";
   }
   await client.with(command.key, { ...lease, waitMs: command.numberIf("wait") }, body);

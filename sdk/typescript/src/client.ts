@@ -61,7 +61,7 @@ export class Client implements AsyncDisposable {
     const api = new HttpApi(settings, () => engine.nodes());
     const engine: Engine =
       options.renewOn === "worker"
-        ? new WorkerEngine({ settings, testClock: options.clock?.memory })
+        ? new WorkerEngine({ settings, testClock: options.clock?.memory }, clock)
         : new LoopEngine(settings, clock);
     const core = new Core(engine, clock, settings.owner, hooks);
     try {
@@ -78,11 +78,6 @@ export class Client implements AsyncDisposable {
   /** @internal */
   static coreOf(client: Client): Core {
     return client.#core;
-  }
-
-  /** @internal */
-  static apiOf(client: Client): HttpApi {
-    return client.#api;
   }
 
   /** The owner of this client's locks, as other clients see it. */

@@ -3,7 +3,7 @@
 import { Cancellation, onAbort } from "./cancellation.js";
 import type { Clock } from "./clock.js";
 import type { Engine, KeptLease, LockSpec } from "./engine/engine.js";
-import { closed, hasKind } from "./errors.js";
+import { closed, isNotFree } from "./errors.js";
 import { Holding } from "./holding.js";
 import type { Hooks } from "./hooks.js";
 import type { Status } from "./status.js";
@@ -46,7 +46,7 @@ export class Core {
     }
   }
 
-  /** An election passes its own way to `ask` the engine. */
+  /** An election or a job passes its own way to `ask` the engine. */
   acquire(
     spec: LockSpec,
     signal: AbortSignal | undefined,
@@ -62,7 +62,7 @@ export class Core {
   /** Returns `null` if the resource isn't free. */
   tryAcquire(spec: LockSpec, signal: AbortSignal | undefined): Promise<Holding | null> {
     return this.acquire({ ...spec, wait: "try" }, signal).catch((error: unknown) => {
-      if (hasKind(error, "held", "lock_delay", "resource_closed", "waiters_ahead")) return null;
+      if (isNotFree(error)) return null;
       throw error;
     });
   }

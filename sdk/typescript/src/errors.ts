@@ -78,6 +78,23 @@ export class KunciError extends Error {
     this.code = fields.code;
     this.resource = fields.resource;
   }
+
+  /**
+   * Whether a try found the resource held, in a lock-delay, closed by an operator, or waited for. Its work may not be
+   * done, so try again later. See {@link JobOptions.failIfBusy}.
+   */
+  get isBusy(): boolean {
+    return BUSY_KINDS.includes(this.kind) && !(this instanceof DoneError);
+  }
+}
+
+const BUSY_KINDS: readonly ErrorKind[] = ["held", "lock_delay", "resource_closed", "waiters_ahead"];
+
+/** The refusal of a try after a release that keeps the resource closed. */
+export class DoneError extends KunciError {}
+
+export function isNotFree(error: unknown): boolean {
+  return hasKind(error, ...BUSY_KINDS);
 }
 
 /** The error of a lock that isn't held any more. Another client may hold the resource. */
@@ -88,7 +105,7 @@ export class LockLostError extends KunciError {
 
   /** The resource of the lock. */
   declare readonly resource: string;
-  /** Why the lock was lost. It is `unknown` when a {@link fence} refused the token, and `cause` is then that error. */
+  /** Why the lock was lost. It is `fenced` when a {@link fence} refused the token, and `cause` is then that error. */
   readonly reason: Loss;
 
   /** Makes the error, as a test double of a lock may need to. */
@@ -103,6 +120,7 @@ const LOSS_IN_WORDS: Record<Loss, string> = {
   deadline: "no renewal was answered before its deadline",
   hold_limit: "the policy's limit on holding it is reached",
   client_gone: "the client that renewed it is gone",
+  fenced: "a fence has admitted a newer token",
   released: "it was released",
   expired: "it has expired",
   forced: "an operator ended it",

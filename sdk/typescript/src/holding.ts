@@ -94,7 +94,7 @@ export class Holding {
     if (!this.signal.aborted) this.#controller?.abort(reason);
   }
 
-  release(closeMs = 0): Promise<void> {
+  release(closeMs = 0, closeMsIfLost: number = closeMs): Promise<void> {
     const { loss } = this.read();
     if (this.#release) return this.#release;
     if (!loss) {
@@ -104,7 +104,7 @@ export class Holding {
       return this.#release;
     }
     // After the client's own deadline the server may still count the lease. A release spares others the wait.
-    if (!isEnding(loss)) void this.#core.engine.release(this.names, closeMs);
+    if (!isEnding(loss)) void this.#core.engine.release(this.names, closeMsIfLost);
     const certainty = isEnding(loss) ? "not_applied" : "unknown";
     this.#release = Promise.reject(new LockLostError(this.names.resource, loss, certainty));
     return this.#release;
@@ -130,7 +130,8 @@ export class Holding {
   async leave(closeMs = 0): Promise<LockLostError | undefined> {
     const isFirst = this.#release === undefined && !this.#isEndedInTime;
     try {
-      await this.release(closeMs);
+      // A job whose lock is lost fails, so it must not look done.
+      await this.release(closeMs, 0);
     } catch (error) {
       if (!isFirst) return undefined;
       if (error instanceof LockLostError) return error;

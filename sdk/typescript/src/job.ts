@@ -1,26 +1,30 @@
 // Wraps a scheduled job, so that one of the processes that start it runs it.
 
 import { Client } from "./client.js";
-import { invalid } from "./errors.js";
+import type { Core } from "./core.js";
+import type { LockSpec } from "./engine/engine.js";
+import { DoneError, invalid, isNotFree, KunciError } from "./errors.js";
 import type { HeldLock } from "./held-lock.js";
-import { parseCloseMsMax } from "./http/bodies.js";
-import { type Abortable, checkObject, LEASE_NAMES, type LeaseOptions, specOf } from "./options.js";
+import type { Holding } from "./holding.js";
+import { type Abortable, checkFlag, checkObject, LEASE_NAMES, type LeaseOptions, specOf } from "./options.js";
 import { refuseGenerator, runUnder } from "./scope.js";
-import { keepAlive, TimeLimit } from "./timers.js";
 import { checkMs } from "./validate.js";
-
-/** How long a job's first call waits for the cluster's policy. */
-const POLICY_WITHIN_MS = 2_000;
 
 /** The options of {@link lockedJob}. */
 export interface JobOptions extends LeaseOptions, Abortable {
   /**
    * After a success, the resource stays closed until this many milliseconds after the grant, so that a process which
    * starts late skips the job too. Choose more than the machines' clocks differ, and less than the job's period. Above
-   * the policy's `closeMsMax` (24 h), a call is `invalid`. If the policy can't be read, the job runs, and the resource is
-   * then free at once, with a process warning. The default is 0.
+   * the policy's `closeMsMax` (35 days in a new cluster), a call is `invalid`, and the job doesn't run. If the limit is
+   * lowered while the job runs, the resource is free at once after it, with a process warning. The default is 0.
    */
   readonly atLeastMs?: number | undefined;
+  /**
+   * Skips only a job that is done, which is one that succeeded within its {@link atLeastMs}. If the resource isn't free
+   * for another reason, the call rejects with an error whose {@link KunciError.isBusy} is true: the holder may still
+   * fail, or be dead. Use it where a queue retries failed jobs. The default is `false`.
+   */
+  readonly failIfBusy?: boolean | undefined;
   /** The default is one client for all jobs, which the first call connects with the settings of the environment. */
   readonly client?: Client | undefined;
 }
@@ -34,7 +38,7 @@ export type JobResult<T> =
       readonly value: T;
     }
   | {
-      /** The job was skipped, because the resource was held, closed or waited for. */
+      /** The job was skipped, because the resource was held, closed or waited for. With `failIfBusy`, it is done. */
       readonly ran: false;
     };
 
@@ -43,6 +47,7 @@ let sharedClient: Promise<Client> | undefined;
 /**
  * Returns a function that runs `job` under the lock if that is free, and skips it otherwise, as
  * `kunci exec --try --skip-ok --at-least` does. `job` gets the lock, and then the function's own arguments.
+ * A job that returns is done, so one that stops early at `lock.signal` has to throw.
  *
  * The function rejects as {@link Client.with} does: with the job's error, after which the resource is free at once; with
  * a {@link LockLostError}; or with the error of the acquire. An unreachable cluster is an error, never a skip.
@@ -61,47 +66,45 @@ export function lockedJob<T, Arguments extends unknown[]>(
 ): (...values: Arguments) => Promise<JobResult<T>> {
   if (typeof job !== "function") throw invalid("the job isn't a function: expected lockedJob(resource, options, job)");
   refuseGenerator(job);
-  checkObject("the job", options, { ...LEASE_NAMES, atLeastMs: true, client: true, signal: true });
-  const { atLeastMs = 0, client, signal, ...lease } = options;
+  checkObject("the job", options, { ...LEASE_NAMES, atLeastMs: true, failIfBusy: true, client: true, signal: true });
+  const { atLeastMs = 0, failIfBusy, client, signal, ...lease } = options;
   if (client !== undefined && !(client instanceof Client)) {
     throw invalid("client is no Client: expected the result of `await Client.connect()`");
   }
   const closeMs = checkMs("atLeastMs", atLeastMs);
   const spec = specOf(resource, lease, "");
-  let isChecked = closeMs === 0;
+  checkFlag("failIfBusy", failIfBusy);
   return async (...values) => {
-    const connected = client ?? (await connectShared());
-    if (!isChecked) await checkAtLeast(connected, closeMs, signal);
-    isChecked = true;
-    const core = Client.coreOf(connected);
-    const holding = await core.tryAcquire({ ...spec, owner: lease.owner ?? core.owner }, signal);
+    const core = Client.coreOf(client ?? (await connectShared()));
+    const trySpec = { ...spec, owner: lease.owner ?? core.owner, wait: "try" } as const;
+    const holding = await acquire(core, trySpec, closeMs, signal).catch((error: unknown) => {
+      if (failIfBusy ? error instanceof DoneError : isNotFree(error)) return null;
+      throw error;
+    });
     if (!holding) return { ran: false };
     return { ran: true, value: await runUnder(holding, signal, (lock) => job(lock, ...values), closeMs) };
   };
 }
 
-/**
- * Refuses a time beyond the policy, with which every process would run the job. A policy that can't be read is no error:
- * the client may lack the right, or the nodes may serve no HTTP.
- */
-async function checkAtLeast(client: Client, closeMs: number, signal: AbortSignal | undefined): Promise<void> {
-  const controller = Client.coreOf(client).newController(signal);
-  const timeLimit = new TimeLimit(POLICY_WITHIN_MS, () => controller.abort());
-  const reading = Client.apiOf(client).get({
-    path: "/policy",
-    query: {},
-    cluster: undefined,
-    signal: controller.signal,
-    read: async (exchange) => parseCloseMsMax(await exchange.text()),
+/** First refuses a time beyond the policy, with which every process would run the job. */
+function acquire(core: Core, spec: LockSpec, closeMs: number, signal: AbortSignal | undefined): Promise<Holding> {
+  return core.acquire(spec, signal, async (cancellation) => {
+    try {
+      if (closeMs > 0) await core.engine.probeClose(spec.resource, closeMs, cancellation);
+    } catch (error) {
+      signal?.throwIfAborted();
+      throw error instanceof KunciError ? probeFailure(error, closeMs) : error;
+    }
+    return core.engine.acquire(spec, cancellation);
   });
-  const max = await keepAlive(reading).catch(() => Infinity);
-  timeLimit.clear();
-  controller.abort();
-  if (closeMs > max) {
-    throw invalid(
-      `atLeastMs is ${closeMs}, expected at most ${max}: use less, or raise closeMsMax with \`kunci policy\``,
-    );
-  }
+}
+
+function probeFailure(error: KunciError, closeMs: number): KunciError {
+  const message =
+    error.code === "out_of_policy"
+      ? `atLeastMs is ${closeMs} (${error.message}): use less, or raise closeMsMax with \`kunci policy\``
+      : error.message;
+  return new KunciError(message, { ...error, certainty: "not_applied" });
 }
 
 function connectShared(): Promise<Client> {

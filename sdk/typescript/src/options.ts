@@ -369,8 +369,12 @@ export function checkObject<Options extends object>(
   }
 }
 
-/** A string such as "false" would otherwise turn an option on. */
-function checkFlag(option: string, value: boolean | undefined): boolean | undefined {
+/**
+ * A string such as "false" would otherwise turn an option on.
+ *
+ * @internal
+ */
+export function checkFlag(option: string, value: boolean | undefined): boolean | undefined {
   if (value === undefined || typeof value === "boolean") return value;
   throw invalid(`${option} is of type ${typeof value}: expected true or false`);
 }

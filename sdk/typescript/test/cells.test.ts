@@ -23,6 +23,7 @@ test("in a federation", async (t) => {
     "any cell's address serves any name, and locks are renewed in their cells": servesAnyName,
     "a second call costs no redirect, and a stale route costs no error": remembersRoutes,
     "a lease is transferred and adopted in its cell, and several locks must share one": staysInOneCell,
+    "a job's atLeastMs is checked in the cell of its name": checksAtLeast,
     "a waiter lives through a drain, and a job isn't skipped for it": outlivesDrain,
     "a watch continues from the cursor of a list or of an event": watchesFromCursor,
     "without the home cell, the locks of the others are kept and acquired": outlivesHome,
@@ -69,6 +70,14 @@ async function staysInOneCell(t: TestContext, { cells }: Federation): Promise<vo
   await adopted.release();
   const refused = { kind: "refused", code: "other_cluster", retry: "never", message: /orders\/42/ };
   await assert.rejects(giver.acquireAll(["eu/x", "orders/42"]), refused);
+}
+
+async function checksAtLeast(t: TestContext, { cells }: Federation): Promise<void> {
+  const client = await connectFor(t, cells[0].endpoint)();
+  await assert.rejects(lockedJob("eu/job", { client, atLeastMs: 36 * 86_400_000 }, cellOf)(), {
+    code: "out_of_policy",
+  });
+  assert.deepEqual(await lockedJob("eu/job", { client, atLeastMs: 1 }, cellOf)(), { ran: true, value: 1 });
 }
 
 async function outlivesDrain(t: TestContext, { cells, kunci }: Federation): Promise<void> {

@@ -3,10 +3,15 @@
 import assert from "node:assert/strict";
 import { createServer } from "node:net";
 import { test } from "node:test";
-import { lockedJob } from "../src/index.js";
-import { TestServer } from "../src/testing.js";
-import { listen } from "./support/fake-node.js";
-import { setVariables, until, warningsOf } from "./support/helpers.js";
+import { Client, lockedJob } from "../src/index.js";
+import { specOf } from "../src/options.js";
+import { TestClock, TestServer } from "../src/testing.js";
+import { fakeNode, listen } from "./support/fake-node.js";
+import { ENGINES, setVariables, until, warningsOf } from "./support/helpers.js";
+import { commandLine } from "./support/nodes.js";
+
+const DAY_MS = 86_400_000;
+const mustNotRun = () => assert.fail("it ran");
 
 test("a job is skipped while it runs, and until atLeastMs after its grant", async (t) => {
   const server = await TestServer.forTest(t);
@@ -29,12 +34,78 @@ test("a job that fails or loses its lock rejects, and may run again at once", as
   assert.equal((await lockedJob("r", options, () => {})()).ran, true);
 });
 
-test("an atLeastMs beyond the policy is refused before each job", async (t) => {
-  const client = await (await TestServer.forTest(t)).client();
-  const job = lockedJob("r", { client, atLeastMs: 25 * 3_600_000 }, () => assert.fail("it ran"));
-  await assert.rejects(job(), { kind: "invalid", message: /raise closeMsMax/ });
-  await assert.rejects(job(), { kind: "invalid" });
-  assert.equal((await lockedJob("r", { client, atLeastMs: 24 * 3_600_000 }, () => {})()).ran, true);
+test("a deadline that passes between a job's end and its release doesn't make the job done", async (t) => {
+  const [node, clock] = [await fakeNode(t), new TestClock()];
+  const holding = await Client.coreOf(await node.client({ clock })).acquire(specOf("r", {}, "o"), undefined);
+  clock.leap(30_000);
+  assert.equal((await holding.leave(600_000))?.reason, "deadline");
+  await until(() => node.heard("R").length > 0);
+  assert.doesNotMatch(String(node.heard("R")[0]?.line), /close=/);
+});
+
+for (const renewOn of ENGINES) {
+  test(`an atLeastMs beyond the policy is refused before each job (${renewOn})`, async (t) => {
+    const server = await TestServer.forTest(t);
+    const client = await server.client({ renewOn });
+    const refusal = { kind: "invalid", code: "out_of_policy", certainty: "not_applied", retry: "never" };
+    await assert.rejects(lockedJob("r", { client, atLeastMs: 35 * DAY_MS + 1 }, mustNotRun)(), refusal);
+    await assert.rejects(lockedJob("r", { client, atLeastMs: Number.MAX_SAFE_INTEGER }, mustNotRun)(), {
+      kind: "invalid",
+    });
+
+    const job = lockedJob("r", { client, atLeastMs: 600_000 }, mustNotRun);
+    await assert.rejects(job(), { message: "it ran" });
+    await commandLine({ KUNCI_ENDPOINTS: server.endpoint })("policy closeMsMax=1m");
+    await assert.rejects(job(), { ...refusal, message: /^atLeastMs is 600000 .*use less, or raise closeMsMax/ });
+  });
+
+  test(`with failIfBusy only a job that is done is skipped (${renewOn})`, async (t) => {
+    const server = await TestServer.forTest(t);
+    await server.freeze();
+    const options = { client: await server.client({ renewOn }), atLeastMs: 600_000 };
+    const job = lockedJob("r", { ...options, failIfBusy: true }, () => 7);
+    for (const how of ["expired", "forced"] as const) {
+      const lock = await options.client.acquire("r", { lockDelayMs: 10_000 });
+      await assert.rejects(job(), { isBusy: true, code: "held", retry: "anytime" });
+      await server.lose(lock, how);
+      await assert.rejects(job(), { isBusy: true, code: "lock_delay", retry: "after" });
+      assert.deepEqual(await lockedJob("r", options, mustNotRun)(), { ran: false });
+      await server.advance(60_000);
+    }
+    await commandLine({ KUNCI_ENDPOINTS: server.endpoint })("close r --for 10s --reason test");
+    await assert.rejects(job(), { isBusy: true, code: "closed" });
+    await server.advance(11_000);
+    assert.deepEqual([await job(), await job()], [{ ran: true, value: 7 }, { ran: false }]);
+  });
+}
+
+test("weekly and monthly jobs run once in their period", async (t) => {
+  const server = await TestServer.forTest(t);
+  const client = await server.client();
+  for (const days of [7, 35]) {
+    const job = lockedJob(`every/${days}`, { client, atLeastMs: days * DAY_MS, failIfBusy: true }, () => {});
+    assert.equal((await job()).ran, true);
+    await server.advance(days * DAY_MS - 600_000);
+    assert.equal((await job()).ran, false);
+    await server.advance(1_200_000);
+    assert.equal((await job()).ran, true);
+  }
+});
+
+test("a job whose atLeastMs can't be checked doesn't run, and the hook gets the error", async (t) => {
+  const node = await fakeNode(t, { R: ({ answer }) => answer("E", "code=forbidden applied=unknown") });
+  const onAcquire = t.mock.fn();
+  const job = lockedJob("r", { client: await node.client({ hooks: { onAcquire } }), atLeastMs: 1_500 }, mustNotRun);
+  await assert.rejects(job(), { code: "forbidden", certainty: "not_applied", isBusy: false });
+  assert.match(String(node.heard("R")[0]?.line), /^R r A{22} close=1.5 #/);
+  assert.equal(onAcquire.mock.calls[0]?.arguments[2].code, "forbidden");
+});
+
+test("the check of atLeastMs outlasts the outages that the acquire would", async (t) => {
+  const server = await TestServer.forTest(t);
+  const client = await server.client({ patienceMs: 60_000 });
+  await server.noLeader(5_500);
+  assert.equal((await lockedJob("r", { client, atLeastMs: 600_000 }, () => {})()).ran, true);
 });
 
 test("an atLeastMs that only the release refuses is a warning, which doesn't hide the result", async (t) => {
@@ -59,7 +130,13 @@ test("an unreachable cluster is an error, and the next call connects again", asy
 });
 
 test("a malformed job is refused where it is defined, and not when it is due", () => {
-  for (const options of [{ waitMs: 1 }, { atLeastMs: "10m" }, { ttlMs: 1 }, { client: Promise.resolve() }]) {
+  for (const options of [
+    { waitMs: 1 },
+    { atLeastMs: "10m" },
+    { ttlMs: 1 },
+    { failIfBusy: "false" },
+    { client: Promise.resolve() },
+  ]) {
     assert.throws(() => lockedJob("r", options as never, () => {}), { kind: "invalid" });
   }
   assert.throws(() => lockedJob("r", {}, function* () {}), { kind: "invalid" });

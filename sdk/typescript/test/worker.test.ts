@@ -45,6 +45,19 @@ test("when the worker dies, its locks are lost and its calls end", async (t) => 
   await assert.rejects(client.acquire("r"), { kind: "closed", message: /worker thread has ended/ });
 });
 
+test("a loss is pushed at the deadline, even if the worker's exit is never reported", async (t) => {
+  const server = await TestServer.forTest(t);
+  await server.freeze();
+  const [[thread], client] = await Promise.all([once(process, "worker"), server.client({ renewOn: "worker" })]);
+  const { signal } = await client.acquire("r", { ttlMs: 1_000 });
+
+  await thread.removeAllListeners("exit").terminate();
+  await server.unfreeze();
+
+  await until(() => signal.aborted);
+  assert.equal(signal.reason.reason, "deadline");
+});
+
 test("the worker of a closed client ends with the last lock", async (t) => {
   const node = await fakeNode(t);
   const [[thread], client] = await Promise.all([once(process, "worker"), node.client({ renewOn: "worker" })]);

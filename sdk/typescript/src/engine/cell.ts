@@ -10,7 +10,14 @@ import { keepAlive, steadyNow, TimeLimit } from "../timers.js";
 import type { Transferred } from "../transferred.js";
 import type { LeaseEnded, Outcome } from "../wire/answer.js";
 import { endingOf, errorOf, isMoving, PAUSE_MS, type Refusal } from "../wire/refusal.js";
-import type { AcquireRequest, LockRequest, Recipient, ReleaseRequest, SessionProof } from "../wire/request.js";
+import {
+  type AcquireRequest,
+  isCloseProbe,
+  type LockRequest,
+  type Recipient,
+  type ReleaseRequest,
+  type SessionProof,
+} from "../wire/request.js";
 import { type CleanUp, cleanUp, releaseOf, repeatAfter } from "./clean-up.js";
 import { type LeaseNames, type LockSpec, resourcesOf, type Settings } from "./engine.js";
 import { Keeper } from "./keeper.js";
@@ -162,8 +169,11 @@ export class Cell {
     // The end of the budget mustn't cancel the caller, who may ask another cell next.
     const cancellation = caller?.child() ?? new Cancellation();
     const round = new Round(this.links, request, ANSWER_WITHIN_MS);
-    const patience = new Patience(BUDGET_MS);
-    const giveUpAt = steadyNow() + BUDGET_MS;
+    // A probe comes before an acquire, so it must outlast the same outages.
+    const { patienceMs, outageMs } = this.settings;
+    const budgetMs = isCloseProbe(request) ? Math.max(BUDGET_MS, patienceMs, outageMs) : BUDGET_MS;
+    const patience = new Patience(budgetMs);
+    const giveUpAt = steadyNow() + budgetMs;
     let limit: TimeLimit | undefined;
     try {
       while (!this.#isStopped) {
@@ -191,8 +201,10 @@ export class Cell {
   }
 }
 
-/** A lease never leaves its cell, whatever a node that lags says. A status and an adoption are routed instead. */
-function isRepeatedHere({ op }: LockRequest, refusal: Refusal): boolean {
+/** A lease never leaves its cell, whatever a node that lags says. A status, a probe and an adoption are routed. */
+function isRepeatedHere(request: LockRequest, refusal: Refusal): boolean {
+  if (isCloseProbe(request)) return false;
+  const { op } = request;
   if (op === "R" || op === "X") return isMoving(refusal) || refusal.redirect !== undefined;
   return op === "C" && isMoving(refusal);
 }

@@ -79,6 +79,8 @@ export interface Engine {
   /** Renews a transferred lease, and keeps it. An error releases nothing. */
   adopt(spec: LockSpec, grant: GrantNames, cancellation: Cancellation): Promise<KeptLease>;
   status(resource: string, cancellation: Cancellation): Promise<Status>;
+  /** Throws `out_of_policy` if a release may not keep the resource closed for so long. It changes nothing. */
+  probeClose(resource: string, closeMs: number, cancellation: Cancellation): Promise<void>;
   /** Stops renewing a lease, and releases it within 5 s. The caller may ignore the promise. */
   release(names: LeaseNames, closeMs?: number): Promise<void>;
   /** Stops renewing a lease, and transfers it within 5 s. After a refusal it releases the lease. */

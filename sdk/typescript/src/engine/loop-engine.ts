@@ -7,8 +7,8 @@ import type { Nodes } from "../links/links.js";
 import type { Status } from "../status.js";
 import type { Transferred } from "../transferred.js";
 import type { GrantNames } from "../wire/answer.js";
-import { errorOf } from "../wire/refusal.js";
-import type { LockRequest, Recipient } from "../wire/request.js";
+import { endingOf, errorOf } from "../wire/refusal.js";
+import { closeProbe, type LockRequest, type Recipient } from "../wire/request.js";
 import { Acquisition } from "./acquisition.js";
 import type { Cell } from "./cell.js";
 import { Cells } from "./cells.js";
@@ -46,6 +46,12 @@ export class LoopEngine implements Engine {
     const { outcome } = await this.#askOwner({ op: "Q", resource }, cancellation);
     if (outcome.type === "status") return outcome.status;
     throw outcome.type === "refused" ? errorOf(outcome) : wrongAnswer();
+  }
+
+  async probeClose(resource: string, closeMs: number, cancellation: Cancellation): Promise<void> {
+    const { outcome } = await this.#askOwner(closeProbe(resource, closeMs), cancellation);
+    if (outcome.type !== "refused") throw wrongAnswer();
+    if (!endingOf(outcome)) throw errorOf(outcome);
   }
 
   release(names: LeaseNames, closeMs = 0): Promise<void> {

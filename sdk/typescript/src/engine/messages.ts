@@ -1,6 +1,6 @@
 // The messages between a client and its worker thread.
 
-import { type ErrorFields, KunciError, LockLostError } from "../errors.js";
+import { DoneError, type ErrorFields, KunciError, LockLostError } from "../errors.js";
 import type { Loss } from "../lease/state.js";
 import type { GrantNames } from "../wire/answer.js";
 import type { Recipient } from "../wire/request.js";
@@ -17,6 +17,7 @@ export type Order =
   | { readonly type: "acquire"; readonly spec: LockSpec }
   | { readonly type: "adopt"; readonly spec: LockSpec; readonly grant: GrantNames }
   | { readonly type: "status"; readonly resource: string }
+  | { readonly type: "probeClose"; readonly resource: string; readonly closeMs: number }
   | { readonly type: "release"; readonly names: LeaseNames; readonly closeMs: number }
   | { readonly type: "transfer"; readonly names: LeaseNames; readonly to: Recipient };
 
@@ -44,13 +45,15 @@ export interface SharedLease {
 interface PackedError extends ErrorFields {
   readonly message: string;
   readonly reason?: Loss;
+  readonly isDone: boolean;
 }
 
 export function packError(error: KunciError): PackedError {
-  return { ...error, message: error.message };
+  return { ...error, message: error.message, isDone: error instanceof DoneError };
 }
 
 export function unpackError(packed: PackedError): KunciError {
   const { message, resource, reason, certainty } = packed;
+  if (packed.isDone) return new DoneError(message, packed);
   return resource && reason ? new LockLostError(resource, reason, certainty) : new KunciError(message, packed);
 }

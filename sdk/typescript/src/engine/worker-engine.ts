@@ -1,13 +1,15 @@
 // The engine for `renewOn: "worker"`: it passes each call to a thread, which has the connections and renews.
 
+import { clearTimeout } from "node:timers";
 import { Worker } from "node:worker_threads";
 import type { Cancellation } from "../cancellation.js";
+import type { Clock } from "../clock.js";
 import { closed, messageOf, warn } from "../errors.js";
-import type { LeaseFacts } from "../lease/state.js";
+import { type LeaseFacts, remainingAt } from "../lease/state.js";
 import type { Nodes } from "../links/links.js";
 import type { Status } from "../status.js";
 import { Tasks } from "../tasks.js";
-import { keepAlive } from "../timers.js";
+import { keepAlive, startTimer } from "../timers.js";
 import type { Transferred } from "../transferred.js";
 import type { GrantNames } from "../wire/answer.js";
 import type { Recipient } from "../wire/request.js";
@@ -31,11 +33,14 @@ export class WorkerEngine implements Engine {
   readonly #worker: Worker;
   readonly #replies = new Map<number, Reply>();
   readonly #leases = new Map<number, KeptLease>();
+  readonly #deadlineTimers = new Map<number, NodeJS.Timeout>();
+  readonly #clock: Clock;
   readonly #background = new Tasks();
   #lastId = 0;
   #whyGone: string | undefined;
 
-  constructor(workerData: WorkerData) {
+  constructor(workerData: WorkerData, clock: Clock) {
+    this.#clock = clock;
     // The program's own flags, such as loaders and `--input-type`, aren't meant for this thread.
     this.#worker = new Worker(new URL("./worker-main.js", import.meta.url), { workerData, execArgv: [] });
     this.#worker.on("message", (message: FromWorker) => this.#heard(message));
@@ -70,18 +75,22 @@ export class WorkerEngine implements Engine {
     return this.#orderUntil({ type: "status", resource }, cancellation);
   }
 
+  probeClose(resource: string, closeMs: number, cancellation: Cancellation): Promise<void> {
+    return this.#orderUntil({ type: "probeClose", resource, closeMs }, cancellation);
+  }
+
   release(names: LeaseNames, closeMs = 0): Promise<void> {
-    this.#leases.delete(names.key);
+    this.#remove(names.key);
     return this.#background.add(this.#order({ type: "release", names, closeMs }));
   }
 
   transfer(names: LeaseNames, to: Recipient): Promise<Transferred> {
-    this.#leases.delete(names.key);
+    this.#remove(names.key);
     return this.#background.add(this.#order({ type: "transfer", names, to }));
   }
 
   forget(key: number): void {
-    this.#leases.delete(key);
+    this.#remove(key);
     this.#post({ type: "forget", key });
   }
 
@@ -119,7 +128,23 @@ export class WorkerEngine implements Engine {
       },
     };
     this.#leases.set(names.key, lease);
+    this.#watchDeadline(lease);
     return lease;
+  }
+
+  /** A thread that is stuck in a system call reports neither a deadline nor its own exit. */
+  #watchDeadline(lease: KeptLease): void {
+    const remainingMs = () => remainingAt(lease.facts, this.#clock.now());
+    const timer = startTimer(remainingMs(), () =>
+      remainingMs() > 0 ? this.#watchDeadline(lease) : lease.onChange?.(),
+    );
+    this.#deadlineTimers.set(lease.names.key, timer);
+  }
+
+  #remove(key: number): void {
+    clearTimeout(this.#deadlineTimers.get(key));
+    this.#deadlineTimers.delete(key);
+    this.#leases.delete(key);
   }
 
   #order<T>(order: Order, id = ++this.#lastId): Promise<T> {

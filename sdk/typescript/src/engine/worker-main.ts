@@ -70,6 +70,8 @@ function carryOut(order: Order, cancellation: Cancellation): Promise<unknown> {
       return engine.adopt(order.spec, order.grant, cancellation).then(share);
     case "status":
       return engine.status(order.resource, cancellation);
+    case "probeClose":
+      return engine.probeClose(order.resource, order.closeMs, cancellation);
     case "release":
       return engine.release(order.names, order.closeMs);
     case "transfer":

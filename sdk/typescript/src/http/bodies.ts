@@ -48,10 +48,6 @@ export function parseProblem(text: string): Refusal {
   };
 }
 
-export function parseCloseMsMax(text: string): number {
-  return new Body(Body.parse(text).required("policy", "object")).required("closeMsMax", "number");
-}
-
 export function parsePage(text: string): Listing & { next: string | undefined } {
   const body = Body.parse(text);
   const locks = body.required("locks", "object");

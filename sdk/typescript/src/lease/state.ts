@@ -21,8 +21,9 @@ export type Ending = "released" | "expired" | "forced" | "abandoned" | "transfer
  * - `deadline`: no renewal was answered in time.
  * - `hold_limit`: the policy's maximum hold time is reached, as the last renewal had said.
  * - `client_gone`: the client's worker thread has died, or its test server was closed.
+ * - `fenced`: a database has admitted a newer token. Only the error of {@link fence} has this reason.
  */
-export type Loss = Ending | "deadline" | "hold_limit" | "client_gone";
+export type Loss = Ending | "deadline" | "hold_limit" | "client_gone" | "fenced";
 
 export const ENDINGS: readonly Ending[] = ["released", "expired", "forced", "abandoned", "transferred", "unknown"];
 

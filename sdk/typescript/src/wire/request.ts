@@ -94,6 +94,18 @@ export type Request =
   | { readonly op: "H"; readonly accessToken: string | undefined }
   | { readonly op: "P" };
 
+/** The id of 16 zero bytes, which no lease has. */
+const NO_LEASE_ID = "A".repeat(22);
+
+/** Returns a release that changes nothing. A node refuses it as `out_of_policy` if it would refuse the time. */
+export function closeProbe(resource: string, closeMs: number): ReleaseRequest {
+  return { op: "R", resource, leaseId: NO_LEASE_ID, closeMs };
+}
+
+export function isCloseProbe(request: LockRequest): boolean {
+  return request.op === "R" && request.leaseId === NO_LEASE_ID;
+}
+
 export function formatRequest(request: Request, tag: number): string {
   return `${request.op}${fieldsOf(request)} #${tag}\n`;
 }

@@ -30,7 +30,7 @@ async function startNode(t: TestContext, flags: string[] = [], cwd?: string) {
   return { endpoint, peer, kill, signal: (name: NodeJS.Signals) => child.kill(name) };
 }
 
-function commandLine(env: Record<string, string>, cwd?: string) {
+export function commandLine(env: Record<string, string>, cwd?: string) {
   return async (words: string, ...more: string[]) =>
     (await promisify(execFile)(KUNCI, [...words.split(" "), ...more], { env, cwd })).stdout;
 }
