@@ -5,7 +5,6 @@ package kunci
 import (
 	"context"
 	"log/slog"
-	"sync/atomic"
 	"time"
 )
 
@@ -25,8 +24,7 @@ type Client struct {
 	cells    *cells
 	life     *lifetime
 
-	silenceMax     time.Duration // of an HTTP response
-	checkedAtLeast atomic.Int64  // the longest time that RunOnce has compared with the policy
+	silenceMax time.Duration // of an HTTP response
 }
 
 // Connect returns a client as soon as one node has answered. The context bounds only this call. The
@@ -88,7 +86,13 @@ func (c *Client) Close() error {
 }
 
 func (c *Client) warn(message, resource string, err *Error) {
+	c.log(message, "resource", resource, "error", err)
+}
+
+// log drops a panic of the logger, which would end the process on a goroutine where the program can't recover it.
+func (c *Client) log(message string, attributes ...any) {
 	if c.logger != nil {
-		c.logger.Warn(message, "resource", resource, "error", err)
+		defer func() { recover() }()
+		c.logger.Warn(message, attributes...)
 	}
 }

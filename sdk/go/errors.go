@@ -82,6 +82,7 @@ type Error struct {
 	causes      []error
 	detour      *wire.Answer // says that the resource is in another cell, or is moving there
 	sessionLost bool         // the acquire failed because its session is over
+	jobDone     bool         // the last holder has released the resource, and keeps it closed
 }
 
 // Error returns a one-line message. It never contains a lease id or an access token.
@@ -209,6 +210,7 @@ func refused(answer *wire.Answer) *Error {
 		err.Kind, err.Status = ErrHeld, statusOf(answer)
 	case "lock_delay":
 		err.Kind, err.Retry, err.After = ErrLockDelay, RetryAfter, answer.LockDelay
+		err.jobDone = answer.FollowsRelease()
 	case "closed":
 		err.Kind = ErrResourceClosed
 		if answer.LockDelay > 0 {

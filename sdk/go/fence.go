@@ -1,4 +1,4 @@
-// This file shows a lock's token to the fence in PostgreSQL, without depending on a driver.
+// This file shows a lock's token to the fence in PostgreSQL, MySQL or MariaDB, without depending on a driver.
 
 package kunci
 
@@ -6,6 +6,7 @@ import (
 	"context"
 	"database/sql"
 	"errors"
+	"fmt"
 )
 
 const (
@@ -26,8 +27,9 @@ type PgxTx[Tag any] interface {
 	Commit(ctx context.Context) error
 }
 
-// Fence admits [Lock.Token] in a PostgreSQL transaction, so that no other token is admitted until the transaction ends.
-// Call it first, before any read or savepoint. `kunci fence postgres install` prepares the database.
+// Fence admits [Lock.Token] in a transaction, so that no other token is admitted until the transaction ends.
+// Call it first, before any read or savepoint. `kunci fence postgres install` or `kunci fence mysql install`
+// prepares the database.
 //
 // If a newer token was admitted before, the error is [ErrLost] with [ReasonFenced], and wraps the driver's. Roll back,
 // and don't retry with this lock. Other errors, such as a serialization failure, are returned unchanged. Only the
@@ -36,7 +38,8 @@ type PgxTx[Tag any] interface {
 // The token is admitted for each of resources, by default [Lock.Resources]. A protected table accepts only the resource
 // that was admitted last. So with a lock on several, call Fence again with the table's resource before you write it.
 //
-// The driver's errors need the method SQLState, as those of pgx and lib/pq have.
+// For PostgreSQL, the driver's errors need the method SQLState, as those of pgx and lib/pq have. MySQL and MariaDB need
+// go-sql-driver/mysql 1.7 or later. There, a transaction that has ended, as it does at DDL, gives [ErrInvalid].
 func Fence(ctx context.Context, tx SQLTx, lock *Lock, resources ...string) error {
 	return admit(ctx, tx.ExecContext, lock, resources)
 }
@@ -55,16 +58,35 @@ func admit[Result any](
 	if len(resources) == 0 {
 		resources = lock.Resources()
 	}
+	statement := admitStatement
 	for _, resource := range resources {
-		_, err := exec(ctx, admitStatement, resource, int64(lock.Token()))
-		var refusal interface{ SQLState() string }
-		if errors.As(err, &refusal) && refusal.SQLState() == staleTokenState {
-			loss := lost(lock.resource, ReasonFenced, NotApplied)
-			loss.causes = []error{err}
-			return loss
-		} else if err != nil {
-			return err
+		_, err := exec(ctx, statement, resource, int64(lock.Token()))
+		// A transaction doesn't show its driver. MySQL refuses to prepare PostgreSQL's statement, and its transaction goes on.
+		if _, isMySQL := mysqlState(err); isMySQL && statement != mysqlAdmitStatement {
+			statement = mysqlAdmitStatement
+			_, err = exec(ctx, statement, resource, int64(lock.Token()))
+		}
+		if err != nil {
+			return fenceError(lock, err)
 		}
 	}
 	return nil
+}
+
+func fenceError(lock *Lock, err error) error {
+	state, isMySQL := mysqlState(err)
+	var refusal interface{ SQLState() string }
+	if errors.As(err, &refusal) {
+		state = refusal.SQLState()
+	}
+	switch {
+	case state == staleTokenState:
+		loss := lost(lock.resource, ReasonFenced, NotApplied)
+		loss.causes = []error{err}
+		return loss
+	case isMySQL && state == mysqlNoTransactionState:
+		return invalid(fmt.Errorf("found no open transaction for the fence: begin one, and call Fence first: %w", err))
+	default:
+		return err
+	}
 }

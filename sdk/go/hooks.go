@@ -44,12 +44,20 @@ func (c *Client) observe(ctx context.Context, resource string, acquire func() (*
 	askedAt := c.clock.Now()
 	lock, err := acquire()
 	answeredAt := c.clock.Now()
+	hookReturned := false
+	defer func() {
+		if err != nil {
+			return
+		}
+		// After runtime.Goexit in the hook, nobody gets the lock, and it would be renewed for ever.
+		if lock.observeEnd(answeredAt); !hookReturned {
+			lock.Release()
+		}
+	}()
 	if hook := c.hooks.Acquire; hook != nil {
 		c.callHook(ctx, func(ctx context.Context) { hook(ctx, resource, answeredAt-askedAt, err.orNil()) })
 	}
-	if err == nil {
-		lock.observeEnd(answeredAt)
-	}
+	hookReturned = true
 	return lock, err.orNil()
 }
 
@@ -74,18 +82,19 @@ func (l *Lock) reportEnd() {
 	if end == nil {
 		return
 	}
+	if hook := c.hooks.Release; hook != nil {
+		// Deferred, so that it also follows a hook that ends its goroutine.
+		defer c.callHook(l.values, func(ctx context.Context) { hook(ctx, l.resource, end.held) })
+	}
 	if hook := c.hooks.Loss; hook != nil && end.loss != "" {
 		c.callHook(l.values, func(ctx context.Context) { hook(ctx, l.resource, end.loss) })
-	}
-	if hook := c.hooks.Release; hook != nil {
-		c.callHook(l.values, func(ctx context.Context) { hook(ctx, l.resource, end.held) })
 	}
 }
 
 func (c *Client) callHook(ctx context.Context, hook func(context.Context)) {
 	defer func() {
-		if value := recover(); value != nil && c.logger != nil {
-			c.logger.Warn("a hook panicked", "panic", value)
+		if value := recover(); value != nil {
+			c.log("a hook panicked", "panic", value)
 		}
 	}()
 	hook(context.WithoutCancel(ctx))

@@ -5,6 +5,8 @@ package kunci_test
 import (
 	"context"
 	"fmt"
+	"log/slog"
+	"runtime"
 	"testing"
 	"time"
 
@@ -52,6 +54,37 @@ func TestEachAcquireAndEachEndIsReportedOnceEvenIfHooksPanic(t *testing.T) {
 		client.Close()
 		equal(t, len(calls), 0)
 	}
+}
+
+// An accident is the output of a logger that doesn't return.
+type accident func()
+
+func (a accident) Write([]byte) (int, error) { a(); return 0, nil }
+
+func TestALoggerThatPanicsOrEndsItsGoroutineHarmsNoLock(t *testing.T) {
+	server, _ := fixture(t)
+	for _, output := range []accident{runtime.Goexit, func() { panic(errOwn) }} {
+		released := make(chan string, 2)
+		client := server.Connect(kunci.Config{Logger: slog.New(slog.NewTextHandler(output, nil))}, kunci.Observe(kunci.Hooks{
+			Loss:    func(context.Context, string, kunci.Reason) { panic(errOwn) },
+			Release: func(_ context.Context, name string, _ time.Duration) { released <- name },
+		}))
+		kept := acquire(t, client, "kept")
+		server.Lose(acquire(t, client, "lost"))
+		equal(t, receive(t, released), "lost")
+		equal(t, kept.Release(), nil)
+		receive(t, async(client.Close))
+	}
+}
+
+func TestALockIsReleasedIfTheHookOfItsAcquireEndsTheGoroutine(t *testing.T) {
+	t.Parallel()
+	node := startNode(t, usual)
+	client := node.client(kunci.Config{}, kunci.Observe(kunci.Hooks{
+		Acquire: func(context.Context, string, time.Duration, error) { runtime.Goexit() },
+	}))
+	go client.Do(background, "r", succeed, long)
+	node.await("R", 1)
 }
 
 func TestHooksGetTheTimesAndMayUseTheLock(t *testing.T) {

@@ -6,35 +6,43 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"sync/atomic"
 	"time"
+
+	"kunci.example/kunci-client/internal/wire"
 )
 
-// policyWithin is how long the first job waits for the cluster's policy.
-const policyWithin = 2 * time.Second
+// FailIfBusy makes [Client.RunOnce] skip only a job that is done. If the resource isn't free for another reason, such as
+// a holder that may have died, RunOnce returns an error that [IsNotFree] recognizes. Other calls ignore this option.
+func FailIfBusy() Option { return func(o *options) { o.failIfBusy = true } }
 
 // RunOnce is like [Client.Do], but skips the job if the resource isn't free, as
 // `kunci exec --try --skip-ok --at-least` does. It reports whether it called job. A skip isn't an error, but a cluster
-// that can't be reached is.
+// that can't be reached is. See also [FailIfBusy].
 //
 // After job returns nil, the resource stays closed until atLeast after the grant, so that a machine that starts late
 // skips too. Choose more than the machines' start times differ, and less than the job's period. After an error or a
 // panic the resource is free at once.
 //
-// If atLeast exceeds the cluster's policy, usually 24 h, the error is [ErrInvalid]: before the job if the policy can be
-// read, and otherwise after it. If no node answers the release, Config.Logger gets a warning, and the lease expires.
+// If atLeast exceeds closeMsMax of the cluster's policy, the error is [ErrInvalid], and job isn't called. If no node
+// answers the release, Config.Logger gets a warning, and the lease expires.
 func (c *Client) RunOnce(
 	ctx context.Context, resource string, atLeast time.Duration, job func(context.Context, *Lock) error, opts ...Option,
 ) (ran bool, err error) {
 	if err := checkTime("time to stay closed", atLeast); err != nil {
 		return false, invalid(err)
 	}
-	if err := c.checkAtLeast(ctx, atLeast); err != nil {
-		return false, invalid(err)
+	p, failure := c.plan(resource, trying(opts))
+	if failure != nil {
+		return false, failure
 	}
-	lock, err := c.TryAcquire(ctx, resource, opts...)
-	if IsNotFree(err) {
+	lock, err := c.observe(ctx, resource, func() (*Lock, *Error) {
+		if err := c.checkAtLeast(ctx, resource, atLeast); err != nil {
+			return nil, err
+		}
+		return c.acquire(ctx, &p)
+	})
+	if errors.As(err, &failure) && failure.jobDone || IsNotFree(err) && !p.failIfBusy {
 		return false, nil
 	} else if err != nil {
 		return false, err
@@ -44,7 +52,8 @@ func (c *Client) RunOnce(
 		if err := job(ctx, lock); err != nil || lock.look().givenUp {
 			return err
 		}
-		if err := lock.ReleaseAndStayClosed(atLeast); errors.Is(err, ErrInvalid) || errors.Is(err, ErrLost) {
+		// A job whose lock was lost isn't done, even if the cluster still has its lease.
+		if err := lock.releaseClosing(atLeast, 0); errors.Is(err, ErrInvalid) || errors.Is(err, ErrLost) {
 			return err
 		}
 		return nil
@@ -52,29 +61,29 @@ func (c *Client) RunOnce(
 	return ran, err
 }
 
-// checkAtLeast refuses a time beyond the policy, with which every machine would run the job. A policy that can't be
-// read is no error: the client may lack the right, or the nodes may serve no HTTP.
-func (c *Client) checkAtLeast(ctx context.Context, atLeast time.Duration) error {
-	if int64(atLeast) <= c.checkedAtLeast.Load() {
+// checkAtLeast refuses a time beyond the policy, with which every machine would run the job. It releases a lease that
+// doesn't exist, because a node checks the policy first.
+func (c *Client) checkAtLeast(ctx context.Context, resource string, atLeast time.Duration) *Error {
+	if atLeast == 0 {
 		return nil
 	}
-	ctx, done, failure := c.life.call(ctx)
-	if failure != nil {
-		return nil
+	ctx, done, err := c.life.call(ctx)
+	if err != nil {
+		return err
 	}
 	defer done()
-	ctx, cancel := context.WithTimeout(ctx, policyWithin)
-	defer cancel()
-	var answer struct {
-		Policy struct{ CloseMsMax *milliseconds }
+	_, reply, err := c.ask(ctx, &wire.Request{Op: wire.Release, Key: resource, LeaseID: wire.NoLease, Close: atLeast})
+	if err == nil {
+		if leavesNothing(reply.Answer) {
+			return nil
+		}
+		err = refused(reply.Answer)
 	}
-	failure = c.newReading("/policy", "").fetch(ctx, func(body io.ReadCloser) error { return decodeBody(body, &answer) })
-	if limit := answer.Policy.CloseMsMax; failure == nil && limit != nil && atLeast > limit.duration() {
-		return fmt.Errorf(
-			"atLeast is %v, expected at most %v: use less, or raise closeMsMax with `kunci policy`", atLeast, limit.duration())
+	if err.Code == "out_of_policy" {
+		err.detail = fmt.Sprintf("atLeast is %v: %s; use less, or raise closeMsMax with `kunci policy`", atLeast, err.detail)
 	}
-	c.checkedAtLeast.Store(int64(atLeast))
-	return nil
+	err.Certainty = NotApplied
+	return err
 }
 
 // RunOnce calls [Client.RunOnce] on a client that the environment configures; see [Config]. The first call that can

@@ -25,7 +25,7 @@ type options struct {
 	owner, metadata  string
 	requestID        *string
 	mode             *wire.Kind
-	try              bool
+	try, failIfBusy  bool
 }
 
 // TTL sets how long the lease lasts without a renewal, and so how long others wait for a holder that
@@ -69,7 +69,8 @@ func trying(opts []Option) []Option {
 type plan struct {
 	wire.Request // without a RequestID, each request gets a fresh one
 	timing       renewer.Timing
-	singly       bool     // the lock can't belong to a session
+	singly       bool // the lock can't belong to a session
+	failIfBusy   bool
 	session      *session // of the request under way; nil outside a session
 }
 
@@ -81,7 +82,7 @@ func (c *Client) plan(resource string, opts []Option) (plan, *Error) {
 	p := plan{Request: wire.Request{
 		Op: wire.Acquire, Key: resource, Owner: o.owner, TTL: o.ttl, Try: o.try, LockDelay: o.lockDelay, Kind: o.mode,
 		Metadata: o.metadata,
-	}}
+	}, failIfBusy: o.failIfBusy}
 	err := cmp.Or(wire.CheckResource(resource), wire.CheckID("owner", o.owner),
 		checkTime("TTL", o.ttl), checkTime("lock-delay", o.lockDelay), checkMode(o.mode), wire.CheckMetadata(o.metadata))
 	if o.requestID != nil {

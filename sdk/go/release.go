@@ -25,13 +25,19 @@ func (l *Lock) Release() error { return l.ReleaseAndStayClosed(0) }
 // granted. Use it for a job that must not run again too soon. Until then, [Client.TryAcquire] returns [ErrLockDelay].
 // If that time has already passed, this is a plain release.
 //
-// If d exceeds the cluster's policy, usually 24 h, the lock is released without the delay and the error is
+// If d exceeds the cluster's policy (closeMsMax), the lock is released without the delay and the error is
 // [ErrInvalid].
-func (l *Lock) ReleaseAndStayClosed(d time.Duration) error {
+func (l *Lock) ReleaseAndStayClosed(d time.Duration) error { return l.releaseClosing(d, d) }
+
+// releaseClosing keeps the resource closed for ifHeld, or for ifLost if the lock is lost and its lease is left.
+func (l *Lock) releaseClosing(ifHeld, ifLost time.Duration) error {
 	l.releaseOnce.Do(func() {
 		release := l.request(wire.Release)
-		release.Close = d
-		l.releaseErr = l.giveUp(ReasonReleased, release, func() *Error { return l.cell.release(release, l.session) })
+		release.Close = ifLost
+		l.releaseErr = l.giveUp(ReasonReleased, release, func() *Error {
+			release.Close = ifHeld
+			return l.cell.release(release, l.session)
+		})
 	})
 	l.reportEnd()
 	return l.releaseErr.orNil()

@@ -9,11 +9,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log"
 	"math/rand/v2"
-	"syscall"
 	"time"
-	"unsafe"
 
 	kunci "kunci.example/kunci-client"
 )
@@ -60,13 +57,4 @@ func believe(ctx context.Context, client *kunci.Client, key int, work time.Durat
 	if from != 0 {
 		fmt.Println("belief", key, lock.Token(), from, until)
 	}
-}
-
-// monotonic reads CLOCK_MONOTONIC, which all processes share. Package time shows only differences.
-func monotonic() int64 {
-	var now syscall.Timespec
-	if _, _, errno := syscall.RawSyscall(syscall.SYS_CLOCK_GETTIME, 1, uintptr(unsafe.Pointer(&now)), 0); errno != 0 {
-		log.Fatal(errno)
-	}
-	return now.Nano()
 }

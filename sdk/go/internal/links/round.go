@@ -253,7 +253,7 @@ func (r *Round) send(l *link, sentAt time.Duration, redirects int) {
 func (r *Round) settle(c *call) (Reply, error) {
 	r.current = nil
 	if c.decided() {
-		if c.answer.Redirect == nil || !r.request.Op.GivesUp() || r.disowned == disownedMax {
+		if c.answer.Redirect == nil || !r.request.GivesUp() || r.disowned == disownedMax {
 			return Reply{c.answer, c.sentAt}, nil
 		}
 		r.disowned++

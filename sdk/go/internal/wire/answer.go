@@ -135,6 +135,9 @@ func (a *Answer) Passing() bool {
 // IsMoving reports whether the answer says that the resource is moving to another cell.
 func (a *Answer) IsMoving() bool { return a.Code == "not_ready" && a.reason == "moving" }
 
+// FollowsRelease reports whether a release keeps the resource closed, and not an expiry, an operator or a restore.
+func (a *Answer) FollowsRelease() bool { return a.Code == "lock_delay" && a.reason == "" }
+
 // Pause returns the time from a passing refusal to the next try.
 func (a *Answer) Pause() time.Duration { return min(cmp.Or(a.RetryAfter, Pause), Pause) }
 

@@ -24,6 +24,9 @@ const (
 	// SessionIDBytesMax is the longest id of a session.
 	SessionIDBytesMax = 16
 
+	// NoLease is the lease id of 16 zero bytes, which no lease has.
+	NoLease = "AAAAAAAAAAAAAAAAAAAAAA"
+
 	// version 2 has the L line, and version 3 has sessions and the U line.
 	version = "3"
 )
@@ -55,7 +58,9 @@ func (op Op) hasKey() bool {
 }
 
 // GivesUp reports whether the request ends a lease or a wait.
-func (op Op) GivesUp() bool { return op == Release || op == Transfer || op == Cancel }
+func (r *Request) GivesUp() bool {
+	return r.Op == Release && r.LeaseID != NoLease || r.Op == Transfer || r.Op == Cancel
+}
 
 // A Request has the fields of all operations. Each uses its own.
 type Request struct {
