@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
-# Tests the Go modules with PostgreSQL's drivers, OpenTelemetry, client-go and controller-runtime, and installs the
-# Kubernetes module in both ways. It needs Go 1.26 and PostgreSQL, and downloads the modules of integrations/go.sum.
+# Tests the Go modules with database drivers, OpenTelemetry, client-go and controller-runtime, builds the holder for
+# controller-runtime, and installs the Kubernetes module in both ways. It needs Go 1.26, PostgreSQL and MariaDB (or MySQL
+# in KUNCI_MYSQL_BIN), and downloads the modules of integrations/go.sum.
 set -euo pipefail
 [[ ${KUNCI_BIN:-} != [!/]*/* ]] || KUNCI_BIN=$PWD/$KUNCI_BIN
 cd "$(dirname "${BASH_SOURCE[0]}")"
@@ -24,6 +25,7 @@ as_owner() (
 forget_packages() { rm -rf "$GOMODCACHE"/{,cache/download/}kunci.example; }
 clean_up() {
     [[ ! -e $database/data/postmaster.pid ]] || as_owner pg_ctl stop --silent -D data -m immediate
+    [[ -z ${mysqld_pid:-} ]] || { kill -KILL "$mysqld_pid" && wait "$mysqld_pid"; } 2>/dev/null || true
     rm -rf "$projects" "$database"
     forget_packages
 }
@@ -35,11 +37,35 @@ as_owner pg_ctl start --silent -D data -l log -o "-k '$database' -p 5432 -c list
 export TEST_DATABASE="host=$database port=5432 user=postgres dbname=postgres sslmode=disable"
 "$KUNCI_BIN" fence postgres print | psql -qX -v ON_ERROR_STOP=1 "$TEST_DATABASE"
 
+mysql_home=$projects/mysql
+mkdir "$mysql_home"
+settings=(--no-defaults --datadir="$mysql_home/data" --tmpdir="$mysql_home" --innodb-buffer-pool-size=16M --innodb-use-native-aio=0)
+if [[ -n ${KUNCI_MYSQL_BIN:-} ]]; then
+    mysqld=$KUNCI_MYSQL_BIN/mysqld mysql=$KUNCI_MYSQL_BIN/mysql
+    "$mysqld" "${settings[@]}" --initialize-insecure
+else
+    mysqld=/usr/sbin/mariadbd mysql=mariadb
+    mariadb-install-db "${settings[@]}" --auth-root-authentication-method=normal --skip-test-db --skip-name-resolve >/dev/null
+fi
+"$mysqld" "${settings[@]}" --user=root --skip-networking --loose-mysqlx=0 --socket="$mysql_home/socket" &>"$mysql_home/log" &
+mysqld_pid=$!
+run_sql() { "$mysql" --no-defaults --user=root --protocol=socket --socket="$mysql_home/socket" "$@"; }
+give_up_at=$((SECONDS + 120))
+until run_sql -e "CREATE DATABASE shop; CREATE USER shop; GRANT ALL ON shop.* TO shop" 2>/dev/null; do
+    ((SECONDS < give_up_at)) || { cat "$mysql_home/log" >&2; exit 1; }
+    sleep 0.5
+done
+"$KUNCI_BIN" fence mysql print | run_sql
+run_sql -e "GRANT EXECUTE ON kunci.* TO shop"
+export TEST_MYSQL="shop@unix($mysql_home/socket)/shop"
+
+go -C integrations build -o "$repo/target/sdk/go/controller-holder" ./holder
 diff <(sed -n '/^func /,/^}/p' kubernetes/README.md) <(sed -n '/^func /,/^}/p' integrations/election/manager.go)
 go -C integrations vet ./... kunci.example/kunci-kubernetes
 # A line may be added to this list, and never removed.
 go -C integrations run ../dev/names/main.go kunci.example/kunci-kubernetes | LC_ALL=C sort -u | diff integrations/kubernetes-names.txt -
-go -C integrations test -vet=off -count=1 -parallel=8 -timeout=10m ./...
+# The elections mostly sleep, the longest for five minutes.
+go -C integrations test -vet=off -count=1 -parallel=32 -timeout=10m ./...
 
 ./pack.sh
 forget_packages

@@ -9,6 +9,10 @@
 // the lease is current, and the lease has a lock-delay that covers LeaseDuration and the time of that answer. The
 // promise holds whether the lease expires or an operator ends it.
 //
+// The frameworks don't always stop within that time: controller-runtime waits 30 s for its runnables, and RetryPeriod
+// plus RenewDeadline may exceed LeaseDuration. So if the elector or a manager's runnables still run a second before
+// the lock-delay can end, this package ends the process with exit code 1.
+//
 // A paused process can act after any such time. Only a fence that checks the token stops it.
 package kuncik8s
 
@@ -51,6 +55,7 @@ type Lock struct {
 	campaigning sync.Mutex
 	term        atomic.Pointer[term]
 	elected     chan struct{} // closed when term is set
+	refusals    refusals
 }
 
 var _ resourcelock.Interface = (*Lock)(nil)
@@ -67,7 +72,9 @@ func New(client *kunci.Client, config Config) (*Lock, error) {
 	case config.TTL < time.Second:
 		return nil, fmt.Errorf("kunci: a TTL of %v is too short for a leader: use at least 1s", config.TTL)
 	}
-	return &Lock{client: client, config: config, elected: make(chan struct{})}, nil
+	return &Lock{
+		client: client, config: config, elected: make(chan struct{}), refusals: refusals{unheard: make(chan error, 1)},
+	}, nil
 }
 
 // Lease returns nil before this candidate is elected, and afterwards always the same lock, even when it is lost. Use
@@ -79,22 +86,33 @@ func (l *Lock) Lease() *kunci.Lock {
 	return nil
 }
 
-// Start returns [kunci.ErrLost] as soon as the lease is lost, or nil when ctx ends. This makes a Lock a Runnable of
-// controller-runtime: a manager that it is added to stops at once, and not only after RenewDeadline.
+// Start returns [kunci.ErrLost] as soon as the lease is lost, the error of a campaign that is refused for good, or nil
+// when ctx ends. This makes a Lock a Runnable of controller-runtime: a manager that it is added to begins its shutdown
+// at once, and not only after RenewDeadline.
+//
+// If the program never calls Start, a final refusal that has lasted for 5 s ends the process with exit code 1.
 func (l *Lock) Start(ctx context.Context) error {
 	select {
 	case <-ctx.Done():
-	case <-l.elected:
-		select {
-		case <-ctx.Done():
-		case <-l.Lease().Context().Done():
+		return nil
+	case err := <-l.refusals.listen():
+		if l.Lease() == nil {
+			return err
 		}
+	case <-l.elected:
+	}
+	select {
+	case <-ctx.Done():
+	case <-l.Lease().Context().Done():
 	}
 	if ctx.Err() != nil {
 		return nil
 	}
 	return l.Lease().Check()
 }
+
+// NeedLeaderElection returns false, so that a manager runs [Lock.Start] during the campaign too.
+func (l *Lock) NeedLeaderElection() bool { return false }
 
 // Get returns a record that names the holder, or nobody if there is none. It has no AcquireTime or LeaderTransitions.
 func (l *Lock) Get(ctx context.Context) (*resourcelock.LeaderElectionRecord, []byte, error) {
@@ -117,6 +135,8 @@ func (l *Lock) holder(ctx context.Context) (identity string, remaining time.Dura
 		return l.config.Identity, t.lease.Remaining(), t.over()
 	}
 	status, err := l.client.Status(ctx, l.config.Resource)
+	err = nameSetting(err, l.config, 0)
+	l.refusals.note(readCall, err)
 	if status.Holder == l.config.Identity {
 		// Another process has this name, such as this pod before a restart. client-go would take it for itself.
 		status.Holder = fmt.Sprintf("%s (token %d)", status.Holder, status.Token)
@@ -143,19 +163,36 @@ func (l *Lock) Update(ctx context.Context, record resourcelock.LeaderElectionRec
 		return fmt.Errorf("kunci: the record names %q: expected this candidate, %q", record.HolderIdentity, l.config.Identity)
 	case t != nil:
 		return t.confirm(ctx)
-	case record.LeaseDurationSeconds < 1:
-		return errors.New("kunci: the elector's LeaseDuration is too short: use at least 1s")
 	}
-	t, err := beginTerm(ctx, l.client, l.config, time.Duration(record.LeaseDurationSeconds)*time.Second)
-	if err == nil {
-		l.term.Store(t)
-		close(l.elected)
-	}
+	err := l.campaign(ctx, time.Duration(record.LeaseDurationSeconds)*time.Second)
+	l.refusals.note(lockCall, err)
 	return err
 }
 
-// RecordEvent does nothing. kunci's own events and audit log show each change of leader.
-func (l *Lock) RecordEvent(string) {}
+func (l *Lock) campaign(ctx context.Context, leaseDuration time.Duration) error {
+	if leaseDuration < time.Second {
+		return fmt.Errorf("kunci: a LeaseDuration below a second is %w: use at least 1s", kunci.ErrInvalid)
+	}
+	t, err := beginTerm(ctx, l.client, l.config, leaseDuration)
+	if err != nil {
+		return nameSetting(err, l.config, leaseDuration)
+	}
+	l.term.Store(t)
+	close(l.elected)
+	return nil
+}
+
+// RecordEvent notes when the elector begins and stops to lead. It records no Kubernetes event: kunci's own events and
+// audit log show each change of leader.
+func (l *Lock) RecordEvent(event string) {
+	switch t := l.term.Load(); {
+	case t == nil:
+	case event == "became leader":
+		t.watchdog.arm()
+	case event == "stopped leading":
+		t.watchdog.electorStopped.Store(true)
+	}
+}
 
 // Identity returns Config.Identity.
 func (l *Lock) Identity() string { return l.config.Identity }

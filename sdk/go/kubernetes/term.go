@@ -23,21 +23,24 @@ const (
 
 // A term is the time in which a candidate leads under one token.
 type term struct {
-	client *kunci.Client
-	lease  *kunci.Lock
+	client   *kunci.Client
+	lease    *kunci.Lock
+	watchdog watchdog
 
 	mu        sync.Mutex // held during a confirmation, whose time isn't idle
 	idleTicks int        // since the elector's last Update
 	failing   bool       // that Update failed
 }
 
+func lockDelay(leaseDuration time.Duration) time.Duration { return leaseDuration + confirmWithin }
+
 func beginTerm(ctx context.Context, client *kunci.Client, config Config, leaseDuration time.Duration) (*term, error) {
 	lease, err := client.TryAcquire(ctx, config.Resource, kunci.Owner(config.Identity), kunci.Metadata(config.Metadata),
-		kunci.TTL(config.TTL), kunci.RenewEvery(config.TTL/renewalsPerTTL), kunci.LockDelay(leaseDuration+confirmWithin))
+		kunci.TTL(config.TTL), kunci.RenewEvery(config.TTL/renewalsPerTTL), kunci.LockDelay(lockDelay(leaseDuration)))
 	if err != nil {
 		return nil, err
 	}
-	t := &term{client: client, lease: lease}
+	t := &term{client: client, lease: lease, watchdog: watchdog{resource: config.Resource, leaseDuration: leaseDuration}}
 	// The grant may have been under way for longer than the lock-delay allows for.
 	if err := t.confirm(ctx); err != nil {
 		lease.Release()
@@ -59,7 +62,11 @@ func (t *term) over() error {
 func (t *term) confirm(ctx context.Context) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	sentAt := time.Now()
 	err := t.askCluster(ctx)
+	if err == nil {
+		t.watchdog.confirmedAt.Store(&sentAt)
+	}
 	t.idleTicks = 0
 	if !errors.Is(err, context.Canceled) {
 		t.failing = err != nil
@@ -85,13 +92,15 @@ func (t *term) askCluster(ctx context.Context) error {
 }
 
 // resign releases the lease after a cancellation. client-go also resigns when RenewDeadline has passed, but then it
-// stops the leader's work only afterwards. So that release is left to releaseWhenIdle.
+// stops the leader's work only afterwards. And a manager also resigns when its shutdown has timed out. Those releases
+// are left to releaseWhenIdle.
 func (t *term) resign() error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.failing {
+	if t.failing || runnablesAreLeft() {
 		return nil
 	}
+	t.watchdog.armed.Store(false)
 	return t.lease.Release()
 }
 
@@ -108,7 +117,7 @@ func (t *term) releaseWhenIdle(leaseDuration time.Duration) {
 		}
 		t.mu.Lock()
 		// Up to three ticks come at once after a slow confirmation: a waiting one, a buffered one, and the next.
-		if t.idleTicks++; t.idleTicks > ticksPerLease+2 {
+		if t.idleTicks++; t.idleTicks > ticksPerLease+2 && !t.watchdog.armed.Load() {
 			t.lease.Release()
 		}
 		t.mu.Unlock()

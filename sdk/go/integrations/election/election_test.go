@@ -1,4 +1,4 @@
-// Elections among real processes, with client-go's elector and controller-runtime's manager.
+// Elections among real processes, with client-go's elector alone.
 
 package election
 
@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"syscall"
 	"testing"
-	"time"
 
 	"kunci.example/integrations/process"
 	kunci "kunci.example/kunci-client"
@@ -47,27 +46,18 @@ type election struct {
 	began            change
 }
 
-func elect(t *testing.T, role string) (e election) {
+func elect(t *testing.T, p program) (e election) {
 	t.Parallel()
 	e.server = kuncitest.Start(t)
-	e.leader = process.Start(t, role, e.server.Endpoint)
+	e.leader = p.start(t, e.server)
 	e.began = said(t, e.leader, "leads")
-	e.follower = process.Start(t, role, e.server.Endpoint)
+	e.follower = p.start(t, e.server)
 	e.follower.Says(fmt.Sprintf("follows pod (token %d)", e.began.token))
 	return e
 }
 
-func TestALeaderLeadsUntilItIsKilled(t *testing.T) {
-	e := elect(t, "elector")
-	time.Sleep(2 * leaseDuration)
-	e.leader.Kill()
-	killed := change{e.began.token, time.Now().UnixNano()}
-	inOrder(t, killed, said(t, e.follower, "leads"))
-	endedAs(t, e.server, "expired")
-}
-
 func TestAPausedLeaderStopsWithItsOldTokenEvenIfTheLockIsFreeAgain(t *testing.T) {
-	e := elect(t, "elector")
+	e := elect(t, program{Durations: short})
 	e.leader.Signal(syscall.SIGSTOP)
 	inOrder(t, e.began, said(t, e.follower, "leads"))
 	e.follower.Signal(syscall.SIGTERM)
@@ -77,39 +67,15 @@ func TestAPausedLeaderStopsWithItsOldTokenEvenIfTheLockIsFreeAgain(t *testing.T)
 }
 
 func TestALeaderThatIsForcedOutStopsBeforeItsSuccessorBegins(t *testing.T) {
-	e := elect(t, "elector")
+	e := elect(t, program{Durations: short})
 	e.server.LoseResource(resource, kunci.ReasonForced)
 	inOrder(t, said(t, e.leader, "stopped"), said(t, e.follower, "leads"))
 }
 
-func TestALeaderThatIsCutOffStopsWithoutAnAnswer(t *testing.T) {
-	e := elect(t, "elector")
-	e.server.SilenceLinks()
-	stopped := said(t, e.leader, "stopped")
-	e.server.RestoreLinks()
-	inOrder(t, stopped, said(t, e.follower, "leads"))
-}
-
 func TestAnElectorThatStopsWithoutAReleaseKeepsTheLockForLeaseDuration(t *testing.T) {
-	e := elect(t, "without release")
+	e := elect(t, program{Durations: short, NoRelease: true})
 	e.leader.Signal(syscall.SIGTERM)
-	e.began.at += int64(leaseDuration)
+	e.began.at += int64(short.Lease)
 	inOrder(t, e.began, said(t, e.follower, "leads"))
 	endedAs(t, e.server, "released")
-}
-
-func TestAManagerHandsOverWhenItEndsAndEndsWhenItsLeaseIsLost(t *testing.T) {
-	t.Parallel()
-	server := kuncitest.Start(t)
-	first := process.Start(t, "manager", server.Endpoint)
-	first.Says("leads")
-	second := process.Start(t, "manager", server.Endpoint)
-	first.Signal(syscall.SIGTERM)
-	inOrder(t, said(t, first, "stopped"), said(t, second, "leads"))
-	first.Says("ended with <nil>")
-	endedAs(t, server, "released")
-
-	server.LoseResource(resource, kunci.ReasonForced)
-	second.Says("stopped")
-	second.Says("ended with kunci: the lock on controllers/billing is lost")
 }

@@ -11,12 +11,12 @@ import (
 	kuncik8s "kunci.example/kunci-kubernetes"
 )
 
-func newManager(ctx context.Context, pod string, config *rest.Config, options manager.Options) (manager.Manager, *kuncik8s.Lock, error) {
+func newManager(ctx context.Context, candidate kuncik8s.Config, config *rest.Config, options manager.Options) (manager.Manager, *kuncik8s.Lock, error) {
 	client, err := kunci.Connect(ctx, kunci.Config{}) // reads KUNCI_ENDPOINTS
 	if err != nil {
 		return nil, nil, err
 	}
-	lock, err := kuncik8s.New(client, kuncik8s.Config{Resource: "controllers/billing", Identity: pod})
+	lock, err := kuncik8s.New(client, candidate) // such as {Resource: "controllers/billing", Identity: podName}
 	if err != nil {
 		return nil, nil, err
 	}
@@ -27,5 +27,5 @@ func newManager(ctx context.Context, pod string, config *rest.Config, options ma
 	if err != nil {
 		return nil, nil, err
 	}
-	return mgr, lock, mgr.Add(lock) // stops the manager as soon as the lease is lost
+	return mgr, lock, mgr.Add(lock) // stops the manager at a loss or a final refusal
 }

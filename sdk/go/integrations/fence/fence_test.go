@@ -1,4 +1,4 @@
-// The fence with each driver, against the PostgreSQL that integrations.sh starts.
+// The fence with each driver, against the databases that integrations.sh starts.
 
 package fence
 
@@ -9,10 +9,12 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
 
+	"github.com/go-sql-driver/mysql"
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
@@ -41,6 +43,19 @@ func must[T any](value T, err error) T {
 	return value
 }
 
+func open(driver string) *sql.DB {
+	switch driver {
+	case "mysql":
+		return must(sql.Open(driver, os.Getenv("TEST_MYSQL")))
+	case "mysql_interpolating":
+		return must(sql.Open("mysql", os.Getenv("TEST_MYSQL")+"?interpolateParams=true"))
+	case native:
+		return open("pgx")
+	default:
+		return must(sql.Open(driver, database))
+	}
+}
+
 // write runs a statement in a transaction behind the fence.
 func write(driver, statement string, lock *kunci.Lock, resources ...string) error {
 	if driver == native {
@@ -54,7 +69,7 @@ func write(driver, statement string, lock *kunci.Lock, resources ...string) erro
 			return nil
 		})
 	}
-	db := must(sql.Open(driver, database))
+	db := open(driver)
 	defer db.Close()
 	tx := must(db.Begin())
 	defer tx.Rollback()
@@ -69,7 +84,10 @@ func write(driver, statement string, lock *kunci.Lock, resources ...string) erro
 func outcome(err error) string {
 	var loss *kunci.Error
 	var cause interface{ SQLState() string }
+	var refusal *mysql.MySQLError
 	switch {
+	case errors.As(err, &refusal) && errors.As(err, &loss):
+		return fmt.Sprintf("%s %s %s", loss.Kind, loss.Reason, refusal.SQLState)
 	case !errors.As(err, &cause):
 		return fmt.Sprint(err)
 	case errors.As(err, &loss):
@@ -109,12 +127,14 @@ func start(t *testing.T) *kuncitest.Server {
 }
 
 func TestAZombieCannotWriteAfterItsSuccessor(t *testing.T) {
-	for _, driver := range []string{native, "pgx", "postgres"} {
+	for _, driver := range []string{native, "pgx", "postgres", "mysql", "mysql_interpolating"} {
 		t.Run(driver, func(t *testing.T) {
-			server, db := start(t), must(sql.Open("pgx", database))
+			server, db := start(t), open(driver)
 			defer db.Close()
 			must(db.Exec("CREATE TABLE " + driver + " (writer text)"))
-			must(db.Exec("SELECT kunci.protect($1, $2)", driver, resourceOf(driver)))
+			if !strings.HasPrefix(driver, "mysql") {
+				must(db.Exec("SELECT kunci.protect($1, $2)", driver, resourceOf(driver)))
+			}
 			holder := process.Start(t, driver, server.Endpoint)
 			holder.Says(admitted)
 			holder.Signal(syscall.SIGSTOP)
@@ -128,6 +148,26 @@ func TestAZombieCannotWriteAfterItsSuccessor(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestAMySQLTransactionThatHasEndedIsInvalid(t *testing.T) {
+	lock, db := must(start(t).Client().AcquireAll(ctx, []string{"a", "b"})), open("mysql")
+	defer db.Close()
+	tx := must(db.Begin())
+	defer tx.Rollback()
+	ends(t, kunci.Fence(ctx, tx, lock), admitted)
+	must(tx.Exec("CREATE TABLE commits_implicitly (id int)"))
+	ends(t, kunci.Fence(ctx, tx, lock), "invalid  KF006")
+}
+
+func TestRecognizingMySQLTakesNoSnapshot(t *testing.T) {
+	lock, db := must(start(t).Client().Acquire(ctx, "queue")), open("mysql")
+	defer db.Close()
+	first, second := must(db.Begin()), must(db.Begin())
+	defer second.Rollback()
+	ends(t, kunci.Fence(ctx, first, lock), admitted)
+	time.AfterFunc(time.Second, func() { first.Commit() })
+	ends(t, kunci.Fence(ctx, second, lock), admitted)
 }
 
 func TestReadersThatOverlapAreAllAdmitted(t *testing.T) {

@@ -34,15 +34,18 @@ func Main(m *testing.M, play func(role string) error) {
 // A Process ends with its test.
 type Process struct {
 	*os.Process
-	t     *testing.T
-	lines chan string
+	t      *testing.T
+	lines  chan string
+	cmd    *exec.Cmd
+	stderr *strings.Builder
 }
 
 // Start runs a role as a client of the node at endpoint.
 func Start(t *testing.T, role, endpoint string) *Process {
 	cmd := exec.Command(os.Args[0])
 	cmd.Env = append(os.Environ(), roleVariable+"="+role, "KUNCI_ENDPOINTS="+endpoint)
-	cmd.Stderr = t.Output()
+	stderr := new(strings.Builder)
+	cmd.Stderr = io.MultiWriter(t.Output(), stderr)
 	_, inErr := cmd.StdinPipe()
 	output, outErr := cmd.StdoutPipe()
 	if err := cmp.Or(inErr, outErr, cmd.Start()); err != nil {
@@ -52,7 +55,7 @@ func Start(t *testing.T, role, endpoint string) *Process {
 		cmd.Process.Kill()
 		cmd.Wait()
 	})
-	p := &Process{cmd.Process, t, make(chan string, 100)}
+	p := &Process{cmd.Process, t, make(chan string, 100), cmd, stderr}
 	go func() {
 		defer close(p.lines)
 		for lines := bufio.NewScanner(output); lines.Scan(); {
@@ -60,6 +63,31 @@ func Start(t *testing.T, role, endpoint string) *Process {
 		}
 	}()
 	return p
+}
+
+// Fails waits for the process to exit with code 1, and checks that its last line of errors has these words.
+func (p *Process) Fails(words string) {
+	p.t.Helper()
+	defer time.AfterFunc(time.Minute, func() { p.Kill() }).Stop()
+	p.cmd.Wait()
+	text := strings.TrimSpace(p.stderr.String())
+	if last := text[strings.LastIndex(text, "\n")+1:]; p.cmd.ProcessState.ExitCode() != 1 || !strings.Contains(last, words) {
+		p.t.Fatalf("got %v after %q, want exit status 1 after %q", p.cmd.ProcessState, last, words)
+	}
+}
+
+// HasExited reports whether the output has ended. It drops the lines before that end.
+func (p *Process) HasExited() bool {
+	for {
+		select {
+		case _, open := <-p.lines:
+			if !open {
+				return true
+			}
+		default:
+			return false
+		}
+	}
 }
 
 // Says waits for the next line, checks how it begins, and returns the rest.
