@@ -137,7 +137,8 @@ impl Gate {
     ///
     /// Any floor is safe, because tokens grow over all resources of a cluster: a token that was rejected before is
     /// below the floor too. But a floor that is too high also rejects current holders with older leases. So use a token
-    /// that was granted longer ago than the policy's total hold limit (24 h by default).
+    /// that was granted longer ago than the policy's total hold limit (24 h by default). That limit doesn't cover
+    /// keys of other protocols or the epoch of overlapping readers, so stay below those that are still held.
     ///
     /// Returns how many resources were forgotten. A floor below the present one changes nothing.
     pub fn raise_floor(&self, floor: FencingToken) -> usize {

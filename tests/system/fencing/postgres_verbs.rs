@@ -47,7 +47,7 @@ fn check_says_what_is_guarded_and_what_is_missing_and_its_exit_code_does_too() {
     assert_eq!(answer["faults"], json!(["the fence isn't installed: kunci fence postgres install"]));
 
     let (code, said, _) = ended(&mut kunci(&database, &["install"]));
-    assert_eq!((code, said.as_str()), (Some(0), "version 3 of the fence is installed in database checked"));
+    assert_eq!((code, said.as_str()), (Some(0), "version 4 of the fence is installed in database checked"));
     let mut session = database.session();
     session.run("CREATE TABLE t (id int); SELECT kunci.protect('t', 'it''s')");
     let (code, answer) = checked(&database);

@@ -1,6 +1,7 @@
 //! The fence in a real PostgreSQL: each test has a database of its own in one server.
 
 mod admit;
+mod forget;
 mod load;
 mod order;
 mod rights;

@@ -53,17 +53,25 @@ fn an_invoice_is_paid_once_in_every_pair_of_isolation_levels() {
 }
 
 #[test]
-fn version_2_is_upgraded_in_place_with_its_tokens_and_guards() {
-    let database = empty("upgraded");
-    let mut session = database.session();
-    session.run(include_str!("version_2.sql"));
-    session.run(&format!("{PAYMENTS}; SELECT kunci.admit('r', 33)"));
+fn earlier_versions_are_upgraded_in_place_with_their_tokens_and_guards() {
+    for (name, sql) in
+        [("upgraded_2", include_str!("version_2.sql")), ("upgraded_3", include_str!("version_3.sql"))]
+    {
+        let database = empty(name);
+        let mut session = database.session();
+        session.run(sql);
+        session.run(&format!("{PAYMENTS}; SELECT kunci.admit('r', 33)"));
+        session.run(
+            "UPDATE kunci.fence SET raised_at = now() - interval '31 days'; SELECT kunci.admit('r', 33)",
+        );
 
-    session.run(kunci_fence::postgres::SQL);
+        session.run(kunci_fence::postgres::SQL);
 
-    assert_eq!(session.refused("SELECT kunci.admit('r', 32)").code, "KF001");
-    assert_eq!(session.value("SELECT count(*) FROM kunci.faults()"), "0");
-    pays_once_in_all_nine_pairs(&database, by_guard);
+        assert_eq!(session.value("SELECT kunci.forget()"), "0", "{name}: the token was used today");
+        assert_eq!(session.refused("SELECT kunci.admit('r', 32)").code, "KF001");
+        assert_eq!(session.value("SELECT count(*) FROM kunci.faults()"), "0");
+        pays_once_in_all_nine_pairs(&database, by_guard);
+    }
 }
 
 #[test]
@@ -72,7 +80,8 @@ fn a_snapshot_from_before_an_older_commit_is_refused_without_any_wait() {
     let (mut older, mut newer) = (database.session(), database.session());
     older.run("SELECT kunci.admit('r', 33); UPDATE kunci.fence SET raised_at = now() - interval '31 days'");
     // Three states of the older session's row in `kunci.fence_session`: inserted, updated, and deleted again.
-    for then in ["", "", "SELECT kunci.forget()"] {
+    let forget = "UPDATE kunci.fence_session SET used_at = now() - interval '31 days'; SELECT kunci.forget()";
+    for then in ["", "", forget] {
         newer.run("BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1");
         older.run(&format!("SELECT kunci.admit('r', 33); {then}"));
         assert_eq!(newer.refused("SELECT kunci.admit('r', 34)").code, "40001");

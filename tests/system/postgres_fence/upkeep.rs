@@ -39,13 +39,13 @@ fn many_may_install_at_the_same_time() {
 fn a_newer_version_is_not_replaced() {
     let mut session = fenced("newer_version").session();
     session
-        .run("CREATE OR REPLACE FUNCTION kunci.fence_version() RETURNS integer LANGUAGE sql AS 'SELECT 4'");
+        .run("CREATE OR REPLACE FUNCTION kunci.fence_version() RETURNS integer LANGUAGE sql AS 'SELECT 5'");
 
     let refused = session.refused(SQL);
 
     assert_eq!(
         (refused.code.as_str(), refused.message.as_str()),
-        ("KF006", "version 4 of the fence is installed, and this is version 3")
+        ("KF006", "version 5 of the fence is installed, and this is version 4")
     );
 }
 
@@ -101,7 +101,7 @@ fn what_was_forgotten_leaves_a_floor_below_which_no_token_passes() {
     session.run("SELECT kunci.admit('old', 20), kunci.admit('older', 21), kunci.admit('fresh', 5)");
     assert_eq!(session.refused("SELECT kunci.forget('23 hours')").code, "KF006");
     assert_eq!(session.refused("SELECT kunci.forget(NULL)").code, "KF006");
-    busy.run("COMMIT");
+    busy.run("ROLLBACK");
     assert_eq!(session.value("SELECT kunci.forget()"), "1");
     assert_eq!(session.value("SELECT token FROM kunci.fence_floor"), "30");
 }

@@ -1,5 +1,5 @@
 -- The fence of kunci for PostgreSQL: turns away writers whose fencing token is older than one that was admitted.
--- Version 3. Written for PostgreSQL 13 and later, tested with 15.
+-- Version 4. Written for PostgreSQL 13 and later, tested with 15.
 --
 -- Install it, or install it again, with any client, as the role that shall own it: it is one transaction, it changes
 -- nothing that is there already, and it refuses to take the place of a newer version. How it is used, and what it
@@ -34,8 +34,8 @@ BEGIN
       USING ERRCODE = 'KF006', HINT = format('install as its owner: SET ROLE %I', owner);
   ELSIF to_regprocedure('kunci.fence_version()') IS NOT NULL THEN
     EXECUTE 'SELECT kunci.fence_version()' INTO installed;
-    IF installed > 3 THEN
-      RAISE EXCEPTION 'version % of the fence is installed, and this is version 3', installed
+    IF installed > 4 THEN
+      RAISE EXCEPTION 'version % of the fence is installed, and this is version 4', installed
         USING ERRCODE = 'KF006', HINT = 'install with a kunci that is at least as new';
     END IF;
   END IF;
@@ -58,7 +58,7 @@ INSERT INTO kunci.fence_floor (token) VALUES (0) ON CONFLICT DO NOTHING;
 
 -- The sessions that have used a resource's kept token. Such a transaction only locks the row of kunci.fence, and a newer
 -- token's snapshot can't tell that it has missed a lock. So each also writes a row here: its session's own, lest they
--- wait for each other.
+-- wait for each other. These rows also tell kunci.forget when the token was last used.
 CREATE TABLE IF NOT EXISTS kunci.fence_session (
   resource text COLLATE "C",
   session bigint,
@@ -70,8 +70,17 @@ CREATE TABLE IF NOT EXISTS kunci.fence_session (
     int8range(nullif(session, 0), nullif(session, 0), '[]') WITH &&)
 ) WITH (fillfactor = 50);
 
+-- Versions before 3 recorded no uses, so each of their tokens counts as used now. No real session has the number -1.
+DO $$
+BEGIN
+  IF to_regprocedure('kunci.fence_version()') IS NOT NULL THEN
+    INSERT INTO kunci.fence_session (resource, session) SELECT resource, -1 FROM kunci.fence WHERE kunci.fence_version() < 3;
+  END IF;
+END
+$$;
+
 CREATE OR REPLACE FUNCTION kunci.fence_version() RETURNS integer
-LANGUAGE sql IMMUTABLE AS 'SELECT 3';
+LANGUAGE sql IMMUTABLE AS 'SELECT 4';
 
 -- Refuses what no lock is called; never rewrites it. The rules are those of kunci's resource names.
 CREATE OR REPLACE FUNCTION kunci.assert_name(name text) RETURNS void
@@ -102,8 +111,9 @@ CREATE OR REPLACE FUNCTION kunci.record_session(name text) RETURNS void
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 BEGIN
   -- A transaction that this session has prepared keeps the lock and the row. This one then takes a row of its own.
-  INSERT INTO kunci.fence_session (resource, session)
-    VALUES (name, CASE WHEN pg_try_advisory_xact_lock(7400, -pg_backend_pid()) THEN pg_backend_pid() ELSE -txid_current() END)
+  INSERT INTO kunci.fence_session (resource, session, used_at)
+    VALUES (name, CASE WHEN pg_try_advisory_xact_lock(7400, -pg_backend_pid()) THEN pg_backend_pid() ELSE -txid_current() END,
+      clock_timestamp())
     ON CONFLICT (resource, session) DO UPDATE SET used_at = excluded.used_at;
 END
 $$;
@@ -369,13 +379,14 @@ LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$ SELECT kunci.bind(targe
 CREATE OR REPLACE FUNCTION kunci.unprotect(target regclass) RETURNS void
 LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$ SELECT kunci.drop_guards(target, NULL, NULL) $$;
 
--- Drops resources that saw no new token for this long, and keeps the largest of their tokens as the floor for all that
--- have none of their own: tokens grow across all locks of a cluster, so no older writer gets through for it. A lease
--- that was held for longer, and now writes for the first time, is rejected.
+-- Drops resources whose token wasn't used for this long, and keeps the largest of their tokens as the floor for all that
+-- have none of their own: tokens grow across all locks of a cluster, so no older writer gets through for it. A holder
+-- that was silent for longer, or shows so old a token to a resource for the first time, may be rejected.
 CREATE OR REPLACE FUNCTION kunci.forget(idle interval DEFAULT '30 days') RETURNS bigint
 LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 DECLARE
-  forgotten bigint;
+  locked text[];
+  forgotten text[];
   largest bigint;
 BEGIN
   IF idle IS NULL OR idle < '24 hours' THEN
@@ -383,16 +394,26 @@ BEGIN
       USING ERRCODE = 'KF006', HINT = 'a lease may be held as long as kunci''s policy allows, by default 24 hours';
   END IF;
   PERFORM FROM kunci.fence_floor FOR UPDATE;
-  WITH gone AS (
-    DELETE FROM kunci.fence WHERE resource IN (
-      SELECT f.resource FROM kunci.fence f WHERE f.raised_at < now() - idle FOR UPDATE SKIP LOCKED
+  -- An open transaction that uses a resource has locked its row.
+  locked := ARRAY(
+    SELECT f.resource FROM kunci.fence f
+    WHERE f.raised_at < now() - idle
+      AND NOT EXISTS (SELECT FROM kunci.fence_session s WHERE s.resource = f.resource AND s.used_at >= now() - idle)
+    FOR UPDATE SKIP LOCKED);
+  WITH unused (resource) AS (
+    -- Looks again, because a use may have committed between the snapshot above and the lock.
+    SELECT unnest(locked) EXCEPT SELECT resource FROM kunci.fence_session WHERE used_at >= now() - idle
+  ), gone AS (
+    -- A lease of several resources has one token. Using it for one of them keeps them all.
+    DELETE FROM kunci.fence WHERE token IN (
+      SELECT f.token FROM kunci.fence f LEFT JOIN unused u USING (resource) GROUP BY f.token HAVING every(u.resource IS NOT NULL)
     ) RETURNING resource, token
-  ), sessions AS (
-    DELETE FROM kunci.fence_session WHERE resource IN (SELECT resource FROM gone)
   )
-  SELECT count(*), max(token) INTO forgotten, largest FROM gone;
+  SELECT coalesce(array_agg(resource), '{}'), max(token) INTO forgotten, largest FROM gone;
+  -- Above READ COMMITTED the second look sees nothing new. There this fails with 40001 if a use was missed.
+  PERFORM kunci.clear_sessions(resource) FROM unnest(forgotten) AS resource;
   UPDATE kunci.fence_floor SET token = largest WHERE token < largest;
-  RETURN forgotten;
+  RETURN cardinality(forgotten);
 END
 $$;
 
