@@ -80,6 +80,18 @@ impl Mysqld {
         Connection::open(&self.socket(), "root").unwrap()
     }
 
+    /// Runs a script as `root` through the server's own client, which knows `DELIMITER`.
+    pub fn run_script(&self, script: &str) {
+        let path = self.folder.path().join("script.sql");
+        std::fs::write(&path, script).unwrap();
+        let program =
+            mysql_programs().map_or_else(|| PathBuf::from("mariadb"), |programs| programs.join("mysql"));
+        let mut client = Command::new(program);
+        client.args(["--no-defaults", "--user=root", "--host=localhost", "--protocol=socket", "--socket"]);
+        let output = client.arg(self.socket()).stdin(std::fs::File::open(path).unwrap()).output().unwrap();
+        assert!(output.status.success(), "{output:?}");
+    }
+
     /// `kunci` with these arguments, followed by the options that lead this server's client to it and to no other.
     pub fn kunci(&self, arguments: &[&str]) -> Command {
         let mut command = Command::new(crate::program());

@@ -2,7 +2,9 @@
 
 use super::{LEVELS, SERVER, Shop};
 use kunci_fence::ResourceName;
-use kunci_fence::mysql::{MALFORMED_RESOURCE, MALFORMED_TOKEN, MISUSED, NO_TOKEN, REJECTED, rejected};
+use kunci_fence::mysql::{
+    MALFORMED_RESOURCE, MALFORMED_TOKEN, MISUSED, NO_TOKEN, OTHER_RESOURCE, REJECTED, rejected,
+};
 use kunci_harness::mysql::Connection;
 
 const WRITE: &str = "INSERT INTO bare (n) VALUES (1)";
@@ -34,6 +36,25 @@ fn a_transaction_that_timed_out_in_admit_writes_nothing() {
     newer.run("SET innodb_lock_wait_timeout = 1");
     assert!(newer.query(&shop.begin(2, "")).unwrap_err().message.contains("Lock wait timeout"));
     assert_eq!(newer.refusal(WRITE), READ_ONLY);
+}
+
+#[test]
+fn each_sqlstate_has_an_error_number_of_its_own() {
+    let shop = Shop::create("numbers");
+    let write = "INSERT INTO guarded (n) VALUES (1)";
+    shop.connect().run(&shop.begin(2, "COMMIT"));
+    for (sql, code, number) in [
+        (shop.begin(1, ""), REJECTED, 50001),
+        ("BEGIN; CALL kunci.admit('numbers', NULL)".to_owned(), NO_TOKEN, 50002),
+        (write.to_owned(), NO_TOKEN, 50002),
+        (shop.begin(0, ""), MALFORMED_TOKEN, 50003),
+        (Shop("").begin(2, ""), MALFORMED_RESOURCE, 50004),
+        (Shop("numbers/other").begin(2, write), OTHER_RESOURCE, 50005),
+        (shop.admit(2), MISUSED, 50006),
+    ] {
+        let refused = shop.connect().query(&sql).unwrap_err();
+        assert_eq!((refused.code.as_str(), refused.number), (code, Some(number)), "{sql}");
+    }
 }
 
 #[test]

@@ -52,6 +52,29 @@ fn what_the_page_sets_up_works_and_outlasts_every_later_installation() {
 }
 
 #[test]
+fn version_1_is_upgraded_in_place_with_its_tokens_guards_and_rights() {
+    let server = Mysqld::start();
+    server.run_script(include_str!("version_1.sql"));
+    server.root().run(
+        "CREATE DATABASE shop; USE shop; CREATE TABLE t (n int);
+        CREATE TRIGGER t_insert BEFORE INSERT ON t FOR EACH ROW CALL kunci.guard('r');
+        CREATE USER app; GRANT INSERT ON t TO app; GRANT EXECUTE ON kunci.* TO app",
+    );
+    let mut app = Connection::open(&server.socket(), "app").unwrap();
+    let work = "ROLLBACK; BEGIN; CALL kunci.admit('r', 34); INSERT INTO shop.t VALUES (1); COMMIT";
+    let refused = ["BEGIN; CALL kunci.admit('r', 33)", "ROLLBACK; INSERT INTO shop.t VALUES (1)"];
+    app.run(work);
+    assert_eq!(refused.map(|sql| app.query(sql).unwrap_err().number), [Some(1644); 2]);
+
+    let ran = run(&mut server.kunci(&INSTALL));
+
+    assert_eq!(ran.code, Some(0), "{ran:?}");
+    assert_eq!(server.root().run("SELECT MAX(version) FROM kunci.fence_version"), VERSION.to_string());
+    assert_eq!(refused.map(|sql| app.query(sql).unwrap_err().number), [Some(50001), Some(50002)]);
+    app.run(work);
+}
+
+#[test]
 fn print_writes_the_script() {
     assert_eq!(run(&mut kunci(None, "fence mysql print")).stdout.trim_end(), SQL.trim_end());
 }

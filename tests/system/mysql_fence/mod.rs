@@ -3,15 +3,35 @@
 mod admit;
 mod guard;
 mod install;
+mod interrupted;
 mod order;
 
 use kunci_harness::mysql::{Connection, Mysqld};
+use kunci_harness::processes::until;
 use std::sync::LazyLock;
+use std::thread::JoinHandle;
 
 /// It ends with this process.
 static SERVER: LazyLock<Mysqld> = LazyLock::new(Mysqld::fenced);
 
 const LEVELS: [&str; 4] = ["READ UNCOMMITTED", "READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE"];
+
+/// Uses a connection in another thread, and returns once it waits for a row lock.
+fn blocked_in<T: Send + 'static>(
+    mut connection: Connection,
+    work: impl FnOnce(&mut Connection) -> T + Send + 'static,
+) -> JoinHandle<T> {
+    let id = format!(" thread id {},", connection.run("SELECT CONNECTION_ID()"));
+    let pending = std::thread::spawn(move || work(&mut connection));
+    let mut observer = SERVER.root();
+    until("it waits for a lock", || {
+        assert!(!pending.is_finished(), "expected to wait");
+        // The table `innodb_trx` is a cache, which isn't renewed while somebody polls it.
+        let status = observer.run("SHOW ENGINE INNODB STATUS");
+        status.split("---TRANSACTION").skip(1).any(|part| part.contains(&id) && part.contains("LOCK WAIT"))
+    });
+    pending
+}
 
 /// A database with the tables `bare` and `guarded`. The resource that guards the second has the database's name.
 #[derive(Clone, Copy)]

@@ -1,10 +1,9 @@
 //! An admitted transaction comes after all those of older tokens and sees their writes, at every isolation level.
 
-use super::{LEVELS, SERVER, Shop};
+use super::{LEVELS, Shop, blocked_in};
 use kunci_fence::mysql::REJECTED;
 use kunci_harness::mysql::Connection;
 use kunci_harness::postgres::{Refused, Rows};
-use kunci_harness::processes::until;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread::JoinHandle;
 
@@ -13,17 +12,8 @@ const COUNT: &str = "SELECT count(*) FROM guarded";
 const RETRY: &str = "40001";
 
 /// Runs statements in another thread, and returns once they wait for a row lock.
-fn blocked(mut connection: Connection, sql: String) -> JoinHandle<Result<Rows, Refused>> {
-    let id = format!(" thread id {},", connection.run("SELECT CONNECTION_ID()"));
-    let pending = std::thread::spawn(move || connection.query(&sql));
-    let mut observer = SERVER.root();
-    until("it waits for a lock", || {
-        assert!(!pending.is_finished(), "expected to wait");
-        // The table `innodb_trx` is a cache, which isn't renewed while somebody polls it.
-        let status = observer.run("SHOW ENGINE INNODB STATUS");
-        status.split("---TRANSACTION").skip(1).any(|part| part.contains(&id) && part.contains("LOCK WAIT"))
-    });
-    pending
+fn blocked(connection: Connection, sql: String) -> JoinHandle<Result<Rows, Refused>> {
+    blocked_in(connection, move |connection| connection.query(&sql))
 }
 
 #[test]

@@ -90,7 +90,8 @@ BEGIN
   END;
   BEGIN
     -- An error only ends its statement, and after a plain ROLLBACK each statement would commit by itself. So a caller
-    -- that ignores the error is left in a transaction that can't write.
+    -- that ignores the error is left in a transaction that can't write. MySQL runs no handler after KILL QUERY: then only
+    -- kunci.guard refuses, because the variables were cleared above.
     DECLARE EXIT HANDLER FOR SQLEXCEPTION
     BEGIN
       GET DIAGNOSTICS CONDITION 1 error_number = MYSQL_ERRNO;

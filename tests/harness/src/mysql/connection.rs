@@ -108,5 +108,6 @@ fn row(mut packet: &[u8]) -> Vec<String> {
 fn refused(packet: &[u8]) -> Refused {
     let [code, message] =
         [&packet[4..9], &packet[9..]].map(|text| String::from_utf8_lossy(text).into_owned());
-    Refused { code, message, ..Refused::default() }
+    let number = Some(u16::from_le_bytes([packet[1], packet[2]]));
+    Refused { code, number, message, ..Refused::default() }
 }

@@ -17,6 +17,8 @@ const VERSION: i32 = 196_608;
 pub struct Refused {
     /// The five characters of the SQLSTATE; `08006` when the connection ended.
     pub code: String,
+    /// MySQL's error number. PostgreSQL has none.
+    pub number: Option<u16>,
     pub message: String,
     pub detail: String,
     pub hint: String,
@@ -162,5 +164,5 @@ fn field(body: &[u8], wanted: u8) -> String {
 
 fn refused(body: &[u8]) -> Refused {
     let [code, message, detail, hint] = [b'C', b'M', b'D', b'H'].map(|wanted| field(body, wanted));
-    Refused { code, message, detail, hint }
+    Refused { code, number: None, message, detail, hint }
 }
