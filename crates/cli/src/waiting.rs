@@ -1,6 +1,6 @@
 //! Reports who holds a lock while the user waits for it.
 
-use crate::duration::human;
+use crate::duration::{as_ms, human};
 use crate::environment::epoch_around;
 use crate::exit::Failure;
 use crate::flags::WaitArguments;
@@ -13,7 +13,7 @@ use kunci_client::unstable::Calls;
 use kunci_types::{LockSet, ResourceName};
 use std::convert::Infallible;
 use std::time::Duration;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 /// How long a wait lasts before the holder is reported.
 const SAID_AFTER: Duration = Duration::from_millis(500);
@@ -21,6 +21,19 @@ const SAID_AFTER: Duration = Duration::from_millis(500);
 const LOOK_EVERY_MAX: Duration = Duration::from_secs(30);
 /// How long one question may take.
 const LOOK_MAX: Duration = Duration::from_secs(2);
+/// How much later than a status that shows it a grant may arrive.
+const GRANT_LAG: Duration = Duration::from_secs(1);
+
+/// What a status shows of the request itself. It may have been granted a moment ago, and its owner's name needn't be unique.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum OwnRequest {
+    /// The queue is empty, so it has been granted or hasn't arrived.
+    NotQueued,
+    /// One of the leases may be its own.
+    PerhapsGranted,
+    /// None of the leases is its own.
+    NotGranted,
+}
 
 /// Why the resource isn't free.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -45,12 +58,21 @@ pub(crate) struct Queueing<'a> {
     is_status_forbidden: bool,
     /// The best place in the queue so far. Nobody jumps the queue, so a worse place comes from a stale response.
     place_at_most: u64,
+    began_at: Instant,
 }
 
 impl<'a> Queueing<'a> {
     /// Begins a wait about which nothing has been reported.
     pub(crate) fn new(calls: Calls, locks: &'a LockSet, wait: WaitArguments, output: &'a Output) -> Self {
-        Self { calls, locks, wait, output, is_status_forbidden: false, place_at_most: u64::MAX }
+        Self {
+            calls,
+            locks,
+            wait,
+            output,
+            is_status_forbidden: false,
+            place_at_most: u64::MAX,
+            began_at: Instant::now(),
+        }
     }
 
     /// Tells the user who holds the lock while `acquiring` runs: once after a moment, then at each change. Also tells
@@ -79,7 +101,7 @@ impl<'a> Queueing<'a> {
             Some(Code::TimedOut) => (Code::TimedOut, format!("the wait is over{}, and ", self.place())),
             _ => return failure,
         };
-        let Some((cause, words)) = self.look().await else { return failure };
+        let Some((cause, words, _)) = self.look().await else { return failure };
         let has_subject = self.locks.is_several() || cause == WaitCause::Closure;
         let subject = if begin.is_empty() || has_subject { "" } else { "it is " };
         Failure { text: with_fix(code, &format!("{begin}{subject}{words}")), ..failure }
@@ -96,7 +118,13 @@ impl<'a> Queueing<'a> {
         while !self.is_status_forbidden {
             sleep(pause).await;
             pause = (pause * 2).min(LOOK_EVERY_MAX);
-            let Some((cause, words)) = self.look().await else { continue };
+            let Some((cause, words, own)) = self.look().await else { continue };
+            match own {
+                OwnRequest::NotQueued => continue,
+                // The grant ends this function.
+                OwnRequest::PerhapsGranted => sleep(GRANT_LAG).await,
+                OwnRequest::NotGranted => {}
+            }
             let found = Some((cause, self.place_at_most));
             if said != found {
                 let place = self.place();
@@ -120,7 +148,7 @@ impl<'a> Queueing<'a> {
     }
 
     /// Finds the first resource that isn't free, and returns the text for it; `None` if an answer fails or all are free.
-    async fn look(&mut self) -> Option<(WaitCause, String)> {
+    async fn look(&mut self) -> Option<(WaitCause, String, OwnRequest)> {
         let mut behind_others = None;
         for resource in self.locks.resources() {
             let status = self.status(resource).await?;
@@ -131,17 +159,28 @@ impl<'a> Queueing<'a> {
                 String::new()
             };
             if let Some(closure) = &status.closure {
-                return Some((WaitCause::Closure, kinds::closure(closure)));
+                return Some((WaitCause::Closure, kinds::closure(closure), OwnRequest::NotGranted));
             }
             if let Some((cause, words)) = self.holding(resource, &status) {
-                return Some((cause, format!("{subject}{words}")));
+                return Some((cause, format!("{subject}{words}"), self.own_request(&status)));
             }
             if status.queue_length > 1 {
                 let words = format!("{subject}free, but kept for an earlier request for several locks");
-                behind_others.get_or_insert((WaitCause::WaitersAhead, words));
+                behind_others.get_or_insert((WaitCause::WaitersAhead, words, OwnRequest::NotGranted));
             }
         }
         behind_others
+    }
+
+    fn own_request(&self, status: &ListedBody) -> OwnRequest {
+        let is_new = status.held_ms.is_some_and(|ms| ms <= as_ms(self.began_at.elapsed()));
+        // A status gives the age of only one lease.
+        let may_have_joined = !self.locks.mode().is_exclusive() && status.holder_count > Some(1);
+        match status.queue_length {
+            0 => OwnRequest::NotQueued,
+            _ if is_new || may_have_joined => OwnRequest::PerhapsGranted,
+            _ => OwnRequest::NotGranted,
+        }
     }
 
     async fn status(&mut self, resource: &ResourceName) -> Option<ListedBody> {
