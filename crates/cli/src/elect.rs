@@ -8,6 +8,7 @@ mod args;
 mod campaign;
 mod connections;
 mod hooks;
+mod interrupts;
 mod standing;
 
 pub(crate) use args::ElectArgs;
@@ -17,19 +18,17 @@ use crate::exit::{Exit, Failure};
 use crate::grace::GraceSettings;
 use crate::names;
 use crate::output::{Output, quoted};
-use crate::serving::{ignore_terminal_output_stop, next_stop};
 use crate::target::Target;
 use campaign::Campaign;
 use hooks::Hooks;
+use interrupts::Interrupts;
 use kunci_client::{ErrorKind, HeldLock};
-use kunci_server::signals::Signals;
 use standing::Standing;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::net::TcpListener;
 use tokio::time::sleep;
-use tokio_util::sync::CancellationToken;
 
 /// How long one acquire is repeated while no node answers. It keeps its place in the queue through a leader change.
 const PATIENCE: Duration = Duration::from_secs(10);
@@ -46,23 +45,17 @@ pub(crate) async fn run(args: &ElectArgs, output: &Output) -> Result<Exit, Failu
     let request = args.lease.add_to(client.lock(&args.resource))?.ttl(settings.ttl());
     let campaign = Campaign { client: &client, request, standing: &standing, output };
 
-    ignore_terminal_output_stop();
-    let mut signals = Signals::catch().map_err(|error| Failure::usage(format!("catch signals: {error}")))?;
+    let (interrupts, serving) =
+        Interrupts::catch().map_err(|error| Failure::usage(format!("catch signals: {error}")))?;
     if let Some(address) = args.listen {
         listen(address, &standing, output).await?;
     }
-    let (hooks, stop) = (Hooks::default(), CancellationToken::new());
-    let sidecar = Sidecar { args, settings, target, standing: &standing, hooks, stop, output };
-    let stopping = async {
-        next_stop(&mut signals, output).await;
-        sidecar.stop.cancel();
-        std::future::pending().await
-    };
+    let hooks = Hooks(interrupts.for_hooks());
+    let sidecar = Sidecar { args, settings, target, standing: &standing, hooks, interrupts, output };
     let ended = tokio::select! {
         biased;
-        never = stopping => never,
+        never = sidecar.interrupts.listen(serving, output) => match never {},
         ended = sidecar.run(&campaign) => ended,
-        never = sidecar.hooks.bury_orphans() => match never {},
     };
     // Closing takes the request out of the queue, or releases the lock if it was already granted.
     client.close().await;
@@ -91,26 +84,25 @@ struct Sidecar<'a> {
     target: Target,
     standing: &'a Standing,
     hooks: Hooks,
-    /// Cancelled by the first signal that asks the process to stop.
-    stop: CancellationToken,
+    interrupts: Interrupts,
     output: &'a Output,
 }
 
 impl Sidecar<'_> {
     async fn run(&self, campaign: &Campaign<'_>) -> Result<Exit, Failure> {
-        while let Some(won) = self.stop.run_until_cancelled(campaign.win()).await {
+        while let Some(won) = self.interrupts.obey_during(campaign.win()).await {
             let lock = Arc::new(won?);
             // After a pause of this process, the lease may be nearly over already.
-            if !self.stop.is_cancelled() && self.standing.begin(&lock) {
+            if self.standing.begin(&lock) {
                 self.lead(&lock).await;
             }
             // `Standing` dropped its reference to the lock when it stepped down, so this is the last one.
             if let Some(lock) = Arc::into_inner(lock) {
                 self.release(lock).await;
             }
-            self.stop.run_until_cancelled(sleep(PAUSE)).await;
+            self.interrupts.obey_during(sleep(PAUSE)).await;
         }
-        Ok(Exit::Done)
+        Ok(self.interrupts.exit().unwrap_or(Exit::Done))
     }
 
     /// Leads once: from the start of `--on-gain` to the end of `--on-loss`.
@@ -122,7 +114,7 @@ impl Sidecar<'_> {
         let why = tokio::select! {
             biased;
             why = self.standing.until_over(lock) => why,
-            () = self.stop.cancelled() => "asked to stop".to_owned(),
+            why = self.interrupts.until_asked() => why.to_owned(),
             Err(why) = on_gain => format!("--on-gain {why}"),
         };
         self.standing.step_down();

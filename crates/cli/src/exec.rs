@@ -5,24 +5,22 @@
 mod args;
 mod checks;
 mod fence_postgres;
-mod guard;
 mod help;
 mod keeper;
 mod lock;
 mod lookup;
 mod supervise;
 mod taking;
-mod tree;
 
 pub(crate) use args::ExecArgs;
-pub(crate) use tree::{CommandEnd, Tree};
 
 use crate::environment::Environment;
 use crate::exit::{Exit, Failure};
-use crate::grace::GraceSettings;
+use crate::grace::{GraceSettings, reaper_kills_at};
 use crate::names;
 use crate::output::Output;
-use crate::signals::Signals;
+use crate::signals::AllSignals;
+use crate::tree::{CommandEnd, Tree, TreePurpose};
 pub(crate) use help::{CODES, LONG_HELP};
 use keeper::{CommandKeeper, StopReason};
 use kunci_api::Code;
@@ -47,10 +45,10 @@ pub(crate) async fn run(args: &ExecArgs, output: &Output) -> Result<Exit, Failur
     is_there(args)?;
     let locks = args.lock.locks()?;
     let options = args.fence_postgres.then(|| fence_postgres::inherited(&locks)).transpose()?;
-    let mut signals = Signals::catch_all().map_err(|error| {
+    let signals = AllSignals::catch().map_err(|error| {
         Failure::new(Exit::Unavailable, format!("catch signals: {error}; nothing was started"))
     })?;
-    let lock = match taking::take(args, &locks, &target, settings, &mut signals, output).await {
+    let mut lock = match taking::take(args, &locks, &target, settings, &signals, output).await {
         Ok(lock) => lock,
         Err(NotTaken::Interrupted(signal)) => return Ok(Exit::Signal(signal.as_raw())),
         Err(NotTaken::Refused(failure)) => return refused(args, &locks, failure, output),
@@ -64,7 +62,8 @@ pub(crate) async fn run(args: &ExecArgs, output: &Output) -> Result<Exit, Failur
         let options = fence_postgres::options(&existing, args.lock.first(), lock.held.token().get());
         environment.set(fence_postgres::VARIABLE, options);
     }
-    let tree = match Tree::start(&args.command, &environment, signals.inherited()) {
+    let purpose = TreePurpose::Locked(reaper_kills_at(lock.facts().deadline));
+    let tree = match Tree::start(&args.command, &environment, signals.inherited(), purpose) {
         Ok(tree) => tree,
         Err(error) => {
             lock.give_back(RELEASE_MAX, output).await;
@@ -72,7 +71,7 @@ pub(crate) async fn run(args: &ExecArgs, output: &Output) -> Result<Exit, Failur
         }
     };
     let keeper = CommandKeeper::new(settings);
-    let supervisor = Supervisor { tree, keeper, settings, lock, signals, output };
+    let supervisor = Supervisor { tree, keeper, settings, lock, signals, signal_to: args.signal_to, output };
     Ok(conclude(supervisor.run().await, args.at_least, output).await)
 }
 
@@ -94,7 +93,11 @@ fn is_there(args: &ExecArgs) -> Result<(), Failure> {
 
 fn cannot_start(args: &ExecArgs, error: &io::Error) -> Failure {
     let command = args.command.first().map(|command| command.display().to_string()).unwrap_or_default();
-    let exit = if error.kind() == io::ErrorKind::NotFound { Exit::NotFound } else { Exit::NotExecutable };
+    let exit = match error.kind() {
+        io::ErrorKind::NotFound => Exit::NotFound,
+        io::ErrorKind::TimedOut => Exit::Unavailable,
+        _ => Exit::NotExecutable,
+    };
     Failure::new(exit, format!("start {command}: {error}; the lock was given back"))
 }
 

@@ -88,6 +88,11 @@ pub(crate) fn kill_at(deadline: Moment) -> Moment {
     deadline.minus(KILL_TAKES)
 }
 
+/// When the reaper sends KILL. A wrapper that runs has sent its own by then.
+pub(crate) fn reaper_kills_at(deadline: Moment) -> Moment {
+    kill_at(deadline).plus(KILL_TAKES / 4)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -7,30 +7,39 @@ mod watch;
 
 use crate::duration::parse;
 use crate::environment::Environment;
-use crate::exec::Tree;
 use crate::exit::{Exit, Failure};
 use crate::flags::EndpointsArgs;
 use crate::output::Output;
-use crate::signals::Signals;
+use crate::proc;
+use crate::signals::AllSignals;
+use crate::tree::{Tree, TreePurpose};
 use crate::trouble::patiently;
 use clap::Args;
 use file::GuardFile;
 use kunci_api::Code;
-use kunci_client::unstable::{Calls, guard, problem};
+use kunci_client::unstable::{Calls, problem};
 use kunci_types::SessionSecret;
-use rustix::io::Errno;
-use rustix::process::{Pid, WaitOptions, getpid, wait};
 use std::ffi::OsString;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
-use watch::Until;
 
 const HELP: &str = "\
 The program gets KUNCI_GUARD and KUNCI_ENDPOINTS. kunci's libraries, `kunci exec` and
 `kunci acquire` then take their locks in sessions, and the locks are free as soon as the program
 and all its descendants have exited, daemons too. The guardian never renews: the locks of a stopped
-program expire as usual. Signals are passed on, and if the guardian is killed, so is the program.
+program expire as usual.
+
+Every signal that can be caught goes to the program alone, so that it can stop its own workers.
+Once it has exited, the processes that it left get its TERM, INT or QUIT, and all later signals.
+A daemon is waited for, but no signal is passed on to it.
+
+The program's parent is a second process, lock-reaper. When either of the two gets KILL, the other
+kills the program and all its descendants, daemons too.
+If the guardian and its reaper get KILL at once, processes that the program started may run on.
+
+Under systemd the program gets the unit's sockets and watchdog. Set KillMode=mixed; for Type=notify
+or a watchdog also NotifyAccess=all. Leave KillMode out if the program sends MAINPID.
 
 The exit code is the program's, or 128 plus the signal that ended it, even if the cluster can't be
 reached. 126 and 127 mean that it couldn't be started.";
@@ -64,22 +73,21 @@ pub(crate) async fn run(args: &GuardArgs, output: &Output) -> Result<Exit, Failu
     if let Some(path) = &args.end {
         return end_from_file(path, &calls, args, output).await;
     }
-    let mut signals =
-        Signals::catch_all().map_err(|error| Failure::usage(format!("catch signals: {error}")))?;
-    if has_strangers() {
-        return run_in_child(&mut signals, output).await;
-    }
+    let signals = AllSignals::catch().map_err(|error| Failure::usage(format!("catch signals: {error}")))?;
     let secret = draw_secret().map_err(|error| Failure::usage(format!("draw a secret: {error}")))?;
-    let variable =
-        guard::value(&secret).map_err(|error| Failure::usage(format!("read /proc/self/stat: {error}")))?;
+    // The reaper and the program need /proc for `KUNCI_GUARD`.
+    proc::own().map_err(|error| Failure::usage(format!("read /proc/self/stat: {error}")))?;
     let file = args.file.as_deref().map(|path| GuardFile::create(path, &secret)).transpose()?;
     let mut environment = Environment::of_cluster(&target);
     environment.pass_access_token(&target);
-    environment.set(guard::VARIABLE, variable);
-    let mut tree = start(&args.command, &environment, &signals)?;
+    let mut tree = start(&args.command, &environment, &signals, &secret)?;
 
-    let exit = watch::watch(&mut tree, &mut signals, Until::AllHaveExited, output).await;
-    if tree.has_children() {
+    let exit = watch::watch(&mut tree, &signals, output).await;
+    tree.dismiss();
+    if tree.killed().is_some() {
+        output.say("the program's reaper has died, so the program got KILL");
+    }
+    if tree.has_descendants() {
         output.say("processes of the program still run, so its locks end by their TTL");
         return Ok(exit);
     }
@@ -95,23 +103,13 @@ pub(crate) async fn run(args: &GuardArgs, output: &Output) -> Result<Exit, Failu
     Ok(exit)
 }
 
-/// Whether this process has or may get children that the program didn't start: as the first process of a container, or after a
-/// shell's `exec`.
-fn has_strangers() -> bool {
-    getpid() == Pid::INIT || !matches!(wait(WaitOptions::NOHANG), Err(Errno::CHILD))
-}
-
-/// Runs the guardian in a new process, whose children are all the program's.
-async fn run_in_child(signals: &mut Signals, output: &Output) -> Result<Exit, Failure> {
-    let own =
-        std::env::current_exe().map_err(|error| Failure::usage(format!("find this program: {error}")))?;
-    let command: Vec<OsString> = std::iter::once(own.into()).chain(std::env::args_os().skip(1)).collect();
-    let mut tree = start(&command, &Environment::default(), signals)?;
-    Ok(watch::watch(&mut tree, signals, Until::CommandHasExited, output).await)
-}
-
-fn start(command: &[OsString], environment: &Environment, signals: &Signals) -> Result<Tree, Failure> {
-    Tree::start(command, environment, signals.inherited()).map_err(|error| {
+fn start(
+    command: &[OsString],
+    environment: &Environment,
+    signals: &AllSignals,
+    secret: &SessionSecret,
+) -> Result<Tree, Failure> {
+    Tree::start(command, environment, signals.inherited(), TreePurpose::Guarded(secret)).map_err(|error| {
         let exit = if error.kind() == io::ErrorKind::NotFound { Exit::NotFound } else { Exit::NotExecutable };
         let name = command.first().map(|name| name.display().to_string()).unwrap_or_default();
         Failure::new(exit, format!("start {name}: {error}"))

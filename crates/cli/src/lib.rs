@@ -31,6 +31,7 @@ mod serving;
 mod signals;
 mod target;
 mod test_server;
+mod tree;
 mod trouble;
 mod variables;
 mod waiting;
@@ -44,6 +45,9 @@ use std::process::ExitCode;
 /// Runs the command that the arguments of this process name.
 pub fn main() -> ExitCode {
     core_dump::switch_off();
+    if let Some(code) = tree::reaper::run_if_asked() {
+        return code;
+    }
     let cli = match Cli::read(std::env::args_os()) {
         Ok(cli) => cli,
         Err(error) => {
@@ -89,7 +93,8 @@ fn run(cli: Cli, output: &Output) -> Result<Exit, Failure> {
         Command::Logout(args) => commands::login::logout(&args, output),
         Command::Completions(args) => commands::completions::run(&args, Cli::command(), output),
         Command::Man(args) => commands::man::run(&args, Cli::command(), output),
-        // One thread: the kernel ties a child's parent-death signal to the thread that started the child.
+        // One thread: the kernel ties a child's parent-death signal to the thread that started the child, and
+        // `AllSignals` has to block signals before other threads exist.
         command => tokio::runtime::Builder::new_current_thread()
             .enable_all()
             .build()

@@ -4,7 +4,8 @@
 //! table until that process collects it. A child that this process started is left to the code that waits for it.
 
 use crate::proc;
-use rustix::process::{Pid, WaitOptions, getpid, waitpid};
+use rustix::io::Errno;
+use rustix::process::{Pid, WaitOptions, getpid, wait, waitpid};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
 /// Signals about ended children. Only the first process of a namespace listens, since no other gets orphans.
@@ -45,5 +46,16 @@ pub(crate) fn bury_all_but(is_own: impl Fn(Pid) -> bool) {
     for orphan in proc::all().unwrap_or_default().iter().filter(|process| is_orphan(process)) {
         // The child has ended, so this doesn't block. Other code may have collected it just now.
         let _ = waitpid(Some(orphan.id), WaitOptions::NOHANG);
+    }
+}
+
+/// Collects all ended children, in a process that needs no child's exit status. Returns whether any child is left.
+pub(crate) fn bury_ended() -> bool {
+    loop {
+        match wait(WaitOptions::NOHANG) {
+            Ok(Some(_)) | Err(Errno::INTR) => {}
+            Ok(None) => return true,
+            Err(_) => return false,
+        }
     }
 }

@@ -1,7 +1,7 @@
-//! Makes a child process end when its parent does.
+//! Ties processes to their parents, with Linux's prctl.
 
 use rustix::io::Errno;
-use rustix::process::{Pid, Signal, getppid, set_parent_process_death_signal};
+use rustix::process::{Pid, Signal, getpid, getppid, set_child_subreaper, set_parent_process_death_signal};
 use std::io;
 
 /// Has the kernel kill this process when `parent` ends. To be called in a child between fork and exec.
@@ -12,4 +12,9 @@ pub(crate) fn die_with(parent: Pid) -> io::Result<()> {
     set_parent_process_death_signal(Some(Signal::KILL))?;
     // The parent may have died before the line above.
     if getppid() == Some(parent) { Ok(()) } else { Err(Errno::SRCH.into()) }
+}
+
+/// Makes this process the parent of each descendant whose own parent ends.
+pub(crate) fn adopt_orphans() -> io::Result<()> {
+    Ok(set_child_subreaper(Some(getpid()))?)
 }

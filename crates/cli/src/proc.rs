@@ -1,7 +1,9 @@
 //! Reads the processes of this machine from /proc.
 
-use rustix::process::Pid;
+use rustix::process::{Pid, getpid};
+use std::ffi::{CStr, OsString};
 use std::io;
+use std::path::Path;
 
 /// A process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -18,12 +20,51 @@ pub(crate) struct ProcessInfo {
     pub(crate) has_terminal: bool,
     /// Whether it still runs, or is stopped. An ended process that waits to be collected doesn't count.
     pub(crate) is_alive: bool,
+    /// Whether a signal has stopped it.
+    pub(crate) is_stopped: bool,
 }
 
 /// This process.
 pub(crate) fn own() -> io::Result<ProcessInfo> {
-    let text = std::fs::read_to_string("/proc/self/stat")?;
-    process(&text).ok_or_else(|| io::Error::other("/proc/self/stat isn't as expected"))
+    read("/proc/self/stat")
+}
+
+/// The process with this id.
+pub(crate) fn of(id: Pid) -> io::Result<ProcessInfo> {
+    read(&format!("/proc/{id}/stat"))
+}
+
+fn read(path: &str) -> io::Result<ProcessInfo> {
+    process(&String::from_utf8_lossy(&std::fs::read(path)?))
+        .ok_or_else(|| io::Error::other(format!("{path} isn't as expected")))
+}
+
+/// A path that starts this program again, even if an upgrade has replaced its file. Without /proc, the name that it was started by.
+pub(crate) fn own_program() -> OsString {
+    let link = Path::new("/proc/self/exe");
+    std::env::args_os().next().filter(|_| !link.exists()).unwrap_or_else(|| link.into())
+}
+
+/// Sets the name under which this process is listed, if the system allows that.
+pub(crate) fn set_own_name(name: &CStr) {
+    let _ = rustix::thread::set_name(name);
+}
+
+/// The living descendants of `root`, parents first, without `others` and their descendants.
+pub(crate) fn descendants(root: Pid, others: &[Pid]) -> io::Result<Vec<ProcessInfo>> {
+    if own()?.id != getpid() {
+        return Err(io::Error::other("/proc belongs to another PID namespace"));
+    }
+    let (mut rest, mut found) = (all()?, Vec::new());
+    let (mut parent, mut at) = (Some(root), 0);
+    while parent.is_some() {
+        found
+            .extend(rest.extract_if(.., |process| process.parent == parent && !others.contains(&process.id)));
+        parent = found.get(at).map(|process| process.id);
+        at += 1;
+    }
+    found.retain(|process| process.is_alive);
+    Ok(found)
 }
 
 /// All processes. One that ends meanwhile may be missing.
@@ -34,7 +75,7 @@ pub(crate) fn all() -> io::Result<Vec<ProcessInfo>> {
         if !name.as_encoded_bytes().first().is_some_and(u8::is_ascii_digit) {
             continue;
         }
-        let path = std::path::Path::new("/proc").join(name).join("stat");
+        let path = Path::new("/proc").join(name).join("stat");
         // The process has ended since the directory was listed.
         if let Ok(bytes) = std::fs::read(path) {
             all.extend(process(&String::from_utf8_lossy(&bytes)));
@@ -60,6 +101,7 @@ fn process(stat: &str) -> Option<ProcessInfo> {
         session: process_id(3)?,
         has_terminal: number(4)? != 0,
         is_alive,
+        is_stopped: matches!(*fields.first()?, "T" | "t"),
     })
 }
 
@@ -85,7 +127,7 @@ mod tests {
     #[test]
     fn this_process_is_among_all() {
         let own = own().unwrap();
-        assert_eq!(own.id, rustix::process::getpid());
+        assert_eq!(own.id, getpid());
         assert!(all().unwrap().iter().any(|process| process.id == own.id && process.is_alive));
     }
 }

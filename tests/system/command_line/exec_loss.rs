@@ -7,7 +7,6 @@ use kunci_harness::fake::commands::{
 use kunci_harness::fake::{Fake, NodeCondition};
 use std::path::Path;
 use std::time::Duration;
-use tokio::time::Instant;
 
 /// Scripts of two processes that write their ids: a background child, a pipeline, and a pair that ignores TERM.
 const PAIRS: [fn(&Path) -> String; 3] =
@@ -89,22 +88,16 @@ fn a_command_that_takes_five_ttls_keeps_the_lock() {
 }
 
 #[test]
-fn a_wrapper_that_was_stopped_past_the_deadline_kills_at_once_when_it_goes_on() {
+fn the_command_of_a_stopped_wrapper_is_dead_when_the_lease_ends() {
     let fake = Fake::start();
     for (number, pair) in PAIRS.into_iter().enumerate() {
         let running = Supervised::start(pair, |script| exec(&fake, "--ttl 1s", script));
         signal(running.wrapper.id(), "STOP");
-        std::thread::sleep(Duration::from_secs(2));
-        assert!(fake.is_free() && running.is_alive(), "{number}: it runs on without the lock");
-        fake.take();
-        let resumed_at = Instant::now();
-        signal(running.wrapper.id(), "CONT");
+        until("the lease has ended", || fake.is_free());
+        assert_latency!(!running.is_alive(), "{number}: it runs on without the lock");
         running.until_dead();
-        assert_latency!(
-            resumed_at.elapsed() < Duration::from_millis(200),
-            "{number}: took {:?}",
-            resumed_at.elapsed()
-        );
+        fake.take();
+        signal(running.wrapper.id(), "CONT");
         let ran = finish(running.wrapper);
         assert_eq!(ran.code, Some(76), "{number}: {ran:?}");
         assert_eq!(fake.state().held.as_ref().unwrap().owner, "other", "the successor isn't harmed");

@@ -59,7 +59,7 @@ fn when_the_node_falls_silent_or_dies_the_whole_group_is_dead_before_the_lease_e
     }
 }
 
-/// If `kunci exec` is paused past its lease's deadline, it kills its command as soon as it wakes up, and harms no successor.
+/// If `kunci exec` is paused past its lease's deadline, its command is dead when it wakes up, and it harms no successor.
 #[test]
 fn after_a_pause_past_the_lease_the_command_is_dead_at_once_and_the_successor_keeps_the_lock() {
     let server = Server::start();

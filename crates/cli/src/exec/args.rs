@@ -2,7 +2,7 @@
 
 use crate::duration::{parse, parse_positive};
 use crate::flags::{EndpointsArgs, LockArgs, Waiting};
-use clap::Args;
+use clap::{Args, ValueEnum};
 use std::ffi::OsString;
 use std::time::Duration;
 
@@ -19,6 +19,9 @@ pub(crate) struct ExecArgs {
     /// behind. Without it: a quarter of the TTL, at most 5s.
     #[arg(long, value_parser = parse, value_name = "DURATION")]
     pub(crate) grace: Option<Duration>,
+    /// Which processes get the signals that are passed on, and the TERM when the lock is about to be lost.
+    #[arg(long, value_enum, default_value = "all", value_name = "WHOM")]
+    pub(crate) signal_to: SignalTo,
     /// If the command succeeds, keep the resource closed until this long after the grant.
     /// With --try --skip-ok a short job then runs only once, even if every machine starts it.
     #[arg(long, value_parser = parse_positive, value_name = "DURATION")]
@@ -40,4 +43,13 @@ pub(crate) struct ExecArgs {
     /// The command and its arguments.
     #[arg(last = true, required = true, value_name = "CMD")]
     pub(crate) command: Vec<OsString>,
+}
+
+/// Which processes get a signal. KILL and CONT always go to all.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub(crate) enum SignalTo {
+    /// The command and everything that it started.
+    All,
+    /// The command alone while it runs, for one that stops its own workers.
+    Command,
 }

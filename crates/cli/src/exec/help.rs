@@ -46,12 +46,21 @@ While the command runs, its lease is renewed at a third of the TTL. A failed ren
 and stops nothing. When the lease's end comes near all the same, the command and everything that it
 started get TERM, after the grace KILL, and are dead before anybody else can be granted the lock.
 When the server says that the lease is over, TERM comes at once and KILL half a second later at
-most. When this process itself was paused past the deadline (by STOP, or by a suspended machine),
-KILL comes at once. A leader change can take a second: with a --ttl of 5s or more no job notices.
+most. While this process is stopped it doesn't renew, and the command gets KILL before the lease
+ends. A leader change can take a second: with a --ttl of 5s or more no job notices.
 
-TERM, INT, HUP, QUIT, USR1, USR2, WINCH, TSTP and CONT are passed on to the command and everything
-that it started. Signals that were ignored or blocked at the start stay so, for the command too.
+Every signal that can be caught is passed on to the command and everything that it started. For a
+command that stops its own workers, such as Celery or gunicorn, use --signal-to command. Signals
+that were ignored or blocked at the start stay so, for the command too.
 An interrupt while waiting cancels the wait on the server and gives back what was granted meanwhile.
+
+The command's parent is a second process, lock-reaper. When either of the two gets KILL, the other
+kills everything that the command started, daemons too. After KILL to this process the lock stays
+taken until its TTL is over.
+
+Under systemd the command gets the unit's sockets and watchdog. Set KillMode=mixed; for Type=notify
+or a watchdog also NotifyAccess=all, and a TimeoutStartSec that covers the wait for the lock.
+Leave KillMode out if the command sends MAINPID.
 
 On a terminal the command reads, asks and gets keys as it would without exec, also in a pipeline.
 Ctrl-Z stops command and wrapper together; `fg` lets them go on. The lease isn't renewed meanwhile:
@@ -70,10 +79,10 @@ Name all resources in one exec: one that holds a lock and waits for another can 
 lock can't be upgraded, so an exclusive exec under it is refused.
 
 What can't be promised:
-- While this process is stopped, it neither renews nor ends the command. The command may then run
-  on after the lease has ended, until this process goes on.
-- When this process gets KILL, the kernel kills the command itself, but not what the command
-  started; and the lock stays taken until its TTL is over.
+- If this process and its reaper are both paused, the command may run on after the lease has ended.
+  That includes a suspended machine. KILL comes as soon as one of them goes on.
+- If this process and its reaper get KILL at once, processes that the command started may run on.
+  The kernel still kills the command, and without a terminal its process group.
 - A daemon isn't followed: a process in a session of its own (setsid) whose parent has ended.
 - A command that takes other rights (sudo, set-user-ID) can be out of reach for our signals. That is
   said as soon as it is so; when the lock is lost, such a command may run on beside the next holder."

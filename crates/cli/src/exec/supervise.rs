@@ -1,11 +1,12 @@
 //! Supervises the command until its last process is gone: handles signals, watches the lock, and does what `keeper` decides.
 
+use super::args::SignalTo;
 use super::keeper::{CommandKeeper, KeeperStep, LockFacts, StopReason};
 use super::lock::{ExecLock, RenewalNotice};
-use super::tree::{CommandEnd, Tree, TreeChange};
-use crate::grace::{GraceSettings, kill_at};
+use crate::grace::{GraceSettings, reaper_kills_at};
 use crate::output::Output;
-use crate::signals::{Signals, is_from_terminal};
+use crate::signals::{AllSignals, ENDING, SignalOrigin};
+use crate::tree::{CommandEnd, KILL_MAX, KillCause, Tree};
 use kunci_process::{BootClock, Moment, boot_now};
 use rustix::io::Errno;
 use rustix::process::{Signal, getpid};
@@ -13,10 +14,8 @@ use std::time::Duration;
 
 /// How often we look for processes of the command. The system tells us only of the end of our children and of orphans.
 const LOOK_EVERY: Duration = Duration::from_millis(10);
-/// How often we check whether we may still send signals to the command.
-const RIGHTS_EVERY: Duration = Duration::from_secs(1);
-/// A process that still exists this long after KILL hangs in the kernel, or we may not signal it.
-const KILL_MAX: Duration = Duration::from_secs(5);
+/// How often, at least, the reaper learns of renewals, and we check whether we may still send signals to the command.
+const CHECK_EVERY: Duration = Duration::from_secs(1);
 
 /// The command and all that is needed to supervise it.
 pub(super) struct Supervisor<'a> {
@@ -29,7 +28,9 @@ pub(super) struct Supervisor<'a> {
     /// The lock that it runs under.
     pub(super) lock: ExecLock,
     /// The signals that we get.
-    pub(super) signals: Signals,
+    pub(super) signals: AllSignals,
+    /// Which processes they are passed to.
+    pub(super) signal_to: SignalTo,
     /// Where messages go.
     pub(super) output: &'a Output,
 }
@@ -72,8 +73,10 @@ impl Supervisor<'_> {
         let mut alarm = BootClock::current().alarm();
         let mut progress = ExecProgress::default();
         loop {
-            if self.tree.look() == TreeChange::Stopped {
-                self.stop_with_command();
+            self.tree.look();
+            if let Some(signal) = self.tree.take_stop() {
+                self.stop_with_command(signal);
+                continue;
             }
             self.warn_of_other_rights(&mut progress);
             let now = boot_now();
@@ -81,6 +84,7 @@ impl Supervisor<'_> {
             if self.is_over(&mut progress, &facts, now) {
                 break;
             }
+            self.tree.kill_at(reaper_kills_at(facts.deadline));
             let wake = match self.keeper.next(now, &facts) {
                 KeeperStep::Wait(until) => self.see_to_the_end(&mut progress, now).min(until),
                 step => {
@@ -93,15 +97,14 @@ impl Supervisor<'_> {
             }
             tokio::select! {
                 biased;
-                signal = self.signals.next() => match signal {
-                    // The loop looks at the processes in each turn.
-                    Signal::CHILD => {}
+                caught = self.signals.next() => match (caught.signal, caught.origin) {
                     // The loop first asks the keeper whether the lock is still held after the pause.
-                    Signal::CONT => progress.goes_on = true,
-                    // The terminal has sent this signal to the command too, so it isn't passed on.
-                    signal if self.tree.has_terminal() && is_from_terminal(signal) => {}
-                    signal => self.pass_on(signal),
+                    (Signal::CONT, _) => progress.goes_on = true,
+                    (signal, SignalOrigin::Outside) => self.pass_on(signal),
+                    // The terminal has sent its signal to the command too.
+                    (_, SignalOrigin::Terminal | SignalOrigin::Own) => {}
                 },
+                () = self.tree.changed() => {}
                 news = self.lock.changed() => if let Some(news) = news {
                     self.talk_about(news);
                 },
@@ -109,11 +112,23 @@ impl Supervisor<'_> {
             }
         }
         let processes_left = if self.tree.is_empty() { ProcessesLeft::No } else { ProcessesLeft::Yes };
+        if self.tree.killed() == Some(KillCause::ReaperDied) {
+            self.output.say("the command's reaper has died, so the command got KILL");
+        }
+        self.tree.dismiss();
         ExecOutcome { ended: self.tree.ended(), lost: progress.lost, processes_left, lock: self.lock }
     }
 
     /// Whether nothing is left to supervise.
     fn is_over(&self, progress: &mut ExecProgress, facts: &LockFacts, now: Moment) -> bool {
+        if self.tree.killed() == Some(KillCause::Overdue) && progress.killed_at.is_none() {
+            progress.killed_at = Some(now);
+            let why = progress.lost.get_or_insert(StopReason::Paused);
+            self.output.say(&format!(
+                "{}: the command's reaper has used KILL",
+                describe(why, self.lock.resources())
+            ));
+        }
         let is_empty = self.tree.is_empty();
         if is_empty && progress.lost.is_none() && now >= facts.deadline {
             // The command ended while we were paused. It may have run after the deadline.
@@ -123,7 +138,7 @@ impl Supervisor<'_> {
     }
 
     /// Carries out TERM or KILL.
-    fn end(&self, step: KeeperStep, progress: &mut ExecProgress, now: Moment) {
+    fn end(&mut self, step: KeeperStep, progress: &mut ExecProgress, now: Moment) {
         let (signal, name, why) = match step {
             KeeperStep::Terminate(why) => (Signal::TERM, "TERM", why),
             KeeperStep::Kill(why) => (Signal::KILL, "KILL", why),
@@ -141,9 +156,10 @@ impl Supervisor<'_> {
     }
 
     /// Ends the processes that the command left behind; returns when to look again.
-    fn see_to_the_end(&self, progress: &mut ExecProgress, now: Moment) -> Moment {
+    fn see_to_the_end(&mut self, progress: &mut ExecProgress, now: Moment) -> Moment {
         let mut sent = Ok(());
-        if self.tree.ended().is_some() && progress.lost.is_none() {
+        let all_got_term = progress.lost.is_some() && self.signal_to == SignalTo::All;
+        if self.tree.ended().is_some() && !all_got_term {
             let since = match progress.leftovers_since {
                 Some(since) => since,
                 None => {
@@ -162,23 +178,21 @@ impl Supervisor<'_> {
         }
         self.warn(sent, progress);
         let is_ending = self.tree.ended().is_some() || progress.killed_at.is_some();
-        now.plus(match (is_ending, progress.was_out_of_reach_reported) {
-            (true, _) => LOOK_EVERY,
-            // A command may become another user a moment after its start.
-            (false, false) => RIGHTS_EVERY,
-            (false, true) => Duration::from_secs(3600),
-        })
+        now.plus(if is_ending { LOOK_EVERY } else { CHECK_EVERY.min(self.settings.ttl() / 20) })
     }
 
-    /// Sends a signal to the whole command. A stopped process gets CONT too, since it can't end before it continues.
-    fn send(&self, signal: Signal) -> Result<(), Errno> {
-        let sent = self.tree.signal(signal);
-        let asks_to_end = [Signal::TERM, Signal::INT, Signal::HUP, Signal::QUIT].contains(&signal);
-        if asks_to_end { sent.and(self.tree.signal(Signal::CONT)) } else { sent }
+    /// Sends a signal as `--signal-to` says. A stopped process gets CONT too, since it can't end before it continues.
+    fn send(&mut self, signal: Signal) -> Result<(), Errno> {
+        let is_for_all = self.signal_to == SignalTo::All || matches!(signal, Signal::KILL | Signal::CONT);
+        let sent = match (!is_for_all).then(|| self.tree.signal_command(signal)) {
+            None | Some(Err(Errno::SRCH)) => self.tree.signal(signal),
+            Some(sent) => sent,
+        };
+        if ENDING.contains(&signal) { sent.and(self.tree.signal(Signal::CONT)) } else { sent }
     }
 
     /// Passes a signal on to the command.
-    fn pass_on(&self, signal: Signal) {
+    fn pass_on(&mut self, signal: Signal) {
         if let Err(why) = self.send(signal) {
             self.output.say(&format!(
                 "can't signal the command ({}): it runs on, and keeps the lock on {}",
@@ -204,15 +218,10 @@ impl Supervisor<'_> {
 
     /// Stops together with the command, as a shell with job control expects it of a job; returns when we continue.
     /// Without a shell that could continue us, only the command is stopped, and its lock is renewed.
-    fn stop_with_command(&mut self) {
+    fn stop_with_command(&mut self, signal: Signal) {
         if self.tree.has_terminal() {
-            let left = kill_at(self.lock.facts().deadline).since(boot_now());
-            let guard = self.tree.kill_after(left);
-            if let Err(why) = &guard {
-                self.output
-                    .say(&format!("watch over the stopped command: {why}; go on before the lease ends"));
-            }
-            if self.signals.stop() {
+            self.tree.kill_at(reaper_kills_at(self.lock.facts().deadline));
+            if self.signals.stop(signal) {
                 return;
             }
         }

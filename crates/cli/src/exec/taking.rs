@@ -8,7 +8,7 @@ use crate::flags::WaitArguments;
 use crate::grace::GraceSettings;
 use crate::names;
 use crate::output::Output;
-use crate::signals::Signals;
+use crate::signals::AllSignals;
 use crate::target::Target;
 use crate::waiting::Queueing;
 use kunci_client::unstable::Calls;
@@ -16,8 +16,6 @@ use kunci_client::{Error, HeldLock, LockRequest};
 use kunci_process::boot_now;
 use kunci_types::LockSet;
 use rustix::process::Signal;
-use std::time::Duration;
-use tokio::time::sleep;
 
 /// Why the lock wasn't acquired. Neither a lease nor a waiter stays on the server.
 pub(super) enum NotTaken {
@@ -35,7 +33,7 @@ pub(super) async fn take(
     locks: &LockSet,
     target: &Target,
     settings: GraceSettings,
-    signals: &mut Signals,
+    signals: &AllSignals,
     output: &Output,
 ) -> Result<ExecLock, NotTaken> {
     let client = target.client(args.lock.patience).map_err(NotTaken::Refused)?;
@@ -59,8 +57,6 @@ pub(super) async fn take(
             return Err(not_taken);
         }
     };
-    // The runtime needs a moment to deliver a signal that came together with the grant.
-    sleep(Duration::from_millis(1)).await;
     if let Some(signal) = signals.ending_by_now() {
         lock.give_back(RELEASE_MAX, output).await;
         return Err(NotTaken::Interrupted(signal));

@@ -1,27 +1,21 @@
-//! Waits for the processes of a guarded program, and passes signals on to them.
+//! Waits for the processes of a guarded program, and passes signals on: to the program, and after its exit to what it left.
 
-use crate::exec::{CommandEnd, Tree};
 use crate::exit::Exit;
 use crate::output::Output;
-use crate::signals::{Signals, is_from_terminal};
-use rustix::process::{Signal, kill_process};
+use crate::signals::{AllSignals, Caught, ENDING, SignalOrigin, is_stopping};
+use crate::tree::{CommandEnd, Tree};
+use rustix::process::Signal;
 use std::time::Duration;
 use tokio::time::{Instant, sleep_until};
 
 /// How long the program's descendants may outlive it before that is reported, and how long they get after a signal to end.
 const LEFTOVERS_WITHIN: Duration = Duration::from_secs(1);
 
-/// What to wait for.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Until {
-    /// The end of every descendant.
-    AllHaveExited,
-    /// The end of the command, which is a guardian itself and passes signals on.
-    CommandHasExited,
-}
-
-/// Waits, and returns how the command ended. After its end, a signal to end the guardian stops the wait for its descendants.
-pub(super) async fn watch(tree: &mut Tree, signals: &mut Signals, until: Until, output: &Output) -> Exit {
+/// Waits, and returns how the program ended. After its end, a signal to end the guardian stops the wait for its descendants.
+///
+/// A process that may not be signalled runs on, as it would without the guardian.
+pub(super) async fn watch(tree: &mut Tree, signals: &AllSignals, output: &Output) -> Exit {
+    let mut for_leftovers = None;
     let exit = loop {
         tree.look();
         match tree.ended() {
@@ -29,35 +23,54 @@ pub(super) async fn watch(tree: &mut Tree, signals: &mut Signals, until: Until, 
             Some(CommandEnd::Signal(number)) => break Exit::Signal(number),
             None => {}
         }
-        let signal = signals.next().await;
-        // The terminal has sent such a signal to the command too.
-        if signal != Signal::CHILD && !(tree.has_terminal() && is_from_terminal(signal)) {
-            // A process that may not be signalled runs on, as it would without the guardian.
-            let _ = if until == Until::AllHaveExited && is_for_all(signal) {
-                tree.signal(signal)
-            } else {
-                kill_process(tree.command(), signal)
-            };
+        if let Some(signal) = tree.take_stop().filter(|_| tree.has_terminal()) {
+            signals.stop(signal);
         }
-        if signal == Signal::TSTP && tree.has_terminal() {
-            signals.stop();
-        }
+        let caught = tokio::select! {
+            caught = signals.next() => caught,
+            () = tree.changed() => continue,
+        };
+        let _ = match (caught.signal, caught.origin) {
+            // Ctrl-Z stops all processes, so CONT goes to all.
+            (Signal::CONT, _) => tree.signal(Signal::CONT),
+            (signal, SignalOrigin::Outside) => tree.signal_command(signal),
+            (_, SignalOrigin::Terminal | SignalOrigin::Own) => Ok(()),
+        };
+        for_leftovers = owed_to_leftovers(caught).or(for_leftovers);
     };
-    if until == Until::AllHaveExited {
-        wait_for_leftovers(tree, signals, output).await;
+    // Ctrl-C and systemd signal all processes at once, so the signal that ended the program may still be unread here. It mustn't
+    // count as a second one, which would interrupt the guardian.
+    if let Some(signal) = signals.arrived().filter_map(owed_to_leftovers).last().or(for_leftovers) {
+        let _ = tree.signal(signal);
     }
+    wait_for_leftovers(tree, signals, output).await;
+    // The same holds for a signal that ended the leftovers.
+    signals.arrived().for_each(drop);
     exit
 }
 
-async fn wait_for_leftovers(tree: &mut Tree, signals: &mut Signals, output: &Output) {
+/// The signal, if what the program leaves gets it too. Others, such as HUP, have a meaning that only the program knows.
+fn owed_to_leftovers(Caught { signal, origin }: Caught) -> Option<Signal> {
+    (origin == SignalOrigin::Outside && matches!(signal, Signal::TERM | Signal::INT | Signal::QUIT))
+        .then_some(signal)
+}
+
+async fn wait_for_leftovers(tree: &mut Tree, signals: &AllSignals, output: &Output) {
     let (mut report_at, mut give_up_at) = (Some(Instant::now() + LEFTOVERS_WITHIN), None);
-    while tree.has_children() {
+    while tree.has_descendants() && tree.killed().is_none() {
         let wake_at = give_up_at.or(report_at);
         tokio::select! {
-            signal = signals.next() => if matches!(signal, Signal::TERM | Signal::INT | Signal::QUIT | Signal::HUP) {
-                let _ = tree.signal(signal);
-                give_up_at.get_or_insert(Instant::now() + LEFTOVERS_WITHIN);
-            },
+            Caught { signal, origin } = signals.next() => {
+                if origin == SignalOrigin::Outside || ENDING.contains(&signal) {
+                    let _ = tree.signal(signal);
+                } else if is_stopping(signal) {
+                    signals.stop(signal);
+                }
+                if ENDING.contains(&signal) {
+                    give_up_at.get_or_insert(Instant::now() + LEFTOVERS_WITHIN);
+                }
+            }
+            () = tree.changed() => {}
             () = sleep_until(wake_at.unwrap_or_else(Instant::now)), if wake_at.is_some() => {
                 if give_up_at.is_some() {
                     return;
@@ -68,9 +81,4 @@ async fn wait_for_leftovers(tree: &mut Tree, signals: &mut Signals, output: &Out
         }
         tree.look();
     }
-}
-
-/// Whether a signal goes to the program's descendants too. Others, such as HUP, have a meaning that only the program knows.
-fn is_for_all(signal: Signal) -> bool {
-    matches!(signal, Signal::TERM | Signal::INT | Signal::QUIT | Signal::TSTP | Signal::CONT)
 }

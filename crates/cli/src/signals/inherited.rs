@@ -1,15 +1,14 @@
 //! Remembers the signals that were ignored or blocked when this process started, and restores that state in a child.
 
+use super::ignore;
+use super::queue::SignalSet;
 use rustix::process::Signal;
-use std::io;
+use serde::{Deserialize, Serialize};
 use std::mem::MaybeUninit;
-use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::atomic::{AtomicU64, Ordering};
 
 /// One bit for each signal that was ignored.
-static IGNORED: AtomicU32 = AtomicU32::new(0);
-
-/// The last of the standard signals; the real-time signals above it have no common meaning.
-const LAST: i32 = 31;
+static IGNORED: AtomicU64 = AtomicU64::new(0);
 
 #[expect(unsafe_code, reason = "the standard library ignores PIPE before `main`, whatever it was before")]
 // SAFETY: the loader calls the functions in this section once, before `main` and before there are other threads.
@@ -19,11 +18,8 @@ static LOOK: extern "C" fn() = look;
 
 /// Records which signals are ignored. It only makes system calls, since the standard library isn't ready before `main`.
 extern "C" fn look() {
-    for number in 1..=LAST {
-        if is_ignored_now(number) {
-            IGNORED.fetch_or(1 << number, Ordering::Relaxed);
-        }
-    }
+    let ignored = SignalSet::ALL.signals().filter(|signal| is_ignored_now(signal.as_raw()));
+    IGNORED.store(SignalSet::of(ignored).0, Ordering::Relaxed);
 }
 
 #[expect(unsafe_code, reason = "there is no safe way to ask how a signal is handled now")]
@@ -37,53 +33,42 @@ fn is_ignored_now(number: i32) -> bool {
 
 /// Whether this process was started with the signal ignored, as under `nohup` or in a script's background.
 pub(crate) fn was_ignored(signal: Signal) -> bool {
-    IGNORED.load(Ordering::Relaxed) & (1 << signal.as_raw()) != 0
+    ignored().contains(signal)
 }
 
-/// The signal mask that a child has to start with.
-#[derive(Clone, Copy)]
+fn ignored() -> SignalSet {
+    SignalSet(IGNORED.load(Ordering::Relaxed))
+}
+
+/// The signals that a command has to start with ignored and blocked.
+#[derive(Clone, Copy, Serialize, Deserialize)]
 pub(crate) struct Inherited {
-    blocked: libc::sigset_t,
+    ignored: SignalSet,
+    blocked: SignalSet,
 }
 
 impl Inherited {
-    /// Blocks and unblocks signals in this thread and those that it starts, and remembers the mask from before.
-    pub(super) fn change(block: &[Signal], unblock: &[Signal]) -> io::Result<Self> {
-        let blocked = mask(libc::SIG_BLOCK, block)?;
-        mask(libc::SIG_UNBLOCK, unblock)?;
-        Ok(Self { blocked })
+    /// Those of this process. Call it before any signal is blocked.
+    pub(super) fn read() -> Self {
+        Self { ignored: ignored(), blocked: SignalSet::of([]).block() }
     }
 
-    /// Ignores and blocks the same signals as this process at its start. To be called in a child between fork and exec;
-    /// it only makes system calls.
-    #[expect(unsafe_code, reason = "rustix leaves signal masks and actions to the C library")]
-    pub(crate) fn restore(&self) -> io::Result<()> {
-        for number in 1..=LAST {
-            if IGNORED.load(Ordering::Relaxed) & (1 << number) != 0 {
-                // SAFETY: ignoring a signal runs none of our code.
-                unsafe { libc::signal(number, libc::SIG_IGN) };
-            }
-        }
-        // SAFETY: an earlier call has filled the set in, and a null pointer for the old mask is allowed.
-        let set = unsafe {
-            libc::pthread_sigmask(libc::SIG_SETMASK, &raw const self.blocked, std::ptr::null_mut())
-        };
-        if set == 0 { Ok(()) } else { Err(io::Error::from_raw_os_error(set)) }
+    /// Whether the signal was ignored or blocked.
+    pub(super) fn shuts_out(self, signal: Signal) -> bool {
+        self.ignored.contains(signal) || self.blocked.contains(signal)
     }
-}
 
-/// Blocks or unblocks these signals in the calling thread; returns the mask that it had.
-#[expect(unsafe_code, reason = "rustix leaves signal masks to the C library")]
-fn mask(how: libc::c_int, signals: &[Signal]) -> io::Result<libc::sigset_t> {
-    let (mut these, mut before) = (MaybeUninit::uninit(), MaybeUninit::uninit());
-    // SAFETY: `sigemptyset` fills the set in before anything reads it, and both sets outlive the calls.
-    let result = unsafe {
-        libc::sigemptyset(these.as_mut_ptr());
-        for signal in signals {
-            libc::sigaddset(these.as_mut_ptr(), signal.as_raw());
+    /// The same, but these signals aren't set to be ignored again.
+    pub(crate) fn without_ignored(self, signals: &[Signal]) -> Self {
+        Self {
+            ignored: SignalSet::of(self.ignored.signals().filter(|signal| !signals.contains(signal))),
+            ..self
         }
-        libc::pthread_sigmask(how, these.as_ptr(), before.as_mut_ptr())
-    };
-    // SAFETY: the call succeeded, so it has filled `before` in.
-    if result == 0 { Ok(unsafe { before.assume_init() }) } else { Err(io::Error::from_raw_os_error(result)) }
+    }
+
+    /// Ignores and blocks these signals. To be called just before exec; it only makes system calls.
+    pub(crate) fn restore(self) {
+        self.ignored.signals().for_each(ignore);
+        self.blocked.mask(libc::SIG_SETMASK);
+    }
 }

@@ -10,6 +10,9 @@ use std::path::Path;
 use std::process::{Child, Command};
 use std::time::Duration;
 
+/// Prints the id of the wrapper, which is the parent of the command's reaper.
+const PRINT_WRAPPER: &str = r#"cut -d" " -f4 /proc/$PPID/stat"#;
+
 /// A program in a session of its own, on a terminal whose keys a test presses.
 struct Session {
     keys: File,
@@ -101,7 +104,7 @@ fn ctrl_z_stops_command_and_wrapper_and_going_on_in_time_harms_nothing() {
     let (file, code) = (folder.path().join("pids"), folder.path().join("code"));
     let mut session = Session::shell(&fake);
     session.press(&format!(
-        "$kunci exec --ttl 10s r -- sh -c 'echo $$ >> {0}; echo $PPID >> {0}; sleep 1; exit 5'; echo $? >> {1}\n",
+        "$kunci exec --ttl 10s r -- sh -c 'echo $$ >> {0}; {PRINT_WRAPPER} >> {0}; sleep 1; exit 5'; echo $? >> {1}\n",
         file.display(),
         code.display()
     ));
@@ -114,7 +117,7 @@ fn ctrl_z_stops_command_and_wrapper_and_going_on_in_time_harms_nothing() {
     hang_up(session);
 }
 
-/// A stopped wrapper can't kill the command at the deadline, so before it stops it starts a guard process that does.
+/// A stopped wrapper can't kill the command at the deadline, so its reaper does.
 #[test]
 fn a_command_stopped_by_ctrl_z_is_dead_before_its_lease_ends_and_never_goes_on() {
     let fake = Fake::start();
@@ -202,7 +205,7 @@ fn a_job_in_the_background_reads_the_terminal_once_it_is_in_the_foreground() {
     let (file, word) = (folder.path().join("pids"), folder.path().join("word"));
     let mut session = Session::shell(&fake);
     session.press(&format!(
-        "$kunci exec r -- sh -c 'echo $$ >> {0}; echo $PPID >> {0}; read x; echo $x > {1}' &\n",
+        "$kunci exec r -- sh -c 'echo $$ >> {0}; {PRINT_WRAPPER} >> {0}; read x; echo $x > {1}' &\n",
         file.display(),
         word.display()
     ));
@@ -271,4 +274,39 @@ fn closing_the_terminal_ends_the_command_and_releases_the_lock() {
     assert_eq!(finish(session.leader).code, Some(129));
     assert!(!is_alive(command));
     assert!(fake.is_free());
+}
+
+#[test]
+fn a_guardian_stops_and_goes_on_with_its_program() {
+    let (fake, folder) = (Fake::start(), tempfile::tempdir().unwrap());
+    let (file, word) = (folder.path().join("pids"), folder.path().join("word"));
+    let mut session = Session::shell(&fake);
+    session.press(&format!(
+        "$kunci guard -- sh -c 'echo $$ >> {0}; {PRINT_WRAPPER} >> {0}; read x; echo $x > {1}' &\n",
+        file.display(),
+        word.display()
+    ));
+    let both = pids(&file, 2);
+    let are_in = |wanted| both.iter().all(|pid| state(*pid) == Some(wanted));
+    for keys in ["\x1a", "yes\n"] {
+        until("both are stopped", || are_in('T'));
+        session.press("fg\n");
+        until("both go on", || are_in('S'));
+        session.press(keys);
+    }
+    until("it has read", || text(&word) == "yes\n");
+    hang_up(session);
+}
+
+/// The command dies together with the wrapper, so its child looks like a daemon.
+#[test]
+fn kill_to_the_job_ends_a_child_in_another_session() {
+    let (fake, folder) = (Fake::start(), tempfile::tempdir().unwrap());
+    let file = folder.path().join("pids");
+    let script = format!("setsid sh -c '{}' & read x; kill -s KILL 0", sleeper(&file, "60"));
+    let mut session = Session::start(&fake, "5m", &script);
+    let child = pids(&file, 1)[0];
+    session.press("\n");
+    assert_eq!(finish(session.leader).code, None);
+    until("the child is dead", || !is_alive(child));
 }

@@ -2,6 +2,7 @@
 
 use kunci_harness::processes::{is_alive, pids};
 use kunci_harness::server::{Server, finish, kunci, run, signal, until};
+use std::io::{BufRead as _, BufReader};
 use std::path::Path;
 use std::process::Command;
 
@@ -51,9 +52,10 @@ fn a_guardian_that_is_told_to_stop_waiting_leaves_the_lock() {
     let (server, folder) = (Server::start(), tempfile::tempdir().unwrap());
     let script =
         format!("{HOLD}; echo $$ >> $PIDS; setsid sh -c 'echo $$ >> $PIDS; exec sleep 60' >/dev/null 2>&1 &");
-    let guardian = guard(&server, folder.path(), "", &script).spawn().unwrap();
-    let [program, daemon] = pids(&folder.path().join("pids"), 2)[..] else { panic!("two processes") };
-    until("the program is collected", || !Path::new(&format!("/proc/{program}")).exists());
+    let mut guardian = guard(&server, folder.path(), "", &script).spawn().unwrap();
+    let daemon = pids(&folder.path().join("pids"), 2)[1];
+    let mut said = BufReader::new(guardian.stderr.as_mut().unwrap()).lines();
+    assert!(said.any(|line| line.unwrap().contains("waiting for the processes that it left")));
 
     signal(guardian.id(), "TERM");
     let ran = finish(guardian);
@@ -120,4 +122,24 @@ fn another_file_is_not_overwritten_and_a_missing_program_has_the_code_of_a_shell
         "{refused:?}"
     );
     assert_eq!(run(&mut kunci("guard --endpoints 127.0.0.1:1 -- no-such-program")).code, Some(127));
+}
+
+/// systemd's default `KillMode` does this. The guardian is the last to run.
+#[test]
+fn term_to_all_processes_at_once_frees_the_lock() {
+    let (server, folder) = (Server::start(), tempfile::tempdir().unwrap());
+    let script = format!("{HOLD}; echo $PPID >> $PIDS; echo $$ >> $PIDS; exec sleep 60");
+    let guardian = guard(&server, folder.path(), "", &script).spawn().unwrap();
+    let [reaper, program] = pids(&folder.path().join("pids"), 2)[..] else { panic!("two processes") };
+
+    signal(guardian.id(), "STOP");
+    for pid in [guardian.id(), reaper, program] {
+        signal(pid, "TERM");
+    }
+    until("the reaper has exited", || !is_alive(reaper));
+    signal(guardian.id(), "INT");
+    signal(guardian.id(), "CONT");
+
+    let ran = finish(guardian);
+    assert!(ran.code == Some(143) && server.is_free("r"), "{ran:?}");
 }

@@ -5,5 +5,8 @@
 
 mod acquire;
 mod careful;
+mod elect;
 mod guard;
 mod test_server;
+mod waiting;
+mod wrappers;

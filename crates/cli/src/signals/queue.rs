@@ -1,0 +1,137 @@
+//! Blocks signals and reads them from a descriptor, with Linux's signalfd.
+//!
+//! No handler runs, so a real fault still ends this process, while a SEGV that another process sent is only read. The system
+//! calls are made directly, because musl hides the signal that other programs know as RTMIN.
+
+use rustix::process::Signal;
+use serde::{Deserialize, Serialize};
+use std::io;
+use std::os::fd::{AsRawFd as _, FromRawFd as _, OwnedFd, RawFd};
+use tokio::io::Interest;
+use tokio::io::unix::AsyncFd;
+
+/// A set of signals in the kernel's form: the lowest bit is signal 1.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(crate) struct SignalSet(pub(super) u64);
+
+impl SignalSet {
+    /// Every signal. The kernel leaves KILL and STOP out where they can't apply.
+    pub(crate) const ALL: Self = Self(u64::MAX);
+
+    pub(super) fn of(signals: impl IntoIterator<Item = Signal>) -> Self {
+        Self(signals.into_iter().fold(0, |bits, signal| bits | (1 << (signal.as_raw() - 1))))
+    }
+
+    pub(super) fn contains(self, signal: Signal) -> bool {
+        self.0 & Self::of([signal]).0 != 0
+    }
+
+    pub(super) fn signals(self) -> impl Iterator<Item = Signal> {
+        (1..=u64::BITS).filter_map(numbered).filter(move |signal| self.contains(*signal))
+    }
+
+    /// The blocked signals that have arrived and weren't read yet.
+    #[expect(unsafe_code, reason = "rustix leaves signal masks to the C library")]
+    pub(super) fn pending() -> Self {
+        let mut bits = 0_u64;
+        // SAFETY: the kernel writes as many bytes as `bits` has.
+        unsafe { libc::syscall(libc::SYS_rt_sigpending, &raw mut bits, size_of::<u64>()) };
+        Self(bits)
+    }
+
+    /// Blocks these signals too in the calling thread, and returns the mask that it had.
+    pub(crate) fn block(self) -> Self {
+        self.mask(libc::SIG_BLOCK)
+    }
+
+    /// Changes the calling thread's mask by `SIG_BLOCK`, `SIG_UNBLOCK` or `SIG_SETMASK`, and returns the mask that it had.
+    #[expect(unsafe_code, reason = "rustix leaves signal masks to the C library")]
+    pub(super) fn mask(self, how: libc::c_int) -> Self {
+        let mut before = 0_u64;
+        // SAFETY: both sets have the given size and outlive the call. It fails only for another `how`.
+        unsafe {
+            libc::syscall(libc::SYS_rt_sigprocmask, how, &raw const self.0, &raw mut before, size_of::<u64>())
+        };
+        Self(before)
+    }
+}
+
+#[expect(unsafe_code, reason = "rustix has no names for real-time signals")]
+fn numbered(number: u32) -> Option<Signal> {
+    // SAFETY: the number is a signal's. The C library reserves some for cancelling threads, for timer threads and for changing
+    // the user, and this program does none of these.
+    (1..=u64::BITS).contains(&number).then(|| unsafe { Signal::from_raw_unchecked(number.cast_signed()) })
+}
+
+/// Where a signal came from.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum SignalOrigin {
+    /// The terminal, which signals a whole process group.
+    Terminal,
+    /// This process's own affairs: a child has changed, or a write has failed.
+    Own,
+    /// Another process, a timer or a limit.
+    Outside,
+}
+
+/// A signal that has arrived.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Caught {
+    pub(crate) signal: Signal,
+    pub(crate) origin: SignalOrigin,
+}
+
+/// The signals that have arrived. They stay blocked when this is dropped.
+pub(crate) struct SignalQueue(AsyncFd<OwnedFd>);
+
+impl SignalQueue {
+    /// Blocks these signals, and queues them from now on. Call it before any other thread starts, so that all inherit the mask.
+    #[expect(unsafe_code, reason = "rustix has no signalfd")]
+    pub(crate) fn open(signals: SignalSet) -> io::Result<Self> {
+        signals.block();
+        let flags = libc::SFD_CLOEXEC | libc::SFD_NONBLOCK;
+        // SAFETY: the set has the given size and outlives the call.
+        let opened =
+            unsafe { libc::syscall(libc::SYS_signalfd4, -1, &raw const signals.0, size_of::<u64>(), flags) };
+        let opened =
+            RawFd::try_from(opened).ok().filter(|fd| *fd >= 0).ok_or_else(io::Error::last_os_error)?;
+        // SAFETY: the descriptor is new, so nothing else owns it, and it stays open while it is registered.
+        Ok(Self(unsafe {
+            AsyncFd::register_with_interest(OwnedFd::from_raw_fd(opened), Interest::READABLE)
+        }?))
+    }
+
+    /// The next signal. May be dropped and called again without losing one.
+    pub(crate) async fn next(&self) -> Caught {
+        // A flood of signals mustn't keep the renewals from running.
+        tokio::task::yield_now().await;
+        let take = |_: &OwnedFd| self.take().ok_or_else(|| io::ErrorKind::WouldBlock.into());
+        match self.0.async_io(Interest::READABLE, take).await {
+            Ok(caught) => caught,
+            // The runtime is shutting down.
+            Err(_) => std::future::pending().await,
+        }
+    }
+
+    /// A signal that has arrived already.
+    #[expect(unsafe_code, reason = "rustix has no signalfd")]
+    pub(crate) fn take(&self) -> Option<Caught> {
+        // SAFETY: the record has only numbers, and the kernel writes at most its size. A failed read leaves the signal at 0.
+        let info = unsafe {
+            let mut info: libc::signalfd_siginfo = std::mem::zeroed();
+            libc::read(self.0.as_raw_fd(), (&raw mut info).cast(), size_of_val(&info));
+            info
+        };
+        let signal = numbered(info.ssi_signo)?;
+        let origin = match (signal, info.ssi_code) {
+            (
+                Signal::INT | Signal::QUIT | Signal::TSTP | Signal::TTIN | Signal::TTOU | Signal::WINCH,
+                libc::SI_KERNEL,
+            ) => SignalOrigin::Terminal,
+            (Signal::CHILD, 1..) => SignalOrigin::Own,
+            _ if info.ssi_pid == std::process::id() => SignalOrigin::Own,
+            _ => SignalOrigin::Outside,
+        };
+        Some(Caught { signal, origin })
+    }
+}

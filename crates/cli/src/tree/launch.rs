@@ -1,0 +1,114 @@
+//! Starts the command in the reaper, and puts both into their process groups before the command runs.
+
+use super::channel::{LaunchOrder, ProcessGroup};
+use super::family::Family;
+use super::systemd;
+use crate::parent::{adopt_orphans, die_with};
+use crate::{core_dump, proc};
+use kunci_api::parse_secret;
+use kunci_client::unstable::guard;
+use rustix::process::{Pid, Resource, WaitOptions, getpid, setpgid, setrlimit, setsid, waitpid};
+use std::convert::Infallible;
+use std::io::{self, Read as _, Write as _};
+use std::os::unix::net::UnixStream;
+use std::os::unix::process::CommandExt as _;
+use std::process::{Command, Stdio};
+
+/// A child that becomes the command once it is told to.
+pub(super) struct Gate(UnixStream);
+
+impl Gate {
+    /// Lets the command run; fails if it can't be executed.
+    pub(super) fn open(mut self) -> io::Result<()> {
+        self.0.write_all(&[0])?;
+        let mut errno = [0; 4];
+        // A successful exec closes the other end.
+        self.0
+            .read_exact(&mut errno)
+            .map_or(Ok(()), |()| Err(io::Error::from_raw_os_error(i32::from_ne_bytes(errno))))
+    }
+}
+
+/// Makes the command's process. The calling process must have only one thread.
+pub(super) fn prepare(order: &LaunchOrder) -> io::Result<(Family, Gate)> {
+    let (program, arguments) = order.command.split_first().ok_or(io::ErrorKind::NotFound)?;
+    let mut command = Command::new(program);
+    command.args(arguments);
+    if let Some(secret) = &order.guard {
+        // The variable names the reaper, since exactly its descendants are waited for.
+        let secret = parse_secret(guard::VARIABLE, secret).map_err(|_| io::ErrorKind::InvalidInput)?;
+        command.env(guard::VARIABLE, guard::value(&secret)?);
+    }
+    adopt_orphans()?;
+    let (reaper, session) = (getpid(), proc::own().ok().and_then(|own| own.session));
+    let (gate, mut inside) = UnixStream::pair()?;
+    let child = fork(move || {
+        let Err(error) = become_command(command, order, reaper, &mut inside);
+        let _ = inside.write_all(&error_number(&error).to_ne_bytes());
+    })?;
+    let group = place(child, order.place)?;
+    Ok((Family::new(reaper, child, group, session), Gate(gate)))
+}
+
+/// The number by which an error is reported to another process.
+pub(super) fn error_number(error: &io::Error) -> i32 {
+    error.raw_os_error().unwrap_or(libc::EINVAL)
+}
+
+/// Takes the reaper out of the wrapper's process group, so that it survives KILL to that. Returns the child's new group.
+fn place(child: Pid, place: ProcessGroup) -> io::Result<Option<Pid>> {
+    let leader = match place {
+        // The kernel takes a parent in another group of the same session for a shell with job control. It would then let Ctrl-Z
+        // stop the group even where nobody can continue it.
+        ProcessGroup::Shared => return Ok(setsid().map(|_| None)?),
+        // This process only lends the group its id, which it keeps until it is collected.
+        ProcessGroup::New => fork(|| {})?,
+        ProcessGroup::Hook => child,
+    };
+    setpgid(None, None)?;
+    setpgid(Some(leader), Some(leader))?;
+    if leader != child {
+        setpgid(Some(child), Some(leader))?;
+        waitpid(Some(leader), WaitOptions::empty())?;
+    }
+    Ok(Some(leader))
+}
+
+fn become_command(
+    mut command: Command,
+    order: &LaunchOrder,
+    reaper: Pid,
+    gate: &mut UnixStream,
+) -> io::Result<Infallible> {
+    die_with(reaper)?;
+    setrlimit(Resource::Core, core_dump::inherited_limit())?;
+    if order.place == ProcessGroup::Hook {
+        command.stdin(Stdio::null());
+    } else {
+        systemd::hand_over(order.wrapper, &mut command);
+    }
+    let inherited = order.inherited;
+    #[expect(unsafe_code, reason = "the standard library resets PIPE just before this closure")]
+    // SAFETY: the closure only makes system calls.
+    unsafe {
+        command.pre_exec(move || {
+            inherited.restore();
+            Ok(())
+        });
+    }
+    gate.read_exact(&mut [0])?;
+    Err(command.exec())
+}
+
+/// Runs `life` in a new process, which then exits.
+#[expect(unsafe_code, reason = "the parent has to act between fork and exec")]
+fn fork(life: impl FnOnce()) -> io::Result<Pid> {
+    // SAFETY: the reaper has one thread, so no lock is held in the child, and that may run any code.
+    let id = unsafe { libc::fork() };
+    if id == 0 {
+        life();
+        // SAFETY: it ends the process, without running what belongs to the parent.
+        unsafe { libc::_exit(127) }
+    }
+    Pid::from_raw(id.max(0)).ok_or_else(io::Error::last_os_error)
+}

@@ -1,0 +1,206 @@
+//! What `kunci exec` and `kunci guard`, the wrappers, do with signals and with the processes of their command.
+
+use kunci_harness::processes::{is_alive, pids};
+use kunci_harness::server::{Server, finish, kunci, run, signal, until};
+use std::os::unix::process::CommandExt as _;
+use std::process::{Child, Command};
+use tempfile::TempDir;
+
+/// The lock is shared, so that the lease of a killed wrapper keeps nobody waiting.
+const WRAPPERS: [&str; 2] = ["exec r --shared", "guard"];
+
+/// A wrapper without a terminal, which leads its process group. Its bash script runs in a directory of its own.
+struct Wrapped {
+    process: Child,
+    folder: TempDir,
+}
+
+fn wrap(server: &Server, wrapper: &str, words: &[&str]) -> Command {
+    let mut command = kunci(wrapper);
+    command.args(server.option("native")).arg("--").args(words);
+    #[expect(unsafe_code, reason = "the standard library can't start a session")]
+    // SAFETY: the closure makes one system call.
+    unsafe {
+        command.pre_exec(|| Ok(rustix::process::setsid().map(drop)?));
+    }
+    command
+}
+
+impl Wrapped {
+    fn start(server: &Server, wrapper: &str, script: &str) -> Self {
+        let folder = tempfile::tempdir().unwrap();
+        let mut command = wrap(server, wrapper, &["bash", "-c", script]);
+        Self { process: command.current_dir(&folder).spawn().unwrap(), folder }
+    }
+
+    /// The numbers in a file, once there are `count`.
+    fn numbers(&self, file: &str, count: usize) -> Vec<u32> {
+        pids(&self.folder.path().join(file), count)
+    }
+}
+
+/// A process that writes its id to `pids`.
+const SLEEPER: &str = "sh -c 'echo $$ >> pids; exec sleep 60' >/dev/null 2>&1";
+
+fn until_dead(what: &str, processes: &[u32]) {
+    until(what, || !processes.iter().any(|pid| is_alive(*pid)));
+}
+
+#[test]
+fn every_signal_that_can_be_caught_reaches_the_command() {
+    let server = Server::start();
+    // bash runs a trap for CHLD only when a child has ended. The C library keeps 32 and 33 for itself.
+    let all =
+        (1..=64).filter(|number| ![libc::SIGKILL, libc::SIGSTOP, libc::SIGCHLD, 32, 33].contains(number));
+    let traps: String = all.clone().map(|number| format!("trap ': > got-{number}' {number}; ")).collect();
+    let script = format!(
+        "mkfifo idle; {traps} echo $$ >> pids; until [ -e got-64 ] || ((SECONDS > 60)); do read -t 0.01 <> idle; done; exit 7"
+    );
+    for wrapper in WRAPPERS {
+        let wrapped = Wrapped::start(&server, wrapper, &script);
+        wrapped.numbers("pids", 1);
+        for number in all.clone() {
+            let proof = wrapped.folder.path().join(format!("got-{number}"));
+            // CONT has come with an earlier signal too.
+            drop(std::fs::remove_file(&proof));
+            signal(wrapped.process.id(), &number.to_string());
+            until(&format!("{wrapper} passes {number} on"), || proof.exists());
+        }
+        assert_eq!(finish(wrapped.process).code, Some(7), "{wrapper}");
+    }
+}
+
+#[test]
+fn a_fatal_signal_during_the_wait_leaves_no_waiter() {
+    let server = Server::start();
+    server.hold("--ttl 5m");
+    let wrapped = Wrapped::start(&server, "exec r", "true");
+    until("it waits", || server.status("r")["queueLength"] == 1);
+    signal(wrapped.process.id(), "ALRM");
+    assert_eq!(finish(wrapped.process).code, Some(142));
+    assert_eq!(server.status("r")["queueLength"], 0);
+}
+
+#[test]
+fn kill_to_the_wrapper_its_group_or_its_reaper_ends_every_descendant() {
+    let server = Server::start();
+    let script = format!(
+        "echo $PPID >> pids; ({SLEEPER} & wait) & setsid {SLEEPER} & (setsid {SLEEPER} &); exec {SLEEPER}"
+    );
+    for wrapper in WRAPPERS {
+        for (victim, code) in [("$0", None), ("-$0", None), ("$1", Some(137))] {
+            let wrapped = Wrapped::start(&server, wrapper, &script);
+            let all = wrapped.numbers("pids", 5);
+            let ids = [wrapped.process.id(), all[0]].map(|id| id.to_string());
+            run(Command::new("sh").args(["-c", &format!("kill -s KILL -- {victim}")]).args(ids));
+            until_dead(&format!("{wrapper}: all are dead after KILL to {victim}"), &all);
+            assert_eq!(finish(wrapped.process).code, code, "{wrapper} {victim}");
+        }
+    }
+}
+
+/// `setpriv` clears the parent-death signal, as a change of user does.
+#[test]
+fn kill_to_wrapper_and_reaper_at_once_ends_the_commands_group() {
+    let server = Server::start();
+    // The signal comes back only once the wrapper has finished the start.
+    let script = format!(
+        "trap 'go=1' WINCH; kill -WINCH $PPID; until [ $go ]; do sleep 0.01; done; \
+         echo $PPID >> pids; {SLEEPER} & exec setpriv --pdeathsig clear {SLEEPER}"
+    );
+    for wrapper in WRAPPERS {
+        let wrapped = Wrapped::start(&server, wrapper, &script);
+        let all = wrapped.numbers("pids", 3);
+        signal(wrapped.process.id(), "STOP");
+        signal(all[0], "KILL");
+        signal(wrapped.process.id(), "KILL");
+        until_dead(wrapper, &all);
+        finish(wrapped.process);
+    }
+}
+
+#[test]
+fn the_command_of_a_stopped_exec_is_killed_but_its_daemon_is_not() {
+    let server = Server::start();
+    let script = format!(
+        "(setsid {SLEEPER} &); until [ -s pids ]; do sleep 0.01; done; setsid {SLEEPER} & exec {SLEEPER}"
+    );
+    let wrapped = Wrapped::start(&server, "exec r --ttl 3s", &script);
+    let all = wrapped.numbers("pids", 3);
+    signal(wrapped.process.id(), "STOP");
+    until_dead("the command is dead", &all[1..]);
+    signal(wrapped.process.id(), "CONT");
+    assert_eq!(finish(wrapped.process).code, Some(76));
+    assert!(is_alive(all[0]));
+    signal(all[0], "KILL");
+}
+
+#[test]
+fn setsid_without_a_terminal_runs_its_job_as_the_command() {
+    let server = Server::start();
+    for wrapper in WRAPPERS {
+        let ran = run(&mut wrap(&server, wrapper, &["setsid", "sh", "-c", "exit 7"]));
+        assert_eq!(ran.code, Some(7), "{wrapper}: {ran:?}");
+    }
+}
+
+#[test]
+fn a_signal_that_kills_the_command_leaves_no_child_in_another_session_without_the_lock() {
+    let server = Server::start();
+    for wrapper in ["exec r", "exec r --signal-to command"] {
+        let wrapped = Wrapped::start(&server, wrapper, &format!("setsid {SLEEPER} & wait"));
+        let child = wrapped.numbers("pids", 1)[0];
+        signal(wrapped.process.id(), "USR1");
+        assert_eq!(finish(wrapped.process).code, Some(138));
+        assert!(!is_alive(child), "{wrapper}");
+    }
+}
+
+/// After TERM it lets a worker finish with the code 7, prints that, and leaves two processes behind.
+fn supervisor() -> String {
+    format!(
+        "trap ': > stop' TERM; {SLEEPER} & setsid {SLEEPER} & \
+         sh -c 'echo $$ >> pids; until [ -e stop ]; do sleep 0.01; done; exit 7' & \
+         until [ -e stop ]; do sleep 0.01; done; wait $!; echo $?"
+    )
+}
+
+#[test]
+fn a_supervisor_stops_its_own_workers_and_then_what_it_left_gets_term() {
+    let server = Server::start();
+    for (wrapper, code) in [("guard", "7\n"), ("exec r --signal-to command", "7\n"), ("exec r", "143\n")] {
+        let wrapped = Wrapped::start(&server, wrapper, &supervisor());
+        let all = wrapped.numbers("pids", 3);
+        signal(wrapped.process.id(), "TERM");
+        assert_eq!(finish(wrapped.process).stdout, code, "{wrapper}");
+        assert!(!all.into_iter().any(is_alive), "{wrapper}");
+    }
+}
+
+#[test]
+fn systemds_variables_name_the_command_if_they_named_the_wrapper() {
+    let server = Server::start();
+    let script = "echo ${LISTEN_PID/#$$/own} ${WATCHDOG_PID/#$$/own} $LISTEN_PIDFDID >&3";
+    for wrapper in WRAPPERS {
+        for (named, expected) in [("$$", "own own\n"), ("1", "1 1 5\n")] {
+            let inner = wrap(&server, wrapper, &["bash", "-c", script]);
+            let unit = format!(
+                "export LISTEN_PID={named} WATCHDOG_PID={named} LISTEN_PIDFDID=5; exec \"$0\" \"$@\" 3>&1"
+            );
+            let ran = Command::new("sh")
+                .args(["-c", &unit])
+                .arg(inner.get_program())
+                .args(inner.get_args())
+                .output()
+                .unwrap();
+            assert_eq!(String::from_utf8_lossy(&ran.stdout), expected, "{wrapper}: {ran:?}");
+        }
+    }
+}
+
+#[test]
+fn the_command_inherits_no_descriptor_of_the_wrapper() {
+    let server = Server::start();
+    let without = Command::new("ls").arg("/proc/self/fd").output().unwrap().stdout;
+    assert_eq!(run(&mut wrap(&server, "exec r", &["ls", "/proc/self/fd"])).stdout.as_bytes(), without);
+}
