@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
-# Tests the wheel that check.sh has built with Celery, Django, APScheduler, OpenTelemetry and the drivers of PostgreSQL.
-# It needs PostgreSQL, redis-server and the program kunci (KUNCI_BIN). Its arguments go to pytest.
+# Tests the wheel that check.sh has built with Celery, Django, APScheduler, OpenTelemetry and the drivers of PostgreSQL and MySQL.
+# It needs PostgreSQL, MariaDB, redis-server and the program kunci (KUNCI_BIN), and a C compiler and libmariadb-dev for two drivers.
+# KUNCI_MYSQL_BIN may name a directory with MySQL's mysqld and mysql instead of MariaDB. The arguments go to pytest.
 set -euo pipefail
 
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)

@@ -5,5 +5,6 @@ import os
 from support import forget_configuration
 
 forget_configuration()
-for name in [name for name in os.environ if name.startswith(("PG", "CELERY_", "OTEL_"))]:
+PREFIXES = ("PG", "MYSQL_", "MARIADB_", "CELERY_", "OTEL_")
+for name in [name for name in os.environ if name.startswith(PREFIXES)]:
     del os.environ[name]

@@ -61,3 +61,31 @@ def postgres() -> Iterator[dict[str, str]]:
             }
         finally:
             control("stop", "--mode", "immediate")
+
+
+@contextmanager
+def mysql() -> Iterator[dict[str, str]]:
+    """Yields the variable with the socket of MariaDB, or of the MySQL in `KUNCI_MYSQL_BIN`."""
+    if programs := os.environ.get("KUNCI_MYSQL_BIN"):
+        server = setup = f"{programs}/mysqld"
+        setup_options = ["--initialize-insecure"]
+    else:
+        server, setup = "/usr/sbin/mariadbd", "mariadb-install-db"
+        setup_options = ["--auth-root-authentication-method=normal", "--skip-name-resolve"]
+    with TemporaryDirectory() as folder:
+        sock = Path(folder, "socket")
+        options = ["--no-defaults", f"--datadir={folder}/data", f"--tmpdir={folder}"]
+        options += ["--innodb-use-native-aio=0", "--innodb-flush-log-at-trx-commit=0"]
+        subprocess.run([setup, *options, *setup_options], check=True, timeout=4 * LONG)
+        options += ["--user=root", "--skip-networking", "--loose-mysqlx=0", f"--socket={sock}"]
+        with running(server, *options):
+            until(sock.exists)
+            yield {"MYSQL_UNIX_PORT": str(sock)}
+
+
+def run_mysql(script: str) -> str:
+    programs = os.environ.get("KUNCI_MYSQL_BIN")
+    client = f"{programs}/mysql" if programs else "mariadb"
+    options = ["--no-defaults", "--user=root", "--default-character-set=utf8mb4", "--silent"]
+    command = [client, *options, f"--socket={os.environ['MYSQL_UNIX_PORT']}"]
+    return subprocess.check_output(command, input=script, encoding="utf-8", timeout=LONG)

@@ -1,9 +1,10 @@
-"""The fence helper with each driver, against a real PostgreSQL."""
+"""The fence helper with each driver, against a real PostgreSQL or MariaDB."""
 
 import os
+import re
 import signal
 import subprocess
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import Any
 from unittest import mock
 
@@ -16,9 +17,9 @@ from kunci_client import Invalid, LockLost, fence, fence_async
 from kunci_client.testing import TestServer
 from nodes import PROGRAM
 from readme import code_of, section
-from servers import postgres
+from servers import mysql, postgres, run_mysql
 from support import HOUR, LONG, on_loop, python
-from writers import WRITE, WRITERS, write
+from writers import MYSQL_WRITERS, WRITE, WRITERS, write
 
 Database = psycopg.Connection[Any]
 
@@ -29,7 +30,36 @@ def server() -> Iterator[None]:
         yield
 
 
-@pytest.fixture(autouse=True)
+@pytest.fixture(scope="module")
+def mysql_server() -> Iterator[None]:
+    with mysql() as variables, mock.patch.dict(os.environ, variables):
+        yield
+
+
+def mysql_fence() -> str:
+    return subprocess.check_output([PROGRAM, "fence", "mysql", "print"], text=True)
+
+
+@pytest.fixture
+def shop(mysql_server: None) -> None:
+    run_mysql(f"""
+        DROP DATABASE IF EXISTS kunci; DROP DATABASE IF EXISTS shop; CREATE DATABASE shop;
+        CREATE TABLE shop.accounts AS SELECT 1000 AS balance;
+        {mysql_fence()}
+    """)
+
+
+@pytest.fixture
+def read_balance(request: pytest.FixtureRequest, driver: str) -> Callable[[], object]:
+    """Prepares the driver's database."""
+    if driver in MYSQL_WRITERS:
+        request.getfixturevalue("shop")
+        return lambda: int(run_mysql("SELECT balance FROM shop.accounts"))
+    db = request.getfixturevalue("db")
+    return lambda: balance(db)
+
+
+@pytest.fixture
 def db(server: None) -> Iterator[Database]:
     with psycopg.connect(autocommit=True) as db:
         db.execute("DROP SCHEMA IF EXISTS kunci CASCADE; DROP TABLE IF EXISTS accounts")
@@ -45,7 +75,7 @@ def balance(db: Database) -> object:
 
 @pytest.mark.parametrize("driver", WRITERS)
 def test_a_zombie_cannot_write_after_its_successor(
-    kunci: TestServer, db: Database, driver: str
+    kunci: TestServer, read_balance: Callable[[], object], driver: str
 ) -> None:
     with python(kunci, writers.__file__, driver) as zombie:
         assert zombie.stdout
@@ -59,20 +89,40 @@ def test_a_zombie_cannot_write_after_its_successor(
         output, errors = zombie.communicate("\n", timeout=LONG)
     assert output.startswith("fenced "), errors
     assert f"{lock.token} was admitted before" in output
-    assert balance(db) == 800
+    assert read_balance() == 800
 
 
 @pytest.mark.parametrize("driver", WRITERS)
 def test_autocommit_is_refused_and_other_errors_pass(
-    kunci: TestServer, db: Database, driver: str
+    kunci: TestServer,
+    read_balance: Callable[[], object],
+    driver: str,
+    request: pytest.FixtureRequest,
 ) -> None:
-    db.execute("DROP SCHEMA kunci CASCADE")
     with kunci.client().lock("billing") as lock:
         with pytest.raises(Invalid, match="autocommit mode"):
             write(driver, lock, autocommit=True)
-        with pytest.raises(Exception, match='schema "kunci" does not exist'):
+        if driver in MYSQL_WRITERS:
+            run_mysql("DROP PROCEDURE kunci.admit")
+        else:
+            request.getfixturevalue("db").execute("DROP SCHEMA kunci CASCADE")
+        with pytest.raises(Exception, match=r'(schema "kunci"|kunci\.admit) does not exist'):
             write(driver, lock)
-    assert balance(db) == 1_000
+    assert read_balance() == 1_000
+
+
+@pytest.mark.usefixtures("shop")
+@pytest.mark.parametrize("driver", MYSQL_WRITERS)
+def test_a_mysql_fence_without_error_numbers_is_understood(kunci: TestServer, driver: str) -> None:
+    run_mysql(re.sub(r"MYSQL_ERRNO = \d{5},", "", mysql_fence()))
+    client, names = kunci.client(), ["billing", "o'); -- %s é"]
+    with client.lock("billing") as old, pytest.raises(Invalid, match="autocommit mode"):
+        write(driver, old, autocommit=True)
+    with client.lock_all(names) as new:
+        write(driver, new)
+    with pytest.raises(LockLost, match="newer token"):
+        write(driver, old)
+    assert run_mysql("SELECT resource FROM kunci.fence ORDER BY 1").splitlines() == names
 
 
 def test_each_resource_is_admitted_as_text_or_only_the_named_one(

@@ -1,17 +1,20 @@
 """One fenced transaction with each driver. As a program, it writes for each line of input."""
 
 import asyncio
+import inspect
+import os
 import sys
 from collections.abc import Callable
 from contextlib import closing, nullcontext
 from functools import partial
+from importlib import import_module
 from typing import Any
 
 import django
 import psycopg
 import psycopg2
 from django.conf import settings
-from django.db import connection
+from django.db import connection, connections
 from django.db.transaction import atomic
 from sqlalchemy import NullPool, create_engine, text
 from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
@@ -22,7 +25,10 @@ from kunci_client import Client, HeldLock, LockLost, fence, fence_async
 WRITE = "UPDATE accounts SET balance = balance - 100"
 
 settings.configure(
-    DATABASES={"default": {"ENGINE": "django.db.backends.postgresql", "NAME": "postgres"}}
+    DATABASES={
+        "default": {"ENGINE": "django.db.backends.postgresql", "NAME": "postgres"},
+        "mysql": {"ENGINE": "django.db.backends.mysql", "NAME": "shop", "USER": "root"},
+    }
 )
 django.setup()
 
@@ -42,9 +48,38 @@ async def with_psycopg_async(lock: HeldLock, autocommit: bool) -> None:
         await db.execute(WRITE)
 
 
+def mysql_options() -> dict[str, Any]:
+    return {"unix_socket": os.environ["MYSQL_UNIX_PORT"], "user": "root"}
+
+
+def with_mysql(module: str, lock: HeldLock, autocommit: bool, **options: object) -> None:
+    with (
+        closing(import_module(module).connect(**mysql_options(), **options)) as db,
+        closing(db.cursor()) as cursor,
+    ):
+        cursor.execute("USE shop")
+        cursor.execute(f"SET autocommit = {autocommit}")
+        fence(db, lock)
+        cursor.execute(WRITE)
+        db.commit()
+
+
+async def with_mysql_async(module: str, lock: HeldLock, autocommit: bool) -> None:
+    async with await import_module(module).connect(**mysql_options(), autocommit=autocommit) as db:
+        await fence_async(db, lock)
+        opening = db.cursor()
+        async with await opening if inspect.isawaitable(opening) else opening as cursor:
+            await cursor.execute("USE shop")
+            await cursor.execute(WRITE)
+        await db.commit()
+
+
 def engine_options(driver: str, autocommit: bool) -> dict[str, Any]:
     level = "AUTOCOMMIT" if autocommit else "SERIALIZABLE"
-    return {"url": f"postgresql+{driver}://", "isolation_level": level, "poolclass": NullPool}
+    options = {"isolation_level": level, "poolclass": NullPool}
+    if driver.startswith("mysql+"):
+        return options | {"url": f"{driver}:///shop", "connect_args": mysql_options()}
+    return options | {"url": f"postgresql+{driver}://"}
 
 
 def with_sqlalchemy(driver: str, begin: Any, lock: HeldLock, autocommit: bool) -> None:
@@ -67,6 +102,27 @@ def with_django(lock: HeldLock, autocommit: bool) -> None:
         connection.cursor().execute(WRITE)
 
 
+def with_django_mysql(lock: HeldLock, autocommit: bool) -> None:
+    db = connections["mysql"]
+    db.settings_dict["HOST"] = os.environ["MYSQL_UNIX_PORT"]
+    with closing(db), nullcontext() if autocommit else atomic("mysql"):
+        fence(db, lock)
+        db.cursor().execute(WRITE)
+
+
+MYSQL_WRITERS: dict[str, Callable[[HeldLock, bool], Any]] = {
+    "mysql-mysqlclient": partial(with_mysql, "MySQLdb"),
+    "mysql-pymysql": partial(with_mysql, "pymysql"),
+    "mysql-mariadb": partial(with_mysql, "mariadb"),
+    "mysql-connector": partial(with_mysql, "mysql.connector", use_pure=True),
+    "mysql-connector-pool": partial(with_mysql, "mysql.connector", pool_size=1),
+    "mysql-connector-async": partial(with_mysql_async, "mysql.connector.aio"),
+    "mysql-aiomysql": partial(with_mysql_async, "aiomysql"),
+    "mysql-asyncmy": partial(with_mysql_async, "asyncmy"),
+    "mysql-sqlalchemy": partial(with_sqlalchemy, "mysql+mysqldb", Session),
+    "mysql-sqlalchemy-async": partial(with_sqlalchemy_async, "mysql+asyncmy", AsyncSession),
+    "mysql-django": with_django_mysql,
+}
 WRITERS: dict[str, Callable[[HeldLock, bool], Any]] = {
     "psycopg": partial(with_psycopg, psycopg.connect),
     "psycopg2": partial(with_psycopg, psycopg2.connect),
@@ -78,6 +134,7 @@ WRITERS: dict[str, Callable[[HeldLock, bool], Any]] = {
         with_sqlalchemy_async, "psycopg", lambda it: it.connect()
     ),
     "django": with_django,
+    **MYSQL_WRITERS,
 }
 
 

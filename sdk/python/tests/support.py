@@ -33,7 +33,7 @@ HOUR = 3_600
 
 def forget_configuration() -> None:
     """Keeps the variables of the developer's own cluster from the tests."""
-    for name in os.environ.keys() - {"KUNCI_BIN", "KUNCI_PROJECT_PYTHON"}:
+    for name in os.environ.keys() - {"KUNCI_BIN", "KUNCI_MYSQL_BIN", "KUNCI_PROJECT_PYTHON"}:
         if name.startswith("KUNCI_"):
             del os.environ[name]
 
