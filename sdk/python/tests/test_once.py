@@ -1,16 +1,20 @@
 """The decorator `run_once`, on plain and on async functions."""
 
 import asyncio
+import signal
 import socket
 import sys
+import time
 from collections.abc import Callable
+from pathlib import Path
 from typing import Any
 
 import pytest
 
-from kunci_client import Client, Invalid, LockLost, Unreachable, current_lock, run_once
+from kunci_client import Busy, Client, Invalid, LockLost, Retry, Unreachable, current_lock, run_once
 from kunci_client.testing import TestServer
-from support import HOUR, LONG, forever, holder, on_loop, on_thread
+from nodes import run_kunci, serve
+from support import HOUR, LONG, forever, holder, on_loop, on_thread, until
 
 Once = Callable[..., Any]
 
@@ -72,12 +76,65 @@ def test_an_unreachable_cluster_is_no_skip(once: Once) -> None:
         client.close()
 
 
-def test_a_time_beyond_the_policy_is_refused_before_the_job(
-    once: Once, monkeypatch: pytest.MonkeyPatch
+def test_a_time_beyond_the_policy_is_refused_before_the_job(once: Once) -> None:
+    with pytest.raises(Invalid, match=r"3110400\.0 s.*raise closeMsMax") as refused:
+        once(pytest.fail, at_least=36 * 24 * HOUR)
+    assert refused.value.code == "out_of_policy"
+    assert once(lambda: "ran", at_least=31 * 24 * HOUR) == "ran"
+
+
+def test_a_lowered_policy_refuses_the_next_run(tmp_path: Path) -> None:
+    with serve(tmp_path) as node, Client(node.endpoint) as client:
+        job = run_once("r", at_least=HOUR, client=client)(lambda: 1 / 0)
+        with pytest.raises(ZeroDivisionError):
+            job()
+        run_kunci(tmp_path, f"policy closeMsMax=60s --endpoints {node.endpoint}")
+        with pytest.raises(Invalid, match="raise closeMsMax"):
+            job()
+
+
+def test_fail_if_busy_skips_only_a_job_that_is_done(kunci: TestServer, once: Once) -> None:
+    def refusal() -> object:
+        assert once(pytest.fail) is None
+        with pytest.raises(Busy) as busy:
+            once(pytest.fail, fail_if_busy=True)
+        return busy.value.code, busy.value.retry
+
+    kunci.freeze()
+    lock = kunci.client().acquire("r", lock_delay=10)
+    assert refusal() == ("held", Retry.ANYTIME)
+    kunci.lose(lock)
+    assert refusal() == ("lock_delay", Retry.AFTER)
+    kunci.advance(11)
+    assert once(lambda: "ran", fail_if_busy=True) == "ran"
+    assert once(pytest.fail, fail_if_busy=True) is None
+
+
+@pytest.mark.parametrize("leave", [lambda: None, sys.exit])
+def test_a_job_that_stops_at_its_own_deadline_is_not_done(
+    kunci: TestServer, once: Once, leave: Callable[[], None]
 ) -> None:
-    monkeypatch.setattr("kunci_client._once._POLICY_WITHIN", LONG)
-    with pytest.raises(Invalid, match="raise closeMsMax"):
-        once(pytest.fail, at_least=25 * HOUR)
+    ahead = [0]
+
+    def job() -> None:
+        ahead[0] = HOUR * 10**9
+        leave()
+
+    with pytest.raises(LockLost, match="deadline"):
+        once(job, client=kunci.client(clock=lambda: time.monotonic_ns() + ahead[0]))
+    until(lambda: holder(kunci) is None)
+    assert once(lambda: "ran") == "ran"
+
+
+@pytest.mark.parametrize("handler", [lambda *_: sys.exit(0), lambda _number, _frame: sys.exit()])
+def test_a_job_that_a_signal_handler_ends_is_not_done(once: Once, handler: Once) -> None:
+    before = signal.signal(signal.SIGUSR1, handler)
+    try:
+        with pytest.raises(SystemExit):
+            once(lambda: signal.raise_signal(signal.SIGUSR1))
+    finally:
+        signal.signal(signal.SIGUSR1, before)
+    assert once(lambda: "ran") == "ran"
 
 
 def test_a_time_that_only_the_release_refuses_is_raised(kunci: TestServer, once: Once) -> None:

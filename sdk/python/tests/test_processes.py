@@ -44,3 +44,21 @@ def test_ctrl_c_leaves_neither_a_waiter_nor_a_lock(kunci: TestServer, program: s
         assert process.communicate(timeout=LONG)[1].endswith("KeyboardInterrupt\n")
     assert kunci.client().status("r").queue_length == 0
     assert holder(kunci, "outer") is None
+
+
+@pytest.mark.parametrize(
+    "program",
+    [
+        "descriptors_are_closed",
+        "the_thread_of_a_session_is_killed",
+        "the_timer_of_renewals_fails",
+        "the_numbers_go_to_sockets_of_the_program",
+        "a_body_is_cancelled_and_a_task_is_answered",
+        "the_thread_of_a_watch_is_killed",
+        "the_thread_of_a_lookup_dies",
+    ],
+)
+def test_a_program_outlives_a_thread_of_the_library(kunci: TestServer, program: str) -> None:
+    with python(kunci, SDK / "tests" / "dying_programs.py", program) as process:
+        assert process.communicate(timeout=2 * LONG) == ("", "")
+    assert process.returncode == 0

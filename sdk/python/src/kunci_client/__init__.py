@@ -22,6 +22,7 @@ from ._async.client import AsyncClient
 from ._async.election import AsyncElection
 from ._async.held import AsyncFlag, AsyncHeldLock
 from ._errors import (
+    Busy,
     Cancelled,
     Certainty,
     Closed,
@@ -58,6 +59,7 @@ __all__ = [
     "AsyncFlag",
     "AsyncHeldLock",
     "AsyncWatch",
+    "Busy",
     "Cancelled",
     "Certainty",
     "Client",

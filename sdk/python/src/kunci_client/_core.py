@@ -10,6 +10,7 @@ from ._engine.acquire import acquire, adopt, campaign
 from ._engine.engine import Engine
 from ._engine.job import AcquireJob, CloseJob, Job, RequestJob
 from ._engine.lease import Lease
+from ._engine.once import acquire_once
 from ._engine.status import status
 from ._errors import Closed
 from ._hooks import Reporter
@@ -47,6 +48,9 @@ class Core:
     def acquire(self, wanted: Wanted) -> AcquireJob:
         return self._lease_job(wanted, partial(acquire, wanted))
 
+    def acquire_once(self, wanted: Wanted, close_ms: int) -> AcquireJob:
+        return self._lease_job(wanted, partial(acquire_once, wanted, close_ms))
+
     def campaign(self, wanted: Wanted) -> AcquireJob:
         return self._lease_job(wanted, partial(campaign, wanted))
 
@@ -81,12 +85,12 @@ class Core:
         return AcquireJob(engine, request, reporter)
 
     def _open_engine(self) -> Engine:
-        """Returns the engine. The first use in each process makes one."""
+        """Returns the engine. The first use in each process, or after a failure, makes one."""
         if self._is_closed or sys.is_finalizing():
             raise Closed
-        if self.engine is None or self.engine.reactor.is_inherited():
+        if self.engine is None or not self.engine.reactor.check():
             with reactor.running().held():
-                if self.engine is None or self.engine.reactor.is_inherited():
+                if self.engine is None or not self.engine.reactor.check():
                     self.engine = Engine(self._settings)
             # Another thread may have closed the client while there was no engine to tell.
             if self._is_closed:

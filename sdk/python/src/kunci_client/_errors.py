@@ -84,9 +84,17 @@ class Unreachable(KunciError):
 
 
 class Unavailable(KunciError):
-    """Servers were reached, but stayed unavailable until the retry timeout (`patience`) ended."""
+    """Servers were reached, but stayed unavailable until the retry timeout (`patience`) ended.
+
+    Without a `code`, it may also mean that the library's thread died during the call.
+    """
 
     kind = "unavailable"
+
+
+def thread_died(why: str, certainty: Certainty) -> Unavailable:
+    message = f"the library's thread has ended, because {why}: call again, which starts a new one"
+    return Unavailable(message, certainty=certainty, retry=Retry.ANYTIME)
 
 
 class Refused(KunciError):
@@ -96,6 +104,15 @@ class Refused(KunciError):
     """
 
     kind = "refused"
+    # The resource was released, and stays closed.
+    _is_done = False
+
+
+class Busy(Refused):
+    """A job with `fail_if_busy` didn't run, and isn't known to be done: try again later.
+
+    `code` is `held`, `lock_delay`, `closed` or `waiters_ahead`. A holder may have died.
+    """
 
 
 class Closed(KunciError):

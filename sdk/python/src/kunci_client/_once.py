@@ -1,11 +1,12 @@
 """The decorator that runs a job in one of the processes that start it."""
 
-import asyncio
 import inspect
+import traceback
 from collections.abc import Awaitable, Callable, Coroutine, Iterator
-from contextlib import closing, contextmanager, suppress
+from contextlib import AbstractContextManager, contextmanager, suppress
 from contextvars import ContextVar
 from functools import cache, partial, wraps
+from itertools import pairwise
 from typing import Any, ParamSpec, TypeVar, Unpack, overload
 
 from ._async.client import AsyncClient
@@ -13,20 +14,18 @@ from ._async.held import AsyncHeldLock
 from ._async.held import take as take_async
 from ._blocks import finished, finished_async, refuse_generator
 from ._clock import MS
-from ._core import Core
-from ._engine.refusals import unless_taken
-from ._errors import Invalid, KunciError
-from ._http.reads import close_ms_max
+from ._engine.job import AcquireJob
+from ._engine.lease import GIVEN_BACK
+from ._engine.refusals import unless_done, unless_taken
+from ._errors import Certainty, Invalid
 from ._names import wrong_type
 from ._options import Duration, LockOptions, Wait, Wanted, nanoseconds, want
+from ._state import Loss
 from ._sync.client import Client
 from ._sync.held import HeldLock, take
 
 P = ParamSpec("P")
 T = TypeVar("T")
-
-# No answer about the policy is no error, because the acquire that follows has its own.
-_POLICY_WITHIN = 2.0
 
 _current: ContextVar[HeldLock | AsyncHeldLock] = ContextVar("kunci_client.current_lock")
 
@@ -35,6 +34,7 @@ def run_once(
     resource: str,
     *,
     at_least: Duration = 0,
+    fail_if_busy: bool = False,
     client: Client | AsyncClient | None = None,
     **options: Unpack[LockOptions],
 ) -> "Once":
@@ -49,9 +49,11 @@ def run_once(
         resource: The name of the job's lock.
         at_least: After a success, calls are skipped until this long after the grant. Choose more
             than the starts on your machines differ, and less than the job's period. After an
-            exception other than `sys.exit(0)`, the lock is free at once. With a time beyond the
-            policy's `closeMsMax`, a call raises `Invalid`: before the job if the policy can be
-            read, and otherwise after it.
+            exception other than the job's own `sys.exit(0)`, the lock is free at once. With a time
+            beyond the policy's `closeMsMax`, a call raises `Invalid` before the job.
+        fail_if_busy: Skips only a job that is done, and raises `Busy` if the lock isn't free for
+            another reason, such as a holder that may have died. If you retry then, `at_least` must
+            exceed the job's duration plus the pause between retries.
         client: Either kind serves both kinds of functions. Default: one `Client()` for all jobs,
             which reads the environment at the first call.
         **options: See `LockOptions`. The lock is exclusive.
@@ -60,10 +62,12 @@ def run_once(
         raise TypeError('the decorator needs the name of a resource: write @run_once("name")')
     if not isinstance(client, Client | AsyncClient | None):
         raise wrong_type("client", client, "a Client, an AsyncClient or None")
+    if not isinstance(fail_if_busy, bool):
+        raise Invalid(f"fail_if_busy is {fail_if_busy!r}: expected True or False")
     wanted = want(resource, Wait.TRY, options)
     if wanted.mode != "exclusive":
         raise Invalid("a job that runs once has one holder: leave out shared and permits")
-    return Once(wanted, nanoseconds("at_least", at_least) // MS, client)
+    return Once(wanted, nanoseconds("at_least", at_least) // MS, client, fail_if_busy=fail_if_busy)
 
 
 def current_lock() -> HeldLock | AsyncHeldLock:
@@ -85,9 +89,16 @@ def _shared_client() -> Client:
 class Once:
     """What `run_once` returns."""
 
-    def __init__(self, wanted: Wanted, close_ms: int, client: Client | AsyncClient | None) -> None:
+    def __init__(
+        self,
+        wanted: Wanted,
+        close_ms: int,
+        client: Client | AsyncClient | None,
+        *,
+        fail_if_busy: bool = False,
+    ) -> None:
         self._wanted, self._close_ms, self._client = wanted, close_ms, client
-        self._is_checked = close_ms == 0
+        self._fail_if_busy = fail_if_busy
 
     @overload
     def __call__(
@@ -110,56 +121,62 @@ class Once:
         return wraps(job)(run_async if is_async else run)
 
     def _run(self, job: Callable[[], T]) -> T | None:
-        core, limit, lock = self._core(), None, None
-        if not self._is_checked:
-            with suppress(KunciError, TimeoutError), closing(core.read(close_ms_max)) as feed:
-                limit = feed.next(_POLICY_WITHIN)
-            self._check(limit)
-        with unless_taken():
-            lock = take(core.acquire(self._wanted))
+        lock = None
+        with self._skipping():
+            lock = take(self._acquire())
         if lock is None:
             return None
         with lock, self._running(lock):
             return job()
 
     async def _run_async(self, job: Callable[[], Awaitable[T]]) -> T | None:
-        core, limit, lock = self._core(), None, None
-        if not self._is_checked:
-            with suppress(KunciError, TimeoutError), closing(core.read(close_ms_max)) as feed:
-                async with asyncio.timeout(_POLICY_WITHIN):
-                    limit = await feed.next_async()
-            self._check(limit)
-        with unless_taken():
-            lock = await take_async(core.acquire(self._wanted))
+        lock = None
+        with self._skipping():
+            lock = await take_async(self._acquire())
         if lock is None:
             return None
         async with lock:
             with self._running(lock):
                 return await finished_async(job())
 
-    def _core(self) -> Core:
-        return (self._client or _shared_client())._core
+    def _acquire(self) -> AcquireJob:
+        return (self._client or _shared_client())._core.acquire_once(self._wanted, self._close_ms)
 
-    def _check(self, limit: int | None) -> None:
-        if limit is not None and self._close_ms > limit:
-            raise Invalid(
-                f"at_least is {self._close_ms / 1_000} s, expected at most {limit / 1_000} s: "
-                "use less, or raise closeMsMax with `kunci policy`"
-            )
-        self._is_checked = True
+    def _skipping(self) -> AbstractContextManager[None]:
+        return unless_done(self._wanted.resource) if self._fail_if_busy else unless_taken()
 
     @contextmanager
     def _running(self, lock: HeldLock | AsyncHeldLock) -> Iterator[None]:
-        outer, has_succeeded = _current.set(lock), False
+        outer = _current.set(lock)
         try:
             yield
-            has_succeeded = True
+            self._finish(lock)
         except SystemExit as exiting:
-            has_succeeded = exiting.code in (None, 0)
+            if exiting.code in (None, 0) and not _is_from_signal_handler(exiting):
+                loss = self._finish(lock)
+                if loss and loss is not Loss.FORKED:
+                    raise lock._lease.lost_by(loss, Certainty.UNKNOWN) from exiting
             raise
         finally:
-            if has_succeeded:
-                lock._block_closes_for = self._close_ms / 1_000
             # A dropped coroutine is closed in another context.
             with suppress(ValueError):
                 _current.reset(outer)
+
+    def _finish(self, lock: HeldLock | AsyncHeldLock) -> Loss | None:
+        """Has the release mark the job as done, or returns the loss that may have cut it short."""
+        lock._end(GIVEN_BACK)
+        if (loss := lock._lease.loss()) is None:
+            lock._block_closes_for = self._close_ms / 1_000
+        return loss
+
+
+def _is_from_signal_handler(error: BaseException) -> bool:
+    """Recognises a handler by its argument, which is the frame that it has interrupted."""
+    for (caller, _), (frame, _) in pairwise(traceback.walk_tb(error.__traceback__)):
+        names, rest, _, values = inspect.getargvalues(frame)
+        arguments = [values.get(name) for name in names]
+        if rest and isinstance(values.get(rest), tuple):
+            arguments += values[rest]
+        if any(argument is caller for argument in arguments):
+            return True
+    return False

@@ -19,7 +19,7 @@ class Loss(StrEnum):
     """Why a lock isn't held any more."""
 
     DEADLINE = "deadline"
-    """No renewal was answered before the client's own deadline."""
+    """No renewal was answered before the client's own deadline, or the library's thread died."""
     HOLD_LIMIT = "hold_limit"
     """The policy's maximum hold time is reached."""
     EXPIRED = "expired"

@@ -15,9 +15,11 @@ import threading
 from _queue import Empty, SimpleQueue
 from collections import deque
 from collections.abc import Callable
-from contextlib import suppress
+from contextlib import closing, suppress
 from functools import partial
 from typing import Any, TypeAlias
+
+from ._sockets import take_over
 
 # Any thread may call a relay. It runs the function in a new greenlet on the relay's own thread.
 Relay: TypeAlias = Callable[[Callable[[], object]], object]
@@ -90,7 +92,7 @@ class _EventletRelay:
     def __init__(self, eventlet: Any) -> None:
         self.pid = os.getpid()
         self._calls: deque[Callable[[], object]] = deque()
-        self._reader, self._writer = map(unpatched_socket, socket.socketpair())
+        self._reader, self._writer = map(take_over, socket.socketpair())
         eventlet.spawn_n(self._run, eventlet)
 
     def __call__(self, function: Callable[[], object]) -> None:
@@ -99,7 +101,7 @@ class _EventletRelay:
             self._writer.send(b"\0")
 
     def _run(self, eventlet: Any) -> None:
-        with self._reader, self._writer:
+        with closing(self._reader), closing(self._writer):
             while self.pid == os.getpid():
                 with suppress(BlockingIOError):
                     self._reader.recv(4_096)
@@ -112,13 +114,6 @@ class _EventletRelay:
                         timeout=_RELAY_LOOKS_EVERY,
                         timeout_exc=TimeoutError,
                     )
-
-
-def unpatched_socket(sock: socket.socket) -> socket.socket:
-    """Moves a descriptor to a socket that doesn't block, and that any thread may use."""
-    plain: socket.socket = original(socket, "socket")(fileno=sock.detach())
-    plain.setblocking(False)
-    return plain
 
 
 class Wakeup:
@@ -163,4 +158,8 @@ class _PollSelector(selectors.SelectSelector):
         return ready
 
 
-SystemSelector: Any = _PollSelector if is_patched() else selectors.DefaultSelector
+# Unlike epoll, poll has no descriptor that the program could close and use again.
+SystemSelector: Any = _PollSelector if is_patched() else selectors.SelectSelector
+if not is_patched() and hasattr(select, "poll"):
+    # A later patch by gevent replaces this attribute in the standard class.
+    SystemSelector = type("Poll", (selectors.PollSelector,), {"_selector_cls": select.poll})

@@ -2,11 +2,12 @@
 
 import asyncio
 from collections.abc import Awaitable, Callable
+from contextlib import suppress
 from typing import TypeVar
 
 from .._blocks import finished_async, refuse_generator
 from .._core import Core
-from .._errors import LockInDoubt
+from .._errors import LockInDoubt, Unavailable
 from .._options import Wanted
 from .._status import Holder
 from .held import AsyncHeldLock, take
@@ -26,7 +27,10 @@ class AsyncElection:
         Raises:
             KunciError: An error that can't be retried. The campaign goes on after all others.
         """
-        return await take(self._core.campaign(self._wanted))
+        while True:
+            # The engine retries all such errors, except that of its own thread's death.
+            with suppress(Unavailable):
+                return await take(self._core.campaign(self._wanted))
 
     async def leader(self) -> Holder | None:
         """Returns the leader's owner and token, or `None`. It fails as `AsyncClient.status`."""

@@ -7,6 +7,7 @@ from functools import partial
 from itertools import chain, zip_longest
 from typing import Any, TypeAlias
 
+from .._sockets import OwnSocket
 from .._threads import original, start_system_thread
 from .reactor import Reactor, call_on
 
@@ -55,10 +56,9 @@ class Dialer:
 
     async def _connect(self, target: _Target) -> socket.socket:
         family, address = target
-        sock: socket.socket = original(socket, "socket")(family, socket.SOCK_STREAM)
+        sock = OwnSocket(family)
         self._reactor.sockets.add(sock)
         try:
-            sock.setblocking(False)
             sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             await self._reactor.loop.sock_connect(sock, address)
         except BaseException:
@@ -98,4 +98,6 @@ def _look_up(host: str, port: int, result: asyncio.Future[list[_Target] | Except
         found = [target for target in chain(*zip_longest(*by_family.values())) if target]
     except Exception as error:
         found = error
+    except BaseException as error:
+        found = OSError(f"the thread that looked up its name ended with {error!r}")
     call_on(result.get_loop(), partial(result.set_result, found))

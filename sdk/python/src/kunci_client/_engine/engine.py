@@ -128,6 +128,14 @@ class Engine:
         else:
             self.give_back(lease)
 
+    def lose_all(self) -> None:
+        """Tells each holder of a loss. No server is told, because their work may still run."""
+        for cell in self.cells.all():
+            for session in list(cell.keeper.sessions.values()):
+                cell.keeper.lose_session(session, Loss.DEADLINE)
+        for lease in self.leases():
+            lease.cell.keeper.lose(lease, Loss.DEADLINE)
+
     def close(self, on_settled: Callable[[], None] | None = None) -> None:
         """Ends the requests, and calls back when the chores are done."""
         if on_settled is not None:

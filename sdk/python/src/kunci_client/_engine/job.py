@@ -11,7 +11,7 @@ from collections.abc import Callable, Coroutine
 from functools import partial
 from typing import Any, Generic, TypeVar
 
-from .._errors import Cancelled, Certainty, Closed, KunciError, LockLost, Retry
+from .._errors import Cancelled, Certainty, Closed, KunciError, LockLost, Retry, thread_died
 from .._hooks import Reporter
 from .._names import wrong_type
 from .._options import Recipient
@@ -32,7 +32,7 @@ class Job(ABC, Generic[T]):
     """The public methods run on the caller's thread, and the others on the library's."""
 
     _value: T
-    _wake: Callable[[], None]
+    _wake_caller: Callable[[], None]
 
     def __init__(self, engine: Engine) -> None:
         self._engine = engine
@@ -45,8 +45,9 @@ class Job(ABC, Generic[T]):
             raise wrong_type("stop", stop, "a threading.Event")
         is_needed = reactor.needs_this_thread()
         done = Wakeup(may_yield=not is_needed)
-        self._wake = done.wake
+        self._wake_caller = done.wake
         try:
+            reactor.unanswered.add(self._give_up)
             _raise_if_set(stop, Certainty.NOT_APPLIED)
             if not reactor.post(self._start) or is_needed:
                 return self.result_unawaited()
@@ -57,20 +58,25 @@ class Job(ABC, Generic[T]):
         except BaseException:
             self.abandon()
             raise
+        finally:
+            reactor.unanswered.discard(self._give_up)
         return self.result()
 
     async def wait_async(self) -> T:
         """Runs the job, and awaits it."""
         reactor = self._engine.reactor
         done = asyncio.get_running_loop().create_future()
-        self._wake = partial(reactor.wake, done)
+        self._wake_caller = partial(reactor.wake, done)
         try:
+            reactor.unanswered.add(self._give_up)
             if not reactor.post(self._start):
                 return self.result_unawaited()
             await done
         except BaseException:
             self.abandon()
             raise
+        finally:
+            reactor.unanswered.discard(self._give_up)
         return self.result()
 
     def abandon(self) -> None:
@@ -80,11 +86,26 @@ class Job(ABC, Generic[T]):
     def result(self) -> T:
         if self._error is None:
             return self._value
+        if isinstance(self._error, SystemExit | KeyboardInterrupt):
+            # It has ended the library's thread, and must not end the caller's.
+            self._error = self._why_ended(Certainty.UNKNOWN)
         try:
             raise self._error
         finally:
             # A cycle through the traceback would keep the caller's frames, and their locks.
             self._error = None
+
+    def _wake(self) -> None:
+        self._wake_caller()
+        self._engine.reactor.unanswered.discard(self._give_up)
+
+    def _give_up(self) -> None:
+        self._error = self._why_ended(Certainty.UNKNOWN)
+        self._wake()
+
+    def _why_ended(self, certainty: Certainty = Certainty.NOT_APPLIED) -> KunciError:
+        failure = self._engine.reactor.failure
+        return thread_died(failure, certainty) if failure else Closed(certainty)
 
     @abstractmethod
     def result_unawaited(self) -> T:
@@ -114,11 +135,11 @@ class RequestJob(Job[T]):
     def result_unawaited(self) -> T:
         if self._engine.reactor.needs_this_thread():
             raise RuntimeError("a finalizer may only release locks and close clients")
-        raise Closed
+        raise self._why_ended()
 
     def _start(self) -> None:
         if self._engine.is_closed:
-            self._error = Closed()
+            self._error = self._why_ended()
             self._wake()
         else:
             self._task = self._engine.start_request(self._request(self._engine), self._finish)
@@ -127,7 +148,7 @@ class RequestJob(Job[T]):
         # The caller's thread must not free the task: that runs code which swallows an interrupt.
         self._task = None
         if task.cancelled():
-            self._error = Closed(Certainty.UNKNOWN)
+            self._error = self._why_ended(Certainty.UNKNOWN)
         elif error := task.exception():
             # The engine's frames tell a caller nothing, and their variables hold lease ids.
             self._error = error.with_traceback(None) if isinstance(error, KunciError) else error
@@ -185,6 +206,8 @@ class ReleaseJob(Job[None]):
     def result_unawaited(self) -> None:
         if lost := self._lost():
             raise lost
+        if self._engine.reactor.failure and not self._lease.is_given_back:
+            raise self._why_ended()
 
     def _lost(self) -> LockLost | None:
         end = self._lease.ending()

@@ -239,7 +239,14 @@ class Keeper:
         at = self._loop.time() + min(max(wake_at - self._clock(), 0) / SECOND, _TICK)
         if self._timer is None or at < self._timer.when():
             self.stop_timer()
-            self._timer = self._loop.call_at(at, self.tick)
+            self._timer = self._loop.call_at(at, self._tick_or_fail)
+
+    def _tick_or_fail(self) -> None:
+        try:
+            self.tick()
+        except Exception as error:
+            # Without the next tick, nothing would be renewed, and no holder would be told.
+            self._engine.reactor.fail(f"of {error!r}")
 
     async def _renew(self, entry: Lease | Session) -> None:
         links, renewer = self._cell.links, self._renewer

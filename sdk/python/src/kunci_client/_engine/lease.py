@@ -78,6 +78,9 @@ class Lease:
         if self.engine.reactor.is_inherited():
             self.end(End(Loss.FORKED))
             return State.LOST, 0
+        if self.engine.reactor.failure:
+            self.end(End(Loss.DEADLINE))
+            return State.LOST, 0
         # With the clock read second, a pause in between would apply a new time to old facts.
         now = self.engine.clock()
         facts = self.facts

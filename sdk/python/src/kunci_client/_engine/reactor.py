@@ -1,6 +1,7 @@
 """The library's thread and its event loop, and what a fork and an exit mean for them.
 
 All clients of a process share one reactor. It starts with the first engine and ends with the last.
+If it fails, its locks are lost, its waiting calls get an error, and the next call starts a new one.
 """
 
 import _thread
@@ -16,18 +17,21 @@ from collections import deque
 from collections.abc import Callable
 from contextlib import AbstractContextManager, suppress
 from functools import partial
-from typing import Any, ClassVar, TypeAlias
+from typing import TYPE_CHECKING, Any, ClassVar, TypeAlias
 from weakref import WeakSet
 
 from .._log import warn
+from .._sockets import take_over
 from .._threads import (
     SystemSelector,
     Wakeup,
     is_patched,
     original,
     start_system_thread,
-    unpatched_socket,
 )
+
+if TYPE_CHECKING:
+    from .engine import Engine
 
 _Events: TypeAlias = list[tuple[selectors.SelectorKey, int]]
 
@@ -38,6 +42,12 @@ _PAUSE_WITHIN = 5.0
 # While the loop has work, it polls no more often than this. Each poll gives the interpreter's lock
 # away, and a thread that computes keeps that for 5 ms.
 _POLL_EVERY = 0.001
+# Nothing can end a wait after the program has closed the loop's sockets.
+_WAIT_MAX = 1.0
+# A busy loop checks those sockets no more often than this.
+_CHECK_EVERY = 0.05
+# How long a failed reactor goes on with the releases and cancellations that are left.
+_WIND_DOWN_WITHIN = 10.0
 
 
 class _Running:
@@ -79,9 +89,9 @@ class Reactor:
     current: ClassVar["Reactor | None"] = None
 
     @classmethod
-    def attach(cls, user: object) -> "Reactor":
+    def attach(cls, user: "Engine") -> "Reactor":
         """Returns the reactor, which runs until `detach`. Any thread that holds `running`."""
-        if cls.current is None or cls.current.is_inherited():
+        if cls.current is None or not cls.current.check():
             cls.current = cls()
         cls.current._users.add(user)
         return cls.current
@@ -90,7 +100,12 @@ class Reactor:
         self.sockets: WeakSet[socket.socket] = WeakSet()
         self.is_stopped = False
         self._pid: int | None = os.getpid()
-        self._users: set[object] = set()
+        # Why the thread can't go on.
+        self.failure: str | None = None
+        self._is_winding_down = False
+        # For each caller who waits, the function that tells it of a failure.
+        self.unanswered: set[Callable[[], None]] = set()
+        self._users: set[Engine | Wakeup] = set()
         # The releases and cancellations of all engines, which the end of the program waits for.
         self.chores: set[asyncio.Task[Any]] = set()
         self._inbox: deque[Callable[[], object]] = deque()
@@ -98,14 +113,15 @@ class Reactor:
         # An object for the wait that is under way, and that of the last wait that `post` has ended.
         self._wait: object = None
         self._ended_wait: object = None
-        self._polled_at = 0.0
+        self._polled_at = self._checked_at = 0.0
         self._selector = _Selector(self._select)
         self.loop = asyncio.SelectorEventLoop(self._selector)
         self.loop.set_debug(False)
-        if is_patched():
-            # The loop has made the two sockets that wake it, and offers no way to choose them.
-            for name in ("_ssock", "_csock"):
-                setattr(self.loop, name, unpatched_socket(getattr(self.loop, name)))
+        # The loop has made the two sockets that wake it, and offers no way to choose them.
+        inner: Any = self.loop
+        self._wake_reader = inner._ssock = take_over(inner._ssock)
+        self._wake_writer = inner._csock = take_over(inner._csock)
+        self.loop.add_reader(self._wake_reader.fileno(), self._read_wakeups)
         self._running = running()
         self._get_ident: Callable[[], int] = original(_thread, "get_ident")
         self._ident: int | None = None
@@ -116,12 +132,26 @@ class Reactor:
         if self._thread is not None and not is_patched():
             self._thread.join()
 
-    def detach(self, user: object) -> None:
+    def detach(self, user: "Engine") -> None:
         self._users.remove(user)
         if not self._users:
-            Reactor.current = None
+            if Reactor.current is self:
+                Reactor.current = None
             self.is_stopped = True
             self.loop.stop()
+
+    def check(self) -> bool:
+        """Notes closed descriptors, and says whether this process can use it. Any thread."""
+        if self.is_inherited():
+            return False
+        is_intact = self._wake_reader.is_intact() and self._wake_writer.is_intact()
+        if not is_intact and not self.is_stopped:
+            self.fail("the program has closed its descriptors")
+        return self.failure is None
+
+    def fail(self, why: str) -> None:
+        """Makes the thread give up at its next wait. Any thread."""
+        self.failure = self.failure or why
 
     def is_inherited(self) -> bool:
         """Says whether the thread belongs to a parent of this process. Any thread."""
@@ -141,7 +171,7 @@ class Reactor:
         interrupt at any point harms no other caller.
         """
         # Daemon threads don't run while the interpreter ends.
-        if self.is_stopped or sys.is_finalizing() or self.is_inherited():
+        if self.is_stopped or self.failure or sys.is_finalizing() or self.is_inherited():
             return False
         self._inbox.append(order)
         if (wait := self._wait) is not None and wait is not self._ended_wait:
@@ -175,27 +205,74 @@ class Reactor:
     def disown(self) -> None:
         """Closes a forked child's copies of the descriptors, without a word on any of them."""
         self._pid = None
-        for close in (self._selector.close, *(sock.close for sock in self.sockets)):
+        for sock in self.sockets:
             with suppress(OSError):
-                close()
+                sock.close()
 
     def _run(self) -> None:
         self._ident = self._get_ident()
-        with self._running.held():
-            self.loop.run_forever()
+        self._running.acquire()
+        try:
+            try:
+                self.loop.run_forever()
+            except BaseException as error:
+                self.fail(f"of {error!r}")
+                self._wind_down()
             self._take_orders()
-            self.loop.close()
-            self._wake_callers()
+        finally:
+            try:
+                self._end()
+            finally:
+                self._running.release()
         # A later thread may get the same number.
         self._ident = None
 
+    def _wind_down(self) -> None:
+        """Tells the holders, and then runs the loop again to close the engines."""
+        self._is_winding_down = True
+        # The exception may have come just before or after a wait.
+        if not self._running.is_owned():
+            self._running.acquire()
+        engines = [user for user in self._users if not isinstance(user, Wakeup)]
+        # Releases that were posted go before the close, after which none would be sent.
+        self._inbox.extendleft(engine.lose_all for engine in engines)
+        self._inbox.extend(engine.close for engine in engines)
+        self._take_orders()
+        warn("the library's thread ends and its locks are lost, because %s", self.failure)
+        self.loop.remove_reader(self._wake_reader.fileno())
+        self.loop.call_later(_WIND_DOWN_WITHIN if engines else 0, self.loop.stop)
+        self.loop.run_forever()
+
+    def _end(self) -> None:
+        self.is_stopped = True
+        if self.failure:
+            for tell in self.unanswered.copy():
+                tell()
+        self._wake_callers()
+        for sock in self.sockets:
+            sock.close()
+        self.loop.close()
+
+    def _read_wakeups(self) -> None:
+        """Replaces the loop's own reader, which would log a closed descriptor at each turn."""
+        try:
+            self._wake_reader.recv(4_096)
+        except OSError:
+            self.check()
+
+    def _raise_if_failed(self) -> None:
+        if self.failure and not self._is_winding_down:
+            raise RuntimeError(self.failure)
+
     def _select(self, select: Callable[[float | None], _Events], timeout: float | None) -> _Events:
+        self._raise_if_failed()
         if timeout == 0 and time.monotonic() - self._polled_at < _POLL_EVERY:
             return []
         self._wake_callers()
         # `post` appends and then reads `_wait`; this sets `_wait` and then reads the inbox. So one
         # of the two sees the other.
         self._wait = None if timeout == 0 else object()
+        timeout = _WAIT_MAX if timeout is None else min(timeout, _WAIT_MAX)
         self._running.release()
         try:
             events = select(0 if self._inbox else timeout)
@@ -203,6 +280,10 @@ class Reactor:
             self._wait = None
             self._running.acquire()
         self._polled_at = time.monotonic()
+        if self._polled_at - self._checked_at >= _CHECK_EVERY:
+            self._checked_at = self._polled_at
+            self.check()
+        self._raise_if_failed()
         self._take_orders()
         return events
 

@@ -7,6 +7,7 @@ from typing import TypeGuard
 
 from .. import _wire as wire
 from .._errors import (
+    Busy,
     Cancelled,
     Certainty,
     Invalid,
@@ -140,7 +141,9 @@ def error_of(outcome: wire.Outcome) -> KunciError:
             return Invalid(message, code=code)
         case _ if code in _TAKEN:
             after = Retry.ANYTIME if outcome.delay_ms is None else outcome.delay_ms / 1_000
-            return Refused(message, code=code, retry=after)
+            taken = Refused(message, code=code, retry=after)
+            taken._is_done = code == "lock_delay" and outcome.reason is None
+            return taken
     retry = Retry.NEVER if outcome.retry_ms is None else outcome.retry_ms / 1_000
     certainty = Certainty.UNKNOWN if outcome.may_be_applied else Certainty.NOT_APPLIED
     return Refused(message, code=code, certainty=certainty, retry=retry)
@@ -154,6 +157,20 @@ def unless_taken() -> Iterator[None]:
     except Refused as error:
         if error.code not in _TAKEN:
             raise
+
+
+@contextmanager
+def unless_done(resource: str) -> Iterator[None]:
+    """Is `unless_taken`, but raises `Busy` unless a release has closed the resource. Any thread."""
+    try:
+        yield
+    except Refused as error:
+        if error.code not in _TAKEN:
+            raise
+        if not error._is_done:
+            message = f"the job {resource!r} is neither done nor free ({error}): try again later"
+            retry = error.retry_after if error.retry is Retry.AFTER else error.retry
+            raise Busy(message, code=error.code, retry=retry) from None
 
 
 def timed_out(code: str | None = None) -> TimedOut:

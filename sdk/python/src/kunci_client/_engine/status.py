@@ -1,4 +1,7 @@
-"""Asks for the status of a resource."""
+"""Asks for the status of a resource, and sends other requests that change nothing."""
+
+from collections.abc import Callable
+from typing import TypeVar
 
 from .. import _wire as wire
 from .._errors import Certainty, KunciError
@@ -9,11 +12,20 @@ from .engine import Engine
 from .refusals import astray, error_of, raise_if_not_here
 from .routing import routed
 
+T = TypeVar("T")
+
 
 async def status(resource: str, engine: Engine) -> Status:
-    async def ask(cell: Cell) -> Status:
+    return await inquire(engine, resource, wire.status(resource), _read)
+
+
+async def inquire(
+    engine: Engine, resource: str, request: wire.Request, read: Callable[[wire.Outcome], T]
+) -> T:
+    async def ask(cell: Cell) -> T:
         await cell.links.first_lookup()
-        return _read(await insist(cell.links, wire.status(resource)))
+        raise_if_not_here(found := await insist(cell.links, request))
+        return read(found)
 
     try:
         return await routed(engine, resource, ask)
@@ -25,7 +37,6 @@ async def status(resource: str, engine: Engine) -> Status:
 
 def _read(found: wire.Outcome) -> Status:
     if not isinstance(found, wire.Listed):
-        raise_if_not_here(found)
         raise error_of(found)
     holder = None
     if found.is_held:

@@ -15,7 +15,8 @@ from typing import Any, Generic, TypeVar
 
 from .._engine.job import SIGNALS_EVERY
 from .._engine.reactor import call_on
-from .._errors import Closed, KunciError
+from .._errors import Certainty, Closed, KunciError, thread_died
+from .._sockets import OwnSocket
 from .._threads import Wakeup
 
 T = TypeVar("T")
@@ -60,9 +61,10 @@ class Stop:
             raise Closed
 
     @contextmanager
-    def covering(self, sock: socket.socket) -> Iterator[None]:
-        """Makes `set` shut the connection down, also after TLS has taken over `sock`."""
-        self._sockets.append(sock.dup())
+    def covering(self, sock: OwnSocket) -> Iterator[None]:
+        """Makes `set` shut the connection down."""
+        sock.check()
+        self._sockets.append(OwnSocket(fileno=socket.dup(sock.fileno())))
         try:
             self.check()
             yield
@@ -70,7 +72,7 @@ class Stop:
             self._hang_up()
 
     def _hang_up(self) -> None:
-        with suppress(IndexError, OSError), self._sockets.pop() as sock:
+        with suppress(IndexError, OSError), closing(self._sockets.pop()) as sock:
             sock.shutdown(socket.SHUT_RDWR)
 
 
@@ -152,6 +154,8 @@ class Feed(Generic[T]):
         except Exception as error:
             # The frames tell a caller nothing, and their variables hold the access token.
             self._error = error.with_traceback(None) if isinstance(error, KunciError) else error
-            self._notify()
+        except BaseException as error:
+            self._error = thread_died(f"of {error!r}", Certainty.NOT_APPLIED)
         finally:
+            self._notify()
             running.discard(self)

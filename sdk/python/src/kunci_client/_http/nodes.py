@@ -1,7 +1,6 @@
 """Sends a GET to one node after another, until one of the client's cluster answers it."""
 
 import json
-import socket
 import time
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import ExitStack, closing, contextmanager
@@ -18,6 +17,7 @@ from .._errors import KunciError, Refused, Unavailable
 from .._names import split_address
 from .._options import Settings
 from .feed import Stop
+from .stream import Stream, connect
 
 T = TypeVar("T")
 
@@ -113,19 +113,19 @@ class Nodes:
 
     def _send(self, target: str, token: str | None, stack: ExitStack) -> HTTPResponse:
         host, port = split_address(self._address)
-        sock = stack.enter_context(socket.create_connection((host, port), _CONNECT_WITHIN))
+        sock = stack.enter_context(closing(connect(host, port, _CONNECT_WITHIN)))
         stack.enter_context(self.stop.covering(sock))
-        sock.settimeout(_ANSWER_WITHIN)
+        stream = Stream(sock, _ANSWER_WITHIN)
         if tls := self._settings.tls:
-            sock = tls.context(HTTP).wrap_socket(sock, server_hostname=host)
+            stream.start_tls(tls.context(HTTP), host)
         # Unlike `urllib`, this uses no proxy from the environment and follows no redirect.
         connection = stack.enter_context(closing(HTTPConnection(host, port)))
-        connection.sock = sock
+        connection.sock = stream
         headers = {_CLUSTER: self._cluster, "Authorization": token and f"Bearer {token}"}
         connection.request("GET", target, headers={k: v for k, v in headers.items() if v})
         response = stack.enter_context(connection.getresponse())
         if not response.will_close:
-            sock.settimeout(_SILENCE_MAX)
+            stream.timeout = _SILENCE_MAX
         return response
 
 

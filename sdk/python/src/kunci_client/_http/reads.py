@@ -1,4 +1,4 @@
-"""Reads the list of locks, the stream of events and the policy, as docs/http.md describes them."""
+"""Reads the list of locks and the stream of events, as docs/http.md describes them."""
 
 import json
 import math
@@ -27,13 +27,6 @@ _PAGE_MAX = 1_000
 _LINE_BYTES_MAX = 1 << 20
 # Only the servers know what a cursor means.
 _CURSOR = re.compile(r"(?![0-9]+\Z)[!-~]{1,4096}")
-
-
-def close_ms_max(nodes: Nodes) -> Generator[int, None, None]:
-    """Yields the policy's limit on `close_for`. It asks each node only once."""
-    nodes.patience = 0
-    with nodes.get("/policy", {}, lambda it: int(read_json(it)["policy"]["closeMsMax"])) as limit:
-        yield limit
 
 
 def listing(prefix: str) -> Read[Listing]:

@@ -2,11 +2,12 @@
 
 import threading
 from collections.abc import Callable
+from contextlib import suppress
 from typing import TypeVar
 
 from .._blocks import finished, refuse_deferred
 from .._core import Core
-from .._errors import Cancelled, LockInDoubt
+from .._errors import Cancelled, LockInDoubt, Unavailable
 from .._options import Wanted
 from .._status import Holder
 from .held import HeldLock, take
@@ -27,7 +28,10 @@ class Election:
             Cancelled: `stop` is set.
             KunciError: An error that can't be retried. The campaign goes on after all others.
         """
-        return take(self._core.campaign(self._wanted), stop)
+        while True:
+            # The engine retries all such errors, except that of its own thread's death.
+            with suppress(Unavailable):
+                return take(self._core.campaign(self._wanted), stop)
 
     def leader(self) -> Holder | None:
         """Returns the leader's owner and token, or `None`. It fails as `Client.status` does."""
