@@ -1,20 +1,28 @@
 """Runs the examples: each job in three processes, and the hooks with OpenTelemetry's SDK."""
 
+import asyncio
 import runpy
 import shutil
 import sys
 from contextlib import ExitStack
+from datetime import UTC, timedelta
 from pathlib import Path
+from queue import SimpleQueue
 from typing import Any
 
 import pytest
-from celery import Celery
+from apscheduler.events import EVENT_JOB_ERROR, EVENT_JOB_EXECUTED
+from apscheduler.executors.pool import ProcessPoolExecutor
+from apscheduler.schedulers.asyncio import AsyncIOScheduler
+from apscheduler.schedulers.background import BackgroundScheduler
 from opentelemetry.sdk.metrics import MeterProvider
 from opentelemetry.sdk.metrics.export import InMemoryMetricReader
 
+import jobs
+from kunci_client import Busy, run_once
 from kunci_client.testing import TestServer
-from servers import redis, running
-from support import HOUR, LONG, SDK, python, until
+from servers import running
+from support import HOUR, LONG, SDK, forever, on_loop, python, until
 
 EXAMPLES = SDK / "examples" / "integrations"
 
@@ -28,25 +36,6 @@ def project(kunci: TestServer, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) 
 def owners_who_asked(kunci: TestServer) -> set[str]:
     words = (word for entry in kunci.journal() for word in entry.request.split())
     return {word for word in words if word.startswith("owner=")}
-
-
-def test_one_of_three_prefork_workers_runs_the_task(
-    kunci: TestServer, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    shutil.copy(EXAMPLES / "celery_tasks.py", tmp_path)
-    with redis() as sock, ExitStack() as stack:
-        monkeypatch.setenv("CELERY_BROKER_URL", f"redis+socket://{sock}")
-        monkeypatch.setenv("CELERY_RESULT_BACKEND", f"file://{tmp_path}")
-        for queue in "abc":
-            worker = (
-                f"-m celery --app celery_tasks worker --pool prefork -c 2 -Q {queue} -n {queue}"
-            )
-            stack.enter_context(running(sys.executable, *worker.split(), "--without-mingle"))
-        app = stack.enter_context(Celery())
-        sent = [app.send_task("report", ["stock"], queue=queue) for queue in "abc"]
-        results = [each.get(timeout=2 * LONG) for each in sent]
-    assert [result.split(" under ")[0] for result in results if result] == ["reported stock"]
-    assert len(owners_who_asked(kunci)) == 3
 
 
 def test_one_of_three_django_commands_runs(kunci: TestServer, tmp_path: Path) -> None:
@@ -72,6 +61,50 @@ def test_one_of_three_schedulers_runs_the_job(kunci: TestServer, tmp_path: Path)
         until(lambda: len(owners_who_asked(kunci)) == 3)
         until(lambda: log.read_text().count("executed successfully") >= 3)
     assert log.read_text().count("reported under") == 1
+
+
+def test_a_process_pool_runs_weekly_and_monthly_jobs_once_in_each_period(kunci: TestServer) -> None:
+    events: SimpleQueue[Any] = SimpleQueue()
+    scheduler = BackgroundScheduler(timezone=UTC, executors={"default": ProcessPoolExecutor(1)})
+    scheduler.add_listener(events.put, EVENT_JOB_EXECUTED | EVENT_JOB_ERROR)
+
+    def run(job: object) -> Any:
+        scheduler.add_job(job, misfire_grace_time=None)
+        event = events.get(timeout=LONG)
+        return event.exception or event.retval
+
+    scheduler.start()
+    try:
+        kunci.hold("weekly")
+        busy = run(jobs.weekly)
+        assert (type(busy), busy.code) == (Busy, "held")
+        kunci.release("weekly")
+        days: dict[object, list[int]] = {jobs.weekly: [], jobs.monthly: []}
+        for day in range(29):
+            for job in filter(lambda job: run(job) == "ran", days):
+                days[job].append(day)
+            kunci.advance(timedelta(days=1))
+    finally:
+        scheduler.shutdown()
+    assert list(days.values()) == [[0, 7, 14, 21, 28], [0, 28]]
+
+
+@on_loop
+async def test_a_job_that_a_shutdown_cancels_is_not_done(kunci: TestServer) -> None:
+    client, started = kunci.async_client(), asyncio.Event()
+
+    @run_once("r", at_least=HOUR, ttl=HOUR, client=client)
+    async def job() -> None:
+        started.set()
+        await forever()
+
+    scheduler = AsyncIOScheduler(timezone=UTC)
+    scheduler.add_job(job, misfire_grace_time=None)
+    scheduler.start()
+    await started.wait()
+    scheduler.shutdown()
+    async with client.lock("r"):
+        pass
 
 
 def test_opentelemetry_gets_waits_hold_times_and_losses(kunci: TestServer) -> None:

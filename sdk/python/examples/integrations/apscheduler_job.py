@@ -1,6 +1,7 @@
 """An async job of APScheduler 3 that one replica runs: at the start, and then every night.
 
-Set `KUNCI_ENDPOINTS`, and run `python apscheduler_job.py` on each machine.
+Set `KUNCI_ENDPOINTS`, and run `python apscheduler_job.py` on each machine. APScheduler has no
+retries, so a run that fails, or whose process dies, is made up only at the next start or night.
 """
 
 import asyncio
@@ -14,7 +15,7 @@ from kunci_client import current_lock, run_once
 
 @run_once("nightly-report", at_least=600)
 async def report() -> None:
-    """Writes the report. The loss of the lock cancels it."""
+    """Writes the report. The loss of the lock cancels it, and so does the scheduler's shutdown."""
     logging.info("reported under token %d", current_lock().token)
 
 

@@ -4,17 +4,38 @@ Set `CELERY_BROKER_URL` and `KUNCI_ENDPOINTS`, and run `celery --app celery_task
 each machine.
 """
 
+from datetime import timedelta
+
 from celery import Celery
 from celery.schedules import crontab
 
-from kunci_client import current_lock, run_once
+from kunci_client import (
+    Busy,
+    LeaseEnded,
+    LockInDoubt,
+    Unavailable,
+    Unreachable,
+    current_lock,
+    run_once,
+)
 
 app = Celery()
 app.conf.beat_schedule = {"nightly": {"task": "report", "schedule": crontab(hour=3, minute=0)}}
 
 
-@app.task(name="report")
-@run_once("nightly-report", at_least=600)
+@app.task(
+    name="report",
+    # When a worker dies, the task is delivered again, and is `Busy` until the lease has expired.
+    acks_late=True,
+    reject_on_worker_lost=True,
+    autoretry_for=(Busy, LeaseEnded, LockInDoubt, Unavailable, Unreachable),
+    # Celery's three retries would be over before that.
+    max_retries=None,
+    retry_backoff=True,
+    retry_backoff_max=60,
+)
+# A copy that comes after `at_least` repeats the job, and Redis delivers again after an hour.
+@run_once("nightly-report", at_least=timedelta(hours=12), fail_if_busy=True)
 def report(topic: str = "sales") -> str:
-    """Writes the report. A task that is skipped succeeds with the result `None`."""
+    """Writes the report. If it is done already, the task succeeds with the result `None`."""
     return f"reported {topic} under token {current_lock().token}"

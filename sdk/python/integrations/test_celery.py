@@ -1,0 +1,121 @@
+"""Runs the Celery example in prefork workers, and disturbs its task."""
+
+import os
+import signal
+import subprocess
+import sys
+from collections.abc import Iterator
+from contextlib import AbstractContextManager
+from pathlib import Path
+
+import pytest
+from celery import Celery
+from celery.exceptions import SoftTimeLimitExceeded, TimeLimitExceeded
+
+from kunci_client.testing import TestServer
+from servers import redis, running
+from support import LONG, SDK, until
+
+# The example's task, whose body notes its process and lasts while the file `stay` exists. The
+# worker has used the client before it forks.
+SLOW_TASKS = """
+import os, time
+import celery_tasks
+from celery_tasks import app, current_lock, report, run_once
+
+def work():
+    with open("runs", "a") as runs:
+        print(os.getpid(), file=runs)
+    while os.path.exists("stay"):
+        time.sleep(0.05)
+    if report.request.args == ["retry"] and not report.request.retries:
+        raise report.retry(countdown=0)
+    return current_lock()
+
+celery_tasks.current_lock = work
+run_once("before-the-fork")(print)()
+"""
+STAY = Path("stay")
+
+
+@pytest.fixture
+def app(kunci: TestServer, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Celery]:
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("KUNCI_ENDPOINTS", kunci.endpoint)
+    monkeypatch.setenv("PYTHONPATH", str(SDK / "examples" / "integrations"), prepend=os.pathsep)
+    Path("slow_tasks.py").write_text(SLOW_TASKS)
+    Path("runs").touch()
+    STAY.touch()
+    kunci.freeze()
+    with redis() as sock:
+        monkeypatch.setenv("CELERY_BROKER_URL", f"redis+socket://{sock}")
+        monkeypatch.setenv("CELERY_RESULT_BACKEND", f"file://{tmp_path}")
+        with Celery() as app:
+            yield app
+
+
+def worker(queue: str = "celery") -> AbstractContextManager[subprocess.Popen[bytes]]:
+    command = f"-m celery --app slow_tasks worker -c 2 -Q {queue} -n {queue} --without-mingle"
+    return running(sys.executable, *command.split())
+
+
+def runs() -> list[int]:
+    return list(map(int, Path("runs").read_text().split()))
+
+
+def tries(kunci: TestServer) -> int:
+    return sum((it.op, it.resource) == ("acquire", "nightly-report") for it in kunci.journal())
+
+
+def test_one_of_three_workers_runs_the_task(kunci: TestServer, app: Celery) -> None:
+    with worker("a"), worker("b"), worker("c"):
+        sent = [app.send_task("report", ["stock"], queue=queue) for queue in "abc"]
+        until(lambda: tries(kunci) >= 3)
+        STAY.unlink()
+        results = [each.get(timeout=2 * LONG) for each in sent]
+    assert [result.split(" under ")[0] for result in results if result] == ["reported stock"]
+    assert len(runs()) == 1
+
+
+def test_the_task_of_a_killed_child_is_retried_until_it_runs(
+    kunci: TestServer, app: Celery
+) -> None:
+    with worker():
+        # Celery's default number of retries is used up.
+        sent = app.send_task("report", retries=3)
+        until(runs)
+        os.kill(runs()[0], signal.SIGKILL)
+        until(lambda: sent.state != "PENDING")
+        STAY.unlink()
+        kunci.advance(31)
+        assert sent.get(timeout=2 * LONG).startswith("reported")
+    assert len(runs()) == 2
+
+
+def test_time_limits_and_a_retry_of_its_own_leave_the_job_undone(
+    kunci: TestServer, app: Celery
+) -> None:
+    with worker():
+        with pytest.raises(SoftTimeLimitExceeded):
+            app.send_task("report", soft_time_limit=2).get(timeout=LONG)
+        with pytest.raises(TimeLimitExceeded):
+            app.send_task("report", time_limit=2).get(timeout=LONG)
+    # The child may have been killed before its release.
+    kunci.advance(31)
+    STAY.unlink()
+    with worker():
+        assert app.send_task("report", ["retry"]).get(timeout=LONG).startswith("reported")
+
+
+@pytest.mark.parametrize(("how", "is_done"), [(signal.SIGTERM, True), (signal.SIGQUIT, False)])
+def test_only_a_warm_shutdown_leaves_the_job_done(
+    kunci: TestServer, app: Celery, how: int, is_done: bool
+) -> None:
+    with worker() as process:
+        app.send_task("report")
+        until(runs)
+        process.send_signal(how)
+        if is_done:
+            STAY.unlink()
+        process.wait(LONG)
+    assert (kunci.client().status("nightly-report").lock_delay > 0) is is_done
