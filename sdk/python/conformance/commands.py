@@ -49,6 +49,9 @@ class Command:
     def text(self, name: str) -> str:
         return unquote(self._raw[name])
 
+    def text_if(self, name: str) -> str | None:
+        return self.text(name) if name in self._raw else None
+
     def number(self, name: str) -> int:
         return int(self._raw[name])
 
@@ -56,7 +59,7 @@ class Command:
         return self.number(name) / 1_000
 
     def endpoints(self) -> str | None:
-        return self.text("endpoints") if "endpoints" in self._raw else None
+        return self.text_if("endpoints")
 
     def client_options(self) -> dict[str, Any]:
         texts = {to: self.text(name) for name, to in _CLIENT_OPTIONS.items() if name in self._raw}

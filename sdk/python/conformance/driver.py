@@ -23,6 +23,7 @@ from commands import (
     soak_random,
     soak_resource,
 )
+from hold import hold
 from kunci_client import Client, HeldLock, KunciError, Loss, Watch
 
 Result = HeldLock | str | None
@@ -203,6 +204,9 @@ class Driver:
     def do_closes(self, _: Command) -> str:
         self.client.close()
         return "closed"
+
+    def do_hold(self, command: Command) -> str:
+        return hold(command)
 
     def do_soak(self, command: Command) -> str:
         until = time.monotonic() + command.seconds()

@@ -22,6 +22,7 @@ from commands import (
     soak_random,
     soak_resource,
 )
+from hold import hold_async
 from kunci_client import AsyncClient, AsyncHeldLock, AsyncWatch, KunciError, Loss
 
 Result = AsyncHeldLock | str | None
@@ -196,6 +197,9 @@ class Driver:
     async def do_closes(self, _: Command) -> str:
         await self.client.close()
         return "closed"
+
+    async def do_hold(self, command: Command) -> str:
+        return await hold_async(command)
 
     async def do_soak(self, command: Command) -> str:
         until = time.monotonic() + command.seconds()

@@ -1,0 +1,183 @@
+"""The command `hold` of both drivers: a program that works under one lock, and reports on it."""
+
+import asyncio
+import os
+import subprocess
+import threading
+import time
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from functools import partial
+from pathlib import Path
+from typing import Any, NoReturn
+
+from commands import Command, describe
+from kunci_client import (
+    AsyncClient,
+    AsyncHeldLock,
+    Client,
+    HeldLock,
+    KunciError,
+    Retry,
+    current_lock,
+    run_once,
+)
+
+_STEP = 0.05
+_RETRY_AFTER = 0.25
+
+
+def report(word: str, *details: object, at: int | None = None) -> None:
+    line = " ".join(map(str, (word, at or time.monotonic_ns(), *details)))
+    os.write(1, f"{line}\n".encode())
+
+
+class Holder:
+    """What doesn't depend on the kind of client."""
+
+    def __init__(self, command: Command) -> None:
+        self._command = command
+        self._crash = command.text_if("crash")
+        self._has_started = self._has_finished = False
+        self.is_stubborn = command.text_if("stubborn") == "true"
+        self.is_once = command.text("way") == "once"
+        self.client_options = command.client_options()
+        self.client_options["sessions"] = command.text("way") == "session"
+        self.options: dict[str, Any] = command.options() | {"lock_delay": command.seconds("delay")}
+        if self.is_once:
+            self.options.pop("wait", None)
+            self.options["fail_if_busy"] = True
+            if command.text_if("at_least"):
+                self.options["at_least"] = command.seconds("at_least")
+
+    @contextmanager
+    def working(self, lock: HeldLock | AsyncHeldLock) -> Iterator[None]:
+        self._has_started, child = True, None
+        report("started", lock.token)
+        lock.on_lost(partial(report, "told"))
+        if script := self._command.text_if("child"):
+            child = subprocess.Popen(["sh", "-c", script], stdin=subprocess.DEVNULL)
+        try:
+            yield
+        finally:
+            if child:
+                child.kill()
+                child.wait()
+            report("stopped", "finished" if self._has_finished else "cancelled")
+
+    def step(self, lock: HeldLock | AsyncHeldLock) -> bool:
+        """Returns whether the work goes on."""
+        reading = time.monotonic_ns()
+        if not self.is_stubborn and lock.state == "lost":
+            return False
+        report("working", at=reading)
+        self._has_finished = Path(self._command.text("finish")).exists()
+        return not self._has_finished
+
+    def take_crash(self) -> bool:
+        if is_due := self._crash is not None and Path(self._crash).exists():
+            self._crash = None
+        return is_due
+
+    def report_attempt(self, result: KunciError | str | None) -> bool:
+        """Returns whether it was the last."""
+        if not isinstance(result, KunciError):
+            report("ended", result or "done")
+        elif self._has_started or result.retry is Retry.NEVER:
+            report("ended", "error", describe(result))
+        else:
+            report("retrying", describe(result).split()[0])
+            return False
+        return True
+
+
+def hold(command: Command) -> NoReturn:
+    holder, pid = Holder(command), os.getpid()
+    client = Client(command.endpoints(), **holder.client_options)
+
+    def ask_again() -> None:
+        with suppress(KunciError):
+            client.acquire(f"{command.key}/other", wait=2).release()
+        report("answered")
+
+    def work(lock: HeldLock | AsyncHeldLock) -> str:
+        if command.text_if("child"):
+            if (copy := os.fork()) == 0:
+                return "ok"
+            os.waitpid(copy, 0)
+        with holder.working(lock):
+            while holder.step(lock):
+                if holder.take_crash():
+                    os.closerange(3, 64)
+                    report("crashed")
+                    threading.Thread(target=ask_again).start()
+                time.sleep(_STEP)
+        return "ok"
+
+    def job() -> str:
+        return work(current_lock())
+
+    def attempt() -> KunciError | str | None:
+        report("asking")
+        try:
+            if holder.is_once:
+                return run_once(command.key, client=client, **holder.options)(job)()
+            with client.lock(command.key, **holder.options) as lock:
+                return work(lock)
+        except KunciError as error:
+            return error
+        finally:
+            if os.getpid() != pid:
+                os._exit(0)
+
+    while not holder.report_attempt(attempt()):
+        time.sleep(_RETRY_AFTER)
+    while True:
+        time.sleep(60)
+
+
+async def hold_async(command: Command) -> NoReturn:
+    holder, own_descriptors, tasks = Holder(command), _descriptors(), []
+    client = AsyncClient(command.endpoints(), **holder.client_options)
+
+    async def ask_again() -> None:
+        with suppress(KunciError):
+            await (await client.acquire(f"{command.key}/other", wait=2)).release()
+        report("answered")
+
+    async def work(lock: HeldLock | AsyncHeldLock) -> str:
+        with holder.working(lock):
+            while holder.step(lock):
+                if holder.take_crash():
+                    for number in _descriptors() - own_descriptors:
+                        os.closerange(number, number + 1)
+                    report("crashed")
+                    tasks.append(asyncio.create_task(ask_again()))
+                try:
+                    await asyncio.sleep(_STEP)
+                except asyncio.CancelledError:
+                    if not holder.is_stubborn:
+                        raise
+        return "ok"
+
+    async def job() -> str:
+        return await work(current_lock())
+
+    async def attempt() -> KunciError | str | None:
+        report("asking")
+        try:
+            if holder.is_once:
+                return await run_once(command.key, client=client, **holder.options)(job)()
+            async with client.lock(command.key, **holder.options) as lock:
+                return await work(lock)
+        except KunciError as error:
+            return error
+
+    while not holder.report_attempt(await attempt()):
+        await asyncio.sleep(_RETRY_AFTER)
+    while True:
+        await asyncio.sleep(60)
+
+
+def _descriptors() -> set[int]:
+    return {number for number in range(3, 64) if Path(f"/proc/self/fd/{number}").is_symlink()}
