@@ -3,6 +3,7 @@ package kunci.client;
 import java.io.Closeable;
 import java.io.IOException;
 import java.io.UncheckedIOException;
+import java.lang.ref.Reference;
 import java.nio.channels.SelectionKey;
 import java.nio.channels.Selector;
 import java.nio.channels.SocketChannel;
@@ -13,7 +14,6 @@ import java.util.Set;
 import java.util.TreeSet;
 import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.atomic.AtomicBoolean;
-import java.util.concurrent.locks.LockSupport;
 
 /**
  * The one thread of a client that serves sockets and timers. It never blocks on anything else.
@@ -25,7 +25,10 @@ final class Loop {
   /** A flood of tasks must not delay answers and renewals. */
   private static final int TASKS_PER_TURN_MAX = 1_024;
 
-  private static final long MEMORY_PAUSE = 20 * Nanos.MILLI;
+  /** Enough memory to report the end of the loop. */
+  private static final int REPORT_BYTES = 256 * 1_024;
+
+  private static final long MEMORY_PAUSE_MILLIS = 100;
   private static final long ORIGIN = System.nanoTime();
 
   private final Selector selector;
@@ -129,6 +132,8 @@ final class Loop {
     while (true) {
       try {
         tasks.clear();
+        // A future swallows the errors of its callbacks, so none may run while the heap is full.
+        Reference.reachabilityFence(new byte[REPORT_BYTES]);
         if (selector.isOpen()) {
           selector.keys().forEach(key -> closeQuietly(key.channel()));
           closeQuietly(selector);
@@ -136,8 +141,17 @@ final class Loop {
         atEnd.run();
         return;
       } catch (OutOfMemoryError e) {
-        LockSupport.parkNanos(MEMORY_PAUSE);
+        awaitMemory();
       }
+    }
+  }
+
+  /** It uses no class that is new to the library, because even finding one takes memory. */
+  private static void awaitMemory() {
+    try {
+      Thread.sleep(MEMORY_PAUSE_MILLIS);
+    } catch (InterruptedException stray) {
+      // The caller only tries again sooner.
     }
   }
 
