@@ -12,6 +12,7 @@ import java.sql.DriverManager;
 import java.sql.SQLException;
 import java.time.Duration;
 import java.util.List;
+import java.util.StringJoiner;
 import kunci.client.Client;
 import kunci.client.ErrorKind;
 import kunci.client.Fence;
@@ -24,10 +25,19 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
+import org.junit.jupiter.params.Parameter;
+import org.junit.jupiter.params.ParameterizedClass;
+import org.junit.jupiter.params.provider.ValueSource;
 
-/** Tests the fence with a real PostgreSQL and its JDBC driver. */
+/**
+ * Tests the fence with real databases and three JDBC drivers. Two of them talk to MariaDB, unless
+ * {@code KUNCI_MYSQL_BIN} names a directory with MySQL's programs.
+ */
+@ParameterizedClass
+@ValueSource(strings = {"postgresql", "mysql", "mariadb"})
 @ExtendWith(KunciExtension.class)
 class FenceTest extends WithProcesses {
+  @Parameter String driver;
   private String url;
   private Connection database;
 
@@ -42,28 +52,30 @@ class FenceTest extends WithProcesses {
         write(database, lock, "zombie");
       } catch (LockLostException e) {
         System.out.println(
-            e.code().orElseThrow() + " " + ((SQLException) e.getCause()).getSQLState());
+            e.reason()
+                + " "
+                + e.code().orElseThrow()
+                + " "
+                + ((SQLException) e.getCause()).getSQLState());
       }
     }
   }
 
   @BeforeEach
   void startDatabase() throws Exception {
-    int port = freePort();
-    Files.setPosixFilePermissions(folder, PosixFilePermissions.fromString("rwxrwxrwx"));
-    postgres(
-        "initdb", "--no-sync", "--auth=trust", "--username=test", "--encoding=UTF8", "--locale=C");
-    postgres("pg_ctl", "start", "--log=log", "-o", "-F -h 127.0.0.1 -k '' -p " + port);
-    url = "jdbc:postgresql://127.0.0.1:" + port + "/postgres?user=test";
-    database = DriverManager.getConnection(url);
-    execute(outputOf(kunci("fence postgres print")));
-    execute("CREATE TABLE ledger (writer text); SELECT kunci.protect('ledger', 'billing')");
+    if (isPostgres()) {
+      startPostgres(freePort());
+    } else {
+      startMysql(freePort());
+    }
     database.setAutoCommit(false);
   }
 
   @AfterEach
   void stopDatabase() throws Exception {
-    postgres("pg_ctl", "stop", "--mode=immediate");
+    if (isPostgres()) {
+      postgres("pg_ctl", "stop", "--mode=immediate");
+    }
   }
 
   @Test
@@ -76,8 +88,8 @@ class FenceTest extends WithProcesses {
     kunci.client().lock("billing").run(lock -> write(database, lock, "successor"));
     zombie.getOutputStream().close();
     signal(zombie, "CONT");
-    assertEquals("fenced KF001", outputOf(zombie));
-    assertEquals("successor", query("SELECT string_agg(writer, ',') FROM ledger"));
+    assertEquals("FENCED fenced KF001", outputOf(zombie));
+    assertEquals("successor", query("SELECT writer FROM ledger"));
   }
 
   @Test
@@ -93,18 +105,24 @@ class FenceTest extends WithProcesses {
     assertEquals(
         "a,billing,it's ?é",
         query(
-            "SELECT string_agg(resource, ',' ORDER BY resource) FROM kunci.fence WHERE token = "
-                + several.token()));
+            "SELECT resource FROM kunci.fence WHERE token = "
+                + several.token()
+                + " ORDER BY resource"));
   }
 
   @Test
   void autoCommitIsRefusedAndOtherErrorsPassUnchanged(TestServer kunci) throws Exception {
     HeldLock lock = kunci.client().lock("billing").acquire();
-    database.setReadOnly(true);
+    execute("START TRANSACTION READ ONLY");
     assertEquals(
         "25006", assertThrows(SQLException.class, () -> Fence.admit(database, lock)).getSQLState());
     database.rollback();
-    database.setAutoCommit(true);
+    if (isPostgres()) {
+      database.setAutoCommit(true);
+    } else {
+      // Connector/J doesn't notice this, so the fence itself refuses.
+      execute("SET autocommit = 1");
+    }
     assertEquals(
         ErrorKind.INVALID,
         assertThrows(KunciException.class, () -> Fence.admit(database, lock)).kind());
@@ -128,9 +146,71 @@ class FenceTest extends WithProcesses {
   private String query(String sql) throws SQLException {
     try (var statement = database.createStatement();
         var rows = statement.executeQuery(sql)) {
-      assertTrue(rows.next());
-      return rows.getString(1);
+      var values = new StringJoiner(",");
+      while (rows.next()) {
+        values.add(new String(rows.getBytes(1), UTF_8));
+      }
+      return values.toString();
     }
+  }
+
+  private boolean isPostgres() {
+    return driver.equals("postgresql");
+  }
+
+  private void startPostgres(int port) throws Exception {
+    Files.setPosixFilePermissions(folder, PosixFilePermissions.fromString("rwxrwxrwx"));
+    postgres(
+        "initdb", "--no-sync", "--auth=trust", "--username=test", "--encoding=UTF8", "--locale=C");
+    postgres("pg_ctl", "start", "--log=log", "-o", "-F -h 127.0.0.1 -k '' -p " + port);
+    url = "jdbc:postgresql://127.0.0.1:" + port + "/postgres?user=test";
+    database = DriverManager.getConnection(url);
+    execute(outputOf(kunci("fence postgres print")));
+    execute("CREATE TABLE ledger (writer text); SELECT kunci.protect('ledger', 'billing')");
+  }
+
+  private void startMysql(int port) throws Exception {
+    String programs = System.getenv("KUNCI_MYSQL_BIN");
+    String mysqld = programs == null ? "/usr/sbin/mariadbd" : programs + "/mysqld";
+    String socket = "--socket=" + folder.resolve("socket");
+    outputOf(
+        programs == null
+            ? start(withData("mariadb-install-db"), "--auth-root-authentication-method=normal")
+            : start(withData(mysqld), "--initialize-insecure"));
+    Process server =
+        start(
+            withData(mysqld),
+            "--user=root",
+            "--loose-mysqlx=0",
+            "--bind-address=127.0.0.1",
+            "--port=" + port,
+            socket);
+    url =
+        "jdbc:%s://127.0.0.1:%s/shop?user=root&createDatabaseIfNotExist=true"
+            .formatted(driver, port);
+    while (!Files.exists(folder.resolve("socket"))) {
+      assertTrue(server.isAlive(), Files.readString(folder.resolve("errors")));
+      Thread.sleep(50);
+    }
+    variables.put("PATH", programs == null ? "/usr/bin" : programs);
+    outputOf(kunci("fence mysql install -- --no-defaults --user=root --protocol=socket " + socket));
+    variables.remove("PATH");
+    database = DriverManager.getConnection(url);
+    execute("CREATE TABLE ledger (writer text)");
+    execute(
+        "CREATE TRIGGER guard BEFORE INSERT ON ledger FOR EACH ROW CALL kunci.guard('billing')");
+  }
+
+  private List<String> withData(String program) {
+    return List.of(
+        program,
+        "--no-defaults",
+        "--datadir=" + folder.resolve("data"),
+        "--tmpdir=" + folder,
+        "--innodb-buffer-pool-size=16M",
+        "--loose-innodb-log-file-size=4M",
+        "--innodb-use-native-aio=0",
+        "--innodb-flush-log-at-trx-commit=0");
   }
 
   private void postgres(String program, String... arguments) throws Exception {

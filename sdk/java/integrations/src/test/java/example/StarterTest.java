@@ -2,6 +2,8 @@ package example;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertNotNull;
+import static org.junit.jupiter.api.Assertions.assertNull;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
@@ -67,6 +69,16 @@ class StarterTest extends WithProcesses {
       String resource = KunciLockProvider.currentLock().resource();
       return resource + " " + client.status(resource).holder().orElseThrow().remaining();
     }
+
+    @SchedulerLock(name = "hourly", lockAtMostFor = "1h")
+    public String describeHourly(Client client) {
+      return describeLock(client);
+    }
+
+    @SchedulerLock(name = "weekly", lockAtLeastFor = "PT167H", lockAtMostFor = "7d")
+    public String describeWeekly(Client client) {
+      return describeLock(client);
+    }
   }
 
   @AfterEach
@@ -91,6 +103,36 @@ class StarterTest extends WithProcesses {
       assertEquals("shop PT9M", holder.owner() + " " + holder.remaining());
       assertEquals("jobs/job PT8M", context.getBean(Job.class).describeLock(kunci.client()));
       assertThrows(IllegalStateException.class, KunciLockProvider::currentLock);
+    }
+  }
+
+  @Test
+  void onlyATaskWithoutLockAtMostForGetsAShortTtl() {
+    try (var context = run(Plain.class)) {
+      Job job = context.getBean(Job.class);
+      assertEquals("shedlock/job PT15S", job.describeLock(kunci.client()));
+      assertEquals("shedlock/hourly PT1H", job.describeHourly(kunci.client()));
+    }
+  }
+
+  @Test
+  void ttlMaxAppliesToEveryTask() {
+    try (var context = run(Plain.class, "kunci.shedlock.ttl-max=5m")) {
+      Job job = context.getBean(Job.class);
+      assertEquals("shedlock/job PT5M", job.describeLock(kunci.client()));
+      assertEquals("shedlock/hourly PT5M", job.describeHourly(kunci.client()));
+    }
+  }
+
+  @Test
+  void aWeeklyTaskRunsOnceAWeek() {
+    try (var context = run(Plain.class)) {
+      Job job = context.getBean(Job.class);
+      assertNotNull(job.describeWeekly(kunci.client()));
+      kunci.advance(Duration.ofHours(166));
+      assertNull(job.describeWeekly(kunci.client()));
+      kunci.advance(Duration.ofHours(2));
+      assertNotNull(job.describeWeekly(kunci.client()));
     }
   }
 
