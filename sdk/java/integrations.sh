@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# Tests the installed jars with Spring Boot 4 and 3, PostgreSQL, OpenTelemetry and whole clusters.
+# Tests the installed jars with Spring Boot 4 and 3, PostgreSQL, MariaDB, OpenTelemetry and whole clusters.
+# It leaves target/sdk/java/spring-holder.
 set -euo pipefail
 # shellcheck source-path=SCRIPTDIR
 source "$(dirname "$0")/dev/common.sh"
@@ -9,6 +10,10 @@ install_from_clone
 for module in kunci-*; do
     jar -tf "$repository/kunci/$module/0.1.0/$module-0.1.0-javadoc.jar" | grep 'package-summary.html$'
 done
+
+rm -rf "$out/spring"
+mvn -f conformance/spring dependency:copy-dependencies -DoutputDirectory="$out/spring/lib"
+conformance/spring/build.sh "$out"
 
 # Debian keeps initdb and pg_ctl off the PATH.
 PATH=$PATH$(printf ':%s' /usr/lib/postgresql/*/bin)

@@ -57,6 +57,7 @@ record Command(String verb, Map<String, String> fields) {
           switch (name) {
             case "ttl" -> request.ttl(time(name));
             case "wait" -> request.waitUpTo(time(name));
+            case "delay" -> request.lockDelay(time(name));
             case "id" -> request.requestId(text(name));
             case "metadata" -> request.metadata(text(name));
             case "mode" -> request.shared();

@@ -74,10 +74,17 @@ final class Driver {
         thrown.printStackTrace();
         return "driver_failed " + thrown;
       }
-      String kind = e.kind() == ErrorKind.REFUSED ? e.code().orElseThrow() : word(e.kind());
-      return "%s certainty=%s retry=%s %s"
-          .formatted(kind, word(e.certainty()), word(e.retry()), e.getMessage());
+      return describe(e);
     }
+  }
+
+  static String describe(KunciException e) {
+    return "%s certainty=%s retry=%s %s"
+        .formatted(kind(e), word(e.certainty()), word(e.retry()), e.getMessage());
+  }
+
+  static String kind(KunciException e) {
+    return e.kind() == ErrorKind.REFUSED ? e.code().orElseThrow() : word(e.kind());
   }
 
   private String play(Command command) throws Exception {
@@ -127,6 +134,7 @@ final class Driver {
       case "hooks" -> hooks.toString();
       case "closes" -> after(client::close, "closed");
       case "soak" -> after(() -> Soak.run(command), "done");
+      case "hold" -> new Hold(command).run();
       default -> throw new IllegalArgumentException("unknown verb " + command.verb());
     };
   }
@@ -267,7 +275,7 @@ final class Driver {
     return answer;
   }
 
-  private static String word(Enum<?> constant) {
+  static String word(Enum<?> constant) {
     return constant.name().toLowerCase(Locale.ROOT);
   }
 }

@@ -3,7 +3,8 @@
 set -euo pipefail
 client=$1 out=$2
 quick=(-XX:TieredStopAtLevel=1 -XX:+UseSerialGC -XX:-UsePerfData)
-driver=("${quick[@]}" -Xlog:disable -cp "$client:$out/driver.jar" Driver)
+# At SIGQUIT the JVM prints its threads, which must not come between the responses.
+driver=("${quick[@]}" -Xlog:disable -XX:+DisplayVMOutputToStderr -cp "$client:$out/driver.jar" Driver)
 
 javac "${quick[@]/#/-J}" -Xlint:all -Werror -encoding UTF-8 -cp "$client" -d "$out/driver-classes" "$(dirname "$0")"/*.java
 jar "${quick[@]/#/-J}" -cf "$out/driver.jar" -C "$out/driver-classes" .
