@@ -1,7 +1,8 @@
 //! The fence in MySQL and MariaDB: one SQL file, its SQLSTATEs, and a parser for its rejections.
 //!
 //! This module opens no connection. Run `CALL kunci.admit(?, ?)` with the resource and the token as the first statement of
-//! each transaction, and roll back if it fails. The SQLSTATEs `KF001` to `KF006` have the error numbers 50001 to 50006.
+//! each transaction, and roll back if it fails. The SQLSTATEs `KF001` to `KF006` have the error numbers 30001 to 30006.
+//! They are below 2^15, because PyMySQL reads the number as signed.
 
 use crate::gate::Rejected;
 use kunci_types::{FencingToken, ResourceName};

@@ -44,13 +44,13 @@ fn each_sqlstate_has_an_error_number_of_its_own() {
     let write = "INSERT INTO guarded (n) VALUES (1)";
     shop.connect().run(&shop.begin(2, "COMMIT"));
     for (sql, code, number) in [
-        (shop.begin(1, ""), REJECTED, 50001),
-        ("BEGIN; CALL kunci.admit('numbers', NULL)".to_owned(), NO_TOKEN, 50002),
-        (write.to_owned(), NO_TOKEN, 50002),
-        (shop.begin(0, ""), MALFORMED_TOKEN, 50003),
-        (Shop("").begin(2, ""), MALFORMED_RESOURCE, 50004),
-        (Shop("numbers/other").begin(2, write), OTHER_RESOURCE, 50005),
-        (shop.admit(2), MISUSED, 50006),
+        (shop.begin(1, ""), REJECTED, 30001),
+        ("BEGIN; CALL kunci.admit('numbers', NULL)".to_owned(), NO_TOKEN, 30002),
+        (write.to_owned(), NO_TOKEN, 30002),
+        (shop.begin(0, ""), MALFORMED_TOKEN, 30003),
+        (Shop("").begin(2, ""), MALFORMED_RESOURCE, 30004),
+        (Shop("numbers/other").begin(2, write), OTHER_RESOURCE, 30005),
+        (shop.admit(2), MISUSED, 30006),
     ] {
         let refused = shop.connect().query(&sql).unwrap_err();
         assert_eq!((refused.code.as_str(), refused.number), (code, Some(number)), "{sql}");

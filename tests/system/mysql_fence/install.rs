@@ -70,7 +70,7 @@ fn version_1_is_upgraded_in_place_with_its_tokens_guards_and_rights() {
 
     assert_eq!(ran.code, Some(0), "{ran:?}");
     assert_eq!(server.root().run("SELECT MAX(version) FROM kunci.fence_version"), VERSION.to_string());
-    assert_eq!(refused.map(|sql| app.query(sql).unwrap_err().number), [Some(50001), Some(50002)]);
+    assert_eq!(refused.map(|sql| app.query(sql).unwrap_err().number), [Some(30001), Some(30002)]);
     app.run(work);
 }
 

@@ -8,7 +8,7 @@ type Writes = [Option<u16>; 2];
 
 const READ_ONLY: Writes = [Some(1792), Some(1792)];
 /// The exceptions that docs/fence-mysql.md lists.
-const ONLY_THE_GUARD_REFUSES: Writes = [None, Some(50002)];
+const ONLY_THE_GUARD_REFUSES: Writes = [None, Some(30002)];
 
 /// Runs statements that must fail, and writes all the same. Returns the error numbers.
 fn ignore_error(connection: &mut Connection, sql: &str) -> (u16, Writes) {
@@ -68,7 +68,7 @@ fn only_the_guard_refuses_after_a_call_that_does_not_start_or_has_no_transaction
     for (sql, number) in [
         ("BEGIN; CALL kunci.admit('unstarted')", 1318),
         ("BEGIN; CALL kunci.admit(x'ff', 1)", 1366),
-        ("CALL kunci.admit('unstarted', 1)", 50006),
+        ("CALL kunci.admit('unstarted', 1)", 30006),
     ] {
         assert_eq!(ignore_error(&mut shop.connect(), sql), (number, ONLY_THE_GUARD_REFUSES), "{sql}");
     }

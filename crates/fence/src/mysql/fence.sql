@@ -21,7 +21,7 @@ DELIMITER //
 DROP PROCEDURE IF EXISTS kunci.refuse_downgrade//
 CREATE PROCEDURE kunci.refuse_downgrade()
 IF EXISTS (SELECT 1 FROM kunci.fence_version WHERE version > 2) THEN
-  SIGNAL SQLSTATE 'KF006' SET MYSQL_ERRNO = 50006,
+  SIGNAL SQLSTATE 'KF006' SET MYSQL_ERRNO = 30006,
     MESSAGE_TEXT = 'the installed fence is newer than version 2: install with a newer kunci';
 END IF//
 CALL kunci.refuse_downgrade()//
@@ -50,7 +50,7 @@ BEGIN
   DECLARE message TEXT CHARACTER SET utf8mb4;
   IF given < kept THEN
     CALL kunci.describe_error(message, CONCAT('fencing token ', given, ' is rejected: ', kept, ' was admitted before for'), name);
-    SIGNAL SQLSTATE 'KF001' SET MYSQL_ERRNO = 50001, MESSAGE_TEXT = message;
+    SIGNAL SQLSTATE 'KF001' SET MYSQL_ERRNO = 30001, MESSAGE_TEXT = message;
   END IF;
 END//
 
@@ -60,13 +60,13 @@ BEGIN
   DECLARE message TEXT CHARACTER SET utf8mb4;
   IF name IS NULL OR OCTET_LENGTH(name) NOT BETWEEN 1 AND 256 OR name REGEXP '\\p{Cc}|^\\p{Z}|\\p{Z}$' THEN
     CALL kunci.describe_error(message, 'expected a resource of 1 to 256 bytes without control characters or outer spaces, found', name);
-    SIGNAL SQLSTATE 'KF004' SET MYSQL_ERRNO = 50004, MESSAGE_TEXT = message;
+    SIGNAL SQLSTATE 'KF004' SET MYSQL_ERRNO = 30004, MESSAGE_TEXT = message;
   ELSEIF given IS NULL THEN
     CALL kunci.describe_error(message, 'no fencing token: pass the one that came with the lock', name);
-    SIGNAL SQLSTATE 'KF002' SET MYSQL_ERRNO = 50002, MESSAGE_TEXT = message;
+    SIGNAL SQLSTATE 'KF002' SET MYSQL_ERRNO = 30002, MESSAGE_TEXT = message;
   ELSEIF given NOT REGEXP '\\A[1-9][0-9]{0,15}\\z' OR CAST(given AS SIGNED) > 9007199254740991 THEN
     CALL kunci.describe_error(message, 'expected a fencing token from 1 to 9007199254740991, found', given);
-    SIGNAL SQLSTATE 'KF003' SET MYSQL_ERRNO = 50003, MESSAGE_TEXT = message;
+    SIGNAL SQLSTATE 'KF003' SET MYSQL_ERRNO = 30003, MESSAGE_TEXT = message;
   END IF;
 END//
 
@@ -83,7 +83,7 @@ BEGIN
   BEGIN
     -- MySQL has no @@in_transaction. But outside a transaction, a savepoint is gone at once.
     DECLARE EXIT HANDLER FOR 1305
-      SIGNAL SQLSTATE 'KF006' SET MYSQL_ERRNO = 50006,
+      SIGNAL SQLSTATE 'KF006' SET MYSQL_ERRNO = 30006,
         MESSAGE_TEXT = 'kunci.admit protects nothing outside a transaction: run START TRANSACTION first';
     SAVEPOINT kunci_admit;
     RELEASE SAVEPOINT kunci_admit;
@@ -137,7 +137,7 @@ BEGIN
   IF given IS NOT NULL THEN
     IF NOT (bytes <=> CAST(name AS BINARY)) THEN
       CALL kunci.describe_error(message, 'another resource was admitted last: call kunci.admit for', name);
-      SIGNAL SQLSTATE 'KF005' SET MYSQL_ERRNO = 50005, MESSAGE_TEXT = message;
+      SIGNAL SQLSTATE 'KF005' SET MYSQL_ERRNO = 30005, MESSAGE_TEXT = message;
     END IF;
     SELECT token, admitted_by INTO kept, latest_connection FROM kunci.fence WHERE resource = bytes FOR UPDATE;
   END IF;
@@ -146,7 +146,7 @@ BEGIN
   ELSE
     CALL kunci.reject_older(name, given, kept);
     CALL kunci.describe_error(message, 'no fencing token: call kunci.admit for', name);
-    SIGNAL SQLSTATE 'KF002' SET MYSQL_ERRNO = 50002, MESSAGE_TEXT = message;
+    SIGNAL SQLSTATE 'KF002' SET MYSQL_ERRNO = 30002, MESSAGE_TEXT = message;
   END IF;
 END//
 

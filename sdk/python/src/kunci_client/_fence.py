@@ -34,7 +34,7 @@ _ASYNC_MYSQL_CONNECTIONS = {
     "mysql.connector.aio.pooling": "PooledMySQLConnection",
 }
 _STALE_TOKEN, _NO_TRANSACTION = "KF001", "KF006"
-_MYSQL_NUMBERS = {50_001: _STALE_TOKEN, 50_006: _NO_TRANSACTION}
+_MYSQL_NUMBERS = {30_001: _STALE_TOKEN, 30_006: _NO_TRANSACTION}
 # Version 1 of MySQL's fence has one number for all errors, so their messages tell them apart.
 _VERSION_1_NUMBER = 1_644
 _VERSION_1_MESSAGES = {
@@ -198,6 +198,5 @@ def _sqlstate(error: BaseException | None) -> object:
             states = (it for start, it in _VERSION_1_MESSAGES.items() if message.startswith(start))
             return next(states, None)
         case (int(number), *_):
-            # PyMySQL reads the 16 bits as a signed number.
-            return _MYSQL_NUMBERS.get(number & 0xFFFF)
+            return _MYSQL_NUMBERS.get(number)
     return None
