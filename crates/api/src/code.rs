@@ -78,7 +78,7 @@ codes! {
     TooSlow = "too_slow", 408, "body too slow", "Send the body at once, on a new connection.";
     /// Another client holds the resource, or waits for it, and the request didn't ask to wait.
     Held = "held", 409, "the resource is held", "Try later, or ask with `waitTimeoutMs` to queue.";
-    /// A lock-delay keeps the resource closed after an expired or forced lease, or its last holder released it with
+    /// A lock-delay keeps the resource closed after an expired or forced lease (`reason` is `unreleased`), or its last holder released it with
     /// `closeMs`; `remainingMs` says how long.
     LockDelay = "lock_delay", 409, "the resource is closed by a lock-delay", "Try again after `remainingMs`, or ask with `waitTimeoutMs`.";
     /// An operator has closed the resource to new grants. `reason` says why, and `remainingMs` for how long, if the

@@ -31,6 +31,7 @@ mod protocol;
 mod release;
 mod request;
 mod rule_text;
+mod run_once;
 mod session;
 mod session_body;
 mod session_view;
@@ -86,6 +87,7 @@ pub use request::{
     ForceReleaseRequest, Forced, LEASES_MAX, LeaseToRenew, Proof, RenewManyRequest, RenewRequest, Renewed,
     resource,
 };
+pub use run_once::REASON_UNRELEASED;
 pub use session::{
     LIMIT_LEASES_PER_SESSION, LIMIT_WAITERS_PER_SESSION, SESSION_PAGE_MAX, SessionProof, SessionRequest,
     parse_secret, parse_session_id, secret_hash, secret_text,

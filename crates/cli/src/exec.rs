@@ -104,7 +104,7 @@ fn cannot_start(args: &ExecArgs, error: &io::Error) -> Failure {
 /// The exit code and the message when the lock wasn't granted.
 fn refused(args: &ExecArgs, locks: &LockSet, failure: Failure, output: &Output) -> Result<Exit, Failure> {
     let (exit, resources) = (not_acquired(&failure), names::list(locks.resources()));
-    if exit == Exit::Busy && args.skip_ok {
+    if exit == Exit::Busy && args.skip_ok && (failure.is_done() || !args.fail_if_busy) {
         output.say(&format!("{resources}: {failure}; the command was skipped"));
         return Ok(Exit::Done);
     }

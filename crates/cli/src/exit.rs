@@ -149,6 +149,12 @@ impl Failure {
         Self { body: None, ..self }
     }
 
+    /// Whether the server has refused a try because the last holder has finished, and keeps the resource closed.
+    pub(crate) fn is_done(&self) -> bool {
+        let problem = self.body.as_deref().and_then(|body| serde_json::from_str::<Problem>(body).ok());
+        problem.is_some_and(|problem| problem.is_done())
+    }
+
     /// The server's refusal.
     pub(crate) fn refusal(problem: &Problem) -> Self {
         let (exit, text) = (refusal::exit(problem), refusal::text(problem));

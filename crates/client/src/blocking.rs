@@ -25,6 +25,7 @@ use crate::election::{Election, Leader};
 use crate::error::{Certainty, Error, ErrorKind, Retry};
 use crate::held::HeldLock;
 use crate::lock::LockRequest;
+use crate::once::RunOnce;
 use crate::state::Loss;
 use crate::status::Status;
 use crate::transfer::NextHolder;
@@ -135,6 +136,21 @@ impl BlockingClient {
     /// As [`LockRequest::try_acquire`].
     pub fn try_acquire(&self, lock: LockRequest) -> Result<BlockingLock, Error> {
         self.held(lock.try_acquire())
+    }
+
+    /// Runs `job` on this thread, unless it is skipped. Nothing can stop it, so it calls [`HeldLock::check`] before each step.
+    ///
+    /// # Errors
+    /// As [`RunOnce::run`].
+    pub fn run_once<T, E: From<Error>>(
+        &self,
+        once: &RunOnce,
+        job: impl FnOnce(&HeldLock) -> Result<T, E>,
+    ) -> Result<Option<T>, E> {
+        let acquired = self.0.block_on(once.acquire()).ok_or_else(|| Error::closed(Certainty::NotApplied))?;
+        let Some(lock) = acquired? else { return Ok(None) };
+        let result = job(&lock);
+        self.0.block_on(once.release(lock, result)).ok_or_else(|| Error::closed(Certainty::Unknown))?
     }
 
     /// Takes over a lease that was transferred.

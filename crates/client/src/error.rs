@@ -178,6 +178,12 @@ impl Error {
         matches!(self.kind(), Held { .. } | LockDelay(_) | ResourceClosed { .. } | WaitersAhead { .. })
     }
 
+    /// Whether the resource isn't free because its last holder has finished, and has
+    /// [left it closed](crate::HeldLock::release_and_stay_closed).
+    pub fn is_done(&self) -> bool {
+        self.problem().is_some_and(Problem::is_done)
+    }
+
     /// The server's error code, as in `docs/errors.md`; `None` if the error doesn't come from a server.
     pub fn code(&self) -> Option<Code> {
         self.problem().map(|problem| problem.code)

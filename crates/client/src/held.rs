@@ -240,7 +240,7 @@ impl HeldLock {
     /// *grant*. Use it for a job that must not run again too soon. If that time is over, this is a plain release.
     ///
     /// # Errors
-    /// As [`HeldLock::release`]. When the time is beyond the policy (24 h by default), the lock is released plainly, and
+    /// As [`HeldLock::release`]. When the time is beyond the policy's `closeMsMax`, the lock is released plainly, and
     /// the error is [`ErrorKind::Invalid`](crate::ErrorKind::Invalid).
     pub async fn release_and_stay_closed(self, after_grant: Duration) -> Result<(), Error> {
         self.end(Some(CloseFor::from_ms(as_ms(after_grant)))).await

@@ -217,6 +217,10 @@ impl LockRequest {
         acquire::acquire(&self.core, &self.wanted_at_once()?).await
     }
 
+    pub(crate) fn core(&self) -> &Core {
+        &self.core
+    }
+
     pub(crate) fn wanted(&self) -> Result<LockSpec, Error> {
         self.options.wanted(&self.core, self.names.locks(self.mode.map_err(Error::invalid)?)?)
     }

@@ -98,6 +98,23 @@ pub enum Loss {
     /// It isn't renewed any more, because the runtime of its client was shut down.
     #[error("the lock is lost: the runtime that renewed it is gone")]
     ClientGone,
+    /// A fence has refused its token. Only [`Loss::from_sqlstate`] gives this; the lock's state doesn't change.
+    #[error("the lock is lost: a fence has admitted a newer token")]
+    Fenced,
+}
+
+impl Loss {
+    /// The loss that an error of `kunci.admit` in PostgreSQL, MySQL or MariaDB stands for, if any.
+    ///
+    /// ```
+    /// use kunci_client::Loss;
+    ///
+    /// assert_eq!(Loss::from_sqlstate("KF001"), Some(Loss::Fenced));
+    /// assert_eq!(Loss::from_sqlstate("40001"), None); // retry the transaction
+    /// ```
+    pub fn from_sqlstate(sqlstate: &str) -> Option<Self> {
+        (sqlstate == "KF001").then_some(Self::Fenced)
+    }
 }
 
 /// All facts about one lease, from which its state is computed.

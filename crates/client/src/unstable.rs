@@ -16,9 +16,11 @@ pub use crate::trouble::Trouble;
 pub use crate::watch::{Watch, Watched};
 pub use kunci_api as api;
 
+use crate::client::Client;
 use crate::error::Error;
 use kunci_api::Problem;
-use kunci_types::RequestId;
+use kunci_types::{RequestId, ResourceName};
+use std::time::Duration;
 
 /// The server's error response, if there was one.
 pub fn problem(error: &Error) -> Option<&Problem> {
@@ -33,4 +35,16 @@ pub fn request_id(error: &Error) -> Option<&RequestId> {
 /// The cell that owns the resource and can't be reached, although another cell has answered.
 pub fn unreachable_cell(error: &Error) -> Option<&str> {
     error.unreachable_cell()
+}
+
+/// Asks whether a release may keep the resource closed for `at_least`.
+///
+/// # Errors
+/// [`Invalid`](crate::ErrorKind::Invalid) if the policy forbids it, and the [common errors](Error#common-errors).
+pub async fn check_at_least(
+    client: &Client,
+    resource: &ResourceName,
+    at_least: Duration,
+) -> Result<(), Error> {
+    crate::once::check_at_least(client.core(), resource, at_least).await
 }

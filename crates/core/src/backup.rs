@@ -6,7 +6,7 @@ use crate::access::AccessState;
 use crate::closure::{ClosureRecord, RESTORE_CLOSURE};
 use crate::fingerprint::RetryFingerprint;
 use crate::head::Head;
-use crate::holding::{Holding, HoldingKind};
+use crate::holding::{ENDED_BY_RESTORE, Holding, HoldingKind};
 use crate::key::record::{KeyEnd, KeyRecord};
 use crate::key::{LEVEL_OF_LASTING_KEYS, ValueTag};
 use crate::request::LeaseTerms;
@@ -77,6 +77,12 @@ impl LockTable {
         table
     }
 
+    /// Whether this is a restored cell that the others haven't confirmed yet. The lost cell may grant until then, so the leader
+    /// lets no cluster time pass.
+    pub fn awaits_confirmation(&self) -> bool {
+        self.federation().is_some_and(|view| view.restore.is_some())
+    }
+
     /// How long a restore closes all resources by default: the default TTL of a lease or the longest TTL of a session,
     /// whichever is longer. The keys of a session queue for a lock under other names than the lock's, so closing only their
     /// names isn't enough.
@@ -87,15 +93,15 @@ impl LockTable {
     }
 
     fn delay_of_holding(&self, holding: &Holding) -> Holding {
-        let LeaseTerms { locks, owner, lock_delay, .. } = &*holding.terms;
+        let LeaseTerms { locks, owner, ttl, lock_delay, .. } = &*holding.terms;
         if holding.lease().is_none() {
             return Holding {
                 kind: holding.kind,
-                ..closed(locks.clone(), owner, holding.token, holding.until)
+                ..closed(locks.clone(), owner, *ttl, holding.token, holding.until)
             };
         }
         let until = self.now().plus_ms(self.ttl_of_lease(holding).as_ms()).plus_ms(lock_delay.as_ms());
-        closed(locks.clone(), owner, holding.token, until)
+        closed(locks.clone(), owner, ENDED_BY_RESTORE, holding.token, until)
     }
 
     fn delay_of_key(&self, key: &KeyRecord) -> Holding {
@@ -105,7 +111,7 @@ impl LockTable {
             KeyEnd::Never => None,
         };
         let life_ms = countdown.map_or(self.head.policy.key_life_ms_max, |countdown| countdown.ttl.as_ms());
-        closed(key.name.clone().into(), &key.owner, key.token, self.now().plus_ms(life_ms))
+        closed(key.name.clone().into(), &key.owner, ENDED_BY_RESTORE, key.token, self.now().plus_ms(life_ms))
     }
 }
 
@@ -124,17 +130,17 @@ fn raised(value: &KeyValue, skipped: u64) -> KeyValue {
 
 /// A record that keeps `locks` closed until `until`, or until an operator opens them. It contains no secret of the old lease, and
 /// counts against no caller's limit.
-fn closed(locks: LockSet, owner: &Owner, token: FencingToken, until: ClusterTime) -> Holding {
+fn closed(locks: LockSet, owner: &Owner, ttl: Ttl, token: FencingToken, until: ClusterTime) -> Holding {
     let terms = LeaseTerms {
         request: RequestKey::new(&Caller::Unproven(owner.clone()), &RequestId::from_log(RESTORE_CLOSURE)),
         arguments: RetryFingerprint::of_resource(locks.first()),
         locks,
         owner: owner.clone(),
-        ttl: Ttl::from_ms(0),
+        ttl,
         session: None,
         lock_delay: LockDelay::from_ms(0),
         metadata: None,
-        lease_id: LeaseId::from_bytes([0; 16]),
+        lease_id: LeaseId::NONE,
         source: None,
         address: None,
     };

@@ -43,6 +43,9 @@ impl Occupants {
     }
 }
 
+/// The TTL in the terms of a lease that a restore has ended. No policy allows it.
+pub(crate) const ENDED_BY_RESTORE: Ttl = Ttl::from_ms(0);
+
 /// One lease or delay, which covers all resources in its `terms`. A delay excludes the same requests as its lease did.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Holding {
@@ -103,6 +106,11 @@ impl Holding {
     /// The lease of a holding that is known to be one.
     pub(crate) fn current(&self) -> Lease {
         self.lease().unwrap_or_else(|| broken("I5: a lease that has ended is taken for current"))
+    }
+
+    /// Whether it is the delay that a holder has asked for with its release.
+    pub(crate) fn is_released(&self) -> bool {
+        self.kind == HoldingKind::StaysClosed && self.terms.ttl != ENDED_BY_RESTORE
     }
 
     /// The session of a current lease.

@@ -14,6 +14,8 @@ pub enum Obstacle {
     LockDelay {
         /// How long until the last delay ends, in ms.
         remaining_ms: u64,
+        /// Whether all these leases were released by their holders, who so have finished their work.
+        is_released: bool,
     },
     /// Nobody holds it, but earlier requests wait for it, such as one that also needs another resource.
     WaitersAhead {

@@ -8,7 +8,7 @@ use crate::store::RecordStore;
 use kunci_types::{ClusterTime, FencingToken, LeaseEnd, Policy, Revision};
 
 /// The feature level of this release: it knows every command up to it.
-pub const FEATURE_LEVEL: u32 = 6;
+pub const FEATURE_LEVEL: u32 = 7;
 /// The feature level of the first release, which every release knows.
 pub const FEATURE_LEVEL_FIRST: u32 = 1;
 

@@ -4,7 +4,7 @@
 //! All queues have their waiters in one order, that of their places. So the earliest attached waiter is first in all its
 //! queues, and requests for several resources neither deadlock nor starve.
 
-use crate::holding::{Holdings, Occupants};
+use crate::holding::{Holding, Holdings, Occupants};
 use crate::reply::{HeldBy, Obstacle};
 use crate::request::Waiter;
 use crate::request_key::RequestKey;
@@ -88,6 +88,7 @@ impl View<'_> {
         self.holder_of(occupants, queue_length).map_or_else(
             || Obstacle::LockDelay {
                 remaining_ms: occupants.holdings().map_or(now, Holdings::last_end).ms_since(now),
+                is_released: occupants.holdings().is_some_and(|all| all.iter().all(Holding::is_released)),
             },
             Obstacle::Held,
         )

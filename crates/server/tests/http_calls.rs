@@ -131,7 +131,7 @@ async fn values_out_of_policy_are_refused_with_its_bounds() {
         ("leaseDurationMs", u64::MAX),
         ("waitTimeoutMs", 3_600_001),
         ("waitTimeoutMs", u64::MAX),
-        ("lockDelayMs", 60_001),
+        ("lockDelayMs", 600_001),
         ("lockDelayMs", u64::MAX),
     ] {
         let refused = node.post("/locks/r/acquire", json!({"clientId": "a", field: ms})).await;

@@ -125,7 +125,7 @@ impl LineRelay<'_> {
                     Request::Acquire(acquire) => acquire.locks.resources(),
                     _ => subject.key.as_slice(),
                 };
-                let noted = match lock_op(subject.op) {
+                let noted = match lock_op(subject.op).filter(|_| !line.request.is_policy_check()) {
                     Some(op) => self.proxy.note(op, resources, bytes).await,
                     None => NotedRequest::default(),
                 };

@@ -201,7 +201,7 @@ impl TestNode {
     }
 
     async fn set_policy_and_access(&self) -> Controlled<()> {
-        let policy = Policy { ttl_ms_min: TTL_MS_MIN, ..Policy::default() };
+        let policy = Policy { ttl_ms_min: TTL_MS_MIN, ..Policy::of_new_cluster() };
         let policy = SetPolicy::new(self.view(LockTable::policy_revision), policy);
         let changes = self.view(|table| {
             let access = table.access();
@@ -263,7 +263,7 @@ fn not_granted(reply: &Reply) -> Problem {
         Reply::Acquire(AcquireReply::Refused(AcquireRefusal::Blocked { by, .. })) => match by {
             Obstacle::Closed(_) => Problem::new(Code::Closed, "the resource is closed: open it first"),
             Obstacle::Held(by) => Problem::held(by.holder.as_str(), by.token.get(), by.remaining_ms),
-            Obstacle::LockDelay { remaining_ms } => {
+            Obstacle::LockDelay { remaining_ms, .. } => {
                 let detail =
                     format!("a lock-delay lasts for another {remaining_ms} ms: advance the clock first");
                 Problem::new(Code::LockDelay, detail)

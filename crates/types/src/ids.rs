@@ -103,6 +103,9 @@ impl Caller {
 pub struct LeaseId([u8; 16]);
 
 impl LeaseId {
+    /// The id of no lease. A release with it only asks whether the policy allows its closing time.
+    pub const NONE: Self = Self([0; 16]);
+
     /// Wraps 16 bytes, which must come from a CSPRNG or from an earlier lease id.
     pub const fn from_bytes(bytes: [u8; 16]) -> Self {
         Self(bytes)

@@ -131,6 +131,12 @@ pub struct InvalidPolicy {
 }
 
 impl Policy {
+    /// The policy with which a cluster begins from feature level 7 on. Its lock-delay allows the lease durations of Kubernetes
+    /// operators, and its closing time a monthly job. Earlier clusters began with [`Policy::default`].
+    pub fn of_new_cluster() -> Self {
+        Self { lock_delay_ms_max: 10 * MINUTE_MS, close_ms_max: 35 * 24 * HOUR_MS, ..Self::default() }
+    }
+
     /// Checks a lease's TTL.
     ///
     /// # Errors

@@ -29,6 +29,10 @@ pub(crate) struct ExecArgs {
     /// End with 0 instead of 75 when another client has the lock, or it is closed.
     #[arg(long)]
     pub(crate) skip_ok: bool,
+    /// With --try --skip-ok: end with 0 only if a run has succeeded within its --at-least. While the lock is held, perhaps by a
+    /// dead process, or closed for another reason, end with 75, so that the caller can try again.
+    #[arg(long, requires_all = ["once", "skip_ok"])]
+    pub(crate) fail_if_busy: bool,
     /// Let the command have your access token, too. Without this neither KUNCI_ACCESS_TOKEN nor
     /// KUNCI_ACCESS_TOKEN_FILE is in its environment.
     #[arg(long)]

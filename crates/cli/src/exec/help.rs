@@ -73,7 +73,7 @@ ends by itself.
 
 With --at-least and an exit code of 0, the release leaves the resource closed until that long after
 the grant, by the cluster's clock; `kunci open` ends that early. After a failure the lock is free at
-once, so that another machine may try. More than the policy's closeMsMax (24h) is refused at the start.
+once, so that another machine may try. More than the policy's closeMsMax is refused at the start.
 
 Name all resources in one exec: one that holds a lock and waits for another can deadlock. A shared
 lock can't be upgraded, so an exclusive exec under it is refused.
@@ -83,6 +83,8 @@ What can't be promised:
   That includes a suspended machine. KILL comes as soon as one of them goes on.
 - If this process and its reaper get KILL at once, processes that the command started may run on.
   The kernel still kills the command, and without a terminal its process group.
+- If the release can't reach the cluster before the lease ends, a finished job may run again.
+- A full queue, or another count of the policy, isn't waited for: the exit code is 77.
 - A daemon isn't followed: a process in a session of its own (setsid) whose parent has ended.
 - A command that takes other rights (sudo, set-user-ID) can be out of reach for our signals. That is
   said as soon as it is so; when the lock is lost, such a command may run on beside the next holder."

@@ -40,9 +40,11 @@ pub(super) async fn take(
     let acquiring = async {
         let (calls, wait) = (Calls::of(&client), args.waiting.wait());
         let lock = args.lock.request(&client)?.ttl(settings.ttl());
-        checks::at_least(&calls, args.at_least).await?;
+        checks::at_least_early(&client, locks, args.at_least).await?;
         checks::no_upgrade(&calls, locks).await?;
-        Queueing::new(calls, locks, wait, output).during(args.lock.patience, acquire(lock, wait)).await
+        let lock =
+            Queueing::new(calls, locks, wait, output).during(args.lock.patience, acquire(lock, wait)).await?;
+        checks::at_least(&client, locks, args.at_least).await.map(|()| lock)
     };
     let acquired = tokio::select! {
         biased;

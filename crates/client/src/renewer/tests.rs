@@ -125,6 +125,7 @@ impl Stage {
             Some(Loss::Deadline) => line.check("loss", "deadline"),
             Some(Loss::HoldLimit) => line.check("loss", "hold_limit"),
             Some(Loss::ClientGone) => line.check("loss", "closed"),
+            Some(Loss::Fenced) => panic!("the renewer knows no fence"),
             Some(Loss::Ended(how)) => line.check("loss", format!("{how:?}").to_lowercase()),
         }
     }

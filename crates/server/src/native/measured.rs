@@ -22,7 +22,7 @@ pub(super) fn measured(measures: &ProtocolMeasures, place: &AnswerSlot, end: Opt
         Echo::Session(_) => return,
     };
     let outcome = end.map_or(RequestOutcome::Gone, |end| outcome(op, end));
-    let took = place.began().map_or_else(Default::default, |began| now.saturating_duration_since(began));
+    let Some(took) = place.began().map(|began| now.saturating_duration_since(began)) else { return };
     measures.requests.record(op, outcome, took);
 }
 

@@ -32,7 +32,7 @@ pub(super) struct AnswerSlot {
 }
 
 impl AnswerSlot {
-    /// Notes when its request came.
+    /// Notes when its request came. The metrics count only such requests.
     pub(super) fn since(self, began: Instant) -> Self {
         Self { began: Some(began), ..self }
     }

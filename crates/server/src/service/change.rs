@@ -3,12 +3,13 @@
 use super::changed::{Changed, Submission};
 use super::draw::{ATTEMPT_BYTES, ID_BYTES, RandomBlock};
 use super::session::claim_of;
-use super::{AdmittedCall, CallKind, CallSource, Service, core_proof};
+use super::{AdmittedCall, CallKind, CallSource, Refused, Service, core_proof, not_released, refusal};
 use crate::trace;
 use kunci_api::{AcquireArguments, Cancelled, ReleaseArguments, SessionProof, TransferArguments};
 use kunci_core::command::{Acquire, Cancel, Command, Release, RequestIdFrom, Transfer};
+use kunci_core::reply::NotHolder;
 use kunci_replica::Decision;
-use kunci_types::{Caller, RequestId, ResourceName, ResourceScope};
+use kunci_types::{Caller, CloseFor, RequestId, ResourceName, ResourceScope};
 use std::slice;
 
 /// A request that begins or ends a lease or a wait.
@@ -37,6 +38,9 @@ impl Service {
             Ok(admitted) => admitted,
             Err(refused) => return change.unadmitted(&mut random).refused(refused),
         };
+        if let Some(close_for) = change.policy_check() {
+            return Changed::Refused(self.check_close(close_for, &admitted).await);
+        }
         let (command, submission) = change.command(&admitted, &mut random);
         let position = |decisions: &Vec<Decision>| match decisions.first()? {
             Decision::Granted(answer, _) => Some(answer.position.to_string()),
@@ -50,7 +54,8 @@ impl Service {
 
     /// Carries out changes that arrived together, in their order and in one log entry. Returns one result for each.
     ///
-    /// A change that can't be admitted at once is given back, so that its refusal delays no other. Pass it to [`Self::change`].
+    /// A change that can't be admitted at once is given back, so that its refusal delays no other, and so is one that only
+    /// reads. Pass it to [`Self::change`].
     pub async fn change_all(
         &self,
         changes: Vec<Change>,
@@ -62,6 +67,9 @@ impl Service {
         };
         let mut commands = Vec::with_capacity(changes.len());
         let submissions = changes.into_iter().map(|change| {
+            if change.policy_check().is_some() {
+                return Err(Box::new(change));
+            }
             let (kind, scopes) = change.needs();
             if !self.admits_at_once(&batch, kind, scopes) {
                 return Err(Box::new(change));
@@ -78,9 +86,26 @@ impl Service {
         let mut changed = |submission| self.answer_change(submission, decisions.next(), &batch.admitted);
         submissions.into_iter().map(|submission| submission.map(&mut changed)).collect()
     }
+
+    /// Answers a release that only asks about its closing time. The usual answer isn't counted as a refusal.
+    async fn check_close(&self, close_for: CloseFor, admitted: &AdmittedCall) -> Box<Refused> {
+        let checked = match self.read(admitted, |table| table.policy().check_close(close_for)).await {
+            Ok(checked) => checked,
+            Err(undecided) => return undecided,
+        };
+        match checked.value {
+            Ok(()) => Refused::new(not_released(refusal::not_holder(NotHolder::UnknownLease)), &checked),
+            Err(out) => self.refused_at(not_released(refusal::out_of_policy(out)), &checked),
+        }
+    }
 }
 
 impl Change {
+    fn policy_check(&self) -> Option<CloseFor> {
+        let Self::Release(_, asked, _) = self else { return None };
+        asked.policy_check()
+    }
+
     /// The kind of call, and the scopes in which it needs its right.
     fn needs(&self) -> (CallKind, impl Iterator<Item = ResourceScope>) {
         let (kind, resources) = match self {

@@ -7,7 +7,10 @@ pub(super) use access::{access_unchanged, code_of, not_admitted, not_proven, rat
 pub(super) use cells::{cell_unchanged, misplaced};
 pub(crate) use cells::{cross_cell, wrong_cell};
 
-use kunci_api::{Code, LIMIT_LEASES_PER_SESSION, LIMIT_WAITERS_PER_SESSION, ModeFields, PolicyBody, Problem};
+use kunci_api::{
+    Code, LIMIT_LEASES_PER_SESSION, LIMIT_WAITERS_PER_SESSION, ModeFields, PolicyBody, Problem,
+    REASON_UNRELEASED,
+};
 use kunci_core::reply::{AcquireRefusal, HeldBy, LeaseEnd, NotHolder, Obstacle, OverLimit, Repeated};
 use kunci_replica::{LogAnswer, Position, Refusal};
 use kunci_types::{
@@ -94,9 +97,10 @@ pub(super) fn obstacle(by: &Obstacle) -> Problem {
             }
         }
         Obstacle::Held(held_by) => held(held_by),
-        Obstacle::LockDelay { remaining_ms } => {
+        Obstacle::LockDelay { remaining_ms, is_released } => {
             let detail = format!("a lock-delay keeps the resource closed for another {remaining_ms} ms");
-            Problem { remaining_ms: Some(*remaining_ms), ..Problem::new(Code::LockDelay, detail) }
+            let reason = (!is_released).then(|| REASON_UNRELEASED.to_owned());
+            Problem { remaining_ms: Some(*remaining_ms), reason, ..Problem::new(Code::LockDelay, detail) }
         }
         Obstacle::WaitersAhead { queue_length } => {
             let detail = "nobody holds the resource, but an earlier request waits for it";

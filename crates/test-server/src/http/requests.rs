@@ -4,7 +4,7 @@ use crate::answers::LockOp;
 use http::header::{CONTENT_TYPE, HOST, ORIGIN};
 use http::request::Parts;
 use http::{HeaderName, Method};
-use kunci_api::{AcquireSeveralRequest, Code, Problem, RenewManyRequest, parse};
+use kunci_api::{AcquireSeveralRequest, Code, Problem, ReleaseRequest, RenewManyRequest, parse};
 use kunci_types::{ResourceName, host_of, is_this_machine};
 use percent_encoding::percent_decode_str;
 
@@ -19,6 +19,10 @@ pub(super) fn lock_request(head: &Parts, body: &[u8]) -> Option<(LockOp, Vec<Res
         ("POST", ["locks", resource, "acquire"]) => (LockOp::Acquire, resource),
         ("POST", ["locks", resource, "renew"]) => (LockOp::Renew, resource),
         ("POST", ["locks", resource, "release"]) | ("DELETE", ["locks", resource]) => {
+            let asked = parse::<ReleaseRequest>(body).ok().and_then(|release| release.read().ok());
+            if asked.is_some_and(|asked| asked.policy_check().is_some()) {
+                return None;
+            }
             (LockOp::Release, resource)
         }
         ("POST", ["locks", resource, "cancel"]) => (LockOp::Cancel, resource),

@@ -134,7 +134,10 @@ impl Reference {
         }
         Some(match (self.held_by(resource), self.delay_left(resource)) {
             (Some(held_by), _) => Obstacle::Held(held_by),
-            (None, Some(remaining_ms)) => Obstacle::LockDelay { remaining_ms },
+            (None, Some(remaining_ms)) => Obstacle::LockDelay {
+                remaining_ms,
+                is_released: self.delays_of(resource).all(|delay| delay.by_release),
+            },
             (None, None) => Obstacle::WaitersAhead { queue_length: self.queue_length(resource) },
         })
     }

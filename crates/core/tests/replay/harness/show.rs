@@ -145,7 +145,9 @@ pub(crate) fn obstacle(by: &Obstacle) -> String {
     match by {
         Obstacle::Closed(view) => format!("under {}", closure(view)),
         Obstacle::Held(by) => held(by),
-        Obstacle::LockDelay { remaining_ms } => format!("lock-delay left={remaining_ms}"),
+        Obstacle::LockDelay { remaining_ms, is_released } => {
+            format!("lock-delay left={remaining_ms}{}", if *is_released { " released" } else { "" })
+        }
         Obstacle::WaitersAhead { queue_length } => format!("waiters ahead queue={queue_length}"),
     }
 }

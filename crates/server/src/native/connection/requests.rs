@@ -96,7 +96,11 @@ impl<S: ClientStream> Connection<'_, S> {
             self.proof = ProofWatch::default();
         }
         self.proof.begin(self.shared, &self.peer.source);
-        let place = self.order.enter(subject, tag).since(self.read_at);
+        let mut place = self.order.enter(subject, tag);
+        // The metrics would show each check as the release of a lost lease.
+        if !request.is_some_and(Request::is_policy_check) {
+            place = place.since(self.read_at);
+        }
         let shared = self.shared;
         match (shared.service.get(), line) {
             (Some(service), ClientLine::Lock(Line { request, .. }, session, metadata)) => {

@@ -191,10 +191,10 @@ async fn a_release_keeps_its_resource_closed_until_an_operator_opens_it() {
     let release =
         async |ms: u64| node.post("/locks/r/release", json!({"leaseId": lease, "closeMs": ms})).await;
     has(
-        &release(86_400_001).await.body,
+        &release(3_024_000_001).await.body,
         &json!({"code": "out_of_policy", "field": "closeMs", "released": false}),
     );
-    has(&release(86_400_000).await.body, &json!({"released": true, "already": null}));
+    has(&release(3_024_000_000).await.body, &json!({"released": true, "already": null}));
     assert!(history(&node, "r").await[1]["closedMs"].as_u64().unwrap() > 86_000_000);
     assert!(node.acquire("r", "b").await.is(409, "lock_delay"));
     has(&node.post("/locks/r/open", Value::Null).await.body, &json!({"opened": true, "already": null}));
