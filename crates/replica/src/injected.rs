@@ -67,6 +67,8 @@ pub enum Bug {
     TakeOverLate,
     /// The leader counts cluster time by a clock that time daemons slew.
     ClockSlewed,
+    /// Cluster time passes in a restored cell that waits for its join.
+    ClockRunsBeforeJoin,
     /// A waiting call or an event stream continues after its caller has lost the access right for it.
     RightsOutlived,
     /// A node forwards to the leader what a client wrote into the header that is for members alone.

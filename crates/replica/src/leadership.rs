@@ -12,6 +12,7 @@ use crate::state_machine::Machine;
 use kunci_core::command::{Command, Entry, Provenance};
 use kunci_types::{ClusterTime, Revision};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use tokio::sync::{Mutex, Notify, watch};
 
 /// While a deadline is pending, the leader commits cluster time at least this often, so that a leader change loses no more than
@@ -33,6 +34,7 @@ pub(crate) struct Leadership {
     pub(crate) handing_over: Mutex<()>,
     /// Every token of the cluster is larger than this.
     pub(crate) token_floor: Revision,
+    is_time_held: AtomicBool,
     lead: watch::Sender<Lead>,
     machine: Arc<Machine>,
 }
@@ -44,6 +46,7 @@ impl Leadership {
             time_is_due: Notify::new(),
             handing_over: Mutex::default(),
             token_floor,
+            is_time_held: AtomicBool::new(false),
             lead: watch::Sender::new(Lead::Nobody { why: NoLead::Electing, since: kunci_process::now() }),
             machine,
         }
@@ -77,8 +80,22 @@ impl Leadership {
         });
     }
 
+    /// Stops the clock of a restored cell that isn't confirmed, so that its closure and its delays count from when it serves.
+    pub(crate) fn hold_time_until_confirmed(&self) {
+        let is_held = self.machine.view(|state| state.table.awaits_confirmation());
+        #[cfg(kunci_inject)]
+        let is_held = is_held && !crate::injected::is(crate::injected::Bug::ClockRunsBeforeJoin);
+        let was_held = self.is_time_held.swap(is_held, Ordering::Relaxed);
+        if let Some(clock) = self.term.clock().as_mut().filter(|_| is_held || was_held) {
+            clock.set_frozen(is_held);
+        }
+    }
+
     /// Asks for an entry that carries the time, if one is due. To be called every [`crate::leadership::clock::SAMPLE_EVERY`].
     pub(crate) fn keep_time(&self) {
+        if self.is_time_held.load(Ordering::Relaxed) {
+            self.hold_time_until_confirmed();
+        }
         // The clock is sampled each time, so that an idle log isn't taken for a stalled machine.
         let Some(now) = self.term.now() else { return };
         let (deadline, committed) =

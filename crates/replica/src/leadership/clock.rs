@@ -21,7 +21,6 @@ pub(crate) struct ClusterClock {
     sampled: Duration,
     /// Time that passed and isn't in `elapsed`.
     skipped: Duration,
-    /// Only a `TestReplica` sets this.
     is_frozen: bool,
 }
 
@@ -49,7 +48,7 @@ impl ClusterClock {
         self.start = self.start.plus_ms(ms);
     }
 
-    /// Stops the clock at its last sample, or lets it go on from there. Only for a `TestReplica`.
+    /// Stops the clock at its last sample, or lets it go on from there.
     pub(crate) fn set_frozen(&mut self, is_frozen: bool) {
         (self.is_frozen, self.sampled) = (is_frozen, raw_now());
     }

@@ -192,6 +192,7 @@ impl Quorum {
                     "a term begins after the last has ended"
                 );
                 self.parts.leadership.term.begin(term, start);
+                self.parts.leadership.hold_time_until_confirmed();
                 true
             }
             Ok(None) | Err(_) => false,

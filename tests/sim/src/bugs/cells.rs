@@ -3,6 +3,7 @@
 use super::InjectedBug;
 use crate::plan::{CellsPlan, Plan};
 use kunci_core::injected::{Bug, inject};
+use kunci_replica::injected::{Bug as ReplicaBug, inject_bug};
 use std::time::Duration;
 
 pub(super) static ALL: &[InjectedBug] = &[
@@ -40,6 +41,13 @@ pub(super) static ALL: &[InjectedBug] = &[
         breaks: &["cell_one_owner"],
         aim: |plan| with_cells(plan, 2),
         begin: || inject(Bug::RestoredOwner),
+    },
+    InjectedBug {
+        name: "closure_runs_before_join",
+        what: "the closure of a restored cell runs out while the cell waits for its join",
+        breaks: &["cell_restore_closed"],
+        aim: |plan| with_cells(plan, 2),
+        begin: || inject_bug(ReplicaBug::ClockRunsBeforeJoin),
     },
 ];
 

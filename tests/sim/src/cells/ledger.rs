@@ -16,6 +16,9 @@ use kunci_types::{LogIndex, Policy};
 use std::collections::{BTreeMap, BTreeSet};
 use tokio::sync::broadcast;
 
+/// The longest TTL of the load.
+pub(super) const TTL_MS_MAX: u64 = 12_000;
+
 /// The place of a cluster that has gained or lost names, and their namespace.
 type OwnerChange = (usize, &'static str);
 
@@ -44,6 +47,9 @@ pub(super) struct ClusterRecord {
     /// Since when it has had each revision of the policy, in µs.
     pub(super) policies_us: BTreeMap<u64, u64>,
     pub(super) lost_us: Option<u64>,
+    awaits_confirmation: bool,
+    /// In a restored cell: until when a lease can last that the lost cell granted just before the confirmation, in µs.
+    closed_until_us: u64,
 }
 
 /// The time in which a cluster had a quarter or a lease, in µs of simulated time.
@@ -108,6 +114,9 @@ impl CellLedger {
             return;
         }
         (record.applied, record.now_ms) = (index, table.now().as_ms());
+        if std::mem::replace(&mut record.awaits_confirmation, table.awaits_confirmation()) {
+            record.closed_until_us = now_us(sim) + TTL_MS_MAX * 1_000;
+        }
         record.policy.clone_from(table.policy());
         record.policies_us.entry(table.policy_revision().get()).or_insert(now_us(sim));
         let (mut gained, mut given_up, mut steps) = (Vec::new(), Vec::new(), BTreeSet::new());
@@ -227,6 +236,9 @@ impl CellLedger {
         };
         if !self.owners.entry(quarter_of(resource)).or_default().iter().any(|tenure| tenure.lasts_in(sim)) {
             broken("cell_one_owner", "and doesn't own it");
+        }
+        if now_us(sim) < self.clusters[&sim.place()].closed_until_us {
+            broken("cell_restore_closed", "less than a TTL after its restore was confirmed");
         }
         let leases = self.leases.entry(resource.to_owned()).or_default();
         if !mode.fits(leases.values().filter(|(_, tenure)| tenure.until_us.is_none()).map(|(mode, _)| *mode))

@@ -1,5 +1,6 @@
 //! Cells join. Then one loses all its machines, and a cluster that is restored from an old backup replaces it.
 
+use super::ledger::TTL_MS_MAX;
 use super::operator::CellOperator;
 use super::{NAMES, RunningCell};
 use crate::disk::Loss;
@@ -13,8 +14,8 @@ use std::path::Path;
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
 
-/// The longest TTL of the load, with a margin for the rates of clocks.
-const CLOSE_FOR: CloseFor = CloseFor::from_ms(12_100);
+/// Has a margin for the rates of clocks.
+const CLOSE_FOR: CloseFor = CloseFor::from_ms(TTL_MS_MAX + 100);
 /// How long a loss waits for a seal or a takeover.
 const AIMS_FOR: Duration = Duration::from_secs(10);
 

@@ -85,7 +85,8 @@ pub(super) async fn run(args: &RestoreArgs, output: &Output) -> Result<Exit, Fai
 }
 
 fn human_form(body: &RestoredJson) -> String {
-    let closed = format!("for {} from its start, or until `kunci open --all`", human(body.close_ms));
+    let since = if body.is_cell { "join" } else { "start" };
+    let closed = format!("for {} from its {since}, or until `kunci open --all`", human(body.close_ms));
     let fields = [
         ("cluster", Some(body.cluster_id.clone())),
         ("tokens", Some(format!("above {}", body.revision))),
@@ -105,7 +106,7 @@ fn human_form(body: &RestoredJson) -> String {
             "\nIt is a cell, and grants nothing yet. Stop the lost cell's nodes for good, then run at another cell:\n  \
              kunci cells join NAME ADDRESS --replace"
         }
-        false => "",
+        false => "\nBefore you start it, stop the lost cluster's nodes for good: they could go on granting.",
     };
     format!(
         "{}\n{}\n{next}{rejoin}",

@@ -2,6 +2,8 @@
 
 use super::{DevCells, exits, pairs, run, token};
 use kunci_harness::cluster::{Single, until};
+use std::time::Duration;
+use tokio::time::Instant;
 
 /// Two cells, and a backup of the cell `lost` from when it owned `kept` and `left`. Then `left` has moved, and the cell has died.
 /// Also returns the last token of `kept`.
@@ -51,6 +53,25 @@ fn a_restored_cell_grants_only_after_its_join_and_never_what_has_left_it() {
 #[test]
 fn a_restored_root_grants_only_after_its_join_and_never_what_has_left_it() {
     replace(0, "root", "cell-1");
+}
+
+#[test]
+fn the_closure_of_a_restored_cell_counts_from_its_join() {
+    let (cells, _) = after_loss(1, "cell-1", "root");
+    assert!(
+        cells.done(0, "backup restore backup --data new --close-for 2s").stdout.contains("from its join")
+    );
+    let node = Single::start(cells.folder.path(), "new", &[]);
+    until("it has a leader", || node.cluster()["leader"].as_u64());
+    std::thread::sleep(Duration::from_secs(2));
+
+    let before_join = until("the lost cell has been silent for long enough", || {
+        let (now, join) = (Instant::now(), format!("cells join cell-1 {} --replace", node.http()));
+        (run(&mut cells.at(0, &join)).code == Some(0)).then_some(now)
+    });
+    cells.done(0, "acquire kept/1 --wait 20s");
+
+    assert!(before_join.elapsed() >= Duration::from_secs(2));
 }
 
 #[test]
