@@ -22,12 +22,13 @@ const BUSY: [&str; 6] = [
 ];
 
 /// The steps that mostly wait for leases and elections. None may build in the `dev` profile, whose directory the linters lock.
-const WAITING: [&str; 7] = [
+const WAITING: [&str; 8] = [
     "cargo xtask system",
     "cargo xtask system faults",
     "cargo xtask sdk python typescript go java",
     "cargo xtask compatibility",
     "cargo xtask conformance",
+    "cargo xtask conformance table --quick",
     "cargo xtask foreign kazoo-lock",
     "cargo xtask ui",
 ];
@@ -43,7 +44,7 @@ const LINTERS: [&str; 6] = [
 ];
 
 /// What `--full` adds.
-const FULL_STEPS: [&str; 18] = [
+const FULL_STEPS: [&str; 19] = [
     "cargo xtask system model exhaustive::",
     sim::MORE_SEEDS,
     "cargo xtask sim --cells --seeds 10..150",
@@ -55,6 +56,7 @@ const FULL_STEPS: [&str; 18] = [
     "cargo xtask conformance soak",
     "cargo xtask conformance soak --sessions",
     "cargo xtask integrations",
+    "cargo xtask conformance table",
     "cargo xtask foreign",
     "cargo xtask openapi",
     "cargo xtask recipes",

@@ -47,7 +47,16 @@ pub(crate) fn check_against(repo: &Repo, kunci: &Path, only: &[String]) -> anyho
 
 /// Runs the libraries' tests with frameworks and databases.
 pub(crate) fn integrations(repo: &Repo, only: &[String]) -> anyhow::Result<()> {
-    programs::provide_all(&["/usr/lib/postgresql/*/bin/postgres", "redis-server"])?;
+    programs::provide_all(&[
+        "/usr/lib/postgresql/*/bin/postgres",
+        "/usr/sbin/mariadbd",
+        "mariadb",
+        "redis-server",
+        // pip builds mysqlclient from its source.
+        "/usr/bin/mariadb_config",
+        "pkg-config",
+        "/usr/include/*/Python.h",
+    ])?;
     run_scripts(repo, &sim::kunci(repo)?, "integrations.sh", INTEGRATION_SECONDS_MAX, &LANGUAGES, only)
 }
 
@@ -80,6 +89,11 @@ pub(crate) fn conformance(repo: &Repo, arguments: &[String]) -> anyhow::Result<(
         ["worker"] => return harness(repo, &[&SCENARIOS[..], &[WORKER_DRIVER]].concat()),
         ["--sessions"] => [&SCENARIOS[..], &arguments, &[WORKER_DRIVER]].concat(),
         ["soak"] | ["soak", "--sessions"] | ["soak", "--seed", _] => arguments,
+        ["table", ..] => {
+            programs::provide_all(&["faketime", "setpriv"])?;
+            sim::build(repo, "rust-driver")?;
+            return harness(repo, &arguments);
+        }
         _ => return harness(repo, &arguments),
     };
     for driver in DRIVERS {

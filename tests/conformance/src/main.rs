@@ -17,6 +17,7 @@ mod proxy;
 mod scenarios;
 mod script;
 mod soak;
+mod table;
 mod wait;
 
 use anyhow::{Context, anyhow};
@@ -46,6 +47,8 @@ enum HarnessTask {
     Scenarios(scenarios::ScenariosArguments),
     /// Let the clients of all drivers compete for the same locks for a minute, while nodes and networks fail.
     Soak(soak::SoakArguments),
+    /// Run every way to hold a lock under every disturbance. This needs root.
+    Table(table::TableArguments),
 }
 
 #[tokio::main(flavor = "current_thread")]
@@ -69,6 +72,7 @@ async fn run(HarnessArguments { kunci, task }: HarnessArguments) -> anyhow::Resu
         match task {
             HarnessTask::Scenarios(arguments) => scenarios::run(&kunci, &arguments).await,
             HarnessTask::Soak(arguments) => soak::run(&kunci, &arguments).await,
+            HarnessTask::Table(arguments) => table::run(&kunci, &arguments).await,
         }
     };
     // Dropping the work kills its nodes and drivers, and removes their directories.

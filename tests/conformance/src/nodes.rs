@@ -1,4 +1,4 @@
-//! Starts and stops the three `kunci server` processes of a test cluster or a test federation.
+//! Starts and stops the `kunci server` processes of a test cluster or a test federation.
 
 use crate::operator::ClusterOperator;
 use crate::wait::{SETUP_WITHIN, until_ok};
@@ -18,17 +18,37 @@ pub(crate) const NODES: usize = 3;
 /// The addresses of a cluster: those of its first members, and then those of their replacements.
 pub(crate) const ADDRESSES: usize = 2 * NODES;
 
+/// Makes a process read the offset of its wall clock from a file. The dynamic linker expands `$LIB`.
+const FALSE_TIME: [(&str, &str); 4] = [
+    ("LD_PRELOAD", "/usr/$LIB/faketime/libfaketimeMT.so.1"),
+    ("FAKETIME_NO_CACHE", "1"),
+    ("FAKETIME_DONT_FAKE_MONOTONIC", "1"),
+    ("FAKETIME_DONT_RESET", "1"),
+];
+
 /// How a cluster is formed.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct ClusterOptions {
     /// Clients speak TLS and must prove who they are.
     pub(crate) is_secure: bool,
+    /// Clients must prove who they are, without TLS.
+    pub(crate) requires_access: bool,
+    /// Only the first member runs.
+    pub(crate) is_single: bool,
+    /// [`NodeProcesses::set_wall_clock`] works.
+    pub(crate) has_false_time: bool,
     /// Use priority replication, which needs no quorum.
     pub(crate) is_priority: bool,
     /// Each node is a cell of a federation.
     pub(crate) has_cells: bool,
     /// Every fencing token is larger than this.
     pub(crate) token_floor: u64,
+}
+
+impl ClusterOptions {
+    pub(crate) fn size(self) -> usize {
+        if self.is_single { 1 } else { NODES }
+    }
 }
 
 /// A cluster. Dropping it kills its nodes and removes their data.
@@ -50,7 +70,8 @@ impl NodeProcesses {
         // With a loopback address of its own, a node finds its ports free when it starts again.
         let host = Ipv4Addr::new(127, rand::random_range(1..255), rand::random(), rand::random_range(1..255));
         let addresses = [17400, 17410, 17420, 17430, 17440, 17450].map(|port| SocketAddr::from((host, port)));
-        let operator = ClusterOperator::new(kunci, folder.path(), &addresses[..NODES], options.is_secure);
+        let operator =
+            ClusterOperator::new(kunci, folder.path(), &addresses[..options.size()], options.is_secure);
         if options.is_secure {
             operator.make_certificates(host.into()).await?;
         }
@@ -94,14 +115,15 @@ impl NodeProcesses {
     async fn form_anew(&mut self) -> anyhow::Result<()> {
         self.start_missing().await?;
         let floor = self.options.token_floor;
-        let access = if self.options.is_secure { "--admin-token-file admin.token" } else { "--open" };
+        let requires_access = self.options.is_secure || self.options.requires_access;
+        let access = if requires_access { "--admin-token-file admin.token" } else { "--open" };
         let form = format!("cluster form {access} --token-floor {floor}");
         if self.options.has_cells {
             self.form_cells(&form).await?;
         } else {
             self.operator.insist(&form).await?;
         }
-        if self.options.is_secure {
+        if requires_access {
             self.operator.make_caller().await?;
         }
         Ok(())
@@ -123,12 +145,13 @@ impl NodeProcesses {
 
     /// Starts every node that doesn't run, and returns when all accept connections.
     pub(crate) async fn start_missing(&mut self) -> anyhow::Result<()> {
-        for index in self.members {
+        let members = self.members.into_iter().take(self.options.size());
+        for index in members.clone() {
             if self.processes[index].is_none() {
                 self.processes[index] = Some(self.start(index)?);
             }
         }
-        for index in self.members {
+        for index in members {
             let address = self.addresses[index];
             let listens = until_ok(SETUP_WITHIN, async || Ok(TcpStream::connect(address).await?)).await;
             listens.with_context(|| {
@@ -152,7 +175,35 @@ impl NodeProcesses {
             arguments += &format!(" --agreement priority --peers {}", endpoints(&peers));
         }
         let log = File::options().create(true).append(true).open(self.log(index))?;
-        self.operator.command(&arguments).stderr(log).spawn().context("start a node")
+        let mut command = self.operator.command(&arguments);
+        if self.options.has_false_time {
+            fs::write(self.clock_file(index), "+0")?;
+            command.envs(FALSE_TIME).env("FAKETIME_TIMESTAMP_FILE", self.clock_file(index));
+        }
+        command.stderr(log).spawn().context("start a node")
+    }
+
+    /// Sets a node's wall clock off by so many seconds.
+    pub(crate) fn set_wall_clock(&self, index: usize, seconds: i64) -> anyhow::Result<()> {
+        let pid = self.processes[index].as_ref().and_then(Child::id).context("the node is dead")?;
+        let libraries = fs::read_to_string(format!("/proc/{pid}/maps"))?;
+        ensure!(libraries.contains("libfaketime"), "the node runs without libfaketime: install faketime");
+        fs::write(self.file("next.time"), format!("{seconds:+}\n"))?;
+        Ok(fs::rename(self.file("next.time"), self.clock_file(index))?)
+    }
+
+    /// Starts a node with this index from the file `backup`.
+    pub(crate) async fn restore(&mut self, index: usize, close_for: &str) -> anyhow::Result<()> {
+        ensure!(self.processes[index].is_none(), "the node still runs");
+        let data = self.file(&format!("node-{index}"));
+        if data.exists() {
+            fs::remove_dir_all(data)?;
+        }
+        self.operator
+            .run(&format!("backup restore backup --data node-{index} --close-for {close_for}"))
+            .await?;
+        self.processes[index] = Some(self.start(index)?);
+        Ok(())
     }
 
     pub(crate) async fn kill(&mut self, index: usize) -> anyhow::Result<()> {
@@ -172,6 +223,10 @@ impl NodeProcesses {
 
     fn log(&self, index: usize) -> PathBuf {
         self.file(&format!("node-{index}.log"))
+    }
+
+    fn clock_file(&self, index: usize) -> PathBuf {
+        self.file(&format!("node-{index}.time"))
     }
 
     fn peer(&self, index: usize) -> SocketAddr {

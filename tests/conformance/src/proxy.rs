@@ -1,6 +1,7 @@
 //! A proxy between one driver and the nodes, which injects network faults.
 //!
 //! It rewrites redirects and lists of members so that they lead through the proxy again, and never changes the outcome in an answer.
+//! Other protocols than the native one pass byte for byte.
 
 mod older;
 mod traffic;
@@ -14,7 +15,7 @@ use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
+use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::net::tcp::{ReadHalf, WriteHalf};
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::sync::{mpsc, watch};
@@ -44,6 +45,8 @@ pub(crate) struct LinkFaults {
     pub(crate) lost_requests: Vec<char>,
     /// All notifications that a lease has ended are lost.
     pub(crate) loses_notifications: bool,
+    /// Connections of other protocols than the native one are closed at once.
+    pub(crate) is_native_only: bool,
     /// Imitates a cluster without sessions.
     pub(crate) older: Option<OlderCluster>,
     /// Imitates a newer server: each answer gets an unknown field, and is followed by an unknown line.
@@ -117,15 +120,11 @@ impl ProxyRoutes {
         let mut server = TcpStream::connect(self.nodes[node]).await?;
         client.set_nodelay(true)?;
         server.set_nodelay(true)?;
-        let ((from_client, to_client), (from_server, to_server)) = (client.split(), server.split());
-        let (requests, answers) = (mpsc::unbounded_channel(), mpsc::unbounded_channel());
-        let refusals = answers.0.downgrade();
         let ends = |faults: &LinkFaults| faults.cuts != cuts || faults.unreachable == Some(node);
         tokio::select! {
             biased;
             _ = faults.wait_for(|faults| ends(faults) || faults.resets != resets) => {}
-            () = self.one_way(from_client, to_server, requests, |line| self.request(node, line, &refusals)) => {}
-            () = self.one_way(from_server, to_client, answers, |line| self.answer(node, line)) => {}
+            _ = self.both_ways(node, &mut client, &mut server) => {}
         }
         if faults.borrow().resets != resets {
             server.set_zero_linger()?;
@@ -139,6 +138,38 @@ impl ProxyRoutes {
         }
         self.note(node, "closed", "");
         Ok(())
+    }
+
+    async fn both_ways(&self, node: usize, client: &mut TcpStream, server: &mut TcpStream) -> io::Result<()> {
+        // A native line begins with one letter and a space.
+        let mut start = *b"  ";
+        client.peek(&mut start).await?;
+        let ((from_client, to_client), (from_server, to_server)) = (client.split(), server.split());
+        if start[1] == b' ' {
+            let (requests, answers) = (mpsc::unbounded_channel(), mpsc::unbounded_channel());
+            let refusals = answers.0.downgrade();
+            tokio::select! {
+                biased;
+                () = self.one_way(from_client, to_server, requests, |line| self.request(node, line, &refusals)) => {}
+                () = self.one_way(from_server, to_client, answers, |line| self.answer(node, line)) => {}
+            }
+        } else if !self.faults.borrow().is_native_only {
+            tokio::try_join!(self.copy(from_client, to_server), self.copy(from_server, to_client))?;
+        }
+        Ok(())
+    }
+
+    /// Forwards bytes in one direction until the connection ends.
+    async fn copy(&self, mut from: ReadHalf<'_>, mut to: WriteHalf<'_>) -> io::Result<()> {
+        let (mut faults, mut bytes) = (self.faults.subscribe(), vec![0; 16_384]);
+        loop {
+            let count = from.read(&mut bytes).await?;
+            drop(faults.wait_for(|faults| !faults.is_silent).await);
+            if count == 0 {
+                return to.shutdown().await;
+            }
+            to.write_all(&bytes[..count]).await?;
+        }
     }
 
     /// Forwards lines in one direction until the connection ends. `treat` returns what to deliver, or `None` to drop the line.

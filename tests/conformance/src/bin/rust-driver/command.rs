@@ -21,6 +21,11 @@ impl DriverCommand {
         Ok(Self { verb, fields: words.map(field).collect::<anyhow::Result<_>>()? })
     }
 
+    /// The command `hold`, whose fields a holder's script has as variables.
+    pub(crate) fn from_environment() -> Self {
+        Self { verb: "hold".to_owned(), fields: std::env::vars().collect() }
+    }
+
     pub(crate) fn optional(&self, name: &str) -> Option<&str> {
         self.fields.get(name).map(String::as_str)
     }

@@ -1,11 +1,15 @@
-//! The conformance driver for `kunci-client`, as `docs/conformance.md` describes it.
+//! The conformance driver for `kunci-client`, as `docs/conformance.md` describes it. With an argument it is the work under
+//! a wrapper, for the table of holders.
 #![expect(clippy::print_stdout, reason = "the harness reads the answers there")]
 
 mod command;
+mod holder;
 mod locks;
 mod observer;
 mod soak;
 mod words;
+mod work;
+mod wrapped;
 
 use anyhow::Context;
 use command::DriverCommand;
@@ -15,6 +19,9 @@ use tokio::task::LocalSet;
 
 #[tokio::main(worker_threads = 2)]
 async fn main() -> anyhow::Result<()> {
+    if let Some(program) = std::env::args().nth(1) {
+        return wrapped::run(&program).await;
+    }
     let (lines, input) = mpsc::unbounded_channel();
     std::thread::spawn(move || {
         std::io::stdin().lines().map_while(Result::ok).for_each(|line| drop(lines.send(line)));
@@ -29,6 +36,7 @@ async fn answer_all(mut input: mpsc::UnboundedReceiver<String>) -> anyhow::Resul
         let command = DriverCommand::read(&line)?;
         let answer = match command.verb.as_str() {
             "soak" => soak::run(&command).await.map(|()| "done".to_owned()),
+            "hold" => return holder::run(&command).await,
             "connect" => DriverLocks::connect(&command).await.map(|connected| {
                 locks = Some(connected);
                 "connected".to_owned()

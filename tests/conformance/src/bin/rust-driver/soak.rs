@@ -1,10 +1,10 @@
 //! Runs the clients of a soak test, and records when each believed that it held its lock.
 
 use crate::command::DriverCommand;
+use crate::work::monotonic_ns;
 use kunci_client::{Client, ClientBuilder, HeldLock, State};
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
-use rustix::time::{ClockId, clock_gettime};
 use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
@@ -45,8 +45,7 @@ async fn compete(client: Client, keys: u64, end: Instant, mut random: StdRng) {
 async fn believe(lock: &HeldLock, time: Duration) -> Option<(i64, i64)> {
     let (end, mut belief) = (Instant::now() + time, None);
     loop {
-        let now = clock_gettime(ClockId::Monotonic);
-        let now_ns = now.tv_sec * 1_000_000_000 + now.tv_nsec;
+        let now_ns = monotonic_ns();
         if lock.state() == State::Lost {
             return belief;
         }

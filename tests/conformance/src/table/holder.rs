@@ -1,0 +1,101 @@
+//! Reads the holders, which are the columns of the table, from `tests/holders/*.toml`.
+
+use super::judge::HolderPromise;
+use super::parse_files;
+use serde::Deserialize;
+
+/// One way to hold a lock.
+#[derive(Clone, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct HolderKind {
+    #[serde(skip)]
+    pub(super) name: String,
+    #[serde(skip)]
+    pub(super) way: String,
+    /// The file makes one holder for each.
+    ways: Vec<String>,
+    /// A shell script that ends with `exec`.
+    pub(super) command: String,
+    traits: Vec<String>,
+    /// The beginnings of the names of its disturbances, if it doesn't take all.
+    pub(super) only: Option<Vec<String>>,
+    /// After these exit codes a supervisor starts the command again, unless it has worked.
+    #[serde(default)]
+    pub(super) retry_codes: Vec<i32>,
+    #[serde(default)]
+    limits: Vec<StatedLimit>,
+}
+
+/// A promise that a holder doesn't keep under some disturbances.
+#[derive(Clone, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct StatedLimit {
+    /// The beginnings of their names.
+    disturbances: Vec<String>,
+    breaks: HolderPromise,
+    page: String,
+    sentence: String,
+}
+
+pub(super) fn read_all() -> anyhow::Result<Vec<HolderKind>> {
+    parse_files("tests/holders", "toml", |stem, text| {
+        let holder: HolderKind = toml::from_str(text)?;
+        let of_way = |way: &String| {
+            let name = if holder.ways.len() == 1 { stem.to_owned() } else { format!("{stem}/{way}") };
+            HolderKind { name, way: way.clone(), ..holder.clone() }
+        };
+        Ok(holder.ways.iter().map(of_way).collect())
+    })
+}
+
+impl HolderKind {
+    /// Whether it has a way or a trait. `!` before the word asks the opposite.
+    pub(super) fn has(&self, word: &str) -> bool {
+        match word.strip_prefix('!') {
+            Some(word) => !self.has(word),
+            None => self.way == word || self.traits.iter().any(|own| own == word),
+        }
+    }
+
+    /// The sentence of its page that excuses a broken promise.
+    pub(super) fn limit(&self, disturbance: &str, broken: HolderPromise) -> Option<&str> {
+        let excuses = |limit: &&StatedLimit| {
+            limit.breaks == broken
+                && limit.disturbances.iter().any(|start| disturbance.starts_with(start))
+                && limit.is_on_its_page()
+        };
+        self.limits.iter().find(excuses).map(|limit| limit.sentence.as_str())
+    }
+}
+
+impl StatedLimit {
+    fn is_on_its_page(&self) -> bool {
+        let page = std::fs::read_to_string(super::repository().join(&self.page)).unwrap_or_default();
+        page.split_whitespace().collect::<Vec<_>>().join(" ").contains(&self.sentence)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::table::disturbance;
+
+    #[test]
+    fn each_limit_is_on_its_page_and_names_disturbances_that_exist() {
+        let rows = disturbance::read_all().unwrap();
+        for limit in read_all().unwrap().iter().flat_map(|holder| &holder.limits) {
+            assert!(limit.is_on_its_page(), "{} lacks: {}", limit.page, limit.sentence);
+            for start in &limit.disturbances {
+                assert!(rows.iter().any(|row| row.name.starts_with(start)), "{start}");
+            }
+        }
+    }
+
+    #[test]
+    fn each_disturbance_applies_to_some_holder() {
+        let holders = read_all().unwrap();
+        for row in disturbance::read_all().unwrap() {
+            assert!(holders.iter().any(|holder| row.applies_to(holder)), "{}", row.name);
+        }
+    }
+}

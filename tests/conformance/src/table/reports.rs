@@ -1,0 +1,70 @@
+//! What one program has reported. Its times are those of `CLOCK_MONOTONIC`, which all processes share.
+
+use rustix::time::{ClockId, clock_gettime};
+use std::time::Duration;
+
+#[derive(Default)]
+pub(super) struct ProgramReports {
+    pub(super) has_asked: bool,
+    /// When its work started, and under which fencing token.
+    pub(super) started: Option<(Duration, u64)>,
+    /// The moments at which it or its children worked. Several processes report them, so they have no order.
+    pub(super) worked: Vec<Duration>,
+    pub(super) told: Option<Duration>,
+    /// When the work was complete.
+    pub(super) finished: Option<Duration>,
+    pub(super) ended: Option<(Duration, ProgramEnd)>,
+    /// Whether a call has returned after the death of the library's thread.
+    pub(super) was_answered: bool,
+}
+
+/// What a program learned of its attempt.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum ProgramEnd {
+    /// The work ran, and all is well.
+    Ok,
+    /// The job was skipped, because it is done.
+    Done,
+    /// An error of this kind. A process that fails without a report has the kind `exit`.
+    Error(String),
+}
+
+impl ProgramReports {
+    /// Takes one line of standard output. Runtimes print there too, so other lines than reports are ignored.
+    pub(super) fn add(&mut self, line: &str) {
+        let words: Vec<_> = line.split_whitespace().collect();
+        let [word, at, ref rest @ ..] = words[..] else { return };
+        let Ok(at) = at.parse().map(Duration::from_nanos) else { return };
+        match (word, rest) {
+            ("asking", _) => self.has_asked = true,
+            ("started", [token]) => {
+                self.started = self.started.or(token.parse().ok().map(|token| (at, token)))
+            }
+            ("working", _) => self.worked.push(at),
+            ("told", _) => self.told = self.told.or(Some(at)),
+            ("stopped", ["finished"]) => self.finished = Some(at),
+            ("answered", _) => self.was_answered = true,
+            ("ended", ["ok"]) => self.end(at, ProgramEnd::Ok),
+            ("ended", ["done"]) => self.end(at, ProgramEnd::Done),
+            ("ended", ["error", kind, ..]) => self.end(at, ProgramEnd::Error((*kind).to_owned())),
+            _ => {}
+        }
+    }
+
+    /// Only the first end counts.
+    pub(super) fn end(&mut self, at: Duration, end: ProgramEnd) {
+        self.ended.get_or_insert((at, end));
+    }
+
+    pub(super) fn outcome(&self) -> Option<&ProgramEnd> {
+        self.ended.as_ref().map(|(_, end)| end)
+    }
+
+    pub(super) fn has_worked_after(&self, moment: Duration) -> bool {
+        self.worked.iter().any(|at| *at > moment)
+    }
+}
+
+pub(super) fn monotonic_now() -> Duration {
+    clock_gettime(ClockId::Monotonic).try_into().unwrap_or_default()
+}

@@ -1,0 +1,133 @@
+//! The steps that disturbances are written in. `tests/holders/README.md` lists them.
+
+use super::judge::{BrokenPromise, HolderPromise};
+use super::reports::{ProgramEnd, monotonic_now};
+use super::trial::{HolderTrial, encoded_key, set_fields};
+use crate::proxy::LinkFaults;
+use anyhow::bail;
+use rustix::process::Signal;
+use std::time::Duration;
+
+/// How long a program gets to reach the queue, or to react to a signal.
+const SETTLES_WITHIN: Duration = Duration::from_millis(500);
+
+impl HolderTrial<'_> {
+    pub(super) async fn step(&mut self, words: &[&str]) -> anyhow::Result<()> {
+        match *words {
+            ["set", ref fields @ ..] => set_fields(&mut self.fields, fields),
+            ["sleep", seconds] => self.sleep(Duration::from_secs_f64(seconds.parse()?)).await,
+            ["holds", name, ref fields @ ..] => {
+                self.start(name, fields).await?;
+                self.expect_work(name).await
+            }
+            ["waits", name, ref fields @ ..] => {
+                self.start(name, fields).await?;
+                self.sleep(SETTLES_WITHIN).await
+            }
+            ["works", name] => self.expect_work(name).await,
+            ["finishes", name] => self.finish(name).await,
+            ["turn", name] => self.expect_turn(name).await,
+            ["refused", name, kind] => self.expect_refusal(name, kind).await,
+            ["ends", name] => self.expect(name, HolderPromise::Turn, |reports| reports.ended.is_some()).await,
+            ["answered", name] => {
+                self.expect(name, HolderPromise::Turn, |reports| reports.was_answered).await
+            }
+            ["create", name, file] => self.program(name)?.create(file),
+            ["signal", name, signal] => self.program(name)?.signal(signal),
+            ["signals", ref signals @ ..] => self.send_each(signals).await,
+            ["kill", name] => self.signal_all(name, Signal::KILL),
+            ["pause", name] => self.signal_all(name, Signal::STOP),
+            ["resume", name] => self.signal_all(name, Signal::CONT),
+            ["drop", name] => self.change_network(name, |faults| faults.cuts += 1),
+            ["silence", name] => self.change_network(name, |faults| faults.is_silent = true),
+            ["heal", name] => self.change_network(name, |faults| faults.is_silent = false),
+            ["lose-release", name] => self.change_network(name, |faults| faults.drops = Some(&["R R"])),
+            ["native-only"] => {
+                self.faults.is_native_only = true;
+                Ok(())
+            }
+            _ => self.cluster_step(words).await,
+        }
+    }
+
+    async fn cluster_step(&mut self, words: &[&str]) -> anyhow::Result<()> {
+        match *words {
+            ["kunci", ref arguments @ ..] => {
+                let mut arguments = arguments.join(" ");
+                for (index, address) in self.nodes.addresses.iter().enumerate() {
+                    arguments = arguments.replace(&format!("{{node{index}}}"), &address.to_string());
+                }
+                self.nodes.operator.insist(&arguments).await.map(drop)
+            }
+            ["force-release"] => self.nodes.operator.force_release(&encoded_key(&self.fields)).await,
+            ["kill-node", node] => self.nodes.kill(self.node_index(node).await?).await,
+            ["wall-clock", node, seconds] => {
+                self.nodes.set_wall_clock(self.node_index(node).await?, seconds.parse()?)
+            }
+            ["restore", node, close_for] => self.nodes.restore(node.parse()?, close_for).await,
+            _ => bail!("expected a step that tests/holders/README.md lists"),
+        }
+    }
+
+    async fn node_index(&self, word: &str) -> anyhow::Result<usize> {
+        if word == "leader" { self.nodes.operator.leader().await } else { Ok(word.parse()?) }
+    }
+
+    fn signal_all(&self, name: &str, signal: Signal) -> anyhow::Result<()> {
+        self.program(name)?.signal_all(signal);
+        Ok(())
+    }
+
+    fn change_network(&self, name: &str, change: fn(&mut LinkFaults)) -> anyhow::Result<()> {
+        self.program(name)?.proxy.change(change);
+        Ok(())
+    }
+
+    /// Only a library has kinds of errors.
+    async fn expect_refusal(&mut self, name: &str, kind: &str) -> anyhow::Result<()> {
+        let promise = HolderPromise::Refusal;
+        self.expect(name, promise, |reports| reports.started.is_some() || reports.ended.is_some()).await?;
+        let reports = &self.program(name)?.reports;
+        let how = match reports.outcome() {
+            _ if reports.started.is_some() => format!("{name} has started its work"),
+            Some(ProgramEnd::Error(found)) if found == kind || self.holder.has("!library") => return Ok(()),
+            other => format!("{name} has ended with {other:?}, expected the error {kind}"),
+        };
+        Err(BrokenPromise { promise, how }.into())
+    }
+
+    /// Sends each signal to the program that works, while another one waits. A program that survives gets the next signal too.
+    async fn send_each(&mut self, signals: &[&str]) -> anyhow::Result<()> {
+        let (mut holder, mut waiter) = ("first".to_owned(), "second".to_owned());
+        self.start(&holder, &[]).await?;
+        self.expect_work(&holder).await?;
+        self.start(&waiter, &[]).await?;
+        for signal in signals {
+            self.log.note(&format!("{signal} to {holder}"));
+            self.program(&holder)?.signal(signal)?;
+            if self.keeps_working(&holder, &waiter).await? {
+                continue;
+            }
+            self.expect_work(&waiter).await?;
+            self.sleep(SETTLES_WITHIN).await?;
+            self.signal_all(&holder, Signal::KILL)?;
+            holder = std::mem::replace(&mut waiter, format!("after-{signal}"));
+            self.start(&waiter, &[]).await?;
+        }
+        self.finish(&holder).await?;
+        self.expect_turn(&waiter).await
+    }
+
+    /// Waits for longer than a lease, lets the holder go on in case it was stopped, and says whether it still has its turn.
+    async fn keeps_working(&mut self, holder: &str, waiter: &str) -> anyhow::Result<bool> {
+        let end = monotonic_now() + Duration::from_millis(self.fields["ttl"].parse()?) + 3 * SETTLES_WITHIN;
+        while self.program(waiter)?.reports.started.is_none() && monotonic_now() < end {
+            self.sleep(SETTLES_WITHIN).await?;
+        }
+        self.signal_all(holder, Signal::CONT)?;
+        self.sleep(SETTLES_WITHIN).await?;
+        Ok(self.program(waiter)?.reports.started.is_none()
+            && self.program(holder)?.reports.ended.is_none()
+            && self.expect_work(holder).await.is_ok())
+    }
+}

@@ -1,0 +1,226 @@
+//! One cell of the table: a cluster, the programs of one holder, and the waits for their reports.
+
+use super::TableRun;
+use super::disturbance::Disturbance;
+use super::holder::HolderKind;
+use super::judge::{self, BrokenPromise, HolderPromise, JudgedProgram};
+use super::program::{HolderProgram, ProgramFields};
+use super::reports::{ProgramEnd, ProgramReports, monotonic_now};
+use crate::log::SharedLog;
+use crate::nodes::{NodeProcesses, endpoints};
+use crate::operator::TOKEN_FILE;
+use crate::proxy::{LineProxy, LinkFaults};
+use crate::wait::until_ok;
+use anyhow::Context;
+use percent_encoding::{NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
+use std::collections::BTreeMap;
+use std::time::Duration;
+use tokio::sync::SemaphorePermit;
+use tokio::time::{Instant, sleep};
+
+/// Anything that takes longer never comes. It allows for the default TTL of 30 s.
+const REPORT_WITHIN: Duration = Duration::from_secs(45);
+const READ_EVERY: Duration = Duration::from_millis(50);
+/// How long a program works in its turn, so that other work beside it shows.
+const TURN: Duration = Duration::from_millis(400);
+/// A cell that sleeps for longer lets another one run.
+const LONG_SLEEP: Duration = Duration::from_secs(8);
+const USUAL_FIELDS: [&str; 4] = ["key=r/job", "ttl=3000", "delay=0", "at_least=3600000"];
+
+pub(super) struct HolderTrial<'a> {
+    /// Declared before the nodes, so that the programs end before their directory is removed.
+    programs: BTreeMap<String, HolderProgram<'a>>,
+    pub(super) nodes: NodeProcesses,
+    pub(super) holder: &'a HolderKind,
+    /// The fields and the network of the programs that start from now on.
+    pub(super) fields: ProgramFields,
+    pub(super) faults: LinkFaults,
+    table: &'a TableRun,
+    permit: Option<SemaphorePermit<'a>>,
+    pub(super) log: &'a SharedLog,
+}
+
+impl<'a> HolderTrial<'a> {
+    pub(super) async fn run(
+        table: &'a TableRun,
+        permit: Option<SemaphorePermit<'a>>,
+        row: &Disturbance,
+        holder: &'a HolderKind,
+        log: &'a SharedLog,
+    ) -> anyhow::Result<()> {
+        let nodes = NodeProcesses::form(&table.kunci, row.cluster).await?;
+        let (programs, fields, faults) = Default::default();
+        let mut trial = Self { programs, nodes, holder, fields, faults, table, permit, log };
+        set_fields(&mut trial.fields, &USUAL_FIELDS)?;
+        for step in &row.steps {
+            log.note(step);
+            let outcome = trial.step(&step.split(' ').collect::<Vec<_>>()).await;
+            // A wait that has failed is often only the result of what the judge finds.
+            trial.judge().and(outcome).with_context(|| format!("`{step}`"))?;
+        }
+        Ok(())
+    }
+
+    fn judge(&mut self) -> anyhow::Result<()> {
+        self.update()?;
+        let mut by_resource: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        for (name, program) in &self.programs {
+            let delay_ms = if self.holder.has("delay") { program.fields["delay"].parse()? } else { 0 };
+            by_resource.entry(&program.fields["key"]).or_default().push(JudgedProgram {
+                name,
+                reports: &program.reports,
+                stated_time: self.holder.has("!ends_work").then_some(Duration::from_millis(delay_ms)),
+                runs_once: self.holder.has("once"),
+            });
+        }
+        Ok(by_resource.values().try_for_each(|programs| judge::check(programs))?)
+    }
+
+    fn update(&mut self) -> anyhow::Result<()> {
+        self.programs.values_mut().try_for_each(HolderProgram::update)
+    }
+
+    pub(super) fn program(&self, name: &str) -> anyhow::Result<&HolderProgram<'a>> {
+        self.programs.get(name).with_context(|| format!("no program {name} was started"))
+    }
+
+    /// Starts a program with these further fields, and waits until it asks for the lock.
+    pub(super) async fn start(&mut self, name: &str, own: &[&str]) -> anyhow::Result<()> {
+        let proxy = LineProxy::start(self.nodes.addresses, None)?;
+        proxy.change(|faults| faults.clone_from(&self.faults));
+        let options = self.nodes.options;
+        let known = &proxy.addresses()[..if options.has_cells { 1 } else { options.size() }];
+        let directory = self.nodes.file(name);
+        let driver = std::env::current_exe()?.with_file_name("rust-driver");
+        let mut fields = self.fields.clone();
+        set_fields(&mut fields, own)?;
+        let mut given = vec![
+            ("way", self.holder.way.clone()),
+            ("owner", name.to_owned()),
+            ("endpoints", endpoints(known)),
+            ("listen", format!("{}:{}", known[0].ip(), 17_500 + self.programs.len())),
+            ("finish", directory.join("finish").display().to_string()),
+            ("kunci", self.table.kunci.display().to_string()),
+            ("sdk", self.table.sdk.display().to_string()),
+            ("driver", driver.display().to_string()),
+        ];
+        if options.requires_access && !fields.contains_key("token_file") {
+            given.push(("token_file", self.nodes.file(TOKEN_FILE).display().to_string()));
+        }
+        fields.extend(given.into_iter().map(|(name, value)| (name.to_owned(), value)));
+        if !self.holder.has("once") {
+            fields.remove("at_least");
+        }
+        let program = HolderProgram::start(self.holder, fields, directory, proxy, self.log.of(name))?;
+        self.programs.insert(name.to_owned(), program);
+        self.expect(name, HolderPromise::Turn, |reports| reports.has_asked || reports.ended.is_some()).await
+    }
+
+    /// Waits until a program's reports meet a condition.
+    pub(super) async fn expect(
+        &mut self,
+        name: &str,
+        promise: HolderPromise,
+        is_met: impl Fn(&ProgramReports) -> bool,
+    ) -> anyhow::Result<()> {
+        let deadline = Instant::now() + REPORT_WITHIN;
+        while !is_met(&self.program(name)?.reports) {
+            if Instant::now() > deadline {
+                return Err(BrokenPromise {
+                    promise,
+                    how: format!("{name} still waits after {REPORT_WITHIN:?}"),
+                }
+                .into());
+            }
+            self.sleep(READ_EVERY).await?;
+        }
+        Ok(())
+    }
+
+    /// The same, but fails as soon as the program has ended without meeting it.
+    pub(super) async fn expect_by_end(
+        &mut self,
+        name: &str,
+        promise: HolderPromise,
+        is_met: impl Fn(&ProgramReports) -> bool,
+    ) -> anyhow::Result<()> {
+        self.expect(name, promise, |reports| is_met(reports) || reports.ended.is_some()).await?;
+        let reports = &self.program(name)?.reports;
+        match reports.outcome().filter(|_| !is_met(reports)) {
+            Some(end) => Err(BrokenPromise { promise, how: format!("{name} has ended with {end:?}") }.into()),
+            None => Ok(()),
+        }
+    }
+
+    /// Waits for work that is done from now on.
+    pub(super) async fn expect_work(&mut self, name: &str) -> anyhow::Result<()> {
+        let has_started = self.program(name)?.reports.started.is_some();
+        let (promise, now) =
+            (if has_started { HolderPromise::Keep } else { HolderPromise::Turn }, monotonic_now());
+        self.expect_by_end(name, promise, |reports| reports.has_worked_after(now)).await
+    }
+
+    /// Expects that a program works and finishes, or learns that its job is done.
+    pub(super) async fn expect_turn(&mut self, name: &str) -> anyhow::Result<()> {
+        if self.holder.has("silent_skip") && self.programs.values().any(|one| one.reports.finished.is_some())
+        {
+            // The judge notices if it starts.
+            return self.sleep(5 * TURN).await;
+        }
+        let runs_once = self.holder.has("once");
+        let is_done = |reports: &ProgramReports| runs_once && reports.outcome() == Some(&ProgramEnd::Done);
+        self.expect_by_end(name, HolderPromise::Turn, |reports| {
+            reports.started.is_some() || is_done(reports)
+        })
+        .await?;
+        if is_done(&self.program(name)?.reports) {
+            return Ok(());
+        }
+        self.sleep(TURN).await?;
+        self.finish(name).await
+    }
+
+    /// Lets a program's work complete, and expects that it has released its lock.
+    pub(super) async fn finish(&mut self, name: &str) -> anyhow::Result<()> {
+        self.expect_work(name).await?;
+        self.program(name)?.create("finish")?;
+        let promise = HolderPromise::Release;
+        self.expect_by_end(name, promise, |reports| reports.outcome() == Some(&ProgramEnd::Ok)).await?;
+        let key = encoded_key(&self.program(name)?.fields);
+        let status = until_ok(REPORT_WITHIN, async || self.nodes.operator.status(&key).await).await?;
+        match status["fencingToken"].as_u64() == self.program(name)?.reports.started.map(|(_, token)| token) {
+            true => Err(BrokenPromise { promise, how: format!("{name} has ended, and still holds") }.into()),
+            false => Ok(()),
+        }
+    }
+
+    pub(super) async fn sleep(&mut self, time: Duration) -> anyhow::Result<()> {
+        if time > LONG_SLEEP {
+            self.permit = None;
+        }
+        let end = Instant::now() + time;
+        while Instant::now() < end {
+            sleep(READ_EVERY).await;
+            self.update()?;
+        }
+        Ok(())
+    }
+}
+
+/// Sets fields that are written as `name=value`, percent-encoded. An empty value removes its field.
+pub(super) fn set_fields(fields: &mut ProgramFields, words: &[&str]) -> anyhow::Result<()> {
+    for word in words {
+        match word.split_once('=').with_context(|| format!("found `{word}`, expected name=value"))? {
+            (name, "") => fields.remove(name),
+            (name, value) => {
+                fields.insert(name.to_owned(), percent_decode_str(value).decode_utf8()?.into_owned())
+            }
+        };
+    }
+    Ok(())
+}
+
+/// The resource, as an argument of an operator's command.
+pub(super) fn encoded_key(fields: &ProgramFields) -> String {
+    utf8_percent_encode(&fields["key"], NON_ALPHANUMERIC).to_string()
+}
