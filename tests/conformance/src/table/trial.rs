@@ -24,7 +24,7 @@ const READ_EVERY: Duration = Duration::from_millis(50);
 /// How long a program works in its turn, so that other work beside it shows.
 const TURN: Duration = Duration::from_millis(400);
 /// A cell that sleeps for longer lets another one run.
-const LONG_SLEEP: Duration = Duration::from_secs(8);
+const LONG_SLEEP: Duration = Duration::from_secs(60);
 const USUAL_FIELDS: [&str; 4] = ["key=r/job", "ttl=3000", "delay=0", "at_least=3600000"];
 
 pub(super) struct HolderTrial<'a> {
