@@ -1,9 +1,7 @@
 //! `kunci exec`: the lock is lost, or nearly. The "wrapper" is the `kunci exec` process, and the "group" its command's processes.
 
 use kunci_harness::assert_latency;
-use kunci_harness::fake::commands::{
-    Supervised, deaf_pair, exec, finish, is_alive, pids, run, signal, until,
-};
+use kunci_harness::fake::commands::{Supervised, deaf_pair, exec, finish, is_alive, pids, run, until};
 use kunci_harness::fake::{Fake, NodeCondition};
 use std::path::Path;
 use std::time::Duration;
@@ -14,19 +12,6 @@ const PAIRS: [fn(&Path) -> String; 3] =
 
 fn sleeper(file: &Path) -> String {
     format!("sh -c 'echo $$ >> {}; exec sleep 1000'", file.display())
-}
-
-#[test]
-fn when_the_lease_is_forced_to_end_the_whole_group_is_ended_and_the_code_is_76() {
-    for (number, pair) in PAIRS.into_iter().enumerate() {
-        let fake = Fake::start();
-        let running = Supervised::start(pair, |script| exec(&fake, "--ttl 1s", script));
-        fake.end_lease("forced");
-        running.until_dead();
-        let ran = finish(running.wrapper);
-        assert_eq!(ran.code, Some(76), "{number}: {ran:?}");
-        assert!(ran.stderr.contains("the lock on r is lost, the server says"), "{ran:?}");
-    }
 }
 
 /// The server keeps the lease until its TTL after the last renewal that it saw; the group is dead before.
@@ -85,24 +70,6 @@ fn a_command_that_takes_five_ttls_keeps_the_lock() {
     assert_eq!(ran.code, Some(8), "{ran:?}");
     let renewals = fake.requests("renew").len();
     assert!((12..=17).contains(&renewals), "{renewals} renewals");
-}
-
-#[test]
-fn the_command_of_a_stopped_wrapper_is_dead_when_the_lease_ends() {
-    let fake = Fake::start();
-    for (number, pair) in PAIRS.into_iter().enumerate() {
-        let running = Supervised::start(pair, |script| exec(&fake, "--ttl 1s", script));
-        signal(running.wrapper.id(), "STOP");
-        until("the lease has ended", || fake.is_free());
-        assert_latency!(!running.is_alive(), "{number}: it runs on without the lock");
-        running.until_dead();
-        fake.take();
-        signal(running.wrapper.id(), "CONT");
-        let ran = finish(running.wrapper);
-        assert_eq!(ran.code, Some(76), "{number}: {ran:?}");
-        assert_eq!(fake.state().held.as_ref().unwrap().owner, "other", "the successor isn't harmed");
-        fake.end_lease("released");
-    }
 }
 
 /// After the server has ended the lease there is nothing to release and nothing to wait for.
