@@ -110,7 +110,9 @@ impl LockTable {
             KeyEnd::Session(id) => self.store.session(id).map(|session| session.countdown),
             KeyEnd::Never => None,
         };
-        let life_ms = countdown.map_or(self.head.policy.key_life_ms_max, |countdown| countdown.ttl.as_ms());
+        let life_ms = countdown.map_or(self.head.policy.key_life_ms_max, |countdown| {
+            if countdown.is_last() { countdown.until.ms_since(self.now()) } else { countdown.ttl.as_ms() }
+        });
         closed(key.name.clone().into(), &key.owner, ENDED_BY_RESTORE, key.token, self.now().plus_ms(life_ms))
     }
 }

@@ -31,6 +31,15 @@ impl Countdown {
         })
     }
 
+    /// This countdown of an etcd session, after which no keep-alive starts another. No policy allows a TTL of 0, so that is the mark.
+    pub(crate) fn as_last(self) -> Self {
+        Self { ttl: Ttl::from_ms(0), ..self }
+    }
+
+    pub(crate) fn is_last(self) -> bool {
+        self.ttl.as_ms() == 0
+    }
+
     /// When it ends, grace included.
     pub(crate) fn end(self, head: &Head) -> ClusterTime {
         self.graced(head).unwrap_or(self).until

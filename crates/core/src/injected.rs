@@ -46,6 +46,8 @@ pub enum Bug {
     TransfersFillLimit,
     /// A merge keeps the lease with the smaller token.
     SmallerTokenStays,
+    /// A merge keeps the oldest key of an etcd queue from both sides.
+    BothTurnsStay,
     /// A reader joins other readers although a writer waits.
     ReaderBarges,
     /// The permits of an ended lease stay taken while others hold.

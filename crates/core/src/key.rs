@@ -6,6 +6,7 @@
 pub(crate) mod change;
 pub(crate) mod decide;
 mod end;
+mod queue;
 mod read;
 pub(crate) mod record;
 mod reply;
@@ -13,6 +14,7 @@ mod request;
 mod tag;
 pub mod tree;
 
+pub use queue::queue_of_key;
 pub use reply::{
     KeyEvent, KeyRefusal, KeyReply, KeyView, OperationResult, SessionView, TransactionOutcome, ViewOf,
 };

@@ -11,10 +11,13 @@ use crate::key::record::KeyRecord;
 use crate::session_record::SessionRecord;
 use crate::snapshot::Snapshot;
 use alloc::boxed::Box;
+use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::iter::{from_fn, once, once_with};
 use kunci_types::{AccessMode, ClusterTime, Policy, Revision};
 
+/// From this feature level a merge leaves one holder in each etcd queue, and tells the clients of keys that lose.
+pub(crate) const LEVEL_OF_MERGED_TURNS: u32 = 7;
 /// The records of one part. Applying them takes about a millisecond.
 const PART_RECORDS: usize = 256;
 
@@ -38,6 +41,8 @@ pub(crate) enum MergePart {
     Holdings(Vec<Holding>),
     Sessions(Vec<SessionRecord>),
     NativeSessions(Vec<SessionRecord>),
+    /// The oldest key of each etcd queue. They are among the `Keys` too. Only from [`LEVEL_OF_MERGED_TURNS`].
+    Turns(Vec<KeyRecord>),
     Keys(Vec<KeyRecord>),
     /// The mode, the revision of the last change, and all callers, roles and access tokens.
     Access(AccessMode, Revision, Vec<AccessChange>),
@@ -62,11 +67,24 @@ impl Snapshot {
             .chain(parts(records.native_sessions(), MergePart::NativeSessions))
             .chain(parts(records.all_holdings(), MergePart::Holdings))
             .chain(parts(records.etcd_sessions(), MergePart::Sessions))
+            .chain(parts(self.turns().into_values(), MergePart::Turns))
             .chain(parts(records.all_keys(), MergePart::Keys))
             .chain(once_with(|| {
                 MergePart::Access(access.mode, access.revision, changes_of(access).collect())
             }))
             .map(|part| Merge { then: head.now, revision: head.revision, part })
+    }
+
+    fn turns(&self) -> BTreeMap<&str, &KeyRecord> {
+        let mut turns = BTreeMap::new();
+        for key in self.records.all_keys().take_while(|_| self.head.feature_level >= LEVEL_OF_MERGED_TURNS) {
+            let Some(queue) = key.queue() else { continue };
+            let oldest = turns.entry(queue).or_insert(key);
+            if key.token < oldest.token {
+                *oldest = key;
+            }
+        }
+        turns
     }
 }
 

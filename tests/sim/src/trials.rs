@@ -20,6 +20,8 @@ const ASK_EVERY: Duration = Duration::from_millis(20);
 const ANSWER_WITHIN: Duration = Duration::from_millis(500);
 /// How long a node may take to serve where no promise bounds that.
 const AT_LENGTH: Duration = Duration::from_secs(10);
+/// The name of an etcd election, in base64.
+const ELECTION: &str = "dHVybg==";
 
 /// A lease that the trial was granted.
 #[derive(Clone, Debug)]
@@ -127,12 +129,40 @@ impl TrialClient<'_> {
         let mut both =
             [self.grant(&left, Some("both"), WITHIN).await?, self.grant(&right, Some("both"), WITHIN).await?];
         both.sort_by_key(|lease| lease.token);
+        let mut elected = [self.campaign(&left, 1).await?, self.campaign(&right, 2).await?];
+        elected.sort_by_key(|leader| leader.token);
         self.sim.network().mend_all();
         check_heals(self.sim).await;
         let ([smaller, larger], all) = (both, self.sim.names());
         self.expect_renewal("larger_token_stays", &all, &smaller, Some("forced")).await?;
         for lease in kept.iter().chain([&larger]) {
             self.expect_renewal("larger_token_stays", &all, lease, None).await?;
+        }
+        self.expect_one_elected(&all, &elected).await
+    }
+
+    /// Wins the etcd election at one of these nodes, with a new etcd lease.
+    async fn campaign(&mut self, names: &[String], lease: u64) -> Option<TrialLease> {
+        self.decided(names, "/v3/lease/grant", &json!({ "ID": lease, "TTL": 60 })).await?;
+        let won = self
+            .decided(names, "/v3/election/campaign", &json!({ "name": ELECTION, "lease": lease }))
+            .await?;
+        let token = won.body["leader"]["rev"].as_str()?.parse().ok()?;
+        Some(TrialLease { resource: ELECTION.to_owned(), token, id: lease.to_string() })
+    }
+
+    /// The larger token must lead the election, and only its etcd lease can be kept alive.
+    async fn expect_one_elected(&mut self, names: &[String], elected: &[TrialLease; 2]) -> Option<()> {
+        let leader = self.decided(names, "/v3/election/leader", &json!({ "name": ELECTION })).await?.body;
+        let mut kept = Vec::new();
+        for lease in elected {
+            let answer = self.decided(names, "/v3/lease/keepalive", &json!({ "ID": lease.id })).await?;
+            kept.push(answer.body["result"]["TTL"].is_string());
+        }
+        if leader["kv"]["lease"].as_str() != Some(elected[1].id.as_str()) || kept != [false, true] {
+            self.sim.broken("larger_token_stays", || {
+                format!("of {elected:?} the leader is {leader}, and {kept:?} are kept alive")
+            });
         }
         Some(())
     }
@@ -295,16 +325,7 @@ impl TrialClient<'_> {
         ended: Option<&str>,
     ) -> Option<()> {
         let (path, body) = (format!("/locks/{}/renew", lease.resource), json!({ "leaseId": lease.id }));
-        let decided = async {
-            loop {
-                let name = self.random.pick(names)?.clone();
-                match self.post(&name, &path, &body).await {
-                    Some(answer) if answer.status < 500 => return Some(answer),
-                    Some(_) | None => sleep(ASK_EVERY).await,
-                }
-            }
-        };
-        let answer = timeout(AT_LENGTH, decided).await.ok()??;
+        let answer = self.decided(names, &path, &body).await?;
         let is_expected = ended.map_or(answer.status == 200, |reason| answer.body["reason"] == reason);
         if !is_expected {
             let expected = ended.unwrap_or("current");
@@ -313,6 +334,20 @@ impl TrialClient<'_> {
             });
         }
         Some(())
+    }
+
+    /// Repeats a call at any of these nodes until one decides it.
+    async fn decided(&mut self, names: &[String], path: &str, body: &Value) -> Option<HttpAnswer> {
+        let asking = async {
+            loop {
+                let name = self.random.pick(names)?.clone();
+                match self.post(&name, path, body).await {
+                    Some(answer) if answer.status < 500 => return Some(answer),
+                    Some(_) | None => sleep(ASK_EVERY).await,
+                }
+            }
+        };
+        timeout(AT_LENGTH, asking).await.ok()?
     }
 
     fn expect_larger(&self, before: &TrialLease, after: &TrialLease) {

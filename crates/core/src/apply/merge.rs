@@ -5,6 +5,7 @@
 //! stays.
 
 mod holders;
+mod keys;
 mod sessions;
 
 use crate::access::AccessState;
@@ -73,7 +74,8 @@ impl LockTable {
             MergePart::NativeSessions(all) => {
                 all.iter().for_each(|theirs| self.merge_native_session(effects, theirs, shift));
             }
-            MergePart::Keys(all) => all.iter().for_each(|theirs| self.merge_key(effects, theirs, shift)),
+            MergePart::Turns(all) => all.iter().for_each(|theirs| self.merge_turn(effects, theirs, shift)),
+            MergePart::Keys(all) => self.merge_keys(effects, all, shift),
             MergePart::Access(mode, changed, records) => {
                 if *changed > self.access.revision {
                     self.replace_access(effects, *mode, records, shift);
@@ -98,6 +100,9 @@ impl LockTable {
         let Some(countdown) = shift.countdown(theirs.countdown) else { return };
         let session = match self.store.session(theirs.id) {
             Some(own) if own.native().is_some() || own.countdown.until >= countdown.until => return,
+            Some(own) if own.countdown.is_last() => {
+                SessionRecord { countdown: countdown.as_last(), ..own.clone() }
+            }
             Some(own) => SessionRecord { countdown, ..own.clone() },
             None => SessionRecord { countdown, began_at: shift.time(theirs.began_at), ..theirs.clone() },
         };

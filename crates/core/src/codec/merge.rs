@@ -18,6 +18,7 @@ const KEYS: u8 = 4;
 const ACCESS: u8 = 5;
 const NATIVE_SESSIONS: u8 = 6;
 const KEY_LIMIT: u8 = 7;
+const TURNS: u8 = 8;
 
 pub(super) fn write(writer: &mut ByteWriter, merge: &Merge) {
     writer.time(merge.then);
@@ -48,6 +49,10 @@ pub(super) fn write(writer: &mut ByteWriter, merge: &Merge) {
             writer.u8(NATIVE_SESSIONS);
             writer.list(sessions, write_native_session);
         }
+        MergePart::Turns(keys) => {
+            writer.u8(TURNS);
+            writer.list(keys, write_key);
+        }
         MergePart::Keys(keys) => {
             writer.u8(KEYS);
             writer.list(keys, write_key);
@@ -70,6 +75,7 @@ pub(super) fn read(reader: &mut ByteReader<'_>) -> Result<Merge, DecodeError> {
         HOLDINGS => MergePart::Holdings(reader.list("holdings", read_holding)?),
         SESSIONS => MergePart::Sessions(reader.list("sessions", read_session)?),
         NATIVE_SESSIONS => MergePart::NativeSessions(reader.list("sessions", read_native_session)?),
+        TURNS => MergePart::Turns(reader.list("keys", read_key)?),
         KEYS => MergePart::Keys(reader.list("keys", read_key)?),
         ACCESS => MergePart::Access(reader.mode()?, reader.revision()?, reader.list("access", read_change)?),
         found => return Err(DecodeError::Meaningless { what: "part of a merge", found: found.into() }),

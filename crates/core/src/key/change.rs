@@ -81,7 +81,7 @@ impl LockTable {
         self.add_key_event(effects, KeyChange::Ended(key), change, Some(held));
     }
 
-    fn add_key_event(
+    pub(crate) fn add_key_event(
         &mut self,
         effects: &mut Effects,
         of: KeyChange,

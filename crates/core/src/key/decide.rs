@@ -89,7 +89,9 @@ impl View<'_> {
         let (now, ttl) = (self.now(), session.countdown.ttl);
         // A keep-alive near the policy's total-hold limit could give only a part of the TTL. etcd's protocol can't report that,
         // so the reply says that the session has ended.
-        if self.policy().check_key_hold(now.ms_since(session.began_at), ttl).is_err() {
+        if session.countdown.is_last()
+            || self.policy().check_key_hold(now.ms_since(session.began_at), ttl).is_err()
+        {
             return KeyDecision::Unchanged(KeyReply::UnknownSession);
         }
         KeyDecision::PutSession(SessionRecord { countdown: Countdown::start(now, ttl), ..session.clone() })

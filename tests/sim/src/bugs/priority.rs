@@ -48,6 +48,13 @@ pub(super) static ALL: &[InjectedBug] = &[
         aim: |plan| aim_at(plan, PriorityTrial::Partition),
         begin: || kunci_core::injected::inject(kunci_core::injected::Bug::SmallerTokenStays),
     },
+    InjectedBug {
+        name: "both_turns_stay",
+        what: "a merge keeps the leaders of an etcd election from both sides",
+        breaks: &["larger_token_stays"],
+        aim: |plan| aim_at(plan, PriorityTrial::Partition),
+        begin: || kunci_core::injected::inject(kunci_core::injected::Bug::BothTurnsStay),
+    },
 ];
 
 fn aim_at(plan: &mut Plan, trial: PriorityTrial) {

@@ -1,4 +1,4 @@
-//! Merges the leases, delays and keys of another leader into this table. A delay keeps a resource closed after its lease ended.
+//! Merges the leases and delays of another leader into this table. A delay keeps a resource closed after its lease ended.
 //!
 //! Of two conflicting holders, the one that shows the larger number to a fence stays. That number is the fence epoch of a lease,
 //! and the token of a key or a delay. "Here" is this table, and "the other side" is the other leader's.
@@ -9,28 +9,28 @@ use crate::event::ResourceChange;
 use crate::grant::LeaseEnding;
 use crate::holding::{GrantDelivery, Holding, HoldingKind, Lease, Occupants};
 use crate::key::change::KeyEnding;
-use crate::key::record::{KeyEnd, KeyRecord};
+use crate::key::record::KeyRecord;
 use crate::outcome::{OutcomeRecord, RequestEnd, hash_of_lease};
 use crate::store::OutcomeKey;
 use crate::table::LockTable;
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
-use kunci_types::{FencingToken, LeaseEnd, LockSet, Reason, ResourceName};
+use kunci_types::{FencingToken, LeaseEnd, LockSet, Reason, ResourceName, SessionId};
 use triomphe::Arc;
 
 /// The reason that is recorded when a merge ends the holder with the smaller token.
-const REASON: &str = "another node was active too";
+pub(super) const REASON: &str = "another node was active too";
 
 /// The holdings that conflict with a holder from the other side, by token.
-type Rivals = BTreeMap<FencingToken, Rival>;
+pub(super) type Rivals = BTreeMap<FencingToken, Rival>;
 
-enum Rival {
+pub(super) enum Rival {
     Holding(Holding),
     Key(Arc<KeyRecord>),
 }
 
 impl Rival {
-    fn shown(&self) -> FencingToken {
+    pub(super) fn shown(&self) -> FencingToken {
         match self {
             Self::Holding(holding) => holding.lease().map_or(holding.token, |lease| lease.fence_epoch),
             Self::Key(key) => key.token,
@@ -99,7 +99,7 @@ impl LockTable {
             }
             return;
         }
-        let freed = self.force_rivals(effects, rivals);
+        let freed = self.force_rivals(effects, rivals, None);
         // If the lease expired here, remove the lock-delay that it left.
         if self.store.holding(terms.locks.first(), *token).is_some() {
             self.store.set_holding(&terms.locks, *token, None);
@@ -113,33 +113,8 @@ impl LockTable {
         }
     }
 
-    pub(super) fn merge_key(&mut self, effects: &mut Effects, theirs: &KeyRecord, shift: TimeShift) {
-        self.catch_up_resource(effects, &theirs.name);
-        let end = match theirs.end {
-            KeyEnd::Time(countdown) => shift.countdown(countdown).map(KeyEnd::Time),
-            KeyEnd::Session(id) => self.store.etcd_session(id).map(|_| theirs.end),
-            KeyEnd::Never => Some(KeyEnd::Never),
-        };
-        let Some(end) = end else { return };
-        let locks = LockSet::from(theirs.name.clone());
-        let before = self.store.key(&theirs.name).filter(|own| own.token == theirs.token).cloned();
-        let rivals = if before.is_some() { Rivals::new() } else { self.rivals(&locks, None) };
-        if before.as_ref().is_some_and(|own| own.changed >= theirs.changed)
-            || rivals.values().any(|rival| rival.shown() > theirs.token)
-        {
-            return;
-        }
-        let freed = self.force_rivals(effects, rivals);
-        // A watch resumes from the revision of a key's last change, so the key gets the revision of its event.
-        let (changed, created_at) = (self.next_revision(), shift.time(theirs.created_at));
-        self.enter_key(effects, before, Arc::new(KeyRecord { end, changed, created_at, ..theirs.clone() }));
-        for locks in freed.iter().chain([&locks]) {
-            self.hand_off(effects, locks);
-        }
-    }
-
     /// The holders and delays on `locks` that conflict with a new holder. Leases with the same `fence_epoch` don't conflict.
-    fn rivals(&self, locks: &LockSet, fence_epoch: Option<FencingToken>) -> Rivals {
+    pub(super) fn rivals(&self, locks: &LockSet, fence_epoch: Option<FencingToken>) -> Rivals {
         let mut rivals = Rivals::new();
         for occupants in locks.resources().iter().filter_map(|resource| self.store.occupants(resource)) {
             match occupants {
@@ -158,12 +133,18 @@ impl LockTable {
     }
 
     /// Ends the rivals without a lock-delay, since the winning holder is already working. Returns their resources, whose waiters
-    /// must be served next.
-    fn force_rivals(&mut self, effects: &mut Effects, rivals: Rivals) -> Vec<LockSet> {
+    /// must be served next. `winner` is the etcd session of that holder.
+    pub(super) fn force_rivals(
+        &mut self,
+        effects: &mut Effects,
+        rivals: Rivals,
+        winner: Option<SessionId>,
+    ) -> Vec<LockSet> {
         let reason = Reason::from_log(REASON);
         let force = |(token, rival)| match rival {
             Rival::Key(key) => {
                 self.end_key(effects, &key.name, KeyEnding::Forced(&reason));
+                self.stop_session_of(&key, winner);
                 key.name.clone().into()
             }
             Rival::Holding(own) => {
