@@ -8,14 +8,18 @@ mod call;
 mod cluster;
 mod connection;
 mod election;
+mod follow;
 mod gateway;
 mod grpc;
 mod json;
 mod kv;
+mod large;
 mod lease;
 mod lock;
 mod method;
 mod names;
+mod pace;
+mod patience;
 mod peer;
 mod queue;
 mod refusal;
@@ -34,6 +38,7 @@ use futures::future::BoxFuture;
 use http::{Request, Response};
 use http_body_util::combinators::UnsyncBoxBody;
 use kunci_process::BoxedStream;
+use pace::ErrorPace;
 use peer::EtcdPeer;
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -43,12 +48,13 @@ use tokio_util::sync::CancellationToken;
 #[derive(Clone)]
 pub struct EtcdDoor {
     node: Arc<dyn DoorNode>,
+    gateway_pace: Arc<ErrorPace>,
 }
 
 impl EtcdDoor {
     /// Creates the etcd server of this node.
     pub fn new(node: Arc<dyn DoorNode>) -> Self {
-        Self { node }
+        Self { node, gateway_pace: Arc::default() }
     }
 
     /// Serves one HTTP/2 connection, from its first byte to its end. After `stop` it lasts two seconds at most.
@@ -58,7 +64,7 @@ impl EtcdDoor {
         client: DoorClient,
         stop: CancellationToken,
     ) -> BoxFuture<'static, ()> {
-        let (node, peer) = (Arc::clone(&self.node), EtcdPeer::new(client, stop));
+        let (node, peer) = (Arc::clone(&self.node), EtcdPeer::new(client, stop, Arc::default()));
         Box::pin(async move { connection::serve(&node, stream, &peer).await })
     }
 
@@ -78,6 +84,7 @@ impl EtcdDoor {
     }
 
     fn lone_call(&self, request: &Request<Bytes>, client: DoorClient) -> EtcdCall {
-        EtcdCall::new(self.node.clone(), EtcdPeer::new(client, CancellationToken::new()), request)
+        let peer = EtcdPeer::new(client, CancellationToken::new(), self.gateway_pace.clone());
+        EtcdCall::new(self.node.clone(), peer, request)
     }
 }

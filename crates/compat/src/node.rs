@@ -5,7 +5,7 @@
 
 use futures::future::BoxFuture;
 use futures::stream::BoxStream;
-use kunci_api::Problem;
+use kunci_api::{Code, Problem};
 use kunci_core::key::{KeyEvent, KeyReply, KeyRequest, KeySelection, KeyView};
 use kunci_types::{ClientAddress, NodeId, RaftTerm, ResourceName, Revision};
 use std::sync::Arc;
@@ -17,6 +17,11 @@ pub trait DoorNode: Send + Sync + 'static {
 
     /// The cluster's feature level, as far as this node knows it.
     fn feature_level(&self) -> u32;
+
+    /// Whether the cluster is a priority cluster, which may merge the states of two leaders.
+    fn is_best_effort(&self) -> bool {
+        false
+    }
 
     /// Ends once this node has known no leader for longer than an election takes.
     fn leaderless(&self) -> BoxFuture<'_, ()>;
@@ -57,6 +62,21 @@ pub trait Keys: Send + Sync {
     /// When the client may not, or the events are no longer kept (`compacted`, with `oldest`). The stream ends with the same
     /// errors, and without one when the node stops.
     fn watch(&self, keys: KeySelection, after: Option<Revision>) -> BoxFuture<'_, DoorResult<KeyWatch>>;
+
+    /// Visits the keys of etcd clients under a prefix in order of name, linearizably, and returns the revision of that state. It
+    /// is slower than a range, but has no limit and delays no other request.
+    ///
+    /// # Errors
+    /// As [`Self::ask`]; `too_large` from a node that serves only ranges.
+    fn scan_etcd<'a>(
+        &'a self,
+        _prefix: &'a str,
+        _visit: &'a mut (dyn FnMut(KeyView) + Send),
+    ) -> BoxFuture<'a, DoorResult<Revision>> {
+        Box::pin(async {
+            Err(Box::new(Problem::new(Code::TooLarge, "the prefix has too many keys: use a longer one")))
+        })
+    }
 
     /// Checks that the client's credentials belong to a caller, unless access control is off.
     ///

@@ -19,6 +19,7 @@ use crate::codec::{
 use crate::head::Head;
 use crate::holding::Holding;
 use crate::key::record::KeyRecord;
+use crate::key::{KeyView, LEVEL_OF_LASTING_KEYS};
 use crate::outcome::OutcomeQueue;
 use crate::request::Waiter;
 use crate::session_record::SessionRecord;
@@ -113,6 +114,18 @@ impl LockTable {
 }
 
 impl Snapshot {
+    /// One item for each name under a prefix, in their order: its key if that is an etcd client's, without the remaining time.
+    pub fn etcd_keys<'a>(&'a self, prefix: &'a str) -> impl Iterator<Item = Option<KeyView>> + 'a {
+        let has_endless = self.head.feature_level >= LEVEL_OF_LASTING_KEYS;
+        let names =
+            self.records.occupied_from(prefix).take_while(move |(name, _)| name.as_str().starts_with(prefix));
+        names.map(move |(_, occupants)| {
+            let key =
+                occupants.key().filter(|key| key.is_of_etcd() && (has_endless || key.session().is_some()))?;
+            Some(key.view(None))
+        })
+    }
+
     /// The state's bytes in chunks. Equal states have equal chunks, and each chunk can be read on its own.
     pub fn chunks(&self) -> impl Iterator<Item = Vec<u8>> + '_ {
         let mut head = chunk(HEAD);

@@ -1,6 +1,7 @@
 //! Connects the protocols of `kunci_compat` to a node. In the code, a "door" is a client protocol.
 
 mod keys;
+mod scan;
 mod servers;
 mod stream;
 #[cfg(test)]

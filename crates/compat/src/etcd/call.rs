@@ -1,7 +1,7 @@
 //! The context of one etcd call, over gRPC or the JSON gateway: it sends the client's requests to the node, builds response
 //! headers, and ends long-running calls.
 
-use crate::etcd::peer::{EtcdPeer, PeerPlace};
+use crate::etcd::peer::EtcdPeer;
 use crate::etcd::refusal::{self, LEASE_NOT_FOUND, NO_LEADER, NO_USER, STOPPED};
 use crate::etcd::wire::ResponseHeader;
 use crate::{DoorNode, DoorResult, KeyAnswer, Keys};
@@ -60,13 +60,22 @@ impl EtcdCall {
         refusal::of_problem(problem)
     }
 
-    /// Sends a request to the node once.
+    /// Has the node carry out a request at most once.
     pub(crate) async fn ask(&self, request: KeyRequest) -> Result<KeyAnswer, Status> {
-        self.keys.ask(request).await.map_err(|problem| self.refusal(&problem))
+        self.ask_once(&request).await.map_err(|problem| self.refusal(&problem))
+    }
+
+    /// As [`Self::ask`], with the node's own error. It waits a few seconds for a busy node, because Go's client doesn't retry then.
+    pub(crate) async fn ask_once(&self, request: &KeyRequest) -> DoorResult<KeyAnswer> {
+        self.repeat(request, refusal::is_busy).await
     }
 
     /// Retries a request for a few seconds, until a leader answers. Only for requests that do no harm when they apply twice.
     pub(crate) async fn insist(&self, request: &KeyRequest) -> DoorResult<KeyAnswer> {
+        self.repeat(request, |problem| refusal::passes(problem) || refusal::is_busy(problem)).await
+    }
+
+    async fn repeat(&self, request: &KeyRequest, passes: fn(&Problem) -> bool) -> DoorResult<KeyAnswer> {
         let began = kunci_process::now();
         let (mut pause, mut unknown) = (REPEAT_AFTER, None);
         loop {
@@ -74,7 +83,7 @@ impl EtcdCall {
                 Ok(answer) => return Ok(answer),
                 Err(problem) => problem,
             };
-            if !refusal::passes(&problem) || kunci_process::since(began) >= REPEAT_FOR {
+            if !passes(&problem) || kunci_process::since(began) >= REPEAT_FOR {
                 // A later error must not hide that an earlier attempt may have taken effect.
                 return Err(unknown.unwrap_or(problem));
             }
@@ -149,23 +158,34 @@ impl EtcdCall {
 
     /// The responses of a long-running call. The stream ends after an error, and ends with an error when the call is interrupted.
     pub(crate) fn lasting<T: Send + 'static>(&self, answers: Messages<T>) -> Result<Messages<T>, Status> {
-        let place: PeerPlace = self.peer.lasting_call()?;
+        Ok(self.lasting_in(self.peer.lasting_call()?, answers))
+    }
+
+    /// As [`Self::lasting`], for a call that `place` counts.
+    pub(crate) fn lasting_in<T: Send + 'static>(
+        &self,
+        place: impl Send + 'static,
+        answers: Messages<T>,
+    ) -> Messages<T> {
         let call = self.clone();
         let interrupted = Box::pin(async move {
             let _place = place;
             call.interrupted().await
         });
-        let answers = stream::unfold(Some((answers, interrupted)), async |state| {
-            let (mut answers, mut interrupted) = state?;
+        let answers = stream::unfold(Some((answers, interrupted, self.peer.clone())), async |state| {
+            let (mut answers, mut interrupted, peer) = state?;
             let next = tokio::select! {
                 biased;
                 status = &mut interrupted => Err(status),
                 next = answers.next() => next?,
             };
-            let state = next.is_ok().then_some((answers, interrupted));
+            if let Err(status) = &next {
+                peer.pace(status.message()).await;
+            }
+            let state = next.is_ok().then_some((answers, interrupted, peer));
             Some((next, state))
         });
-        Ok(answers.boxed())
+        answers.boxed()
     }
 }
 

@@ -26,7 +26,8 @@ use tonic::body::Body;
 /// A silent client is pinged after this long. Its waiters leave their queues when it doesn't answer.
 const PING_AFTER: Duration = Duration::from_secs(10);
 const PONG_WITHIN: Duration = Duration::from_secs(20);
-/// A connection is closed when it has had no call between two checks. Clients reconnect when they need to.
+/// A connection is closed when it has had no call between two checks, which are at least this and its longest TTL apart.
+/// Clients reconnect when they need to.
 const IDLE_LOOK_EVERY: Duration = Duration::from_secs(300);
 /// How long the calls of a connection that is being closed have to end.
 const CLOSE_WITHIN: Duration = Duration::from_secs(2);
@@ -59,7 +60,8 @@ pub(crate) async fn serve(node: &Arc<dyn DoorNode>, stream: BoxedStream, peer: &
     let idle = async {
         kunci_process::sleep(IDLE_LOOK_EVERY).await;
         while was_used.swap(false, Ordering::Relaxed) || !calls.running.is_empty() {
-            kunci_process::sleep(IDLE_LOOK_EVERY).await;
+            let ttl = Duration::from_secs(peer.longest_ttl.load(Ordering::Relaxed));
+            kunci_process::sleep(IDLE_LOOK_EVERY.max(ttl)).await;
         }
     };
     tokio::select! {

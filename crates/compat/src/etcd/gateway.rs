@@ -73,7 +73,10 @@ pub(crate) async fn serve(call: EtcdCall, request: Request<Bytes>) -> Response<G
                 response(StatusCode::OK, StreamBody::new(lines).boxed_unsync())
             }
         },
-        Err(status) => refused(&status),
+        Err(status) => {
+            call.peer.pace(status.message()).await;
+            refused(&status)
+        }
     }
 }
 

@@ -48,7 +48,10 @@ pub(crate) async fn serve(call: EtcdCall, request: Request<Body>) -> Response<Bo
             Ok(whole) => Body::new(whole),
             Err(status) => return status.into_http(),
         },
-        Err(status) => return status.into_http(),
+        Err(status) => {
+            call.peer.pace(status.message()).await;
+            return status.into_http();
+        }
     };
     let mut response = Response::new(body);
     response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(GRPC));

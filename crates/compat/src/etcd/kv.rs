@@ -1,12 +1,14 @@
-//! The service `KV`, without `Txn`. Each call becomes one kunci transaction, and reads no key outside it.
+//! The service `KV`, without `Txn`. Each call becomes one kunci transaction, unless its prefix has too many keys.
 
-use crate::etcd::call::EtcdCall;
+use crate::etcd::call::{EtcdCall, outcome};
+use crate::etcd::large::KeyDetail;
 use crate::etcd::names;
 use crate::etcd::refusal::{self, COMPACTED, FUTURE_REVISION};
 use crate::etcd::wire::{
     CompareResult, CompareTarget, DeleteRangeRequest, DeleteRangeResponse, Kv, PutRequest, PutResponse,
     RangeRequest, RangeResponse, ResponseHeader, SortOrder, SortTarget, TxnCompare,
 };
+use kunci_api::Code;
 use kunci_core::key::{
     Compare, Compared, KeyLife, KeyOperation, KeyOrder, KeyRange, KeyView, OperationResult, Put, Relation,
 };
@@ -18,7 +20,15 @@ use tonic::Status;
 impl EtcdCall {
     /// `Range`.
     pub(crate) async fn range(&self, request: RangeRequest) -> Result<RangeResponse, Status> {
-        let (result, revision) = self.operate(range(&request)?).await?;
+        let needs_values = !request.keys_only || request.sort_target == SortTarget::Value as i32;
+        let detail = if needs_values { KeyDetail::Whole } else { KeyDetail::WithoutValue };
+        let (result, revision) = self.operate_for(range(&request)?, detail).await?;
+        if result.count == 0
+            && self.node.is_best_effort()
+            && let KeyOperation::Range(empty) = range(&request)?
+        {
+            Box::pin(self.check_own_turn(empty)).await?;
+        }
         match u64::try_from(request.revision).ok().filter(|at| *at > 0).map(|at| at.cmp(&revision.get())) {
             Some(Ordering::Less) => Err(COMPACTED.into()),
             Some(Ordering::Greater) => Err(FUTURE_REVISION.into()),
@@ -37,7 +47,8 @@ impl EtcdCall {
         &self,
         request: DeleteRangeRequest,
     ) -> Result<DeleteRangeResponse, Status> {
-        let (result, revision) = self.operate(delete(&request)?).await?;
+        let detail = if request.prev_kv { KeyDetail::Whole } else { KeyDetail::Nothing };
+        let (result, revision) = self.operate_for(delete(&request)?, detail).await?;
         Ok(delete_answer(&request, &result, self.header(revision)))
     }
 
@@ -46,8 +57,26 @@ impl EtcdCall {
         &self,
         operation: KeyOperation,
     ) -> Result<(OperationResult, Revision), Status> {
-        let (mut outcome, revision) =
-            self.transact(self.transaction(vec![], vec![operation], vec![])).await?;
+        self.operate_for(operation, KeyDetail::Whole).await
+    }
+
+    /// Carries out one operation, whose result has at least this much of each key.
+    async fn operate_for(
+        &self,
+        operation: KeyOperation,
+        detail: KeyDetail,
+    ) -> Result<(OperationResult, Revision), Status> {
+        let answer = self.ask_once(&self.transaction(vec![], vec![operation.clone()], vec![])).await;
+        let (mut outcome, revision) = match (answer, operation) {
+            (Ok(answer), _) => outcome(answer)?,
+            (Err(problem), KeyOperation::Range(range)) if problem.code == Code::TooLarge => {
+                return Box::pin(self.read_large(&range, detail)).await;
+            }
+            (Err(problem), KeyOperation::Delete(keys)) if problem.code == Code::TooLarge => {
+                return Box::pin(self.delete_large(keys, detail)).await;
+            }
+            (Err(problem), _) => return Err(self.refusal(&problem)),
+        };
         Ok((outcome.results.pop().ok_or_else(refusal::unexpected_reply)?, revision))
     }
 }

@@ -2,19 +2,23 @@
 //!
 //! Times are converted between seconds and milliseconds, and are never rounded up.
 
-use crate::KeyAnswer;
 use crate::etcd::call::{EtcdCall, Messages};
 use crate::etcd::names;
+use crate::etcd::patience::{Creation, Patience};
 use crate::etcd::refusal::{self, LEASE_EXISTS, LEASE_NOT_FOUND, TTL_TOO_LARGE};
 use crate::etcd::wire::{
     HeaderResponse, LeaseGrantRequest, LeaseLeasesResponse, LeaseName, LeaseResponse, LeaseTimeToLiveRequest,
     LeaseTimeToLiveResponse,
 };
+use crate::{DoorResult, KeyAnswer};
 use futures::{StreamExt as _, TryStreamExt as _};
 use kunci_core::key::{KeyLife, KeyOperation, KeyReply, KeyRequest, KeySelection, Put};
 use kunci_types::{Revision, SessionId, Ttl};
+use std::sync::atomic::Ordering;
 use tonic::Status;
 
+/// etcd raises a shorter TTL to this. Go's client pauses for 500 ms between keep-alives and again before it reconnects.
+const TTL_SECONDS_MIN: i64 = 2;
 /// The longest TTL that etcd accepts.
 const TTL_SECONDS_MAX: i64 = 9_000_000_000;
 /// How many keep-alives of one stream are in progress at once. A client keeps all its sessions alive on one stream.
@@ -27,10 +31,7 @@ impl EtcdCall {
             return Err(TTL_TOO_LARGE.into());
         }
         let ttl = Ttl::from_ms(request.ttl.max(1).cast_unsigned() * 1_000);
-        let (id, answer) = match names::session(request.id) {
-            Some(id) => (id, self.ask(KeyRequest::BeginSession { id, ttl }).await?),
-            None => self.begin_drawn(ttl).await?,
-        };
+        let (id, answer) = self.begin_session(&request).await?;
         match answer.reply {
             // The policy has cut the TTL. Some clients don't read the answered one, and would lose their lock without notice.
             KeyReply::Session(session) if session.ttl < ttl => {
@@ -47,7 +48,7 @@ impl EtcdCall {
             }
             KeyReply::Session(session) => {
                 let revision = self.pass_first_revision(id, answer.revision).await;
-                let ttl = seconds(session.ttl.as_ms());
+                let ttl = self.note_ttl(session.ttl);
                 Ok(LeaseResponse { header: self.header(revision), id: names::lease(id), ttl })
             }
             KeyReply::SessionExists => Err(LEASE_EXISTS.into()),
@@ -55,15 +56,39 @@ impl EtcdCall {
         }
     }
 
-    async fn begin_drawn(&self, ttl: Ttl) -> Result<(SessionId, KeyAnswer), Status> {
-        // Only 63 bits, because clients expect an id to be a positive number.
-        let id = SessionId::new((random()? >> 1).max(1)).ok_or_else(refusal::unexpected_reply)?;
-        let mut answer = self.insist(&KeyRequest::BeginSession { id, ttl }).await;
-        if matches!(&answer, Ok(answer) if answer.reply == KeyReply::SessionExists) {
-            // Nobody else generates the same random id, so an earlier attempt took effect.
-            answer = self.insist(&KeyRequest::KeepAlive(id)).await;
+    async fn begin_session(&self, request: &LeaseGrantRequest) -> Result<(SessionId, KeyAnswer), Status> {
+        let ttl = Ttl::from_ms(request.ttl.max(TTL_SECONDS_MIN).cast_unsigned() * 1_000);
+        let id = match names::session(request.id) {
+            Some(id) => id,
+            // Only 63 bits, because clients expect an id to be a positive number.
+            None => SessionId::new((random()? >> 1).max(1)).ok_or_else(refusal::unexpected_reply)?,
+        };
+        let (mut patience, mut place) = (Patience::new(self, Creation::Session), None);
+        loop {
+            let answer = match request.id {
+                0 => self.begin_drawn(id, ttl).await,
+                _ => self.ask_once(&KeyRequest::BeginSession { id, ttl }).await,
+            };
+            match answer {
+                Ok(answer) => return Ok((id, answer)),
+                Err(problem) => patience.wait_in(&mut place, &problem).await?,
+            }
         }
-        Ok((id, answer.map_err(|problem| self.refusal(&problem))?))
+    }
+
+    async fn begin_drawn(&self, id: SessionId, ttl: Ttl) -> DoorResult<KeyAnswer> {
+        let answer = self.insist(&KeyRequest::BeginSession { id, ttl }).await?;
+        if answer.reply == KeyReply::SessionExists {
+            // Nobody else generates the same random id, so an earlier attempt took effect.
+            return self.insist(&KeyRequest::KeepAlive(id)).await;
+        }
+        Ok(answer)
+    }
+
+    /// Keeps the connection open for a TTL that its client is told, and returns that in seconds.
+    fn note_ttl(&self, ttl: Ttl) -> i64 {
+        self.peer.longest_ttl.fetch_max(ttl.as_ms() / 1_000, Ordering::Relaxed);
+        seconds(ttl.as_ms())
     }
 
     /// Uses up revision 1 of a new cluster, because in etcd no key ever has that revision.
@@ -107,7 +132,7 @@ impl EtcdCall {
         let Some(id) = names::session(lease) else { return answer(self.facts()?.revision, 0) };
         match self.insist(&KeyRequest::KeepAlive(id)).await {
             Ok(KeyAnswer { reply: KeyReply::Session(session), revision }) => {
-                answer(revision, seconds(session.ttl.as_ms()))
+                answer(revision, self.note_ttl(session.ttl))
             }
             Ok(KeyAnswer { reply: KeyReply::UnknownSession, revision }) => answer(revision, 0),
             Ok(_) => Err(refusal::unexpected_reply()),

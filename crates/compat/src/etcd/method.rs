@@ -95,7 +95,9 @@ impl EtcdMethod {
             Self::Watch => C::answers(call.lasting(call.watch(request.many()))?),
             Self::Grant => C::answer(call.lease_grant(request.one().await?).await?),
             Self::Revoke => C::answer(call.lease_revoke(request.one().await?).await?),
-            Self::KeepAlive => C::answers(call.lasting(call.lease_keep_alive(request.many()))?),
+            Self::KeepAlive => C::answers(
+                call.lasting_in(call.peer.keep_alive_stream()?, call.lease_keep_alive(request.many())),
+            ),
             Self::TimeToLive => C::answer(call.lease_time_to_live(request.one().await?).await?),
             Self::Leases => C::answer(empty(request, call.lease_leases()).await?),
             Self::Lock => C::answer(call.lock(request.one().await?).await?),

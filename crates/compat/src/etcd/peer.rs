@@ -1,9 +1,10 @@
 //! Limits what the client of one connection may use on the node: long-running calls, watches and buffered bytes.
 
 use crate::DoorClient;
+use crate::etcd::pace::ErrorPace;
 use crate::etcd::refusal;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio_util::sync::CancellationToken;
 use tonic::{Code, Status};
@@ -13,9 +14,11 @@ pub(crate) const CALLS_MAX: u32 = 4_096;
 /// The most calls that wait or stream. This is below the limit on all calls, so that the client can still send the `Unlock` that
 /// its waiting calls need.
 pub(crate) const LASTING_CALLS_MAX: usize = 4_000;
+/// So many streams of keep-alives are served even beyond that limit. Go's client hides their errors, and would lose its locks.
+const KEEP_ALIVE_STREAMS_MIN: usize = 16;
 /// The most watches of all streams of one connection.
 pub(crate) const WATCHES_MAX: usize = 4_096;
-/// The most bytes of unfinished requests and unread answers. The largest range has about 21 MiB.
+/// The most bytes of unfinished requests and unread answers. The largest range has 24 MiB.
 pub(crate) const HELD_BYTES_MAX: usize = 32 << 20;
 
 /// Counts one long-running call or one watch until it is dropped.
@@ -28,6 +31,10 @@ pub(crate) struct EtcdPeer {
     pub(crate) stop: CancellationToken,
     /// Cancelled when the client keeps too many bytes on the node.
     pub(crate) overdrawn: CancellationToken,
+    /// The longest TTL that the client was told, in seconds. It may be silent for that long while it holds a lock.
+    pub(crate) longest_ttl: AtomicU64,
+    pace: Arc<ErrorPace>,
+    keep_alive_streams: Arc<Semaphore>,
     lasting_calls: Arc<Semaphore>,
     watches: Arc<Semaphore>,
     held_bytes: AtomicUsize,
@@ -35,11 +42,14 @@ pub(crate) struct EtcdPeer {
 
 impl EtcdPeer {
     /// A client that keeps nothing yet.
-    pub(crate) fn new(client: DoorClient, stop: CancellationToken) -> Arc<Self> {
+    pub(crate) fn new(client: DoorClient, stop: CancellationToken, pace: Arc<ErrorPace>) -> Arc<Self> {
         Arc::new(Self {
             client,
             stop,
             overdrawn: CancellationToken::new(),
+            longest_ttl: AtomicU64::new(0),
+            pace,
+            keep_alive_streams: Arc::new(Semaphore::new(KEEP_ALIVE_STREAMS_MIN)),
             lasting_calls: Arc::new(Semaphore::new(LASTING_CALLS_MAX)),
             watches: Arc::new(Semaphore::new(WATCHES_MAX)),
             held_bytes: AtomicUsize::new(0),
@@ -49,6 +59,24 @@ impl EtcdPeer {
     /// Counts a call that waits or streams.
     pub(crate) fn lasting_call(&self) -> Result<PeerPlace, Status> {
         place(&self.lasting_calls, LASTING_CALLS_MAX, "calls that wait or stream")
+    }
+
+    /// Counts a stream of keep-alives, also as a call that streams if there is room.
+    pub(crate) fn keep_alive_stream(&self) -> Result<[Option<PeerPlace>; 2], Status> {
+        match (self.keep_alive_streams.clone().try_acquire_owned().ok(), self.lasting_call()) {
+            (None, Err(status)) => Err(status),
+            (reserved, place) => Ok([reserved, place.ok()]),
+        }
+    }
+
+    /// How many calls wait or stream.
+    pub(crate) fn lasting_call_count(&self) -> u32 {
+        (LASTING_CALLS_MAX - self.lasting_calls.available_permits()) as u32
+    }
+
+    /// Waits until an error with this text may be sent.
+    pub(crate) async fn pace(&self, error: &str) {
+        self.pace.wait(self.client.address, error).await;
     }
 
     /// Ends when no call waits or streams any more.

@@ -10,13 +10,14 @@
 use crate::DoorResult;
 use crate::etcd::call::{EtcdCall, REPEAT_AFTER, outcome};
 use crate::etcd::names;
-use crate::etcd::refusal::{self, EtcdError, LEASE_NOT_FOUND, STOPPED};
+use crate::etcd::patience::{Creation, Patience};
+use crate::etcd::refusal::{self, EtcdError, LEASE_NOT_FOUND, SESSION_EXPIRED, STOPPED};
 use crate::etcd::wire::{LeaseGrantRequest, QueueRequest};
 use futures::StreamExt as _;
 use kunci_api::Code;
 use kunci_core::key::{
     Compare, Compared, KeyLife, KeyOperation, KeyOrder, KeyRange, KeyRequest, KeySelection, KeyView,
-    OperationResult, Put, Relation,
+    OperationResult, Put, Relation, queue_of_key,
 };
 use kunci_types::{KeyValue, ResourceName, Revision, SessionId};
 use tokio::sync::oneshot;
@@ -84,11 +85,31 @@ impl EtcdCall {
         });
         answered.await.map_err(|_| STOPPED)?
     }
+
+    /// Fails if `empty`, a range without keys, was a waiter's look for the key before its own, and a newer key has the turn.
+    ///
+    /// A merge ends a losing holder together with its waiters. Elections that queue by themselves don't check their own key, so
+    /// each of those waiters would lead.
+    pub(super) async fn check_own_turn(&self, empty: KeyRange) -> Result<(), Status> {
+        let own_token = empty.created.end().checked_add(1);
+        let (Some(own_token), 0, KeyOrder::NewestFirst, Some(1)) =
+            (own_token, *empty.created.start(), empty.order, empty.limit)
+        else {
+            return Ok(());
+        };
+        let prefix = empty.keys.scope();
+        let is_later_turn = |key: &KeyView| {
+            let queue = key.session.and_then(|session| queue_of_key(&key.name, session));
+            key.token.get() > own_token && queue.is_some() && queue == prefix.as_str().strip_suffix('/')
+        };
+        let (first, _) = self.operate(oldest(empty.keys)).await?;
+        if first.keys.iter().any(is_later_turn) { Err(SESSION_EXPIRED.into()) } else { Ok(()) }
+    }
 }
 
 impl QueuedCall {
     async fn run(&self, mut answer: oneshot::Sender<Result<GrantedTurn, Status>>) {
-        let joined = match self.join().await {
+        let joined = match self.join(&mut answer).await {
             Ok(joined) => joined,
             Err(status) => return drop(answer.send(Err(status))),
         };
@@ -112,17 +133,30 @@ impl QueuedCall {
     }
 
     /// Puts the session's key into the queue, or overwrites the one that is there.
-    async fn join(&self) -> Result<JoinedKey, Status> {
+    async fn join(
+        &self,
+        answer: &mut oneshot::Sender<Result<GrantedTurn, Status>>,
+    ) -> Result<JoinedKey, Status> {
         let stem = stem(&self.name, self.session);
         let fresh = names::name(format!("{stem}{}", self.kind.suffix).as_bytes())?;
         let own = KeyRange { order: KeyOrder::OldestFirst, ..KeyRange::of(names::prefix(stem.as_bytes())?) };
         let reads = [KeyOperation::Range(own), oldest(queue_of(&self.name)?)];
         let (mut compares, mut writes) = (vec![], vec![self.put(&fresh)]);
         let mut written = fresh.clone();
+        let mut patience = Patience::new(&self.call, Creation::Place(self.session));
         loop {
             let then = writes.into_iter().chain(reads.clone()).collect();
             let request = self.call.transaction(compares, then, vec![]);
-            let (outcome, revision) = self.call.transact_insisting(&request).await?;
+            let (outcome, revision) = loop {
+                match self.call.insist(&request).await {
+                    Ok(answer) => break outcome(answer)?,
+                    Err(problem) => tokio::select! {
+                        biased;
+                        () = answer.closed() => return Err(Status::cancelled("")),
+                        waited = patience.wait_out(&problem) => waited?,
+                    },
+                }
+            };
             let [.., own, first] = outcome.results.as_slice() else {
                 // The compare failed: the session's existing key has ended meanwhile, so a new key is put.
                 (compares, writes, written) = (vec![], vec![self.put(&fresh)], fresh.clone());

@@ -79,6 +79,11 @@ pub(crate) fn passes(problem: &Problem) -> bool {
         || matches!(problem.code, Code::NoLeader | Code::NoQuorum | Code::Overloaded)
 }
 
+/// Whether the node or the caller's rate has no room for the request at the moment.
+pub(crate) fn is_busy(problem: &Problem) -> bool {
+    problem.applied == Applied::No && matches!(problem.code, Code::Overloaded | Code::RateLimited)
+}
+
 /// The node's error in etcd's terms, for a client that presented an access token.
 pub(crate) fn of_problem(problem: &Problem) -> Status {
     let with = |code| own(code, format_args!("{}: {}", problem.code.as_str(), problem.detail));

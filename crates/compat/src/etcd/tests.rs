@@ -3,6 +3,7 @@
 mod bounds;
 mod client;
 mod gateway;
+mod patience;
 mod queue;
 mod streams;
 
@@ -18,7 +19,7 @@ use kunci_core::key::{
     ViewOf,
 };
 use kunci_types::{KeyValue, ResourceName, Revision, SessionId, ValueForm};
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
@@ -34,6 +35,8 @@ struct ScriptedNode {
     leaderless: CancellationToken,
     /// Lets every watch report progress.
     far_ahead: CancellationToken,
+    /// The errors for the next watches, the last first.
+    watch_refusals: Arc<Mutex<Vec<Code>>>,
 }
 
 impl DoorNode for ScriptedNode {
@@ -66,6 +69,9 @@ impl Keys for ScriptedNode {
     }
 
     fn watch(&self, keys: KeySelection, after: Option<Revision>) -> BoxFuture<'_, DoorResult<KeyWatch>> {
+        if let Some(code) = self.watch_refusals.lock().unwrap().pop() {
+            return Box::pin(async move { Err(problem(code)) });
+        }
         let (events, receiver) = unbounded();
         drop(self.watched.unbounded_send((keys, after, events)));
         let progress =
@@ -90,6 +96,7 @@ struct Scene {
     watched: UnboundedReceiver<Watched>,
     leaderless: CancellationToken,
     far_ahead: CancellationToken,
+    watch_refusals: Arc<Mutex<Vec<Code>>>,
     stop: CancellationToken,
     connection: JoinHandle<()>,
 }
@@ -101,11 +108,13 @@ impl Scene {
     async fn new() -> Self {
         let ((ask, asked), (watch, watched)) = (unbounded(), unbounded());
         let [leaderless, far_ahead, stop] = <[CancellationToken; 3]>::default();
+        let watch_refusals = Arc::default();
         let door = EtcdDoor::new(Arc::new(ScriptedNode {
             asked: ask,
             watched: watch,
             leaderless: leaderless.clone(),
             far_ahead: far_ahead.clone(),
+            watch_refusals: Arc::clone(&watch_refusals),
         }));
         let ((near, far), stopped) = (tokio::io::duplex(64 << 10), stop.clone());
         let serving = door.clone();
@@ -119,6 +128,7 @@ impl Scene {
             watched,
             leaderless,
             far_ahead,
+            watch_refusals,
             stop,
             connection,
         }

@@ -40,7 +40,8 @@ impl EtcdCall {
                 .nested_txn(&request, compares.into_iter().map(|compare| (compare.name, None)).collect())
                 .await;
         }
-        let (outcome, revision) = self.transact(self.transaction(compares, then, otherwise)).await?;
+        let (outcome, revision) =
+            self.transact_patiently(self.transaction(compares, then, otherwise)).await?;
         answer(
             &request,
             &mut std::iter::once(outcome.succeeded),

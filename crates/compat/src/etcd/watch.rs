@@ -3,33 +3,31 @@
 //! Events aren't buffered here. A watch that the client doesn't read falls behind the node's ring buffer of events, and ends as
 //! compacted.
 
+use crate::DoorResult;
 use crate::etcd::call::{EtcdCall, Messages};
+use crate::etcd::follow::{Heard, follow};
 use crate::etcd::names;
 use crate::etcd::peer::PeerPlace;
 use crate::etcd::refusal::{self, COMPACTED, STOPPED};
 use crate::etcd::wire::{
     Kv, KvEvent, KvEventType, WatchCreateRequest, WatchFilter, WatchRequest, WatchResponse,
 };
-use crate::{DoorResult, KeyWatch};
 use futures::StreamExt as _;
 use futures::stream::{self, AbortHandle, BoxStream, SelectAll};
 use kunci_api::{Code, Problem};
-use kunci_core::key::KeyEvent;
+use kunci_core::key::{KeyEvent, KeySelection};
 use kunci_types::Revision;
 use std::collections::{BTreeMap, VecDeque};
+use std::time::Duration;
+use tokio::time::Instant;
 use tonic::Status;
 
 /// The id in an answer that is about no watch.
 const NO_WATCH: i64 = -1;
 /// etcd's text for an id that the stream has already.
 const DUPLICATE_ID: &str = "mvcc: duplicate watch ID provided on the WatchStream";
-
-/// What the node says about one watch.
-enum Heard {
-    Event(Box<DoorResult<KeyEvent>>),
-    Progress(Revision),
-    Stopped,
-}
+/// How often etcd reports to a watch with `progress_notify`. Clients take a longer silence for a dead watch.
+const NOTIFY_EVERY: Duration = Duration::from_secs(600);
 
 /// One watch of a stream.
 struct OpenWatch {
@@ -39,6 +37,8 @@ struct OpenWatch {
     /// Whether the client gets progress reports. It resumes a watch after the last revision that it received, and the node must
     /// still have the events from there. So lock clients, which name a start revision, get reports without asking.
     wants_progress: bool,
+    /// Whether it has asked for them, and so also gets one every [`NOTIFY_EVERY`].
+    progress_notify: bool,
     /// The client has been sent every event up to this revision.
     reported: Revision,
     end: AbortHandle,
@@ -55,6 +55,8 @@ struct WatchStream {
     /// The answers to the last request or event.
     answers: VecDeque<WatchResponse>,
     next_id: i64,
+    /// Since when watches with `progress_notify` wait for their next report; `None` until there is one.
+    notified_at: Option<Instant>,
 }
 
 impl EtcdCall {
@@ -67,6 +69,7 @@ impl EtcdCall {
             heard: SelectAll::new(),
             answers: VecDeque::new(),
             next_id: 0,
+            notified_at: None,
         };
         let answers = stream::try_unfold(watches, async |mut watches| {
             Ok(watches.next().await?.map(|answer| (answer, watches)))
@@ -79,11 +82,15 @@ impl WatchStream {
     async fn next(&mut self) -> Result<Option<WatchResponse>, Status> {
         loop {
             if let Some(answer) = self.answers.pop_front() {
+                if !answer.cancel_reason.is_empty() {
+                    self.call.peer.pace(&answer.cancel_reason).await;
+                }
                 return Ok(Some(answer));
             }
             if self.requests.is_none() && self.open.is_empty() {
                 return Ok(None);
             }
+            let notify_in = self.notified_at.map(|at| NOTIFY_EVERY.saturating_sub(kunci_process::since(at)));
             tokio::select! {
                 biased;
                 Some(request) = async { Some(self.requests.as_mut()?.next().await) } => match request {
@@ -95,6 +102,7 @@ impl WatchStream {
                     Heard::Progress(revision) => self.notify_progress(id, revision),
                     Heard::Stopped => return Err(STOPPED.into()),
                 },
+                () = kunci_process::sleep(notify_in.unwrap_or_default()), if notify_in.is_some() => self.notify_all(),
                 else => return Ok(None),
             }
             // Yields to other tasks: requests without a response and filtered events could keep this loop busy without a pause.
@@ -126,22 +134,21 @@ impl WatchStream {
         let Some(id) = self.id_for(request.watch_id) else { return self.refuse(DUPLICATE_ID) };
         let start = u64::try_from(request.start_revision).ok().filter(|start| *start > 0);
         let after = start.map(|start| Revision::new(start - 1).unwrap_or(Revision::MAX));
-        let KeyWatch { revision, events, progress } = match self.call.keys.watch(keys, after).await {
-            Ok(watch) => watch,
-            // etcd creates such a watch, and then ends it.
-            Err(problem) if problem.code == Code::Compacted => KeyWatch {
-                revision: self.revision(),
-                events: stream::iter([Err(problem)]).boxed(),
-                progress: stream::empty().boxed(),
-            },
+        let begun = self.call.keys.watch(keys.clone(), after).await;
+        let is_waiter = || matches!(&keys, KeySelection::One(name) if self.call.keys.may_read(name));
+        let revision = match &begun {
+            Ok(watch) => watch.revision,
+            // etcd creates a compacted watch, and then ends it. The others begin when the node has room, and miss no event.
+            Err(problem) if matches!(problem.code, Code::Compacted | Code::RateLimited) => self.revision(),
+            Err(problem) if problem.code == Code::Overloaded && is_waiter() => self.revision(),
             // The node has too many watches. The others of this stream go on.
-            Err(problem) if problem.code == Code::Overloaded => return self.refuse(&self.reason(&problem)),
+            Err(problem) if problem.code == Code::Overloaded => return self.refuse(&self.reason(problem)),
             // After these errors clients restart their watches on another stream, whereas a cancelled watch is lost.
-            Err(problem) if refusal::passes(&problem) => return Err(unavailable(&problem)),
-            Err(problem) => return self.refuse(&self.reason(&problem)),
+            Err(problem) if refusal::passes(problem) => return Err(unavailable(problem)),
+            Err(problem) => return self.refuse(&self.reason(problem)),
         };
-        let events = events.map(Box::new).map(Heard::Event).chain(stream::iter([Heard::Stopped]));
-        let (heard, end) = stream::abortable(stream::select(events, progress.map(Heard::Progress)));
+        let (heard, end) =
+            stream::abortable(follow(self.call.clone(), keys, after.unwrap_or(revision), begun));
         self.heard.push(heard.map(move |heard| (id, heard)).boxed());
         let wants = |filter: WatchFilter| !request.filters.contains(&(filter as i32));
         let watch = OpenWatch {
@@ -149,10 +156,14 @@ impl WatchStream {
             wants_deletes: wants(WatchFilter::NoDelete),
             wants_previous: request.prev_kv,
             wants_progress: request.progress_notify || start.is_some(),
+            progress_notify: request.progress_notify,
             reported: after.unwrap_or(revision),
             end,
             _place: place,
         };
+        if watch.progress_notify {
+            self.notified_at.get_or_insert_with(kunci_process::now);
+        }
         self.open.insert(id, watch);
         self.answers.push_back(WatchResponse { created: true, ..answer(&self.call, id, revision) });
         Ok(())
@@ -181,6 +192,12 @@ impl WatchStream {
         watch.end.abort();
         let header = self.call.header(self.revision());
         self.answers.push_back(WatchResponse { header, watch_id: id, canceled: true, ..why });
+    }
+
+    fn notify_all(&mut self) {
+        self.notified_at = Some(kunci_process::now());
+        let asking = self.open.iter().filter(|(_, watch)| watch.progress_notify);
+        self.answers.extend(asking.map(|(id, watch)| answer(&self.call, *id, watch.reported)));
     }
 
     fn notify_progress(&mut self, id: i64, revision: Revision) {

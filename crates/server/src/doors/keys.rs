@@ -1,8 +1,8 @@
 //! Implements the node's traits for the protocols of other systems: it sends their requests to the leader, and counts them in the
 //! metrics.
 
-use super::watch;
 use super::watchers::KeyWatchers;
+use super::{scan, watch};
 use crate::http::KeyRoute;
 use crate::metrics::{ProtocolMeasures, RequestOperation, RequestOutcome};
 use crate::service::{CallSource, KeyIntent, Service};
@@ -13,8 +13,9 @@ use kunci_core::access::AccessNeed;
 use kunci_core::key::tree::{CallResult, LEVEL_OF_TREE, TreeReply};
 use kunci_core::key::{KeyOperation, KeyRange, KeyReply, KeyRequest, KeySelection, KeyView, Transaction};
 use kunci_replica::Lead;
-use kunci_types::{Owner, ResourceName, Revision, Ttl, ValueForm};
+use kunci_types::{AgreementName, Owner, ResourceName, Revision, Ttl, ValueForm};
 use std::sync::Arc;
+use tokio::sync::Semaphore;
 
 /// The node's side of one protocol.
 #[derive(Clone)]
@@ -22,6 +23,8 @@ pub(super) struct NodeBehindDoor {
     route: KeyRoute,
     watchers: Arc<KeyWatchers>,
     measures: Arc<ProtocolMeasures>,
+    /// One scan runs at a time, so that many together take no more of the processor than one.
+    scans: Arc<Semaphore>,
 }
 
 /// One client's access to the keys.
@@ -36,7 +39,7 @@ impl NodeBehindDoor {
         watchers: Arc<KeyWatchers>,
         measures: Arc<ProtocolMeasures>,
     ) -> Arc<Self> {
-        Arc::new(Self { route, watchers, measures })
+        Arc::new(Self { route, watchers, measures, scans: Arc::new(Semaphore::new(1)) })
     }
 }
 
@@ -51,6 +54,10 @@ impl DoorNode for NodeBehindDoor {
 
     fn feature_level(&self) -> u32 {
         self.route.service().map_or(0, Service::local_feature_level)
+    }
+
+    fn is_best_effort(&self) -> bool {
+        self.route.service().is_ok_and(|service| service.agreement() == AgreementName::Priority)
     }
 
     fn leaderless(&self) -> BoxFuture<'_, ()> {
@@ -110,6 +117,18 @@ impl Keys for ClientKeys {
             let revision = self.admitted(Some(keys.clone())).await?;
             let wanted = watch::WantedWatch { keys, after: after.unwrap_or(revision), admitted_at: revision };
             watch::begin(wanted, route, watchers, self.source.clone(), place)
+        })
+    }
+
+    fn scan_etcd<'a>(
+        &'a self,
+        prefix: &'a str,
+        visit: &'a mut (dyn FnMut(KeyView) + Send),
+    ) -> BoxFuture<'a, DoorResult<Revision>> {
+        Box::pin(async move {
+            let _turn = self.node.scans.acquire().await;
+            let revision = self.admitted(Some(KeySelection::OfEtcd(prefix.into()))).await?;
+            scan::etcd_keys(self.node.route.service()?, prefix, revision, visit).await
         })
     }
 

@@ -91,6 +91,11 @@ impl Service {
         self.replica.local_view(|_| ()).revision
     }
 
+    /// A copy of this node's state, and its revision. The caller must check the reader's rights.
+    pub(crate) fn frozen_state(&self) -> (kunci_core::Snapshot, Revision) {
+        self.replica.local_view(|table| (table.snapshot(), table.revision())).value
+    }
+
     /// This node's events after a revision, which it may not have reached yet. The caller must check the reader's rights.
     pub(crate) fn watch_here(&self, after: Revision) -> Result<Watch, Compacted> {
         self.replica.watch(Some(after))

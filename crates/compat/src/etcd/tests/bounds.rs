@@ -2,6 +2,7 @@
 
 use super::streams::{create, next};
 use super::*;
+use crate::etcd::pace::PROMPT_PER_SECOND;
 use crate::etcd::peer::{HELD_BYTES_MAX, LASTING_CALLS_MAX, WATCHES_MAX};
 use crate::etcd::wire::{HeaderResponse, LeaseName, PutRequest, RangeRequest, RangeResponse};
 use futures::stream;
@@ -80,4 +81,40 @@ async fn a_connection_is_closed_when_it_is_idle_and_not_while_it_watches() {
     next(&mut answers).await;
     kunci_process::sleep(LONG * 20).await;
     assert!(idle.connection.is_finished() && !watching.connection.is_finished());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_connection_that_is_full_of_lasting_calls_still_takes_keep_alives() {
+    let scene = Scene::new().await;
+    let open = |method| scene.client.begin::<_, HeaderResponse>(method, stream::pending::<LeaseName>());
+    let mut lasting = Vec::new();
+    for _ in 0..LASTING_CALLS_MAX {
+        lasting.push(open("Watch/Watch").await.unwrap());
+    }
+    open("Lease/LeaseKeepAlive").await.unwrap();
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_repeated_error_is_delayed_for_calls_watches_streams_and_the_gateway() {
+    let scene = Scene::new().await;
+    scene.leaderless.cancel();
+    let (client, strict) = (&scene.client, scene.client.with("hasleader", "true"));
+    for way in ["call", "watch", "stream", "gateway"] {
+        let began = kunci_process::now();
+        for _ in 0..PROMPT_PER_SECOND + 5 {
+            let gateway = http::Request::post("/v3/kv/compaction").body("{}".into()).unwrap();
+            match way {
+                "call" => drop(client.call::<_, HeaderResponse>("KV/Compact", range()).await),
+                "watch" => {
+                    drop(client.call::<_, HeaderResponse>("Watch/Watch", create(|w| w.key.clear())).await)
+                }
+                "stream" => {
+                    drop(strict.call::<_, HeaderResponse>("Lease/LeaseKeepAlive", LeaseName { id: 1 }).await)
+                }
+                _ => drop(scene.door.gateway(gateway, DoorClient::default()).await),
+            }
+        }
+        assert_eq!(kunci_process::since(began).as_millis() / 100, 5, "{way}");
+        kunci_process::sleep(LONG).await;
+    }
 }

@@ -30,6 +30,7 @@ async fn a_watch_that_falls_behind_ends_with_the_revision_to_start_from_and_othe
     assert!(next(&mut answers).await.created && next(&mut answers).await.created);
 
     behind.unbounded_send(Err(Box::new(Problem { oldest: Some(7), ..*problem(Code::Compacted) }))).unwrap();
+    scene.transacts(10, Some(&[&[&key(1, 4, 4)]])).await;
     let ended = next(&mut answers).await;
     assert_eq!((ended.watch_id, ended.canceled, ended.compact_revision), (0, true, 8));
     drop((behind, requests));
@@ -123,4 +124,46 @@ async fn keep_alives_are_asked_together_answered_in_order_and_outlast_a_change_o
     let answers: Vec<_> =
         soon(answers.map(Result::unwrap).map(|answer| (answer.id, answer.ttl)).collect()).await;
     assert_eq!(answers, [(1, 5), (2, 0)]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_watch_outlasts_lost_events_that_its_key_shows_to_be_none_or_its_creation() {
+    for (start, expected) in [(5, vec![21]), (4, vec![4, 21])] {
+        let mut scene = Scene::new().await;
+        let (_requests, mut answers) =
+            scene.client.open("Watch/Watch", create(|w| w.start_revision = start)).await.unwrap();
+        assert!(next(&mut answers).await.created);
+        scene.watch().await.2.unbounded_send(Err(problem(Code::Compacted))).unwrap();
+        scene.transacts(20, Some(&[&[&key(1, 4, 4)]])).await;
+        let (_, after, events) = scene.watch().await;
+        assert_eq!(after, Some(revision(20)));
+        events.unbounded_send(deleted(&key(1, 4, 4), 21)).unwrap();
+        for at in expected {
+            assert_eq!(next(&mut answers).await.events[0].kv.as_ref().unwrap().mod_revision, at);
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_watch_begins_at_its_revision_once_a_busy_node_has_room() {
+    let mut scene = Scene::new().await;
+    scene.watch_refusals.lock().unwrap().extend([Code::RateLimited, Code::Overloaded]);
+    let (_requests, mut answers) =
+        scene.client.open("Watch/Watch", create(|w| w.start_revision = 5)).await.unwrap();
+    assert!(!next(&mut answers).await.canceled);
+    let (_, after, events) = scene.watch().await;
+    events.unbounded_send(deleted(&key(1, 4, 4), 6)).unwrap();
+    assert_eq!((after, next(&mut answers).await.events.len()), (Some(revision(4)), 1));
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_idle_watch_with_progress_notify_gets_a_report_every_ten_minutes() {
+    let scene = Scene::new().await;
+    let (_requests, mut answers) =
+        scene.client.open("Watch/Watch", create(|w| w.progress_notify = true)).await.unwrap();
+    next(&mut answers).await;
+    for _ in 0..2 {
+        assert!(kunci_process::timeout(Duration::from_secs(599), answers.message()).await.is_err());
+        assert_eq!(next(&mut answers).await.header.unwrap().revision, 10);
+    }
 }

@@ -11,8 +11,6 @@ use std::time::Duration;
 
 /// gRPC's status for a session that isn't there.
 const NOT_FOUND: &str = "5";
-/// gRPC's status for a put on a name that a delay, a closure or a waiter blocks.
-const FAILED_PRECONDITION: &str = "9";
 /// gRPC's statuses for a cluster that can't serve now: `RESOURCE_EXHAUSTED` and `UNAVAILABLE`.
 const NOT_NOW: [&str; 2] = ["8", "14"];
 
@@ -21,8 +19,6 @@ const NOT_NOW: [&str; 2] = ["8", "14"];
 pub(super) enum EtcdFailure {
     /// Its session is over.
     SessionOver,
-    /// The put was refused because of something that isn't visible as a key: a delay, a closure or a waiter.
-    Blocked,
     /// It may take effect at any later time, or never.
     Unknown,
 }
@@ -70,9 +66,6 @@ impl EtcdCalls {
         match failure {
             GrpcFailure::Status(code, text) if code == NOT_FOUND || text.contains("session is expired") => {
                 return EtcdFailure::SessionOver;
-            }
-            GrpcFailure::Status(code, text) if code == FAILED_PRECONDITION && is_blocked(text) => {
-                return EtcdFailure::Blocked;
             }
             GrpcFailure::Status(code, _) if !NOT_NOW.contains(&code.as_str()) => {
                 self.link.nonsense((path, failure));
@@ -271,10 +264,6 @@ impl EtcdCalls {
         self.link.record().watches[watch].changes.push((revision, text(&key.key), after));
         next
     }
-}
-
-fn is_blocked(text: &str) -> bool {
-    ["lock_delay", "closed", "waiters_ahead"].iter().any(|code| text.starts_with(&format!("kunci: {code}:")))
 }
 
 /// Compares whether a key was created at a revision; at 0, whether it is absent.

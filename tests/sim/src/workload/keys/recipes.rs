@@ -10,6 +10,8 @@ use std::time::Duration;
 
 /// How long a client waits in the queue.
 const PATIENCE: Duration = Duration::from_secs(5);
+/// How long it waits for a name that a delay, a closure or a waiter blocks. A longer silence would count as a lost answer.
+const ONE_KEY_PATIENCE: Duration = Duration::from_secs(2);
 
 /// How the work of a session ends.
 enum SessionEnd {
@@ -56,9 +58,6 @@ pub(super) async fn work(mut client: KeyClient) {
                 calls.revoke(session).await;
             }
             Err(EtcdFailure::SessionOver) => calls.note_session_over(session),
-            Err(EtcdFailure::Blocked) => {
-                client.link.nonsense("that a name is blocked which no lease has had");
-            }
             Ok(SessionEnd::Revoked) | Err(EtcdFailure::Unknown) => calls.revoke(session).await,
         }
     }
@@ -71,7 +70,7 @@ async fn keep_alive(calls: &EtcdCalls, session: OwnSession) {
         kunci_process::sleep(Duration::from_millis(pause_ms)).await;
         pause_ms = match calls.keep_alive(session).await {
             Ok(()) => session.ttl_ms / 3,
-            Err(EtcdFailure::Unknown | EtcdFailure::Blocked) => 200,
+            Err(EtcdFailure::Unknown) => 200,
             Err(EtcdFailure::SessionOver) => return,
         };
     }
@@ -121,11 +120,20 @@ impl SessionJobs<'_> {
         let name = self.client.lock_name();
         let key = self.key(name.clone(), format!("{}-{asked_us}", self.client.link.name));
         let used = if name.starts_with(KEYS_ONLY) { KeyUse::EtcdKey } else { KeyUse::EtcdBesideLeases };
-        let created =
-            match self.calls.create_and_read(key, (&NameSet::One(name.clone()), RangePick::All)).await {
-                Err(EtcdFailure::Blocked) if used == KeyUse::EtcdBesideLeases => None,
-                answer => answer?.0,
-            };
+        let names = NameSet::One(name.clone());
+        let creating = self.calls.create_and_read(key, (&names, RangePick::All));
+        let (created, _) = if used == KeyUse::EtcdKey {
+            creating.await?
+        } else {
+            // The node keeps the session alive while the call waits, but the answer promises no time.
+            let (link, life) = (&self.client.link, LifeOf::Session(self.session.id));
+            link.record().extending(&life, self.session.ttl_ms, asked_us);
+            let answer = kunci_process::timeout(ONE_KEY_PATIENCE, creating)
+                .await
+                .unwrap_or(Err(EtcdFailure::Unknown))?;
+            link.record().extended(&life, 0..link.now_us(), Some(0));
+            answer
+        };
         Ok(created.map(|key| self.holds(&name, key, asked_us, used)))
     }
 
