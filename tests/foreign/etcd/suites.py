@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import shutil
 from pathlib import Path
 
@@ -68,6 +69,21 @@ def own_pytest(file: str, requirements: str):
         return Run([str(python), *PYTEST, str(HERE / "python" / file)], room.folder)
 
     return run
+
+
+def edges(room: Room, _target: Target) -> Run:
+    """Our tests of several clients on nodes that the tests start."""
+    env = {
+        "FOREIGN_ETCDCTL": str(etcdctl_of_debian(room)),
+        "FOREIGN_ETCD3GW": str(room.venv(REQUIREMENTS / "tooz.txt")),
+        "FOREIGN_NODE_ETCD3": str(room.npm(HERE / "node") / "node_modules/etcd3"),
+    }
+    python = room.venv(REQUIREMENTS / "etcd3.txt")
+    return Run([str(python), *PYTEST, "--tb=short", str(HERE / "python/test_edges.py")], room.folder, env)
+
+
+def needs_kunci(_room: Room) -> str | None:
+    return None if os.environ.get("KUNCI_BIN") else "needs KUNCI_BIN"
 
 
 def postgres_programs() -> Path | None:
@@ -164,5 +180,7 @@ SUITES = [
     Suite("go-concurrency", "etcd's Go package concurrency 3.4.23, Debian's sources, own tests", go, 8,
           needs=(*DEBIAN, "go"), optional=True),
     Suite("go-recipes", "etcd's Go client 3.6.17: barriers, RWMutex, Mutex, own tests", go_recipes, 9, needs=("go",)),
+    Suite("etcd-edges", "closures, full limits and merges, on nodes of its own", edges, 10, seconds_max=400,
+          needs=("etcdctl", *NODE), optional=True, obstacle=needs_kunci),
     Suite("jetcd", "jetcd 0.8.5 locks, elections, leases, own tests", jetcd, 10, needs=("javac", "mvn")),
 ]
