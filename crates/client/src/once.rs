@@ -96,7 +96,7 @@ impl RunOnce {
                 return Err(error.into());
             }
             Err(error) => {
-                tracing::warn!(%error, "a finished job's lock isn't released, so the job may run again")
+                tracing::warn!(%error, "a finished job's lock isn't released, so the job may run again");
             }
             Ok(()) => {}
         }
