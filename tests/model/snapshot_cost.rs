@@ -5,7 +5,7 @@
 use kunci_core::LockTable;
 use kunci_core::command::{Acquire, AskKeys, Command, Entry, Proof, Provenance, Release, RequestIdFrom};
 use kunci_core::key::tree::{
-    ConnectionNumber, TreeAction, TreeCall, TreeCalls, TreeRequest, ZnodeMode, ZnodeWrite,
+    ConnectionNumber, TreeAction, TreeCall, TreeCalls, TreeRequest, ZnodeAcl, ZnodeMode, ZnodeWrite,
 };
 use kunci_core::key::{KeyLife, KeyOperation, KeyRequest, Put, Transaction};
 use kunci_core::reply::{AcquireReply, Reply};
@@ -299,8 +299,13 @@ fn znodes_take_no_more_memory_than_the_policy_counts() {
         for (mode, suffix) in [(ZnodeMode::Container, ""), (ZnodeMode::Ephemeral, "/e")] {
             measured.step("znodes", 0, |number| {
                 let name = ResourceName::from_log(&format!("{number:_<length$b}{suffix}"));
-                let create = ZnodeWrite::Create(Some(KeyValue::from_log(ValueForm::Plain, &[0; 100])), mode);
+                let create = ZnodeWrite::Create(
+                    Some(KeyValue::from_log(ValueForm::Plain, &[0; 100])),
+                    mode,
+                    ZnodeAcl::OPEN,
+                );
                 let calls = TreeCalls {
+                    identities: Vec::new(),
                     owner: Owner::from_log("o"),
                     wall_ms: 0,
                     calls: vec![TreeCall::Write(vec![(name, create)])],

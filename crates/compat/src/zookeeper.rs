@@ -4,12 +4,14 @@
 //! result. The rules about znodes are in `kunci_core::key::tree`. Watches aren't replicated: each node keeps those of its clients.
 
 mod connection;
+mod credentials;
 mod fault;
 mod four_letters;
 #[cfg(any(fuzzing, test))]
 pub mod fuzzing;
 mod handshake;
 mod jute;
+mod listing;
 mod request;
 mod response;
 mod session;
@@ -22,8 +24,10 @@ pub use watchers::TreeWatchers;
 
 use crate::{DoorClient, DoorNode};
 use futures::future::BoxFuture;
+use futures::stream::BoxStream;
+use kunci_core::key::tree::{ChildListing, LEVEL_OF_RECIPES, TreeCall};
 use kunci_process::{BoxedStream, LogThrottle};
-use kunci_types::Ttl;
+use kunci_types::{ResourceName, Ttl};
 use std::sync::Arc;
 use tokio_util::sync::CancellationToken;
 
@@ -34,7 +38,28 @@ pub trait ZooKeeperNode: DoorNode {
 
     /// What the node tells probes; `None` while it can't serve sessions.
     fn serving(&self) -> Option<ServingNode>;
+
+    /// The children of a znode.
+    fn child_listing(&self, name: &ResourceName) -> Option<ChildListing>;
+
+    /// What a client may read.
+    fn read_rights(&self, client: &DoorClient, access_token: Option<&str>) -> ReadRights;
+
+    /// Has an item after the access rules have changed.
+    fn access_changes(&self) -> BoxStream<'static, ()>;
 }
+
+/// What a watch needs from the access rules.
+#[derive(Clone, Copy, Debug)]
+pub enum WatchNeed<'a> {
+    /// The right to this read.
+    Read(&'a TreeCall),
+    /// The right to pass the ACL of this znode.
+    PassAcl(&'a str),
+}
+
+/// Says whether the node's access rules now meet a need. No denial is counted or recorded.
+pub type ReadRights = Box<dyn Fn(WatchNeed<'_>) -> bool + Send + Sync>;
 
 /// A node that knows its leader.
 #[derive(Clone, Copy, Debug)]
@@ -53,12 +78,18 @@ pub struct ZooKeeperServer {
     node: Arc<dyn ZooKeeperNode>,
     watchers: Arc<TreeWatchers>,
     log: Arc<LogThrottle>,
+    /// One long listing is made at a time.
+    listing: Arc<tokio::sync::Mutex<()>>,
 }
 
 impl ZooKeeperServer {
     /// Creates the server for the znodes of `node`. The caller must pass the node's events to `watchers`.
     pub fn new(node: Arc<dyn ZooKeeperNode>, watchers: Arc<TreeWatchers>) -> Self {
-        Self { node, watchers, log: Arc::default() }
+        Self { node, watchers, log: Arc::default(), listing: Arc::default() }
+    }
+
+    fn has_acls(&self) -> bool {
+        self.node.feature_level() >= LEVEL_OF_RECIPES
     }
 
     /// Serves one connection, from its first byte, until it ends. Once `stop` is cancelled, the requests that are being

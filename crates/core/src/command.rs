@@ -2,7 +2,7 @@
 
 use crate::cell::{CellCommand, LEVEL_OF_CELLS};
 pub use crate::entry::{Entry, Provenance};
-use crate::key::tree::{LEVEL_OF_TREE, TreeAction, TreeRequest};
+use crate::key::tree::{TreeAction, TreeRequest};
 use crate::key::{KeyRequest, LEVEL_OF_LASTING_KEYS};
 pub use crate::merge::Merge;
 use crate::request_key::RequestKey;
@@ -93,7 +93,7 @@ impl Command {
             | Self::Release(Release { session: Some(_), .. }) => LEVEL_OF_SESSIONS,
             Self::Cell(_) => LEVEL_OF_CELLS,
             Self::SetPolicy(SetPolicy { keys_without_end_max: Some(_), .. }) => LEVEL_OF_LASTING_KEYS,
-            Self::Keys(AskKeys { request: KeyRequest::Tree(_), .. }) => LEVEL_OF_TREE,
+            Self::Keys(AskKeys { request: KeyRequest::Tree(request), .. }) => request.feature_level(),
             Self::Keys(AskKeys { request: KeyRequest::Transact(transaction), .. }) => {
                 transaction.feature_level()
             }

@@ -8,6 +8,7 @@ use crate::key::record::KeyRecord;
 use crate::key::{KeyEvent, KeySelection, KeyView};
 use crate::request_key::RequestKey;
 use crate::znode::ZnodeChange;
+use crate::znode::acl::ChangeAcls;
 use kunci_types::{
     CallerName, ClientAddress, ClosureId, ClusterTime, EventName, FencingToken, LeaseEnd, LeaseId, LockMode,
     Owner, Reason, ResourceName, ResourceScope, Revision, SessionId, WaitEnd,
@@ -61,6 +62,8 @@ pub enum EventKind {
         name: ResourceName,
         /// What happened to it.
         change: ZnodeChange,
+        /// Who may be notified.
+        acls: ChangeAcls,
     },
     /// The limits changed.
     PolicyChanged,
@@ -213,7 +216,7 @@ pub enum Requester {
 
 /// A key before and after an event. Only [`Event::of_key`] shows its values.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct KeyStates(pub(crate) KeyChange);
+pub struct KeyStates(pub(crate) KeyChange, pub(crate) ChangeAcls);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum KeyChange {
@@ -308,17 +311,18 @@ impl Event {
     }
 
     /// The change of the tree that this event is, if any.
-    pub fn of_znode(&self) -> Option<(&ResourceName, ZnodeChange)> {
-        if let EventKind::Znode { name, change } = &self.kind {
-            return Some((name, *change));
+    pub fn of_znode(&self) -> Option<(&ResourceName, ZnodeChange, &ChangeAcls)> {
+        if let EventKind::Znode { name, change, acls } = &self.kind {
+            return Some((name, *change, acls));
         }
-        let EventKind::Resource { resource, requester: Requester::Key(KeyStates(states)), .. } = &self.kind
+        let EventKind::Resource { resource, requester: Requester::Key(KeyStates(states, acls)), .. } =
+            &self.kind
         else {
             return None;
         };
         states.key().is_znode().then_some(match states {
-            KeyChange::Put { .. } => (resource, ZnodeChange::Created),
-            KeyChange::Ended(_) => (resource, ZnodeChange::Deleted),
+            KeyChange::Put { .. } => (resource, ZnodeChange::Created, acls),
+            KeyChange::Ended(_) => (resource, ZnodeChange::Deleted, acls),
         })
     }
 

@@ -3,11 +3,13 @@
 use crate::broken::broken;
 use crate::effects::Effects;
 use crate::grant::LeaseBeginning;
+use crate::key::tree::LEVEL_OF_RECIPES;
 use crate::reply::AcquireReply;
 use crate::session::SessionEnding;
 use crate::table::LockTable;
 use crate::wait::WaitFailure;
 use crate::znode::parent_of;
+use crate::znode::recipe::semaphore_of;
 use alloc::collections::VecDeque;
 use core::ops::Bound;
 use kunci_types::{LockSet, ResourceName};
@@ -28,10 +30,13 @@ impl LockTable {
         answers
     }
 
-    /// As [`Self::hand_off`], for the name of a deleted ephemeral znode and for its parent's.
+    /// As [`Self::hand_off`], for the name of a deleted ephemeral znode, its parent's and its semaphore's.
     pub(crate) fn hand_off_znode(&mut self, effects: &mut Effects, name: ResourceName) -> usize {
         let parent = ResourceName::from_log(parent_of(name.as_str()));
-        self.hand_off(effects, &name.into()) + self.hand_off(effects, &parent.into())
+        let semaphore = semaphore_of(name.as_str())
+            .filter(|_| self.feature_level() >= LEVEL_OF_RECIPES)
+            .map(ResourceName::from_log);
+        [name, parent].into_iter().chain(semaphore).map(|name| self.hand_off(effects, &name.into())).sum()
     }
 
     /// Serves one queue, and adds to `further` the other resources whose queues have changed by that.
@@ -76,7 +81,7 @@ impl LockTable {
                 break;
             }
         }
-        answers
+        answers + self.open_gates(effects, resource, further)
     }
 
     /// Serves the queues of all resources whose names are `from` or later. If they are too many for one entry, the next entries
@@ -91,8 +96,10 @@ impl LockTable {
     pub(crate) fn continue_hand_offs(&mut self, effects: &mut Effects) {
         let Some(mut from) = self.head.pending_hand_off.clone().map(Bound::Included) else { return };
         loop {
-            let next = self.store.index().queues.range((from, Bound::Unbounded)).next();
-            self.head.pending_hand_off = next.map(|(resource, _)| resource.clone());
+            let (index, rest) = (self.store.index(), (from, Bound::Unbounded));
+            let queued = index.queues.range(rest.clone()).next().map(|(resource, _)| resource);
+            let gated = index.tree.gated.range(rest).next().map(|(resource, _)| resource);
+            self.head.pending_hand_off = queued.into_iter().chain(gated).min().cloned();
             let Some(resource) = self.head.pending_hand_off.clone().filter(|_| effects.hand_offs.take())
             else {
                 return;

@@ -102,6 +102,12 @@ pub enum Bug {
     OldConnectionWrites,
     /// A node answers ZooKeeper's pings although it can't extend the session.
     PingWithoutQuorum,
+    /// A ZooKeeper contender that has to wait for a native lock is shown no gate.
+    GateUnseen,
+    /// The znodes of a semaphore don't hold its name.
+    SemaphoreUnseen,
+    /// The ACL of a znode permits everything.
+    AclIgnored,
     /// The target of a move doesn't raise its revision.
     MoveWithoutRaise,
     /// The source gives a sealed move up without its target.

@@ -13,7 +13,7 @@ use crate::key::record::{KeyEnd, KeyRecord};
 use crate::request::RequestRecord;
 use crate::store::Queue;
 use crate::table::LockTable;
-use crate::znode::{Znode, parent_of};
+use crate::znode::{Znode, ZnodeClaim, parent_of};
 use kunci_types::ResourceName;
 
 impl LockTable {
@@ -58,6 +58,10 @@ impl LockTable {
         }
         self.store.records().all_keys().for_each(|key| self.check_key(key));
         self.store.records().znodes.written().for_each(|znode| self.check_znode(znode));
+        for name in self.store.index().tree.gated.keys() {
+            let is_served = self.gated_in_turn(name).is_none() || self.head.pending_hand_off.is_some();
+            assert!(is_served, "I3: {name} is free for a contender that still waits");
+        }
         for (resource, queue) in &self.store.index().queues {
             self.check_queue(resource, queue);
         }
@@ -127,19 +131,22 @@ impl LockTable {
         assert!(is_in_order, "I2: the key {name} has token {token} and was changed at {changed}");
         if key.is_znode() {
             // I11 (S2): the key of a znode has its session, and its `czxid` as the token.
-            let stat = self
-                .store
-                .records()
-                .znodes
-                .get(name.as_str())
-                .map(|znode| (znode.stat.session, znode.stat.created));
+            let znode = self.store.records().znodes.get(name.as_str());
+            let stat = znode.map(|znode| (znode.stat.session, znode.stat.created));
             assert!(
                 stat == Some((key.session(), token.revision())),
                 "I11: the key {name} differs from its znode"
             );
-            // I1 (S1): nothing else holds the name of its parent.
-            let parent = ResourceName::from_log(parent_of(name.as_str()));
-            assert!(self.store.occupants(&parent).is_none(), "I1: {parent} is held beside the znode {name}");
+            // I1 (S1): no other protocol holds the names that it holds.
+            for held in
+                znode.into_iter().filter(|znode| znode.claim != ZnodeClaim::Gated).flat_map(Znode::held_names)
+            {
+                let is_alone = self
+                    .store
+                    .occupants(&held)
+                    .is_none_or(|other| other.key().is_some_and(|key| key.is_znode()));
+                assert!(is_alone, "I1: {held} is held beside the znode {name}");
+            }
         }
         match key.end {
             // I4 (S7, L1): the index knows when a key ends.

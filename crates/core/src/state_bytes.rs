@@ -8,7 +8,7 @@
 //! only if its value grows beyond that.
 
 use crate::request::LeaseTerms;
-use crate::znode::Znode;
+use crate::znode::{Znode, ZnodeClaim};
 use kunci_types::{CallerName, KeyValue, Owner, ResourceName};
 
 /// The record of an ended request, or of a cancel whose request hasn't arrived, plus the usage counter of its network.
@@ -63,7 +63,9 @@ pub(crate) fn of_value(value: &KeyValue) -> u64 {
 
 /// A znode with its data.
 pub(crate) fn of_znode(znode: &Znode) -> u64 {
-    ZNODE_BYTES + of_name(&znode.name) + u64::from(znode.stat.data_bytes)
+    // Any other claim has further places in the indexes.
+    let copies = if znode.claim == ZnodeClaim::Parent { 1 } else { 2 };
+    copies * (ZNODE_BYTES + of_name(&znode.name)) + u64::from(znode.stat.data_bytes) + znode.acl.bytes()
 }
 
 fn of_name(name: &ResourceName) -> u64 {

@@ -11,7 +11,8 @@ use crate::request_key::RequestKey;
 use crate::store::Queue;
 use crate::table::LockTable;
 use crate::view::{HeldView, View};
-use kunci_types::{LockMode, LockSet, ResourceName};
+use crate::znode::Znode;
+use kunci_types::{LockMode, LockSet, ResourceName, Revision};
 
 impl LockTable {
     /// The first of `locks` that `request` can't have now. The request may wait already, or be new.
@@ -26,8 +27,11 @@ impl LockTable {
                 occupants.holdings().is_some_and(|holdings| holdings.fits(locks.mode(), holders_max))
             })
         };
-        let is_first =
-            |resource| self.store.queue(resource).and_then(Queue::head).is_none_or(|head| head == request);
+        let arrived_before = |other| self.store.waiter(request).is_some_and(|waiter| waiter.place < other);
+        let is_first = |resource| {
+            self.store.queue(resource).and_then(Queue::head).is_none_or(|head| head == request)
+                && self.first_gated(resource).is_none_or(|(created, _)| arrived_before(*created))
+        };
         let is_open = |resource| self.head.closures.over(resource).is_none();
         #[cfg(kunci_inject)]
         let (is_first, is_open) = (
@@ -56,11 +60,31 @@ impl LockTable {
         is_free && self.head.closures.over(name).is_none()
     }
 
-    /// Whether an ephemeral znode may have this name, or be a child of it. A waiter stops new children, so that it gets its turn.
-    pub(crate) fn has_room_for_znode(&self, name: &ResourceName) -> bool {
-        self.store.occupants(name).is_none_or(|occupants| occupants.key().is_some_and(|key| key.is_znode()))
-            && self.store.queue(name).and_then(Queue::head).is_none()
-            && self.head.closures.over(name).is_none()
+    /// The first name that a new or gated ephemeral znode can't have now. An earlier waiter stops it, and so gets its turn.
+    pub(crate) fn first_blocked_for_znode(&self, znode: &Znode) -> Option<ResourceName> {
+        znode.needed_names().find(|name| {
+            let waiter = self.store.queue(name).and_then(|queue| queue.attached.keys().next());
+            let mut places = waiter.into_iter().chain(self.first_gated(name).map(|(created, _)| created));
+            self.store
+                .occupants(name)
+                .is_some_and(|occupants| occupants.key().is_none_or(|key| !key.is_znode()))
+                || places.any(|place| *place < znode.stat.created)
+                || self.head.closures.over(name).is_some()
+        })
+    }
+
+    /// The first gated contender that needs a name, if it can have all its names now.
+    pub(crate) fn gated_in_turn(&self, name: &ResourceName) -> Option<&Znode> {
+        let (_, first) = self.first_gated(name)?;
+        self.store
+            .records()
+            .znodes
+            .get(first.as_str())
+            .filter(|znode| self.first_blocked_for_znode(znode).is_none())
+    }
+
+    fn first_gated(&self, name: &ResourceName) -> Option<(&Revision, &ResourceName)> {
+        self.store.index().tree.gated.get(name)?.first_key_value()
     }
 
     /// The mode that others use for the resource, if the mode of `locks` conflicts with it. An exclusive request never gets

@@ -1,9 +1,14 @@
 //! The record of a znode, and the map of all znodes.
 
+pub(crate) mod acl;
+pub(crate) mod recipe;
+
 use crate::broken::broken;
 use crate::maps::NameTrie;
+use acl::{ChangeAcls, ZnodeAcl};
 use alloc::string::String;
 use kunci_types::{ClientAddress, ClusterTime, KeyValue, ResourceName, Revision, SessionId, ValueForm};
+use recipe::{RecipeChild, semaphore_of};
 use triomphe::Arc;
 
 /// The znodes that every tree has, each the only child of the one before it. Curator watches the last one.
@@ -54,6 +59,19 @@ pub enum ZnodeChange {
     Deleted,
 }
 
+/// Which names an ephemeral znode keeps from other protocols.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum ZnodeClaim {
+    /// Its parent's.
+    Parent,
+    /// Its parent's and its semaphore's.
+    Semaphore,
+    /// None yet: it waits behind a gate.
+    Gated,
+    /// It has waited. Now it has its parent's name, and its semaphore's if it belongs to one.
+    PastGate,
+}
+
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Znode {
     pub(crate) name: ResourceName,
@@ -62,6 +80,8 @@ pub(crate) struct Znode {
     /// How many children were created.
     pub(crate) sequence: u32,
     pub(crate) is_container: bool,
+    pub(crate) claim: ZnodeClaim,
+    pub(crate) acl: ZnodeAcl,
     /// Set for a container that has lost its last child.
     pub(crate) ends_at: Option<ClusterTime>,
     /// The client that last wrote it, against whose network its bytes count.
@@ -83,7 +103,40 @@ impl Znode {
             data_bytes: bytes_of(&data),
             child_count: 0,
         };
-        Self { name, data, stat, sequence: 0, is_container: false, ends_at: None, address: None }
+        Self {
+            name,
+            data,
+            stat,
+            sequence: 0,
+            is_container: false,
+            claim: ZnodeClaim::Parent,
+            acl: ZnodeAcl::OPEN,
+            ends_at: None,
+            address: None,
+        }
+    }
+
+    /// The names that an ephemeral znode holds, or will hold once its gate opens. The last is the one that its program knows.
+    pub(crate) fn held_names(&self) -> impl Iterator<Item = ResourceName> {
+        let name = self.name.as_str();
+        let semaphore = if self.claim == ZnodeClaim::Parent { None } else { semaphore_of(name) };
+        #[cfg(kunci_inject)]
+        let semaphore = semaphore.filter(|_| !crate::injected::is(crate::injected::Bug::SemaphoreUnseen));
+        core::iter::once(parent_of(name)).chain(semaphore).map(ResourceName::from_log)
+    }
+
+    /// [`Self::held_names`] and its own.
+    pub(crate) fn needed_names(&self) -> impl Iterator<Item = ResourceName> {
+        self.held_names().chain([self.name.clone()])
+    }
+
+    /// The name of the gate behind which it waits.
+    pub(crate) fn gate(&self) -> Option<ResourceName> {
+        #[cfg(kunci_inject)]
+        if crate::injected::is(crate::injected::Bug::GateUnseen) {
+            return None;
+        }
+        if self.claim == ZnodeClaim::Gated { RecipeChild::parse(self.name.as_str())?.gate() } else { None }
     }
 
     pub(crate) fn with_data(&self, data: ZnodeData, changed: Revision, changed_wall_ms: u64) -> Self {
@@ -105,8 +158,13 @@ impl Znode {
         }
     }
 
-    fn with_child(&self, revision: Revision) -> Self {
-        let sequence = self.next_sequence().map_or(SEQUENCE_END, |number| number + 1);
+    fn with_child(&self, revision: Revision, claim: ZnodeClaim) -> Self {
+        let after = |taken| self.next_sequence().map_or(SEQUENCE_END, |number| number + taken);
+        let sequence = match claim {
+            ZnodeClaim::Parent | ZnodeClaim::Semaphore => after(1),
+            ZnodeClaim::Gated => after(2),
+            ZnodeClaim::PastGate => self.sequence,
+        };
         Self { sequence, ends_at: None, ..self.with_child_count(self.stat.child_count + 1, revision) }
     }
 
@@ -150,7 +208,7 @@ pub fn is_reserved(name: &ResourceName) -> bool {
 }
 
 /// A name's parent, and its last part.
-fn split(name: &str) -> (&str, &str) {
+pub(crate) fn split(name: &str) -> (&str, &str) {
     name.rsplit_once('/').unwrap_or(("", name))
 }
 
@@ -176,6 +234,13 @@ impl Znodes {
         self.0.get(&place_of(name)).map(|znode| &**znode)
     }
 
+    /// The ACLs of a znode and of its parent. A gate has its parent's.
+    pub(crate) fn acls(&self, name: &ResourceName) -> ChangeAcls {
+        let of = |name| self.get(name).map(|znode| znode.acl.clone());
+        let parent = of(parent_of(name.as_str())).unwrap_or_default();
+        ChangeAcls { own: of(name.as_str()).unwrap_or_else(|| parent.clone()), parent }
+    }
+
     /// Creates, replaces or deletes a znode at a revision and a time, and updates its parent. `replaced` is called with the old
     /// and the new state of each.
     pub(crate) fn edit(
@@ -190,7 +255,7 @@ impl Znodes {
             let parent = parent_of(name.as_str());
             let old = self.get(parent).unwrap_or_else(|| broken("I11: a znode has no parent"));
             let new = if change == ZnodeChange::Created {
-                old.with_child(revision)
+                old.with_child(revision, znode.claim)
             } else {
                 old.without_child(revision, now)
             };
@@ -237,11 +302,11 @@ mod tests {
         let new = Znode::new(ResourceName::from_log("lock"), None, Revision::ZERO, 0);
         let last = Znode { sequence: 2_147_483_646, ..new };
         assert_eq!(last.next_sequence(), Some(2_147_483_646));
-        let used_up = last.with_child(Revision::ZERO);
+        let used_up = last.with_child(Revision::ZERO, ZnodeClaim::Parent);
         assert_eq!(used_up.next_sequence(), None);
         let empty = used_up.without_child(Revision::ZERO, ClusterTime::START);
         assert_eq!(
-            (empty.next_sequence(), empty.with_child(Revision::ZERO).next_sequence()),
+            (empty.next_sequence(), empty.with_child(Revision::ZERO, ZnodeClaim::Parent).next_sequence()),
             (Some(0), Some(1))
         );
     }

@@ -113,7 +113,7 @@ async fn isolate_followers(sim: &Simulation) {
         if follows(one) {
             let routes = names.iter().flat_map(|other| [(one, other), (other, one)]);
             routes.clone().for_each(|(from, to)| sim.network().cut(from, to));
-            sleep(Duration::from_secs(4)).await;
+            sleep(Duration::from_secs(7)).await;
             routes.for_each(|(from, to)| sim.network().mend(from, to));
             sleep(Duration::from_secs(2)).await;
         }

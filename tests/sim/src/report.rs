@@ -81,7 +81,7 @@ pub enum KeyUse {
     ZnodeHolderDoubts,
     /// It searched for its znode after a create without a response.
     ZnodeSearched,
-    /// Its create was refused, as when a native client has the lock's name.
+    /// It waited behind a gate, because a native client had the lock's name.
     ZnodeMetLease,
     /// A native client got that name.
     LeaseBesideZnodes,

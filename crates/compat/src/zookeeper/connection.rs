@@ -1,23 +1,32 @@
 //! Serves the requests of one connection in their order. One request to the leader is under way, with all consecutive calls.
 
+use super::credentials::{self, DigestLogin, KeeperCredentials};
 use super::fault::{KeeperCode, Rejection, Served};
 use super::handshake::SessionHandshake;
 use super::request::{self, CallPurpose, KeeperRequest, RequestQueue, op};
 use super::response::{put_code, put_notification, put_result};
 use super::session::{KeeperSession, too_slow};
-use super::watches::ConnectionWatches;
-use super::wire::{JuteStream, REQUEST_BYTES_MAX};
+use super::watchers::WatchKind;
+use super::watches::{ConnectionWatches, WatchTarget};
+use super::wire::{JuteStream, REFUSAL_PAUSE, REQUEST_BYTES_MAX};
 use super::{ZooKeeperServer, four_letters};
 use crate::DoorClient;
-use kunci_core::key::tree::{CallOutcome, CallResult, TREE_OPERATIONS_MAX, TreeCall, TreeCalls};
-use kunci_process::{BoxedStream, now, since, since_1970, timeout_at};
+use futures::StreamExt as _;
+use kunci_core::key::tree::{
+    CallOutcome, CallResult, LEVEL_OF_RECIPES, ReadOf, TREE_OPERATIONS_MAX, TreeCall, TreeCalls, ZnodeFault,
+    ZnodeWrite,
+};
+use kunci_process::{BoxedStream, now, since, since_1970, sleep_until, timeout_at};
 use kunci_types::{Owner, ResourceName, Revision};
+use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 /// How long a client has to connect and to authenticate.
 const HANDSHAKE_WITHIN: Duration = Duration::from_secs(10);
+/// The most watches of a connection that wait for a right. They don't count against the node's limit.
+const FORBIDDEN_WATCHES_MAX: usize = 4_096;
 
 pub(super) async fn serve(
     server: ZooKeeperServer,
@@ -26,29 +35,38 @@ pub(super) async fn serve(
     stop: CancellationToken,
 ) {
     let (server, client, mut stream) = (&server, &client, JuteStream::new(stream));
-    let deadline = now() + HANDSHAKE_WITHIN;
+    let opened_at = now();
+    let deadline = opened_at + HANDSHAKE_WITHIN;
     if stop.run_until_cancelled(four_letters::answer(server, client, &mut stream, deadline)).await
         != Some(Ok(()))
     {
         return;
     }
     let served = async {
-        let handshake = Box::pin(SessionHandshake { server, client, stream: &mut stream, deadline }.run());
+        let mut credentials = KeeperCredentials::of(client);
+        let handshake = Box::pin(
+            SessionHandshake { server, client, stream: &mut stream, credentials: &mut credentials, deadline }
+                .run(),
+        );
         let session = stop.run_until_cancelled(timeout_at(deadline, handshake)).await;
         let session = session.ok_or(Rejection::QUIET_END)?.map_err(|_| too_slow())??;
         let label =
             client.address.map_or_else(|| "zookeeper".to_owned(), |address| format!("zookeeper:{address}"));
+        let rights = server.node.read_rights(client, credentials.access_token.as_deref());
         let mut connection = KeeperConnection {
             server,
             client,
             owner: Owner::from_log(&label),
-            stream,
+            stream: &mut stream,
             session,
-            watches: ConnectionWatches::new(server.watchers.clone(), client.address),
+            credentials,
+            watches: ConnectionWatches::new(server.watchers.clone(), client.address, rights),
+            forbidden: BTreeMap::new(),
             requests: RequestQueue::new(),
             zxid: Revision::ZERO,
             served_at: now(),
         };
+        connection.watches.identities.clone_from(&connection.credentials.identities);
         connection.run(&stop).await
     };
     let leaderless = server.node.leaderless();
@@ -64,7 +82,12 @@ pub(super) async fn serve(
         ended = served => ended,
     };
     if let Err(rejection) = ended {
+        let was_refused = rejection.has_reason() || stream.has_refused;
         server.log(client, &rejection.with_code(None));
+        // go-zookeeper reconnects without a pause.
+        if was_refused {
+            sleep_until(opened_at + REFUSAL_PAUSE).await;
+        }
     }
 }
 
@@ -72,9 +95,12 @@ struct KeeperConnection<'a> {
     server: &'a ZooKeeperServer,
     client: &'a DoorClient,
     owner: Owner,
-    stream: JuteStream,
+    stream: &'a mut JuteStream,
     session: KeeperSession,
+    credentials: KeeperCredentials,
     watches: ConnectionWatches,
+    /// The watches of `setWatches` that the client has no right to. It can't be told, so they are tried again when its rights change.
+    forbidden: BTreeMap<WatchTarget, (i32, KeeperRequest)>,
     requests: RequestQueue,
     /// The revision of the last response. The client sends it with `setWatches`, so all its watches must have seen that far.
     zxid: Revision,
@@ -83,6 +109,7 @@ struct KeeperConnection<'a> {
 
 impl KeeperConnection<'_> {
     async fn run(&mut self, stop: &CancellationToken) -> Served {
+        let mut access_changes = self.server.node.access_changes().fuse();
         loop {
             self.watches.notify_all(&mut self.stream.output)?;
             self.write().await?;
@@ -97,11 +124,14 @@ impl KeeperConnection<'_> {
             if self.requests.is_empty() {
                 self.requests.shrink_to(16);
                 tokio::select! {
-                    biased;
-                    () = stop.cancelled() => {}
-                    () = self.watches.changed() => {}
-                    read = self.stream.read(self.session.deadline()) => read?,
-                }
+                                    biased;
+                                    () = stop.cancelled() => {}
+                                    Some(()) = access_changes.next() => self.apply_rights()?,
+                // Before the watches, which may fire without a pause.
+                read = self.stream.read(self.session.deadline()) => read?,
+                () = self.watches.changed() => {}
+
+                                }
             } else {
                 self.session.touch().await?;
                 self.serve_next().await?;
@@ -109,6 +139,21 @@ impl KeeperConnection<'_> {
                 tokio::task::consume_budget().await;
             }
         }
+    }
+
+    /// Closes the connection if it has lost the right to a watch: recipes then read again, and get the error.
+    fn apply_rights(&mut self) -> Served {
+        self.requests.extend(std::mem::take(&mut self.forbidden).into_values());
+        self.watches.check_rights()
+    }
+
+    async fn authenticate(&mut self, login: DigestLogin) -> Served {
+        self.session.keys = self.server.node.keys_for(self.client, Some(&login.access_token));
+        self.watches.rights = self.server.node.read_rights(self.client, Some(&login.access_token));
+        self.credentials.add(login);
+        self.watches.identities.clone_from(&self.credentials.identities);
+        self.requests.extend(std::mem::take(&mut self.forbidden).into_values());
+        self.session.extend().await.map_err(Rejection::of_credentials)
     }
 
     /// Writes the output while the session is fresh. A notification for a client whose ping is due waits for that ping, since it
@@ -137,15 +182,24 @@ impl KeeperConnection<'_> {
             }
             KeeperRequest::CloseSession => return self.close_session(xid).await,
             KeeperRequest::Acknowledge => Ok(KeeperCode::Ok),
-            KeeperRequest::Authenticate(token) => {
-                self.session.keys = self.server.node.keys_for(self.client, Some(&token));
-                self.session.extend().await.map(|()| KeeperCode::Ok).map_err(Rejection::of_credentials)
-            }
+            KeeperRequest::Authenticate(login) => self.authenticate(login).await.map(|()| KeeperCode::Ok),
             KeeperRequest::CheckWatches(name, kinds) => {
-                if_found(kinds.iter().filter(|kind| self.watches.has(&(name.clone(), **kind))).count())
+                let targets = kinds.iter().map(|kind| (name.clone(), *kind));
+                if_found(
+                    targets
+                        .filter(|target| self.watches.check(target) || self.forbidden.contains_key(target))
+                        .count(),
+                )
             }
             KeeperRequest::RemoveWatches(name, kinds) => {
-                if_found(kinds.iter().filter(|kind| self.watches.remove((name.clone(), **kind))).count())
+                let targets = kinds.iter().map(|kind| (name.clone(), *kind));
+                if_found(
+                    targets
+                        .filter(|target| {
+                            self.forbidden.remove(target).is_some() | self.watches.remove(target.clone())
+                        })
+                        .count(),
+                )
             }
             KeeperRequest::Rejected(rejection) => Err(rejection),
         };
@@ -165,13 +219,20 @@ impl KeeperConnection<'_> {
 
     async fn serve_calls(&mut self) -> Served {
         let mut weight_max = TREE_OPERATIONS_MAX;
-        let outcomes = loop {
+        let mut outcomes = loop {
             let rejection = match self.next_calls(weight_max) {
                 Err(rejection) => rejection,
                 Ok(calls) => {
                     let (is_alone, dispatched) = (calls.len() == 1, self.watches.dispatched());
                     let (owner, wall_ms) = (self.owner.clone(), since_1970().as_millis() as u64);
-                    match self.session.run(TreeCalls { owner, wall_ms, calls }).await {
+                    let identities = self
+                        .credentials
+                        .identities
+                        .iter()
+                        .filter(|_| self.server.has_acls())
+                        .cloned()
+                        .collect();
+                    match self.session.run(TreeCalls { owner, wall_ms, identities, calls }).await {
                         // A read may be older than a change that this node applied before the leader did.
                         Ok(outcomes) if outcomes.last().is_some_and(|last| last.revision < dispatched) => {
                             continue;
@@ -186,20 +247,88 @@ impl KeeperConnection<'_> {
                     }
                 }
             };
-            return match self.requests.pop_front() {
-                None | Some((_, KeeperRequest::Call(_, CallPurpose::Rewatch(..)))) => Err(rejection),
-                Some((xid, _)) => self.reject(xid, &rejection).await,
-            };
+            return self.refuse_call(rejection).await;
         };
+        self.complete_listing(&mut outcomes).await?;
         for outcome in &outcomes {
             self.watches
                 .notify_before(outcome.revision, &mut self.stream.output, self.session.deadline())
                 .await?;
-            if let Some((xid, KeeperRequest::Call(call, purpose))) = self.requests.pop_front() {
+            if let Err(rejection) = self.check_recursive_watch(outcome.revision).await {
+                self.refuse_call(rejection).await?;
+            } else if let Some((xid, KeeperRequest::Call(call, purpose))) = self.requests.pop_front() {
                 self.respond(xid, &call, &purpose, outcome);
             }
         }
         Ok(())
+    }
+
+    /// Refuses the first request, which is a call.
+    async fn refuse_call(&mut self, rejection: Rejection) -> Served {
+        let Some((xid, KeeperRequest::Call(call, purpose))) = self.requests.pop_front() else {
+            return Err(rejection);
+        };
+        if !matches!(purpose, CallPurpose::Rewatch(..)) {
+            return self.reject(xid, &rejection.of_call(&call)).await;
+        }
+        let may_wait =
+            rejection.code == Some(KeeperCode::NoAuth) && self.forbidden.len() < FORBIDDEN_WATCHES_MAX;
+        let Some(target) = call.names().next().cloned().zip(purpose.watch()).filter(|_| may_wait) else {
+            return Err(rejection);
+        };
+        self.server.log(self.client, &rejection);
+        self.stream.has_refused = true;
+        self.forbidden.insert(target, (xid, KeeperRequest::Call(call, purpose)));
+        Ok(())
+    }
+
+    /// If the first request sets a recursive watch, the leader has checked only the right to its znode, at this revision.
+    async fn check_recursive_watch(&mut self, revision: Revision) -> Served {
+        if let Some((_, KeeperRequest::Call(TreeCall::Read(name, _), purpose))) = self.requests.front()
+            && purpose.watch() == Some(WatchKind::Recursive)
+        {
+            self.watches.catch_up(revision, self.session.deadline()).await?;
+            self.watches.check_right(&(name.clone(), WatchKind::Recursive))?;
+        }
+        Ok(())
+    }
+
+    /// Replaces a last outcome that says that there are too many children. A call that is left without one is sent again.
+    async fn complete_listing(&mut self, outcomes: &mut Vec<CallOutcome>) -> Served {
+        if let Some(last) =
+            outcomes.pop_if(|last| last.result == CallResult::Failed(0, ZnodeFault::TooManyChildren))
+            && let Some((_, KeeperRequest::Call(TreeCall::Read(name, _), _))) =
+                self.requests.get(outcomes.len())
+        {
+            let deadline = self.session.deadline();
+            self.watches.catch_up(last.revision, deadline).await?;
+            let listed = timeout_at(deadline, Box::pin(self.server.list_here(name, last.revision))).await;
+            outcomes.extend(listed.map_err(|_| too_slow())?);
+        }
+        Ok(())
+    }
+
+    /// A call as the leader gets it.
+    fn with_acls(&self, mut call: TreeCall) -> Served<TreeCall> {
+        match &mut call {
+            TreeCall::Read(_, of @ ReadOf::Acl) if !self.server.has_acls() => *of = ReadOf::Stat,
+            TreeCall::Read(..) => {}
+            TreeCall::Write(writes) => {
+                for (_, write) in writes {
+                    if let ZnodeWrite::Create(.., acl) = write
+                        && !acl.is_open()
+                    {
+                        if !self.server.has_acls() {
+                            return Err(credentials::invalid(&format!(
+                                "needs feature level {LEVEL_OF_RECIPES}: see docs/upgrades.md"
+                            )));
+                        }
+                        *acl = self.credentials.resolve(acl)?;
+                    }
+                }
+            }
+        }
+        Ok(call)
     }
 
     /// The calls at the head of the queue, at least one. The connection listens for their watches from now on.
@@ -207,13 +336,14 @@ impl KeeperConnection<'_> {
         let (mut calls, mut weight) = (Vec::new(), 0);
         for (_, request) in &self.requests {
             let KeeperRequest::Call(call, purpose) = request else { break };
-            weight += call.weight();
             let target = purpose.watch().zip(call.names().next());
             let listens = target.map_or(Ok(()), |(kind, name)| self.watches.listen((name.clone(), kind)));
-            if !calls.is_empty() && (weight > weight_max || listens.is_err()) {
+            let call = listens.and_then(|()| self.with_acls(call.clone()));
+            weight += call.as_ref().map_or(0, TreeCall::weight);
+            if !calls.is_empty() && (weight > weight_max || call.is_err()) {
                 break;
             }
-            calls.push(listens.map(|()| call.clone())?);
+            calls.push(call?);
         }
         Ok(calls)
     }
@@ -231,8 +361,11 @@ impl KeeperConnection<'_> {
             missed.inspect(|missed| put_notification(&mut self.stream.output, *missed, name_at(0))).is_none()
         } else {
             let mut code = None;
-            if let CallResult::Failed(index, fault) = result {
-                let rejection = Rejection::of_fault(*fault, name_at(*index));
+            if let CallResult::Failed(index, fault) = result
+                && !matches!(purpose, CallPurpose::Single(op::ADD_WATCH, _))
+            {
+                let rejection = Rejection::of_fault(*fault, name_at(*index)).of_call(call);
+                self.stream.has_refused |= rejection.has_reason();
                 self.server.log(self.client, &rejection);
                 code = rejection.code;
             }

@@ -6,7 +6,10 @@ use super::ZooKeeperServer;
 use crate::DoorClient;
 use kunci_api::{Applied, Code, Problem};
 use kunci_core::key::RANGE_NAMES_MAX;
-use kunci_core::key::tree::ZnodeFault;
+use kunci_core::key::tree::{ReadOf, TreeCall, ZnodeFault, ZnodeMode, ZnodeWrite, is_of_latch};
+
+/// The kind of rejection for a watch above a limit.
+pub(super) const TOO_MANY_WATCHES: &str = "watches";
 
 /// The `err` of a response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -59,6 +62,38 @@ impl Rejection {
         Self { code, ..self }
     }
 
+    /// Whether kunci refuses, as opposed to an ordinary result such as `NoNode`.
+    pub(super) const fn has_reason(&self) -> bool {
+        self.reason.is_some()
+    }
+
+    /// With the code after which Curator's `LeaderLatch` asks again, if the refusal may pass. A latch gives up on every error but
+    /// `NoNode`, without telling its program. After that one it creates its containers, where it retries only `OperationTimeout`.
+    pub(super) fn of_call(self, call: &TreeCall) -> Self {
+        if !matches!(self.code, Some(KeeperCode::ApiError | KeeperCode::OperationTimeout)) {
+            return self;
+        }
+        let code = match (call, call.writes()) {
+            (_, [(name, ZnodeWrite::Create(_, ZnodeMode::EphemeralSequential, _))])
+                if is_of_latch(name.as_str()) =>
+            {
+                KeeperCode::NoNode
+            }
+            (TreeCall::Read(name, ReadOf::Data), _)
+                if self.kind == TOO_MANY_WATCHES && is_of_latch(name.as_str()) =>
+            {
+                KeeperCode::NoNode
+            }
+            (_, [(_, ZnodeWrite::Create(_, ZnodeMode::Container, _))])
+                if self.kind != Code::OtherCluster.as_str() =>
+            {
+                KeeperCode::OperationTimeout
+            }
+            _ => return self,
+        };
+        self.with_code(Some(code))
+    }
+
     pub(super) fn ends_connection(&self) -> bool {
         matches!(self.code, None | Some(KeeperCode::AuthFailed | KeeperCode::SessionMoved))
     }
@@ -92,6 +127,11 @@ impl Rejection {
             ZnodeFault::BadVersion => usual(KeeperCode::BadVersion),
             ZnodeFault::NotEmpty => usual(KeeperCode::NotEmpty),
             ZnodeFault::NoChildrenForEphemerals => usual(KeeperCode::NoChildrenForEphemerals),
+            ZnodeFault::NoAuth => own(
+                KeeperCode::NoAuth,
+                "by acl",
+                "its ACL or its parent's names none of the client's identities: call addAuth as its creator did",
+            ),
             ZnodeFault::Reserved => own(
                 KeeperCode::BadArguments,
                 "reserved",
@@ -105,7 +145,9 @@ impl Rejection {
             ZnodeFault::TooManyChildren => own(
                 KeeperCode::ApiError,
                 "children",
-                &format!("it has more than {RANGE_NAMES_MAX} children to list: use more parents"),
+                &format!(
+                    "it has more than {RANGE_NAMES_MAX} children to list in a pipeline: raise the feature level, or list it alone"
+                ),
             ),
         }
     }

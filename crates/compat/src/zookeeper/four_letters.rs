@@ -7,7 +7,7 @@ use crate::DoorClient;
 use tokio::time::Instant;
 
 /// Clients choose their features by it. Persistent watches came with 3.6. Go's client demands a date.
-const VERSION: &str = concat!("3.5.10-kunci-", env!("CARGO_PKG_VERSION"), ", built on 01/01/1970 00:00 GMT");
+const VERSION: &str = concat!("3.6.4-kunci-", env!("CARGO_PKG_VERSION"), ", built on 01/01/1970 00:00 GMT");
 /// All of ZooKeeper's words.
 const WORDS: &str =
     "conf cons crst dirs dump envi gtmk hash isro mntr ruok srst srvr stat stmk wchc wchp wchs";

@@ -31,7 +31,12 @@ pub fn connection(bytes: &[u8]) -> u64 {
     );
     for (xid, request) in requests {
         let KeeperRequest::Call(call, purpose) = request else { continue };
-        let calls = TreeCalls { owner: Owner::from_log("fuzzer"), wall_ms: 1, calls: vec![call] };
+        let calls = TreeCalls {
+            owner: Owner::from_log("fuzzer"),
+            wall_ms: 1,
+            identities: Vec::new(),
+            calls: vec![call],
+        };
         if let Some(KeyReply::Tree(TreeReply::Ran(outcomes))) =
             apply(&mut table, TreeAction::Run(ConnectionNumber(1), calls))
         {

@@ -1,6 +1,7 @@
 //! Begins or resumes the session of a new connection, and waits for its credentials where access is required.
 
 use super::ZooKeeperServer;
+use super::credentials::KeeperCredentials;
 use super::fault::{KeeperCode, Rejection, Served};
 use super::jute::{JuteReader, put_buffer, put_frame};
 use super::request::{self, CallPurpose, KeeperRequest, RequestQueue};
@@ -14,6 +15,9 @@ use kunci_core::key::tree::TreeAction;
 use kunci_types::{Revision, SessionId, SessionSecret, Ttl};
 use std::time::Duration;
 use tokio::time::Instant;
+
+/// ZooKeeper's default bound, on which clients rely: they pause for up to two seconds before they reconnect.
+const TIMEOUT_MS_MIN: u64 = 4_000;
 
 /// A client's first request. Its last zxid is ignored, since no node serves stale reads.
 pub(super) struct ConnectRequest {
@@ -38,7 +42,7 @@ impl ConnectRequest {
         let (_zxid, timeout_ms, session, password) =
             (reader.long()?, reader.int()?, reader.long()?, reader.bytes()?);
         Ok(Self {
-            timeout: Ttl::from_ms(u64::try_from(timeout_ms).unwrap_or(0)),
+            timeout: Ttl::from_ms(u64::try_from(timeout_ms).unwrap_or(0).max(TIMEOUT_MS_MIN)),
             session: SessionId::new(session.cast_unsigned()),
             password: SessionSecret::from_bytes(password.try_into().unwrap_or_default()),
             has_read_only: !reader.0.is_empty(),
@@ -62,6 +66,7 @@ pub(super) struct SessionHandshake<'a> {
     pub(super) server: &'a ZooKeeperServer,
     pub(super) client: &'a DoorClient,
     pub(super) stream: &'a mut JuteStream,
+    pub(super) credentials: &'a mut KeeperCredentials,
     /// Nothing is read or written after it.
     pub(super) deadline: Instant,
 }
@@ -131,7 +136,11 @@ impl SessionHandshake<'_> {
             self.stream.write(self.deadline).await?;
             request::parse(&self.next_frame().await?, &mut requests)?;
             let (xid, rejection) = match requests.pop_front() {
-                Some((xid, KeeperRequest::Authenticate(token))) => return Ok((xid, token)),
+                Some((xid, KeeperRequest::Authenticate(login))) => {
+                    let token = login.access_token.clone();
+                    self.credentials.add(login);
+                    return Ok((xid, token));
+                }
                 Some((xid, KeeperRequest::Acknowledge | KeeperRequest::CloseSession)) => {
                     put_code(&mut self.stream.output, (xid, Revision::ZERO), KeeperCode::Ok);
                     continue;

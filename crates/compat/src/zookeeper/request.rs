@@ -1,12 +1,16 @@
 //! Parses a client's requests, and refuses what kunci wouldn't enforce. A path is accepted as it is or refused, never rewritten.
 
+use super::credentials::{DigestLogin, read_acl};
 use super::fault::{KeeperCode, Rejection, Served};
 use super::jute::JuteReader;
 use super::watchers::WatchKind;
 use super::watches::WATCHES_MAX;
 use super::wire::{JuteFrame, REQUEST_BYTES_MAX};
 use kunci_core::key::VALUE_BYTES_MAX;
-use kunci_core::key::tree::{ReadOf, TREE_OPERATIONS_MAX, TreeCall, ZnodeData, ZnodeMode, ZnodeWrite};
+use kunci_core::key::tree::{
+    ReadOf, TREE_OPERATIONS_MAX, TreeCall, ZnodeData, ZnodeMode, ZnodeWrite, is_of_latch,
+    without_recipe_suffix,
+};
 use kunci_types::{KeyValue, ResourceName, ValueForm};
 use std::collections::VecDeque;
 
@@ -40,9 +44,6 @@ pub(super) mod op {
     pub(crate) const ADD_WATCH: i32 = 106;
 }
 
-/// The one ACL that every znode has: its permissions, scheme and id.
-pub(super) const OPEN_ACL: (i32, &[u8], &[u8]) = (31, b"world", b"anyone");
-
 /// Requests in their order, each with the number that its response repeats.
 pub(super) type RequestQueue = VecDeque<(i32, KeeperRequest)>;
 
@@ -51,8 +52,7 @@ pub(super) enum KeeperRequest {
     /// Only an empty response: a ping, or the end of `setWatches`.
     Acknowledge,
     CloseSession,
-    /// With this access token.
-    Authenticate(String),
+    Authenticate(DigestLogin),
     CheckWatches(ResourceName, &'static [WatchKind]),
     RemoveWatches(ResourceName, &'static [WatchKind]),
     /// The leader decides it.
@@ -78,6 +78,8 @@ pub(super) enum EarlierWatch {
     /// Of a znode that didn't exist.
     Absence,
     Children,
+    Persistent,
+    Recursive,
 }
 
 impl CallPurpose {
@@ -86,6 +88,8 @@ impl CallPurpose {
             Self::Single(_, watch) => *watch,
             Self::Rewatch(EarlierWatch::Data | EarlierWatch::Absence, _) => Some(WatchKind::Data),
             Self::Rewatch(EarlierWatch::Children, _) => Some(WatchKind::Children),
+            Self::Rewatch(EarlierWatch::Persistent, _) => Some(WatchKind::Persistent),
+            Self::Rewatch(EarlierWatch::Recursive, _) => Some(WatchKind::Recursive),
             Self::Multi(_) | Self::Sync(_) => None,
         }
     }
@@ -123,7 +127,8 @@ fn request(reader: &mut JuteReader<'_>, operation: i32) -> Served<KeeperRequest>
         op::EXISTS => read(ReadOf::Stat, Some(WatchKind::Data)),
         op::GET_DATA => read(ReadOf::Data, Some(WatchKind::Data)),
         op::GET_CHILDREN | op::GET_CHILDREN2 => read(ReadOf::Children, Some(WatchKind::Children)),
-        op::GET_ACL => read(ReadOf::Stat, None),
+        op::GET_ACL => read(ReadOf::Acl, None),
+        op::ADD_WATCH => add_watch(reader),
         op::PING => Ok(KeeperRequest::Acknowledge),
         op::CLOSE_SESSION => Ok(KeeperRequest::CloseSession),
         op::SYNC => Ok(KeeperRequest::Call(
@@ -137,7 +142,7 @@ fn request(reader: &mut JuteReader<'_>, operation: i32) -> Served<KeeperRequest>
         op::REMOVE_WATCHES => {
             Ok(KeeperRequest::RemoveWatches(name(reader.bytes()?, "")?, watch_kinds(reader)?))
         }
-        op::AUTH => access_token(reader).map(KeeperRequest::Authenticate),
+        op::AUTH => login(reader).map(KeeperRequest::Authenticate),
         op::SASL => Err(other_authentication("SASL")),
         _ => Ok(KeeperRequest::Call(
             TreeCall::Write(vec![write(reader, operation)?]),
@@ -177,24 +182,29 @@ fn write(reader: &mut JuteReader<'_>, operation: i32) -> Served<(ResourceName, Z
 }
 
 fn create(reader: &mut JuteReader<'_>) -> Served<(ResourceName, ZnodeWrite)> {
-    let (path, data) = (reader.bytes()?, data(reader)?);
-    let count = reader.int()?;
-    let mut is_open = count > 0;
-    for _ in 0..count {
-        is_open &= (reader.int()?, reader.bytes()?, reader.bytes()?) == OPEN_ACL;
-    }
-    let flags = reader.int()?;
+    let (path, data, acl, flags) = (reader.bytes()?, data(reader)?, read_acl(reader)?, reader.int()?);
     let Some(mode) = usize::try_from(flags).ok().and_then(|flags| ZnodeMode::ALL.get(flags)) else {
         return Err(bad("mode", format!("a create has the flags {flags}: expected 0 to 4")));
     };
-    let name = name(path, if mode.is_sequential() { "0000000000" } else { "" })?;
-    if !is_open {
-        let reason = format!(
-            "/{name}: kunci enforces no ACLs: expected world:anyone with all permissions; use its access rules instead"
-        );
-        return Err(Rejection::new(KeeperCode::InvalidAcl, "acl", reason));
-    }
-    Ok((name, ZnodeWrite::Create(data, *mode)))
+    let name = name(path, if mode.is_sequential() { "0000000000" } else { "" }).map_err(|rejection| {
+        // A latch would swallow the error. After `NoNode` Curator checks the parent, and reports that error to its program.
+        if str::from_utf8(path).is_ok_and(is_of_latch) {
+            rejection.with_code(Some(KeeperCode::NoNode))
+        } else {
+            rejection
+        }
+    })?;
+    Ok((name, ZnodeWrite::Create(data, *mode, acl)))
+}
+
+fn add_watch(reader: &mut JuteReader<'_>) -> Served<KeeperRequest> {
+    let call = TreeCall::Read(name(reader.bytes()?, "")?, ReadOf::Stat);
+    let kind = match reader.int()? {
+        0 => WatchKind::Persistent,
+        1 => WatchKind::Recursive,
+        mode => return Err(bad("mode", format!("addWatch has the mode {mode}: expected 0 or 1"))),
+    };
+    Ok(KeeperRequest::Call(call, CallPurpose::Single(op::ADD_WATCH, Some(kind))))
 }
 
 /// The name of a path, which must be valid with `suffix` after it.
@@ -214,7 +224,10 @@ fn name(path: &[u8], suffix: &str) -> Served<ResourceName> {
         if whole.contains(|c: char| c.is_control() || matches!(c, '\u{e000}'..='\u{f8ff}' | '\u{fff0}'..)) {
             return Err(invalid("expected no control or private-use character, and none from U+FFF0 up"));
         }
-        ResourceName::parse(&whole).map_err(|why| invalid(&why.to_string()))?;
+        // A recipe can lock the longest name too.
+        let counted =
+            if whole.len() > ResourceName::BYTES_MAX { without_recipe_suffix(&whole) } else { &whole };
+        ResourceName::parse(counted).map_err(|why| invalid(&why.to_string()))?;
     }
     Ok(ResourceName::from_log(name))
 }
@@ -231,7 +244,17 @@ fn data(reader: &mut JuteReader<'_>) -> Served<ZnodeData> {
 
 fn set_watches(reader: &mut JuteReader<'_>, xid: i32, queue: &mut RequestQueue) -> Served<KeeperRequest> {
     let seen = u64::try_from(reader.long()?).unwrap_or(0);
-    for watch in [EarlierWatch::Data, EarlierWatch::Absence, EarlierWatch::Children] {
+    for watch in [
+        EarlierWatch::Data,
+        EarlierWatch::Absence,
+        EarlierWatch::Children,
+        EarlierWatch::Persistent,
+        EarlierWatch::Recursive,
+    ] {
+        // Only `setWatches2` has the last two lists.
+        if watch == EarlierWatch::Persistent && reader.0.is_empty() {
+            break;
+        }
         let count = usize::try_from(reader.int()?).unwrap_or(0);
         if count > WATCHES_MAX {
             return Err(bad(
@@ -244,12 +267,6 @@ fn set_watches(reader: &mut JuteReader<'_>, xid: i32, queue: &mut RequestQueue) 
             queue.push_back((xid, KeeperRequest::Call(call, CallPurpose::Rewatch(watch, seen))));
         }
     }
-    // The lists of persistent watches.
-    while !reader.0.is_empty() {
-        if reader.int()? > 0 {
-            return Err(unimplemented(op::ADD_WATCH));
-        }
-    }
     Ok(KeeperRequest::Acknowledge)
 }
 
@@ -257,18 +274,19 @@ fn watch_kinds(reader: &mut JuteReader<'_>) -> Served<&'static [WatchKind]> {
     Ok(match reader.int()? {
         1 => &[WatchKind::Children],
         2 => &[WatchKind::Data],
-        3 => &[WatchKind::Children, WatchKind::Data],
+        3 => &[WatchKind::Children, WatchKind::Data, WatchKind::Persistent, WatchKind::Recursive],
+        4 => &[WatchKind::Persistent],
+        5 => &[WatchKind::Recursive],
         _ => &[],
     })
 }
 
-fn access_token(reader: &mut JuteReader<'_>) -> Served<String> {
-    let (_kind, scheme, credentials) =
-        (reader.int()?, reader.bytes()?, String::from_utf8_lossy(reader.bytes()?));
+fn login(reader: &mut JuteReader<'_>) -> Served<DigestLogin> {
+    let (_kind, scheme, credentials) = (reader.int()?, reader.bytes()?, reader.bytes()?);
     if scheme != b"digest" {
         return Err(other_authentication("this scheme of addAuth"));
     }
-    Ok(credentials.split_once(':').map_or(&*credentials, |(_name, token)| token).to_owned())
+    Ok(DigestLogin::parse(credentials))
 }
 
 fn other_authentication(what: &'static str) -> Rejection {
@@ -280,10 +298,9 @@ fn other_authentication(what: &'static str) -> Rejection {
 
 fn unimplemented(operation: i32) -> Rejection {
     let what = match operation {
-        op::SET_ACL => "setACL: use its access rules",
+        op::SET_ACL => "setACL: give a znode its ACL when you create it",
         op::RECONFIG => "reconfig: use `kunci cluster`",
         op::CREATE_TTL => "TTL nodes: use containers or ephemeral znodes",
-        op::ADD_WATCH => "persistent watches: use one-time watches, as Curator's TreeCache does",
         _ => "this operation: it serves what locks need",
     };
     Rejection::new(

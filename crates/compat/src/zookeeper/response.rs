@@ -2,9 +2,9 @@
 
 use super::fault::KeeperCode;
 use super::jute::{put_buffer, put_frame, put_path};
-use super::request::{CallPurpose, OPEN_ACL, op};
+use super::request::{CallPurpose, op};
 use bytes::BufMut as _;
-use kunci_core::key::tree::{CallResult, ZnodeRead, ZnodeStat};
+use kunci_core::key::tree::{AclEntry, CallResult, ZnodeAcl, ZnodeRead, ZnodeStat};
 use kunci_types::{ResourceName, Revision, SessionId};
 use std::cmp::Ordering;
 
@@ -56,6 +56,7 @@ pub(super) fn put_result(
             if let CallPurpose::Multi(_) = purpose { KeeperCode::Ok } else { code },
         );
         match (purpose, result) {
+            (CallPurpose::Single(op::ADD_WATCH, _), _) => output.put_i32(KeeperCode::Ok as i32),
             (CallPurpose::Multi(operations), _) => put_multi(output, operations, result, code),
             (CallPurpose::Single(operation, _), CallResult::Read(stat, read)) => {
                 put_read(output, *operation, stat, read);
@@ -77,13 +78,8 @@ fn put_header(output: &mut Vec<u8>, xid: i32, zxid: u64, code: KeeperCode) {
 
 fn put_read(output: &mut Vec<u8>, operation: i32, stat: &ZnodeStat, read: &ZnodeRead) {
     match read {
-        ZnodeRead::Nothing if operation == op::GET_ACL => {
-            let (permissions, scheme, id) = OPEN_ACL;
-            output.put_i32(1);
-            output.put_i32(permissions);
-            put_buffer(output, scheme);
-            put_buffer(output, id);
-        }
+        ZnodeRead::Nothing if operation == op::GET_ACL => put_acl(output, &ZnodeAcl::OPEN),
+        ZnodeRead::Acl(acl) => put_acl(output, acl),
         ZnodeRead::Nothing => {}
         ZnodeRead::Data(None) => output.put_i32(-1),
         ZnodeRead::Data(Some(value)) => put_buffer(output, value.as_bytes()),
@@ -94,6 +90,18 @@ fn put_read(output: &mut Vec<u8>, operation: i32, stat: &ZnodeStat, read: &Znode
     }
     if operation != op::GET_CHILDREN {
         put_stat(output, stat);
+    }
+}
+
+fn put_acl(output: &mut Vec<u8>, acl: &ZnodeAcl) {
+    let open = [AclEntry { permissions: AclEntry::ALL, identity: AclEntry::ANYONE.to_owned() }];
+    let entries = if acl.is_open() { &open } else { acl.entries() };
+    output.put_u32(entries.len() as u32);
+    for entry in entries {
+        let (scheme, id) = entry.identity.split_once(':').unwrap_or_default();
+        output.put_u32(entry.permissions.into());
+        put_buffer(output, scheme.as_bytes());
+        put_buffer(output, id.as_bytes());
     }
 }
 

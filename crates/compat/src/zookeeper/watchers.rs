@@ -1,7 +1,7 @@
 //! Passes each change of the tree that a node applies to the connections that watch its znode.
 
 use kunci_core::event::Event;
-use kunci_core::key::tree::{ZnodeChange, parent_of};
+use kunci_core::key::tree::{ChangeAcls, ZnodeChange, parent_of};
 use kunci_process::SharedSlots;
 use kunci_types::{ResourceName, Revision};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::{Notify, watch};
 
 /// The most changes that wait for one connection. With more it is closed, and its client sets its watches again.
-const UNREAD_CHANGES_MAX: usize = 16_384;
+pub(super) const UNREAD_CHANGES_MAX: usize = 16_384;
 
 /// What a watch waits for, beside the deletion of its znode.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -18,9 +18,34 @@ pub(super) enum WatchKind {
     Data,
     /// The creation or deletion of a child.
     Children,
+    /// Both of these, until it is removed.
+    Persistent,
+    /// The creation, deletion or new data of it or of any znode below it, until it is removed.
+    Recursive,
 }
 
-pub(super) type TreeChange = (Revision, ResourceName, ZnodeChange);
+impl WatchKind {
+    pub(super) const fn fires_once(self) -> bool {
+        matches!(self, Self::Data | Self::Children)
+    }
+}
+
+/// The watches that are notified of a change with the name of its znode.
+pub(super) fn watches_of_znode(name: &str, change: ZnodeChange) -> impl Iterator<Item = (&str, WatchKind)> {
+    let upwards = std::iter::successors(Some(name), |name| (!name.is_empty()).then(|| parent_of(name)));
+    [(name, WatchKind::Data), (name, WatchKind::Persistent)]
+        .into_iter()
+        .chain((change == ZnodeChange::Deleted).then_some((name, WatchKind::Children)))
+        .chain(upwards.map(|name| (name, WatchKind::Recursive)))
+}
+
+/// The watches that are notified that the children of its parent have changed.
+pub(super) fn watches_of_parent(name: &str, change: ZnodeChange) -> impl Iterator<Item = (&str, WatchKind)> {
+    let kinds = [WatchKind::Children, WatchKind::Persistent].into_iter();
+    kinds.filter(move |_| change != ZnodeChange::DataSet).map(move |kind| (parent_of(name), kind))
+}
+
+pub(super) type TreeChange = (Revision, ResourceName, ZnodeChange, ChangeAcls);
 
 /// The ZooKeeper watches of one node.
 pub struct TreeWatchers {
@@ -37,7 +62,7 @@ pub(super) struct WatchRegistry {
     /// By the number of their connection.
     pub(super) inboxes: BTreeMap<u64, ChangeInbox>,
     /// For each [`WatchKind`], the connections that listen to each name.
-    listeners: [BTreeMap<ResourceName, BTreeSet<u64>>; 2],
+    listeners: [BTreeMap<ResourceName, BTreeSet<u64>>; 4],
 }
 
 pub(super) struct ChangeInbox {
@@ -66,19 +91,17 @@ impl TreeWatchers {
 
     /// Takes the node's next events, of every kind.
     pub fn dispatch(&self, events: &[Event]) {
-        let WatchRegistry { inboxes, listeners: [of_data, of_children], .. } = &mut *self.registry();
+        let WatchRegistry { inboxes, listeners, .. } = &mut *self.registry();
         for event in events {
-            let Some((name, change)) = event.of_znode() else { continue };
-            let listeners = [
-                of_data.get(name),
-                of_children.get(name).filter(|_| change == ZnodeChange::Deleted),
-                of_children.get(parent_of(name.as_str())).filter(|_| change != ZnodeChange::DataSet),
-            ];
-            for number in listeners.into_iter().flatten().flatten() {
+            let Some((name, change, acls)) = event.of_znode() else { continue };
+            let watches =
+                watches_of_znode(name.as_str(), change).chain(watches_of_parent(name.as_str(), change));
+            for number in watches.filter_map(|(name, kind)| listeners[kind as usize].get(name)).flatten() {
                 let Some(inbox) = inboxes.get_mut(number) else { continue };
                 match &mut inbox.changes {
+                    Some(changes) if changes.back().is_some_and(|(last, ..)| *last == event.revision) => {}
                     Some(changes) if changes.len() < UNREAD_CHANGES_MAX => {
-                        changes.push_back((event.revision, name.clone(), change));
+                        changes.push_back((event.revision, name.clone(), change, acls.clone()));
                     }
                     changes => *changes = None,
                 }

@@ -4,11 +4,14 @@
 //! 2. A read at revision r sets its watch for the changes after r. This node may apply those before the read's result arrives,
 //!    so the connection listens from before it sends the read.
 
-use super::fault::{KeeperCode, Rejection, Served};
+use super::fault::{KeeperCode, Rejection, Served, TOO_MANY_WATCHES};
 use super::request::EarlierWatch;
 use super::response::{Notification, put_notification};
-use super::watchers::{TreeChange, TreeWatchers, WatchKind};
-use kunci_core::key::tree::{CallResult, ZnodeChange, is_reserved, parent_of};
+use super::watchers::{
+    TreeChange, TreeWatchers, UNREAD_CHANGES_MAX, WatchKind, watches_of_parent, watches_of_znode,
+};
+use super::{ReadRights, WatchNeed};
+use kunci_core::key::tree::{CallResult, ReadOf, TreeCall, ZnodeAcl, ZnodeChange, is_reserved, parent_of};
 use kunci_process::{Slot, timeout_at};
 use kunci_types::{ClientAddress, ResourceName, Revision};
 use std::collections::BTreeMap;
@@ -17,9 +20,9 @@ use tokio::sync::Notify;
 use tokio::time::Instant;
 
 /// The most watches of one connection.
-pub(super) const WATCHES_MAX: usize = 4_096;
+pub(super) const WATCHES_MAX: usize = 32_768;
 
-type WatchTarget = (ResourceName, WatchKind);
+pub(super) type WatchTarget = (ResourceName, WatchKind);
 
 pub(super) struct ConnectionWatches {
     watchers: Arc<TreeWatchers>,
@@ -32,10 +35,21 @@ pub(super) struct ConnectionWatches {
     set: BTreeMap<WatchTarget, Revision>,
     /// Those of `listening` that may have no watch.
     unused: Vec<WatchTarget>,
+    pub(super) rights: ReadRights,
+    /// Those of the client, for ACLs.
+    pub(super) identities: Vec<String>,
+    /// Whether the client may have dropped a persistent watch. Java's client only checks a watch that it drops.
+    may_have_dropped: bool,
+    /// How many changes have notifications in an output that wasn't written yet.
+    unwritten: usize,
 }
 
 impl ConnectionWatches {
-    pub(super) fn new(watchers: Arc<TreeWatchers>, client: Option<ClientAddress>) -> Self {
+    pub(super) fn new(
+        watchers: Arc<TreeWatchers>,
+        client: Option<ClientAddress>,
+        rights: ReadRights,
+    ) -> Self {
         let wake = Arc::new(Notify::new());
         let number = watchers.registry().open(Arc::clone(&wake));
         Self {
@@ -46,6 +60,10 @@ impl ConnectionWatches {
             listening: BTreeMap::new(),
             set: BTreeMap::new(),
             unused: Vec::new(),
+            rights,
+            identities: Vec::new(),
+            may_have_dropped: false,
+            unwritten: 0,
         }
     }
 
@@ -54,8 +72,10 @@ impl ConnectionWatches {
         if self.listening.contains_key(&target) {
             return Ok(());
         }
+        // Curator's caches ignore other codes. On a new connection, a client sets only the watches that it still has.
+        let code = (!self.may_have_dropped).then_some(KeeperCode::OperationTimeout);
         let too_many =
-            |reason: String| Rejection::new(KeeperCode::ApiError, "watches", reason + "; remove some");
+            |reason: String| Rejection::closing(TOO_MANY_WATCHES, reason + "; remove some").with_code(code);
         if self.listening.len() >= WATCHES_MAX {
             return Err(too_many(format!("the connection has {WATCHES_MAX} watches")));
         }
@@ -82,8 +102,30 @@ impl ConnectionWatches {
         self.set.entry(target).or_insert(after);
     }
 
-    pub(super) fn has(&self, target: &WatchTarget) -> bool {
-        self.set.contains_key(target)
+    /// Serves `checkWatches`: returns whether the watch is set.
+    pub(super) fn check(&mut self, target: &WatchTarget) -> bool {
+        let is_set = self.set.contains_key(target);
+        self.may_have_dropped |= is_set && !target.1.fires_once();
+        is_set
+    }
+
+    /// Checks a watch against this node's access rules. The notifications of all but a recursive one show no more than a stat.
+    pub(super) fn check_right(&self, (name, kind): &WatchTarget) -> Served {
+        let of = if *kind == WatchKind::Recursive { ReadOf::Children } else { ReadOf::Stat };
+        if (self.rights)(WatchNeed::Read(&TreeCall::Read(name.clone(), of))) {
+            return Ok(());
+        }
+        let reason = format!("/{name}: the client may not watch it: give its caller the right `lock` there");
+        Err(Rejection::new(KeeperCode::NoAuth, "right to watch", reason))
+    }
+
+    /// Checks all watches, except those that the leader has allowed by rules that this node may not have yet.
+    pub(super) fn check_rights(&self) -> Served {
+        let dispatched = self.dispatched();
+        self.set
+            .iter()
+            .filter(|(_, after)| **after <= dispatched)
+            .try_for_each(|(target, _)| self.check_right(target))
     }
 
     /// Returns whether the watch was set.
@@ -110,7 +152,15 @@ impl ConnectionWatches {
         #[cfg(kunci_inject)]
         let may_fire =
             may_fire && !kunci_core::injected::is(kunci_core::injected::Bug::ResponseBeforeNotification);
-        if may_fire && self.dispatched() < revision {
+        if may_fire {
+            self.catch_up(revision, deadline).await?;
+        }
+        self.notify_up_to(revision, output)
+    }
+
+    /// Waits until this node has applied a revision.
+    pub(super) async fn catch_up(&self, revision: Revision, deadline: Instant) -> Served {
+        if self.dispatched() < revision {
             let mut dispatched = self.watchers.dispatched.subscribe();
             if timeout_at(deadline, dispatched.wait_for(|dispatched| *dispatched >= revision)).await.is_err()
             {
@@ -120,7 +170,7 @@ impl ConnectionWatches {
                 ));
             }
         }
-        self.notify_up_to(revision, output)
+        Ok(())
     }
 
     /// Writes all notifications, and stops listening where no watch is left. No read may be under way.
@@ -135,12 +185,14 @@ impl ConnectionWatches {
     }
 
     fn notify_up_to(&mut self, last: Revision, output: &mut Vec<u8>) -> Served {
-        while let Some((revision, name, change)) = self.next_change(last)? {
-            let mut fires = |target: WatchTarget| {
-                self.set.get(&target).is_some_and(|after| *after < revision) && self.remove(target)
-            };
-            let of_data = fires((name.clone(), WatchKind::Data));
-            if (change == ZnodeChange::Deleted && fires((name.clone(), WatchKind::Children))) || of_data {
+        if output.is_empty() {
+            self.unwritten = 0;
+        }
+        while let Some((revision, name, change, acls)) = self.next_change(last)? {
+            self.unwritten += 1;
+            if self.fire(watches_of_znode(name.as_str(), change), revision)?
+                && self.may_read(name.as_str(), &acls.own)
+            {
                 let notification = match change {
                     ZnodeChange::Created => Notification::Created,
                     ZnodeChange::DataSet => Notification::DataChanged,
@@ -149,12 +201,38 @@ impl ConnectionWatches {
                 put_notification(output, notification, name.as_str());
             }
             let parent = parent_of(name.as_str());
-            if change != ZnodeChange::DataSet && fires((ResourceName::from_log(parent), WatchKind::Children))
+            if self.fire(watches_of_parent(name.as_str(), change), revision)?
+                && self.may_read(parent, &acls.parent)
             {
                 put_notification(output, Notification::ChildrenChanged, parent);
             }
         }
         Ok(())
+    }
+
+    fn may_read(&self, name: &str, acl: &ZnodeAcl) -> bool {
+        acl.permits_reading(&self.identities) || (self.rights)(WatchNeed::PassAcl(name))
+    }
+
+    /// Returns whether the change at this revision fires any of these watches. They share one notification.
+    fn fire<'a>(
+        &mut self,
+        watches: impl Iterator<Item = (&'a str, WatchKind)>,
+        revision: Revision,
+    ) -> Served<bool> {
+        let mut has_fired = false;
+        for (name, kind) in watches {
+            let target = (ResourceName::from_log(name), kind);
+            if self.set.get(&target).is_some_and(|after| *after < revision) {
+                // The rules change before the events of their entry are dispatched.
+                self.check_right(&target)?;
+                has_fired = true;
+                if kind.fires_once() {
+                    self.remove(target);
+                }
+            }
+        }
+        Ok(has_fired)
     }
 
     fn next_change(&self, last: Revision) -> Served<Option<TreeChange>> {
@@ -166,6 +244,7 @@ impl ConnectionWatches {
                 "its watches have missed changes, so its client has to set them again",
             )
         };
+        let changes = changes.filter(|_| self.unwritten <= UNREAD_CHANGES_MAX);
         Ok(changes.ok_or_else(missed)?.pop_front_if(|(revision, ..)| *revision <= last))
     }
 }
@@ -180,11 +259,13 @@ impl Drop for ConnectionWatches {
 
 impl EarlierWatch {
     /// What the client has missed since the zxid `seen`, judging by a read of the znode. Rule 1 says that it missed nothing before.
+    /// As in ZooKeeper, a persistent watch isn't told.
     pub(super) fn missed(self, seen: u64, read: &CallResult) -> Option<Notification> {
         let CallResult::Read(stat, _) = read else {
-            return (self != Self::Absence).then_some(Notification::Deleted);
+            return matches!(self, Self::Data | Self::Children).then_some(Notification::Deleted);
         };
         match self {
+            Self::Persistent | Self::Recursive => None,
             Self::Absence => Some(Notification::Created),
             Self::Data => (stat.changed.get() > seen).then_some(Notification::DataChanged),
             Self::Children => (stat.children_changed.get() > seen).then_some(Notification::ChildrenChanged),
@@ -197,6 +278,7 @@ mod tests {
     use super::*;
     use futures::FutureExt as _;
     use kunci_core::event::{Event, EventKind};
+    use kunci_core::key::tree::ChangeAcls;
     use kunci_process::SharedSlots;
     use kunci_types::ClusterTime;
     use std::time::Duration;
@@ -210,7 +292,8 @@ mod tests {
     }
 
     fn of_a(number: u64, change: ZnodeChange) -> Event {
-        let kind = EventKind::Znode { name: ResourceName::from_log("a"), change };
+        let kind =
+            EventKind::Znode { name: ResourceName::from_log("a"), change, acls: ChangeAcls::default() };
         Event { revision: at(number), at: ClusterTime::START, place: 0, kind }
     }
 
@@ -222,7 +305,7 @@ mod tests {
 
     fn listening_to_a() -> (Arc<TreeWatchers>, ConnectionWatches, Vec<u8>) {
         let node = TreeWatchers::new(SharedSlots::new(65_536));
-        let mut watches = ConnectionWatches::new(Arc::clone(&node), None);
+        let mut watches = ConnectionWatches::new(Arc::clone(&node), None, Box::new(|_| true));
         watches.listen(data_of("a")).unwrap();
         (node, watches, Vec::new())
     }
@@ -260,7 +343,7 @@ mod tests {
         };
         for miss in [flood, |node: &TreeWatchers| node.skip_to(at(9))] {
             let (node, mut watches, mut output) = listening_to_a();
-            let mut other = ConnectionWatches::new(Arc::clone(&node), None);
+            let mut other = ConnectionWatches::new(Arc::clone(&node), None, Box::new(|_| true));
             miss(&node);
             assert!(watches.notify_all(&mut output).unwrap_err().ends_connection());
             assert_eq!(other.notify_all(&mut output), Ok(()));
@@ -270,8 +353,29 @@ mod tests {
     #[test]
     fn a_watch_too_many_is_refused() {
         let (_, mut watches, _) = listening_to_a();
-        (1..4_096).for_each(|number| watches.listen(data_of(&number.to_string())).unwrap());
+        (1..32_768).for_each(|number| watches.listen(data_of(&number.to_string())).unwrap());
         assert_eq!(watches.listen(data_of("a")), Ok(()));
-        assert_eq!(watches.listen(data_of("b")).unwrap_err().code, Some(KeeperCode::ApiError));
+        assert_eq!(watches.listen(data_of("b")).unwrap_err().code, Some(KeeperCode::OperationTimeout));
+    }
+
+    #[test]
+    fn a_connection_that_is_full_of_watches_is_closed_if_its_client_may_have_dropped_some() {
+        let (_, mut watches, _) = listening_to_a();
+        for number in 1..32_768 {
+            let target = (ResourceName::from_log(&number.to_string()), WatchKind::Recursive);
+            watches.listen(target.clone()).unwrap();
+            watches.set(target.clone(), at(1));
+            assert!(watches.check(&target));
+        }
+        assert!(watches.listen(data_of("b")).unwrap_err().ends_connection());
+    }
+
+    #[test]
+    fn a_watch_does_not_fire_once_its_right_is_gone() {
+        let (node, mut watches, mut output) = listening_to_a();
+        watches.set(data_of("a"), at(1));
+        watches.rights = Box::new(|_| false);
+        node.dispatch(&[of_a(2, ZnodeChange::Deleted)]);
+        assert!(watches.notify_all(&mut output).is_err() && output.is_empty());
     }
 }

@@ -3,8 +3,9 @@
 use super::fault::{Rejection, Served};
 use super::response::put_code;
 use bytes::{Buf as _, BytesMut};
-use kunci_process::{BoxedStream, timeout_at};
+use kunci_process::{BoxedStream, now, sleep_until, timeout_at};
 use kunci_types::Revision;
+use std::time::Duration;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::time::Instant;
 
@@ -19,6 +20,11 @@ const HEADER_BYTES: usize = 8;
 const READ_BYTES: usize = 4 << 10;
 /// Larger buffers are freed once they are empty.
 const KEPT_BYTES_MAX: usize = 16 << 10;
+
+/// A client that keeps being refused is read once in this time. Some recipes repeat a refused request at once, and for ever.
+pub(super) const REFUSAL_PAUSE: Duration = Duration::from_millis(100);
+/// How many pauses a client is spared at first.
+const PAUSES_SPARED: u32 = 10;
 
 /// One message of a client, without its length.
 #[derive(Debug, PartialEq, Eq)]
@@ -62,15 +68,32 @@ pub(super) struct JuteStream {
     stream: BoxedStream,
     pub(super) input: JuteInput,
     pub(super) output: Vec<u8>,
+    /// Whether a request was refused since the last read.
+    pub(super) has_refused: bool,
+    /// When the pauses would end if none were spared.
+    paused_until: Instant,
 }
 
 impl JuteStream {
     pub(super) fn new(stream: BoxedStream) -> Self {
-        Self { stream, input: JuteInput::default(), output: Vec::new() }
+        Self {
+            stream,
+            input: JuteInput::default(),
+            output: Vec::new(),
+            has_refused: false,
+            paused_until: now(),
+        }
     }
 
     /// Waits for more bytes. Cancel-safe.
     pub(super) async fn read(&mut self, deadline: Instant) -> Served {
+        if std::mem::take(&mut self.has_refused) {
+            self.paused_until = self.paused_until.max(now()) + REFUSAL_PAUSE;
+        }
+        let spared = REFUSAL_PAUSE * PAUSES_SPARED;
+        if self.paused_until > now() + spared {
+            sleep_until(self.paused_until - spared).await;
+        }
         let bytes = &mut self.input.bytes;
         if bytes.is_empty() && bytes.try_reclaim(KEPT_BYTES_MAX + 1) {
             *bytes = BytesMut::new();
@@ -89,6 +112,7 @@ impl JuteStream {
         rejection: &Rejection,
         deadline: Instant,
     ) -> Served {
+        self.has_refused |= rejection.has_reason();
         put_code(&mut self.output, header, rejection.code.ok_or(Rejection::QUIET_END)?);
         if rejection.ends_connection() {
             self.write(deadline).await.and(Err(Rejection::QUIET_END))
@@ -105,12 +129,32 @@ impl JuteStream {
                 "its responses couldn't be written in time: the client or this node is stalled",
             )
         };
-        if kunci_process::now() >= deadline {
+        if now() >= deadline {
             return Err(late());
         }
         let written = timeout_at(deadline, self.stream.write_all(&self.output)).await;
         self.output.clear();
         self.output.shrink_to(KEPT_BYTES_MAX);
         written.map_err(|_| late())?.map_err(|_| Rejection::QUIET_END)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::fault::KeeperCode;
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_client_that_keeps_being_refused_is_read_ten_times_a_second() {
+        let (mut client, node) = tokio::io::duplex(64);
+        let (mut stream, began) = (JuteStream::new(Box::new(node)), now());
+        let (refusal, deadline) =
+            (Rejection::new(KeeperCode::ApiError, "", ""), began + Duration::from_secs(60));
+        for round in 1..=30_u32 {
+            stream.reject((1, Revision::ZERO), &refusal, deadline).await.unwrap();
+            client.write_all(b"x").await.unwrap();
+            stream.read(deadline).await.unwrap();
+            assert_eq!((now() - began).as_millis() / 100, u128::from(round.saturating_sub(10)));
+        }
     }
 }

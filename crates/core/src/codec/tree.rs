@@ -2,13 +2,15 @@
 
 use super::bytes::{ByteReader, ByteWriter, DecodeError};
 use super::session::{read_hash, write_hash};
-use super::znode::{read_data, read_stat, write_data, write_stat};
+use super::znode::{read_acl, read_data, read_stat, write_acl, write_data, write_stat};
 use crate::key::tree::{
     CallOutcome, CallResult, ConnectionNumber, ReadOf, TreeAction, TreeCall, TreeCalls, TreeReply,
-    TreeRequest, ZnodeFault, ZnodeMode, ZnodeRead, ZnodeWrite,
+    TreeRequest, ZnodeAcl, ZnodeFault, ZnodeMode, ZnodeRead, ZnodeWrite,
 };
+use alloc::string::String;
+use alloc::vec::Vec;
 
-const FAULTS: [ZnodeFault; 8] = [
+const FAULTS: [ZnodeFault; 9] = [
     ZnodeFault::NoNode,
     ZnodeFault::NodeExists,
     ZnodeFault::BadVersion,
@@ -17,6 +19,7 @@ const FAULTS: [ZnodeFault; 8] = [
     ZnodeFault::Reserved,
     ZnodeFault::SequenceUsedUp,
     ZnodeFault::TooManyChildren,
+    ZnodeFault::NoAuth,
 ];
 
 pub(super) fn write_request(writer: &mut ByteWriter, request: &TreeRequest) {
@@ -33,7 +36,12 @@ pub(super) fn write_request(writer: &mut ByteWriter, request: &TreeRequest) {
         TreeAction::KeepAlive(number) => writer.tagged(2, number.0),
         TreeAction::Close(number) => writer.tagged(3, number.0),
         TreeAction::Run(number, run) => {
-            writer.tagged(4, number.0);
+            if run.identities.is_empty() {
+                writer.tagged(4, number.0);
+            } else {
+                writer.tagged(5, number.0);
+                writer.list(&run.identities, |writer, identity| writer.text(identity));
+            }
             writer.owner(&run.owner);
             writer.u64(run.wall_ms);
             writer.list(&run.calls, write_call);
@@ -49,9 +57,10 @@ pub(super) fn read_request(reader: &mut ByteReader<'_>) -> Result<TreeRequest, D
         1 => TreeAction::Resume { timeout: reader.ttl()?, password: read_hash(reader)? },
         2 => TreeAction::KeepAlive(read_number(reader)?),
         3 => TreeAction::Close(read_number(reader)?),
-        4 => TreeAction::Run(
+        tag @ (4 | 5) => TreeAction::Run(
             read_number(reader)?,
             TreeCalls {
+                identities: if tag == 4 { Vec::new() } else { read_identities(reader)? },
                 owner: reader.owner()?,
                 wall_ms: reader.u64("wall time")?,
                 calls: reader.list("calls", read_call)?,
@@ -60,6 +69,15 @@ pub(super) fn read_request(reader: &mut ByteReader<'_>) -> Result<TreeRequest, D
         found => return Err(DecodeError::Meaningless { what: WHAT, found: found.into() }),
     };
     Ok(TreeRequest { session, action })
+}
+
+fn read_identities(reader: &mut ByteReader<'_>) -> Result<Vec<String>, DecodeError> {
+    let identities = reader.list("identities", |reader| reader.text("identity").map(String::from))?;
+    if identities.is_empty() {
+        Err(DecodeError::Meaningless { what: "number of identities", found: 0 })
+    } else {
+        Ok(identities)
+    }
 }
 
 fn read_number(reader: &mut ByteReader<'_>) -> Result<ConnectionNumber, DecodeError> {
@@ -87,7 +105,7 @@ fn read_call(reader: &mut ByteReader<'_>) -> Result<TreeCall, DecodeError> {
     Ok(match reader.u8("call")? {
         0 => TreeCall::Read(
             reader.resource()?,
-            reader.one_of("read", &[ReadOf::Stat, ReadOf::Data, ReadOf::Children])?,
+            reader.one_of("read", &[ReadOf::Stat, ReadOf::Data, ReadOf::Children, ReadOf::Acl])?,
         ),
         1 => TreeCall::Write(
             reader.list("writes", |reader| Ok((reader.resource()?, read_operation(reader)?)))?,
@@ -98,8 +116,13 @@ fn read_call(reader: &mut ByteReader<'_>) -> Result<TreeCall, DecodeError> {
 
 fn write_operation(writer: &mut ByteWriter, write: &ZnodeWrite) {
     match write {
-        ZnodeWrite::Create(data, mode) => {
-            writer.u8(0);
+        ZnodeWrite::Create(data, mode, acl) => {
+            if acl.is_open() {
+                writer.u8(0);
+            } else {
+                writer.u8(4);
+                write_acl(writer, acl);
+            }
             write_data(writer, data);
             writer.u8(*mode as u8);
         }
@@ -122,7 +145,13 @@ fn write_operation(writer: &mut ByteWriter, write: &ZnodeWrite) {
 fn read_operation(reader: &mut ByteReader<'_>) -> Result<ZnodeWrite, DecodeError> {
     let version = |reader: &mut ByteReader<'_>| reader.option("version", |reader| reader.u32("version"));
     Ok(match reader.u8("write")? {
-        0 => ZnodeWrite::Create(read_data(reader)?, reader.one_of("mode of a znode", &ZnodeMode::ALL)?),
+        tag @ (0 | 4) => {
+            let acl = if tag == 0 { ZnodeAcl::OPEN } else { read_acl(reader)? };
+            if tag != 0 && acl.is_open() {
+                return Err(DecodeError::Meaningless { what: "entries of an ACL", found: 0 });
+            }
+            ZnodeWrite::Create(read_data(reader)?, reader.one_of("mode of a znode", &ZnodeMode::ALL)?, acl)
+        }
         1 => ZnodeWrite::SetData(read_data(reader)?, version(reader)?),
         2 => ZnodeWrite::Delete(version(reader)?),
         3 => ZnodeWrite::Check(version(reader)?),
@@ -175,6 +204,11 @@ fn write_outcome(writer: &mut ByteWriter, outcome: &CallOutcome) {
             write_stat(writer, stat);
             writer.text(names);
         }
+        CallResult::Read(stat, ZnodeRead::Acl(acl)) => {
+            writer.u8(5);
+            write_stat(writer, stat);
+            write_acl(writer, acl);
+        }
         CallResult::Written(written) => {
             writer.u8(3);
             writer.list(written, |writer, (name, stat)| {
@@ -200,6 +234,7 @@ fn read_outcome(reader: &mut ByteReader<'_>) -> Result<CallOutcome, DecodeError>
             reader.list("results", |reader| Ok((reader.resource()?, read_stat(reader)?)))?,
         ),
         4 => CallResult::Failed(reader.count("index")?, reader.one_of("fault", &FAULTS)?),
+        5 => CallResult::Read(read_stat(reader)?, ZnodeRead::Acl(read_acl(reader)?)),
         found => return Err(DecodeError::Meaningless { what: "result", found: found.into() }),
     };
     Ok(CallOutcome { revision, result })

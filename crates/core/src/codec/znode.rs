@@ -4,28 +4,72 @@ use super::bytes::{ByteReader, ByteWriter, DecodeError};
 use super::key_record::{read_session, write_session};
 use super::session::{read_hash, write_hash};
 use crate::session_record::{SessionKind, SessionRecord, TreeSession};
-use crate::znode::{Znode, ZnodeData, ZnodeStat};
+use crate::znode::acl::{AclEntry, ZnodeAcl};
+use crate::znode::{Znode, ZnodeClaim, ZnodeData, ZnodeStat};
+
+const CLAIMS: [ZnodeClaim; 4] =
+    [ZnodeClaim::Parent, ZnodeClaim::Semaphore, ZnodeClaim::Gated, ZnodeClaim::PastGate];
+/// The bits of a znode's kind.
+const CONTAINER: u8 = 1;
+/// A claim and an ACL follow. No znode has it below [`LEVEL_OF_RECIPES`](crate::key::tree::LEVEL_OF_RECIPES).
+const EXTENDED: u8 = 2;
 
 pub(crate) fn write_znode(writer: &mut ByteWriter, znode: &Znode) {
     writer.resource(&znode.name);
     write_data(writer, &znode.data);
     write_stat(writer, &znode.stat);
     writer.u32(znode.sequence);
-    writer.u8(znode.is_container.into());
+    let kind = if znode.is_container { CONTAINER } else { 0 };
+    if znode.claim == ZnodeClaim::Parent && znode.acl.is_open() {
+        writer.u8(kind);
+    } else {
+        writer.u8(kind | EXTENDED);
+        writer.u8(znode.claim as u8);
+        write_acl(writer, &znode.acl);
+    }
     writer.option(znode.ends_at, ByteWriter::time);
     writer.address(znode.address);
 }
 
 pub(crate) fn read_znode(reader: &mut ByteReader<'_>) -> Result<Znode, DecodeError> {
+    let (name, data, stat) = (reader.resource()?, read_data(reader)?, read_stat(reader)?);
+    let sequence = reader.u32("sequence number")?;
+    let kind = reader.one_of("kind of znode", &[0, CONTAINER, EXTENDED, CONTAINER | EXTENDED])?;
+    let (claim, acl) = if kind & EXTENDED == 0 {
+        (ZnodeClaim::Parent, ZnodeAcl::OPEN)
+    } else {
+        (reader.one_of("claim of a znode", &CLAIMS)?, read_acl(reader)?)
+    };
     Ok(Znode {
-        name: reader.resource()?,
-        data: read_data(reader)?,
-        stat: read_stat(reader)?,
-        sequence: reader.u32("sequence number")?,
-        is_container: reader.one_of("kind of znode", &[false, true])?,
+        name,
+        data,
+        stat,
+        sequence,
+        is_container: kind & CONTAINER != 0,
+        claim,
+        acl,
         ends_at: reader.option("end of a container", ByteReader::time)?,
         address: reader.address()?,
     })
+}
+
+pub(super) fn write_acl(writer: &mut ByteWriter, acl: &ZnodeAcl) {
+    writer.list(acl.entries(), |writer, entry| {
+        writer.u8(entry.permissions);
+        writer.text(&entry.identity);
+    });
+}
+
+pub(super) fn read_acl(reader: &mut ByteReader<'_>) -> Result<ZnodeAcl, DecodeError> {
+    let entries = reader.list("ACL", |reader| {
+        Ok(AclEntry { permissions: reader.u8("permissions")?, identity: reader.text("identity")?.into() })
+    })?;
+    let (count, acl) = (entries.len(), ZnodeAcl::new(entries));
+    if acl.entries().len() == count {
+        Ok(acl)
+    } else {
+        Err(DecodeError::Meaningless { what: "entries of an open ACL", found: count as u64 })
+    }
 }
 
 pub(super) fn write_data(writer: &mut ByteWriter, data: &ZnodeData) {

@@ -8,6 +8,8 @@ use crate::event::{EventKind, KeyChange, KeyStates, Requester, ResourceChange, S
 use crate::session_record::{SessionKind, SessionRecord};
 use crate::table::LockTable;
 use crate::view::WITHOUT_END_MS;
+use crate::znode::acl::ChangeAcls;
+use crate::znode::{Znode, ZnodeChange};
 use alloc::vec::Vec;
 use kunci_types::{LeaseEnd, LockMode, Origin, Owner, Reason, ResourceName, SessionId};
 use triomphe::Arc;
@@ -59,7 +61,8 @@ impl LockTable {
             None => ResourceChange::Granted { token, fence_epoch: token, ttl_ms },
         };
         self.store.set_key(&key.name, Some(&key));
-        self.add_key_event(effects, KeyChange::Put { before, after: key }, change, None);
+        let acls = self.acls_of_key(&key);
+        self.add_key_event(effects, KeyStates(KeyChange::Put { before, after: key }, acls), change, None);
     }
 
     /// Ends a key. The caller must then serve the waiters for its name.
@@ -75,21 +78,30 @@ impl LockTable {
         };
         let held = Span { ms: self.now().ms_since(key.created_at), of: SpanOf::Lease(how) };
         self.store.set_key(name, None);
+        let (acls, mut gate) = (self.acls_of_key(&key), None);
         if key.is_znode() {
+            gate = self.store.records().znodes.get(name.as_str()).and_then(Znode::gate);
             self.store.delete_znode(name, (self.next_revision(), self.now()));
         }
-        self.add_key_event(effects, KeyChange::Ended(key), change, Some(held));
+        self.add_key_event(effects, KeyStates(KeyChange::Ended(key), acls), change, Some(held));
+        if let Some(name) = gate {
+            self.add_znode_event(effects, name, ZnodeChange::Deleted);
+        }
+    }
+
+    fn acls_of_key(&self, key: &KeyRecord) -> ChangeAcls {
+        if key.is_znode() { self.store.records().znodes.acls(&key.name) } else { ChangeAcls::default() }
     }
 
     pub(crate) fn add_key_event(
         &mut self,
         effects: &mut Effects,
-        of: KeyChange,
+        of: KeyStates,
         change: ResourceChange,
         span: Option<Span>,
     ) {
-        let (resource, owner) = (of.key().name.clone(), of.key().owner.clone());
-        let requester = Requester::Key(KeyStates(of));
+        let (resource, owner) = (of.0.key().name.clone(), of.0.key().owner.clone());
+        let requester = Requester::Key(of);
         let kind =
             EventKind::Resource { resource, owner, mode: LockMode::Exclusive, change, span, requester };
         self.add_event(effects, kind);

@@ -7,17 +7,24 @@
 mod change;
 mod check;
 mod decide;
+mod gate;
+mod read;
 mod reply;
 mod request;
 
+pub use read::ChildListing;
 pub use reply::{CallOutcome, CallResult, TreeReply, ZnodeFault, ZnodeRead};
 pub use request::{
     ConnectionNumber, ReadOf, TreeAction, TreeCall, TreeCalls, TreeRequest, ZnodeMode, ZnodeWrite,
 };
 
+pub use crate::znode::acl::{AclEntry, ChangeAcls, ZnodeAcl};
+pub use crate::znode::recipe::{is_of_latch, without_recipe_suffix};
 pub use crate::znode::{ZnodeChange, ZnodeData, ZnodeStat, is_reserved, parent_of};
 
 /// The feature level that has the tree.
 pub const LEVEL_OF_TREE: u32 = 5;
+/// The feature level at which znodes have ACLs, contenders wait behind gates, and a semaphore holds its name.
+pub const LEVEL_OF_RECIPES: u32 = 7;
 /// The most operations of one request.
 pub const TREE_OPERATIONS_MAX: usize = 256;

@@ -7,10 +7,11 @@ use crate::http::KeyRoute;
 use crate::metrics::{ProtocolMeasures, RequestOperation, RequestOutcome};
 use crate::service::{CallSource, KeyIntent, Service};
 use futures::future::BoxFuture;
-use kunci_compat::zookeeper::{ServingNode, ZooKeeperNode};
+use futures::stream::{BoxStream, unfold};
+use kunci_compat::zookeeper::{ReadRights, ServingNode, ZooKeeperNode};
 use kunci_compat::{ClusterFacts, ClusterIds, DoorClient, DoorNode, DoorResult, KeyAnswer, KeyWatch, Keys};
 use kunci_core::access::AccessNeed;
-use kunci_core::key::tree::{CallResult, LEVEL_OF_TREE, TreeReply};
+use kunci_core::key::tree::{CallResult, ChildListing, LEVEL_OF_TREE, TreeReply};
 use kunci_core::key::{KeyOperation, KeyRange, KeyReply, KeyRequest, KeySelection, KeyView, Transaction};
 use kunci_replica::Lead;
 use kunci_types::{AgreementName, Owner, ResourceName, Revision, Ttl, ValueForm};
@@ -68,6 +69,23 @@ impl DoorNode for NodeBehindDoor {
 impl ZooKeeperNode for NodeBehindDoor {
     fn session_timeout(&self, wanted: Ttl) -> Option<Ttl> {
         self.route.service().ok().map(|service| service.tree_timeout(wanted))
+    }
+
+    fn child_listing(&self, name: &ResourceName) -> Option<ChildListing> {
+        self.route.service().ok()?.child_listing(name)
+    }
+
+    fn read_rights(&self, client: &DoorClient, access_token: Option<&str>) -> ReadRights {
+        let credentials = self.route.proof().credentials(access_token, &client.identities);
+        let (route, source) = (self.route.clone(), CallSource { address: client.address, credentials });
+        Box::new(move |need| route.service().is_ok_and(|service| service.allows_watch(&source, need)))
+    }
+
+    fn access_changes(&self) -> BoxStream<'static, ()> {
+        Box::pin(unfold(self.route.service().ok().map(Service::access_in_force), |mut access| async {
+            access.as_mut()?.changed().await.ok()?;
+            Some(((), access))
+        }))
     }
 
     fn serving(&self) -> Option<ServingNode> {

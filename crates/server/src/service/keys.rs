@@ -6,6 +6,7 @@ use super::{CallSource, KeyIntent, Outcome, Refused, Service, Stamped, refusal};
 use crate::audit::Denied;
 use kunci_api::{Code, Problem};
 use kunci_compat::{ClusterFacts, ClusterIds, KeyAnswer};
+use kunci_core::key::tree::ChildListing;
 use kunci_core::key::{
     KeyRefusal, KeyRequest, KeyView, LEVEL_OF_LASTING_KEYS, RANGE_NAMES_MAX, TRANSACTION_BYTES_MAX,
     TRANSACTION_SIZE_MAX,
@@ -64,6 +65,11 @@ impl Service {
     /// How many znodes and how many sessions of ZooKeeper clients this node's state has.
     pub(crate) fn tree_counts(&self) -> (u64, u64) {
         self.replica.local_view(|table| (table.znode_count(), table.tree_session_count())).value
+    }
+
+    /// The children of a znode in this node's state.
+    pub(crate) fn child_listing(&self, name: &ResourceName) -> Option<ChildListing> {
+        self.replica.local_view(|table| table.child_listing(name)).value
     }
 
     /// The timeout that this node's policy gives to a ZooKeeper session.

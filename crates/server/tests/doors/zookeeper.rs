@@ -1,6 +1,6 @@
 //! ZooKeeper's protocol on whole nodes. Real clients run in `tests/foreign/zookeeper`.
 
-use crate::doors::access::close;
+use crate::doors::access::{close, put};
 use crate::doors::support::{WholeNode, doors, token};
 use kunci_harness::http_node::{SOON, until};
 use serde_json::json;
@@ -38,6 +38,19 @@ fn create_with(path: &str, data_bytes: usize, permissions: i32, flags: i32) -> V
 
 fn create(path: &str, flags: i32) -> Vec<u8> {
     create_with(path, 0, 31, flags)
+}
+
+/// With all permissions for a scheme.
+fn create_for(path: &str, scheme: &str, flags: i32) -> Vec<u8> {
+    [int(1), text(path), text(""), int(1), int(31), text(scheme), text(""), int(flags)].concat()
+}
+
+fn create_latch(parent: &str) -> Vec<u8> {
+    create(&format!("{parent}/_c_01234567-89ab-cdef-0123-456789abcdef-latch-"), 3)
+}
+
+fn watch_recursively(path: &str) -> Vec<u8> {
+    [int(106), text(path), int(1)].concat()
 }
 
 fn delete(path: &str) -> Vec<u8> {
@@ -129,7 +142,8 @@ async fn what_kunci_lacks_gets_an_error_and_leaves_the_connection_open() {
     let check = [int(13), vec![0], int(-1), text("/"), int(-1)].concat();
     let multi = |count| [int(14), check.repeat(count), int(-1), vec![1], int(-1)].concat();
     let (requests, codes): (Vec<_>, Vec<_>) = [
-        (create_with("/a", 0, 1, PERSISTENT), -114),
+        (create_for("/a", "ip", PERSISTENT), -114),
+        (create_for("/a", "auth", PERSISTENT), -114),
         (create_with("/a", 16_385, 31, PERSISTENT), BAD_ARGUMENTS),
         (create_with("/a", 1 << 20, 31, PERSISTENT), BAD_ARGUMENTS),
         (create("/a/../b", PERSISTENT), BAD_ARGUMENTS),
@@ -139,7 +153,8 @@ async fn what_kunci_lacks_gets_an_error_and_leaves_the_connection_open() {
         (create("/🔒", PERSISTENT), BAD_ARGUMENTS),
         (create("/锁", PERSISTENT), 0),
         (multi(257), BAD_ARGUMENTS),
-        ([int(106), text("/a"), int(0)].concat(), -6),
+        ([int(106), text("/a"), int(2)].concat(), BAD_ARGUMENTS),
+        ([int(104), text("/a")].concat(), -6),
         (watch_data("/a"), NO_NODE),
         (create("/taken", PERSISTENT), 0),
         (create("/taken/a", EPHEMERAL), -100),
@@ -192,4 +207,102 @@ async fn four_letter_words_are_answered_while_the_protocol_is_on() {
     assert!(node.last_words(b"dump").await.starts_with("dump is not executed"));
     let off = WholeNode::start_with(doors("http"), None).await;
     assert!(off.last_words(b"ruok").await.replace("%20", " ").contains("the zookeeper protocol is off"));
+}
+
+#[tokio::test]
+async fn a_timeout_is_raised_to_four_seconds() {
+    let node = WholeNode::start().await;
+    let begun = KeeperClient::resume(&node, &[int(1_000), vec![0; 8], text([0; 16])].concat()).await;
+    let resumed = KeeperClient::resume(&node, &[&int(1_000), &begun.session[4..]].concat()).await;
+    assert_eq!([&begun.session[..4], &resumed.session[..4]], [int(4_000), int(4_000)]);
+}
+
+#[tokio::test]
+async fn the_watches_of_one_znode_share_a_notification_and_are_removed_by_kind() {
+    let node = WholeNode::start().await;
+    let mut client = KeeperClient::begin(&node).await;
+    let (persistent, remove) =
+        ([int(106), text("/a"), int(0)].concat(), |kind| [int(18), text("/a"), int(kind)].concat());
+    let requests = [
+        watch_recursively("/a"),
+        persistent,
+        create("/a", PERSISTENT),
+        create("/a/b", EPHEMERAL),
+        remove(2),
+        remove(5),
+        delete("/a/b"),
+        remove(4),
+        delete("/a"),
+    ];
+    assert_eq!(client.ask(&requests).await, [0, 0, 0, 0, -121, 0, 0, 0, 0]);
+    assert_eq!(client.notifications, ["1 /a", "1 /a/b", "4 /a", "4 /a"]);
+}
+
+#[tokio::test]
+async fn a_watch_ends_with_its_right_and_returns_with_it() {
+    let node = WholeNode::start().await;
+    close(&node).await;
+    let allow = |prefix| put(&node, "roles/a", json!({"rules": [{"rights": ["lock"], "prefix": prefix}]}));
+    let mut a = KeeperClient::begin(&node).await;
+    let requests = [
+        auth("a"),
+        create("/jobs", PERSISTENT),
+        create("/jobs/own", EPHEMERAL),
+        create("/jobs/x", PERSISTENT),
+        watch_data("/jobs/x"),
+        watch_recursively("/"),
+    ];
+    assert_eq!(a.ask(&requests).await, [0, 0, 0, 0, 0, NO_AUTH]);
+    allow("jobs/own").await;
+    assert_eq!(a.frame().await, None);
+
+    let mut a = KeeperClient::resume(&node, &a.session).await;
+    let set_watches = [int(105), vec![1; 8], int(1), text("/jobs/x"), vec![0; 12], int(1), text("/jobs")];
+    assert_eq!(a.ask(&[auth("a"), set_watches.concat()]).await, [0, 0]);
+    assert_eq!(KeeperClient::begin(&node).await.ask(&[auth("b"), delete("/jobs/x")]).await, [0, 0]);
+    assert_eq!((a.ask(&[delete("/jobs/own")]).await, a.notifications.len()), (vec![0], 0));
+    allow("jobs/").await;
+    assert!(a.frame().await.unwrap().ends_with(b"/jobs/x"));
+}
+
+#[tokio::test]
+async fn an_acl_above_a_prefix_needs_the_right_to_all_below_it() {
+    let node = WholeNode::start().await;
+    close(&node).await;
+    put(&node, "roles/b", json!({"rules": [{"rights": ["lock"], "prefix": "jobs/b/"}]})).await;
+    let (mut a, mut b) = (KeeperClient::begin(&node).await, KeeperClient::begin(&node).await);
+    assert_eq!(b.ask(&[auth("b"), create_for("/jobs", "auth", PERSISTENT)]).await, [0, NO_AUTH]);
+    assert_eq!(
+        a.ask(&[auth("a"), create_for("/jobs", "auth", PERSISTENT), create_latch("/jobs")]).await,
+        [0; 3]
+    );
+    assert_eq!(b.ask(&[create("/jobs/b", PERSISTENT)]).await, [NO_AUTH]);
+    put(&node, "roles/b", json!({"rules": [{"rights": ["lock", "force"], "prefix": "jobs"}]})).await;
+    assert_eq!(b.ask(&[create("/jobs/b", PERSISTENT)]).await, [0]);
+}
+
+#[tokio::test]
+async fn a_latch_has_the_longest_name_and_is_refused_with_the_code_that_it_retries() {
+    let node = WholeNode::start().await;
+    let (mut client, longest) = (KeeperClient::begin(&node).await, format!("/{}", "n".repeat(256)));
+    let requests =
+        [create(&longest, PERSISTENT), create_latch(&longest), create_latch(&format!("{longest}n"))];
+    assert_eq!(client.ask(&requests).await, [0, 0, NO_NODE]);
+    assert_eq!(client.ask(&vec![create("/e", 3); 1_023]).await, [0; 1_023]);
+    assert_eq!(client.ask(&[create("/e", 3), create_latch(&longest)]).await, [-100, NO_NODE]);
+}
+
+#[tokio::test]
+async fn only_a_client_that_passes_an_acl_is_notified() {
+    let node = WholeNode::start().await;
+    close(&node).await;
+    let (mut a, mut b) = (KeeperClient::begin(&node).await, KeeperClient::begin(&node).await);
+    assert_eq!(a.ask(&[auth("a"), create("/jobs", PERSISTENT), watch_recursively("/jobs")]).await, [0; 3]);
+    assert_eq!(b.ask(&[auth("b"), watch_recursively("/jobs")]).await, [0; 2]);
+    for (rights, heard) in [(json!(["lock"]), 0), (json!(["lock", "force"]), 2)] {
+        put(&node, "roles/b", json!({"rules": [{"rights": rights, "prefix": "jobs/"}]})).await;
+        assert_eq!(a.ask(&[create_for("/jobs/x", "auth", EPHEMERAL), delete("/jobs/x")]).await, [0; 2]);
+        assert_eq!((b.ask(&[watch_data("/jobs/x")]).await, b.notifications.len()), (vec![NO_NODE], heard));
+    }
+    assert_eq!(a.notifications.len(), 4);
 }

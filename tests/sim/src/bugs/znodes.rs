@@ -37,6 +37,27 @@ pub(super) static ALL: &[InjectedBug] = &[
         },
         begin: || inject(Bug::PingWithoutQuorum),
     },
+    InjectedBug {
+        name: "gate_unseen",
+        what: "a ZooKeeper contender that has to wait for a native lock sees nobody before it",
+        breaks: &["znode_one_holder"],
+        aim: with_znodes,
+        begin: || inject(Bug::GateUnseen),
+    },
+    InjectedBug {
+        name: "semaphore_unseen",
+        what: "the znodes of a semaphore don't keep a native client from its name",
+        breaks: &["znode_one_holder"],
+        aim: with_znodes,
+        begin: || inject(Bug::SemaphoreUnseen),
+    },
+    InjectedBug {
+        name: "acl_ignored",
+        what: "the ACL of a znode permits everything",
+        breaks: &["znode_writes"],
+        aim: with_znodes,
+        begin: || inject(Bug::AclIgnored),
+    },
 ];
 
 /// These bugs show while the cluster serves, so faults are rare here.

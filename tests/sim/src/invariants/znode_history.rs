@@ -17,7 +17,7 @@ impl ZnodeHistory {
         let mut changes = Vec::new();
         sim.committed(|events| {
             for (revision, event) in events {
-                let Some((name, change)) = event.of_znode() else { continue };
+                let Some((name, change, _)) = event.of_znode() else { continue };
                 let path = format!("/{name}");
                 let event = match change {
                     ZnodeChange::Created => ZnodeEventType::Created,
@@ -45,13 +45,13 @@ impl ZnodeHistory {
         within.filter(move |(_, of, _)| of == path).map(|(at, _, event)| (*at, *event))
     }
 
-    /// The last revision that created a path with this prefix.
+    /// The last revision that created a path with this prefix. A contender is created again at its turn, which doesn't count.
     pub(super) fn creation(&self, prefix: &str) -> Option<u64> {
-        let found = self
+        let (_, last, _) = self
             .0
             .iter()
-            .rfind(|(_, path, event)| *event == ZnodeEventType::Created && path.starts_with(prefix));
-        found.map(|(at, ..)| *at)
+            .rfind(|(_, path, event)| *event == ZnodeEventType::Created && path.starts_with(prefix))?;
+        self.0.iter().find(|(_, path, _)| path == last).map(|(at, ..)| *at)
     }
 
     /// Whether a read at this revision may have this result.

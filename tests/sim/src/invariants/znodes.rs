@@ -24,7 +24,7 @@ pub(super) fn doubts_first(case: &Evidence<'_>) -> Vec<Violation> {
     let expiries =
         case.committed.iter().filter(|(_, event)| matches!(event.change, ResourceChange::Expired { .. }));
     let early = expiries.filter_map(|(revision, event)| {
-        let session = u64::from_str_radix(event.resource.split(['/', '-']).nth(1)?, 16).ok()?;
+        let session = u64::from_str_radix(event.resource.split_once("/_c_")?.1.get(..16)?, 16).ok()?;
         let until_us = *case.gathered.keys.znodes.sure_until_us.get(&session)?;
         (revision <= case.revision_before(until_us)?).then(|| {
             let (name, until) = (&event.resource, seconds(until_us));

@@ -6,8 +6,9 @@
 use super::TimeShift;
 use super::holders::{REASON, Rival, Rivals};
 use crate::effects::Effects;
-use crate::event::{KeyChange, ResourceChange};
+use crate::event::{KeyChange, KeyStates, ResourceChange};
 use crate::key::record::{KeyEnd, KeyRecord};
+use crate::key::tree::ChangeAcls;
 use crate::merge::LEVEL_OF_MERGED_TURNS;
 use crate::session_record::SessionRecord;
 use crate::table::LockTable;
@@ -100,7 +101,8 @@ impl LockTable {
         // Otherwise its client has queued again here, and a watch would take the event for the end of that key.
         if self.store.occupants(&theirs.name).is_none() {
             let change = ResourceChange::Forced { token: theirs.token, reason: Reason::from_log(REASON) };
-            self.add_key_event(effects, KeyChange::Ended(Arc::new(theirs.clone())), change, None);
+            let states = KeyStates(KeyChange::Ended(Arc::new(theirs.clone())), ChangeAcls::default());
+            self.add_key_event(effects, states, change, None);
             self.stop_session_of(theirs, turn.session());
         }
     }

@@ -2,7 +2,8 @@
 
 use super::check::{CheckedCall, TreeWriter};
 use super::decide::{RanCalls, TreeDecision};
-use super::{CallOutcome, TreeCall, TreeReply, TreeRequest};
+use super::{CallOutcome, ChangeAcls, TreeCall, TreeReply, TreeRequest};
+use crate::broken::broken;
 use crate::effects::Effects;
 use crate::event::EventKind;
 use crate::key::change::KeyEnding;
@@ -11,7 +12,7 @@ use crate::key::{KeyLife, KeyRefusal, Put, ValueTag};
 use crate::table::LockTable;
 use crate::znode::{Znode, ZnodeChange};
 use alloc::vec::Vec;
-use kunci_types::{KeyValue, Origin, ResourceName, ValueForm};
+use kunci_types::{KeyValue, Origin, Owner, ResourceName, ValueForm};
 
 impl LockTable {
     pub(crate) fn ask_tree(
@@ -56,16 +57,15 @@ impl LockTable {
                     self.end_key(effects, &name, KeyEnding::Released);
                     freed.push(name);
                 }
-                (ZnodeChange::Created, Some(id)) => {
-                    self.store.edit_znode(change, znode, at);
-                    let value = ValueTag::ZNODE.on(KeyValue::from_log(ValueForm::Plain, &[]));
-                    let put = Put { name, value, life: KeyLife::Session(id) };
-                    self.put_key(effects, &put, KeyEnd::Session(id), (&writer.run.owner, writer.origin));
-                    self.check_resource(&put.name);
+                (ZnodeChange::Created, Some(_)) => {
+                    self.create_ephemeral(effects, znode, (&writer.run.owner, writer.origin));
+                    self.check_resource(&name);
                 }
                 (ZnodeChange::DataSet, Some(_)) | (_, None) => {
+                    let acls =
+                        ChangeAcls { own: znode.acl.clone(), ..self.store.records().znodes.acls(&name) };
                     self.store.edit_znode(change, znode, at);
-                    self.add_event(effects, EventKind::Znode { name, change });
+                    self.add_event(effects, EventKind::Znode { name, change, acls });
                 }
             }
         }
@@ -75,11 +75,30 @@ impl LockTable {
         }
     }
 
+    /// Adds an ephemeral znode with its key. Its gate, if it has one, takes the revision after it.
+    pub(super) fn create_ephemeral(&mut self, effects: &mut Effects, znode: Znode, by: (&Owner, &Origin)) {
+        let Some(id) = znode.stat.session else { broken("I11: an ephemeral znode has no session") };
+        let (name, gate) = (znode.name.clone(), znode.gate());
+        self.store.edit_znode(ZnodeChange::Created, znode, (self.next_revision(), self.now()));
+        let value = ValueTag::ZNODE.on(KeyValue::from_log(ValueForm::Plain, &[]));
+        self.put_key(effects, &Put { name, value, life: KeyLife::Session(id) }, KeyEnd::Session(id), by);
+        if let Some(name) = gate {
+            self.add_znode_event(effects, name, ZnodeChange::Created);
+        }
+    }
+
+    /// Adds the event of a gate, or of a znode that exists.
+    pub(crate) fn add_znode_event(&mut self, effects: &mut Effects, name: ResourceName, change: ZnodeChange) {
+        let acls = self.store.records().znodes.acls(&name);
+        self.add_event(effects, EventKind::Znode { name, change, acls });
+    }
+
     /// Deletes a container that has been empty for its time.
     pub(crate) fn end_container(&mut self, effects: &mut Effects, name: ResourceName) {
         effects.step();
+        let acls = self.store.records().znodes.acls(&name);
         self.store.delete_znode(&name, (self.next_revision(), self.now()));
-        self.add_event(effects, EventKind::Znode { name, change: ZnodeChange::Deleted });
+        self.add_event(effects, EventKind::Znode { name, change: ZnodeChange::Deleted, acls });
     }
 
     /// Ends the overdue sessions and leases at the names of a request.

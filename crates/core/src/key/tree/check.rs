@@ -5,11 +5,12 @@ use crate::key::{KeyRefusal, SESSION_KEYS_MAX};
 use crate::obstacle::OverLimit;
 use crate::state_bytes;
 use crate::view::View;
+use crate::znode::acl::AclPermission;
 use crate::znode::{Znode, ZnodeChange, ZnodeData, Znodes, is_reserved, parent_of};
 use alloc::borrow::Cow;
 use alloc::format;
 use alloc::vec::Vec;
-use kunci_types::{Origin, ResourceName, Revision, SessionId};
+use kunci_types::{AccessRight, Origin, ResourceName, ResourceScope, Revision, SessionId};
 
 /// Who makes the calls of a request.
 pub(super) struct TreeWriter<'a> {
@@ -20,7 +21,7 @@ pub(super) struct TreeWriter<'a> {
 
 /// A call that isn't refused.
 pub(super) struct CheckedCall {
-    /// Each takes the next revision. A deleted znode is as it was before.
+    /// Each takes the next revision, and so does its gate. A deleted znode is as it was before.
     pub(super) edits: Vec<(ZnodeChange, Znode)>,
     pub(super) result: CallResult,
 }
@@ -34,14 +35,19 @@ impl View<'_> {
         call.names().try_for_each(|name| self.check_cell_of_znode(name))?;
         let unchanged = |result| Ok(CheckedCall { edits: Vec::new(), result });
         let writes = match call {
-            TreeCall::Read(name, of) => return unchanged(self.read_znode(name, *of)),
+            TreeCall::Read(name, of) => return unchanged(self.read_znode(name, *of, writer)),
             TreeCall::Write(writes) => writes,
         };
         let mut draft = Cow::Borrowed(&self.store.records().znodes);
         let (mut edits, mut written) = (Vec::new(), Vec::with_capacity(writes.len()));
         let mut revision = self.next_revision();
         for (index, (name, write)) in writes.iter().enumerate() {
+            let (guarded, permission) = write.needs(name);
+            if draft.get(guarded).is_some_and(|znode| !self.acl_permits(znode, permission, writer)) {
+                return unchanged(CallResult::Failed(index, ZnodeFault::NoAuth));
+            }
             let (change, znode) = match writer.write(&draft, name, write, revision) {
+                Ok((change @ Some(ZnodeChange::Created), znode)) => (change, self.with_claim(znode, writes)),
                 Ok(edit) => edit,
                 Err(fault) => return unchanged(CallResult::Failed(index, fault)),
             };
@@ -50,11 +56,24 @@ impl View<'_> {
             if index + 1 < writes.len() {
                 draft.to_mut().edit(change, znode.clone(), (revision, self.now()), |_, _| {});
             }
+            if change != ZnodeChange::DataSet && znode.gate().is_some() {
+                revision = self.revision_after(revision);
+            }
             edits.push((change, znode));
             revision = self.revision_after(revision);
         }
         self.check_edits(&edits, writer)?;
         Ok(CheckedCall { edits, result: CallResult::Written(written) })
+    }
+
+    /// A caller with the right `force` passes every ACL, as ZooKeeper's super user does.
+    pub(super) fn acl_permits(&self, znode: &Znode, permission: AclPermission, by: &TreeWriter<'_>) -> bool {
+        let may_force = |caller| {
+            self.access
+                .rule_for(caller, AccessRight::Force, &ResourceScope::Resource(znode.name.clone()))
+                .is_some()
+        };
+        znode.acl.permits(permission, &by.run.identities) || by.origin.caller.as_ref().is_some_and(may_force)
     }
 
     /// Checks edits against other locks, the owners of ephemeral znodes, and the limits.
@@ -67,11 +86,7 @@ impl View<'_> {
             match (change, znode.stat.session) {
                 (_, None) => {}
                 (ZnodeChange::Created, Some(_)) => {
-                    let lock = ResourceName::from_log(parent_of(name.as_str()));
-                    if let Some(taken) = [&lock, name].into_iter().find(|name| !self.has_room_for_znode(name))
-                    {
-                        return Err(self.blocked(taken));
-                    }
+                    self.check_claim(znode, writer.session)?;
                     keys.push(name.clone());
                 }
                 (ZnodeChange::DataSet | ZnodeChange::Deleted, Some(_)) => {
@@ -116,8 +131,9 @@ impl TreeWriter<'_> {
         };
         match write {
             ZnodeWrite::Check(version) => Ok((None, with_version(version)?.clone())),
-            ZnodeWrite::Create(data, mode) => {
-                Ok((Some(ZnodeChange::Created), self.create(znodes, name, (data, *mode), revision)?))
+            ZnodeWrite::Create(data, mode, acl) => {
+                let znode = self.create(znodes, name, (data, *mode), revision)?;
+                Ok((Some(ZnodeChange::Created), Znode { acl: acl.clone(), ..znode }))
             }
             ZnodeWrite::SetData(..) | ZnodeWrite::Delete(_) if is_reserved(name) => Err(ZnodeFault::Reserved),
             ZnodeWrite::SetData(data, version) => {

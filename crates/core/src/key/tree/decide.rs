@@ -2,16 +2,16 @@
 
 use super::check::{CheckedCall, TreeWriter};
 use super::{
-    CallOutcome, CallResult, ConnectionNumber, ReadOf, TreeAction, TreeCalls, TreeReply, TreeRequest,
-    ZnodeFault, ZnodeRead,
+    CallOutcome, CallResult, ConnectionNumber, LEVEL_OF_RECIPES, TreeAction, TreeCalls, TreeReply,
+    TreeRequest, ZnodeFault, ZnodeRead,
 };
 use crate::countdown::Countdown;
-use crate::key::{KeyRefusal, RANGE_NAMES_MAX};
+use crate::key::KeyRefusal;
 use crate::session_record::{SessionKind, SessionRecord, TreeSession};
 use crate::table::LockTable;
 use crate::view::View;
 use alloc::vec::Vec;
-use kunci_types::{AccessMode, Origin, ResourceName, Ttl};
+use kunci_types::{AccessMode, Origin, Ttl};
 
 /// No further call is run once the results have this many bytes of data and names.
 const REPLY_BYTES: usize = 256 << 10;
@@ -128,22 +128,6 @@ impl View<'_> {
         }
         Ok(Some(TreeReply::Ran(ran.outcomes)))
     }
-
-    pub(super) fn read_znode(&self, name: &ResourceName, of: ReadOf) -> CallResult {
-        let znodes = &self.store.records().znodes;
-        let Some(znode) = znodes.get(name.as_str()) else { return CallResult::Failed(0, ZnodeFault::NoNode) };
-        let read = match of {
-            ReadOf::Stat => ZnodeRead::Nothing,
-            ReadOf::Data => ZnodeRead::Data(znode.data.clone()),
-            ReadOf::Children if znode.stat.child_count as usize > RANGE_NAMES_MAX => {
-                return CallResult::Failed(0, ZnodeFault::TooManyChildren);
-            }
-            ReadOf::Children => {
-                ZnodeRead::Children(znodes.children(name.as_str()).flat_map(|child| [child, "/"]).collect())
-            }
-        };
-        CallResult::Read(znode.stat, read)
-    }
 }
 
 /// The outcomes of a request's calls so far.
@@ -161,6 +145,12 @@ impl RanCalls {
         view: &View<'_>,
         writer: &TreeWriter<'_>,
     ) -> Result<Option<CheckedCall>, KeyRefusal> {
+        // The client's node makes a long listing itself, which must not show the writes of later calls.
+        let is_listing =
+            |last: &CallOutcome| last.result == CallResult::Failed(0, ZnodeFault::TooManyChildren);
+        if self.outcomes.last().is_some_and(is_listing) && view.feature_level() >= LEVEL_OF_RECIPES {
+            return Ok(None);
+        }
         let next = writer.run.calls.get(self.outcomes.len()).filter(|_| self.bytes < REPLY_BYTES);
         let checked = next.map(|call| view.check_call(call, writer)).transpose();
         if self.outcomes.is_empty() { checked } else { Ok(checked.ok().flatten()) }
@@ -170,6 +160,7 @@ impl RanCalls {
         self.bytes += match &outcome.result {
             CallResult::Read(stat, ZnodeRead::Data(_)) => stat.data_bytes as usize,
             CallResult::Read(_, ZnodeRead::Children(names)) => names.len(),
+            CallResult::Read(_, ZnodeRead::Acl(acl)) => acl.bytes() as usize,
             CallResult::Read(_, ZnodeRead::Nothing) | CallResult::Written(_) | CallResult::Failed(..) => 0,
         };
         self.outcomes.push(outcome);

@@ -1,6 +1,6 @@
 //! Replies about the tree.
 
-use super::ConnectionNumber;
+use super::{ConnectionNumber, ZnodeAcl};
 use crate::znode::{ZnodeData, ZnodeStat};
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -56,9 +56,11 @@ pub enum ZnodeRead {
     Data(ZnodeData),
     /// The names of the children, each followed by a slash. One text, since each waiter of a lock lists all others.
     Children(String),
+    /// The ACL.
+    Acl(ZnodeAcl),
 }
 
-/// Why an operation failed. ZooKeeper has all but the last two.
+/// Why an operation failed. ZooKeeper has all but `SequenceUsedUp` and `TooManyChildren`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ZnodeFault {
     /// The znode doesn't exist, or the parent of a new one doesn't.
@@ -75,6 +77,8 @@ pub enum ZnodeFault {
     Reserved,
     /// The parent's sequence numbers are used up until it has no child.
     SequenceUsedUp,
-    /// It has more than [`RANGE_NAMES_MAX`](crate::key::RANGE_NAMES_MAX) children to list.
+    /// It has more than [`RANGE_NAMES_MAX`](crate::key::RANGE_NAMES_MAX) children, so only a [`ChildListing`](super::ChildListing) has them.
     TooManyChildren,
+    /// An ACL doesn't permit it.
+    NoAuth,
 }

@@ -1,6 +1,9 @@
 //! What ZooKeeper's clients ask of the tree.
 
-use crate::znode::{ZnodeData, bytes_of};
+use super::{LEVEL_OF_RECIPES, LEVEL_OF_TREE};
+use crate::znode::acl::{AclPermission, ZnodeAcl};
+use crate::znode::{ZnodeData, bytes_of, parent_of};
+use alloc::string::String;
 use alloc::vec::Vec;
 use kunci_types::{Owner, ResourceName, SecretHash, SessionId, Ttl};
 
@@ -50,6 +53,8 @@ pub struct TreeCalls {
     pub owner: Owner,
     /// The wall time at the client's node, in ms since 1970.
     pub wall_ms: u64,
+    /// What the client has proved to its node, as ACLs name it.
+    pub identities: Vec<String>,
     /// In their order.
     pub calls: Vec<TreeCall>,
 }
@@ -72,13 +77,15 @@ pub enum ReadOf {
     Data,
     /// The names of the children.
     Children,
+    /// The ACL.
+    Acl,
 }
 
 /// A write of one znode. With a version, it fails unless the znode has that version.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ZnodeWrite {
     /// Create it.
-    Create(ZnodeData, ZnodeMode),
+    Create(ZnodeData, ZnodeMode, ZnodeAcl),
     /// Set its data.
     SetData(ZnodeData, Option<u32>),
     /// Delete it.
@@ -123,7 +130,26 @@ impl ZnodeMode {
     }
 }
 
+impl ZnodeWrite {
+    /// The znode whose ACL decides about this write of `name`, and what it must permit.
+    pub(super) fn needs<'a>(&self, name: &'a ResourceName) -> (&'a str, AclPermission) {
+        match self {
+            Self::Create(..) => (parent_of(name.as_str()), AclPermission::Create),
+            Self::Delete(_) => (parent_of(name.as_str()), AclPermission::Delete),
+            Self::SetData(..) => (name.as_str(), AclPermission::Write),
+            Self::Check(_) => (name.as_str(), AclPermission::Read),
+        }
+    }
+}
+
 impl TreeRequest {
+    pub(crate) fn feature_level(&self) -> u32 {
+        let uses_acls = matches!(&self.action, TreeAction::Run(_, run) if !run.identities.is_empty())
+            || self.calls().iter().any(|call| matches!(call, TreeCall::Read(_, ReadOf::Acl)))
+            || self.writes().any(|(_, write)| matches!(write, ZnodeWrite::Create(.., acl) if !acl.is_open()));
+        if uses_acls { LEVEL_OF_RECIPES } else { LEVEL_OF_TREE }
+    }
+
     /// Its calls, if it has any.
     pub fn calls(&self) -> &[TreeCall] {
         if let TreeAction::Run(_, run) = &self.action { &run.calls } else { &[] }
@@ -161,7 +187,8 @@ impl TreeCall {
     /// Its number of operations, and one more for each KiB of data; at least 1.
     pub fn weight(&self) -> usize {
         let weights = self.writes().iter().map(|(_, write)| match write {
-            ZnodeWrite::Create(data, _) | ZnodeWrite::SetData(data, _) => 1 + (bytes_of(data) >> 10) as usize,
+            ZnodeWrite::Create(data, _, acl) => 1 + ((bytes_of(data) as usize + acl.bytes() as usize) >> 10),
+            ZnodeWrite::SetData(data, _) => 1 + (bytes_of(data) >> 10) as usize,
             ZnodeWrite::Delete(_) | ZnodeWrite::Check(_) => 1,
         });
         weights.sum::<usize>().max(1)

@@ -259,7 +259,7 @@ fn show_event(event: &Event) -> String {
         EventKind::Closed(view) => format!("closed {}", closure(view)),
         EventKind::Opened { scope, id: Some(id) } => format!("opened {id} {}", show_scope(scope)),
         EventKind::Opened { scope, id: None } => format!("opened {}", show_scope(scope)),
-        EventKind::Znode { name, change } => format!("/{name} {change:?}"),
+        EventKind::Znode { name, change, .. } => format!("/{name} {change:?}"),
         EventKind::PolicyChanged => "policy changed".to_owned(),
         EventKind::AccessChanged => "access changed".to_owned(),
         EventKind::RevisionRaised => "revision raised".to_owned(),

@@ -2,16 +2,23 @@
 //!
 //! `zk <who> <session>[.<connection>]` is followed by `begin <timeout>`, `resume <timeout> [wrong]`, `keep`, `close`, or calls.
 //! A call is `stat:<path>`, `get:<path>`, `ls:<path>`, or writes joined by `+`: `create:<path>[:e|s|es|c]`,
-//! `set:<path>:<data>[:<version>]`, `del:<path>[:<version>]` and `check:<path>[:<version>]`.
+//! `set:<path>:<data>[:<version>]`, `del:<path>[:<version>]` and `check:<path>[:<version>]`. `acl:<path>` reads an ACL, and a create takes
+//! one after its mode: `:<user>=<permissions>,…`. `as=<user>` before the calls is the client's identity. `~` is a recipe's random prefix.
 
 use super::parse::{duration_ms, who_asks};
 use kunci_core::command::AskKeys;
 use kunci_core::key::KeyRequest;
 use kunci_core::key::tree::{
-    CallOutcome, CallResult, ConnectionNumber, ReadOf, TreeAction, TreeCall, TreeCalls, TreeReply,
-    TreeRequest, ZnodeMode, ZnodeRead, ZnodeWrite,
+    AclEntry, CallOutcome, CallResult, ConnectionNumber, ReadOf, TreeAction, TreeCall, TreeCalls, TreeReply,
+    TreeRequest, ZnodeAcl, ZnodeMode, ZnodeRead, ZnodeWrite,
 };
 use kunci_types::{KeyValue, ResourceName, SecretHash, SessionId, Ttl, ValueForm};
+
+const RANDOM_PREFIX: &str = "_c_00000000000000000000000000000000-";
+
+fn identity(user: &str) -> String {
+    if user == "anyone" { AclEntry::ANYONE.to_owned() } else { format!("digest:{user}:hash") }
+}
 
 pub(crate) fn request(words: &[&str]) -> AskKeys {
     let (caller, owner) = who_asks(words[0]);
@@ -23,10 +30,14 @@ pub(crate) fn request(words: &[&str]) -> AskKeys {
         "resume" => TreeAction::Resume { password, timeout: Ttl::from_ms(duration_ms(words[3])) },
         "keep" => TreeAction::KeepAlive(number),
         "close" => TreeAction::Close(number),
-        _ => TreeAction::Run(
-            number,
-            TreeCalls { owner, wall_ms: 7, calls: words[2..].iter().copied().map(call).collect() },
-        ),
+        first => {
+            let identities = Vec::from_iter(first.strip_prefix("as=").map(identity));
+            let calls = words[2 + identities.len()..]
+                .iter()
+                .map(|word| call(&word.replace('~', RANDOM_PREFIX)))
+                .collect();
+            TreeAction::Run(number, TreeCalls { owner, wall_ms: 7, identities, calls })
+        }
     };
     let session = SessionId::new(session.parse().unwrap()).unwrap();
     AskKeys { caller: caller.proven().cloned(), request: KeyRequest::Tree(TreeRequest { session, action }) }
@@ -37,6 +48,7 @@ fn call(word: &str) -> TreeCall {
     let of = match verb {
         "stat" => ReadOf::Stat,
         "get" => ReadOf::Data,
+        "acl" => ReadOf::Acl,
         "ls" => ReadOf::Children,
         _ => return TreeCall::Write(word.split('+').map(write).collect()),
     };
@@ -49,7 +61,11 @@ fn write(word: &str) -> (ResourceName, ZnodeWrite) {
     let write = match parts[0] {
         "create" => {
             let mode = ["", "e", "s", "es", "c"].iter().position(|mode| mode == parts.get(2).unwrap_or(&""));
-            ZnodeWrite::Create(None, ZnodeMode::ALL[mode.unwrap()])
+            let entries = parts.get(3).into_iter().flat_map(|acl| acl.split(',')).map(|entry| {
+                let (user, permissions) = entry.split_once('=').unwrap();
+                AclEntry { permissions: permissions.parse().unwrap(), identity: identity(user) }
+            });
+            ZnodeWrite::Create(None, ZnodeMode::ALL[mode.unwrap()], ZnodeAcl::new(entries.collect()))
         }
         "set" => {
             ZnodeWrite::SetData(Some(KeyValue::from_log(ValueForm::Plain, parts[2].as_bytes())), version(3))
@@ -85,10 +101,16 @@ fn outcome(outcome: &CallOutcome) -> String {
         CallResult::Read(_, ZnodeRead::Data(None)) => "null".to_owned(),
         CallResult::Read(_, ZnodeRead::Data(Some(value))) => value.as_bytes().escape_ascii().to_string(),
         CallResult::Read(_, ZnodeRead::Children(names)) => names.trim_end_matches('/').replace('/', " "),
+        CallResult::Read(_, ZnodeRead::Acl(acl)) => acl
+            .entries()
+            .iter()
+            .map(|entry| format!("{}={}", entry.identity, entry.permissions))
+            .collect::<Vec<_>>()
+            .join(" "),
         CallResult::Written(written) => {
             written.iter().map(|(name, _)| format!("/{name}")).collect::<Vec<_>>().join(" ")
         }
         CallResult::Failed(index, fault) => format!("{fault:?} at {index}"),
     };
-    format!("({text})")
+    format!("({text})").replace(RANDOM_PREFIX, "~")
 }

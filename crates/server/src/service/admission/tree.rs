@@ -3,6 +3,7 @@
 use super::{AdmittedCall, CallSource};
 use crate::service::{CallKind, Refused, Service};
 use kunci_api::{Code, Problem};
+use kunci_compat::zookeeper::WatchNeed;
 use kunci_core::access::AccessNeed;
 use kunci_core::key::tree::{ReadOf, TreeAction, TreeCall, TreeRequest, ZnodeMode, ZnodeWrite, is_reserved};
 use kunci_types::{AccessRight, AgreementName, ResourceName, ResourceScope};
@@ -39,19 +40,36 @@ impl Service {
         }
     }
 
+    /// Whether this node's state gives a client what its watch needs.
+    pub(crate) fn allows_watch(&self, source: &CallSource, need: WatchNeed<'_>) -> bool {
+        match need {
+            WatchNeed::Read(read) => scopes_of(read, &self.lock_scopes(source))
+                .into_iter()
+                .all(|scope| self.allows_here(source, &CallKind::ReadKeys.need(scope))),
+            WatchNeed::PassAcl(name) => {
+                let znode = ResourceScope::Resource(ResourceName::from_log(name));
+                self.scopes_with(source, AccessRight::Force).iter().any(|scope| scope.covers(&znode))
+            }
+        }
+    }
+
     /// The scopes in which the client's caller may lock.
     pub(super) fn lock_scopes(&self, source: &CallSource) -> Vec<ResourceScope> {
+        self.scopes_with(source, AccessRight::Lock)
+    }
+
+    fn scopes_with(&self, source: &CallSource, right: AccessRight) -> Vec<ResourceScope> {
         let access = self.replica.access();
         let state = &access.borrow().state;
         state
             .prove(&source.credentials)
-            .map(|caller| state.scopes_of(&caller.name, AccessRight::Lock))
+            .map(|caller| state.scopes_of(&caller.name, right))
             .unwrap_or_default()
     }
 }
 
 /// Where a call needs the right `lock`, for a caller that has it in `own`. Recipes make the path to their lock, so the znodes
-/// above a permitted scope may be checked and created empty.
+/// above a permitted scope may be checked and created empty. An ACL there must not shut out callers with other scopes.
 fn scopes_of(call: &TreeCall, own: &[ResourceScope]) -> Vec<ResourceScope> {
     let below = |name: &ResourceName| match name.as_str() {
         "" => ResourceScope::everything(),
@@ -61,18 +79,19 @@ fn scopes_of(call: &TreeCall, own: &[ResourceScope]) -> Vec<ResourceScope> {
     let on_the_way =
         |name| own.iter().find(|scope| below(name).covers(scope)).cloned().unwrap_or_else(|| itself(name));
     let of_write = |name, write: &ZnodeWrite| match write {
-        ZnodeWrite::Create(data, ZnodeMode::Persistent | ZnodeMode::Container)
-            if data.as_ref().is_none_or(|data| data.as_bytes().is_empty()) =>
+        ZnodeWrite::Create(data, ZnodeMode::Persistent | ZnodeMode::Container, acl)
+            if data.as_ref().is_none_or(|data| data.as_bytes().is_empty())
+                && (acl.is_open() || own.iter().any(|scope| scope.covers(&below(name)))) =>
         {
             on_the_way(name)
         }
-        ZnodeWrite::Create(_, mode) if mode.is_sequential() => ResourceScope::Prefix(name.as_str().into()),
+        ZnodeWrite::Create(_, mode, _) if mode.is_sequential() => ResourceScope::Prefix(name.as_str().into()),
         ZnodeWrite::Check(_) => on_the_way(name),
         ZnodeWrite::Create(..) | ZnodeWrite::SetData(..) | ZnodeWrite::Delete(_) => itself(name),
     };
     match call {
         TreeCall::Read(name, _) if is_reserved(name) => Vec::new(),
-        TreeCall::Read(name, ReadOf::Stat) => vec![on_the_way(name)],
+        TreeCall::Read(name, ReadOf::Stat | ReadOf::Acl) => vec![on_the_way(name)],
         TreeCall::Read(name, ReadOf::Data) => vec![itself(name)],
         TreeCall::Read(name, ReadOf::Children) => vec![below(name)],
         TreeCall::Write(writes) => writes.iter().map(|(name, write)| of_write(name, write)).collect(),

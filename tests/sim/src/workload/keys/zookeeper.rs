@@ -7,19 +7,19 @@ mod wire;
 use super::znode_record::{ZnodeHold, ZnodeShown, ZnodeWatch};
 use super::{BEAT_US, KeyClient};
 use crate::report::KeyUse;
-use crate::workload::holders;
+use crate::workload::{access, holders};
 use session::ZnodeSession;
 use std::time::Duration;
-use wire::{CONTAINER, EPHEMERAL, EPHEMERAL_SEQUENTIAL, NO_NODE, PERSISTENT, ZnodeCall};
+use wire::{CONTAINER, EPHEMERAL, EPHEMERAL_SEQUENTIAL, NO_NODE, PERSISTENT, READ_ONLY, ZnodeCall};
 
+/// A semaphore, whose name the contenders of its inner lock hold too.
+const SEMAPHORE: &str = "/mutex";
 /// The container of the lock's contenders.
-const LOCK: &str = "/mutex";
+const LOCK: &str = "/mutex/locks";
 /// A container whose data and children change.
 const GROUP: &str = "/group";
 /// A persistent znode that comes and goes.
 const FLAG: &str = "/group/flag";
-/// The error of a create under a name that a native client holds or waits for.
-const API_ERROR: i32 = -100;
 
 /// Works in one session after another until the load finishes.
 pub(super) async fn work(mut client: KeyClient) {
@@ -37,7 +37,9 @@ async fn work_in(session: &mut ZnodeSession<'_>) -> Option<()> {
             0..28 => lock(session).await?,
             28..34 => session.idle(session.now_us() + 4_000_000, |_| false).await?,
             // The client stalls, and may lose its session.
-            34..37 => session.client.pause(1_500, 5_000).await,
+            34..37 => session.client.pause(3_000, 8_000).await,
+            // With an access token, the caller may pass every ACL.
+            37..40 if access::token(session.client.link.sim()).is_none() => break_acl(session).await?,
             _ => watch_and_change(session).await?,
         }
     }
@@ -48,9 +50,18 @@ fn read(kind: ZnodeWatch, path: &str, watches: bool) -> ZnodeCall {
     ZnodeCall::Read { kind, path: path.to_owned(), watches }
 }
 
-/// A new path for an ephemeral znode. It names its session for the checks, since events don't show that.
+/// A new path for an ephemeral znode, as go-zookeeper makes it. It names its session for the checks, since events don't show that.
 fn unique_child(session: &mut ZnodeSession<'_>, parent: &str) -> String {
-    format!("{parent}/{:x}-{:x}-", session.id, session.client.random.bits())
+    format!("{parent}/_c_{:016x}{:016x}-lock-", session.id, session.client.random.bits())
+}
+
+/// Tries to create a child that its parent's ACL forbids.
+async fn break_acl(session: &mut ZnodeSession<'_>) -> Option<()> {
+    let child = unique_child(session, READ_ONLY);
+    session.client.link.record().znodes.refused_creates.extend([child.clone()]);
+    let (parent, end) =
+        (ZnodeCall::Create(READ_ONLY.to_owned(), PERSISTENT), ZnodeCall::Delete(READ_ONLY.to_owned()));
+    session.ask(vec![parent, ZnodeCall::Create(child, EPHEMERAL), end]).await.map(drop)
 }
 
 async fn watch_and_change(session: &mut ZnodeSession<'_>) -> Option<()> {
@@ -87,22 +98,19 @@ async fn lock(session: &mut ZnodeSession<'_>) -> Option<()> {
     let (link, prefix) = (session.client.link.clone(), unique_child(session, LOCK));
     let own = match session.ask(vec![ZnodeCall::Create(prefix.clone(), EPHEMERAL_SEQUENTIAL)]).await?.pop() {
         Some(answer) if answer.error == NO_NODE => {
-            return session.ask(vec![ZnodeCall::Create(LOCK.to_owned(), CONTAINER)]).await.map(drop);
+            let containers = [SEMAPHORE, LOCK].map(|path| ZnodeCall::Create(path.to_owned(), CONTAINER));
+            return session.ask(containers.into()).await.map(drop);
         }
-        Some(answer) => {
-            if answer.error == API_ERROR {
-                link.count(KeyUse::ZnodeMetLease);
-            }
-            (answer.error == 0).then_some(answer.created)
-        }
+        Some(answer) => (answer.error == 0).then_some(answer.created),
         None => {
             link.count(KeyUse::ZnodeSearched);
             contenders(session).await?.into_iter().find(|path| path.starts_with(&prefix))
         }
     };
     let Some(own) = own else { return Some(()) };
+    let has_turn = wait_for_turn(session, &own).await?;
     let token = session.settle(read(ZnodeWatch::Exists, &own, false)).await?.czxid;
-    if token > 0 && wait_for_turn(session, &own).await? {
+    if has_turn && token > 0 {
         link.count(KeyUse::ZnodeLock);
         link.tell(|| format!("holds {own} with token {token}"));
         session.hold = Some(link.record().znodes.holds.len());
@@ -126,6 +134,9 @@ async fn wait_for_turn(session: &mut ZnodeSession<'_>, own: &str) -> Option<bool
         let Some(before) = queue.iter().position(|path| path == own)?.checked_sub(1) else {
             return Some(true);
         };
+        if queue[before].contains("/kunci-") {
+            session.client.link.count(KeyUse::ZnodeMetLease);
+        }
         let watch = (ZnodeWatch::Data, queue[before].clone());
         session.settle(read(watch.0, &watch.1, true)).await?;
         session.idle(until_us, |session| !session.watches.contains(&watch)).await?;
@@ -143,7 +154,7 @@ async fn contenders(session: &mut ZnodeSession<'_>) -> Option<Vec<String>> {
     Some(queue)
 }
 
-/// Takes the lock's name with the product's own client, until the load finishes.
+/// Takes the lock's name, or the semaphore's, with the product's own client, until the load finishes.
 pub(super) async fn rival(mut client: KeyClient) {
     let (link, time) = (client.link.clone(), Duration::from_secs(2));
     let builder = || holders::builder(link.sim(), &link.name);
@@ -151,7 +162,8 @@ pub(super) async fn rival(mut client: KeyClient) {
     while !client.is_finished() {
         link.sim().rest().await;
         client.pause(500, 4_000).await;
-        let asked = native.lock(&LOCK[1..]).ttl(time);
+        let path = if client.percent(50) { LOCK } else { SEMAPHORE };
+        let asked = native.lock(&path[1..]).ttl(time);
         let Some(Ok(lock)) = holders::acquire(asked, time, &mut client.random).await else { continue };
         link.count(KeyUse::LeaseBesideZnodes);
         let (held_us, left_us) = (link.now_us(), lock.remaining().as_micros() as u64);

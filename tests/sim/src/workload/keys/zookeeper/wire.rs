@@ -5,6 +5,9 @@ use bytes::{Buf as _, Bytes, BytesMut};
 
 pub(super) const NO_NODE: i32 = -101;
 
+/// The one znode whose ACL permits only reads.
+pub(super) const READ_ONLY: &str = "/read-only";
+
 /// The flags of a create.
 pub(super) const PERSISTENT: i32 = 0;
 pub(super) const EPHEMERAL: i32 = 1;
@@ -150,7 +153,14 @@ impl ZnodeCall {
     fn body(&self, out: OutgoingFields) -> OutgoingFields {
         match self {
             Self::Create(path, flags) => {
-                out.counted(path).counted("").int(1).int(31).counted("world").counted("anyone").int(*flags)
+                let permissions = if path == READ_ONLY { 1 } else { 31 };
+                out.counted(path)
+                    .counted("")
+                    .int(1)
+                    .int(permissions)
+                    .counted("world")
+                    .counted("anyone")
+                    .int(*flags)
             }
             Self::Delete(path) => out.counted(path).int(-1),
             Self::SetData(path) => out.counted(path).counted("data").int(-1),
