@@ -1,4 +1,4 @@
-"""Lints the ZooKeeper suites and the ZooKeeper benchmark: ruff, javac's warnings, and the syntax of the scripts."""
+"""Lints the ZooKeeper suites and the ZooKeeper benchmark: ruff, javac's warnings, gofmt, and the syntax of the scripts."""
 
 import sys
 
@@ -11,6 +11,7 @@ RUFF = ["-m", "ruff", "check", "--isolated", "--no-cache", "--target-version=py3
 RUFF += ["--select=B,C4,E,F,PIE,RET,RUF,SIM,UP,W", "--line-length=140"]
 # The two that are left out warn about other people's jars.
 JAVAC = ["-Xlint:all,-path,-classfile", "-Werror"]
+GOFMT = ["sh", "-c", 'gofmt "$0" | diff "$0" -']
 
 
 def files(pattern: str) -> list:
@@ -22,7 +23,7 @@ def main() -> None:
     room.call([str(room.venv(FOREIGN / "requirements/ruff.txt")), *RUFF, *map(str, FOLDERS)])
     for project in {file.parent for file in files("*.java")}:
         room.maven(project, *JAVAC, pom=FOREIGN / "zookeeper/java/pom.xml")
-    for pattern, check in (("*.mjs", ["node", "--check"]), ("*.sh", ["bash", "-n"])):
+    for pattern, check in (("*.mjs", ["node", "--check"]), ("*.sh", ["bash", "-n"]), ("*.go", GOFMT)):
         for file in files(pattern):
             room.call([*check, str(file)])
 

@@ -15,8 +15,9 @@ def own(name: str, about: str, tests: int, needs: tuple[str, ...] = ("java", "mv
     def run(room: Room, _target: Target) -> Run:
         python = room.venv(FOREIGN / "requirements/kazoo.txt")
         java = room.maven(HERE / "own/java", pom=HERE / "java/pom.xml")[:-1] if "mvn" in needs else []
+        go = room.go(HERE / "own/go", ".", "go-zookeeper-actor") if "go" in needs else ""
         argv = [str(python), "-m", "pytest", "-p", "foreign_outcomes", "-p", "no:cacheprovider", "--tb=short", f"test_{name}.py"]
-        return Run(argv, HERE / "own", {"FOREIGN_JAVA": shlex.join(java)})
+        return Run(argv, HERE / "own", {"FOREIGN_JAVA": shlex.join(java), "FOREIGN_GO": str(go)})
 
     return Suite(f"zookeeper-{name}", about, run, tests, seconds_max=300, needs=needs)
 
@@ -27,4 +28,5 @@ SUITES = [
     own("faults", "Curator on nodes that are cut off or killed", 4),
     own("security", "kazoo and Curator with TLS and access tokens", 7),
     own("features", "native locks, listing, audit, backups, and what is refused", 11),
+    own("recipes", "recipes beside native locks, closures and limits, and with ACLs", 11, ("java", "mvn", "go")),
 ]

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import zipfile
 from pathlib import Path
 
 from room import FOREIGN, GO, HARNESS, QUICK_JAVA, Room, digest
@@ -51,6 +52,22 @@ def curator(name: str, tests: int, prefix: str, *suffixes: str) -> Suite:
     return java(f"curator-{name}", "Curator 5.9.0, its own tests", tests, *classes)
 
 
+def discovery(room: Room, _target: Target) -> Run:
+    """Those tests of Curator's service discovery that use a server, compiled from its source release."""
+    *java, path, main = room.maven(HERE / "java")
+    names = ("Discovery", "DiscoveryBuilder", "Provider", "CacheRace")
+    names = ("TestServiceCache", "details/TestWatchedInstances", *(f"details/TestService{name}" for name in names))
+    classes = [f"org/apache/curator/x/discovery/{name}" for name in names]
+
+    def make(folder: Path) -> None:
+        with zipfile.ZipFile(next(file for file in path.split(":") if file.endswith(".zip"))) as release:
+            sources = [release.extract(f"apache-curator-5.9.0/curator-x-discovery/src/test/java/{name}.java", folder) for name in classes]
+        room.call(["javac", "-proc:none", "-cp", path, "-d", str(folder), *sources])
+
+    tests = room.once(f"java/curator-discovery-{digest(HERE / 'java', also=' '.join(classes))}", make)
+    return Run([*java, f"{path}:{tests}", main, *(name.replace("/", ".") for name in classes)], room.folder, JAVA_ENV)
+
+
 def go(room: Room, _target: Target) -> Run:
     """go-zookeeper's own tests, which are in its module."""
 
@@ -88,6 +105,9 @@ SUITES = [
     curator("barrier", 7, "barriers.TestDistributed", "Barrier", "DoubleBarrier"),
     curator("mutex", 32, "locks.TestInterProcess", "Mutex", "MultiMutex", "SemaphoreMutex"),
     curator("internals", 2, "locks.TestLock", "Internals"),
+    curator("cache", 14, "cache.TestCuratorCache", "", "Bridge", "Consistency", "Edges", "EventOrdering", "Wrappers"),
+    curator("watcher", 9, "", "watch.TestPersistentWatcher", "nodes.TestGroupMember", "cache.TestWrappedNodeCache"),
+    Suite("curator-discovery", "Curator 5.9.0, its own tests", discovery, 20, seconds_max=600, needs=("javac", "mvn")),
     java("shedlock-zookeeper", "ShedLock 6.6.1 with its Curator provider 4.42.0, its own tests", 8, "ShedLockOnCurator"),
     Suite("tooz-kazoo", "tooz 9.1.0, its own tests of locks, groups and elections", tooz, 83, seconds_max=300),
     Suite("go-zookeeper", "go-zookeeper 1.0.4, its own lock tests", go, 2, needs=("go",)),

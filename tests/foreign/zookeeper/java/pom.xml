@@ -45,6 +45,19 @@
       <version>5.9.0</version>
     </dependency>
     <dependency>
+      <groupId>org.apache.curator</groupId>
+      <artifactId>curator-x-discovery</artifactId>
+      <version>5.9.0</version>
+    </dependency>
+    <!-- The tests of service discovery are published only as source. -->
+    <dependency>
+      <groupId>org.apache.curator</groupId>
+      <artifactId>apache-curator</artifactId>
+      <version>5.9.0</version>
+      <classifier>source-release</classifier>
+      <type>zip</type>
+    </dependency>
+    <dependency>
       <groupId>org.awaitility</groupId>
       <artifactId>awaitility</artifactId>
       <version>4.3.0</version>

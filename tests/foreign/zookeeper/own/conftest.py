@@ -1,4 +1,4 @@
-"""The clients that the tests share: kazoo in this process, and Curator in processes of its own."""
+"""The clients that the tests share: kazoo in this process, and Curator and go-zookeeper in processes of their own."""
 
 import os
 import queue
@@ -10,16 +10,15 @@ from contextlib import ExitStack
 from pathlib import Path
 
 import pytest
-from cluster import background
+from cluster import Node, background
 from kazoo.client import KazooClient
 from servers import until
 
 
-class Curator:
-    """Controls one java/Actor.java."""
+class Actor:
+    """Controls one java/Actor.java or go/main.go."""
 
-    def __init__(self, addresses, *options):
-        argv = [*shlex.split(os.environ["FOREIGN_JAVA"]), *(f"-D{option}" for option in options), "Actor", addresses]
+    def __init__(self, argv):
         self.process = subprocess.Popen(argv, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
         self.answers, self.events = queue.Queue(), {}
         background(self.listen)
@@ -77,14 +76,30 @@ def cleanup():
 
 
 @pytest.fixture
-def curator(cleanup):
-    def start(addresses, *options):
-        client = Curator(addresses, *options)
+def node(logs, cleanup):
+    return cleanup.enter_context(Node(logs))
+
+
+@pytest.fixture
+def actor(cleanup):
+    def start(*argv):
+        client = Actor(argv)
         cleanup.callback(client.process.wait)
         cleanup.callback(client.process.kill)
         return client
 
     return start
+
+
+@pytest.fixture
+def curator(actor):
+    java = shlex.split(os.environ["FOREIGN_JAVA"])
+    return lambda addresses, *options: actor(*java, *(f"-D{option}" for option in options), "Actor", addresses)
+
+
+@pytest.fixture
+def go(actor):
+    return lambda address: actor(os.environ["FOREIGN_GO"], address)
 
 
 @pytest.fixture

@@ -47,6 +47,8 @@ def test_a_session_moves_with_its_lock_and_watches(cluster, curator, kazoo, path
         for order in (f"watch {parent}", f"watch {parent}/old", f"watch {parent}/new", f"watch-children {parent}"):
             assert holder.ask(order) == "OK"
 
+    assert holder.ask("watch-always /always") == "OK"
+
     def change(parent):
         observer.retry(observer.set, parent, b"changed")
         observer.delete(f"{parent}/old")
@@ -65,6 +67,10 @@ def test_a_session_moves_with_its_lock_and_watches(cluster, curator, kazoo, path
     assert not [event for event in holder.events if "/after" in event]
     for event in change("/after"):
         holder.hears(event)
+
+    observer.delete(observer.create("/always"))
+    holder.hears("NodeCreated /always")
+    holder.hears("NodeDeleted /always")
 
     assert "granted" not in waiter.events
     assert holder.ask("release") == "OK"

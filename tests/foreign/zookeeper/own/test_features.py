@@ -10,16 +10,11 @@ from contextlib import contextmanager
 import pytest
 from cluster import Node, kunci
 from kazoo.exceptions import APIError, BadArgumentsError, InvalidACLError, UnimplementedError
-from kazoo.security import READ_ACL_UNSAFE, make_digest_acl
+from kazoo.security import READ_ACL_UNSAFE, make_acl
 from room import FOREIGN
 from servers import until
 
 VALUE_BYTES_MAX = 16 * 1024
-
-
-@pytest.fixture
-def node(logs, cleanup):
-    return cleanup.enter_context(Node(logs))
 
 
 @contextmanager
@@ -35,15 +30,28 @@ def test_the_manuals_example_prints_a_token(node):
     assert re.fullmatch(r"fencing token [1-9]\d*\n", output)
 
 
-def test_a_native_lock_keeps_zookeepers_clients_out(node, kazoo, curator, path):
-    lease = node.command("acquire", path[1:], "--ttl", "2m")
+def test_a_native_lock_keeps_an_unknown_recipe_out(node, kazoo, path):
+    node.command("acquire", path[1:], "--ttl", "2m")
     with logged(node, path[1:]), pytest.raises(APIError):
-        kazoo(node.address).Lock(path).acquire(timeout=10)
-    client = curator(node.address)
-    assert client.ask(f"acquire {path}") == "APIERROR"
-    node.command("release", path[1:], lease["leaseId"])
-    assert int(client.ask(f"acquire {path}")) > lease["fencingToken"]
-    assert "SUSPENDED" not in client.events
+        kazoo(node.address).create(f"{path}/n-", ephemeral=True, sequence=True, makepath=True)
+
+
+def test_any_number_of_children_is_listed_in_the_order_of_a_pipeline(nodes, kazoo, path):
+    client = kazoo(nodes[0], timeout=40)
+    client.ensure_path(path)
+    for _ in range(65):
+        batch = client.transaction()
+        for _ in range(256):
+            batch.create(f"{path}/n", sequence=True)
+        batch.commit()
+    for deleted, address in enumerate(nodes):
+        client = kazoo(address, timeout=40)
+        listing = client.get_children_async(path)
+        client.delete(f"{path}/n{deleted:010}")
+        assert listing.get() == [f"n{number:010}" for number in range(deleted, 65 * 256)]
+    for deletion in [client.delete_async(f"{path}/{child}") for child in client.get_children(path)]:
+        deletion.get()
+    client.delete(path)
 
 
 def test_a_native_waiter_comes_after_the_last_child(node, kazoo, curator, path):
@@ -104,12 +112,10 @@ def test_persistent_nodes_survive_a_restore(node, logs, cleanup, kazoo, path, tm
     assert stat.czxid > lost.czxid
 
 
-def test_acls_are_refused(node, kazoo):
+def test_acls_that_are_not_enforced_are_refused(node, kazoo):
     client = kazoo(node.address)
-    with logged(node, "ACL"):
-        for acl in (READ_ACL_UNSAFE, [make_digest_acl("name", "password", all=True)]):
-            with pytest.raises(InvalidACLError):
-                client.create("/a", acl=acl)
+    with logged(node, "ACL"), pytest.raises(InvalidACLError):
+        client.create("/a", acl=[make_acl("ip", "127.0.0.1", all=True)])
     client.create("/a")
     with pytest.raises(UnimplementedError):
         client.set_acls("/a", READ_ACL_UNSAFE)
@@ -128,11 +134,10 @@ def test_large_values_are_refused(node, kazoo):
     assert not client.exists("/b")
 
 
-@pytest.mark.parametrize(("order", "reason"), [("create-ttl", "TTL"), ("watch-always", "persistent watch")])
-def test_an_unimplemented_call_leaves_the_connection_open(node, curator, path, order, reason):
+def test_an_unimplemented_call_leaves_the_connection_open(node, curator, path):
     client = curator(node.address)
-    with logged(node, reason):
-        assert client.ask(f"{order} /a") == "UNIMPLEMENTED"
+    with logged(node, "TTL"):
+        assert client.ask("create-ttl /a") == "UNIMPLEMENTED"
     assert client.ask(f"acquire {path}").isdigit()
     assert "SUSPENDED" not in client.events
 

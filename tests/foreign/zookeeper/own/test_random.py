@@ -21,6 +21,9 @@ ODD = ["/a b", "/a.", "/a0", "/...", "/é世", "/a/*", "/%2F", "/a:{b}", "/zooke
 MALFORMED = ["/", "//a", "/.", "/..", "/a/../b", "/\0", "/\x01", "/\x7f", "/\ufff0"]
 DATA = [None, b"", b"x", b"\0\xff", b"y" * 2000]
 
+PERSISTENT, RECURSIVE = 0, 1
+ACLS = [OPEN] * 9 + [[(31, "auth", "")], [(31, "auth", ""), (1, "world", "anyone")], [(13, "world", "anyone")]]
+
 OUTCOMES = {
     **dict.fromkeys(["create", "create2", "createContainer"], "ok NoNode NodeExists NoChildrenForEphemerals"),
     **dict.fromkeys(["exists", "getData", "getChildren", "getChildren2", "getACL"], "ok NoNode"),
@@ -32,6 +35,10 @@ OUTCOMES = {
     "in multi": "ok NoNode NodeExists BadVersion NotEmpty NoChildrenForEphemerals",
     "data": "None b''",
     "sync": "ok",
+    "addWatch": "ok",
+    "persistent": " ".join(EVENTS.values()),
+    "recursive": "created deleted changed",
+    "NoAuth": "create delete setData getData getChildren",
     "malformed": "BadArguments NoNode",
 }
 
@@ -45,6 +52,8 @@ class Calls:
         self.pick, self.root = chance.choice, f"{self.parent}/r"
         self.usual = [self.root + path for path in PLAIN * 2 + chance.sample(ODD, 2)]
         self.created = []
+        # ZooKeeper 3.8.0 keeps one mode for a connection and a path. So each session watches a path in only one way.
+        self.modes = [{path: self.pick([PERSISTENT, RECURSIVE]) for path in chance.sample([self.root, *self.usual], n)} for n in (0, 2, 5)]
 
     def path(self):
         return self.pick(self.usual + self.created[-4:])
@@ -56,7 +65,7 @@ class Calls:
         mode, path, data = self.pick([0, 0, 0, 1, 1, 2, 3, 4]), self.path(), self.pick(DATA)
         # The name of a sequential node may be its number alone.
         end = self.pick(["", "/"]) if mode in (2, 3) else ""
-        creation = ("createContainer" if mode == 4 else create, path + end, data, OPEN, mode)
+        creation = ("createContainer" if mode == 4 else create, path + end, data, self.pick(ACLS), mode)
         return self.pick([creation, ("delete", path, self.version())] * 2 + [("setData", path, data, self.version())])
 
     def any(self):
@@ -72,8 +81,20 @@ class Calls:
         kind = self.pick([1, 2, 3])
         return self.pick([("getACL", path), ("sync", path), ("checkWatches", path, kind), ("removeWatches", path, kind)])
 
-    def set_watches(self):
-        return "setWatches", *(sorted({self.path() for _ in range(self.pick(range(5)))}) for _ in range(3))
+    def of_session(self, index):
+        call, modes = self.any(), self.modes[index]
+        match call:
+            case "checkWatches" | "removeWatches" as name, path, _ if path in modes:
+                return name, path, 3
+            case _, path, True if path in modes:
+                return "addWatch", path, modes[path]
+        return call
+
+    def set_watches(self, index):
+        modes = self.modes[index]
+        once = [sorted({self.path() for _ in range(self.pick(range(5)))} - set(modes)) for _ in range(3)]
+        lasting = [[path for path in modes if modes[path] == mode and self.pick([True, False])] for mode in (PERSISTENT, RECURSIVE)]
+        return ("setWatches2", *once, *lasting) if modes else ("setWatches", *once)
 
     def malformed(self):
         path = self.pick(["relative", *(self.root + path for path in MALFORMED)])
@@ -93,7 +114,11 @@ class Trial:
         self.pairs, self.away = [self.begin() for _ in range(3)], set()
 
     def connect(self, pair):
-        return pair[0].connect(self.original), pair[1].connect(self.chance.choice(self.nodes))
+        timeouts = pair[0].connect(self.original), pair[1].connect(self.chance.choice(self.nodes))
+        login = ("auth", 0, "digest", self.chance.choice(["a:one", "a:two"]))
+        if all(timeouts):
+            self.same(*(session.send([login]) for session in pair))
+        return timeouts
 
     def begin(self):
         pair = Session(), Session()
@@ -117,11 +142,11 @@ class Trial:
         if index in self.away:
             self.away.remove(index)
             assert self.connect(pair) == (60_000, 60_000)
-            self.compare(index, [self.calls.set_watches()], "at setWatches")
+            self.compare(index, [self.calls.set_watches(index)], "at setWatches")
         elif action == "one":
-            self.compare(index, [self.calls.any()], "to itself")
+            self.compare(index, [self.calls.of_session(index)], "to itself")
         elif action == "pipeline":
-            self.compare(index, [self.calls.any() for _ in range(self.chance.randint(2, 10))], "in a pipeline")
+            self.compare(index, [self.calls.of_session(index) for _ in range(self.chance.randint(2, 10))], "in a pipeline")
         elif action == "drop":
             self.away.add(index)
             for session in pair:
@@ -169,6 +194,10 @@ class Trial:
         for heard in real:
             self.reached.add((occasion, heard.event) if isinstance(heard, Notification) else (heard.call, heard.code))
             match heard:
+                case Notification(event, _, path) if path.decode() in self.calls.modes[index]:
+                    self.reached.add((("persistent", "recursive")[self.calls.modes[index][path.decode()]], event))
+                case Response(call, "NoAuth"):
+                    self.reached.add(("NoAuth", call))
                 case Response("create" | "create2", "ok", _, [path, *_]) if len(path) < 200:
                     self.calls.created.append(path.decode())
                 case Response("getData", "ok", _, [data, _]):

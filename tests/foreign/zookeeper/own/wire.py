@@ -23,11 +23,14 @@ CALLS = {
     "removeWatches": (18, "si", ""),
     "createContainer": (19, "ssai", "st"),
     "setWatches": (101, "qlll", ""),
+    "setWatches2": (105, "qlllll", ""),
+    "addWatch": (106, "si", "i"),
+    "auth": (100, "iss", ""),
     "close": (-11, "", ""),
 }
 RESULTS = {number: fields for number, _, fields in CALLS.values()} | {-1: "i"}
 CODES = {0: "ok", -8: "BadArguments", -101: "NoNode", -103: "BadVersion", -108: "NoChildrenForEphemerals"}
-CODES |= {-110: "NodeExists", -111: "NotEmpty", -121: "NoWatcher"}
+CODES |= {-102: "NoAuth", -110: "NodeExists", -111: "NotEmpty", -121: "NoWatcher"}
 EVENTS = {1: "created", 2: "deleted", 3: "changed", 4: "children"}
 OPEN = [(31, "world", "anyone")]
 
@@ -100,7 +103,7 @@ class Session:
         out, waiting, heard = b"", [], []
         for name, *arguments in calls:
             self.xid += 1
-            xid, arguments = (-8, [self.zxid, *arguments]) if name == "setWatches" else (self.xid, arguments)
+            xid, arguments = (-8, [self.zxid, *arguments]) if name.startswith("setWatches") else (self.xid, arguments)
             out += encode("s", encode("ii" + CALLS[name][1], xid, CALLS[name][0], *arguments))
             waiting.append((xid, name))
         self.socket.sendall(out)

@@ -3,19 +3,34 @@ import java.util.List;
 import java.util.Scanner;
 import org.apache.curator.framework.CuratorFramework;
 import org.apache.curator.framework.CuratorFrameworkFactory;
+import org.apache.curator.framework.imps.DefaultACLProvider;
+import org.apache.curator.framework.recipes.leader.LeaderLatch;
+import org.apache.curator.framework.recipes.locks.InterProcessLock;
 import org.apache.curator.framework.recipes.locks.InterProcessMutex;
+import org.apache.curator.framework.recipes.locks.InterProcessReadWriteLock;
+import org.apache.curator.framework.recipes.locks.InterProcessSemaphoreMutex;
 import org.apache.curator.retry.RetryNTimes;
 import org.apache.zookeeper.AddWatchMode;
 import org.apache.zookeeper.CreateMode;
 import org.apache.zookeeper.KeeperException;
 import org.apache.zookeeper.Watcher;
+import org.apache.zookeeper.ZooDefs;
+import org.apache.zookeeper.data.ACL;
 
 /** A Curator client that takes orders from standard input. It prints "= ANSWER" for each, and "NANOSECONDS EVENT" for what it hears. */
 public final class Actor {
   private static final Watcher WATCHER = event -> hear(event.getType() + " " + event.getPath());
   private static CuratorFramework client;
   private static FencedMutex mutex;
+  private static AutoCloseable held;
   private static long token;
+
+  private static final class CreatorOnly extends DefaultACLProvider {
+    @Override
+    public List<ACL> getAclForPath(String path) {
+      return ZooDefs.Ids.CREATOR_ALL_ACL;
+    }
+  }
 
   private static final class FencedMutex extends InterProcessMutex {
     FencedMutex(String path) {
@@ -48,11 +63,13 @@ public final class Actor {
   private static void connect(String addresses) {
     var builder = CuratorFrameworkFactory.builder().connectString(addresses).retryPolicy(new RetryNTimes(5, 200));
     if (System.getProperty("digest") != null) builder.authorization("digest", System.getProperty("digest").getBytes());
+    if (Boolean.getBoolean("creator")) builder.aclProvider(new CreatorOnly());
     client = builder.sessionTimeoutMs(Integer.getInteger("timeout", 20_000)).build();
     client.getConnectionStateListenable().addListener((source, state) -> hear(state));
     client.getCuratorListenable().addListener((source, event) -> {
       if (event.getWatchedEvent() != null) hear(event.getWatchedEvent().getState());
     });
+    client.getUnhandledErrorListenable().addListener((message, error) -> hear(error.getClass().getSimpleName()));
     client.start();
   }
 
@@ -65,7 +82,7 @@ public final class Actor {
     switch (words[0]) {
       case "acquire" -> {
         mutex = new FencedMutex(words[1]);
-        mutex.acquire();
+        acquire(mutex);
         hear("granted");
         return token = mutex.token();
       }
@@ -75,7 +92,16 @@ public final class Actor {
       case "redis" -> {
         return redis(Integer.parseInt(words[1]), String.join(" ", List.of(words).subList(2, words.length)));
       }
-      case "release" -> mutex.release();
+      case "latch" -> {
+        var latch = new LeaderLatch(client, words[1]);
+        latch.start();
+        latch.await();
+        held = latch;
+      }
+      case "read" -> acquire(new InterProcessReadWriteLock(client, words[1]).readLock());
+      case "write" -> acquire(new InterProcessReadWriteLock(client, words[1]).writeLock());
+      case "semaphore" -> acquire(new InterProcessSemaphoreMutex(client, words[1]));
+      case "release" -> held.close();
       case "watch" -> client.checkExists().usingWatcher(WATCHER).forPath(words[1]);
       case "watch-children" -> client.getChildren().usingWatcher(WATCHER).forPath(words[1]);
       case "watch-always" -> client.watchers().add().withMode(AddWatchMode.PERSISTENT).usingWatcher(WATCHER).forPath(words[1]);
@@ -83,6 +109,11 @@ public final class Actor {
       default -> throw new IllegalArgumentException(words[0]);
     }
     return "OK";
+  }
+
+  private static void acquire(InterProcessLock lock) throws Exception {
+    lock.acquire();
+    held = lock::release;
   }
 
   /** Sends a command to the store, with the token of the last grant in place of TOKEN. */
