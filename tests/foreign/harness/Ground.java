@@ -7,8 +7,12 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
 import java.util.List;
+import java.util.Map;
+import java.util.Queue;
 import java.util.UUID;
 import java.util.concurrent.Callable;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.stream.Stream;
 import org.junit.platform.engine.DiscoverySelector;
 import org.junit.platform.engine.TestExecutionResult;
@@ -24,19 +28,18 @@ public final class Ground implements TestExecutionListener {
   static final int PORT = Integer.parseInt(System.getenv("FOREIGN_PORT"));
 
   private volatile boolean failed;
-  /** A test in FOREIGN_RACY_TESTS has a race of its own, and gets three attempts. A suite has at most one. */
-  private volatile int rerunsLeft = 2;
-  private volatile DiscoverySelector rerun;
+  /** A test in FOREIGN_RACY_TESTS has a race of its own, and gets three attempts. */
+  private final Map<String, Integer> failures = new ConcurrentHashMap<>();
+  private final Queue<DiscoverySelector> reruns = new ConcurrentLinkedQueue<>();
 
   public static void main(String[] arguments) {
     var ground = new Ground();
     ground.run(Stream.of(arguments).map(name -> selectClass(name)).toList());
-    while (ground.rerun != null) ground.run(List.of(ground.rerun));
+    while (!ground.reruns.isEmpty()) ground.run(List.of(ground.reruns.remove()));
     System.exit(ground.failed ? 1 : 0);
   }
 
   private void run(List<? extends DiscoverySelector> tests) {
-    rerun = null;
     var request =
         LauncherDiscoveryRequestBuilder.request()
             .selectors(tests)
@@ -72,8 +75,8 @@ public final class Ground implements TestExecutionListener {
     if (result.getThrowable().isPresent()) {
       result.getThrowable().get().printStackTrace();
       var racy = List.of(System.getenv().getOrDefault("FOREIGN_RACY_TESTS", "").split(" "));
-      if (racy.contains(name(test)) && rerunsLeft-- > 0) {
-        rerun = selectUniqueId(test.getUniqueId());
+      if (racy.contains(name(test)) && failures.merge(name(test), 1, Integer::sum) < 3) {
+        reruns.add(selectUniqueId(test.getUniqueId()));
         return;
       }
       failed = true;

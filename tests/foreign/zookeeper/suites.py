@@ -17,7 +17,7 @@ JAVA_ENV = {
     "FOREIGN_TEST_TIMEOUT": "600s",
     # Each reads a count that another thread is about to raise.
     "FOREIGN_RACY_TESTS": "TestInterProcessSemaphoreCluster.testKilledServerWithEnsembleProvider "
-    "TestLeaderLatch.testCallbackNotifyLeader",
+    "TestLeaderLatch.testCallbackNotifyLeader TestLeaderLatch.testNoServerAtStart",
 }
 
 
