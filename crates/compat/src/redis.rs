@@ -4,6 +4,7 @@
 //! `decide` turns the draft into a transaction.
 
 mod answer;
+mod clock;
 mod command;
 mod connection;
 mod decide;
@@ -13,34 +14,51 @@ mod frame;
 #[cfg(any(fuzzing, test))]
 pub mod fuzzing;
 mod glob;
+mod helper;
 mod job;
 mod knowledge;
 mod limits;
 mod names;
 mod number;
 mod redlock;
+mod release;
 mod script;
+mod sentinel;
 mod subscribers;
 #[cfg(test)]
 mod tests;
 mod turns;
 mod value;
 
+pub use helper::{HelperName, is_beside_lock};
+pub use sentinel::{RedisMaster, SentinelView};
 pub use subscribers::{SubscriberReport, Subscribers};
 
-use crate::{DoorClient, DoorNode, Keys};
+use crate::{DoorClient, DoorNode, DoorResult, Keys};
+use clock::DayClock;
 use connection::RedisConnection;
 use futures::future::BoxFuture;
 use glob::Glob;
-use kunci_core::key::{LEVEL_OF_LASTING_KEYS, ValueTag};
+use kunci_core::key::{LEVEL_OF_LASTING_KEYS, LEVEL_OF_TIME_OF_DAY, ValueTag};
 use kunci_process::BoxedStream;
 use script::ScriptCache;
+use sentinel::Sentinel;
 use std::ops::Deref;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 use tokio::sync::Mutex;
 use tokio_util::sync::CancellationToken;
 use turns::Turns;
+
+/// The node that serves a Redis client.
+pub trait RedisNode: DoorNode {
+    /// The time since 1970 that the wall clocks of a majority of the members have reached.
+    ///
+    /// # Errors
+    /// When too few of them answer.
+    fn wall_time(&self) -> BoxFuture<'_, DoorResult<Duration>>;
+}
 
 /// The operator's settings for the Redis protocol.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -49,6 +67,10 @@ pub struct RedisSettings {
     pub flush: bool,
     /// The keys for which this node answers as one of Redlock's servers.
     pub redlock_keys: KeyPatterns,
+    /// The names that `SENTINEL MASTERS` lists.
+    pub master_names: Vec<String>,
+    /// How many connections may wait for a new master without authenticating.
+    pub anonymous_listeners_max: usize,
 }
 
 /// Patterns of Redis keys, such as `locks:*`.
@@ -69,7 +91,10 @@ pub struct RedisDoor(Arc<RedisParts>);
 
 /// What the connections of one node share.
 pub struct RedisParts {
-    node: Arc<dyn DoorNode>,
+    node: Arc<dyn RedisNode>,
+    clock: DayClock,
+    sentinel: Sentinel,
+    has_time_of_day: AtomicBool,
     settings: RedisSettings,
     scripts: Arc<ScriptCache>,
     subscribers: Arc<Subscribers>,
@@ -94,9 +119,12 @@ impl Deref for RedisDoor {
 impl RedisDoor {
     /// Creates the Redis server for the keys of `node`. The caller must pass reports between `subscribers` and those of the other
     /// members.
-    pub fn new(node: Arc<dyn DoorNode>, settings: RedisSettings, subscribers: Arc<Subscribers>) -> Self {
+    pub fn new(node: Arc<dyn RedisNode>, settings: RedisSettings, subscribers: Arc<Subscribers>) -> Self {
         Self(Arc::new(RedisParts {
             node,
+            clock: DayClock::default(),
+            sentinel: Sentinel::new(&settings),
+            has_time_of_day: AtomicBool::default(),
             settings,
             scripts: Arc::default(),
             subscribers,
@@ -117,6 +145,20 @@ impl RedisDoor {
         stop: CancellationToken,
     ) -> BoxFuture<'static, ()> {
         Box::pin(RedisConnection::new(self.clone(), stream, client, stop).serve())
+    }
+
+    /// Takes note of who leads. Without a quorum the connections are closed, so that their clients look for another node.
+    pub fn set_view(&self, view: SentinelView) {
+        self.sentinel.view.send_replace(view);
+    }
+
+    /// Whether this node knows that the cluster has reached [`LEVEL_OF_TIME_OF_DAY`].
+    fn has_time_of_day(&self) -> bool {
+        if !self.has_time_of_day.load(Ordering::Relaxed) && self.node.feature_level() >= LEVEL_OF_TIME_OF_DAY
+        {
+            self.has_time_of_day.store(true, Ordering::Relaxed);
+        }
+        self.has_time_of_day.load(Ordering::Relaxed)
     }
 
     /// This node in the tag of a value; `None` until the cluster's feature level has tags.

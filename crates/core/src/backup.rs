@@ -42,6 +42,7 @@ impl LockTable {
             return_period: None,
             pending_grace: None,
             pending_hand_off: None,
+            time_of_day: None,
             ..self.head.clone()
         };
         if close_for.as_ms() > 0 {

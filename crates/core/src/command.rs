@@ -3,7 +3,7 @@
 use crate::cell::{CellCommand, LEVEL_OF_CELLS};
 pub use crate::entry::{Entry, Provenance};
 use crate::key::tree::{TreeAction, TreeRequest};
-use crate::key::{KeyRequest, LEVEL_OF_LASTING_KEYS};
+use crate::key::{KeyRequest, LEVEL_OF_LASTING_KEYS, LEVEL_OF_TIME_OF_DAY};
 pub use crate::merge::Merge;
 use crate::request_key::RequestKey;
 use crate::session::{LEVEL_OF_SESSIONS, SessionClaim, SessionCommand};
@@ -94,6 +94,7 @@ impl Command {
             Self::Cell(_) => LEVEL_OF_CELLS,
             Self::SetPolicy(SetPolicy { keys_without_end_max: Some(_), .. }) => LEVEL_OF_LASTING_KEYS,
             Self::Keys(AskKeys { request: KeyRequest::Tree(request), .. }) => request.feature_level(),
+            Self::Keys(AskKeys { request: KeyRequest::TimeOfDay { .. }, .. }) => LEVEL_OF_TIME_OF_DAY,
             Self::Keys(AskKeys { request: KeyRequest::Transact(transaction), .. }) => {
                 transaction.feature_level()
             }

@@ -2,6 +2,7 @@
 
 use crate::closure::ClosureMap;
 use crate::federation::Federation;
+use crate::time_of_day::TimeOfDay;
 use alloc::sync::Arc;
 use kunci_types::{ClusterTime, FencingToken, Policy, ResourceName, Revision};
 
@@ -27,6 +28,8 @@ pub(crate) struct Head {
     pub(crate) policy_revision: Revision,
     /// Whether there has been a native session. Snapshots before format 7 store it as their format.
     pub(crate) has_had_sessions: bool,
+    /// The last time of day that a client was given.
+    pub(crate) time_of_day: Option<TimeOfDay>,
     /// Set if this cluster is a cell.
     pub(crate) federation: Option<Arc<Federation>>,
 }

@@ -62,6 +62,10 @@ pub enum Bug {
     CounterExpires,
     /// A Redlock client's release at one node ends its key for all.
     RedlockEndsAtOnce,
+    /// The time of day is the wall clock of the client's node, even if an earlier reading was larger.
+    TimeOfDayForgotten,
+    /// A closure refuses the key with which a Redis client's release wakes the waiters.
+    ClosureStopsRelease,
     /// The id of a transferred lease proves the new one.
     TransferKeepsId,
     /// Waiters are granted a resource although an operator has closed it.

@@ -26,13 +26,17 @@ pub use tag::ValueTag;
 
 /// The feature level that adds tagged values, the larger values and transactions below, and the limit on keys without an end.
 pub const LEVEL_OF_LASTING_KEYS: u32 = 4;
+/// The feature level that adds the time of day, [`ValueTag::EXEMPT`] and [`COLLECTION_BYTES_MAX`].
+pub const LEVEL_OF_TIME_OF_DAY: u32 = 7;
 /// The most compares and operations of one transaction, all together. Redisson, a Redis client for Java, renews 100 read locks
 /// in one script, with a compare and a put for each lock and for each of its readers.
 pub const TRANSACTION_SIZE_MAX: usize = 2_048;
 /// The same below [`LEVEL_OF_LASTING_KEYS`].
 pub const SMALL_TRANSACTION_SIZE_MAX: usize = 256;
-/// The most bytes of a value: room for about 300 readers or waiters of Redisson, or for the configuration of Patroni.
+/// The most bytes of a value: room for the configuration of Patroni.
 pub const VALUE_BYTES_MAX: usize = 16 << 10;
+/// The most bytes of a Redis hash, list or set: room for 1,024 readers or waiters of Redisson with the longest ids.
+pub const COLLECTION_BYTES_MAX: usize = 72 << 10;
 /// The most bytes of all values in one transaction.
 pub const TRANSACTION_BYTES_MAX: usize = 512 << 10;
 /// The most keys without an end in a new cluster, until its policy is changed.

@@ -51,6 +51,7 @@ mod snapshot;
 mod state_bytes;
 mod store;
 mod table;
+mod time_of_day;
 mod turn;
 mod unchanged;
 mod wait;

@@ -13,8 +13,9 @@ use crate::codec::record::{
 use crate::codec::session::{read_native_session, write_native_session};
 use crate::codec::znode::{read_tree_session, read_znode, write_tree_session, write_znode};
 use crate::codec::{
-    ByteReader, ByteWriter, DecodeError, SNAPSHOT_FORMAT, SNAPSHOT_FORMAT_WITH_LASTING_KEYS,
-    SNAPSHOT_FORMAT_WITH_SESSIONS, SNAPSHOT_FORMAT_WITH_ZNODES, SNAPSHOT_FORMAT_WITHOUT_SESSIONS,
+    ByteReader, ByteWriter, DecodeError, SNAPSHOT_FORMAT, SNAPSHOT_FORMAT_OF_CELL,
+    SNAPSHOT_FORMAT_WITH_LASTING_KEYS, SNAPSHOT_FORMAT_WITH_SESSIONS, SNAPSHOT_FORMAT_WITH_ZNODES,
+    SNAPSHOT_FORMAT_WITHOUT_SESSIONS,
 };
 use crate::head::Head;
 use crate::holding::Holding;
@@ -25,6 +26,7 @@ use crate::request::Waiter;
 use crate::session_record::SessionRecord;
 use crate::store::{RecordStore, StoredRecords};
 use crate::table::LockTable;
+use crate::time_of_day::TimeOfDay;
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 use core::iter::{from_fn, once};
@@ -78,7 +80,7 @@ impl LockTable {
     fn snapshot_format(&self) -> u8 {
         let (usage, tree) = (&self.store.index().usage, &self.store.index().tree);
         if self.head.federation.is_some() {
-            return SNAPSHOT_FORMAT;
+            return SNAPSHOT_FORMAT_OF_CELL;
         }
         if tree.written_count > 0 || tree.session_count > 0 {
             return SNAPSHOT_FORMAT_WITH_ZNODES;
@@ -129,6 +131,10 @@ impl Snapshot {
     /// The state's bytes in chunks. Equal states have equal chunks, and each chunk can be read on its own.
     pub fn chunks(&self) -> impl Iterator<Item = Vec<u8>> + '_ {
         let mut head = chunk(HEAD);
+        if let Some(time) = self.head.time_of_day {
+            head.tagged(SNAPSHOT_FORMAT, time.us);
+            head.time(time.read_at);
+        }
         head.u8(self.format);
         write_head(&mut head, &self.head);
         if self.format >= SNAPSHOT_FORMAT_WITH_LASTING_KEYS {
@@ -349,16 +355,21 @@ impl LockTable {
 }
 
 fn read_beginning(reader: &mut ByteReader<'_>) -> Result<(LockTable, RecordCounts), DecodeError> {
-    let found = reader.u8("snapshot format")?;
-    if !(SNAPSHOT_FORMAT_WITHOUT_SESSIONS..=SNAPSHOT_FORMAT).contains(&found) {
+    let (mut found, mut time_of_day) = (reader.u8("snapshot format")?, None);
+    if found == SNAPSHOT_FORMAT {
+        time_of_day = Some(TimeOfDay { us: reader.u64("time of day")?, read_at: reader.time()? });
+        found = reader.u8("snapshot format")?;
+    }
+    if !(SNAPSHOT_FORMAT_WITHOUT_SESSIONS..=SNAPSHOT_FORMAT_OF_CELL).contains(&found) {
         return Err(DecodeError::UnknownFormat { what: "a snapshot", found, known: SNAPSHOT_FORMAT });
     }
-    let mut head = Head { has_had_sessions: found == SNAPSHOT_FORMAT_WITH_SESSIONS, ..read_head(reader)? };
+    let mut head =
+        Head { has_had_sessions: found == SNAPSHOT_FORMAT_WITH_SESSIONS, time_of_day, ..read_head(reader)? };
     if found >= SNAPSHOT_FORMAT_WITH_LASTING_KEYS {
         head.has_had_sessions = reader.one_of("use of sessions", &[false, true])?;
         head.keys_without_end_max = reader.u64("policy")?;
     }
-    if found == SNAPSHOT_FORMAT {
+    if found == SNAPSHOT_FORMAT_OF_CELL {
         head.federation = Some(read_federation(reader)?);
     }
     let access = AccessState::begin(reader.mode()?, reader.revision()?);

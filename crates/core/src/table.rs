@@ -55,6 +55,7 @@ impl LockTable {
             keys_without_end_max: 0,
             policy_revision: Revision::ZERO,
             has_had_sessions: false,
+            time_of_day: None,
             federation: None,
         };
         Self::of(head, AccessState::default(), RecordStore::default())

@@ -49,15 +49,19 @@ impl LockTable {
 
     /// Whether a key may be created. A key that replaces another key goes ahead of any waiters, as a transfer does.
     pub(crate) fn has_room_for_key(&self, name: &ResourceName) -> bool {
-        let is_free = match self.store.occupants(name) {
+        self.is_free_for_key(name) && self.head.closures.over(name).is_none()
+    }
+
+    /// As [`Self::has_room_for_key`], whatever is closed.
+    pub(crate) fn is_free_for_key(&self, name: &ResourceName) -> bool {
+        match self.store.occupants(name) {
             None => {
                 self.store.queue(name).and_then(Queue::head).is_none()
                     && self.store.oldest_ephemeral_child(name).is_none()
             }
             Some(Occupants::Key(_)) => true,
             Some(Occupants::Leases(_)) => false,
-        };
-        is_free && self.head.closures.over(name).is_none()
+        }
     }
 
     /// The first name that a new or gated ephemeral znode can't have now. An earlier waiter stops it, and so gets its turn.

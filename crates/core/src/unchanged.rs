@@ -33,7 +33,12 @@ impl View<'_> {
         }
         match self.decide(request, origin) {
             Ok(KeyDecision::Unchanged(reply)) => Some(Ok(reply)),
-            Ok(KeyDecision::Write(_) | KeyDecision::PutSession(_) | KeyDecision::EndSession(_)) => None,
+            Ok(
+                KeyDecision::Write(_)
+                | KeyDecision::PutSession(_)
+                | KeyDecision::EndSession(_)
+                | KeyDecision::TimeOfDay(_),
+            ) => None,
             Ok(KeyDecision::Tree(request)) => {
                 Some(self.answer_tree(request, origin).transpose()?.map(KeyReply::Tree))
             }

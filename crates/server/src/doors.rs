@@ -2,6 +2,7 @@
 
 mod keys;
 mod scan;
+mod sentinel;
 mod servers;
 mod stream;
 #[cfg(test)]

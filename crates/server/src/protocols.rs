@@ -90,6 +90,8 @@ pub struct DoorSettings {
     pub redis_flush: bool,
     /// The Redis keys for which this node answers as one of Redlock's servers.
     pub redis_redlock: KeyPatterns,
+    /// The names that `SENTINEL MASTERS` lists.
+    pub redis_master_names: Vec<String>,
     /// The most open Redis connections.
     pub redis_connections_max: usize,
     /// The most open gRPC connections of etcd clients. Connections to the gateway count as HTTP.
@@ -107,6 +109,7 @@ impl DoorSettings {
             open,
             redis_flush: false,
             redis_redlock: KeyPatterns::default(),
+            redis_master_names: vec!["mymaster".to_owned(), "kunci".to_owned()],
             redis_connections_max: 10_000,
             etcd_connections_max: 10_000,
             zookeeper_connections_max: 10_000,

@@ -19,8 +19,8 @@ mod store;
 pub(crate) use access::{AccessRecord, LEASES_MAX, LIMITED, token_with_all_rights};
 pub(crate) use beliefs::{Belief, Beliefs};
 pub(crate) use keys::{
-    KeyClaim, KeyHold, KeyRecord, LifeOf, NameSet, PromisedLife, REDLOCK, RangePick, SeenKey, Sighting,
-    WatchRecord, ZnodeEventType, ZnodeHeard, ZnodeHold, ZnodeShown, ZnodeWatch,
+    Count, KeyClaim, KeyHold, KeyRecord, LifeOf, NameSet, PromisedLife, REDLOCK, RangePick, SeenKey,
+    Sighting, WAKE_UPS, WatchRecord, ZnodeEventType, ZnodeHeard, ZnodeHold, ZnodeShown, ZnodeWatch,
 };
 #[cfg(kunci_inject)]
 pub(crate) use large_table::PREFIX as LARGE_TABLE;

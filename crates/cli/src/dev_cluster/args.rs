@@ -38,6 +38,9 @@ pub(crate) struct DevClusterArgs {
     /// Redis keys, such as locks:*, for which each node answers as one of Redlock's servers.
     #[arg(long, value_name = "PATTERN,…")]
     pub(crate) redis_redlock: Option<String>,
+    /// Master names that each node lists as a Redis sentinel, instead of mymaster and kunci.
+    #[arg(long = "redis-master-names", value_name = "NAME,…")]
+    pub(crate) redis_service_names: Option<String>,
 }
 
 fn doors(text: &str) -> Result<OpenDoors, String> {

@@ -42,6 +42,8 @@ pub(super) struct NodeLayout {
     pub(super) redis_flush: bool,
     /// The Redis keys for which it answers as one of Redlock's servers.
     pub(super) redis_redlock: Option<String>,
+    /// The master names that it lists as a Redis sentinel.
+    pub(super) redis_service_names: Option<String>,
 }
 
 impl NodeLayout {
@@ -108,6 +110,7 @@ impl Layout {
             doors: args.doors,
             redis_flush: args.redis_flush,
             redis_redlock: args.redis_redlock.clone(),
+            redis_service_names: args.redis_service_names.clone(),
         };
         Ok(Self {
             folder: args.data.clone(),
@@ -262,6 +265,7 @@ mod tests {
             doors: OpenDoors::default(),
             redis_flush: false,
             redis_redlock: None,
+            redis_service_names: None,
         })
     }
 

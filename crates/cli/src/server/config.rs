@@ -114,6 +114,7 @@ fn value(setting: Setting, given: &GivenValue) -> Value {
         | ValueKind::Name { .. }
         | ValueKind::Hosts
         | ValueKind::KeyPatterns
+        | ValueKind::Names
         | ValueKind::Peers
         | ValueKind::Doors
         | ValueKind::Word(_)

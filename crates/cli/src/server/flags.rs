@@ -122,6 +122,7 @@ fn value_name(kind: ValueKind) -> &'static str {
         ValueKind::Name { .. } => "NAME",
         ValueKind::Hosts => "HOST,…",
         ValueKind::KeyPatterns => "PATTERN,…",
+        ValueKind::Names => "NAME,…",
         ValueKind::Peers => "HOST:PORT,…",
         ValueKind::Doors => "PROTOCOL,…",
         ValueKind::Switch => "BOOL",

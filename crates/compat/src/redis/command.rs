@@ -17,14 +17,15 @@ mod table;
 pub(crate) use list::awaited;
 pub(crate) use message::messages_of;
 pub(crate) use scan::ScanOptions;
+pub(crate) use sorted::store_scores;
 pub(crate) use table::KEY_COMMANDS;
 
 use crate::redis::draft::{KeyDraft, Occupant};
 use crate::redis::fault::{CommandFault, CommandResult};
-use crate::redis::value::{RedisType, parts};
+use crate::redis::value::{RedisType, StoredParts, parts};
 use bytes::Bytes;
 use kunci_core::key::KeyLife;
-use kunci_types::ResourceName;
+use kunci_types::{KeyValue, ResourceName};
 use std::ops::{Range, RangeInclusive};
 
 /// A command's code. It takes the words after the command's name, whose number was checked against the table.
@@ -68,6 +69,10 @@ impl KeyCommand {
     pub(crate) fn run(&self, draft: &mut KeyDraft<'_>, arguments: &[Bytes]) -> CommandResult {
         self.check(arguments)?;
         draft.is_reading = self.effect == Effect::Reads;
+        draft.footprint.does_more_than_extend |= !draft.is_reading && self.name != "pexpire";
+        if self.name != "zincrby" {
+            store_scores(draft)?;
+        }
         (self.function)(draft, arguments)
     }
 }
@@ -86,13 +91,37 @@ struct Collection {
 
 impl Collection {
     fn read(draft: &mut KeyDraft<'_>, key: &[u8], of: RedisType) -> CommandResult<Self> {
+        let (name, value) = Self::stored(draft, key, of)?;
+        Ok(Self { name, of, parts: value.as_ref().map(parts).unwrap_or_default() })
+    }
+
+    /// Its name and its value, which isn't split into parts.
+    fn stored(
+        draft: &mut KeyDraft<'_>,
+        key: &[u8],
+        of: RedisType,
+    ) -> CommandResult<(ResourceName, Option<KeyValue>)> {
         let name = draft.name(key)?;
-        let parts = match draft.look(&name)? {
-            None | Some(Occupant::Native(_)) => Vec::new(),
-            Some(Occupant::Key(value)) if RedisType::of(&value) == of => parts(&value),
-            Some(Occupant::Key(_)) => return Err(CommandFault::wrong_type()),
-        };
-        Ok(Self { name, of, parts })
+        match draft.look(&name)? {
+            None | Some(Occupant::Native(_)) => Ok((name, None)),
+            Some(Occupant::Key(value)) if RedisType::of(&value) == of => Ok((name, Some(value))),
+            Some(Occupant::Key(_)) => Err(CommandFault::wrong_type()),
+        }
+    }
+
+    /// Stores a value without its first `count` parts. One script may remove all waiters of a queue this way.
+    fn remove_first(
+        draft: &mut KeyDraft<'_>,
+        name: &ResourceName,
+        value: &KeyValue,
+        count: usize,
+    ) -> CommandResult<()> {
+        let mut rest = StoredParts(value.as_bytes());
+        rest.nth(count - 1);
+        if rest.0.is_empty() {
+            return draft.delete(name);
+        }
+        draft.put(name, KeyValue::from_log(value.form(), rest.0).with_tag(value.tag()), KeyLife::Kept)
     }
 
     /// Stores it. An empty one is deleted, as in Redis.

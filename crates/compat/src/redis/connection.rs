@@ -3,9 +3,11 @@
 //! A job is one atomic step on keys. To decide a job is to run it and commit its writes.
 
 mod channels;
+mod discovery;
 mod greeting;
 mod listing;
 mod multi;
+mod pace;
 mod pushes;
 mod scripting;
 mod server;
@@ -17,14 +19,15 @@ use crate::DoorClient;
 use crate::redis::RedisDoor;
 use crate::redis::answer::RedisAnswer;
 use crate::redis::command::{Effect, KeyCommand};
-use crate::redis::decide::{KeyUser, OutcomeLost};
+use crate::redis::decide::{Decided, KeyUser, OutcomeLost};
 use crate::redis::fault::{CommandFault, CommandResult, shown};
 use crate::redis::job::KeyJob;
-use crate::redis::limits::{ADMITTED_WITHIN, BATCH_MAX, COMMAND, IDLE_WITHIN, STRANGERS_COMMAND};
+use crate::redis::limits::{ADMITTED_WITHIN, BATCH_MAX, COMMAND, STRANGERS_COMMAND};
 use crate::redis::names::RedisDatabase;
 use crate::redis::script::{OwnScripts, ScriptAccess};
 use bytes::Bytes;
 use channels::{Subscriptions, TopicKind};
+use discovery::Discovery;
 use kunci_api::Problem;
 use kunci_process::BoxedStream;
 use multi::MultiState;
@@ -43,7 +46,7 @@ enum Hangup {
     ClientLeft,
     /// The client sent something that isn't a command, or is too large.
     Unreadable,
-    /// It was silent, stopped within a command, or didn't read its answers.
+    /// It didn't authenticate in time, stopped within a command, or didn't read its answers.
     TooSlow,
     /// The client didn't authenticate.
     Stranger,
@@ -52,6 +55,8 @@ enum Hangup {
     /// A subscriber would miss messages.
     WatchEnded,
     NodeStops,
+    /// The client should look for another node.
+    NoQuorum,
 }
 
 impl From<OutcomeLost> for Hangup {
@@ -105,6 +110,9 @@ pub(crate) struct RedisConnection {
     subscriptions: Subscriptions,
     tracking: Option<Tracking>,
     pushes: Pushes,
+    discovery: Discovery,
+    /// Whether the node has had no quorum since the connection began.
+    is_unserved: bool,
 }
 
 impl RedisConnection {
@@ -127,6 +135,8 @@ impl RedisConnection {
             subscriptions: Subscriptions::default(),
             tracking: None,
             pushes: Pushes::default(),
+            discovery: Discovery::default(),
+            is_unserved: door.sentinel.is_cut_off(),
             user: KeyUser { door, keys, owner, database: RedisDatabase::default(), successes: 0.into() },
             client,
             stop,
@@ -142,9 +152,13 @@ impl RedisConnection {
     }
 
     async fn serve_commands(&mut self) -> Result<Infallible, Hangup> {
-        // Both are registered once, since that takes locks which all connections share.
+        // These are registered once, since that takes locks which all connections share.
         let mut stopped = pin!(self.stop.clone().cancelled_owned());
-        let mut timer = pin!(kunci_process::sleep(IDLE_WITHIN));
+        let mut timer = pin!(kunci_process::sleep(ADMITTED_WITHIN));
+        let mut cut_off = pin!(self.user.door.sentinel.loses_quorum());
+        if self.is_unserved {
+            Box::pin(self.turn_away()).await?;
+        }
         loop {
             self.turn().await?;
             let deadline = self.input_due();
@@ -154,11 +168,21 @@ impl RedisConnection {
             tokio::select! {
                 biased;
                 () = &mut stopped => return Err(Hangup::NodeStops),
+                () = &mut cut_off => return Err(Hangup::NoQuorum),
                 () = &mut timer, if deadline.is_some() => return Err(Hangup::TooSlow),
                 read = self.wire.read() => read?,
                 push = self.pushes.next() => self.deliver(push?),
             }
         }
+    }
+
+    /// Answers the first commands and ends the connection, unless the quorum is back by then. Clients reconnect at once, so it
+    /// pauses.
+    async fn turn_away(&mut self) -> Result<(), Hangup> {
+        kunci_process::sleep(pace::PAUSE_MAX).await;
+        kunci_process::timeout(pace::PAUSE_MAX, self.wire.read()).await.unwrap_or(Ok(()))?;
+        self.is_unserved = self.user.door.sentinel.is_cut_off();
+        if self.is_unserved { self.turn().await.and(Err(Hangup::NoQuorum)) } else { Ok(()) }
     }
 
     /// Answers every command that has arrived.
@@ -184,10 +208,10 @@ impl RedisConnection {
         self.wire.flush().await
     }
 
+    /// An idle connection stays open, because its client may hold a lock and be unable to reconnect. TCP's keepalive finds dead ones.
     fn input_due(&mut self) -> Option<Instant> {
-        let is_listening = !self.subscriptions.is_empty() || self.tracking.is_some();
-        let idle_at = (!is_listening).then(|| kunci_process::now() + IDLE_WITHIN);
-        [self.stranger_until, self.wire.command_due(), idle_at].into_iter().flatten().min()
+        let admitted_by = self.stranger_until.filter(|_| self.discovery.place.is_none());
+        [admitted_by, self.wire.command_due()].into_iter().flatten().min()
     }
 
     /// Whether the client may send more than connection setup commands. The node checks each request on keys again.
@@ -213,7 +237,7 @@ impl RedisConnection {
         let mut name = Vec::from(words.remove(0));
         name.make_ascii_lowercase();
         let bytes = words.iter().map(|word| size_of::<Bytes>() + word.len()).sum();
-        let job = match self.check(&name) {
+        let job = match self.check(&name, &words) {
             Ok(()) => self.job(&name, &mut words),
             Err(fault) => Some(Err(fault)),
         };
@@ -240,8 +264,12 @@ impl RedisConnection {
     }
 
     /// Whether the command is allowed in this state of the connection.
-    fn check(&mut self, name: &[u8]) -> CommandResult<()> {
-        if !matches!(name, b"auth" | b"hello" | b"quit" | b"reset") {
+    fn check(&mut self, name: &[u8], words: &[Bytes]) -> CommandResult<()> {
+        // Lettuce asks only the first sentinel that answers its greeting.
+        if self.is_unserved && matches!(name, b"hello" | b"ping") {
+            return Err(CommandFault::no_leader());
+        }
+        if !matches!(name, b"auth" | b"hello" | b"quit" | b"reset") && !self.is_for_sentinel(name, words) {
             self.admit()?;
         }
         if self.only_listens()
@@ -297,6 +325,7 @@ impl RedisConnection {
             | (b"config" | b"cluster", [_, ..])
             | (b"wait", [_, _])
             | (b"role", []) => server::answer(name, words)?,
+            (b"sentinel", [word, rest @ ..]) => self.about_sentinel(word, rest).await?,
             (b"select", [number]) => {
                 self.user.database = RedisDatabase::parse(number)?;
                 RedisAnswer::OK
@@ -338,7 +367,7 @@ impl RedisConnection {
                 return Err(Hangup::NodeStops);
             }
             let decided = self.user.decide(&self.jobs, self.tracks_next()).await?;
-            self.end_tracking_exception();
+            self.note(&decided)?;
             self.jobs.drain(..decided.answers.len());
             for answer in &decided.answers {
                 self.wire.answer(answer);
@@ -353,11 +382,25 @@ impl RedisConnection {
         Ok(())
     }
 
+    /// Takes note of a decision before it is answered. Without a quorum the connection ends instead of answering `LOADING`: ioredis
+    /// and Lettuce then send the command to another node, but they give up after an error.
+    fn note(&mut self, decided: &Decided) -> Result<(), Hangup> {
+        self.end_tracking_exception();
+        self.wire.pace.note_decided(decided);
+        let is_put_off =
+            matches!(decided.answers.first(), Some(RedisAnswer::Error(text)) if text.starts_with("LOADING"));
+        if is_put_off && !self.is_unserved && self.user.door.sentinel.is_cut_off() {
+            Err(Hangup::NoQuorum)
+        } else {
+            Ok(())
+        }
+    }
+
     /// Decides one job at once.
     async fn decide(&mut self, job: &KeyJob) -> Served {
         let decided =
             self.user.decide(std::slice::from_ref(job), self.tracks_next()).await.map_err(Hangup::from)?;
-        self.end_tracking_exception();
+        self.note(&decided)?;
         self.track(&decided).await;
         Ok(decided.answers.into_iter().next().ok_or(Hangup::OutcomeUnknown)?)
     }
@@ -365,8 +408,8 @@ impl RedisConnection {
 
 /// The commands that can't stand in a script.
 const CONNECTION_COMMANDS: &str = "auth client cluster command config dbsize discard eval eval_ro evalsha evalsha_ro exec \
-    flushall flushdb hello info keys multi psubscribe punsubscribe quit reset role scan script select subscribe unsubscribe \
-    unwatch wait watch";
+    flushall flushdb hello info keys multi psubscribe punsubscribe quit reset role scan script select sentinel subscribe \
+    unsubscribe unwatch wait watch";
 
 /// Ends at `deadline`, if there is one.
 async fn until(deadline: Option<Instant>) {

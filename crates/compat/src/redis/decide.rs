@@ -7,31 +7,33 @@
 //! it runs again unless the guess was right. After a failed compare it runs on the real state. Consecutive commands in a
 //! pipeline share their transaction, as long as none touches a name that an earlier one writes.
 
+mod renewal;
+mod rounds;
+
 use crate::redis::RedisDoor;
 use crate::redis::answer::RedisAnswer;
-use crate::redis::draft::{Footprint, RunContext, too_many_names};
-use crate::redis::fault::{CommandFault, is_passing};
+use crate::redis::draft::{Footprint, RunContext};
+use crate::redis::fault::CommandFault;
 use crate::redis::job::KeyJob;
-use crate::redis::knowledge::{GuessUse, NameKnowledge};
-use crate::redis::limits::{FULL_BUDGET, QUICK_BUDGET, ROUNDS_MAX, UNSENT_BYTES_MAX};
+use crate::redis::knowledge::NameKnowledge;
+use crate::redis::limits::{FULL_BUDGET, QUICK_BUDGET, UNSENT_BYTES_MAX};
 use crate::redis::names::RedisDatabase;
 use crate::redis::redlock::RedlockServer;
+use crate::redis::release::{tag_extension, tag_wake_ups};
 use crate::{DoorResult, Keys};
 use kunci_api::{Code, Problem};
 use kunci_core::key::{
     Compare, Compared, KeyOperation, KeyRange, KeyReply, KeyRequest, KeySelection, Relation,
-    SMALL_TRANSACTION_SIZE_MAX, TRANSACTION_SIZE_MAX, Transaction, TransactionOutcome,
+    SMALL_TRANSACTION_SIZE_MAX, Transaction, TransactionOutcome,
 };
 use kunci_process::{now, since, sleep, timeout};
 use kunci_types::{Owner, ResourceName, Revision};
+use rounds::Rounds;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, Ordering::Relaxed};
 use std::time::Duration;
 use tokio::sync::MutexGuard;
 
-/// After this many attempts, the first command of a pipeline is retried alone, so that a contended name doesn't hold up the
-/// others.
-const SHARED_ROUNDS_MAX: usize = 3;
 /// A command that has waited this long for its turn goes on without one.
 const TURN_WITHIN: Duration = Duration::from_secs(2);
 /// The clients of the leader would always win a contended key. So each node pauses once in this many turns.
@@ -53,6 +55,8 @@ pub(crate) struct Decided {
     pub(crate) footprint: Footprint,
     /// The cluster's revision after them; `None` if they needed no request.
     pub(crate) revision: Option<Revision>,
+    /// Whether a name was blocked, as by a closure.
+    pub(crate) has_met_block: bool,
 }
 
 impl Decided {
@@ -73,73 +77,18 @@ pub(crate) struct KeyUser {
 
 impl KeyUser {
     /// Carries out the first of `jobs` and perhaps some that follow it, and answers each of those.
-    pub(crate) async fn decide(
-        &self,
-        mut jobs: &[KeyJob],
-        is_tracking: bool,
-    ) -> Result<Decided, OutcomeLost> {
-        let mut knowledge = NameKnowledge::new(&*self.keys);
+    pub(crate) async fn decide(&self, jobs: &[KeyJob], is_tracking: bool) -> Result<Decided, OutcomeLost> {
+        let arrived = kunci_process::since_1970();
         let context = RunContext {
             database: self.database,
-            arrived: kunci_process::since_1970(),
+            arrived,
+            time_of_day: arrived,
             has_tags: self.door.own_tag(&*self.keys).is_some(),
             is_tracking,
             budget: QUICK_BUDGET,
             subscribers: &self.door.subscribers,
         };
-        let (mut revision, mut has_lost, mut turn) = (None, false, None);
-        for round in 0..ROUNDS_MAX {
-            if round == SHARED_ROUNDS_MAX {
-                jobs = &jobs[..1];
-            }
-            let (answers, footprint) = self.run(jobs, &mut knowledge, context).await;
-            let is_certain = knowledge.is_certain(&footprint);
-            if let Some(name) = footprint.written.keys().next().filter(|_| turn.is_none())
-                && (has_lost || self.door.write_turns.of(name).try_lock().is_err())
-            {
-                turn = Some(self.wait_for_turn(name, &mut knowledge).await);
-                continue;
-            }
-            let is_too_large = footprint.looked.len() + footprint.write_count() > TRANSACTION_SIZE_MAX;
-            let is_worth_a_try = knowledge.trust == GuessUse::Writes
-                && !(footprint.is_timed || is_too_large)
-                && !answers.iter().any(|answer| matches!(answer, RedisAnswer::Error(_)));
-            let names = || footprint.looked.keys().cloned().collect::<Vec<_>>();
-            let asked = match (is_certain, footprint.written.is_empty()) {
-                (true, true) => return Ok(Decided { answers, footprint, revision }),
-                (true, false) if is_too_large => return Ok(Decided::refused(too_many_names(), 1)),
-                (_, false) if is_certain || is_worth_a_try => match self.write(&footprint).await {
-                    Ok((outcome, at)) if outcome.succeeded => {
-                        return Ok(Decided { answers, footprint, revision: Some(at) });
-                    }
-                    // A write on a guess may have failed only because this node is behind.
-                    asked => asked.inspect(|_| has_lost |= is_certain),
-                },
-                _ => self.read(&names()).await,
-            };
-            let problem = match asked {
-                Ok((outcome, at)) => {
-                    knowledge.learn(names(), outcome.results);
-                    revision = Some(at);
-                    if is_worth_a_try && footprint.written.is_empty() && knowledge.confirms(&footprint) {
-                        return Ok(Decided { answers, footprint, revision });
-                    }
-                    continue;
-                }
-                Err(problem) => problem,
-            };
-            let fault = CommandFault::of(&problem).ok_or(OutcomeLost)?;
-            if is_passing(&problem) {
-                return Ok(Decided::refused(fault, answers.len()));
-            }
-            if !knowledge.learn_of_block(&problem) {
-                if answers.len() == 1 && (is_certain || !knowledge.distrust(&problem, &footprint)) {
-                    return Ok(Decided::refused(fault, 1));
-                }
-                jobs = &jobs[..1];
-            }
-        }
-        Ok(Decided::refused(CommandFault::contended(), 1))
+        Rounds::new(self, jobs, context).decide().await
     }
 
     /// Reads names at one instant; one result for each.
@@ -206,7 +155,7 @@ impl KeyUser {
         &self,
         jobs: &[KeyJob],
         knowledge: &mut NameKnowledge<'_>,
-        context: RunContext<'_>,
+        mut context: RunContext<'_>,
     ) -> (Vec<RedisAnswer>, Footprint) {
         let (mut answers, mut all, mut bytes) = (Vec::new(), Footprint::default(), 0);
         let size = |footprint: &Footprint| 2 * footprint.looked.len() + footprint.write_count();
@@ -218,16 +167,24 @@ impl KeyUser {
         let began = (jobs.len() > 1).then(now);
         knowledge.forget_guesses();
         for job in jobs {
-            let (answer, one) = match &redlock {
+            let (answer, mut one) = match &redlock {
                 Some(redlock) => redlock.run(job, knowledge, context),
                 None => job.run(knowledge, context, &[]),
             };
+            // Each job makes its own random choices.
+            context.arrived += Duration::from_micros(1);
+            if self.door.has_time_of_day() {
+                tag_wake_ups(&mut one);
+                tag_extension(&mut one);
+            }
+            // A job that needs no request doesn't share the error of one.
+            let differs = one.is_empty() != all.is_empty();
             // A transaction writes each name only once: otherwise a release and the next grant would share a fencing token.
             let overlaps =
                 one.looked.keys().chain(one.written.keys()).any(|name| all.written.contains_key(name));
             bytes += answer.size() + one.value_bytes();
             let is_full = size(&all) + size(&one) > SMALL_TRANSACTION_SIZE_MAX || bytes > UNSENT_BYTES_MAX;
-            if !answers.is_empty() && (overlaps || is_full || one.is_over_budget) {
+            if !answers.is_empty() && (overlaps || differs || is_full || one.is_over_budget) {
                 break;
             }
             if answers.is_empty() {

@@ -6,12 +6,16 @@
 
 use crate::redis::Subscribers;
 use crate::redis::answer::RedisAnswer;
+use crate::redis::clock::ClockUse;
 use crate::redis::fault::{CommandFault, CommandResult};
-use crate::redis::limits::{ANSWER_BYTES_MAX, NAMES_MAX, ScriptBudget};
+use crate::redis::helper::is_derived;
+use crate::redis::limits::{ANSWER_BYTES_MAX, NAMES_MAX, READ_BYTES_MAX, RENEWED_NAMES_MAX, ScriptBudget};
 use crate::redis::names::RedisDatabase;
 use crate::redis::number::integer;
+use bytes::Bytes;
 use kunci_core::key::{KeyLife, KeyOperation, KeySelection, KeyView, Put, ValueTag, ViewOf};
 use kunci_types::{FencingToken, KeyValue, ResourceName, Ttl, ValueForm};
+use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
@@ -19,8 +23,10 @@ use std::time::Duration;
 #[derive(Clone, Copy)]
 pub(crate) struct RunContext<'a> {
     pub(crate) database: RedisDatabase,
-    /// When the command arrived, from 1970.
+    /// When the command arrived, by this node's clock. It only seeds random choices.
     pub(crate) arrived: Duration,
+    /// The cluster's time of day, from 1970. Until that is known it is a guess, and a run that uses it doesn't count.
+    pub(crate) time_of_day: Duration,
     /// Whether the cluster's feature level has tagged values.
     pub(crate) has_tags: bool,
     /// Whether the client wants to hear of changes to the keys that it reads.
@@ -81,10 +87,19 @@ pub(crate) struct Footprint {
     pub(crate) replaced: BTreeSet<ResourceName>,
     /// Whether it looked at a remaining time, which no compare can check.
     pub(crate) is_timed: bool,
+    /// Whether a script asked for the TTL of a key that isn't there.
+    pub(crate) has_missed_ttl: bool,
     /// Whether a script was stopped because it had used its budget.
     pub(crate) is_over_budget: bool,
     /// The names that reading commands looked at, if the client tracks them.
     pub(crate) tracked: BTreeSet<ResourceName>,
+    /// The keys that it has deleted, other than lists and sets.
+    pub(crate) released: BTreeSet<ResourceName>,
+    /// Whether it has called another writing command than `PEXPIRE`.
+    pub(crate) does_more_than_extend: bool,
+    /// Whether it has put a string on the condition that the key exists, which is how ShedLock extends a lock.
+    pub(crate) has_set_if_held: bool,
+    pub(crate) clock_use: ClockUse,
 }
 
 impl Footprint {
@@ -99,8 +114,15 @@ impl Footprint {
         self.written.extend(later.written);
         self.replaced.extend(later.replaced);
         self.tracked.extend(later.tracked);
+        self.clock_use = self.clock_use.max(later.clock_use);
+        self.does_more_than_extend |= later.does_more_than_extend;
         self.is_timed |= later.is_timed;
         self.is_over_budget |= later.is_over_budget;
+    }
+
+    /// Whether it needs no request.
+    pub(crate) fn is_empty(&self) -> bool {
+        self.looked.is_empty() && self.written.is_empty() && self.clock_use == ClockUse::None
     }
 
     /// The bytes of the values that it writes.
@@ -139,6 +161,13 @@ pub(crate) struct KeyDraft<'a> {
     hidden: &'a [ResourceName],
     /// The size of the answer so far.
     pub(crate) answer_bytes: usize,
+    /// The size of the values that it has looked at.
+    read_bytes: usize,
+    /// The sorted set whose scores a script is changing one by one. It is stored before the next other command.
+    pub(crate) rescored: Option<(ResourceName, BTreeMap<Bytes, f64>)>,
+    /// The shortened names that no known library has derived from a lock's.
+    long_names: RefCell<BTreeSet<ResourceName>>,
+    clock_use: Cell<ClockUse>,
 }
 
 impl<'a> KeyDraft<'a> {
@@ -157,11 +186,52 @@ impl<'a> KeyDraft<'a> {
             is_in_script: false,
             hidden,
             answer_bytes: 0,
+            read_bytes: 0,
+            rescored: None,
+            long_names: RefCell::default(),
+            clock_use: Cell::default(),
         }
     }
 
     pub(crate) fn name(&self, key: &[u8]) -> CommandResult<ResourceName> {
-        self.context.database.name(key)
+        let mut is_unknown = false;
+        let name = self.context.database.name_if(key, |key| {
+            is_unknown = !is_derived(key);
+            !is_unknown || self.is_in_script
+        })?;
+        if is_unknown {
+            self.long_names.borrow_mut().insert(name.clone());
+        }
+        Ok(name)
+    }
+
+    /// Only a release may put a key whose name is too long. A lock with such a name must fail when it is taken.
+    pub(crate) fn check_long_names(&self) -> CommandResult<()> {
+        let is_put = |name| matches!(self.footprint.written.get(name), Some(Some(_)));
+        let long_names = self.long_names.take();
+        if self.footprint.released.is_empty() && long_names.iter().any(is_put) {
+            return Err(CommandFault::refused(format_args!(
+                "the name of a key is too long: expected at most {} bytes",
+                ResourceName::BYTES_MAX
+            )));
+        }
+        Ok(())
+    }
+
+    /// The time of day, from 1970.
+    pub(crate) fn time_of_day(&self, used: ClockUse) -> Duration {
+        self.clock_use.set(self.clock_use.get().max(used));
+        self.context.time_of_day
+    }
+
+    pub(crate) fn into_footprint(self) -> Footprint {
+        Footprint { clock_use: self.clock_use.get(), ..self.footprint }
+    }
+
+    /// A script that only extends keys may have more of them, because it can be committed in parts.
+    fn names_max(&self) -> usize {
+        let only_extends = !self.footprint.does_more_than_extend && !self.footprint.written.is_empty();
+        if self.is_in_script && only_extends { RENEWED_NAMES_MAX } else { NAMES_MAX }
     }
 
     pub(crate) fn may_read(&self, name: &ResourceName) -> bool {
@@ -194,12 +264,20 @@ impl<'a> KeyDraft<'a> {
     /// The state of a name before the run.
     pub(crate) fn before(&mut self, name: &ResourceName) -> CommandResult<NameState> {
         let is_new = !self.footprint.looked.contains_key(name);
-        if is_new && self.footprint.looked.len() >= NAMES_MAX {
+        if is_new && self.footprint.looked.len() >= self.names_max() {
             return Err(too_many_names());
         }
         let state = self.source.state(name);
         if is_new {
             self.footprint.looked.insert(name.clone(), state.changed());
+            if let NameState::Held(key) = &state {
+                self.read_bytes += key.value.as_bytes().len();
+            }
+        }
+        if self.read_bytes > READ_BYTES_MAX {
+            return Err(CommandFault::refused(format_args!(
+                "the keys have more than {READ_BYTES_MAX} bytes together: name fewer"
+            )));
         }
         Ok(if self.hidden.contains(name) { NameState::Free } else { state })
     }
@@ -245,7 +323,8 @@ impl<'a> KeyDraft<'a> {
             KeyLife::Longest | KeyLife::Endless => true,
             KeyLife::For(_) | KeyLife::Session(_) => false,
         };
-        let mut tag = ValueTag::of(&value).without(ValueTag::WITHOUT_TTL.with(ValueTag::STATE));
+        let mut tag =
+            ValueTag::of(&value).without(ValueTag::WITHOUT_TTL.with(ValueTag::STATE).with(ValueTag::EXEMPT));
         if is_without_ttl && (self.context.has_tags || tag != ValueTag::NONE) {
             // A string is taken for a lock, which must not outlive a dead holder for ever. But scripts set the numbers of semaphores
             // and latches.
@@ -309,10 +388,11 @@ impl<'a> KeyDraft<'a> {
     pub(crate) fn delete(&mut self, name: &ResourceName) -> CommandResult<()> {
         self.check_write(name)?;
         self.footprint.replaced.remove(name);
-        if self.before(name)?.changed() == 0 {
-            self.footprint.written.remove(name);
-        } else {
+        if let NameState::Held(key) = self.before(name)? {
             self.footprint.written.insert(name.clone(), None);
+            self.footprint.released.extend((!key.value.form().is_signal()).then_some(key.name));
+        } else {
+            self.footprint.written.remove(name);
         }
         Ok(())
     }
@@ -324,7 +404,7 @@ impl<'a> KeyDraft<'a> {
     }
 
     fn check_write(&self, name: &ResourceName) -> CommandResult<()> {
-        if self.footprint.written.len() >= NAMES_MAX && !self.footprint.written.contains_key(name) {
+        if self.footprint.written.len() >= self.names_max() && !self.footprint.written.contains_key(name) {
             return Err(too_many_names());
         }
         match self.source.fact(name) {

@@ -54,6 +54,10 @@ impl CommandFault {
         Self::Refused("NOAUTH Authentication required.".into())
     }
 
+    pub(crate) fn no_leader() -> Self {
+        Self::Refused("LOADING kunci: this node knows no leader: try another node".into())
+    }
+
     pub(crate) fn contended() -> Self {
         Self::Refused("TRYAGAIN kunci: other clients keep changing these keys; nothing was changed".into())
     }

@@ -8,11 +8,11 @@ use crate::redis::command::KeyCommand;
 use crate::redis::draft::{NameSource, NameState, RunContext};
 use crate::redis::frame::{BadFrame, RespReader};
 use crate::redis::job::KeyJob;
-use crate::redis::limits::{ANSWER_BYTES_MAX, NAMES_MAX, QUICK_BUDGET, STRANGERS_COMMAND};
+use crate::redis::limits::{ANSWER_BYTES_MAX, QUICK_BUDGET, RENEWED_NAMES_MAX, STRANGERS_COMMAND};
 use crate::redis::names::RedisDatabase;
 use crate::redis::script::{LuaScript, ScriptAccess, ScriptInput};
 use bytes::{Bytes, BytesMut};
-use kunci_core::key::{KeyView, VALUE_BYTES_MAX, ValueTag, ViewOf};
+use kunci_core::key::{COLLECTION_BYTES_MAX, KeyView, ValueTag, ViewOf};
 use kunci_types::{KeyValue, ResourceName, Revision, ValueForm};
 
 /// Checks that a connection's bytes give the same commands however they are split, and that each command keeps its limits.
@@ -80,6 +80,7 @@ fn run(job: &KeyJob) {
     let context = RunContext {
         database: RedisDatabase::default(),
         arrived: std::time::Duration::from_secs(1 << 30),
+        time_of_day: std::time::Duration::from_secs(1 << 30),
         has_tags: true,
         is_tracking: true,
         budget: QUICK_BUDGET,
@@ -87,10 +88,10 @@ fn run(job: &KeyJob) {
     };
     for state in keys.into_iter().chain(native.clone()).chain([NameState::Free]) {
         let (answer, footprint) = job.run(&mut Everywhere(state.clone()), context, &[]);
-        assert!(footprint.looked.len() <= NAMES_MAX && footprint.written.len() <= NAMES_MAX);
+        assert!(footprint.looked.len() <= RENEWED_NAMES_MAX && footprint.written.len() <= RENEWED_NAMES_MAX);
         assert!(footprint.written.is_empty() || !native.contains(&state), "a lease is written to");
         let mut values = footprint.written.values().flatten();
-        assert!(values.all(|(value, _)| value.as_bytes().len() <= VALUE_BYTES_MAX));
+        assert!(values.all(|(value, _)| value.as_bytes().len() <= COLLECTION_BYTES_MAX));
         let mut out = Vec::new();
         answer.write(RespVersion::Two, &mut out);
         assert!(out.len() <= 4 * ANSWER_BYTES_MAX);

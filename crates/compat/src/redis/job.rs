@@ -34,10 +34,11 @@ impl KeyJob {
         hidden: &[ResourceName],
     ) -> (RedisAnswer, Footprint) {
         let mut draft = KeyDraft::new(source, context, hidden);
-        match self.on(&mut draft) {
-            Ok(answer) => (answer, draft.footprint),
-            Err(fault @ CommandFault::Mistake(_)) => (fault.into(), draft.footprint),
-            Err(fault @ CommandFault::Refused(_)) => (fault.into(), draft.footprint.without_writes()),
+        let answer = self.on(&mut draft);
+        match (draft.check_long_names().and(answer), draft.into_footprint()) {
+            (Ok(answer), footprint) => (answer, footprint),
+            (Err(fault @ CommandFault::Mistake(_)), footprint) => (fault.into(), footprint),
+            (Err(fault @ CommandFault::Refused(_)), footprint) => (fault.into(), footprint.without_writes()),
         }
     }
 

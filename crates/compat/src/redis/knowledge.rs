@@ -7,7 +7,7 @@ use kunci_core::key::OperationResult;
 use kunci_types::ResourceName;
 use std::collections::BTreeMap;
 
-/// The TTL reported for a blocked name when the real time isn't known. Clients that sleep for that time then ask again.
+/// The longest TTL reported for a blocked name. Clients sleep for that time, and no message wakes them if the name opens earlier.
 const BLOCKED_MS: u64 = 1_000;
 
 /// What a guess may be used for.
@@ -51,6 +51,11 @@ impl<'a> NameKnowledge<'a> {
         self.blocked.is_empty() && footprint.looked.iter().all(is_same)
     }
 
+    /// Whether a put was refused because its name is blocked.
+    pub(crate) fn has_met_block(&self) -> bool {
+        !self.blocked.is_empty()
+    }
+
     /// Makes the next run guess anew.
     pub(crate) fn forget_guesses(&mut self) {
         self.guesses.clear();
@@ -82,7 +87,8 @@ impl<'a> NameKnowledge<'a> {
             return false;
         };
         let (name, remaining_ms) = (ResourceName::from_log(name), problem.remaining_ms.unwrap_or(BLOCKED_MS));
-        let state = NameState::Blocked { code: problem.code.as_str(), remaining_ms };
+        let state =
+            NameState::Blocked { code: problem.code.as_str(), remaining_ms: remaining_ms.min(BLOCKED_MS) };
         self.facts = BTreeMap::from([(name.clone(), state.clone())]);
         self.blocked.insert(name, state);
         true

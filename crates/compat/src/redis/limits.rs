@@ -1,6 +1,6 @@
 //! The limits of the Redis protocol, each with its reason. The limits on keys and those of the policy belong to the cluster.
 
-use kunci_core::key::TRANSACTION_SIZE_MAX;
+use kunci_core::key::{TRANSACTION_SIZE_MAX, VALUE_BYTES_MAX};
 use std::time::Duration;
 
 /// The size of one command.
@@ -24,13 +24,15 @@ pub(crate) const ADMITTED_WITHIN: Duration = Duration::from_secs(10);
 pub(crate) const COMMAND_WITHIN: Duration = Duration::from_secs(30);
 /// The time for a client to read a batch of responses, as in the native protocol.
 pub(crate) const WRITE_WITHIN: Duration = Duration::from_secs(10);
-/// The longest silence of a connection that neither waits nor subscribes, as in the native protocol.
-pub(crate) const IDLE_WITHIN: Duration = Duration::from_secs(10 * 60);
 /// Answers are written once this many bytes are buffered, even though more commands have arrived.
 pub(crate) const UNSENT_BYTES_MAX: usize = 64 << 10;
 
 /// The most names that one command, script or `MULTI` block may use, because one transaction reads them all.
 pub(crate) const NAMES_MAX: usize = TRANSACTION_SIZE_MAX;
+/// The same for a script that only extends keys. Redisson renews 100 read locks at once, with a key for each reader.
+pub(crate) const RENEWED_NAMES_MAX: usize = 8_192;
+/// The size of the values under those names, which the leader may have to send.
+pub(crate) const READ_BYTES_MAX: usize = NAMES_MAX * VALUE_BYTES_MAX;
 /// The commands of a pipeline that one transaction decides. They run without a pause, and each may be a script.
 pub(crate) const BATCH_MAX: usize = 40;
 /// How often a command runs before its client gets an error that says to retry. It runs again when a client of another node

@@ -1,14 +1,23 @@
 //! Maps Redis keys and channels to resource names.
 //!
-//! No two of them get the same name. A key that isn't a valid name is refused, never rewritten.
+//! No two of them get the same name. A key that isn't a valid name is refused. Only the keys and channels that a library derives
+//! from a lock's name may be longer: their end is replaced by a hash.
 
 use crate::redis::fault::{CommandFault, CommandResult};
+use crate::redis::helper::is_derived;
 use crate::redis::number::integer;
+use crate::redis::script::sha1_hex;
 use kunci_core::key::CHANNEL_SUFFIX;
 use kunci_types::ResourceName;
 
 /// The number of databases: as many as Redis has by default.
 const DATABASES: u8 = 16;
+/// The longest key or channel that is shortened.
+const LONG_BYTES_MAX: usize = 1_024;
+/// The length of a SHA-1 in hexadecimal.
+const HASH_BYTES: usize = 40;
+/// How much of a long name is kept, at most.
+const KEPT_BYTES: usize = ResourceName::BYTES_MAX - CHANNEL_SUFFIX.len() - HASH_BYTES - 1;
 
 /// A database of Redis. The keys of database 0 are names as they are, and those of database 1 begin with `db1/`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -27,6 +36,15 @@ impl RedisDatabase {
 
     /// The name of one of its keys.
     pub(crate) fn name(self, key: &[u8]) -> CommandResult<ResourceName> {
+        self.name_if(key, is_derived)
+    }
+
+    /// As [`Self::name`]. `may_be_long` is asked about a key that would have to be shortened.
+    pub(crate) fn name_if(
+        self,
+        key: &[u8],
+        may_be_long: impl FnOnce(&str) -> bool,
+    ) -> CommandResult<ResourceName> {
         let key = text(key)?;
         if key.ends_with(CHANNEL_SUFFIX) {
             return Err(CommandFault::refused(format_args!(
@@ -40,7 +58,11 @@ impl RedisDatabase {
         }
         let name =
             if self.0 == 0 { ResourceName::parse(key) } else { ResourceName::parse(&(self.prefix() + key)) };
-        name.map_err(CommandFault::refused)
+        name.or_else(|fault| match shortened(&(self.prefix() + key), "").filter(|_| may_be_long(key)) {
+            Some(short) => ResourceName::parse(&short),
+            None => Err(fault),
+        })
+        .map_err(CommandFault::refused)
     }
 
     /// The Redis key for a resource name; `None` if the name doesn't belong to this database.
@@ -58,7 +80,28 @@ impl RedisDatabase {
 
 /// The name of the key that carries a channel's messages. All databases share their channels, as in Redis.
 pub(crate) fn channel_name(channel: &[u8]) -> CommandResult<ResourceName> {
-    ResourceName::parse(&[text(channel)?, CHANNEL_SUFFIX].concat()).map_err(CommandFault::refused)
+    let channel = text(channel)?;
+    let name = shortened(channel, CHANNEL_SUFFIX).unwrap_or_else(|| [channel, CHANNEL_SUFFIX].concat());
+    ResourceName::parse(&name).map_err(CommandFault::refused)
+}
+
+/// The name for a text and a suffix that are too long together; `None` if they aren't, or by too much.
+fn shortened(text: &str, suffix: &str) -> Option<String> {
+    (text.len() + suffix.len() > ResourceName::BYTES_MAX && text.len() <= LONG_BYTES_MAX).then(|| {
+        format!("{}#{}{suffix}", &text[..text.floor_char_boundary(KEPT_BYTES)], sha1_hex(text.as_bytes()))
+    })
+}
+
+/// The `end` of a name without its hash, if the name was shortened.
+pub(crate) fn without_hash<'a>(name: &ResourceName, end: &'a str) -> Option<&'a str> {
+    let (kept, hash) = end.rsplit_once('#')?;
+    (hash.len() == HASH_BYTES && name.as_str().len() > KEPT_BYTES + HASH_BYTES - size_of::<char>())
+        .then_some(kept)
+}
+
+/// Splits a name after the prefix of its database.
+pub(crate) fn without_database(name: &str) -> (&str, &str) {
+    name.split_at(RedisDatabase::of(name).prefix().len())
 }
 
 /// The Redis key for a resource name, in whichever database it is.

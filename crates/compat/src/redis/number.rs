@@ -43,6 +43,9 @@ pub(crate) fn sum_text(one: f64, other: f64) -> String {
 
 /// C's `%g` with this many significant digits.
 fn with_digits(number: f64, digits: usize) -> String {
+    if number.is_nan() && number.is_sign_negative() {
+        return "-nan".to_owned();
+    }
     if !number.is_finite() {
         return number.to_string().to_ascii_lowercase();
     }

@@ -5,6 +5,7 @@
 mod cache;
 mod convert;
 mod interpreter;
+mod joins;
 mod json;
 mod meter;
 #[cfg(test)]
@@ -12,6 +13,7 @@ mod tests;
 
 pub(crate) use cache::{OwnScripts, ScriptCache};
 
+use crate::redis::command::store_scores;
 use crate::redis::draft::KeyDraft;
 use crate::redis::fault::{CommandFault, CommandResult, shown};
 use crate::redis::limits::{OPERATORS_WITH_ALL_MEMORY, SCRIPT_BYTES_MAX, SCRIPT_MEMORY_BYTES_MAX};
@@ -56,8 +58,11 @@ impl LuaScript {
         let (access, source) = without_shebang(text)?;
         // Luau would take a comment such as `--!optimize 2` before the first statement as an order. Without optimisation the
         // compiler evaluates nothing, and calls only the sandbox's own functions.
-        let source = [b"do end ", source].concat();
-        let bytecode = Compiler::new().set_optimization_level(0).compile(source).map_err(|error| {
+        let compile =
+            |source: &[u8]| Compiler::new().set_optimization_level(0).compile([b"do end ", source].concat());
+        // A syntax error must quote the client's own text.
+        let rewritten = joins::rewritten(source).and_then(|source| compile(&source).ok());
+        let bytecode = rewritten.map_or_else(|| compile(source), Ok).map_err(|error| {
             let text = if let mlua::Error::SyntaxError { message, .. } = error {
                 message
             } else {
@@ -82,7 +87,7 @@ impl LuaScript {
         draft.is_in_script = true;
         let answer = interpreter::run(self, draft, input);
         (draft.context.database, draft.is_in_script) = (database, false);
-        answer
+        store_scores(draft).and(answer)
     }
 }
 
@@ -157,7 +162,7 @@ impl ScriptInput {
     }
 }
 
-fn sha1_hex(text: &[u8]) -> String {
+pub(crate) fn sha1_hex(text: &[u8]) -> String {
     let digits = Sha1::digest(text).into_iter().flat_map(|byte| [byte >> 4, byte & 15]);
     digits.filter_map(|digit| char::from_digit(digit.into(), 16)).collect()
 }

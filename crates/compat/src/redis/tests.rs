@@ -2,11 +2,14 @@
 //!
 //! The system tests compare its responses with those of a real Redis.
 
+mod clock;
 mod connections;
 mod decisions;
 mod lifetimes;
 mod node;
 mod redlock;
+mod releases;
+mod sentinel;
 mod tracking;
 
 pub(crate) use node::FakeNode;

@@ -2,7 +2,7 @@
 
 use crate::redis::fault::{CommandFault, CommandResult};
 use bytes::Bytes;
-use kunci_core::key::{VALUE_BYTES_MAX, ValueTag};
+use kunci_core::key::{COLLECTION_BYTES_MAX, VALUE_BYTES_MAX, ValueTag};
 use kunci_types::{KeyValue, ValueForm};
 
 /// What `TYPE` answers.
@@ -39,9 +39,10 @@ impl RedisType {
     /// A value of this type. Each part is stored as a length of two bytes, little-endian, and its bytes.
     pub(crate) fn of_parts(self, parts: &[Bytes]) -> CommandResult<KeyValue> {
         let size = parts.iter().map(|part| size_of::<u16>() + part.len()).sum();
-        check_size(size)?;
+        check_size(size, COLLECTION_BYTES_MAX)?;
         let mut bytes = Vec::with_capacity(size);
         for part in parts {
+            check_size(part.len(), VALUE_BYTES_MAX)?;
             bytes.extend(u16::try_from(part.len()).unwrap_or(u16::MAX).to_le_bytes());
             bytes.extend_from_slice(part);
         }
@@ -57,26 +58,44 @@ impl RedisType {
 
 /// A value with these bytes.
 pub(crate) fn value(form: ValueForm, bytes: &[u8]) -> CommandResult<KeyValue> {
-    check_size(bytes.len()).map(|()| KeyValue::from_log(form, bytes))
+    check_size(bytes.len(), VALUE_BYTES_MAX).map(|()| KeyValue::from_log(form, bytes))
 }
 
 /// The parts that [`RedisType::of_parts`] has stored.
 pub(crate) fn parts(value: &KeyValue) -> Vec<Bytes> {
     let all = Bytes::copy_from_slice(value.as_bytes());
-    let (mut rest, mut parts) = (&all[..], Vec::new());
-    while let Some((length, after)) = rest.split_first_chunk()
-        && let Some((part, after)) = after.split_at_checked(u16::from_le_bytes(*length).into())
-    {
-        parts.push(all.slice_ref(part));
-        rest = after;
-    }
-    parts
+    StoredParts(&all).map(|part| all.slice_ref(part)).collect()
 }
 
-pub(crate) fn check_size(bytes: usize) -> CommandResult<()> {
-    if bytes > VALUE_BYTES_MAX {
+/// The parts in the rest of a value's bytes. A command that scripts call in a loop reads only as far as it must.
+pub(crate) struct StoredParts<'a>(pub(crate) &'a [u8]);
+
+impl<'a> Iterator for StoredParts<'a> {
+    type Item = &'a [u8];
+
+    fn next(&mut self) -> Option<&'a [u8]> {
+        let [low, high, after @ ..] = self.0 else { return None };
+        let (part, rest) = after.split_at_checked(u16::from_le_bytes([*low, *high]).into())?;
+        self.0 = rest;
+        Some(part)
+    }
+}
+
+/// The value of a hash's field, or the score of a member.
+pub(crate) fn paired_with<'a>(value: &'a KeyValue, wanted: &[u8]) -> Option<&'a [u8]> {
+    let mut parts = StoredParts(value.as_bytes());
+    loop {
+        let (name, paired) = (parts.next()?, parts.next()?);
+        if name == wanted {
+            return Some(paired);
+        }
+    }
+}
+
+fn check_size(bytes: usize, max: usize) -> CommandResult<()> {
+    if bytes > max {
         return Err(CommandFault::refused(format_args!(
-            "the value would have {bytes} bytes: expected at most {VALUE_BYTES_MAX}"
+            "the value would have {bytes} bytes: expected at most {max}"
         )));
     }
     Ok(())

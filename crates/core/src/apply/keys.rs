@@ -26,6 +26,10 @@ impl LockTable {
                 self.store.set_session(session.id, Some(session));
                 KeyReply::Session(view)
             }
+            KeyDecision::TimeOfDay(time) => {
+                self.head.time_of_day = Some(time);
+                KeyReply::TimeOfDay(time.us)
+            }
             KeyDecision::Tree(request) => KeyReply::Tree(self.ask_tree(effects, request, &origin)?),
             KeyDecision::EndSession(id) => {
                 self.end_session(effects, id, KeyEnding::Released);

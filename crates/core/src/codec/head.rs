@@ -54,6 +54,7 @@ pub(crate) fn read_head(reader: &mut ByteReader<'_>) -> Result<Head, DecodeError
         keys_without_end_max: 0,
         policy_revision: reader.revision()?,
         has_had_sessions: false,
+        time_of_day: None,
         federation: None,
     })
 }

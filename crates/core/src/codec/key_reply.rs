@@ -29,6 +29,7 @@ impl KeyReply {
             }
             Self::UnknownSession => writer.u8(4),
             Self::SessionExists => writer.u8(5),
+            Self::TimeOfDay(us) => writer.tagged(7, *us),
             Self::Tree(reply) => {
                 writer.u8(6);
                 super::tree::write_reply(&mut writer, reply);
@@ -61,6 +62,7 @@ impl KeyReply {
             4 => Self::UnknownSession,
             5 => Self::SessionExists,
             6 => Self::Tree(super::tree::read_reply(&mut reader)?),
+            7 => Self::TimeOfDay(reader.u64("time of day")?),
             found => return Err(DecodeError::Meaningless { what: WHAT, found: found.into() }),
         };
         reader.end(WHAT).map(|()| reply)

@@ -47,6 +47,7 @@ pub(super) fn write(writer: &mut ByteWriter, request: &KeyRequest) {
         KeyRequest::EndSession(id) => writer.tagged(3, id.get()),
         KeyRequest::ReadSession(id) => writer.tagged(4, id.get()),
         KeyRequest::ListSessions => writer.u8(5),
+        KeyRequest::TimeOfDay { wall_us } => writer.tagged(7, *wall_us),
         KeyRequest::Tree(request) => {
             writer.u8(6);
             super::tree::write_request(writer, request);
@@ -68,6 +69,7 @@ pub(super) fn read(reader: &mut ByteReader<'_>) -> Result<KeyRequest, DecodeErro
         4 => KeyRequest::ReadSession(reader.session()?),
         5 => KeyRequest::ListSessions,
         6 => KeyRequest::Tree(super::tree::read_request(reader)?),
+        7 => KeyRequest::TimeOfDay { wall_us: reader.u64("time of day")? },
         found => return Err(DecodeError::Meaningless { what: "request about keys", found: found.into() }),
     })
 }

@@ -4,20 +4,24 @@
 
 use super::record::{KeyEnd, KeyRecord, is_of_other};
 use super::{
-    KeyOperation, KeyRefusal, KeyReply, KeyRequest, KeySelection, OperationResult, RANGE_NAMES_MAX,
-    SESSION_KEYS_MAX, Transaction, TransactionOutcome,
+    KeyOperation, KeyRefusal, KeyReply, KeyRequest, KeySelection, LEVEL_OF_TIME_OF_DAY, OperationResult, Put,
+    RANGE_NAMES_MAX, SESSION_KEYS_MAX, Transaction, TransactionOutcome, ValueTag,
 };
 use crate::countdown::Countdown;
 use crate::key::tree::TreeRequest;
 use crate::obstacle::OverLimit;
 use crate::session_record::{SessionKind, SessionRecord};
 use crate::state_bytes;
+use crate::time_of_day::TimeOfDay;
 use crate::view::View;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use kunci_types::{
     AccessMode, AccessRight, CallerName, KeyValue, Origin, ResourceName, ResourceScope, SessionId, Ttl,
 };
+
+/// How far keys that only wake waiters may take the state beyond the policy's `state_bytes_max`.
+const EXEMPT_BYTES_MAX: u64 = 16 << 20;
 
 /// A request that isn't refused.
 pub(crate) enum KeyDecision<'a> {
@@ -28,6 +32,7 @@ pub(crate) enum KeyDecision<'a> {
     /// A session begins or is extended.
     PutSession(SessionRecord),
     EndSession(SessionId),
+    TimeOfDay(TimeOfDay),
     /// Its calls depend on each other, so the tree decides them one by one.
     Tree(&'a TreeRequest),
 }
@@ -60,6 +65,9 @@ impl View<'_> {
                 KeyDecision::Unchanged(KeyReply::Session(self.session_view(session, keys)))
             }),
             KeyRequest::Tree(request) => Ok(KeyDecision::Tree(request)),
+            KeyRequest::TimeOfDay { wall_us } => {
+                Ok(KeyDecision::TimeOfDay(TimeOfDay::after(self.head.time_of_day, self.now(), *wall_us)))
+            }
             KeyRequest::ListSessions => {
                 let sessions = self.store.records().etcd_sessions();
                 let own = sessions.filter(|session| !is_of_other(&session.origin, caller));
@@ -132,14 +140,14 @@ impl View<'_> {
                     {
                         self.check_cell_of_new_key(&put.name)?;
                     }
-                    self.check_put(&put.name, before, caller)?;
+                    self.check_put(put, before, caller)?;
                     let Some(end) = self.end_of(put, before, caller, &mut endless)? else {
                         return Ok(KeyDecision::Unchanged(KeyReply::UnknownSession));
                     };
                     if branch.ends.insert(&put.name, end).is_some() {
                         return Err(KeyRefusal::WrittenTwice(put.name.clone()));
                     }
-                    created.extend(stored.is_none().then(|| put.name.clone()));
+                    created.extend((stored.is_none() && !self.is_exempt(put)).then(|| put.name.clone()));
                     let more = state_bytes::of_value(&put.value)
                         .saturating_sub(stored.map_or(0, |key| state_bytes::of_value(&key.value)));
                     grown.extend((more > 0).then_some((&put.name, more)));
@@ -206,15 +214,28 @@ impl View<'_> {
     /// Whether a key may be put. `before` is the key that it changes; with none it is created.
     fn check_put(
         &self,
-        name: &ResourceName,
+        put: &Put,
         before: Option<&KeyRecord>,
         caller: Option<&CallerName>,
     ) -> Result<(), KeyRefusal> {
+        let name = &put.name;
         match before {
             Some(_) => self.check_write(name, caller),
             None if self.has_room_for_key(name) => Ok(()),
+            None if self.is_exempt(put) && self.is_free_for_key(name) => Ok(()),
             None => Err(self.blocked(name)),
         }
+    }
+
+    /// Whether a put may create its key under a closure and beyond the limits, so that no release or extension fails.
+    fn is_exempt(&self, put: &Put) -> bool {
+        #[cfg(kunci_inject)]
+        if crate::injected::is(crate::injected::Bug::ClosureStopsRelease) {
+            return false;
+        }
+        ValueTag::of(&put.value).has(ValueTag::EXEMPT)
+            && self.feature_level() >= LEVEL_OF_TIME_OF_DAY
+            && self.state_bytes() < self.policy().state_bytes_max.saturating_add(EXEMPT_BYTES_MAX)
     }
 
     pub(crate) fn blocked(&self, name: &ResourceName) -> KeyRefusal {

@@ -24,6 +24,8 @@ pub enum KeyReply {
     SessionExists,
     /// To a request of a ZooKeeper client.
     Tree(TreeReply),
+    /// The cluster's time of day, in µs since 1970.
+    TimeOfDay(u64),
 }
 
 /// What a transaction did.

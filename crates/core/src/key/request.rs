@@ -1,6 +1,9 @@
 //! What clients ask of keys and sessions.
 
-use super::{LEVEL_OF_LASTING_KEYS, SMALL_TRANSACTION_SIZE_MAX, TRANSACTION_BYTES_MAX, TRANSACTION_SIZE_MAX};
+use super::{
+    LEVEL_OF_LASTING_KEYS, LEVEL_OF_TIME_OF_DAY, SMALL_TRANSACTION_SIZE_MAX, TRANSACTION_BYTES_MAX,
+    TRANSACTION_SIZE_MAX, VALUE_BYTES_MAX, ValueTag,
+};
 use crate::key::tree::TreeRequest;
 use crate::table::FEATURE_LEVEL_FIRST;
 use alloc::sync::Arc;
@@ -32,6 +35,11 @@ pub enum KeyRequest {
     ListSessions,
     /// A request of a ZooKeeper client.
     Tree(TreeRequest),
+    /// Read the cluster's time of day. That takes a log entry.
+    TimeOfDay {
+        /// A time that the members' wall clocks have reached, in µs since 1970.
+        wall_us: u64,
+    },
 }
 
 /// Compares, and the operations that follow from them. All operations take effect in their order, or none does.
@@ -59,7 +67,7 @@ impl KeyRequest {
             | Self::EndSession(id)
             | Self::ReadSession(id)
             | Self::Tree(TreeRequest { session: id, .. }) => Some(*id),
-            Self::Transact(_) | Self::ListSessions => None,
+            Self::Transact(_) | Self::ListSessions | Self::TimeOfDay { .. } => None,
         };
         own.into_iter().chain(self.puts().filter_map(|put| match put.life {
             KeyLife::Session(id) => Some(id),
@@ -116,6 +124,12 @@ impl Transaction {
 
     /// The feature level at which every member accepts it.
     pub(crate) fn feature_level(&self) -> u32 {
+        let is_newest = |value: &KeyValue| {
+            ValueTag::of(value).has(ValueTag::EXEMPT) || value.as_bytes().len() > VALUE_BYTES_MAX
+        };
+        if self.values().any(is_newest) {
+            return LEVEL_OF_TIME_OF_DAY;
+        }
         let is_new = |value: &KeyValue| value.tag() != 0 || value.as_bytes().len() > KeyValue::BYTES_MAX;
         if self.size() > SMALL_TRANSACTION_SIZE_MAX || self.values().any(is_new) {
             return LEVEL_OF_LASTING_KEYS;

@@ -29,6 +29,9 @@ impl ValueTag {
     pub const STATE: Self = Self(1 << 5);
     /// The key stands for an ephemeral znode, which has the data.
     pub const ZNODE: Self = Self(1 << 6);
+    /// The put takes no lock, so closures and limits let it through. It wakes the waiters at a release, or extends a key with
+    /// another value.
+    pub const EXEMPT: Self = Self(1 << 7);
     /// All nodes.
     pub const NODES: Self = Self(((1 << NODE_BITS) - 1) << FLAG_BITS);
 

@@ -62,7 +62,11 @@ fn text_of(kind: ValueKind, value: &DeValue<'_>) -> Option<OsString> {
             let number = value.as_integer()?;
             i64::from_str_radix(number.as_str(), number.radix()).ok().map(|number| number.to_string().into())
         }
-        ValueKind::Hosts | ValueKind::KeyPatterns | ValueKind::Peers | ValueKind::Doors
+        ValueKind::Hosts
+        | ValueKind::KeyPatterns
+        | ValueKind::Names
+        | ValueKind::Peers
+        | ValueKind::Doors
             if value.is_array() =>
         {
             let items = value.as_array()?.iter().map(|item| item.get_ref().as_str());
@@ -75,6 +79,7 @@ fn text_of(kind: ValueKind, value: &DeValue<'_>) -> Option<OsString> {
         | ValueKind::Name { .. }
         | ValueKind::Hosts
         | ValueKind::KeyPatterns
+        | ValueKind::Names
         | ValueKind::Peers
         | ValueKind::Doors
         | ValueKind::Word(_)

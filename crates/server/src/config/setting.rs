@@ -113,6 +113,8 @@ pub enum Setting {
     RedisFlush,
     /// The Redis keys for which the node answers as one of Redlock's servers.
     RedisRedlock,
+    /// The master names that the node lists as a Redis sentinel.
+    RedisMasterNames,
     /// Concurrent gRPC connections of etcd clients.
     EtcdConnectionsMax,
     /// Concurrent ZooKeeper connections.
@@ -123,7 +125,7 @@ pub enum Setting {
 
 impl Setting {
     /// Every setting, in the order in which they are shown.
-    pub const ALL: [Self; 55] = [
+    pub const ALL: [Self; 56] = [
         Self::Data,
         Self::Listen,
         Self::Peer,
@@ -176,6 +178,7 @@ impl Setting {
         Self::RedisConnectionsMax,
         Self::RedisFlush,
         Self::RedisRedlock,
+        Self::RedisMasterNames,
         Self::EtcdConnectionsMax,
         Self::ZooKeeperConnectionsMax,
         Self::QueuedCommandsMax,

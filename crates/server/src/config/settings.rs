@@ -311,7 +311,12 @@ fn audit(layers: &Layers) -> Result<Option<AuditSettings>, ConfigError> {
 
 fn doors(layers: &Layers) -> Result<DoorSettings, ConfigError> {
     let count = |setting| number(layers, setting).map(|count| usize::try_from(count).unwrap_or(usize::MAX));
+    let names = |text: &str| -> Option<Vec<String>> {
+        let names = text.split(',').map(str::trim);
+        names.map(|name| (name.split_whitespace().count() == 1).then(|| name.to_owned())).collect()
+    };
     Ok(DoorSettings {
+        redis_master_names: parse(layers, Setting::RedisMasterNames, names)?,
         redis_flush: switch(layers, Setting::RedisFlush)?,
         redis_redlock: optional(layers, Setting::RedisRedlock, KeyPatterns::parse)?.unwrap_or_default(),
         redis_connections_max: count(Setting::RedisConnectionsMax)?,

@@ -28,6 +28,8 @@ pub enum ValueKind {
     Doors,
     /// Patterns of Redis keys, with commas between them.
     KeyPatterns,
+    /// Names without spaces, with commas between them.
+    Names,
     /// One of these words.
     Word(&'static [&'static str]),
     /// A log level, or directives as `RUST_LOG` has them.
@@ -75,6 +77,7 @@ impl ValueKind {
             ),
             Self::Doors => "some of http, native, redis, etcd and zookeeper, with commas between them".to_owned(),
             Self::KeyPatterns => "patterns of at most 256 bytes, with commas between them, such as locks:*,jobs/*".to_owned(),
+            Self::Names => "names without spaces, with commas between them".to_owned(),
             Self::Switch => "true or false".to_owned(),
             Self::Word(words) => words.join(" or "),
             Self::Levels => {

@@ -8,14 +8,16 @@ use crate::metrics::{ProtocolMeasures, RequestOperation, RequestOutcome};
 use crate::service::{CallSource, KeyIntent, Service};
 use futures::future::BoxFuture;
 use futures::stream::{BoxStream, unfold};
+use kunci_compat::redis::RedisNode;
 use kunci_compat::zookeeper::{ReadRights, ServingNode, ZooKeeperNode};
 use kunci_compat::{ClusterFacts, ClusterIds, DoorClient, DoorNode, DoorResult, KeyAnswer, KeyWatch, Keys};
 use kunci_core::access::AccessNeed;
 use kunci_core::key::tree::{CallResult, ChildListing, LEVEL_OF_TREE, TreeReply};
 use kunci_core::key::{KeyOperation, KeyRange, KeyReply, KeyRequest, KeySelection, KeyView, Transaction};
 use kunci_replica::Lead;
-use kunci_types::{AgreementName, Owner, ResourceName, Revision, Ttl, ValueForm};
+use kunci_types::{AgreementName, Owner, ResourceName, Revision, Ttl};
 use std::sync::Arc;
+use std::time::Duration;
 use tokio::sync::Semaphore;
 
 /// The node's side of one protocol.
@@ -66,6 +68,12 @@ impl DoorNode for NodeBehindDoor {
     }
 }
 
+impl RedisNode for NodeBehindDoor {
+    fn wall_time(&self) -> BoxFuture<'_, DoorResult<Duration>> {
+        Box::pin(self.route.wall_time())
+    }
+}
+
 impl ZooKeeperNode for NodeBehindDoor {
     fn session_timeout(&self, wanted: Ttl) -> Option<Ttl> {
         self.route.service().ok().map(|service| service.tree_timeout(wanted))
@@ -108,10 +116,7 @@ impl Keys for ClientKeys {
         Box::pin(async move {
             let NodeBehindDoor { route, measures, .. } = &self.node;
             let began = kunci_process::now();
-            let op = match request.transaction() {
-                Some(transaction) if releases_and_publishes(transaction) => RequestOperation::Release,
-                _ => operation(KeyIntent::of(&request, |name| self.guess(name).is_some())),
-            };
+            let op = operation(KeyIntent::of(&request, |name| self.guess(name).is_some()));
             let answered = route.ask(&request, &self.source).await;
             let took = kunci_process::now().saturating_duration_since(began);
             measures.requests.record(op, outcome(op, &request, &answered), took);
@@ -181,16 +186,6 @@ impl ClientKeys {
             Transaction { owner: Owner::from_log("door"), compares: Vec::new(), then: Vec::new(), otherwise };
         Ok(self.node.route.ask(&KeyRequest::Transact(nothing), &self.source).await?.revision)
     }
-}
-
-/// Redisson announces each release. The message is a put, but no acquire or renewal.
-fn releases_and_publishes(transaction: &Transaction) -> bool {
-    let is_delete = |operation: &KeyOperation| matches!(operation, KeyOperation::Delete(_));
-    let is_message = |operation: &KeyOperation| matches!(operation, KeyOperation::Put(put) if put.value.form() == ValueForm::Message);
-    let then = &transaction.then;
-    then.iter().any(is_delete)
-        && then.iter().any(is_message)
-        && then.iter().all(|one| is_delete(one) || is_message(one))
 }
 
 fn operation(intent: KeyIntent) -> RequestOperation {

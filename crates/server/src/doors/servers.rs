@@ -2,6 +2,7 @@
 //! node stops.
 
 use super::keys::NodeBehindDoor;
+use super::sentinel::report_leaders;
 use super::stream::DoorStream;
 use super::tree_events;
 use super::watchers::KeyWatchers;
@@ -59,6 +60,8 @@ impl ForeignDoors {
                 let own = RedisSettings {
                     flush: settings.redis_flush,
                     redlock_keys: settings.redis_redlock.clone(),
+                    master_names: settings.redis_master_names.clone(),
+                    anonymous_listeners_max: settings.redis_connections_max / 4,
                 };
                 RedisDoor::new(node(measures), own, route.subscribers())
             })
@@ -115,6 +118,7 @@ impl ForeignDoors {
         let redis = async {
             let Some(server) = &self.redis else { return };
             kunci_process::spawn(self.route.clone().report_subscribers());
+            kunci_process::spawn(report_leaders(self.route.clone(), RedisDoor::clone(&server.door)));
             server.accept(redis, RedisDoor::serve, &stop, &unserved::in_redis).await;
         };
         let etcd = async {

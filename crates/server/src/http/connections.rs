@@ -4,7 +4,7 @@ use super::HttpLimits;
 use super::answer::HttpRefusal;
 use super::cells::CellLinks;
 use super::init::FormRequest;
-use super::keys::KeyBatches;
+use super::keys::{KeyBatches, MemberClocks};
 use super::link::LeaderLink;
 use crate::certificates::Certificates;
 use crate::metrics::{DoorMeasures, HttpNumbers, ProtocolMeasures, Sources, text};
@@ -57,6 +57,8 @@ pub(super) struct HttpParts {
     pub(super) key_batches: KeyBatches,
     /// The subscribers of Redis channels at all members.
     pub(super) subscribers: Arc<Subscribers>,
+    /// The wall clocks of all members, for the time of day of Redis clients.
+    pub(super) clocks: MemberClocks,
     /// Since when the node is about to stop.
     draining: SetOnce<Instant>,
     /// Cancelled when the node stops, which ends waiting calls.
@@ -99,6 +101,7 @@ impl HttpConnections {
             cell_links: CellLinks::default(),
             key_batches: KeyBatches::default(),
             subscribers: Arc::default(),
+            clocks: MemberClocks::default(),
             draining: SetOnce::new(),
             stop: CancellationToken::new(),
             measures: ProtocolMeasures::new(&connections),

@@ -4,10 +4,12 @@
 //! The paths exist only on links between members, so no client can reach them.
 
 mod batch;
+mod clocks;
 mod single;
 mod subscribers;
 
 pub(super) use batch::KeyBatches;
+pub(super) use clocks::MemberClocks;
 
 use super::connections::HttpConnections;
 use super::forward::tries::{ForwardOutcome, LeaderCall, deposed, unreached, until_answered};
@@ -149,5 +151,6 @@ pub(super) fn link_routes(shared: HttpConnections) -> Router {
         .route(single::PATH, post(single::answer))
         .route(batch::PATH, post(batch::answer))
         .route(subscribers::PATH, post(subscribers::hear))
+        .route(clocks::PATH, post(clocks::answer))
         .with_state(shared)
 }

@@ -1,6 +1,7 @@
 //! Classifies a request about keys as an acquire, a renewal, a release or a read, for rate limits, the audit log and metrics.
 
 use super::CallKind;
+use kunci_compat::redis::is_beside_lock;
 use kunci_core::key::tree::{TreeAction, TreeRequest, ZnodeWrite};
 use kunci_core::key::{Compare, Compared, KeyOperation, KeyRequest, Relation, Transaction};
 use kunci_types::ResourceName;
@@ -17,7 +18,7 @@ pub(crate) enum KeyIntent {
     End,
     /// To read.
     Read,
-    /// The request names no key, and only checks that its client is authenticated.
+    /// The request names no key, and only needs an authenticated client.
     Nothing,
 }
 
@@ -31,10 +32,11 @@ impl KeyIntent {
             KeyRequest::KeepAlive(_) => Self::Extend,
             KeyRequest::EndSession(_) => Self::End,
             KeyRequest::ReadSession(_) | KeyRequest::ListSessions => Self::Read,
+            KeyRequest::TimeOfDay { .. } => Self::Nothing,
         }
     }
 
-    /// Whether a request changes nothing, whatever the state is.
+    /// Whether a request changes no key or session, whatever the state is.
     pub(crate) fn only_reads(request: &KeyRequest) -> bool {
         Self::of(request, |_| false) >= Self::Read
     }
@@ -70,7 +72,14 @@ impl KeyIntent {
         // A client that polls a held lock puts a key that exists, on the condition that it doesn't. That counts as a creation.
         let is_polled =
             |name: &ResourceName| compares.iter().any(|compare| compare.name == *name && wants_none(compare));
+        // A Redis client's release also puts messages and the like, which are no acquire or renewal.
+        let writes_lock = then.iter().any(|operation| match operation {
+            KeyOperation::Put(put) => !is_beside_lock(put),
+            KeyOperation::Delete(_) => true,
+            KeyOperation::Range(_) => false,
+        });
         let intents = then.iter().chain(otherwise).map(|operation| match operation {
+            KeyOperation::Put(put) if writes_lock && is_beside_lock(put) => Self::End,
             KeyOperation::Put(put) if is_polled(&put.name) || !is_there(&put.name) => Self::Create,
             KeyOperation::Put(_) => Self::Extend,
             KeyOperation::Delete(_) => Self::End,
@@ -102,6 +111,7 @@ mod tests {
             let value = KeyValue::from_log(ValueForm::Plain, b"v");
             KeyOperation::Put(Put { name: name.clone(), value, life: KeyLife::Longest })
         };
+        let latch = ResourceName::from_log("redisson_unlock_latch:{held}:1");
         let delete = KeyOperation::Delete(KeySelection::One(held.clone()));
         let range = KeyOperation::Range(KeyRange::of(KeySelection::One(held.clone())));
         let changed =
@@ -110,6 +120,8 @@ mod tests {
             (changed(7), vec![put(&held)], KeyIntent::Extend),
             (changed(0), vec![put(&held)], KeyIntent::Create),
             (changed(7), vec![range.clone(), delete.clone()], KeyIntent::End),
+            (changed(7), vec![delete.clone(), put(&latch)], KeyIntent::End),
+            (vec![], vec![put(&latch)], KeyIntent::Create),
             (vec![], vec![delete, put(&free)], KeyIntent::Create),
             (vec![], vec![range], KeyIntent::Read),
             (changed(7), vec![], KeyIntent::Read),

@@ -51,6 +51,7 @@ impl KeyModel {
             KeyRequest::Transact(ref transaction) => self.transact(transaction, caller),
             KeyRequest::BeginSession { id, ttl } => self.begin_session(id, ttl, caller),
             KeyRequest::Tree(_) => unreachable!("these histories have no znodes"),
+            KeyRequest::TimeOfDay { .. } => unreachable!("these histories read no time of day"),
             KeyRequest::ListSessions => Ok(KeyReply::Sessions(
                 self.sessions.keys().copied().filter(|id| self.knows(*id, caller)).collect(),
             )),

@@ -71,6 +71,20 @@ pub(super) static ALL: &[InjectedBug] = &[
         aim: with_keys,
         begin: || inject(Bug::RedlockEndsAtOnce),
     },
+    InjectedBug {
+        name: "time_of_day_forgotten",
+        what: "the time of day is the wall clock of the client's node, even if another client got a later one",
+        breaks: &["key_counters"],
+        aim: |plan| plan.has_keys = true,
+        begin: || inject(Bug::TimeOfDayForgotten),
+    },
+    InjectedBug {
+        name: "closure_stops_release",
+        what: "a closure refuses a release for the list with which it wakes the waiters",
+        breaks: &["every_answer"],
+        aim: with_keys,
+        begin: || inject(Bug::ClosureStopsRelease),
+    },
 ];
 
 /// These bugs show when clients contend for the same keys, so faults are rare here.

@@ -3,11 +3,17 @@
 
 use super::replayed::wrong_grants;
 use super::{Evidence, Violation};
+use crate::workload::WAKE_UPS;
 
 pub(super) fn check(case: &Evidence<'_>) -> Vec<Violation> {
     let mut found = case.breaches_of("closures");
     found.extend(wrong_grants(case, |grant| {
-        grant.locks.closure_over(&grant.event.resource).map(|id| format!("under the closure {id}"))
+        let is_lock = !grant.event.resource.starts_with(WAKE_UPS);
+        grant
+            .locks
+            .closure_over(&grant.event.resource)
+            .filter(|_| is_lock)
+            .map(|id| format!("under the closure {id}"))
     }));
     found
 }

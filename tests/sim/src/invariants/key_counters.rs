@@ -1,9 +1,16 @@
 //! A Redis counter can serve as a fencing token: no two calls of `INCR` get the same number, and a later call gets a larger one.
+//! The same holds for the time of day, whatever the wall clocks do.
 
 use super::{Evidence, Violation, seconds};
+use crate::workload::Count;
 
 pub(super) fn check(case: &Evidence<'_>) -> Vec<Violation> {
-    let mut counts: Vec<_> = case.gathered.keys.counts.iter().collect();
+    let keys = &case.gathered.keys;
+    out_of_order(&keys.counts).into_iter().chain(out_of_order(&keys.times)).collect()
+}
+
+fn out_of_order(counts: &[Count]) -> Vec<Violation> {
+    let mut counts: Vec<_> = counts.iter().collect();
     counts.sort_by_key(|count| count.number);
     let wrong = counts
         .windows(2)

@@ -13,7 +13,8 @@ mod zookeeper;
 
 pub(super) use record::KeyHistory;
 pub(crate) use record::{
-    KeyClaim, KeyHold, KeyRecord, LifeOf, NameSet, PromisedLife, RangePick, SeenKey, Sighting, WatchRecord,
+    Count, KeyClaim, KeyHold, KeyRecord, LifeOf, NameSet, PromisedLife, RangePick, SeenKey, Sighting,
+    WatchRecord,
 };
 pub(crate) use znode_record::{ZnodeEventType, ZnodeHeard, ZnodeHold, ZnodeShown, ZnodeWatch};
 
@@ -41,6 +42,8 @@ const ZOOKEEPER_CLIENTS: u64 = 4;
 const KEYS_ONLY: &str = "keys/";
 /// The counter of the Redis clients.
 const COUNTER: &str = "counters/0";
+/// The prefix of the lists with which releases wake waiters.
+pub(crate) const WAKE_UPS: &str = "wake/";
 /// The key for which each node answers as a server of Redlock.
 pub(crate) const REDLOCK: &str = "redlock/0";
 /// The name of the lock whose clients queue with a key each.

@@ -1,9 +1,10 @@
 //! The commands on the TTL of a key, and `TIME`.
 //!
-//! No key depends on a wall clock: a time of day is converted to a duration once, by the clock of the client's node.
+//! No key depends on a wall clock: a time of day is converted to a duration once, by the cluster's time of day.
 
 use super::is;
 use crate::redis::answer::RedisAnswer;
+use crate::redis::clock::ClockUse;
 use crate::redis::draft::KeyDraft;
 use crate::redis::fault::{CommandFault, CommandResult, shown};
 use crate::redis::number::integer;
@@ -41,10 +42,10 @@ impl Expiry {
     }
 
     fn ms_from_now(self, draft: &KeyDraft<'_>, word: &[u8], command: &str) -> CommandResult<i64> {
-        let (ms, now_ms) = (integer(word)?.checked_mul(self.unit_ms()), now_ms(draft));
+        let ms = integer(word)?.checked_mul(self.unit_ms());
         let from_now = match self {
-            Self::Ex | Self::Px => ms.filter(|ms| ms.checked_add(now_ms).is_some()),
-            Self::ExAt | Self::PxAt => ms.map(|ms| ms.saturating_sub(now_ms)),
+            Self::Ex | Self::Px => ms.filter(|ms| ms.checked_add(now_ms(draft, ClockUse::None)).is_some()),
+            Self::ExAt | Self::PxAt => ms.map(|ms| ms.saturating_sub(now_ms(draft, ClockUse::Converts))),
         };
         from_now.ok_or_else(|| invalid(command))
     }
@@ -86,10 +87,11 @@ pub(super) fn expire(draft: &mut KeyDraft<'_>, words: &[Bytes], expiry: Expiry) 
 pub(super) fn left(draft: &mut KeyDraft<'_>, words: &[Bytes], expiry: Expiry) -> CommandResult {
     let name = draft.name(&words[0])?;
     if draft.look(&name)?.is_none() {
+        draft.footprint.has_missed_ttl |= draft.is_in_script;
         return Ok(RedisAnswer::Integer(-2));
     }
     let Some(left) = draft.remaining_ms(&name)? else { return Ok(RedisAnswer::Integer(-1)) };
-    let from = if matches!(expiry, Expiry::Ex | Expiry::Px) { 0 } else { now_ms(draft) };
+    let from = if matches!(expiry, Expiry::Ex | Expiry::Px) { 0 } else { now_ms(draft, ClockUse::Converts) };
     Ok(RedisAnswer::Integer((from + expiry.unit_ms() / 2).saturating_add_unsigned(left) / expiry.unit_ms()))
 }
 
@@ -104,13 +106,13 @@ pub(super) fn persist(draft: &mut KeyDraft<'_>, words: &[Bytes]) -> CommandResul
 }
 
 pub(super) fn time(draft: &mut KeyDraft<'_>, _: &[Bytes]) -> CommandResult {
-    let now = draft.context.arrived;
+    let now = draft.time_of_day(ClockUse::Reads);
     let parts = [now.as_secs(), now.subsec_micros().into()];
     Ok(RedisAnswer::List(parts.map(|part| RedisAnswer::text(part.to_string())).into()))
 }
 
-fn now_ms(draft: &KeyDraft<'_>) -> i64 {
-    i64::try_from(draft.context.arrived.as_millis()).unwrap_or_default()
+fn now_ms(draft: &KeyDraft<'_>, used: ClockUse) -> i64 {
+    i64::try_from(draft.time_of_day(used).as_millis()).unwrap_or_default()
 }
 
 fn life_of(ms: i64) -> Option<KeyLife> {

@@ -5,10 +5,10 @@
 use super::counter::{float_sum, sum};
 use super::{Collection, from_anywhere, is, picked};
 use crate::redis::answer::RedisAnswer;
-use crate::redis::draft::KeyDraft;
+use crate::redis::draft::{KeyDraft, Occupant};
 use crate::redis::fault::{CommandFault, CommandResult};
 use crate::redis::number::{float, integer};
-use crate::redis::value::RedisType;
+use crate::redis::value::{RedisType, paired_with};
 use bytes::Bytes;
 use std::collections::BTreeSet;
 
@@ -86,7 +86,14 @@ pub(super) fn delete(draft: &mut KeyDraft<'_>, words: &[Bytes]) -> CommandResult
 }
 
 pub(super) fn get(draft: &mut KeyDraft<'_>, words: &[Bytes]) -> CommandResult {
-    Ok(RedisAnswer::text_or_nil(Hash::read(draft, &words[0])?.get(&words[1])))
+    let (name, hash) = Collection::stored(draft, &words[0], RedisType::Hash)?;
+    // Redisson's read and write locks take a name without this field for free. With it they wait.
+    if words[1] == "mode"
+        && let Some(Occupant::Native(holder)) = draft.look(&name)?
+    {
+        return Ok(RedisAnswer::text(holder.as_bytes()));
+    }
+    Ok(RedisAnswer::text_or_nil(hash.as_ref().and_then(|hash| paired_with(hash, &words[1]))))
 }
 
 pub(super) fn get_many(draft: &mut KeyDraft<'_>, words: &[Bytes]) -> CommandResult {

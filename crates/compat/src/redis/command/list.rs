@@ -6,7 +6,7 @@ use crate::redis::answer::RedisAnswer;
 use crate::redis::draft::KeyDraft;
 use crate::redis::fault::{CommandFault, CommandResult};
 use crate::redis::number::{count, float, integer};
-use crate::redis::value::RedisType;
+use crate::redis::value::{RedisType, StoredParts};
 use bytes::Bytes;
 use std::time::Duration;
 
@@ -75,6 +75,12 @@ pub(super) fn push_existing(draft: &mut KeyDraft<'_>, words: &[Bytes], end: End)
 
 pub(super) fn pop(draft: &mut KeyDraft<'_>, words: &[Bytes], end: End) -> CommandResult {
     let count = words.get(1).map(|word| count(word)).transpose()?;
+    if (end, count) == (End::Left, None)
+        && let (name, Some(list)) = Collection::stored(draft, &words[0], RedisType::List)?
+    {
+        Collection::remove_first(draft, &name, &list, 1)?;
+        return Ok(RedisAnswer::text_or_nil(StoredParts(list.as_bytes()).next()));
+    }
     let mut list = read(draft, &words[0])?;
     if list.parts.is_empty() {
         return Ok(if count.is_some() { RedisAnswer::NilList } else { RedisAnswer::Nil });
@@ -165,12 +171,12 @@ pub(super) fn length(draft: &mut KeyDraft<'_>, words: &[Bytes]) -> CommandResult
 }
 
 pub(super) fn index(draft: &mut KeyDraft<'_>, words: &[Bytes]) -> CommandResult {
-    let list = read(draft, &words[0])?.parts;
-    if list.is_empty() {
+    let (_, Some(list)) = Collection::stored(draft, &words[0], RedisType::List)? else {
         return Ok(RedisAnswer::Nil);
-    }
-    let index = integer(&words[1])?;
-    Ok(RedisAnswer::text_or_nil(list[span(list.len(), index, index)].first()))
+    };
+    let (index, elements) = (integer(&words[1])?, || StoredParts(list.as_bytes()));
+    let at = usize::try_from(index).ok().or_else(|| span(elements().count(), index, index).next());
+    Ok(RedisAnswer::text_or_nil(at.and_then(|at| elements().nth(at))))
 }
 
 pub(super) fn range(draft: &mut KeyDraft<'_>, words: &[Bytes]) -> CommandResult {

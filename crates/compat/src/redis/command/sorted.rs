@@ -11,7 +11,7 @@ use crate::redis::answer::RedisAnswer;
 use crate::redis::draft::KeyDraft;
 use crate::redis::fault::{CommandFault, CommandResult};
 use crate::redis::number::{count, float};
-use crate::redis::value::RedisType;
+use crate::redis::value::{RedisType, StoredParts, paired_with};
 use bytes::Bytes;
 use kunci_types::ResourceName;
 use std::collections::BTreeSet;
@@ -47,11 +47,11 @@ impl SortedSet {
 /// The members that these parts store.
 pub(super) fn scored(parts: &[Bytes]) -> Vec<Scored> {
     let pairs = parts.as_chunks().0.iter();
-    pairs
-        .map(|[member, score]| {
-            (member.clone(), score.first_chunk().map_or(0.0, |bits| f64::from_le_bytes(*bits)))
-        })
-        .collect()
+    pairs.map(|[member, score]| (member.clone(), score_of(score))).collect()
+}
+
+fn score_of(part: &[u8]) -> f64 {
+    part.first_chunk().map_or(0.0, |bits| f64::from_le_bytes(*bits))
 }
 
 fn stored(mut members: Vec<Scored>) -> Vec<Bytes> {
@@ -128,11 +128,37 @@ pub(super) fn add(draft: &mut KeyDraft<'_>, words: &[Bytes]) -> CommandResult {
     })
 }
 
+/// `ZINCRBY`. Redisson's fair lock calls it for each waiter at each grant, so a script sorts and stores the set only once.
 pub(super) fn increase(draft: &mut KeyDraft<'_>, words: &[Bytes]) -> CommandResult {
-    add(draft, &[words[0].clone(), Bytes::from_static(b"incr"), words[1].clone(), words[2].clone()])
+    let (by, name) = (float(&words[1])?, draft.name(&words[0])?);
+    if let Some((_, scores)) = draft.rescored.as_mut().filter(|(open, _)| *open == name)
+        && let Some(score) = scores.get_mut(&words[2]).filter(|_| by.is_finite())
+    {
+        *score += by;
+        return Ok(RedisAnswer::Double(*score));
+    }
+    store_scores(draft)?;
+    let answer =
+        add(draft, &[words[0].clone(), Bytes::from_static(b"incr"), words[1].clone(), words[2].clone()])?;
+    if draft.is_in_script && draft.footprint.written.contains_key(&name) {
+        draft.rescored = Some((name, SortedSet::read(draft, &words[0])?.members.into_iter().collect()));
+    }
+    Ok(answer)
+}
+
+/// Stores the scores that [`increase`] has changed.
+pub(crate) fn store_scores(draft: &mut KeyDraft<'_>) -> CommandResult<()> {
+    let Some((name, scores)) = draft.rescored.take() else { return Ok(()) };
+    SortedSet { name, members: scores.into_iter().collect() }.write(draft)
 }
 
 pub(super) fn remove(draft: &mut KeyDraft<'_>, words: &[Bytes]) -> CommandResult {
+    if let [key, member] = words
+        && let (name, Some(set)) = Collection::stored(draft, key, RedisType::SortedSet)?
+        && StoredParts(set.as_bytes()).next() == Some(&member[..])
+    {
+        return Collection::remove_first(draft, &name, &set, 2).map(|()| RedisAnswer::Integer(1));
+    }
     let (mut set, named) = (SortedSet::read(draft, &words[0])?, BTreeSet::from_iter(&words[1..]));
     let removed = set.members.extract_if(.., |(member, _)| named.contains(member)).count();
     if removed > 0 {
@@ -146,7 +172,9 @@ pub(super) fn length(draft: &mut KeyDraft<'_>, words: &[Bytes]) -> CommandResult
 }
 
 pub(super) fn score(draft: &mut KeyDraft<'_>, words: &[Bytes]) -> CommandResult {
-    Ok(SortedSet::read(draft, &words[0])?.score(&words[1]))
+    let (_, set) = Collection::stored(draft, &words[0], RedisType::SortedSet)?;
+    let score = set.as_ref().and_then(|set| paired_with(set, &words[1]));
+    Ok(score.map_or(RedisAnswer::Nil, |score| RedisAnswer::Double(score_of(score))))
 }
 
 pub(super) fn scores(draft: &mut KeyDraft<'_>, words: &[Bytes]) -> CommandResult {

@@ -113,6 +113,7 @@ pub(super) fn set(draft: &mut KeyDraft<'_>, words: &[Bytes]) -> CommandResult {
     {
         return Ok(old.unwrap_or(RedisAnswer::Nil));
     }
+    draft.footprint.has_set_if_held |= options.condition == Some(Condition::Held);
     draft.put_or_delete(&name, value, life)?;
     Ok(old.unwrap_or(RedisAnswer::OK))
 }

@@ -3,19 +3,25 @@
 //! A message is a put of the channel's key and a subscription is a watch, so a message reaches the subscribers of every node. No
 //! message is skipped: a subscriber that falls too far behind is disconnected, as in Redis.
 
+use super::discovery::is_sentinel_channel;
 use super::pushes::{Push, PushSource, watch_changes};
-use super::{RedisConnection, Served};
+use super::{Hangup, RedisConnection, Served};
 use crate::redis::answer::{RedisAnswer, RespVersion};
 use crate::redis::command::messages_of;
-use crate::redis::fault::{CommandFault, CommandResult};
+use crate::redis::fault::{CommandFault, CommandResult, shown};
 use crate::redis::glob::Glob;
 use crate::redis::limits::WATCHES_MAX;
 use crate::redis::names::{channel_name, channel_of};
 use crate::redis::subscribers::{Subscribed, Topic};
 use bytes::Bytes;
+use futures::stream::BoxStream;
 use futures::{StreamExt as _, stream};
+use kunci_api::Code;
 use kunci_core::key::{KeyEvent, KeySelection};
 use std::collections::BTreeMap;
+
+/// The beginnings of the channels on which Redis itself publishes.
+const OF_SERVER: [&str; 4] = ["__keyspace@", "__keyevent@", "__redis__:", "__sentinel__:"];
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum TopicKind {
@@ -24,6 +30,24 @@ pub(super) enum TopicKind {
 }
 
 impl TopicKind {
+    /// Refuses a topic that asks for Redis' own messages, which would never come.
+    fn check_served(self, word: &[u8]) -> CommandResult<()> {
+        let text = String::from_utf8_lossy(word);
+        let after_wildcards = text.trim_start_matches(['*', '?', '_']);
+        let literal = text.split(['*', '?', '[', '\\']).next().unwrap_or_default();
+        let aims_at = |own: &str| match literal {
+            "" | "_" => after_wildcards.starts_with(own.trim_start_matches('_').trim_end_matches('@')),
+            _ => own.starts_with(literal),
+        };
+        if OF_SERVER.iter().any(|own| text.starts_with(own) || (self == Self::Pattern && aims_at(own))) {
+            return Err(CommandFault::refused(format_args!(
+                "no notifications are sent on {}: use CLIENT TRACKING or `kunci watch`",
+                shown(word)
+            )));
+        }
+        Ok(())
+    }
+
     fn topic(self, word: &Bytes) -> CommandResult<(Topic, KeySelection)> {
         Ok(match self {
             Self::Channel => (Topic::Channel(word.clone()), KeySelection::One(channel_name(word)?)),
@@ -37,7 +61,7 @@ impl TopicKind {
 }
 
 /// The channels and patterns of one connection.
-pub(super) type Subscriptions = BTreeMap<(TopicKind, Bytes), (PushSource, Subscribed)>;
+pub(super) type Subscriptions = BTreeMap<(TopicKind, Bytes), (PushSource, Option<Subscribed>)>;
 
 impl RedisConnection {
     /// Whether the connection takes only the commands of a subscriber: RESP2 can't tell a message from an answer.
@@ -51,6 +75,7 @@ impl RedisConnection {
         kind: TopicKind,
         words: &[Bytes],
     ) -> Served<Option<RedisAnswer>> {
+        words.iter().try_for_each(|word| kind.check_served(word))?;
         for word in words {
             if !self.subscriptions.contains_key(&(kind, word.clone())) {
                 if self.subscriptions.len() >= WATCHES_MAX {
@@ -58,17 +83,38 @@ impl RedisConnection {
                         format!("a connection can SUBSCRIBE to {WATCHES_MAX} channels: open another");
                     return Err(CommandFault::refused(too_many).into());
                 }
-                let (topic, keys) = kind.topic(word)?;
-                let changes = watch_changes(&*self.user.keys, keys, None).await?;
-                let subscribed = self.user.door.subscribers.subscribe(topic.clone());
-                let source =
-                    self.pushes.add(changes.flat_map(move |change| stream::iter(pushes_of(change, &topic))));
+                let (pushes, subscribed) = self.listen(kind, word).await?;
+                let source = self.pushes.add(pushes);
                 self.subscriptions.insert((kind, word.clone()), (source, subscribed));
             }
             self.confirm(kind, "subscribe", Some(word));
         }
         self.user.door.subscribers.reported().await;
         Ok(None)
+    }
+
+    async fn listen(
+        &mut self,
+        kind: TopicKind,
+        word: &Bytes,
+    ) -> Served<(BoxStream<'static, Push>, Option<Subscribed>)> {
+        if kind == TopicKind::Channel && is_sentinel_channel(word) {
+            return Ok((self.listen_to_sentinel(word), None));
+        }
+        let (topic, keys) = kind.topic(word)?;
+        let changes = match watch_changes(&*self.user.keys, keys, None).await {
+            // A client that subscribes again after a reconnect doesn't retry after an error, only after the next reconnect.
+            Err(problem) if matches!(problem.code, Code::NoLeader | Code::NoQuorum | Code::RateLimited) => {
+                kunci_process::sleep(super::pace::PAUSE_MAX).await;
+                return Err(Hangup::WatchEnded.into());
+            }
+            changes => changes?,
+        };
+        let subscribed = self.user.door.subscribers.subscribe(topic.clone());
+        Ok((
+            changes.flat_map(move |change| stream::iter(pushes_of(change, &topic))).boxed(),
+            Some(subscribed),
+        ))
     }
 
     /// `UNSUBSCRIBE` and `PUNSUBSCRIBE` from these topics, or from all of the kind if none is named.
@@ -110,14 +156,16 @@ fn pushes_of(change: Option<KeyEvent>, topic: &Topic) -> Vec<Push> {
         return Vec::new();
     };
     let head = match topic {
-        Topic::Channel(_) => vec![RedisAnswer::text("message")],
+        Topic::Channel(whole) => vec![RedisAnswer::text("message"), RedisAnswer::Text(whole.clone())],
         Topic::Pattern(pattern) if pattern.matches(channel.as_bytes()) => {
-            vec![RedisAnswer::text("pmessage"), RedisAnswer::Text(pattern.as_bytes().clone())]
+            vec![
+                RedisAnswer::text("pmessage"),
+                RedisAnswer::Text(pattern.as_bytes().clone()),
+                RedisAnswer::text(channel),
+            ]
         }
         Topic::Pattern(_) => return Vec::new(),
     };
-    let push = |message| {
-        RedisAnswer::Push([&head[..], &[RedisAnswer::text(channel), RedisAnswer::Text(message)]].concat())
-    };
+    let push = |message| RedisAnswer::Push([&head[..], &[RedisAnswer::Text(message)]].concat());
     messages_of(&key.value).into_iter().map(push).map(Push::Message).collect()
 }

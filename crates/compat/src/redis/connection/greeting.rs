@@ -22,7 +22,7 @@ impl RedisConnection {
         let keys = self.user.door.node.keys_for(&self.client, Some(&String::from_utf8_lossy(token)));
         match keys.authenticate().await {
             Ok(()) => {
-                (self.user.keys, self.stranger_until) = (keys, None);
+                (self.user.keys, self.stranger_until, self.discovery.place) = (keys, None, None);
                 Ok(RedisAnswer::OK)
             }
             Err(problem) if problem.code == Code::Unauthenticated => {
@@ -64,7 +64,8 @@ impl RedisConnection {
             self.authenticate(token).await?;
         }
         // Some clients try `HELLO` without a token first, and then send `AUTH`. So this refusal isn't recorded as a denial.
-        if !self.is_admitted() {
+        // `HELLO 3` needs no token, because clients greet a sentinel with it.
+        if version == RespVersion::Two && !self.is_admitted() {
             return Err(CommandFault::unauthenticated().into());
         }
         if let Some(name) = name {
@@ -105,7 +106,8 @@ impl RedisConnection {
         (self.user.keys, self.user.owner, self.user.database) = (keys, owner, RedisDatabase::default());
         // An unauthenticated client doesn't get more time by sending `RESET`.
         self.stranger_until.get_or_insert_with(|| kunci_process::now() + ADMITTED_WITHIN);
-        (self.name, self.multi, self.subscriptions, self.tracking, self.pushes) = Default::default();
+        (self.name, self.multi, self.subscriptions, self.tracking, self.pushes, self.discovery) =
+            Default::default();
         self.wire.version = RespVersion::Two;
         RedisAnswer::status("RESET")
     }

@@ -97,10 +97,12 @@ impl RedisConnection {
         deadline: Option<Instant>,
     ) -> Result<Option<F::Output>, Hangup> {
         let mut awaited = std::pin::pin!(awaited);
+        let mut cut_off = std::pin::pin!(self.user.door.sentinel.loses_quorum());
         loop {
             tokio::select! {
                 biased;
                 () = self.stop.cancelled() => return Err(Hangup::NodeStops),
+                () = &mut cut_off => return Err(Hangup::NoQuorum),
                 () = until(deadline) => return Ok(None),
                 // Polled before the client's input, so that a client can't hold its turn longer by sending bytes.
                 output = &mut awaited => return Ok(Some(output)),

@@ -1,6 +1,7 @@
 //! Buffers the input and output of one connection, and limits how long a client may take to send a command or read a response.
 
 use super::Hangup;
+use super::pace::RefusalPace;
 use crate::redis::answer::{RedisAnswer, RespVersion};
 use crate::redis::frame::{BadFrame, RespReader};
 use crate::redis::limits::{COMMAND, COMMAND_WITHIN, CommandSize, UNSENT_BYTES_MAX, WRITE_WITHIN};
@@ -27,6 +28,7 @@ pub(super) struct RespWire {
     /// When the first bytes of an incomplete command arrived.
     command_began: Option<Instant>,
     unsent: Vec<u8>,
+    pub(super) pace: RefusalPace,
 }
 
 impl RespWire {
@@ -39,6 +41,7 @@ impl RespWire {
             frames: RespReader::default(),
             command_began: None,
             unsent: Vec::new(),
+            pace: RefusalPace::default(),
         }
     }
 
@@ -65,11 +68,13 @@ impl RespWire {
         let Ok(count @ 1..) = self.stream.read(&mut *self.read_buffer).await else {
             return Err(Hangup::ClientLeft);
         };
+        self.pace.note_input();
         self.unread.extend_from_slice(&self.read_buffer[..count]);
         Ok(())
     }
 
     pub(super) fn answer(&mut self, answer: &RedisAnswer) {
+        self.pace.note_answer(answer);
         answer.write(self.version, &mut self.unsent);
     }
 
@@ -81,6 +86,9 @@ impl RespWire {
     pub(super) async fn flush(&mut self) -> Result<(), Hangup> {
         if self.unsent.is_empty() {
             return Ok(());
+        }
+        if let Some(pause) = self.pace.take_pause() {
+            sleep(pause).await;
         }
         let write = async {
             self.stream.write_all(&self.unsent).await?;

@@ -1,10 +1,12 @@
 //! `cjson.encode` and `cjson.decode`.
 
+mod read;
+
 use super::convert::number;
 use crate::redis::limits::TABLE_DEPTH_MAX;
 use crate::redis::number::lua_text;
-use mlua::{IntoLua as _, Lua, Table, Value};
-use serde_json::Value as Json;
+use mlua::{Lua, Table, Value};
+use read::JsonFault;
 
 /// The longest JSON text. No budget is checked within one call, so this bounds its time.
 const JSON_BYTES_MAX: usize = 64 << 10;
@@ -20,28 +22,11 @@ pub(super) fn decode(lua: &Lua, text: &[u8]) -> mlua::Result<Result<Value, Strin
     if text.len() > JSON_BYTES_MAX {
         return Ok(Err(too_long()));
     }
-    match serde_json::from_slice(text) {
-        Ok(json) => to_lua(lua, json).map(Ok),
-        Err(error) => Ok(Err(format!("Expected JSON: {error}"))),
-    }
-}
-
-/// serde_json has limited the depth.
-fn to_lua(lua: &Lua, json: Json) -> mlua::Result<Value> {
-    match json {
-        Json::Null => Ok(Value::NULL),
-        Json::Bool(is) => Ok(Value::Boolean(is)),
-        Json::Number(number) => number.as_f64().into_lua(lua),
-        Json::String(text) => text.into_lua(lua),
-        Json::Array(items) => {
-            let table = lua.create_table()?;
-            items.into_iter().try_for_each(|item| table.raw_push(to_lua(lua, item)?))?;
-            Ok(Value::Table(table))
-        }
-        Json::Object(fields) => {
-            let table = lua.create_table()?;
-            fields.into_iter().try_for_each(|(name, item)| table.raw_set(name, to_lua(lua, item)?))?;
-            Ok(Value::Table(table))
+    match read::whole(lua, text) {
+        Ok(value) => Ok(Ok(value)),
+        Err(JsonFault::Lua(error)) => Err(error),
+        Err(JsonFault::Expected(what, left)) => {
+            Ok(Err(format!("Expected JSON: {what} at character {}", text.len() - left + 1)))
         }
     }
 }

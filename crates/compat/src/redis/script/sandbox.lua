@@ -3,7 +3,7 @@
 
 local host = ...
 local freeze, raw_pcall, raw_tostring, raw_sort = table.freeze, pcall, tostring, table.sort
-local format, randomseed = string.format, math.randomseed
+local format, gmatch, randomseed = string.format, string.gmatch, math.randomseed
 
 -- The state of the current run.
 local command, resp, seed
@@ -41,8 +41,65 @@ local function result_or_error(value, why)
 	return value
 end
 
+-- Where a number stands for a string, Lua 5.1 writes 14 digits, and Luau up to 17.
+local function as_text(value)
+	if type(value) ~= "number" then
+		return value
+	end
+	return value % 1 == 0 and value < 1e14 and value > -1e14 and raw_tostring(value) or host.number_text(value)
+end
+
+-- `joins.rs` turns `a .. b` into `a .. join .. b`, which Lua evaluates from the right.
+local right_operand
+local function operand(value)
+	if type(value) ~= "number" then
+		error("attempt to concatenate a " .. type(value) .. " value", 3)
+	end
+	return as_text(value)
+end
+local function joining(concat)
+	return freeze(setmetatable({}, freeze({ __concat = concat })))
+end
+local join_left = joining(function(left)
+	local right = right_operand
+	right_operand = nil
+	return (type(left) == "string" and left or operand(left)) .. right
+end)
+local join = joining(function(_, right)
+	right_operand = type(right) == "string" and right or operand(right)
+	return join_left
+end)
+
 -- `string` is changed in place, because the methods of strings come from it.
 keep_only(string, "byte char find format gmatch gsub len lower match rep reverse sub upper")
+for name in gmatch("byte len lower rep reverse sub upper", "%S+") do
+	local builtin = string[name]
+	string[name] = function(text, ...)
+		return builtin(as_text(text), ...)
+	end
+end
+local metered_format, metered_gsub = string.format, string.gsub
+function string.format(pattern, ...)
+	local arguments, at = table.pack(...), 0
+	for kind in gmatch(pattern, "%%[-+ #%d.]*(.?)") do
+		at = kind == "%" and at or at + 1
+		if kind == "s" or kind == "q" then
+			arguments[at] = as_text(arguments[at])
+		end
+	end
+	return metered_format(as_text(pattern), unpack(arguments, 1, arguments.n))
+end
+function string.gsub(text, pattern, with, ...)
+	if type(with) ~= "function" and type(with) ~= "table" then
+		return metered_gsub(text, pattern, as_text(with), ...)
+	end
+	return metered_gsub(text, pattern, function(...)
+		if type(with) == "table" then
+			return as_text(with[(...)])
+		end
+		return as_text((with(...)))
+	end, ...)
+end
 local function length(value)
 	return type(value) == "string" and #value or 1
 end
@@ -52,7 +109,7 @@ for _, name in ipairs({ "find", "gmatch", "gsub", "match" }) do
 		if length(text) * length(pattern) > host.search_bytes_max then
 			host.refuse(format("string.%s: the lengths of string and pattern multiply to more than %d", name, host.search_bytes_max))
 		end
-		return search(text, pattern, ...)
+		return search(as_text(text), as_text(pattern), ...)
 	end
 end
 string.gfind = string.gmatch
@@ -60,6 +117,14 @@ freeze(string)
 freeze(getmetatable(""))
 
 local tables = keep_only(table.clone(table), "concat foreach foreachi getn insert maxn remove")
+local metered_concat = tables.concat
+function tables.concat(list, separator, ...)
+	local texts = {}
+	for at, item in next, list do
+		texts[at] = type(item) == "number" and as_text(item) or item
+	end
+	return metered_concat(texts, as_text(separator), ...)
+end
 local function is_less(one, other)
 	return one < other
 end
@@ -89,19 +154,27 @@ local bit = {}
 local function signed(number)
 	return number >= 2 ^ 31 and number - 2 ^ 32 or number
 end
+-- It rounds its arguments to the nearest integer, where Luau's cuts them off.
+local function rounded(number)
+	return number + (2 ^ 52 + 2 ^ 51) - (2 ^ 52 + 2 ^ 51)
+end
 for name, operation in pairs({ band = "band", bor = "bor", bxor = "bxor", bnot = "bnot", tobit = "bor", bswap = "byteswap" }) do
 	bit[name] = metered(function(...)
-		return signed(bit32[operation](...))
+		local numbers = table.pack(...)
+		for at = 1, numbers.n do
+			numbers[at] = rounded(numbers[at])
+		end
+		return signed(bit32[operation](unpack(numbers)))
 	end)
 end
 for name, operation in pairs({ lshift = "lshift", rshift = "rshift", arshift = "arshift", rol = "lrotate", ror = "rrotate" }) do
 	bit[name] = function(number, by)
-		return signed(bit32[operation](number, by % 32))
+		return signed(bit32[operation](rounded(number), rounded(by) % 32))
 	end
 end
 function bit.tohex(number, digits)
 	digits = digits or 8
-	local text = format(digits < 0 and "%08X" or "%08x", bit32.bor(number))
+	local text = format(digits < 0 and "%08X" or "%08x", bit32.bor(rounded(number)))
 	return digits == 0 and "" or string.sub(text, -math.min(math.abs(digits), 8))
 end
 
@@ -113,7 +186,7 @@ function cjson.decode(text)
 	if type(text) ~= "string" and type(text) ~= "number" then
 		error("bad argument #1 to 'decode' (string expected, got " .. type(text) .. ")", 2)
 	end
-	return result_or_error(host.decode_json(text))
+	return result_or_error(host.decode_json(as_text(text)))
 end
 
 local redis = {
@@ -156,7 +229,7 @@ function redis.sha1hex(...)
 	if select("#", ...) ~= 1 then
 		error({ err = "ERR wrong number of arguments" })
 	end
-	return host.sha1_hex(...)
+	return host.sha1_hex(as_text(...))
 end
 function redis.setresp(version)
 	if version ~= 2 and version ~= 3 then
@@ -180,6 +253,7 @@ end
 
 local globals = {
 	_VERSION = "Lua 5.1",
+	__join = join,
 	bit = freeze(bit),
 	cjson = freeze(cjson),
 	math = freeze(maths),
@@ -196,7 +270,7 @@ function globals.pcall(...)
 	return text_of_reply(raw_pcall(...))
 end
 function globals.tostring(...)
-	return type((...)) == "number" and host.number_text(...) or raw_tostring(...)
+	return type((...)) == "number" and as_text(...) or raw_tostring(...)
 end
 setmetatable(globals, {
 	__index = function(_, name)
@@ -214,7 +288,7 @@ globals._G = environment
 local function run(script, run_command, keys, arguments, random_seed)
 	command, resp, seed, globals.KEYS, globals.ARGV = run_command, 2, random_seed, keys, arguments
 	local has_returned, result = raw_pcall(script)
-	command, globals.KEYS, globals.ARGV = nil, nil, nil
+	command, right_operand, globals.KEYS, globals.ARGV = nil, nil, nil, nil
 	if has_returned or type(result) == "userdata" and result ~= host.null or result == "not enough memory" then
 		return has_returned, result, resp
 	elseif type(result) ~= "table" then

@@ -164,3 +164,38 @@ async fn select_in_a_script_ends_with_it() {
     client.eval("redis.pcall('SELECT', tonumber(ARGV[1])) redis.call('set', KEYS[1], 'one')", "1 k 1").await;
     assert_eq!(client.ask("GET k; SELECT 1; GET k").await, "$-1; +OK; one");
 }
+
+#[tokio::test(start_paused = true)]
+async fn numbers_are_read_and_written_as_in_lua_5_1() {
+    expect(&[
+        ("return cjson.decode('1798700000.0072799') == 1798700000.0072799", ":1"),
+        ("return table.concat(cjson.decode('[1e999, -0, 0x10, 0.30000000000000004]'), '|')", "inf|-0|16|0.3"),
+        ("return string.format('%d%% %s|%.17g', 1, 1 / 3, 0.1)", "1% 0.33333333333333|0.10000000000000001"),
+        (
+            "return 2 ^ 53 .. '..' .. [=[..]]]=] --[[ ' ]] .. 1 / 3 .. '\\'..'",
+            "9.007199254741e+15....]]0.33333333333333'..",
+        ),
+        ("return string.len(1 / 3)", ":16"),
+        ("return 'a' .. nil", "user_script:1: attempt to concatenate a nil value"),
+    ])
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_queue_of_1024_waiters_is_rescored_and_emptied_by_one_script_each() {
+    let mut client = FakeNode::default().connect();
+    let ids: Vec<String> = (0..1_024).map(|number| format!("{number:056}")).collect();
+    assert_eq!(
+        client.ask(&format!("RPUSH q {}; ZADD z 7 {}", ids.join(" "), ids.join(" 7 "))).await,
+        ":1024; :1024"
+    );
+    let rescore =
+        "for _, id in ipairs(redis.call('zrange', 'z', 0, -1)) do redis.call('zincrby', 'z', -2, id) end";
+    assert_eq!([client.eval(rescore, "0").await, client.ask("ZCOUNT z 5 5").await], ["$-1", ":1024"]);
+    let empty = "local sum = 0 while redis.call('lindex', 'q', 0) do local id = redis.call('lpop', 'q') \
+                 sum = sum + redis.call('zscore', 'z', id) redis.call('zrem', 'z', id) end return sum";
+    assert_eq!(
+        [client.eval(&format!("{rescore} {empty}"), "0").await, client.ask("EXISTS q z").await],
+        [":3072", ":0"]
+    );
+}

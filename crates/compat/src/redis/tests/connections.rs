@@ -1,12 +1,12 @@
 //! Tests of a connection's rules and limits, on a paused clock.
 
 use super::FakeNode;
-use crate::redis::limits::{
-    ADMITTED_WITHIN, COMMAND_WITHIN, IDLE_WITHIN, QUEUED_MAX, WATCHES_MAX, WRITE_WITHIN,
-};
+use crate::redis::limits::{ADMITTED_WITHIN, COMMAND_WITHIN, QUEUED_MAX, WATCHES_MAX, WRITE_WITHIN};
 use kunci_process::{now, since, sleep};
 use std::time::Duration;
 use tokio::io::AsyncWriteExt as _;
+
+const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// Ends when every task waits.
 async fn settle() {
@@ -18,7 +18,7 @@ async fn a_stranger_can_only_greet_and_not_for_long() {
     let node = FakeNode::default();
     node.fixture().required_token = Some("right");
     let (mut client, began) = (node.connect(), now());
-    for command in ["PING", "GET k", "SCRIPT LOAD return", "INFO", "HELLO 3", "SUBSCRIBE c"] {
+    for command in ["PING", "GET k", "SCRIPT LOAD return", "INFO", "HELLO 2", "SUBSCRIBE c"] {
         assert_eq!(client.ask(command).await, "-NOAUTH Authentication required.", "{command}");
     }
     sleep(ADMITTED_WITHIN / 2).await;
@@ -47,7 +47,7 @@ async fn a_token_admits_until_reset_and_five_wrong_ones_end_the_connection() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_command_that_trickles_and_a_silent_client_are_cut_off() {
+async fn a_command_that_trickles_is_cut_off_and_a_silent_client_is_not() {
     let node = FakeNode::default();
     let (mut slow, mut silent, began) = (node.connect(), node.connect(), now());
     slow.0.write_all(b"*2\r\n$3\r\nGET\r\n$900\r\n").await.unwrap();
@@ -55,7 +55,8 @@ async fn a_command_that_trickles_and_a_silent_client_are_cut_off() {
         sleep(Duration::from_secs(1)).await;
     }
     assert!((COMMAND_WITHIN..COMMAND_WITHIN + Duration::from_secs(2)).contains(&since(began)));
-    assert_eq!((silent.answer().await, since(began).as_secs()), ("closed".into(), IDLE_WITHIN.as_secs()));
+    sleep(DAY).await;
+    assert_eq!(silent.ask("PING").await, "+PONG");
 }
 
 #[tokio::test(start_paused = true)]
@@ -85,7 +86,7 @@ async fn a_signal_goes_to_one_waiter_and_never_to_one_that_has_left() {
     left.send("BLPOP signal 0").await;
     settle().await;
     waiter.send("BLPOP other signal 0; PING").await;
-    sleep(2 * IDLE_WITHIN).await;
+    sleep(DAY).await;
     drop(left);
     let mut pusher = node.connect();
     assert_eq!(pusher.ask("RPUSH signal one two").await, ":2");
@@ -126,7 +127,7 @@ async fn a_subscriber_gets_every_message_or_is_cut_off() {
     assert_eq!(old.ask("SUBSCRIBE c; PING").await, "*3 subscribe c :1; *2 pong ");
     assert!(old.ask("GET k").await.starts_with("-ERR Can't execute 'get'"));
     assert!(new.ask("HELLO 3; SUBSCRIBE c; GET k").await.ends_with(">3 subscribe c :1; _"));
-    sleep(2 * IDLE_WITHIN).await;
+    sleep(DAY).await;
     node.connect().ask("SET c no; PUBLISH c 0; PUBLISH c 0").await;
     for _ in 0..2 {
         assert_eq!(
@@ -206,5 +207,37 @@ async fn every_command_that_the_door_lists_is_known_and_flushing_is_off() {
     }
     for command in ["FLUSHDB", "FLUSHALL ASYNC", "SCRIPT FLUSH"] {
         assert!(node.connect().ask(command).await.contains("--redis-flush"), "{command}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_subscription_to_redis_own_notifications_is_refused() {
+    let node = FakeNode::default();
+    for command in [
+        "SUBSCRIBE a __keyspace@0__:x",
+        "SUBSCRIBE __redis__:invalidate",
+        "PSUBSCRIBE __keyevent@*__:expired",
+        "PSUBSCRIBE __key*__:*",
+        "PSUBSCRIBE *keyspace*",
+    ] {
+        assert!(node.connect().ask(command).await.starts_with("-ERR kunci: no notifications"), "{command}");
+    }
+    for command in ["SUBSCRIBE __key", "PSUBSCRIBE *", "PSUBSCRIBE __mine*"] {
+        assert!(node.connect().ask(command).await.ends_with(":1"), "{command}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn repeated_refusals_are_slowed_down_until_the_client_writes() {
+    let mut client = FakeNode::default().connect();
+    for refused in ["XADD s 1", "GET db1/k", "EVAL return(math.max(0,redis.call('pttl','free'))) 0"] {
+        let began = now();
+        client.ask("SET k a").await;
+        client.ask(refused).await;
+        assert!(since(began) < Duration::from_millis(10));
+        for _ in 0..100 {
+            client.ask(refused).await;
+        }
+        assert_eq!(since(began).as_secs(), 4, "{refused}");
     }
 }

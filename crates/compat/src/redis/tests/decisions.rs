@@ -241,3 +241,31 @@ async fn another_value_gets_a_larger_token_and_an_extension_keeps_its_own() {
     assert!(first < taken && taken < again, "{first} {taken} {again}");
     assert_eq!(client.ask("SET k c KEEPTTL; PTTL k").await, "+OK; :600");
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_pipeline_is_answered_as_its_commands_are_whatever_is_refused() {
+    let commands = "GET x; SET x v NX PX 9000; GET x; EXISTS x; PTTL x; DEL x; SET x v; PING";
+    for code in [Code::Closed, Code::LockDelay, Code::WaitersAhead, Code::RateLimited, Code::OverLimit] {
+        let (node, refusal) =
+            (FakeNode::default(), Problem { resource: Some("x".into()), ..Problem::new(code, "") });
+        node.fixture().meddler = Some(Box::new(move |asked, _| puts(asked, "x").then(|| refusal.clone())));
+        let (mut client, mut singly) = (node.connect(), Vec::new());
+        for command in commands.split("; ") {
+            singly.push(client.ask(command).await);
+        }
+        assert_eq!(client.ask(commands).await, singly.join("; "));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_read_write_lock_waits_for_a_closed_name_and_asks_again_within_a_second() {
+    let node = FakeNode::default();
+    let closed = Problem {
+        resource: Some("k".into()),
+        remaining_ms: Some(3_600_000),
+        ..Problem::new(Code::Closed, "")
+    };
+    node.fixture().meddler = Some(Box::new(move |asked, _| puts(asked, "k").then(|| closed.clone())));
+    let take = "if redis.call('hget', 'k', 'mode') then return redis.call('pttl', 'k') end redis.call('hset', 'k', 'mode', 'read')";
+    assert_eq!(node.connect().eval(take, "0").await, ":1000");
+}

@@ -1,6 +1,6 @@
 //! A fake node whose keys are a map, and a Redis client that talks to it.
 
-use crate::redis::{RedisDoor, RedisSettings};
+use crate::redis::{RedisDoor, RedisNode, RedisSettings};
 use crate::{ClusterFacts, DoorClient, DoorNode, DoorResult, KeyAnswer, KeyWatch, Keys};
 use futures::future::BoxFuture;
 use futures::{FutureExt as _, StreamExt as _};
@@ -31,6 +31,8 @@ pub(crate) struct Fixture {
     pub(crate) watches: Vec<(KeySelection, mpsc::UnboundedSender<KeyEvent>)>,
     /// The TTL of a key whose client gave none, as in a cluster that allows no key without an end.
     pub(crate) longest_ms: Option<u64>,
+    /// The cluster's last time of day, in µs.
+    pub(crate) time_us: u64,
     asked: Vec<&'static str>,
     revision: u64,
 }
@@ -49,7 +51,7 @@ impl FakeNode {
         self.fixture.lock().unwrap()
     }
 
-    /// `read` or `write` for each request since the last call.
+    /// `read`, `write` or `time` for each request since the last call.
     pub(crate) fn asked(&self) -> String {
         std::mem::take(&mut self.fixture().asked).join(" ")
     }
@@ -59,12 +61,14 @@ impl FakeNode {
         Self { id, settings, door: Arc::default(), ..self.clone() }
     }
 
+    pub(crate) fn server(&self) -> &RedisDoor {
+        self.door
+            .get_or_init(|| RedisDoor::new(Arc::new(self.clone()), self.settings.clone(), Arc::default()))
+    }
+
     pub(crate) fn connect(&self) -> Talker {
         let (near, far) = tokio::io::duplex(64 << 10);
-        let door = self
-            .door
-            .get_or_init(|| RedisDoor::new(Arc::new(self.clone()), self.settings.clone(), Arc::default()));
-        let (door, stop) = (door.clone(), self.fixture().stop.clone());
+        let (door, stop) = (self.server().clone(), self.fixture().stop.clone());
         drop(kunci_process::spawn(
             async move { door.serve(Box::new(far), DoorClient::default(), stop).await },
         ));
@@ -157,15 +161,28 @@ impl DoorNode for FakeNode {
     }
 }
 
+impl RedisNode for FakeNode {
+    fn wall_time(&self) -> BoxFuture<'_, DoorResult<Duration>> {
+        std::future::ready(Ok(kunci_process::since_1970())).boxed()
+    }
+}
+
 impl Keys for FakeNode {
     fn ask(&self, request: KeyRequest) -> BoxFuture<'_, DoorResult<KeyAnswer>> {
-        let KeyRequest::Transact(transaction) = request else { panic!("{request:?}") };
         Box::pin(async move {
             // Other connections run while a request is on its way.
             kunci_process::sleep(Duration::from_micros(1)).await;
             self.admit()?;
             let mut fixture = self.fixture();
-            let reply = KeyReply::Transacted(fixture.transact(&transaction)?);
+            let reply = match request {
+                KeyRequest::Transact(transaction) => KeyReply::Transacted(fixture.transact(&transaction)?),
+                KeyRequest::TimeOfDay { wall_us } => {
+                    fixture.asked.push("time");
+                    fixture.time_us = wall_us.max(fixture.time_us + 1);
+                    KeyReply::TimeOfDay(fixture.time_us)
+                }
+                other => panic!("{other:?}"),
+            };
             Ok(KeyAnswer { reply, revision: Revision::new(fixture.revision).unwrap() })
         })
     }

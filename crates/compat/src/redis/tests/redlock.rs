@@ -12,7 +12,9 @@ const TAKE: &str = "if redis.call('exists', KEYS[1]) == 1 then return 0 end redi
 fn servers() -> [Talker; 3] {
     let (cluster, redlock_keys) = (FakeNode::default(), KeyPatterns::parse("other, red:*").unwrap());
     [1, 2, 3].map(|id| {
-        cluster.member(id, RedisSettings { redlock_keys: redlock_keys.clone(), flush: false }).connect()
+        cluster
+            .member(id, RedisSettings { redlock_keys: redlock_keys.clone(), ..RedisSettings::default() })
+            .connect()
     })
 }
 

@@ -41,6 +41,11 @@ pub(crate) fn about_session(words: &[&str]) -> AskKeys {
     AskKeys { caller: who_asks(words[0]).0.proven().cloned(), request }
 }
 
+/// `time-of-day <µs of the wall clocks>`
+pub(crate) fn time_of_day(words: &[&str]) -> AskKeys {
+    AskKeys { caller: None, request: KeyRequest::TimeOfDay { wall_us: words[0].parse().expect("a time") } }
+}
+
 fn compare(word: &str) -> Compare {
     let (name, rest) = word.split_once(':').expect("<name>:<part><relation><given>");
     let relations =
@@ -99,11 +104,12 @@ fn selection(word: &str) -> KeySelection {
     }
 }
 
-/// The value `signal` is a list, `state` has that tag, `large` has 2 KiB, and one that begins with `#` is a counter that only grows.
+/// The value `signal` is a list, `state` and `exempt` have those tags, `large` has 2 KiB, and one that begins with `#` is a counter that only grows.
 fn value(text: &str) -> KeyValue {
     let plain = |bytes: &[u8]| KeyValue::from_log(ValueForm::Plain, bytes);
     match (text, text.strip_prefix('#')) {
         ("signal", _) => KeyValue::from_log(ValueForm::List, text.as_bytes()),
+        ("exempt", _) => ValueTag::EXEMPT.on(KeyValue::from_log(ValueForm::List, text.as_bytes())),
         ("state", _) => ValueTag::STATE.on(plain(text.as_bytes())),
         ("large", _) => plain(&[b'x'; 2_048]),
         (_, Some(number)) => ValueTag::COUNTER.with(ValueTag::ONLY_GROWS).on(plain(number.as_bytes())),
@@ -130,6 +136,7 @@ pub(crate) fn reply(reply: &Result<KeyReply, KeyRefusal>) -> String {
             format!("session ttl={} left={} keys={:?}", view.ttl.as_ms(), view.remaining_ms, view.keys)
         }
         KeyReply::Tree(reply) => super::tree::reply(reply),
+        KeyReply::TimeOfDay(us) => format!("time of day {us}"),
         KeyReply::SessionEnded => "session ended".to_owned(),
         KeyReply::Sessions(ids) => format!("sessions {ids:?}"),
         KeyReply::UnknownSession => "unknown session".to_owned(),

@@ -74,6 +74,7 @@ fn command(text: &str, table: &LockTable, names: &mut Names) -> Command {
         }),
         "access" => Command::ChangeAccess(super::access::change(words)),
         "zk" => Command::Keys(super::tree::request(words)),
+        "time-of-day" => Command::Keys(super::keys::time_of_day(words)),
         "txn" => Command::Keys(super::keys::transaction(words)),
         "session" => Command::Keys(super::keys::about_session(words)),
         "begin" | "keep" | "end" | "exited" | "force-end" => {

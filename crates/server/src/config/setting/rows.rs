@@ -334,6 +334,12 @@ impl Setting {
                 "Redis keys, such as locks:*, for which this node answers as one of Redlock's servers, so that a client \
                  with the addresses of several nodes gets its majority; each holder needs a value of its own",
             ),
+            Self::RedisMasterNames => (
+                "redis_master_names",
+                Some("mymaster,kunci"),
+                ValueKind::Names,
+                "Master names that this node lists as a Redis sentinel: redis-py needs its name here, other clients don't",
+            ),
             Self::EtcdConnectionsMax => (
                 "etcd_connections_max",
                 Some("10000"),

@@ -3,6 +3,7 @@
 use super::{AccessDecision, AdmittedCall, CallSource};
 use crate::service::{CallKind, KeyIntent, Refused, Service};
 use kunci_api::Problem;
+use kunci_compat::redis::HelperName;
 use kunci_core::LockTable;
 use kunci_core::access::{AccessNeed, AccessVerdict};
 use kunci_core::key::{KeyRequest, KeySelection, Transaction};
@@ -23,12 +24,19 @@ impl Service {
         let kind = if is_own_read { CallKind::ReadOwnKeys } else { intent.kind() };
         if let KeyRequest::Transact(transaction) = request
             && let Some(batch) = self.admit_batch(source).filter(|_| transaction.size() > 0)
-            && self.admits_at_once(&batch, kind, transaction.selections().map(|keys| keys.scope()))
+            && self.admits_at_once(
+                &batch,
+                kind,
+                transaction.selections().map(|keys| self.scope_for(source, &keys)),
+            )
         {
             return Ok(batch.admitted);
         }
         let scopes = match request {
-            KeyRequest::Transact(transaction) => scopes_of(transaction),
+            KeyRequest::Transact(transaction) => {
+                each_once(transaction.selections().map(|keys| self.scope_for(source, &keys)))
+            }
+            KeyRequest::TimeOfDay { .. } => Vec::new(),
             KeyRequest::Tree(request) => return self.admit_tree(source, kind, request).await,
             // A session has no name, so the right `lock` on any scope is enough.
             KeyRequest::BeginSession { .. }
@@ -46,7 +54,7 @@ impl Service {
         source: &CallSource,
         keys: &KeySelection,
     ) -> LogAnswer<Option<Problem>> {
-        let need = CallKind::ReadKeys.need(keys.scope());
+        let need = CallKind::ReadKeys.need(self.scope_for(source, keys));
         let watch = AdmittedCall { source: source.clone(), caller: None, need, also: Vec::new() };
         self.replica.local_view(AccessInForce::of).map(|access| watch.refusal(&access))
     }
@@ -59,7 +67,10 @@ impl Service {
 
     /// Whether this node's state allows a client to read a key.
     pub(crate) fn may_read_key(&self, source: &CallSource, name: &ResourceName) -> bool {
-        self.allows_here(source, &CallKind::ReadKeys.need(ResourceScope::Resource(name.clone())))
+        self.allows_here(
+            source,
+            &CallKind::ReadKeys.need(self.scope_for(source, &KeySelection::One(name.clone()))),
+        )
     }
 
     /// Refuses a client that has to authenticate and hasn't, according to this node's state. It accompanies calls that are
@@ -72,6 +83,17 @@ impl Service {
                 self.admitted(source, CallKind::WhoAmI, AccessNeed::AnyCaller, decision).map(drop)
             }
         }
+    }
+
+    /// Where a client needs its right for these keys. The right for a lock covers the names with which its library releases it.
+    fn scope_for(&self, source: &CallSource, keys: &KeySelection) -> ResourceScope {
+        if let KeySelection::One(name) = keys
+            && let Some(helper) = HelperName::of(name)
+            && let Some(own) = self.lock_scopes(source).into_iter().find(|own| helper.is_for_lock_in(own))
+        {
+            return own;
+        }
+        keys.scope()
     }
 
     /// Whether the owner of a transaction holds each name in it.
@@ -91,10 +113,8 @@ impl Service {
     }
 }
 
-/// The names and prefixes of the compares and of both branches, each once.
-fn scopes_of(transaction: &Transaction) -> Vec<ResourceScope> {
+fn each_once(scopes: impl Iterator<Item = ResourceScope>) -> Vec<ResourceScope> {
     let mut seen = BTreeSet::new();
-    let scopes = transaction.selections().map(|keys| keys.scope());
     scopes
         .filter(|scope| seen.insert((matches!(scope, ResourceScope::Prefix(_)), scope.as_str().to_owned())))
         .collect()

@@ -26,13 +26,15 @@ pub(crate) struct KeyRecord {
     pub(crate) beliefs: Vec<(u64, Belief)>,
     /// Every answer to an `INCR` of the one counter.
     pub(crate) counts: Vec<Count>,
+    /// Every answer to `TIME`, in µs.
+    pub(crate) times: Vec<Count>,
     /// Each Redlock client with a time in which it was sure of the one lock.
     pub(crate) redlocks: Vec<(String, Range<u64>)>,
     /// The part of the ZooKeeper clients.
     pub(crate) znodes: ZnodeRecord,
 }
 
-/// A number that a client got from the counter.
+/// A number that a client got from the counter or the clock.
 #[derive(Clone, Debug)]
 pub(crate) struct Count {
     pub(crate) who: String,

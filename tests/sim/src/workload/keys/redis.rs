@@ -5,10 +5,14 @@
 
 use super::record::Count;
 use super::resp::{RespAnswer, RespStream};
-use super::{COUNTER, KEYS_ONLY, KeyClaim, KeyClient, KeyLink, LifeOf, NameSet, RangePick, SeenKey};
+use super::{
+    COUNTER, KEYS_ONLY, KeyClaim, KeyClient, KeyLink, LifeOf, NameSet, RangePick, SeenKey, WAKE_UPS,
+};
 use crate::report::KeyUse;
 use crate::workload::access;
 use crate::workload::recording_client::ANSWER_WITHIN;
+use kunci_core::command::{CloseResources, Command};
+use kunci_types::{CloseFor, ClosureId, Reason, ResourceScope};
 use std::io;
 
 pub(super) const RELEASE: &str =
@@ -16,6 +20,12 @@ pub(super) const RELEASE: &str =
 const EXTEND: &str = r#"
     if redis.call("get", KEYS[1]) ~= ARGV[1] then return 0 end
     return redis.call("pexpire", KEYS[1], ARGV[2])"#;
+const RELEASE_AND_WAKE: &str = r#"
+    if redis.call("get", KEYS[1]) ~= ARGV[1] then return 0 end
+    redis.call("lpush", KEYS[2], 1)
+    redis.call("pexpire", KEYS[2], 100)
+    return redis.call("del", KEYS[1])"#;
+const TIME: &str = r#"local time = redis.call("time") return time[1] * 1000000 + time[2]"#;
 
 struct RedisWorker {
     client: KeyClient,
@@ -42,6 +52,9 @@ pub(super) async fn work(client: KeyClient) {
         }
         if worker.client.percent(30) {
             worker.count().await;
+        }
+        if worker.client.percent(30) {
+            worker.read_time().await;
         }
         let name = worker.client.lock_name();
         if worker.client.percent(20) {
@@ -144,6 +157,37 @@ impl RedisWorker {
         }
     }
 
+    /// Reads the time of day at two random nodes.
+    async fn read_time(&mut self) {
+        let link = self.client.link.clone();
+        for _ in 0..2 {
+            let began_us = link.now_us();
+            self.connection = None;
+            match self.ask_one(&["EVAL", TIME, "0"]).await {
+                Some(RespAnswer::Number(number)) => {
+                    let time = Count { who: link.name.clone(), number, during_us: began_us..link.now_us() };
+                    link.record().times.push(time);
+                }
+                Some(other) => link.nonsense(("TIME", other)),
+                None => return,
+            }
+        }
+    }
+
+    /// Releases as python-redis-lock does, while the name of its list is closed.
+    async fn release_under_closure(&mut self, key: &SeenKey) {
+        let close = Command::Close(CloseResources {
+            id: ClosureId::from_log("wake"),
+            scope: ResourceScope::Prefix(WAKE_UPS.into()),
+            reason: Reason::from_log("repair"),
+            close_for: Some(CloseFor::from_ms(1_000)),
+        });
+        let sim = self.client.link.sim().clone();
+        sim.ask_leader(|replica| async move { replica.propose(close).await }).await;
+        let list = format!("{WAKE_UPS}{}", key.value);
+        self.run(&["EVAL", RELEASE_AND_WAKE, "2", &key.name, &list, &key.value], key).await;
+    }
+
     async fn set(&mut self, name: String) -> Option<OwnKey> {
         self.sets += 1;
         let link = self.client.link.clone();
@@ -198,6 +242,9 @@ impl RedisWorker {
             _ => {}
         }
         self.client.link.lets_go(mine.hold);
+        if self.client.percent(20) {
+            return self.release_under_closure(&mine.key).await;
+        }
         self.run(&["EVAL", RELEASE, "1", &mine.key.name, &mine.key.value], &mine.key).await;
     }
 

@@ -1,0 +1,134 @@
+//! What a node knows as a Redis sentinel, and the replies that show it.
+//!
+//! Every node takes writes. But clients reconnect whenever two sentinels disagree, so all name the leader, under any master name.
+
+use crate::redis::RedisSettings;
+use crate::redis::answer::RedisAnswer;
+use bytes::Bytes;
+use kunci_types::{NodeId, ResourceName};
+use std::collections::{BTreeSet, VecDeque};
+use std::sync::{Arc, Mutex, PoisonError};
+use tokio::sync::{Semaphore, watch};
+
+/// How many master names a node remembers.
+const ASKED_MAX: usize = 64;
+
+/// The node that clients are sent to.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub enum RedisMaster {
+    /// The leader, and the `host:port` of its clients.
+    At(NodeId, String),
+    /// There will be one in a moment.
+    #[default]
+    Electing,
+    /// This node can't reach a quorum.
+    NoQuorum,
+}
+
+/// The cluster, as one node sees it.
+#[derive(Clone, Debug, Default)]
+pub struct SentinelView {
+    /// Who leads.
+    pub master: RedisMaster,
+    /// The other members, each with the `host:port` of its clients.
+    pub others: Vec<(NodeId, String)>,
+    /// The leader's term.
+    pub term: u64,
+}
+
+/// The state that a node's connections share.
+pub(crate) struct Sentinel {
+    pub(crate) view: watch::Sender<SentinelView>,
+    /// Places for subscribers that haven't authenticated.
+    pub(crate) anonymous: Arc<Semaphore>,
+    /// The last master names that clients have asked for. Some subscribe on another connection.
+    asked: Mutex<VecDeque<Bytes>>,
+}
+
+impl Sentinel {
+    pub(crate) fn new(settings: &RedisSettings) -> Self {
+        let places = settings.anonymous_listeners_max.min(Semaphore::MAX_PERMITS);
+        Self {
+            view: watch::Sender::default(),
+            anonymous: Arc::new(Semaphore::new(places)),
+            asked: Mutex::default(),
+        }
+    }
+
+    pub(crate) fn is_cut_off(&self) -> bool {
+        self.view.borrow().master == RedisMaster::NoQuorum
+    }
+
+    /// Ends when this node next loses its quorum.
+    pub(crate) fn loses_quorum(&self) -> impl Future<Output = ()> + use<> {
+        let mut view = self.view.subscribe();
+        async move {
+            drop(view.wait_for(|view| view.master != RedisMaster::NoQuorum).await);
+            drop(view.wait_for(|view| view.master == RedisMaster::NoQuorum).await);
+        }
+    }
+
+    /// Remembers a name, unless it would add words to the message `+switch-master` of other clients.
+    pub(crate) fn remember(&self, name: &[u8]) {
+        if name.len() <= ResourceName::BYTES_MAX && name.iter().all(u8::is_ascii_graphic) {
+            let mut asked = self.asked.lock().unwrap_or_else(PoisonError::into_inner);
+            asked.retain(|other| other != name);
+            asked.push_front(Bytes::copy_from_slice(name));
+            asked.truncate(ASKED_MAX);
+        }
+    }
+
+    /// The remembered names, and those of the settings.
+    pub(crate) fn names(&self, settings: &RedisSettings) -> BTreeSet<Bytes> {
+        let asked = self.asked.lock().unwrap_or_else(PoisonError::into_inner);
+        settings.master_names.iter().cloned().map(Bytes::from).chain(asked.iter().cloned()).collect()
+    }
+}
+
+impl SentinelView {
+    pub(crate) fn address(&self) -> Option<&str> {
+        if let RedisMaster::At(_, address) = &self.master { Some(address) } else { None }
+    }
+
+    /// The reply to `SENTINEL MASTER`.
+    pub(crate) fn describe_master(&self, name: &[u8]) -> RedisAnswer {
+        let RedisMaster::At(id, address) = &self.master else { return RedisAnswer::NilList };
+        let (others, term) = (self.others.len(), self.term);
+        let quorum = others.div_ceil(2) + 1;
+        let more = format!(
+            "info-refresh 0 role-reported master role-reported-time 0 config-epoch {term} num-slaves 0 \
+             num-other-sentinels {others} quorum {quorum} failover-timeout 1000 parallel-syncs 1"
+        );
+        describe(name, (*id, address), "master", &more)
+    }
+
+    /// The reply to `SENTINEL SENTINELS`.
+    pub(crate) fn describe_others(&self) -> RedisAnswer {
+        let more = "last-hello-message 0 voted-leader ? voted-leader-epoch 0";
+        let others = self
+            .others
+            .iter()
+            .map(|(id, address)| describe(run_id(*id).as_bytes(), (*id, address), "sentinel", more));
+        RedisAnswer::List(others.collect())
+    }
+}
+
+/// The fields that Redis has for each instance, and `more`. Some clients fail if one is missing.
+fn describe(name: &[u8], (id, address): (NodeId, &str), flags: &str, more: &str) -> RedisAnswer {
+    let ([host, port], id) = (host_and_port(address), run_id(id));
+    let fields = format!(
+        "ip {host} port {port} runid {id} flags {flags} link-pending-commands 0 link-refcount 1 last-ping-sent 0 \
+         last-ok-ping-reply 0 last-ping-reply 0 down-after-milliseconds 1000 {more}"
+    );
+    let words = [&b"name"[..], name].into_iter().chain(fields.split(' ').map(str::as_bytes));
+    RedisAnswer::Map(words.map(RedisAnswer::text).collect())
+}
+
+fn run_id(id: NodeId) -> String {
+    format!("{:040x}", id.get())
+}
+
+pub(crate) fn host_and_port(address: &str) -> [&str; 2] {
+    let (host, port) = address.rsplit_once(':').unwrap_or((address, "0"));
+    [host.trim_matches(['[', ']']), port]
+}

@@ -1,0 +1,68 @@
+//! A node as a sentinel. `tests/foreign` compares its replies with those of Redis, and runs real clients.
+
+use super::FakeNode;
+use crate::redis::limits::ADMITTED_WITHIN;
+use crate::redis::{RedisMaster, RedisSettings, SentinelView};
+use kunci_process::sleep;
+use kunci_types::NodeId;
+
+fn show(node: &FakeNode, master: RedisMaster) {
+    node.server().set_view(SentinelView { master, ..SentinelView::default() });
+}
+
+fn at(address: &str) -> RedisMaster {
+    RedisMaster::At(NodeId::new(1), address.to_owned())
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_question_waits_for_the_election_and_a_subscriber_misses_no_later_leader() {
+    let node = FakeNode::default();
+    let (mut asker, mut listener) = (node.connect(), node.connect());
+    asker.send("SENTINEL get-master-addr-by-name any").await;
+    listener.ask("GET k").await;
+    show(&node, at("[::1]:1"));
+    assert_eq!(asker.answer().await, "*2 ::1 1");
+    listener.ask("SUBSCRIBE +switch-master").await;
+    show(&node, at("b:2"));
+    asker.ask("SUBSCRIBE +switch-master").await;
+    assert_eq!(
+        [asker.answer().await, listener.answer().await],
+        ["*3 message +switch-master any ::1 1 b 2"; 2]
+    );
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_node_without_a_quorum_closes_its_connections_and_turns_new_ones_away() {
+    let node = FakeNode::default();
+    let (mut idle, mut waiter) = (node.connect(), node.connect());
+    waiter.send("BLPOP signal 0").await;
+    sleep(ADMITTED_WITHIN).await;
+    show(&node, RedisMaster::NoQuorum);
+    assert_eq!([idle.answer().await, waiter.answer().await], ["closed"; 2]);
+    for command in ["HELLO 3", "PING", "SENTINEL masters"] {
+        let mut client = node.connect();
+        assert!(client.ask(command).await.starts_with("-LOADING"));
+        assert_eq!(client.answer().await, "closed");
+    }
+    show(&node, at("a:1"));
+    assert_eq!(node.connect().ask("PING").await, "+PONG");
+}
+
+#[tokio::test(start_paused = true)]
+async fn clients_without_a_token_learn_only_addresses_and_few_of_them_stay() {
+    let node = FakeNode::default()
+        .member(1, RedisSettings { anonymous_listeners_max: 1, ..RedisSettings::default() });
+    node.fixture().required_token = Some("right");
+    show(&node, at("a:1"));
+    let mut clients = [node.connect(), node.connect()];
+    for client in &mut clients {
+        let answers =
+            client.ask("HELLO 3; SENTINEL get-master-addr-by-name m; SUBSCRIBE +switch-master").await;
+        assert!(answers.ends_with("*2 a 1; >3 subscribe +switch-master :1"), "{answers}");
+        for command in ["GET k", "SUBSCRIBE +sdown c", "PSUBSCRIBE *", "PUBLISH +switch-master x", "TIME"] {
+            assert!(client.ask(command).await.starts_with("-NOAUTH"), "{command}");
+        }
+    }
+    sleep(2 * ADMITTED_WITHIN).await;
+    assert_eq!([clients[0].ask("PING").await, clients[1].ask("PING").await], ["+PONG", "closed"]);
+}
