@@ -42,6 +42,7 @@ def main() -> int:
     families = {family: load(family) for family in ("redis", "etcd", "zookeeper", "moving")}
     # These test what only kunci does, or start a ZooKeeper of their own.
     if not arguments.originals:
+        families["redis"] += load("redis", "own_suites")
         families["zookeeper"] += load("zookeeper", "own_suites")
     chosen = choose([suite for suites in families.values() for suite in suites], arguments.suites)
     redis, etcd, zookeeper, moving = ([suite for suite in suites if suite in chosen] for suites in families.values())

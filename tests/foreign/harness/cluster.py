@@ -29,7 +29,7 @@ class Node(Server):
 
     def start(self):
         places = ["--data", self.data.name, "--listen", self.address, "--peer", f"{HOST}:{self.port + 1}"]
-        self.spawn([os.environ["KUNCI_BIN"], "server", "--protocols", "http,native,zookeeper", *places, *self.options])
+        self.spawn([os.environ["KUNCI_BIN"], "server", "--protocols", "http,native,redis,zookeeper", *places, *self.options])
         self.wait_for(lambda: socket.create_connection((HOST, self.port)).close() is None)
         if "--wait-for-cluster" not in self.options:
             self.wait_for(lambda: "serving clients" in self.log.read_text())
@@ -41,13 +41,13 @@ class Node(Server):
 class Cluster(ExitStack):
     """Three nodes that talk through relays, which drop all bytes from and to a node that `is_cut`."""
 
-    def form(self, logs):
+    def form(self, logs, node=Node):
         self.nodes = []
         for _ in range(3):
             relay = self.enter_context(socket.create_server((HOST, 0)))
             self.callback(relay.shutdown, socket.SHUT_RDWR)
             peer = f"{HOST}:{relay.getsockname()[1]}"
-            self.nodes.append(self.enter_context(Node(logs, "--wait-for-cluster", "--advertise-peer", peer)))
+            self.nodes.append(self.enter_context(node(logs, "--wait-for-cluster", "--advertise-peer", peer)))
             background(self.accept, relay, self.nodes[-1])
             self.nodes[0].command("cluster", *(["add", peer] if self.nodes[1:] else ["init", "--open"]))
 

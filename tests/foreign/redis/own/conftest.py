@@ -1,0 +1,62 @@
+"""The clusters and clients that the tests share."""
+
+import json
+import os
+import queue
+import subprocess
+from contextlib import ExitStack
+from pathlib import Path
+
+import pytest
+from cluster import Cluster, Node, background
+
+PROGRAMS = json.loads(os.environ["FOREIGN_PROGRAMS"])
+LOGS = Path(os.environ["FOREIGN_RESULTS"]).parent
+MASTER = "orders"
+
+
+class Actor:
+    """A process with two clients of one library. An order is `CLIENT VERB NAME`, and its answer `true`, `false` or an error."""
+
+    def __init__(self, cluster, library, token=""):
+        # The first address is that of the node which will fail.
+        leader, others = cluster.split("leader")
+        argv = [*PROGRAMS[library], f"{leader.address},{others}", MASTER, token]
+        self.process = subprocess.Popen(argv, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+        cluster.callback(self.process.wait)
+        cluster.callback(self.process.kill)
+        self.answers = queue.Queue()
+        background(self.listen)
+
+    def listen(self):
+        for line in self.process.stdout:
+            self.answers.put(line.strip())
+        self.answers.put("ended")
+
+    def ask(self, order):
+        print(order, file=self.process.stdin, flush=True)
+        return self.answers.get(timeout=300)
+
+
+def formed(stack, node=Node):
+    cluster = stack.enter_context(Cluster())
+    cluster.form(LOGS, lambda logs, *options: node(logs, *options, "--redis-master-names", MASTER))
+    return cluster
+
+
+def require_access(cluster, folder, *rules):
+    """Returns the token of a caller that has only these rules."""
+    node = cluster.nodes[0]
+    node.command("access", "role", "put", "worker", *(f"--rule={rule}" for rule in rules))
+    for caller in ("admin", "worker"):
+        node.command("access", "caller", "put", caller, "--role", caller)
+        node.command("access", "token", "new", caller, "--file", folder / caller)
+    node.access = ["--access-token-file", folder / "admin"]
+    node.command("access", "mode", "required")
+    return (folder / "worker").read_text().strip()
+
+
+@pytest.fixture
+def cleanup():
+    with ExitStack() as stack:
+        yield stack

@@ -1,0 +1,42 @@
+"""All nodes have one time of day, whatever the wall clock of one of them shows."""
+
+import time
+
+import pytest
+import redis
+from cluster import Node
+from conftest import PROGRAMS, formed
+from servers import HOST
+
+
+@pytest.mark.parametrize("seconds", [60, -60])
+def test_the_time_is_right_and_grows_across_steps_and_a_new_leader(cleanup, tmp_path, seconds):
+    offsets = iter([seconds, 0, 0])
+
+    class ShiftedNode(Node):
+        def shift(self, offset):
+            (tmp_path / "next").write_text(f"{offset:+}\n")
+            return (tmp_path / "next").rename(tmp_path / str(self.port))
+
+        def spawn(self, argv):
+            fake = [f"LD_PRELOAD={PROGRAMS['faketime']}", f"FAKETIME_TIMESTAMP_FILE={self.shift(next(offsets))}"]
+            super().spawn(["env", *fake, "FAKETIME_NO_CACHE=1", "FAKETIME_DONT_FAKE_MONOTONIC=1", *argv])
+
+    nodes, times = formed(cleanup, ShiftedNode).nodes, [(0, 0)]
+
+    def check(nodes):
+        for client in [redis.Redis(HOST, node.port) for node in nodes] * 3:
+            began = time.time()
+            times.append(client.time())
+            assert times[-1] > times[-2]
+            assert began - 5 < times[-1][0] < time.time() + 5
+            assert client.set("k", "v", exat=times[-1][0] + 30)
+            assert 10 < client.ttl("k") < 40
+            assert abs(client.expiretime("k") - times[-1][0] - 30) < 10
+
+    check(nodes)
+    nodes[1].shift(seconds)
+    check(nodes)
+    # The first node has formed the cluster, and leads it.
+    nodes[0].kill()
+    check(nodes[1:])
