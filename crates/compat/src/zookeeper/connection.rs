@@ -1,7 +1,7 @@
 //! Serves the requests of one connection in their order. One request to the leader is under way, with all consecutive calls.
 
 use super::credentials::{self, DigestLogin, KeeperCredentials};
-use super::fault::{KeeperCode, Rejection, Served};
+use super::fault::{KeeperCode, Rejection, RepeatedRejection, Served};
 use super::handshake::SessionHandshake;
 use super::request::{self, CallPurpose, KeeperRequest, RequestQueue, op};
 use super::response::{put_code, put_notification, put_result};
@@ -63,6 +63,7 @@ pub(super) async fn serve(
             watches: ConnectionWatches::new(server.watchers.clone(), client.address, rights),
             forbidden: BTreeMap::new(),
             requests: RequestQueue::new(),
+            rejected: RepeatedRejection::default(),
             zxid: Revision::ZERO,
             served_at: now(),
         };
@@ -102,6 +103,7 @@ struct KeeperConnection<'a> {
     /// The watches of `setWatches` that the client has no right to. It can't be told, so they are tried again when its rights change.
     forbidden: BTreeMap<WatchTarget, (i32, KeeperRequest)>,
     requests: RequestQueue,
+    rejected: RepeatedRejection,
     /// The revision of the last response. The client sends it with `setWatches`, so all its watches must have seen that far.
     zxid: Revision,
     served_at: Instant,
@@ -124,14 +126,13 @@ impl KeeperConnection<'_> {
             if self.requests.is_empty() {
                 self.requests.shrink_to(16);
                 tokio::select! {
-                                    biased;
-                                    () = stop.cancelled() => {}
-                                    Some(()) = access_changes.next() => self.apply_rights()?,
-                // Before the watches, which may fire without a pause.
-                read = self.stream.read(self.session.deadline()) => read?,
-                () = self.watches.changed() => {}
-
-                                }
+                    biased;
+                    () = stop.cancelled() => {}
+                    Some(()) = access_changes.next() => self.apply_rights()?,
+                    // Before the watches, which may fire without a pause.
+                    read = self.stream.read(self.session.deadline()) => read?,
+                    () = self.watches.changed() => {}
+                }
             } else {
                 self.session.touch().await?;
                 self.serve_next().await?;
@@ -201,7 +202,7 @@ impl KeeperConnection<'_> {
                         .count(),
                 )
             }
-            KeeperRequest::Rejected(rejection) => Err(rejection),
+            KeeperRequest::Rejected(rejection) => Err(self.rejected.record(rejection)),
         };
         match served {
             Ok(code) => put_code(&mut self.stream.output, (xid, self.zxid), code),

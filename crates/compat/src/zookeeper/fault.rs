@@ -94,6 +94,15 @@ impl Rejection {
         self.with_code(Some(code))
     }
 
+    /// For refused data or ACLs: with the code that Curator reports to its program, even from a recipe in the background.
+    pub(super) fn reported(self) -> Self {
+        if matches!(self.kind, "data" | "acl") {
+            self.with_code(Some(KeeperCode::OperationTimeout))
+        } else {
+            self
+        }
+    }
+
     pub(super) fn ends_connection(&self) -> bool {
         matches!(self.code, None | Some(KeeperCode::AuthFailed | KeeperCode::SessionMoved))
     }
@@ -150,6 +159,25 @@ impl Rejection {
                 ),
             ),
         }
+    }
+}
+
+/// A connection's last invalid request. Curator's `PersistentNode` repeats one without end, and tells nobody.
+#[derive(Default)]
+pub(super) struct RepeatedRejection {
+    last: Option<Rejection>,
+    repeats: u8,
+}
+
+impl RepeatedRejection {
+    /// A program that has learned of a refusal doesn't repeat it this often.
+    const UNNOTICED_AFTER: u8 = 20;
+
+    /// Counts a rejection, and returns the one to send.
+    pub(super) fn record(&mut self, rejection: Rejection) -> Rejection {
+        let is_repeat = self.last.replace(rejection.clone()).is_some_and(|last| last == rejection);
+        self.repeats = if is_repeat { self.repeats.saturating_add(1) } else { 0 };
+        if self.repeats < Self::UNNOTICED_AFTER { rejection } else { rejection.reported() }
     }
 }
 

@@ -182,17 +182,18 @@ fn write(reader: &mut JuteReader<'_>, operation: i32) -> Served<(ResourceName, Z
 }
 
 fn create(reader: &mut JuteReader<'_>) -> Served<(ResourceName, ZnodeWrite)> {
-    let (path, data, acl, flags) = (reader.bytes()?, data(reader)?, read_acl(reader)?, reader.int()?);
+    let path = reader.bytes()?;
+    let is_latch = || str::from_utf8(path).is_ok_and(is_of_latch);
+    let content = data(reader).and_then(|data| Ok((data, read_acl(reader)?)));
+    let (data, acl) =
+        content.map_err(|rejection| if is_latch() { rejection.reported() } else { rejection })?;
+    let flags = reader.int()?;
     let Some(mode) = usize::try_from(flags).ok().and_then(|flags| ZnodeMode::ALL.get(flags)) else {
         return Err(bad("mode", format!("a create has the flags {flags}: expected 0 to 4")));
     };
     let name = name(path, if mode.is_sequential() { "0000000000" } else { "" }).map_err(|rejection| {
         // A latch would swallow the error. After `NoNode` Curator checks the parent, and reports that error to its program.
-        if str::from_utf8(path).is_ok_and(is_of_latch) {
-            rejection.with_code(Some(KeeperCode::NoNode))
-        } else {
-            rejection
-        }
+        if is_latch() { rejection.with_code(Some(KeeperCode::NoNode)) } else { rejection }
     })?;
     Ok((name, ZnodeWrite::Create(data, *mode, acl)))
 }

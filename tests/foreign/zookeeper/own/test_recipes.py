@@ -96,6 +96,13 @@ def test_a_latch_takes_the_longest_name_and_reports_a_longer_one(node, curator):
     client.hears("BadArgumentsException")
 
 
+@pytest.mark.parametrize("recipe", ["large-latch", "large-member"])
+def test_a_recipe_in_the_background_reports_refused_data(node, curator, recipe):
+    client = curator(node.address)
+    client.tell(f"{recipe} /jobs")
+    client.hears("OperationTimeoutException")
+
+
 def test_a_latch_leads_under_its_creators_acl(nodes, curator, kazoo, path):
     stranger, twin = (kazoo(nodes[0], auth_data=[("digest", f"name:{password}")]) for password in ("wrong", "right"))
     stranger.ensure_path("/jobs")

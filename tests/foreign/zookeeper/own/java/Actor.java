@@ -9,6 +9,7 @@ import org.apache.curator.framework.recipes.locks.InterProcessLock;
 import org.apache.curator.framework.recipes.locks.InterProcessMutex;
 import org.apache.curator.framework.recipes.locks.InterProcessReadWriteLock;
 import org.apache.curator.framework.recipes.locks.InterProcessSemaphoreMutex;
+import org.apache.curator.framework.recipes.nodes.GroupMember;
 import org.apache.curator.retry.RetryNTimes;
 import org.apache.zookeeper.AddWatchMode;
 import org.apache.zookeeper.CreateMode;
@@ -98,6 +99,8 @@ public final class Actor {
         latch.await();
         held = latch;
       }
+      case "large-latch" -> new LeaderLatch(client, words[1], "x".repeat(20_000)).start();
+      case "large-member" -> new GroupMember(client, words[1], "one", new byte[20_000]).start();
       case "read" -> acquire(new InterProcessReadWriteLock(client, words[1]).readLock());
       case "write" -> acquire(new InterProcessReadWriteLock(client, words[1]).writeLock());
       case "semaphore" -> acquire(new InterProcessSemaphoreMutex(client, words[1]));
