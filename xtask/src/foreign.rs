@@ -32,7 +32,7 @@ const PROGRAMS: [&str; 14] = [
 pub(crate) fn run(repo: &Repo, arguments: &[String]) -> anyhow::Result<()> {
     let needed: &[&str] = if arguments == [CI_SUITE] { &CI_PROGRAMS } else { &PROGRAMS };
     programs::provide_all(needed)?;
-    let mut command = harness(repo);
+    let mut command = python(repo, "tests/foreign/harness/everything.py");
     let starts_kunci = !arguments.iter().any(|argument| WITHOUT_KUNCI.contains(&argument.as_str()));
     if starts_kunci {
         // The suites have locks of 100 ms, which unoptimised nodes on a busy machine would outlast.
@@ -42,9 +42,15 @@ pub(crate) fn run(repo: &Repo, arguments: &[String]) -> anyhow::Result<()> {
     run::shown(command)
 }
 
-fn harness(repo: &Repo) -> Command {
+/// Installs the foreign libraries and servers of the table of holders.
+pub(crate) fn install_holders(repo: &Repo) -> anyhow::Result<()> {
+    programs::provide_all(&PROGRAMS)?;
+    run::shown(python(repo, "tests/holders/foreign/install.py"))
+}
+
+fn python(repo: &Repo, script: &str) -> Command {
     let mut command = Command::new("python3");
-    command.arg(repo.root().join("tests/foreign/harness/everything.py")).stdin(Stdio::null());
+    command.arg(repo.root().join(script)).stdin(Stdio::null());
     if std::env::var_os("FOREIGN_DIR").is_none() {
         command.env("FOREIGN_DIR", repo.target().join("foreign"));
     }

@@ -1,7 +1,7 @@
 //! Checks the client libraries in `sdk/` with their `check.sh`, and runs the conformance scenarios with all libraries.
 
 use crate::repo::Repo;
-use crate::{programs, run, sim};
+use crate::{foreign, programs, run, sim};
 use anyhow::{Context, ensure};
 use std::ffi::OsStr;
 use std::path::Path;
@@ -92,6 +92,9 @@ pub(crate) fn conformance(repo: &Repo, arguments: &[String]) -> anyhow::Result<(
         ["table", ..] => {
             programs::provide_all(&["faketime", "setpriv"])?;
             sim::build(repo, "rust-driver")?;
+            if !arguments.contains(&"--quick") {
+                foreign::install_holders(repo)?;
+            }
             return harness(repo, &arguments);
         }
         _ => return harness(repo, &arguments),

@@ -32,7 +32,7 @@ pub const ENTRY_FORMAT: u8 = 8;
 /// The format of entries without known origins. Such an entry always uses it, so that equal entries have equal bytes.
 const ENTRY_FORMAT_WITHOUT_ORIGINS: u8 = 7;
 /// The format of snapshots with a time of day. That comes first, and then a snapshot of one of the other formats.
-pub const SNAPSHOT_FORMAT: u8 = 11;
+pub const SNAPSHOT_FORMAT: u8 = 10;
 /// The format of a cell's snapshots.
 pub(crate) const SNAPSHOT_FORMAT_OF_CELL: u8 = 9;
 /// The format of other snapshots with znodes or their sessions.

@@ -10,7 +10,7 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use tempfile::TempDir;
 use tokio::net::TcpStream;
-use tokio::process::Child;
+use tokio::process::{Child, Command};
 
 /// The number of members. The node with index `i` has the id `i + 1`.
 pub(crate) const NODES: usize = 3;
@@ -33,6 +33,10 @@ pub(crate) struct ClusterOptions {
     pub(crate) is_secure: bool,
     /// Clients must prove who they are, without TLS.
     pub(crate) requires_access: bool,
+    /// The nodes serve the Redis, etcd and ZooKeeper protocols too.
+    pub(crate) has_all_protocols: bool,
+    /// A script that starts another server in place of the single node. It gets the host and the port.
+    pub(crate) original: Option<&'static str>,
     /// Only the first member runs.
     pub(crate) is_single: bool,
     /// [`NodeProcesses::set_wall_clock`] works.
@@ -114,6 +118,9 @@ impl NodeProcesses {
 
     async fn form_anew(&mut self) -> anyhow::Result<()> {
         self.start_missing().await?;
+        if self.options.original.is_some() {
+            return Ok(());
+        }
         let floor = self.options.token_floor;
         let requires_access = self.options.is_secure || self.options.requires_access;
         let access = if requires_access { "--admin-token-file admin.token" } else { "--open" };
@@ -170,12 +177,20 @@ impl NodeProcesses {
         if self.options.is_secure {
             arguments += " --tls-cert node-1.pem --tls-key node-1.key --client-ca ca.pem";
         }
+        if self.options.has_all_protocols {
+            arguments += " --protocols http,native,redis,etcd,zookeeper";
+        }
         if self.options.is_priority {
             let peers: Vec<_> = (0..NODES).map(|index| self.peer(index)).collect();
             arguments += &format!(" --agreement priority --peers {}", endpoints(&peers));
         }
         let log = File::options().create(true).append(true).open(self.log(index))?;
         let mut command = self.operator.command(&arguments);
+        if let Some(script) = self.options.original {
+            command = Command::new("sh");
+            command.args(["-c", script, "sh", &address.ip().to_string(), &address.port().to_string()]);
+            command.current_dir(self.folder.path()).stdout(log.try_clone()?).kill_on_drop(true);
+        }
         if self.options.has_false_time {
             fs::write(self.clock_file(index), "+0")?;
             command.envs(FALSE_TIME).env("FAKETIME_TIMESTAMP_FILE", self.clock_file(index));

@@ -9,18 +9,18 @@ mod steps;
 mod trial;
 
 use crate::log::SharedLog;
+use crate::nodes::ClusterOptions;
 use anyhow::{Context, ensure};
 use clap::Args;
 use disturbance::Disturbance;
 use futures::future::join_all;
 use holder::HolderKind;
-use judge::BrokenPromise;
+use judge::{BrokenPromise, HolderPromise};
 use rustix::process::{Resource, Rlimit, geteuid, setrlimit};
 use std::fs;
 use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 use tokio::sync::Semaphore;
-use tokio::time::Instant;
 use trial::HolderTrial;
 
 #[derive(Args)]
@@ -34,6 +34,12 @@ pub(crate) struct TableArguments {
     /// Run only the disturbances with this text in their name. May be repeated.
     #[arg(long, value_name = "TEXT")]
     only: Vec<String>,
+    /// Run only the holders with this way or trait, or with `!` without it. May be repeated.
+    #[arg(long, value_name = "WORD")]
+    with: Vec<String>,
+    /// Run the foreign libraries against their own servers in every cell, not only where they fail against kunci.
+    #[arg(long)]
+    originals: bool,
     /// How many cells are run at a time.
     #[arg(long, value_name = "N", default_value = "12")]
     jobs: NonZeroUsize,
@@ -48,15 +54,30 @@ enum CellVerdict {
     Passed,
     /// A promise was broken in a way that the holder's page states.
     Limit,
+    /// A promise was broken, and is broken with the library's own server too.
+    AsOriginal,
+    /// A promise is broken only with the library's own server.
+    BetterThanOriginal,
     Failed,
     /// The disturbance needs something that the holder doesn't have.
     NotRun,
 }
 
+const MARKS: [(CellVerdict, char, &str); 5] = [
+    (CellVerdict::Passed, '.', "passed"),
+    (CellVerdict::BetterThanOriginal, '+', "passed, and failed with the library's own server"),
+    (CellVerdict::AsOriginal, '=', "failed as with the library's own server"),
+    (CellVerdict::Limit, 'L', "stated limits"),
+    (CellVerdict::Failed, 'F', "failed"),
+];
+
 /// What all cells share.
 struct TableRun {
     kunci: PathBuf,
     sdk: PathBuf,
+    /// All holders, since a disturbance may start any of them.
+    holders: Vec<HolderKind>,
+    always_runs_originals: bool,
     /// A permit for each cell that may run.
     jobs: Semaphore,
 }
@@ -71,6 +92,7 @@ pub(crate) async fn run(kunci: &Path, arguments: &TableArguments) -> anyhow::Res
     holders.retain(|holder| {
         is_chosen(&arguments.holder, &holder.name) && !(arguments.quick && holder.has("slow"))
     });
+    holders.retain(|holder| arguments.with.iter().all(|word| holder.has(word)));
     let applies = |row: &Disturbance, holder: &HolderKind| {
         row.applies_to(holder) && (!arguments.quick || row.is_quick_for(holder))
     };
@@ -80,7 +102,13 @@ pub(crate) async fn run(kunci: &Path, arguments: &TableArguments) -> anyhow::Res
     ensure!(!rows.is_empty(), "no cell has these names; see tests/holders");
 
     let (sdk, jobs) = (std::path::absolute(&arguments.sdk)?, Semaphore::new(arguments.jobs.get()));
-    let table = TableRun { kunci: kunci.to_owned(), sdk, jobs };
+    let table = TableRun {
+        kunci: kunci.to_owned(),
+        sdk,
+        holders: holder::read_all()?,
+        always_runs_originals: arguments.originals,
+        jobs,
+    };
     let cells = rows.iter().flat_map(|row| holders.iter().map(move |holder| (row, holder)));
     let verdicts = join_all(cells.map(async |(row, holder)| {
         if applies(row, holder) { table.run_cell(row, holder).await } else { CellVerdict::NotRun }
@@ -88,27 +116,44 @@ pub(crate) async fn run(kunci: &Path, arguments: &TableArguments) -> anyhow::Res
     .await;
 
     print_table(&rows, &holders, &verdicts);
-    let count = |wanted| verdicts.iter().filter(|verdict| **verdict == wanted).count();
-    let [passed, limits, failed] = [CellVerdict::Passed, CellVerdict::Limit, CellVerdict::Failed].map(count);
-    println!("holders: {passed} passed (.), {limits} stated limits (L), {failed} failed (F)");
-    ensure!(failed == 0, "run one cell with `table --holder NAME --only 'a part of the disturbance'`");
+    for (verdict, mark, meaning) in MARKS {
+        println!("{mark} {:4} {meaning}", verdicts.iter().filter(|found| **found == verdict).count());
+    }
+    ensure!(
+        !verdicts.contains(&CellVerdict::Failed),
+        "run one cell with `table --holder NAME --only 'a part of the disturbance'`"
+    );
     Ok(())
 }
 
 impl TableRun {
     async fn run_cell(&self, row: &Disturbance, holder: &HolderKind) -> CellVerdict {
-        let permit = self.jobs.acquire().await.ok();
-        let (began_at, log) = (Instant::now(), SharedLog::new());
-        let outcome = HolderTrial::run(self, permit, row, holder, &log).await;
-        let title = format!("{:5.1} s  {}: {}", began_at.elapsed().as_secs_f64(), holder.name, row.name);
-        let Err(error) = outcome else { return CellVerdict::Passed };
-        match error.downcast_ref::<BrokenPromise>().and_then(|broken| holder.limit(&row.name, broken.promise))
-        {
-            Some(sentence) => {
+        let mut permit = self.jobs.acquire().await.ok();
+        let (title, log) = (format!("{}: {}", holder.name, row.name), SharedLog::new());
+        let cluster = ClusterOptions { has_all_protocols: true, ..row.cluster };
+        let outcome = HolderTrial::run(self, &mut permit, cluster, &row.steps, holder, &log).await;
+        let broken = broken_promise(&outcome);
+        let original = holder.original().filter(|_| row.works_with_any_server());
+        let mut broken_by_original = None;
+        if original.is_some() && (broken.is_some() || self.always_runs_originals) {
+            let (cluster, log) = (ClusterOptions { original, ..cluster }, log.of("its own server"));
+            broken_by_original =
+                broken_promise(&HolderTrial::run(self, &mut permit, cluster, &row.steps, holder, &log).await);
+        }
+        // No sentence excuses what the library's own server does better.
+        let limit = broken.filter(|_| original.is_none()).and_then(|broken| holder.limit(&row.name, broken));
+        match (outcome, limit) {
+            (Ok(()), _) if broken_by_original.is_some() => CellVerdict::BetterThanOriginal,
+            (Ok(()), _) => CellVerdict::Passed,
+            (Err(error), _) if broken_by_original.is_some() && broken_by_original == broken => {
+                println!("as with its own server  {title}: {error:#}");
+                CellVerdict::AsOriginal
+            }
+            (Err(_), Some(sentence)) => {
                 println!("limit  {title}: {sentence}");
                 CellVerdict::Limit
             }
-            None => {
+            (Err(error), None) => {
                 println!("FAILED {title}: {error:#}\n{log}");
                 CellVerdict::Failed
             }
@@ -116,18 +161,19 @@ impl TableRun {
     }
 }
 
+fn broken_promise(outcome: &anyhow::Result<()>) -> Option<HolderPromise> {
+    Some(outcome.as_ref().err()?.downcast_ref::<BrokenPromise>()?.promise)
+}
+
 fn print_table(rows: &[Disturbance], holders: &[HolderKind], verdicts: &[CellVerdict]) {
     for (column, holder) in holders.iter().enumerate() {
         println!("{}{}", "| ".repeat(column), holder.name);
     }
-    let mark = |verdict: &CellVerdict| match verdict {
-        CellVerdict::Passed => ". ",
-        CellVerdict::Limit => "L ",
-        CellVerdict::Failed => "F ",
-        CellVerdict::NotRun => "  ",
+    let mark = |found: &CellVerdict| {
+        [MARKS.iter().find(|(verdict, ..)| verdict == found).map_or(' ', |(_, mark, _)| *mark), ' ']
     };
     for (row, verdicts) in rows.iter().zip(verdicts.chunks(holders.len())) {
-        println!("{} {}", verdicts.iter().map(mark).collect::<String>(), row.name);
+        println!("{} {}", verdicts.iter().flat_map(mark).collect::<String>(), row.name);
     }
 }
 

@@ -1,4 +1,4 @@
-"""Lints the ZooKeeper suites and the ZooKeeper benchmark: ruff, javac's warnings, gofmt, and the syntax of the scripts."""
+"""Lints the suites and programs in PATHS: ruff, javac's warnings, gofmt, and the syntax of the scripts."""
 
 import sys
 
@@ -6,7 +6,8 @@ sys.dont_write_bytecode = True
 
 from room import FOREIGN, Failed, Room  # noqa: E402
 
-FOLDERS = [FOREIGN / "zookeeper", FOREIGN.parent.parent / "bench/zookeeper"]
+PATHS = ["zookeeper", "redis/own", "redis/own_suites.py", "redis/go/actor", "etcd/python/test_edges.py", "harness/cluster.py"]
+PATHS += ["../holders", "../../bench/zookeeper"]
 RUFF = ["-m", "ruff", "check", "--isolated", "--no-cache", "--target-version=py311", "--output-format=concise"]
 RUFF += ["--select=B,C4,E,F,PIE,RET,RUF,SIM,UP,W", "--line-length=140"]
 # The two that are left out warn about other people's jars.
@@ -15,15 +16,17 @@ GOFMT = ["sh", "-c", 'gofmt "$0" | diff "$0" -']
 
 
 def files(pattern: str) -> list:
-    return sorted(file for folder in FOLDERS for file in folder.rglob(pattern))
+    roots = [(FOREIGN / path).resolve() for path in PATHS]
+    return sorted(file for root in roots for file in [root, *root.rglob("*")] if file.match(pattern))
 
 
 def main() -> None:
     room = Room()
-    room.call([str(room.venv(FOREIGN / "requirements/ruff.txt")), *RUFF, *map(str, FOLDERS)])
+    room.call([str(room.venv(FOREIGN / "requirements/ruff.txt")), *RUFF, *map(str, files("*.py"))])
     for project in {file.parent for file in files("*.java")}:
-        room.maven(project, *JAVAC, pom=FOREIGN / "zookeeper/java/pom.xml")
-    for pattern, check in (("*.mjs", ["node", "--check"]), ("*.sh", ["bash", "-n"]), ("*.go", GOFMT)):
+        own = project / "pom.xml"
+        room.maven(project, *JAVAC, pom=own if own.exists() else FOREIGN / "zookeeper/java/pom.xml")
+    for pattern, check in (("*.[cm]js", ["node", "--check"]), ("*.sh", ["bash", "-n"]), ("*.go", GOFMT)):
         for file in files(pattern):
             room.call([*check, str(file)])
 

@@ -11,7 +11,7 @@ async fn succeeds(_: &HeldLock) -> Result<(), Error> {
 }
 
 async fn must_not_run(_: &HeldLock) -> Result<(), Error> {
-    panic!("the job has run")
+    unreachable!("the job has run")
 }
 
 #[test]

@@ -58,6 +58,15 @@ impl Disturbance {
             && holder.only.as_ref().is_none_or(|only| only.iter().any(|start| self.name.starts_with(start)))
     }
 
+    /// Whether it concerns only programs of one holder and their network.
+    pub(super) fn works_with_any_server(&self) -> bool {
+        let needs_kunci = |step: &String| {
+            step.contains(" holder=")
+                || ["kunci ", "force-release", "refused "].iter().any(|start| step.starts_with(start))
+        };
+        self.cluster.is_single && !self.cluster.requires_access && !self.steps.iter().any(needs_kunci)
+    }
+
     pub(super) fn is_quick_for(&self, holder: &HolderKind) -> bool {
         self.quick.as_ref().is_some_and(|needs| needs.iter().all(|word| holder.has(word)))
     }

@@ -4,6 +4,13 @@ use super::judge::HolderPromise;
 use super::parse_files;
 use serde::Deserialize;
 
+/// Each foreign protocol, and the script that starts its own server.
+const ORIGINALS: [(&str, &str); 3] = [
+    ("redis", include_str!("../../../holders/originals/redis.sh")),
+    ("etcd", include_str!("../../../holders/originals/etcd.sh")),
+    ("zookeeper", include_str!("../../../holders/originals/zookeeper.sh")),
+];
+
 /// One way to hold a lock.
 #[derive(Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -53,8 +60,14 @@ impl HolderKind {
     pub(super) fn has(&self, word: &str) -> bool {
         match word.strip_prefix('!') {
             Some(word) => !self.has(word),
+            None if word == "foreign" => self.original().is_some(),
             None => self.way == word || self.traits.iter().any(|own| own == word),
         }
+    }
+
+    /// The script that starts the server for which its library was written, unless that is kunci.
+    pub(super) fn original(&self) -> Option<&'static str> {
+        ORIGINALS.iter().find(|(protocol, _)| self.has(protocol)).map(|(_, script)| *script)
     }
 
     /// The sentence of its page that excuses a broken promise.

@@ -64,7 +64,7 @@ pub(super) fn check(programs: &[JudgedProgram<'_>]) -> Result<(), BrokenPromise>
 }
 
 fn check_pair(first: &JudgedProgram<'_>, next: &JudgedProgram<'_>) -> Result<(), BrokenPromise> {
-    let (Some((since, older)), Some((start, newer))) = (first.reports.started, next.reports.started) else {
+    let (Some(since), Some(start)) = (first.reports.started, next.reports.started) else {
         return Ok(());
     };
     let broken = |promise, how: &str| {
@@ -74,7 +74,9 @@ fn check_pair(first: &JudgedProgram<'_>, next: &JudgedProgram<'_>) -> Result<(),
         Ok(())
     } else if let Some(overlap) = first.unexcused_work_after(start) {
         broken(HolderPromise::Alone, &format!("worked for {overlap:.1?} beside"))
-    } else if newer <= older {
+    } else if let (Some(older), Some(newer)) = (first.reports.token, next.reports.token)
+        && newer <= older
+    {
         broken(HolderPromise::Token, &format!("has token {newer}, after token {older} of"))
     } else if first.runs_once
         && first.reports.finished.is_some()

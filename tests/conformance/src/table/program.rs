@@ -25,7 +25,7 @@ pub(super) type ProgramFields = BTreeMap<String, String>;
 
 /// Dropping it kills all its processes.
 pub(super) struct HolderProgram<'a> {
-    holder: &'a HolderKind,
+    pub(super) holder: &'a HolderKind,
     pub(super) fields: ProgramFields,
     pub(super) proxy: LineProxy,
     pub(super) reports: ProgramReports,

@@ -6,8 +6,9 @@ use std::time::Duration;
 #[derive(Default)]
 pub(super) struct ProgramReports {
     pub(super) has_asked: bool,
-    /// When its work started, and under which fencing token.
-    pub(super) started: Option<(Duration, u64)>,
+    pub(super) started: Option<Duration>,
+    /// The fencing token, if the holder has one.
+    pub(super) token: Option<u64>,
     /// The moments at which it or its children worked. Several processes report them, so they have no order.
     pub(super) worked: Vec<Duration>,
     pub(super) told: Option<Duration>,
@@ -37,8 +38,8 @@ impl ProgramReports {
         let Ok(at) = at.parse().map(Duration::from_nanos) else { return };
         match (word, rest) {
             ("asking", _) => self.has_asked = true,
-            ("started", [token]) => {
-                self.started = self.started.or(token.parse().ok().map(|token| (at, token)))
+            ("started", _) if self.started.is_none() => {
+                (self.started, self.token) = (Some(at), rest.first().and_then(|token| token.parse().ok()));
             }
             ("working", _) => self.worked.push(at),
             ("told", _) => self.told = self.told.or(Some(at)),

@@ -4,7 +4,7 @@ use super::judge::{BrokenPromise, HolderPromise};
 use super::reports::{ProgramEnd, monotonic_now};
 use super::trial::{HolderTrial, encoded_key, set_fields};
 use crate::proxy::LinkFaults;
-use anyhow::bail;
+use anyhow::{Context, bail};
 use rustix::process::Signal;
 use std::time::Duration;
 
@@ -27,6 +27,10 @@ impl HolderTrial<'_> {
             ["works", name] => self.expect_work(name).await,
             ["finishes", name] => self.finish(name).await,
             ["turn", name] => self.expect_turn(name).await,
+            ["turn-or-refused", name] => match self.expect_refusal(name, "invalid").await {
+                Ok(()) => Ok(()),
+                Err(_) => self.expect_turn(name).await,
+            },
             ["refused", name, kind] => self.expect_refusal(name, kind).await,
             ["ends", name] => self.expect(name, HolderPromise::Turn, |reports| reports.ended.is_some()).await,
             ["answered", name] => {
@@ -59,7 +63,7 @@ impl HolderTrial<'_> {
                 }
                 self.nodes.operator.insist(&arguments).await.map(drop)
             }
-            ["force-release"] => self.nodes.operator.force_release(&encoded_key(&self.fields)).await,
+            ["force-release"] => self.force_release().await,
             ["kill-node", node] => self.nodes.kill(self.node_index(node).await?).await,
             ["wall-clock", node, seconds] => {
                 self.nodes.set_wall_clock(self.node_index(node).await?, seconds.parse()?)
@@ -67,6 +71,15 @@ impl HolderTrial<'_> {
             ["restore", node, close_for] => self.nodes.restore(node.parse()?, close_for).await,
             _ => bail!("expected a step that tests/holders/README.md lists"),
         }
+    }
+
+    /// Ends the oldest lock under the name, since some recipes lock a child of it.
+    async fn force_release(&self) -> anyhow::Result<()> {
+        let listed = self.nodes.operator.run(&format!("ls {}", encoded_key(&self.fields))).await?;
+        let locks = listed["locks"].as_array().into_iter().flatten();
+        let oldest =
+            locks.filter_map(|lock| Some((lock["fencingToken"].as_u64()?, lock["resource"].as_str()?))).min();
+        self.nodes.operator.force_release(oldest.context("nothing is held")?.1).await
     }
 
     async fn node_index(&self, word: &str) -> anyhow::Result<usize> {

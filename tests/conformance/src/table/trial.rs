@@ -1,13 +1,12 @@
 //! One cell of the table: a cluster, the programs of one holder, and the waits for their reports.
 
 use super::TableRun;
-use super::disturbance::Disturbance;
 use super::holder::HolderKind;
 use super::judge::{self, BrokenPromise, HolderPromise, JudgedProgram};
 use super::program::{HolderProgram, ProgramFields};
 use super::reports::{ProgramEnd, ProgramReports, monotonic_now};
 use crate::log::SharedLog;
-use crate::nodes::{NodeProcesses, endpoints};
+use crate::nodes::{ClusterOptions, NodeProcesses, endpoints};
 use crate::operator::TOKEN_FILE;
 use crate::proxy::{LineProxy, LinkFaults};
 use crate::wait::until_ok;
@@ -36,23 +35,28 @@ pub(super) struct HolderTrial<'a> {
     pub(super) fields: ProgramFields,
     pub(super) faults: LinkFaults,
     table: &'a TableRun,
-    permit: Option<SemaphorePermit<'a>>,
     pub(super) log: &'a SharedLog,
 }
 
 impl<'a> HolderTrial<'a> {
     pub(super) async fn run(
         table: &'a TableRun,
-        permit: Option<SemaphorePermit<'a>>,
-        row: &Disturbance,
+        permit: &mut Option<SemaphorePermit<'_>>,
+        cluster: ClusterOptions,
+        steps: &[String],
         holder: &'a HolderKind,
         log: &'a SharedLog,
     ) -> anyhow::Result<()> {
-        let nodes = NodeProcesses::form(&table.kunci, row.cluster).await?;
+        let nodes = NodeProcesses::form(&table.kunci, cluster).await?;
         let (programs, fields, faults) = Default::default();
-        let mut trial = Self { programs, nodes, holder, fields, faults, table, permit, log };
+        let mut trial = Self { programs, nodes, holder, fields, faults, table, log };
         set_fields(&mut trial.fields, &USUAL_FIELDS)?;
-        for step in &row.steps {
+        for step in steps {
+            if step.strip_prefix("sleep ").and_then(|seconds| seconds.parse().ok())
+                > Some(LONG_SLEEP.as_secs())
+            {
+                *permit = None;
+            }
             log.note(step);
             let outcome = trial.step(&step.split(' ').collect::<Vec<_>>()).await;
             // A wait that has failed is often only the result of what the judge finds.
@@ -65,12 +69,12 @@ impl<'a> HolderTrial<'a> {
         self.update()?;
         let mut by_resource: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for (name, program) in &self.programs {
-            let delay_ms = if self.holder.has("delay") { program.fields["delay"].parse()? } else { 0 };
+            let delay_ms = if program.holder.has("delay") { program.fields["delay"].parse()? } else { 0 };
             by_resource.entry(&program.fields["key"]).or_default().push(JudgedProgram {
                 name,
                 reports: &program.reports,
-                stated_time: self.holder.has("!ends_work").then_some(Duration::from_millis(delay_ms)),
-                runs_once: self.holder.has("once"),
+                stated_time: program.holder.has("!ends_work").then_some(Duration::from_millis(delay_ms)),
+                runs_once: program.holder.has("once"),
             });
         }
         Ok(by_resource.values().try_for_each(|programs| judge::check(programs))?)
@@ -94,8 +98,15 @@ impl<'a> HolderTrial<'a> {
         let driver = std::env::current_exe()?.with_file_name("rust-driver");
         let mut fields = self.fields.clone();
         set_fields(&mut fields, own)?;
+        let kind = fields.get("holder").unwrap_or(&self.holder.name);
+        let holder = self
+            .table
+            .holders
+            .iter()
+            .find(|holder| holder.name == *kind)
+            .context("no holder has that name")?;
         let mut given = vec![
-            ("way", self.holder.way.clone()),
+            ("way", holder.way.clone()),
             ("owner", name.to_owned()),
             ("endpoints", endpoints(known)),
             ("listen", format!("{}:{}", known[0].ip(), 17_500 + self.programs.len())),
@@ -108,10 +119,10 @@ impl<'a> HolderTrial<'a> {
             given.push(("token_file", self.nodes.file(TOKEN_FILE).display().to_string()));
         }
         fields.extend(given.into_iter().map(|(name, value)| (name.to_owned(), value)));
-        if !self.holder.has("once") {
+        if !holder.has("once") {
             fields.remove("at_least");
         }
-        let program = HolderProgram::start(self.holder, fields, directory, proxy, self.log.of(name))?;
+        let program = HolderProgram::start(holder, fields, directory, proxy, self.log.of(name))?;
         self.programs.insert(name.to_owned(), program);
         self.expect(name, HolderPromise::Turn, |reports| reports.has_asked || reports.ended.is_some()).await
     }
@@ -186,18 +197,23 @@ impl<'a> HolderTrial<'a> {
         self.program(name)?.create("finish")?;
         let promise = HolderPromise::Release;
         self.expect_by_end(name, promise, |reports| reports.outcome() == Some(&ProgramEnd::Ok)).await?;
-        let key = encoded_key(&self.program(name)?.fields);
+        if self.nodes.options.original.is_some() {
+            return Ok(());
+        }
+        let program = self.program(name)?;
+        let key = encoded_key(&program.fields);
         let status = until_ok(REPORT_WITHIN, async || self.nodes.operator.status(&key).await).await?;
-        match status["fencingToken"].as_u64() == self.program(name)?.reports.started.map(|(_, token)| token) {
+        let still_holds = match program.reports.token {
+            Some(token) => status["fencingToken"] == token,
+            None => status["held"] == true && self.programs.values().all(|one| one.reports.ended.is_some()),
+        };
+        match still_holds {
             true => Err(BrokenPromise { promise, how: format!("{name} has ended, and still holds") }.into()),
             false => Ok(()),
         }
     }
 
     pub(super) async fn sleep(&mut self, time: Duration) -> anyhow::Result<()> {
-        if time > LONG_SLEEP {
-            self.permit = None;
-        }
         let end = Instant::now() + time;
         while Instant::now() < end {
             sleep(READ_EVERY).await;

@@ -106,10 +106,10 @@ async fn a_repeated_error_is_delayed_for_calls_watches_streams_and_the_gateway()
             match way {
                 "call" => drop(client.call::<_, HeaderResponse>("KV/Compact", range()).await),
                 "watch" => {
-                    drop(client.call::<_, HeaderResponse>("Watch/Watch", create(|w| w.key.clear())).await)
+                    drop(client.call::<_, HeaderResponse>("Watch/Watch", create(|w| w.key.clear())).await);
                 }
                 "stream" => {
-                    drop(strict.call::<_, HeaderResponse>("Lease/LeaseKeepAlive", LeaseName { id: 1 }).await)
+                    drop(strict.call::<_, HeaderResponse>("Lease/LeaseKeepAlive", LeaseName { id: 1 }).await);
                 }
                 _ => drop(scene.door.gateway(gateway, DoorClient::default()).await),
             }
