@@ -4,7 +4,7 @@ use super::credentials::{self, DigestLogin, KeeperCredentials};
 use super::fault::{KeeperCode, Rejection, RepeatedRejection, Served};
 use super::handshake::SessionHandshake;
 use super::request::{self, CallPurpose, KeeperRequest, RequestQueue, op};
-use super::response::{put_code, put_notification, put_result};
+use super::response::{Notification, put_code, put_notification, put_result};
 use super::session::{KeeperSession, too_slow};
 use super::watchers::WatchKind;
 use super::watches::{ConnectionWatches, WatchTarget};
@@ -14,7 +14,7 @@ use crate::DoorClient;
 use futures::StreamExt as _;
 use kunci_core::key::tree::{
     CallOutcome, CallResult, LEVEL_OF_RECIPES, ReadOf, TREE_OPERATIONS_MAX, TreeCall, TreeCalls, ZnodeFault,
-    ZnodeWrite,
+    ZnodeWrite, is_of_latch, without_recipe_suffix,
 };
 use kunci_process::{BoxedStream, now, since, since_1970, sleep_until, timeout_at};
 use kunci_types::{Owner, ResourceName, Revision};
@@ -64,6 +64,7 @@ pub(super) async fn serve(
             forbidden: BTreeMap::new(),
             requests: RequestQueue::new(),
             rejected: RepeatedRejection::default(),
+            has_latch: false,
             zxid: Revision::ZERO,
             served_at: now(),
         };
@@ -104,6 +105,7 @@ struct KeeperConnection<'a> {
     forbidden: BTreeMap<WatchTarget, (i32, KeeperRequest)>,
     requests: RequestQueue,
     rejected: RepeatedRejection,
+    has_latch: bool,
     /// The revision of the last response. The client sends it with `setWatches`, so all its watches must have seen that far.
     zxid: Revision,
     served_at: Instant,
@@ -270,7 +272,8 @@ impl KeeperConnection<'_> {
             return Err(rejection);
         };
         if !matches!(purpose, CallPurpose::Rewatch(..)) {
-            return self.reject(xid, &rejection.of_call(&call)).await;
+            let rejection = rejection.of_call(&call, &mut self.has_latch);
+            return self.reject(xid, &rejection).await;
         }
         let may_wait =
             rejection.code == Some(KeeperCode::NoAuth) && self.forbidden.len() < FORBIDDEN_WATCHES_MAX;
@@ -279,7 +282,14 @@ impl KeeperConnection<'_> {
         };
         self.server.log(self.client, &rejection);
         self.stream.has_refused = true;
-        self.forbidden.insert(target, (xid, KeeperRequest::Call(call, purpose)));
+        let (name, is_of_data) = (target.0.as_str(), target.1 == WatchKind::Data);
+        if rejection.is_forbidden() && is_of_data && without_recipe_suffix(name) != name && !is_of_latch(name)
+        {
+            // go-zookeeper's waiter reads again only after a notification. This one says nothing about the znode.
+            put_notification(&mut self.stream.output, Notification::DataChanged, name);
+        } else {
+            self.forbidden.insert(target, (xid, KeeperRequest::Call(call, purpose)));
+        }
         Ok(())
     }
 
@@ -365,7 +375,8 @@ impl KeeperConnection<'_> {
             if let CallResult::Failed(index, fault) = result
                 && !matches!(purpose, CallPurpose::Single(op::ADD_WATCH, _))
             {
-                let rejection = Rejection::of_fault(*fault, name_at(*index)).of_call(call);
+                let rejection =
+                    Rejection::of_fault(*fault, name_at(*index)).of_call(call, &mut self.has_latch);
                 self.stream.has_refused |= rejection.has_reason();
                 self.server.log(self.client, &rejection);
                 code = rejection.code;

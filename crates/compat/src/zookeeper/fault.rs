@@ -69,23 +69,24 @@ impl Rejection {
 
     /// With the code after which Curator's `LeaderLatch` asks again, if the refusal may pass. A latch gives up on every error but
     /// `NoNode`, without telling its program. After that one it creates its containers, where it retries only `OperationTimeout`.
-    pub(super) fn of_call(self, call: &TreeCall) -> Self {
-        if !matches!(self.code, Some(KeeperCode::ApiError | KeeperCode::OperationTimeout)) {
-            return self;
-        }
+    /// That code makes Curator's mutex throw a `NullPointerException`, so `has_latch` notes whether the connection needs it.
+    pub(super) fn of_call(self, call: &TreeCall, has_latch: &mut bool) -> Self {
+        let creates_latch = matches!(
+            call.writes(),
+            [(name, ZnodeWrite::Create(_, ZnodeMode::EphemeralSequential, _))] if is_of_latch(name.as_str())
+        );
+        *has_latch |= creates_latch;
+        let may_pass = matches!(self.code, Some(KeeperCode::ApiError | KeeperCode::OperationTimeout));
         let code = match (call, call.writes()) {
-            (_, [(name, ZnodeWrite::Create(_, ZnodeMode::EphemeralSequential, _))])
-                if is_of_latch(name.as_str()) =>
-            {
-                KeeperCode::NoNode
-            }
+            _ if creates_latch && (may_pass || self.is_forbidden()) => KeeperCode::NoNode,
+            _ if !may_pass => return self,
             (TreeCall::Read(name, ReadOf::Data), _)
                 if self.kind == TOO_MANY_WATCHES && is_of_latch(name.as_str()) =>
             {
                 KeeperCode::NoNode
             }
             (_, [(_, ZnodeWrite::Create(_, ZnodeMode::Container, _))])
-                if self.kind != Code::OtherCluster.as_str() =>
+                if *has_latch && self.kind != Code::OtherCluster.as_str() =>
             {
                 KeeperCode::OperationTimeout
             }
@@ -101,6 +102,11 @@ impl Rejection {
         } else {
             self
         }
+    }
+
+    /// Whether the caller is known, and lacks a right.
+    pub(super) fn is_forbidden(&self) -> bool {
+        self.kind == Code::Forbidden.as_str()
     }
 
     pub(super) fn ends_connection(&self) -> bool {

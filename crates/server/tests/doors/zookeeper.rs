@@ -306,3 +306,15 @@ async fn only_a_client_that_passes_an_acl_is_notified() {
     }
     assert_eq!(a.notifications.len(), 4);
 }
+
+#[tokio::test]
+async fn a_latch_and_a_waiter_without_their_right_are_made_to_ask_again() {
+    let node = WholeNode::start().await;
+    close(&node).await;
+    let mut a = KeeperClient::begin(&node).await;
+    let holder = format!("/other/_c_{}-lock-0000000001", "0".repeat(32));
+    let set_watches = [int(105), vec![1; 8], int(1), text(&holder), vec![0; 16]];
+
+    assert_eq!(a.ask(&[auth("a"), set_watches.concat(), create_latch("/other")]).await, [0, 0, NO_NODE]);
+    assert_eq!(a.notifications.len(), 1);
+}

@@ -48,7 +48,7 @@ def keep(extend: Callable[[], object], ttl: float, passing: Errors) -> None:
             timer.cancel()
             timer = deadline(sent_at)
 
-    threading.Thread(target=renew, args=[deadline(time.monotonic())]).start()
+    threading.Thread(target=renew, args=[deadline(time.monotonic())], daemon=True).start()
 
 
 def hold(acquire: Callable[[], bool], release: Callable[[], object], passing: Errors) -> None:
