@@ -30,6 +30,7 @@ mod tests;
 mod turns;
 mod value;
 
+pub use clock::RemoteTime;
 pub use helper::{HelperName, is_beside_lock};
 pub use sentinel::{RedisMaster, SentinelView};
 pub use subscribers::{SubscriberReport, Subscribers};

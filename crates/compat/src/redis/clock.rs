@@ -31,12 +31,32 @@ pub(crate) struct DayReading {
     pub(crate) revision: Option<u64>,
 }
 
-/// This node's last reading, and when it arrived.
+/// The time of a clock on another node, which was read during a request.
+#[derive(Clone, Copy)]
+pub struct RemoteTime {
+    /// From 1970.
+    pub time: Duration,
+    /// When the request began.
+    pub asked: Moment,
+    /// When its response arrived.
+    pub arrived: Moment,
+}
+
+impl RemoteTime {
+    /// What that clock shows `now`: the same as this node's `own` if the time on the way explains their difference, and otherwise
+    /// the least that it can show. So equal clocks agree exactly.
+    pub fn estimate(self, now: Moment, own: Duration) -> Duration {
+        let [least, most] = [self.arrived, self.asked].map(|at| self.time + now.since(at));
+        if (least..=most).contains(&own) { own } else { least }
+    }
+}
+
+/// This node's last reading.
 #[derive(Default)]
-pub(crate) struct DayClock(Mutex<Option<(Duration, Moment)>>);
+pub(crate) struct DayClock(Mutex<Option<RemoteTime>>);
 
 impl DayClock {
-    fn last(&self) -> MutexGuard<'_, Option<(Duration, Moment)>> {
+    fn last(&self) -> MutexGuard<'_, Option<RemoteTime>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -44,10 +64,15 @@ impl DayClock {
 impl RedisDoor {
     /// A reading that is good for this use. A cluster whose feature level has no time of day uses this node's wall clock.
     pub(crate) async fn time_of_day(&self, keys: &dyn Keys, used: ClockUse) -> DoorResult<DayReading> {
-        let last = self.clock.last().map(|(time, at)| (time, boot_now().since(at)));
-        if let Some((time, age)) = last.filter(|(_, age)| used == ClockUse::Converts && *age < READING_LASTS)
+        let (last, asked) = (*self.clock.last(), boot_now());
+        let counted_on = |last: RemoteTime| {
+            let own = since_1970();
+            DayReading { time: last.estimate(boot_now(), own), revision: None }
+        };
+        if let Some(last) =
+            last.filter(|last| used == ClockUse::Converts && asked.since(last.arrived) < READING_LASTS)
         {
-            return Ok(DayReading { time: time + age, revision: None });
+            return Ok(counted_on(last));
         }
         // This node may be behind, so only the leader can say that the level is too low.
         let probe = if self.has_time_of_day() { None } else { ask(keys, Duration::ZERO).await.err() };
@@ -58,8 +83,8 @@ impl RedisDoor {
             }
             Some(problem) => return Err(problem),
         };
-        *self.clock.last() = Some((reading.time, boot_now()));
-        Ok(reading)
+        let last = *self.clock.last().insert(RemoteTime { time: reading.time, asked, arrived: boot_now() });
+        Ok(if used == ClockUse::Converts { counted_on(last) } else { reading })
     }
 }
 
@@ -80,5 +105,20 @@ async fn ask(keys: &dyn Keys, wall: Duration) -> DoorResult<DayReading> {
         Err(problem) if problem.applied != Applied::Unknown => Err(problem),
         // No key has changed, whatever the outcome.
         _ => Err(Problem::new(Code::NoLeader, "the leader didn't tell the time of day").into()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_own_clock_counts_only_within_the_time_on_the_way() {
+        let ms = Duration::from_millis;
+        let remote = RemoteTime { time: ms(5_000), asked: Moment::at(ms(10)), arrived: Moment::at(ms(14)) };
+
+        let estimates = [5_085, 5_089, 5_091].map(|own| remote.estimate(Moment::at(ms(100)), ms(own)));
+
+        assert_eq!(estimates, [5_086, 5_089, 5_086].map(ms));
     }
 }

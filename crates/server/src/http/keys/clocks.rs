@@ -13,6 +13,7 @@ use futures::stream::FuturesUnordered;
 use http_body_util::{BodyExt as _, Limited};
 use kunci_api::{Code, Problem};
 use kunci_compat::DoorResult;
+use kunci_compat::redis::RemoteTime;
 use kunci_process::{Moment, boot_now, now, since_1970, timeout_at};
 use kunci_types::{AgreementName, NodeId};
 use std::collections::BTreeMap;
@@ -127,12 +128,14 @@ impl KeyRoute {
     }
 
     async fn read_clock(&self, service: &Service, id: NodeId, end: Instant) -> Option<(NodeId, WallReading)> {
-        let link = LeaderLink::new(&self.0.limits);
+        let (link, asked) = (LeaderLink::new(&self.0.limits), boot_now());
         let response = link.call(id, post(URI, Bytes::new()), service.open_calls(id), end).await.ok();
         let body = response.filter(|response| response.status().is_success())?.into_body();
         let bytes = Limited::new(body, size_of::<u64>()).collect().await.ok()?.to_bytes();
         let time = Duration::from_micros(u64::from_be_bytes(*bytes.first_chunk()?));
-        Some((id, WallReading { time, at: boot_now() }))
+        let own = self.0.clocks.read_own();
+        let time = RemoteTime { time, asked, arrived: own.at }.estimate(own.at, own.time);
+        Some((id, WallReading { time, ..own }))
     }
 }
 
