@@ -17,7 +17,7 @@ test("the cluster: nodes with role, lag and disk, and its numbers", async ({ pag
   await expect(page.locator(".banner p")).toHaveText(["Locks are served: all 3 nodes are up, and 1 may fail."]);
   const policy = page.getByRole("region", { name: "Policy" }).locator(".facts div");
   await expect(policy.filter({ hasText: "holders" })).toContainText("1\u2009024");
-  await expect(policy.filter({ hasText: "closed after a release" })).toContainText("1 d 0 h");
+  await expect(policy.filter({ hasText: "closed after a release" })).toContainText("35 d 0 h");
   // Another member's dashboard is one step away.
   await rows.nth(1).getByRole("link").click();
   await expect(page).toHaveURL(new RegExp(`^${cluster.url(1)}/`));
