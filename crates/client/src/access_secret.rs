@@ -46,7 +46,7 @@ impl AccessSecret {
     }
 
     /// Reads the file again, and returns whether the token now differs from the refused one.
-    pub(crate) fn has_replaced(&self, refused: Option<&Secret>) -> bool {
+    pub(crate) fn reload_after_refusal(&self, refused: Option<&Secret>) -> bool {
         let (Some(kept), Some(refused)) = (&self.0, refused) else { return false };
         if let Some(file) = &kept.file {
             match read(file) {
@@ -84,18 +84,18 @@ mod tests {
 
     #[test]
     fn a_newer_token_in_the_file_is_found_once_the_old_one_was_refused() {
-        let folder = tempfile::tempdir().unwrap();
-        let file = folder.path().join("token");
+        let directory = tempfile::tempdir().unwrap();
+        let file = directory.path().join("token");
         std::fs::write(&file, "one\n").unwrap();
         let secret = AccessSecret::in_file(file.clone()).unwrap();
         let one = secret.current();
-        assert!(!secret.has_replaced(one.as_ref()));
+        assert!(!secret.reload_after_refusal(one.as_ref()));
         std::fs::write(&file, "two\n").unwrap();
         assert_eq!(secret.current(), one, "nobody looks before that");
-        assert!(secret.has_replaced(one.as_ref()));
+        assert!(secret.reload_after_refusal(one.as_ref()));
         assert_eq!(secret.current().unwrap().reveal(), "two");
         std::fs::remove_file(&file).unwrap();
-        assert!(!secret.has_replaced(secret.current().as_ref()));
+        assert!(!secret.reload_after_refusal(secret.current().as_ref()));
     }
 
     #[test]

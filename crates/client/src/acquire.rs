@@ -100,14 +100,14 @@ pub(crate) fn acquire<'a>(
             Some(_) => asking.unclaimed = UnclaimedGrant::Leave,
             None => asking.plan = SessionPlan::Common,
         }
-        let _room = asking.room_to_wait().await?;
+        let _room = asking.wait_for_room().await?;
         loop {
             let (grant, mut decided) = asking.next().await?;
             let is_in_session = decided.session.is_some();
             let handed_out = match decided.session.take() {
                 Some(session) => {
                     let lease = GrantedLease::read(wanted.locks.clone(), &grant.grant)?;
-                    let grant = grant.session.ok_or_else(Error::astray)?;
+                    let grant = grant.session.ok_or_else(Error::unexpected_response)?;
                     HeldLock::join(
                         core,
                         &decided.cell,
@@ -123,16 +123,16 @@ pub(crate) fn acquire<'a>(
             decided.open.close();
             match handed_out {
                 Ok(lock) => return Ok(lock),
-                Err(_) if is_in_session && asking.goes_on_in_new_session() => {}
+                Err(_) if is_in_session && asking.restart_in_new_session() => {}
                 Err(ending) => asking.begin_anew(Error::lease_ended(ending)).await?,
             }
         }
     };
-    reported(core, wanted.locks.first(), Box::pin(until_closed(core, acquiring)))
+    report_to_hooks(core, wanted.locks.first(), Box::pin(until_closed(core, acquiring)))
 }
 
 /// Tells the client's hooks how an acquire ends.
-pub(crate) fn reported<'a>(
+pub(crate) fn report_to_hooks<'a>(
     core: &'a Core,
     resource: &'a ResourceName,
     acquiring: BoxFuture<'a, Result<HeldLock, Error>>,
@@ -195,7 +195,7 @@ impl<'a> AcquireLoop<'a> {
 
     /// Waits until fewer than [`WAITING_MAX`] acquires of this client wait at the server. That time is part of the caller's
     /// wait.
-    async fn room_to_wait(&mut self) -> Result<Option<SemaphorePermit<'a>>, Error> {
+    async fn wait_for_room(&mut self) -> Result<Option<SemaphorePermit<'a>>, Error> {
         let waiting = &self.core.waiting;
         let room = match (self.wanted.wait, waiting.try_acquire()) {
             (Wait::Try, _) => return Ok(None),
@@ -220,14 +220,14 @@ impl<'a> AcquireLoop<'a> {
             let (problem, DecidedAcquire { open, cell, session, .. }) = match self.decide(request_id).await? {
                 (Decision::Granted(grant), decided) => return Ok((grant, decided)),
                 (Decision::Refused(problem), decided) => (problem, decided),
-                _ => return Err(Error::astray()),
+                _ => return Err(Error::unexpected_response()),
             };
             drop(open);
             if let Some((session, how)) = session.zip(session_ending(&problem)) {
                 session.close();
                 // If the keeper task is gone, the session's locks are lost already.
                 let _ = cell.orders.send(KeeperCommand::SessionEnded { key: session.key, how });
-                if self.goes_on_in_new_session() {
+                if self.restart_in_new_session() {
                     continue;
                 }
             }
@@ -263,7 +263,7 @@ impl<'a> AcquireLoop<'a> {
 
     /// After its first lost session an acquire goes on at once, even one that only tries. A further loss is treated as a lease
     /// that has ended.
-    fn goes_on_in_new_session(&mut self) -> bool {
+    fn restart_in_new_session(&mut self) -> bool {
         let goes_on =
             self.wanted.request_id.is_none() && !std::mem::replace(&mut self.has_lost_session, true);
         if goes_on {
@@ -334,7 +334,7 @@ async fn hand_out(
     // A server reports the end of a lease on the connection that renews it. An acquire with metadata went over another
     // connection, so the lease is renewed here.
     if !is_sharp || decided.is_forwardable {
-        match sharpen(core, decided, &lease.names(), timing, answered_at).await? {
+        match renew_for_deadline(core, decided, &lease.names(), timing, answered_at).await? {
             Ok(renewed) => time = renewed,
             Err(ending) => return Ok(Err(ending)),
         }
@@ -344,7 +344,7 @@ async fn hand_out(
 
 /// Renews a new lease at once, to learn its exact deadline. Retries for at most the TTL or the client's retry timeout. If the
 /// acquire was forwarded, this also finds the cell that has granted it.
-async fn sharpen(
+async fn renew_for_deadline(
     core: &Core,
     decided: &mut DecidedAcquire<'_>,
     lease: &LeaseNames,
@@ -365,7 +365,9 @@ async fn sharpen(
                     return Ok(Ok(renew::lease_time(&body, sent_at)));
                 }
             }
-            Renewal::Failed(_) if core.clock.now().since(answered_at) >= timing.ttl.min(core.patience) => {
+            Renewal::Failed(_)
+                if core.clock.now().since(answered_at) >= timing.ttl.min(core.retry_timeout) =>
+            {
                 return Err(Error::lost_touch());
             }
             Renewal::Failed(Failure::Refused { .. }) => sleep(timing.retry_after()).await,

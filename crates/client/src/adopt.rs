@@ -2,7 +2,7 @@
 //!
 //! The lease is renewed before the caller gets the lock, because nobody knows how long the transfer was under way.
 
-use crate::acquire::{reported, until_closed};
+use crate::acquire::{report_to_hooks, until_closed};
 use crate::client::Client;
 use crate::decide;
 use crate::decision::Decision;
@@ -66,7 +66,7 @@ impl Client {
             let lease = GrantedLease { locks, lease_id, grant_token, epoch: token, session: None };
             HeldLock::keep(core, &cell, core.owner.clone(), lease, timing, time)
         };
-        reported(core, &resource, Box::pin(adopting)).await
+        report_to_hooks(core, &resource, Box::pin(adopting)).await
     }
 }
 

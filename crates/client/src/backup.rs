@@ -28,7 +28,7 @@ impl BackupStream {
                     Err(error) => unreached = error.to_string(),
                 }
             }
-            if core.clock.now().plus(PAUSE).since(began_at) >= core.patience {
+            if core.clock.now().plus(PAUSE).since(began_at) >= core.retry_timeout {
                 return Err(
                     refused.map_or_else(|| unreachable(unreached), |problem| Error::refused(*problem))
                 );

@@ -16,9 +16,9 @@ use crate::http::{HttpCall, HttpServer};
 use crate::links::Links;
 use crate::random::RequestIds;
 use crate::request::Request;
-use crate::sessions::Sessions;
+use crate::sessions::{SessionMode, Sessions};
 use crate::tls::{Tls, TlsFiles};
-use crate::trouble::Troubles;
+use crate::trouble::FailureReport;
 use kunci_api::native::Secret;
 use kunci_process::{BootClock, Network};
 use kunci_types::Owner;
@@ -31,14 +31,14 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 /// How long a request is repeated while there is no leader or no quorum.
-const PATIENCE_DEFAULT: Duration = Duration::from_secs(5);
+const RETRY_TIMEOUT_DEFAULT: Duration = Duration::from_secs(5);
 
 /// The options of a client.
 #[derive(Clone, Debug)]
 #[must_use = "nothing happens before `connect`"]
 pub struct ClientBuilder {
     owner: Option<String>,
-    patience: Duration,
+    retry_timeout: Duration,
     outage: Duration,
     answer_within: Option<Duration>,
     clock: LeaseClock,
@@ -46,8 +46,7 @@ pub struct ClientBuilder {
     tls: TlsFiles,
     secret: SecretSource,
     takes_best_effort: Option<bool>,
-    /// `None` for on under a guardian, and otherwise off.
-    has_sessions: Option<bool>,
+    sessions: SessionMode,
     discovers: bool,
     hooks: Option<InstalledHooks>,
 }
@@ -65,7 +64,7 @@ impl Default for ClientBuilder {
     fn default() -> Self {
         Self {
             owner: None,
-            patience: PATIENCE_DEFAULT,
+            retry_timeout: RETRY_TIMEOUT_DEFAULT,
             outage: Duration::ZERO,
             answer_within: None,
             clock: LeaseClock::Boot(BootClock::current()),
@@ -73,7 +72,7 @@ impl Default for ClientBuilder {
             tls: TlsFiles::default(),
             secret: SecretSource::default(),
             takes_best_effort: None,
-            has_sessions: None,
+            sessions: SessionMode::OnlyIfGuarded,
             discovers: true,
             hooks: None,
         }
@@ -88,10 +87,10 @@ impl ClientBuilder {
         self
     }
 
-    /// Sets the retry timeout: how long a request is repeated while servers answer that they can't decide, as
+    /// How long a request is repeated while servers answer that they can't decide, as
     /// during an election or without a quorum. The default is 5 s.
-    pub fn patience(mut self, patience: Duration) -> Self {
-        self.patience = patience;
+    pub fn retry_timeout(mut self, retry_timeout: Duration) -> Self {
+        self.retry_timeout = retry_timeout;
         self
     }
 
@@ -123,7 +122,7 @@ impl ClientBuilder {
     /// A lock with a [request id](crate::LockRequest::request_id) of your own and an adopted lock are still renewed singly. So is
     /// every lock on a cluster without sessions.
     pub fn sessions(mut self, is_on: bool) -> Self {
-        self.has_sessions = Some(is_on);
+        self.sessions = if is_on { SessionMode::On } else { SessionMode::Off };
         self
     }
 
@@ -231,13 +230,13 @@ impl ClientBuilder {
         };
         Ok(Client {
             core: Arc::new(Core {
-                cells: Arc::new(ClientCells::new(links, Sessions::of_option(self.has_sessions))),
+                cells: Arc::new(ClientCells::new(links, Sessions::new(self.sessions))),
                 http,
                 servers,
-                trouble: Troubles::default(),
+                failures: FailureReport::default(),
                 clock: self.clock,
                 owner,
-                patience: self.patience,
+                retry_timeout: self.retry_timeout,
                 outage: self.outage,
                 answer_within: self.answer_within,
                 closed: CancellationToken::new(),

@@ -107,7 +107,7 @@ impl Calls {
     /// # Errors
     /// As [`LockRequest::acquire`].
     pub async fn grant(&self, lock: LockRequest) -> Result<GrantBody, Error> {
-        acquire::grant(self.core(), &lock.wanted()?).await
+        acquire::grant(self.core(), &lock.spec()?).await
     }
 
     /// As [`Calls::grant`], but doesn't wait if the resource isn't free.
@@ -115,7 +115,7 @@ impl Calls {
     /// # Errors
     /// As [`LockRequest::try_acquire`].
     pub async fn try_grant(&self, lock: LockRequest) -> Result<GrantBody, Error> {
-        acquire::grant(self.core(), &lock.wanted_at_once()?).await
+        acquire::grant(self.core(), &lock.spec_without_wait()?).await
     }
 
     /// Sends one acquire. If this is dropped, the request isn't cancelled.
@@ -385,6 +385,6 @@ impl Calls {
 
     /// Follows the reason why no server decides this client's requests; the value is `None` while they are decided.
     pub fn trouble(&self) -> Receiver<Option<Trouble>> {
-        self.core().trouble.subscribe()
+        self.core().failures.subscribe()
     }
 }

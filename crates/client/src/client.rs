@@ -12,10 +12,10 @@ use crate::insist::{Addressee, insist};
 use crate::links::Links;
 use crate::lock::{AskedNames, LockRequest};
 use crate::random::RequestIds;
-use crate::renewer::Key;
+use crate::renewer::RenewalKey;
 use crate::request::Request;
 use crate::status::Status;
-use crate::trouble::Troubles;
+use crate::trouble::FailureReport;
 use kunci_api::ListedBody;
 use kunci_process::timeout;
 use kunci_types::{Owner, ResourceName};
@@ -58,10 +58,10 @@ pub(crate) struct Core {
     /// The given addresses over HTTP.
     pub(crate) http: Links,
     pub(crate) servers: Vec<HttpServer>,
-    pub(crate) trouble: Troubles,
+    pub(crate) failures: FailureReport,
     pub(crate) clock: LeaseClock,
     pub(crate) owner: Owner,
-    pub(crate) patience: Duration,
+    pub(crate) retry_timeout: Duration,
     pub(crate) outage: Duration,
     pub(crate) answer_within: Option<Duration>,
     /// Cancelled when the client is closed.
@@ -87,8 +87,8 @@ impl Core {
         Some(HoldTimer { hooks: self.hooks.clone()?, resource: resource.clone(), since: self.clock.now() })
     }
 
-    pub(crate) fn next_key(&self) -> Key {
-        self.keys.fetch_add(1, Ordering::Relaxed)
+    pub(crate) fn next_key(&self) -> RenewalKey {
+        RenewalKey(self.keys.fetch_add(1, Ordering::Relaxed))
     }
 }
 

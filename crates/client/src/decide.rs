@@ -4,15 +4,15 @@
 
 mod reroute;
 
+use crate::attempts::{FailedAttempts, WAITED_LONG};
 use crate::cells::{CellClient, CellRoute};
 use crate::client::Core;
 use crate::decision::{Decision, is_moving, is_wrong_cell};
 use crate::error::{Certainty, Error};
 use crate::links::{AttemptOutcome, CallError, Links, Round};
-use crate::patience::{Patience, WAITED_LONG};
 use crate::release::{OpenRequest, UnclaimedGrant};
 use crate::request::{AcquireOne, Request};
-use crate::wire::{PAUSE, Passing};
+use crate::wire::{PAUSE, Transient};
 use futures::future::BoxFuture;
 use kunci_api::native::WaitFor;
 use kunci_api::{Applied, Code};
@@ -72,7 +72,7 @@ pub(crate) fn in_cell<'a>(
 pub(crate) struct Repeats<'a> {
     core: &'a Core,
     pub(crate) route: CellRoute<'a>,
-    patience: Patience,
+    attempts: FailedAttempts,
     /// The time of the first attempt, and how long the request may queue from then on.
     began: Option<(Moment, WaitFor)>,
     /// The pause before the next call of `ask`.
@@ -89,12 +89,18 @@ pub(crate) enum RepeatsEnd {
 
 impl<'a> Repeats<'a> {
     pub(crate) fn new(core: &'a Core, route: CellRoute<'a>) -> Self {
-        Self { core, route, patience: Patience::new(core.patience), began: None, pause: Duration::ZERO }
+        Self {
+            core,
+            route,
+            attempts: FailedAttempts::new(core.retry_timeout),
+            began: None,
+            pause: Duration::ZERO,
+        }
     }
 
     /// Whether an attempt without a decision may have taken effect, in any cell.
     pub(crate) fn certainty(&self) -> Certainty {
-        self.patience.certainty()
+        self.attempts.certainty()
     }
 
     pub(crate) async fn pause(&mut self) {
@@ -142,40 +148,40 @@ impl<'a> Repeats<'a> {
                 }
                 // The acquire that needs the session looks for another cell, and waits out the outage.
                 AttemptOutcome::NoneLeft if links.reach_cell() && request.begins_session() => {
-                    return Err(self.patience.unreachable());
+                    return Err(self.attempts.unreachable_error());
                 }
                 AttemptOutcome::NoneLeft => self.pause_in_outage(tried_at)?,
                 AttemptOutcome::Failed(error) => {
-                    core.trouble.is_that(core.clock.now(), &error);
+                    core.failures.record(core.clock.now(), &error);
                     let under_way = core.clock.now().since(tried_at);
                     match error {
                         CallError::NotSent(_) => {}
                         CallError::NoAnswer(_) => {
-                            self.patience.waited(under_way);
+                            self.attempts.record_duration(under_way);
                             may_be_cut |= under_way >= WAITED_LONG;
                         }
                         CallError::Silence(_) => {
-                            self.patience.nobody_since(tried_at);
+                            self.attempts.record_outage(tried_at);
                             may_be_cut = false;
                         }
                     }
-                    self.patience.no_answer(&error);
+                    self.attempts.record_no_answer(&error);
                     continue;
                 }
-                AttemptOutcome::Passing(passing)
-                    if passing.owner.is_some() || is_moving(&passing.problem) =>
+                AttemptOutcome::Transient(transient)
+                    if transient.owner.is_some() || is_moving(&transient.problem) =>
                 {
-                    return self.reroute(passing).map(|()| RepeatsEnd::Rerouted);
+                    return self.reroute(transient).map(|()| RepeatsEnd::Rerouted);
                 }
-                AttemptOutcome::Passing(passing)
-                    if is_wrong_cell(&passing.problem) && request.is_never_forwarded() =>
+                AttemptOutcome::Transient(transient)
+                    if is_wrong_cell(&transient.problem) && request.is_never_forwarded() =>
                 {
-                    return Ok(self.decided(Decision::Refused(passing.problem), tried_at));
+                    return Ok(self.decided(Decision::Refused(transient.problem), tried_at));
                 }
-                AttemptOutcome::Passing(passing) => {
-                    self.patience.waited(core.clock.now().since(tried_at));
+                AttemptOutcome::Transient(transient) => {
+                    self.attempts.record_duration(core.clock.now().since(tried_at));
                     may_be_cut = true;
-                    self.pause_after(passing)?
+                    self.pause_after(transient)?
                 }
             };
             round.begin_anew();
@@ -184,7 +190,7 @@ impl<'a> Repeats<'a> {
     }
 
     fn decided(&self, mut decision: Decision, sent_at: Moment) -> RepeatsEnd {
-        self.core.trouble.is_over();
+        self.core.failures.clear();
         // A node sends `best_effort` before it looks for the request id, so an earlier attempt may still have taken effect.
         if let Decision::Refused(problem) = &mut decision
             && problem.code == Code::BestEffort
@@ -195,18 +201,18 @@ impl<'a> Repeats<'a> {
         RepeatsEnd::Decided(decision, sent_at)
     }
 
-    fn pause_after(&mut self, passing: Passing) -> Result<Duration, Error> {
+    fn pause_after(&mut self, transient: Transient) -> Result<Duration, Error> {
         let now = self.core.clock.now();
-        self.core.trouble.is_that(now, &passing.problem.detail);
-        let pause = self.patience.passing(passing, now)?;
-        if self.is_late(now) { Err(self.patience.over()) } else { Ok(pause) }
+        self.core.failures.record(now, &transient.problem.detail);
+        let pause = self.attempts.pause_after_transient(transient, now)?;
+        if self.is_late(now) { Err(self.attempts.timeout_error()) } else { Ok(pause) }
     }
 
     fn pause_in_outage(&mut self, now: Moment) -> Result<Duration, Error> {
         if self.is_late(now) {
-            Err(self.patience.over())
+            Err(self.attempts.timeout_error())
         } else {
-            self.patience.nobody(self.core.outage, now)
+            self.attempts.pause_in_outage(self.core.outage, now)
         }
     }
 
@@ -222,8 +228,9 @@ impl<'a> Repeats<'a> {
     /// Whether the request's wait and the client's retry and outage timeouts have all passed. This also ends a series of slow
     /// attempts that each look like a wait in the queue.
     fn is_late(&self, now: Moment) -> bool {
-        self.limited_wait()
-            .is_some_and(|(at, wait)| now >= at.plus(wait).plus(self.core.patience).plus(self.core.outage))
+        self.limited_wait().is_some_and(|(at, wait)| {
+            now >= at.plus(wait).plus(self.core.retry_timeout).plus(self.core.outage)
+        })
     }
 }
 

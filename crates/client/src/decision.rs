@@ -116,7 +116,7 @@ impl Decision {
     pub(crate) fn expect<T>(self, hoped: impl FnOnce(Self) -> Option<T>) -> Result<T, Error> {
         match self {
             Self::Refused(problem) => Err(Error::refused(*problem)),
-            other => hoped(other).ok_or_else(Error::astray),
+            other => hoped(other).ok_or_else(Error::unexpected_response),
         }
     }
 }

@@ -264,7 +264,7 @@ impl Error {
     }
 
     /// An answer that doesn't fit the request, whose outcome is then unknown.
-    pub(crate) fn astray() -> Self {
+    pub(crate) fn unexpected_response() -> Self {
         let detail =
             "the server answered something else than what was asked; check that client and server fit";
         Self::new(ErrorKind::Refused(Code::OutcomeUnknown), Certainty::Unknown, Retry::Anytime, detail)

@@ -21,10 +21,10 @@ pub(crate) struct GrantedLease {
 
 impl GrantedLease {
     pub(crate) fn read(locks: LockSet, grant: &GrantBody) -> Result<Self, Error> {
-        let token = |number| FencingToken::presented(number).map_err(|_| Error::astray());
+        let token = |number| FencingToken::presented(number).map_err(|_| Error::unexpected_response());
         Ok(Self {
             locks,
-            lease_id: parse_lease_id(&grant.lease_id).map_err(|_| Error::astray())?,
+            lease_id: parse_lease_id(&grant.lease_id).map_err(|_| Error::unexpected_response())?,
             grant_token: token(grant.fencing_token)?,
             epoch: token(grant.fence_epoch.unwrap_or(grant.fencing_token))?,
             session: None,

@@ -56,7 +56,7 @@ pub struct HeldLock {
     ttl: Duration,
     shared: Arc<Shared>,
     orders: Orders,
-    is_given_back: bool,
+    is_released: bool,
 }
 
 /// Why new work shouldn't start under a lock.
@@ -90,7 +90,7 @@ impl HeldLock {
         let keep = Keep { lock: key, lease: lease.names(), granted, shared: shared.clone() };
         let orders = cell.orders.clone();
         orders.send(KeeperCommand::Keep(keep)).map_err(|_| Error::closed(Certainty::Unknown))?;
-        Ok(Self { key, lease, owner, ttl: timing.ttl, shared, orders, is_given_back: false })
+        Ok(Self { key, lease, owner, ttl: timing.ttl, shared, orders, is_released: false })
     }
 
     /// Makes a lock of a lease in a session, which has the session's deadline. If the session is lost, releases the lease in
@@ -118,7 +118,7 @@ impl HeldLock {
         let shared = Arc::new(Shared::new(core.clock.clone(), facts, core.hold_timer(lease.locks.first())));
         let join = Join { lock: key, lease: lease.names(), grant, sent_at, shared: shared.clone(), session };
         orders.send(KeeperCommand::Join(join)).map_err(|_| Error::closed(Certainty::Unknown))?;
-        Ok(Ok(Self { key, lease, owner, ttl: timing.ttl, shared, orders, is_given_back: false }))
+        Ok(Ok(Self { key, lease, owner, ttl: timing.ttl, shared, orders, is_released: false }))
     }
 
     /// The locked resource; of several, the first by name.
@@ -271,7 +271,7 @@ impl HeldLock {
     /// - [`Unreachable`](crate::ErrorKind::Unreachable) or [`Unavailable`](crate::ErrorKind::Unavailable) if no
     ///   server decided. The old or the new lease then expires.
     pub async fn transfer(mut self, to: impl Into<NextHolder>) -> Result<Transferred, Error> {
-        self.not_lost()?;
+        self.check_not_lost()?;
         let to = to.into();
         let request = to.request(self.lease.names())?;
         let (reply, transferred) = oneshot::channel();
@@ -281,7 +281,7 @@ impl HeldLock {
             locks: self.lease.locks.clone(),
             reply,
         });
-        self.is_given_back = true;
+        self.is_released = true;
         self.shared.stop_timer();
         let sent = self.orders.send(KeeperCommand::Transfer { key: self.key, order });
         sent.map_err(|_| Error::closed(Certainty::NotApplied))?;
@@ -306,7 +306,7 @@ impl HeldLock {
         {
             session.leave();
         }
-        self.is_given_back = true;
+        self.is_released = true;
         self.shared.end();
         // If the keeper task is gone, the lock isn't renewed anyway.
         let _ = self.orders.send(KeeperCommand::Forget { key: self.key });
@@ -314,15 +314,15 @@ impl HeldLock {
 
     /// Releases the lock, and waits for the confirmation unless it was lost.
     async fn end(mut self, close: Option<CloseFor>) -> Result<(), Error> {
-        self.is_given_back = true;
-        let not_lost = self.not_lost();
+        self.is_released = true;
+        let not_lost = self.check_not_lost();
         let (reply, released) = oneshot::channel();
-        self.give_back(close, Some(reply));
+        self.send_release(close, Some(reply));
         not_lost?;
         released.await.unwrap_or_else(|_| Err(Error::closed(Certainty::Unknown)))
     }
 
-    fn not_lost(&self) -> Result<(), Error> {
+    fn check_not_lost(&self) -> Result<(), Error> {
         match self.shared.loss() {
             Some(loss @ Loss::Ended(_)) => Err(Error::lost(loss, Certainty::NotApplied)),
             Some(loss) => Err(Error::lost(loss, Certainty::Unknown)),
@@ -348,7 +348,7 @@ impl HeldLock {
 
     /// Tells the keeper task to release the lease. This neither blocks nor panics, and needs no runtime, because a destructor
     /// may run anywhere.
-    fn give_back(&self, close: Option<CloseFor>, reply: Option<oneshot::Sender<Result<(), Error>>>) {
+    fn send_release(&self, close: Option<CloseFor>, reply: Option<oneshot::Sender<Result<(), Error>>>) {
         self.shared.end();
         let order = match self.shared.loss() {
             Some(Loss::Ended(_)) => KeeperCommand::Forget { key: self.key },
@@ -363,8 +363,8 @@ impl HeldLock {
 
 impl Drop for HeldLock {
     fn drop(&mut self) {
-        if !self.is_given_back {
-            self.give_back(None, None);
+        if !self.is_released {
+            self.send_release(None, None);
         }
     }
 }

@@ -123,7 +123,7 @@ impl HttpCall {
     /// The same call, kept open while the server is silent, so that a late answer still arrives. The caller needs its own
     /// timeout to try another server meanwhile.
     #[must_use]
-    pub(crate) fn heard_late(self) -> Self {
+    pub(crate) fn outlasting_silence(self) -> Self {
         Self { answer_within: LATE_ANSWER_WITHIN, outlasts_silence: true, ..self }
     }
 
@@ -211,7 +211,7 @@ impl HttpServer {
     }
 
     /// Whether the server answers that it is alive.
-    pub(crate) async fn lives(&self) -> bool {
+    pub(crate) async fn is_alive(&self) -> bool {
         // An error response is a sign of life too, and a dead server's connections break.
         timeout_after_lookup(ALIVE_WITHIN, self.exchange(&HttpCall::get("/livez"), None))
             .await
@@ -230,7 +230,11 @@ impl HttpServer {
                 .is_err()
             {
                 let why = "the server accepts and says nothing";
-                return if has_lived { self.no_answer(why) } else { CallError::Silence(self.of_us(why)) };
+                return if has_lived {
+                    self.no_answer(why)
+                } else {
+                    CallError::Silence(self.no_answer_text(why))
+                };
             }
             has_lived = true;
         }
@@ -262,7 +266,9 @@ impl HttpServer {
         Box::pin(async move {
             let shown = self.secret.current();
             let response = self.exchange_as(call, last_event_id, shown.as_ref()).await?;
-            if response.status() == StatusCode::UNAUTHORIZED && self.secret.has_replaced(shown.as_ref()) {
+            if response.status() == StatusCode::UNAUTHORIZED
+                && self.secret.reload_after_refusal(shown.as_ref())
+            {
                 return self.exchange_as(call, last_event_id, self.secret.current().as_ref()).await;
             }
             Ok(response)
@@ -319,10 +325,10 @@ impl HttpServer {
     }
 
     fn no_answer(&self, why: &str) -> CallError {
-        CallError::NoAnswer(self.of_us(why))
+        CallError::NoAnswer(self.no_answer_text(why))
     }
 
-    fn of_us(&self, why: &str) -> Arc<str> {
+    fn no_answer_text(&self, why: &str) -> Arc<str> {
         format!("no answer from {}: {why}", self.url).into()
     }
 }

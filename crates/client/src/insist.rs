@@ -1,10 +1,10 @@
 //! Repeats a short request for a fixed time, whatever the client's retry timeout is.
 
+use crate::attempts::FailedAttempts;
 use crate::cells::{CellRoute, NextHop};
 use crate::decision::Decision;
 use crate::error::Error;
 use crate::links::{AttemptOutcome, Links, Round};
-use crate::patience::Patience;
 use crate::request::Request;
 use crate::wire::PAUSE;
 use kunci_process::{sleep, timeout};
@@ -26,7 +26,7 @@ pub(crate) enum Addressee<'a, 'b> {
 
 /// Repeats a request every 200 ms until a server decides it, for 5 s at most.
 pub(crate) async fn insist(mut to: Addressee<'_, '_>, request: &Request) -> Result<Decision, Error> {
-    let mut patience = Patience::new(BUDGET);
+    let mut attempts = FailedAttempts::new(BUDGET);
     let decided = {
         let tries = pin!(async {
             let mut round = Round::default();
@@ -35,20 +35,20 @@ pub(crate) async fn insist(mut to: Addressee<'_, '_>, request: &Request) -> Resu
                     Addressee::Cell(links) => links,
                     Addressee::Owner(route) => &route.cell.links,
                 };
-                let passing = match links.attempt(request, Some(ANSWER_WITHIN), &mut round).await {
+                let transient = match links.attempt(request, Some(ANSWER_WITHIN), &mut round).await {
                     AttemptOutcome::Decided(decision, _) => return decision,
                     AttemptOutcome::Failed(error) => {
-                        patience.no_answer(&error);
+                        attempts.record_no_answer(&error);
                         continue;
                     }
-                    AttemptOutcome::Passing(passing) => Some(passing),
+                    AttemptOutcome::Transient(transient) => Some(transient),
                     AttemptOutcome::NoneLeft => None,
                 };
                 round.begin_anew();
                 let mut hop = NextHop::AfterPause;
                 if let Addressee::Owner(route) = &mut to {
                     let asked = route.cell.clone();
-                    match passing.as_ref().map(|passing| &passing.owner) {
+                    match transient.as_ref().map(|transient| &transient.owner) {
                         Some(Some(owner)) => hop = route.follow(owner),
                         None if route.leave_unreachable() => hop = NextHop::Now,
                         _ => {}
@@ -57,9 +57,9 @@ pub(crate) async fn insist(mut to: Addressee<'_, '_>, request: &Request) -> Resu
                         round = Round::default();
                     }
                 }
-                match (hop, passing) {
+                match (hop, transient) {
                     (NextHop::Now, _) => continue,
-                    (NextHop::AfterPause, Some(passing)) => patience.refused(passing),
+                    (NextHop::AfterPause, Some(transient)) => attempts.record_transient(transient),
                     _ => {}
                 }
                 sleep(PAUSE).await;
@@ -67,5 +67,5 @@ pub(crate) async fn insist(mut to: Addressee<'_, '_>, request: &Request) -> Resu
         });
         timeout(BUDGET, tries).await
     };
-    decided.map_err(|_| patience.over())
+    decided.map_err(|_| attempts.timeout_error())
 }

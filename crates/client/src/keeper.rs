@@ -10,7 +10,7 @@ use crate::clock::LeaseClock;
 use crate::links::{Links, Round};
 use crate::release;
 use crate::renew;
-use crate::renewer::{Key, Renewal, Renewer};
+use crate::renewer::{Renewal, RenewalKey, Renewer};
 use crate::shared::Shared;
 use crate::state::{Ending, LeaseEnded, LeaseFacts, Loss};
 use crate::timing::Timing;
@@ -66,14 +66,14 @@ struct Keeper {
     links: Links,
     clock: LeaseClock,
     renewer: Renewer,
-    kept: BTreeMap<Key, ManagedLease>,
-    sessions: BTreeMap<Key, ManagedSession>,
+    kept: BTreeMap<RenewalKey, ManagedLease>,
+    sessions: BTreeMap<RenewalKey, ManagedSession>,
     /// Keeps that are under way, or whose answers are late.
     keeps: FuturesUnordered<BoxFuture<'static, Option<KeepResult>>>,
     /// Renewals that are under way. The answer for a lease that was released meanwhile is ignored.
-    renewals: FuturesUnordered<BoxFuture<'static, Option<(Key, Renewal, Round)>>>,
+    renewals: FuturesUnordered<BoxFuture<'static, Option<(RenewalKey, Renewal, Round)>>>,
     /// Renewals that timed out and are repeated on another connection. Their late answers still count.
-    late: FuturesUnordered<BoxFuture<'static, Option<(Key, Renewal, Round)>>>,
+    late: FuturesUnordered<BoxFuture<'static, Option<(RenewalKey, Renewal, Round)>>>,
     /// The open HTTP calls that each wait for the end of a lease. Native connections report an end without a call.
     ends: FuturesUnordered<BoxFuture<'static, Option<(LockKey, Ending)>>>,
     /// Reports of ended leases that came before the `Keep` command for that lease, with the times at which they came.
@@ -103,7 +103,7 @@ impl Keeper {
 
     async fn run(mut self, mut orders: mpsc::UnboundedReceiver<KeeperCommand>) {
         let mut alarm = self.clock.alarm();
-        let mut ended = self.links.ended();
+        let mut ended = self.links.subscribe_to_ends();
         let mut is_wanted = true;
         let mut commands = Vec::new();
         while is_wanted || !self.others.is_empty() {
@@ -124,9 +124,9 @@ impl Keeper {
                         // One read of a connection usually ends many releases.
                         while let Some(Some(())) = self.others.next().now_or_never() {}
                     }
-                    Some(ended) = ended.recv() => self.ended(ended),
+                    Some(ended) = ended.recv() => self.record_end(ended),
                     Some(ended) = self.ends.next() => if let Some((key, how)) = ended {
-                        self.ended_so(key, how);
+                        self.end_lock(key, how);
                     },
                     // Commands are polled last, so that a flood of them doesn't delay renewals.
                     count = orders.recv_many(&mut commands, COMMANDS_AT_ONCE), if is_wanted => {
@@ -134,7 +134,7 @@ impl Keeper {
                         commands.drain(..).for_each(|command| self.handle(command));
                     }
                 }
-                self.look();
+                self.send_due_renewals();
                 if self.others.is_empty() && (!is_wanted || !self.settling.is_empty()) {
                     self.settle();
                 }
@@ -162,13 +162,13 @@ impl Keeper {
             KeeperCommand::Keep(keep) => self.keep(keep),
             KeeperCommand::KeepSession(session) => self.keep_session(session),
             KeeperCommand::Join(join) => self.join(join),
-            KeeperCommand::SessionEnded { key, how } => self.session_ended(key, how),
+            KeeperCommand::SessionEnded { key, how } => self.end_session(key, how),
             KeeperCommand::Forget { key } => self.forget(key),
             KeeperCommand::Release { key, lease, close, reply } => {
                 self.forget(key);
                 let links = self.links.clone();
                 self.others.push(Box::pin(async move {
-                    let released = release::give_back(&links, &lease, close).await;
+                    let released = release::release_for_holder(&links, &lease, close).await;
                     if let Some(reply) = reply {
                         let _ = reply.send(released);
                     }
@@ -176,7 +176,7 @@ impl Keeper {
             }
             KeeperCommand::Transfer { key, order } => {
                 if let (Some(facts), Some(kept)) =
-                    (self.renewer.ended(key.key, Ending::Transferred), self.kept.get(&key.key))
+                    (self.renewer.record_end(key.key, Ending::Transferred), self.kept.get(&key.key))
                 {
                     kept.shared.publish(facts);
                 } else if let Some(joined) = self.take_from_session(key) {
@@ -206,7 +206,7 @@ impl Keeper {
         let stop = CancellationToken::new();
         let (links, lease, forgotten) = (self.links.clone(), lease.clone(), stop.clone());
         self.ends.push(Box::pin(async move {
-            let how = forgotten.run_until_cancelled(renew::ended(&links, &lease)).await?;
+            let how = forgotten.run_until_cancelled(renew::wait_for_end(&links, &lease)).await?;
             Some((lock, how))
         }));
         Some(stop)
@@ -217,7 +217,7 @@ impl Keeper {
         // A report from before the request is about another lease: a rebuilt cluster may use a token again.
         let is_it = |(ended, at): &&(LeaseEnded, Moment)| ended.token == lock.token && *at >= sent_at;
         if let Some((ended, _)) = self.early_ends.iter().find(is_it).copied() {
-            self.ended_so(lock, ended.how);
+            self.end_lock(lock, ended.how);
         }
     }
 
@@ -230,8 +230,8 @@ impl Keeper {
     }
 
     /// Sends the renewals that are due, and publishes changes.
-    fn look(&mut self) {
-        let due = self.renewer.due(self.clock.now());
+    fn send_due_renewals(&mut self) {
+        let due = self.renewer.take_due(self.clock.now());
         for (key, facts) in due.changed {
             self.publish(key, facts);
         }
@@ -245,7 +245,7 @@ impl Keeper {
                 self.send_keep(key);
                 continue;
             }
-            debug_assert!(self.kept.contains_key(&key), "lease {key} is due, and its names are unknown");
+            debug_assert!(self.kept.contains_key(&key), "{key:?} is due, and its names are unknown");
             let Some(kept) = self.kept.get_mut(&key) else { continue };
             let links = self.links.clone();
             let (lease, within) = (kept.lease.clone(), kept.timing.answer_within);
@@ -262,8 +262,8 @@ impl Keeper {
     /// Passes the result of a renewal to the renewer, and goes on waiting for its attempts that may still be answered.
     fn record(
         &mut self,
-        renewal: Option<(Key, Renewal, Round)>,
-        record: fn(&mut Renewer, Key, Renewal, Moment) -> Option<LeaseFacts>,
+        renewal: Option<(RenewalKey, Renewal, Round)>,
+        record: fn(&mut Renewer, RenewalKey, Renewal, Moment) -> Option<LeaseFacts>,
     ) {
         let Some((key, renewal, mut round)) = renewal else { return };
         if let Some(facts) = record(&mut self.renewer, key, renewal, self.clock.now()) {
@@ -278,18 +278,18 @@ impl Keeper {
     }
 
     /// The server reported, unasked, that a lease has ended.
-    fn ended(&mut self, ended: LeaseEnded) {
+    fn record_end(&mut self, ended: LeaseEnded) {
         let single = || self.kept.values().map(|kept| kept.lock).find(|lock| lock.token == ended.token);
         if let Some(lock) = self.find_in_sessions(ended.token).or_else(single) {
-            self.ended_so(lock, ended.how);
+            self.end_lock(lock, ended.how);
         } else {
             self.early_ends.push_front((ended, self.clock.now()));
             self.early_ends.truncate(EARLY_ENDS_MAX);
         }
     }
 
-    fn ended_so(&mut self, lock: LockKey, how: Ending) {
-        if let Some(facts) = self.renewer.ended(lock.key, how) {
+    fn end_lock(&mut self, lock: LockKey, how: Ending) {
+        if let Some(facts) = self.renewer.record_end(lock.key, how) {
             self.publish(lock.key, facts);
         } else if let Some(joined) = self.take_from_session(lock) {
             let loss = Loss::Ended(how);
@@ -299,7 +299,7 @@ impl Keeper {
     }
 
     /// Publishes the new state of an entry of the renewer: a lease or a session.
-    fn publish(&mut self, key: Key, facts: LeaseFacts) {
+    fn publish(&mut self, key: RenewalKey, facts: LeaseFacts) {
         let Some(kept) = self.kept.get(&key) else { return self.publish_session(key, facts) };
         kept.shared.publish(facts);
         if let Some(loss) = facts.lost {

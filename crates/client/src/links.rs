@@ -19,7 +19,7 @@ use crate::decision::{Answered, Decision};
 use crate::http::HttpServer;
 use crate::request::Request;
 use crate::state::LeaseEnded;
-use crate::wire::Passing;
+use crate::wire::Transient;
 use choice::{Candidate, Health, LinkId, choose};
 use cluster_view::ClusterView;
 use futures::future::BoxFuture;
@@ -87,7 +87,7 @@ pub(crate) enum AttemptOutcome {
     /// A decision, and when its request was sent.
     Decided(Decision, Moment),
     /// A transient error: the server can't decide now, or doesn't lead.
-    Passing(Passing),
+    Transient(Transient),
     /// No answer on one connection.
     Failed(CallError),
     /// Every connection has been tried.
@@ -186,8 +186,8 @@ impl Links {
     }
 
     /// Leases that servers reported as ended without being asked. Only the first receiver gets them.
-    pub(crate) fn ended(&self) -> mpsc::Receiver<LeaseEnded> {
-        self.0.cluster_view.ended()
+    pub(crate) fn subscribe_to_ends(&self) -> mpsc::Receiver<LeaseEnded> {
+        self.0.cluster_view.subscribe_to_ends()
     }
 
     /// The id of the cluster that was connected last.
@@ -223,8 +223,8 @@ impl Links {
         }
         match (tried, refused.take()) {
             (AttemptOutcome::Failed(_) | AttemptOutcome::NoneLeft, Some((decision, sent_at))) => {
-                Passing::read(&decision)
-                    .map_or(AttemptOutcome::Decided(decision, sent_at), AttemptOutcome::Passing)
+                Transient::read(&decision)
+                    .map_or(AttemptOutcome::Decided(decision, sent_at), AttemptOutcome::Transient)
             }
             (tried, _) => tried,
         }
@@ -242,28 +242,28 @@ impl Links {
             let sent_at = self.0.clock.now();
             let outcome = link.call(request, within).await;
             // A decision ends the round, so the usual request needs no list.
-            if !matches!(&outcome, LinkOutcome::Answered(Answered::Decided(decision)) if Passing::read(decision).is_none())
+            if !matches!(&outcome, LinkOutcome::Answered(Answered::Decided(decision)) if Transient::read(decision).is_none())
             {
                 tried.push(link.id);
             }
             let leader = match outcome {
                 LinkOutcome::Answered(Answered::Decided(decision)) => {
-                    return (self.decided(&link, decision, sent_at), None);
+                    return (self.record_decision(&link, decision, sent_at), None);
                 }
                 LinkOutcome::Answered(Answered::Moved(leader)) => leader,
                 LinkOutcome::NotYet { why, late } => {
-                    self.0.cluster_view.is_late(&link.address);
+                    self.0.cluster_view.record_late_answer(&link.address);
                     let (cluster_view, address) = (self.0.cluster_view.clone(), link.address.clone());
                     let late = Box::pin(late_decision(late, sent_at, cluster_view, address));
                     return (AttemptOutcome::Failed(CallError::NoAnswer(why)), Some(late));
                 }
                 LinkOutcome::Failed(error) => {
-                    self.0.cluster_view.leads_no_more(&link.address);
+                    self.0.cluster_view.forget_leader(&link.address);
                     let failed = match error {
                         // A server was reached, and named a leader that can't be reached.
-                        CallError::NotSent(why) if redirects > 0 => {
-                            AttemptOutcome::Passing(Passing::leader_gone(format!("redirected, and {why}")))
-                        }
+                        CallError::NotSent(why) if redirects > 0 => AttemptOutcome::Transient(
+                            Transient::leader_gone(format!("redirected, and {why}")),
+                        ),
                         error => AttemptOutcome::Failed(error),
                     };
                     return (failed, None);
@@ -273,26 +273,26 @@ impl Links {
                 Some(next) => link = next,
                 None => {
                     let circle = format!("redirected in a circle to {leader}");
-                    return (AttemptOutcome::Passing(Passing::no_leader(circle)), None);
+                    return (AttemptOutcome::Transient(Transient::no_leader(circle)), None);
                 }
             }
         }
         let lost = format!("redirected {REDIRECTS_MAX} times without finding the leader");
-        (AttemptOutcome::Passing(Passing::no_leader(lost)), None)
+        (AttemptOutcome::Transient(Transient::no_leader(lost)), None)
     }
 }
 
 impl Links {
     /// Turns an answer into the outcome of a try, and notes what it says about the leader.
-    fn decided(&self, link: &Link, decision: Decision, sent_at: Moment) -> AttemptOutcome {
-        let Some(passing) = Passing::read(&decision) else {
-            self.0.cluster_view.leads(&link.address);
+    fn record_decision(&self, link: &Link, decision: Decision, sent_at: Moment) -> AttemptOutcome {
+        let Some(transient) = Transient::read(&decision) else {
+            self.0.cluster_view.set_leader(&link.address);
             return AttemptOutcome::Decided(decision, sent_at);
         };
-        if passing.is_no_leader() {
-            self.0.cluster_view.leads_no_more(&link.address);
+        if transient.is_no_leader() {
+            self.0.cluster_view.forget_leader(&link.address);
         }
-        AttemptOutcome::Passing(passing)
+        AttemptOutcome::Transient(transient)
     }
 }
 
@@ -309,7 +309,7 @@ impl LinksState {
                 }
                 Peers::Http(servers) => {
                     let _inside = self.runtime.enter();
-                    for (id, server) in (0..).zip(servers) {
+                    for (id, server) in (0..).map(LinkId).zip(servers) {
                         let (cluster_view, stop) = (self.cluster_view.clone(), self.stop.clone());
                         links.push(Arc::new(Link::over_http(id, server.clone(), cluster_view, stop)));
                     }
@@ -340,7 +340,7 @@ impl LinksState {
         connector: &NodeConnector,
         source: Source,
     ) -> Arc<Link> {
-        let id = self.next_id.fetch_add(1, Ordering::Relaxed);
+        let id = LinkId(self.next_id.fetch_add(1, Ordering::Relaxed));
         let _inside = self.runtime.enter();
         let (connector, cluster_view) = (connector.clone(), self.cluster_view.clone());
         let link =
@@ -368,7 +368,7 @@ impl LinksState {
 
     /// The connection to the leader that a redirect named; `None` if this round has tried it.
     fn follow(&self, leader: &str, tried: &[LinkId]) -> Option<Arc<Link>> {
-        self.cluster_view.leads(leader);
+        self.cluster_view.set_leader(leader);
         let links = self.all().clone();
         let there: Vec<&Arc<Link>> = links.iter().filter(|link| *link.address == *leader).collect();
         if there.is_empty() {

@@ -60,7 +60,7 @@ struct Options {
 
 impl Options {
     /// Checks the options, and fills in the defaults.
-    fn wanted(&self, core: &Core, locks: LockSet) -> Result<LockSpec, Error> {
+    fn spec(&self, core: &Core, locks: LockSet) -> Result<LockSpec, Error> {
         let ttl = self.ttl.unwrap_or(TTL_DEFAULT);
         let timing = Timing::new(ttl, self.renew_every, core.answer_within);
         let wait = match self.wait {
@@ -190,7 +190,7 @@ impl LockRequest {
     ///
     /// No error leaves a lock behind.
     pub async fn acquire(self) -> Result<HeldLock, Error> {
-        acquire::acquire(&self.core, &self.wanted()?).await
+        acquire::acquire(&self.core, &self.spec()?).await
     }
 
     /// Takes the lock if it is free and nobody waits for it.
@@ -214,19 +214,19 @@ impl LockRequest {
     /// [`ResourceClosed`](crate::ErrorKind::ResourceClosed) or [`WaitersAhead`](crate::ErrorKind::WaitersAhead) if
     /// the resource isn't free; [`Error::is_not_free`] is true for all four. Otherwise as [`LockRequest::acquire`].
     pub async fn try_acquire(self) -> Result<HeldLock, Error> {
-        acquire::acquire(&self.core, &self.wanted_at_once()?).await
+        acquire::acquire(&self.core, &self.spec_without_wait()?).await
     }
 
     pub(crate) fn core(&self) -> &Core {
         &self.core
     }
 
-    pub(crate) fn wanted(&self) -> Result<LockSpec, Error> {
-        self.options.wanted(&self.core, self.names.locks(self.mode.map_err(Error::invalid)?)?)
+    pub(crate) fn spec(&self) -> Result<LockSpec, Error> {
+        self.options.spec(&self.core, self.names.locks(self.mode.map_err(Error::invalid)?)?)
     }
 
-    pub(crate) fn wanted_at_once(&self) -> Result<LockSpec, Error> {
-        Ok(LockSpec { wait: Wait::Try, ..self.wanted()? })
+    pub(crate) fn spec_without_wait(&self) -> Result<LockSpec, Error> {
+        Ok(LockSpec { wait: Wait::Try, ..self.spec()? })
     }
 
     /// Runs `body` under the lock, then releases it and returns what `body` returned.

@@ -68,7 +68,7 @@ impl RunOnce {
 
     /// The job's lock; `None` if the job is to be skipped.
     pub(crate) async fn acquire(&self) -> Result<Option<HeldLock>, Error> {
-        let locks = self.request.wanted_at_once()?.locks;
+        let locks = self.request.spec_without_wait()?.locks;
         if !locks.mode().is_exclusive() {
             return Err(Error::invalid("a job that runs once has one holder: leave out shared and permits"));
         }

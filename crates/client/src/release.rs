@@ -52,7 +52,7 @@ pub(crate) enum UnclaimedGrant {
 
 /// Releases a lease for its holder. If the policy refuses to keep the resource closed for `close`, the lease is released
 /// without that option, because its holder no longer uses it.
-pub(crate) async fn give_back(
+pub(crate) async fn release_for_holder(
     links: &Links,
     lease: &LeaseNames,
     close: Option<CloseFor>,
@@ -88,7 +88,7 @@ async fn release_with(links: &Links, lease: &LeaseNames, close: Option<CloseFor>
             Some(ending) => Err(Error::lost(Loss::Ended(ending), Certainty::NotApplied)),
             None => Err(Error::refused(*problem)),
         },
-        _ => Err(Error::astray()),
+        _ => Err(Error::unexpected_response()),
     }
 }
 
@@ -129,7 +129,7 @@ pub(crate) async fn take_back(request: OpenRequest) {
                 release(&route.cell.links, &LeaseNames { resource: resource.clone(), lease_id, session })
                     .await
             }
-            Err(_) => Err(Error::astray()),
+            Err(_) => Err(Error::unexpected_response()),
         },
         // The request is cancelled, or had ended before.
         Ok(_) => Ok(()),
@@ -164,7 +164,7 @@ fn repeat_in_session(links: &Links, session: Option<&Arc<Session>>, mut request:
             round.begin_anew();
             let decided = match links.attempt(&request, Some(ANSWER_WITHIN), &mut round).await {
                 AttemptOutcome::Decided(decision, _) => Some(decision),
-                AttemptOutcome::Passing(passing) if passing.owner.is_some() => {
+                AttemptOutcome::Transient(transient) if transient.owner.is_some() => {
                     ask_owner(&session, &request).await
                 }
                 _ => None,

@@ -49,7 +49,7 @@ pub(crate) async fn attempt(
     let connections = links.count();
     match links.attempt(request, Some(within), round).await {
         AttemptOutcome::Decided(decision, sent_at) => Ok((decision, sent_at)),
-        AttemptOutcome::Passing(_) => Err(Failure::Refused { connections }),
+        AttemptOutcome::Transient(_) => Err(Failure::Refused { connections }),
         AttemptOutcome::Failed(_) | AttemptOutcome::NoneLeft => Err(Failure::NoAnswer { connections }),
     }
 }
@@ -81,7 +81,7 @@ pub(crate) fn lease_time(body: &RenewBody, sent_at: Moment) -> LeaseTime {
 
 /// Waits until a server reports that the lease has ended, and returns how. On native connections the server reports
 /// this unasked; over HTTP a call has to be open.
-pub(crate) async fn ended(links: &Links, lease: &LeaseNames) -> Ending {
+pub(crate) async fn wait_for_end(links: &Links, lease: &LeaseNames) -> Ending {
     let proof = EndedRequest::from(&Proof::LeaseId(lease.lease_id));
     let call = HttpCall::post(format!("{}/ended", lock_path(&lease.resource)), &proof);
     let request = Request::Call(call.within(HELD_OPEN_MAX));

@@ -11,8 +11,9 @@ use lease::Lease;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-/// The id of a lease within one client.
-pub(crate) type Key = u64;
+/// The id of a lease or a session within one client.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct RenewalKey(pub(crate) u64);
 
 /// The most renewals under way at once. A connection carries 4,096 requests at most.
 pub(crate) const ON_THEIR_WAY_MAX: usize = 1_024;
@@ -70,31 +71,31 @@ pub(crate) enum Failure {
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct Due {
     /// Send a renewal for each, in this order; report each result with [`Renewer::record`].
-    pub(crate) renew: Vec<Key>,
+    pub(crate) renew: Vec<RenewalKey>,
     /// The leases whose state has changed, each with its new state.
-    pub(crate) changed: Vec<(Key, LeaseFacts)>,
+    pub(crate) changed: Vec<(RenewalKey, LeaseFacts)>,
 }
 
 /// All leases of one client.
 #[derive(Debug, Default)]
 pub(crate) struct Renewer {
-    leases: BTreeMap<Key, Lease>,
+    leases: BTreeMap<RenewalKey, Lease>,
     /// The leases by the time of their next renewal.
-    renewals: BTreeSet<(Moment, Key)>,
+    renewals: BTreeSet<(Moment, RenewalKey)>,
     /// The leases whose renewal is due but not sent, because too many are under way; ordered by deadline. These aren't in
     /// `renewals`.
-    ready: BTreeSet<(Moment, Key)>,
-    /// When [`Self::due`] was last asked.
+    ready: BTreeSet<(Moment, RenewalKey)>,
+    /// When [`Self::take_due`] was last asked.
     asked_at: Moment,
     /// The leases by the time at which they become uncertain or lost.
-    turns: BTreeSet<(Moment, Key)>,
+    turns: BTreeSet<(Moment, RenewalKey)>,
     on_their_way: usize,
 }
 
 impl Renewer {
     /// Begins to keep a lease, and returns the first facts about it.
-    pub(crate) fn keep(&mut self, key: Key, granted: &Granted) -> LeaseFacts {
-        debug_assert!(!self.leases.contains_key(&key), "lease {key} is kept twice");
+    pub(crate) fn keep(&mut self, key: RenewalKey, granted: &Granted) -> LeaseFacts {
+        debug_assert!(!self.leases.contains_key(&key), "{key:?} is kept twice");
         let lease = Lease::new(granted);
         let facts = lease.facts;
         self.put(key, lease);
@@ -102,7 +103,7 @@ impl Renewer {
     }
 
     /// Stops keeping a lease, because it is released or its holder is gone.
-    pub(crate) fn forget(&mut self, key: Key) {
+    pub(crate) fn forget(&mut self, key: RenewalKey) {
         if let Some(lease) = self.take(key)
             && lease.is_on_its_way
         {
@@ -115,21 +116,21 @@ impl Renewer {
         self.leases.len()
     }
 
-    /// When to ask [`Self::due`] again; `None` while there is nothing to wait for.
+    /// When to ask [`Self::take_due`] again; `None` while there is nothing to wait for.
     pub(crate) fn wake_at(&self) -> Option<Moment> {
-        let first = |leases: &BTreeSet<(Moment, Key)>| leases.first().map(|(at, _)| *at);
+        let first = |leases: &BTreeSet<(Moment, RenewalKey)>| leases.first().map(|(at, _)| *at);
         let renewal = if self.ready.is_empty() { first(&self.renewals) } else { Some(self.asked_at) };
         let renewal = renewal.filter(|_| self.on_their_way < ON_THEIR_WAY_MAX);
         renewal.into_iter().chain(first(&self.turns)).min()
     }
 
     /// The renewals and changes that are due at `now`. Each is returned once.
-    pub(crate) fn due(&mut self, now: Moment) -> Due {
+    pub(crate) fn take_due(&mut self, now: Moment) -> Due {
         let mut due = Due::default();
         while let Some((at, key)) = self.turns.first().copied()
             && at <= now
         {
-            self.change(key, &mut due.changed, |lease| lease.time_passed(now));
+            self.change(key, &mut due.changed, |lease| lease.advance_to(now));
         }
         self.asked_at = now;
         // This runs after every answer. Due leases move to `ready`, so that one that can't be sent yet isn't sorted again each
@@ -142,7 +143,7 @@ impl Renewer {
         while self.on_their_way < ON_THEIR_WAY_MAX
             && let Some((_, key)) = self.ready.first().copied()
         {
-            self.change(key, &mut due.changed, Lease::sent);
+            self.change(key, &mut due.changed, Lease::mark_sent);
             self.on_their_way += 1;
             due.renew.push(key);
         }
@@ -164,7 +165,7 @@ impl Renewer {
     }
 
     /// Notes the result of a renewal, and returns the new facts if they have changed.
-    pub(crate) fn record(&mut self, key: Key, renewal: Renewal, now: Moment) -> Option<LeaseFacts> {
+    pub(crate) fn record(&mut self, key: RenewalKey, renewal: Renewal, now: Moment) -> Option<LeaseFacts> {
         // An answer for a lease that isn't kept any more changes nothing.
         if !self.leases.get(&key).is_some_and(|lease| lease.is_on_its_way) {
             return None;
@@ -176,7 +177,7 @@ impl Renewer {
     }
 
     /// Notes that the server reported the end of a lease, and returns the new facts if they have changed.
-    pub(crate) fn ended(&mut self, key: Key, how: Ending) -> Option<LeaseFacts> {
+    pub(crate) fn record_end(&mut self, key: RenewalKey, how: Ending) -> Option<LeaseFacts> {
         let mut changed = Vec::new();
         self.change(key, &mut changed, |lease| lease.facts.lost = Some(Loss::Ended(how)));
         changed.pop().map(|(_, facts)| facts)
@@ -184,14 +185,19 @@ impl Renewer {
 
     /// Notes a late answer to a try that counted as failed. Like any answer, it counts from when its request was sent,
     /// and changes nothing after the deadline.
-    pub(crate) fn record_late(&mut self, key: Key, renewal: Renewal, now: Moment) -> Option<LeaseFacts> {
+    pub(crate) fn record_late(
+        &mut self,
+        key: RenewalKey,
+        renewal: Renewal,
+        now: Moment,
+    ) -> Option<LeaseFacts> {
         let mut changed = Vec::new();
-        self.change(key, &mut changed, |lease| lease.answered(renewal, now));
+        self.change(key, &mut changed, |lease| lease.record_answer(renewal, now));
         changed.pop().map(|(_, facts)| facts)
     }
 
     /// The leases whose renewal is due now or soon, so that one write carries them all.
-    fn near(&self, now: Moment) -> impl Iterator<Item = (Moment, Key)> {
+    fn near(&self, now: Moment) -> impl Iterator<Item = (Moment, RenewalKey)> {
         let is_due = self.renewals.first().is_some_and(|(at, _)| *at <= now);
         let until = now.plus(TOGETHER_MAX);
         self.renewals
@@ -204,14 +210,19 @@ impl Renewer {
             .copied()
     }
 
-    fn change(&mut self, key: Key, changed: &mut Vec<(Key, LeaseFacts)>, change: impl FnOnce(&mut Lease)) {
+    fn change(
+        &mut self,
+        key: RenewalKey,
+        changed: &mut Vec<(RenewalKey, LeaseFacts)>,
+        change: impl FnOnce(&mut Lease),
+    ) {
         let Some(mut lease) = self.take(key) else { return };
         let before = lease.facts;
         change(&mut lease);
         let LeaseFacts { deadline, doubt_at, is_final, .. } = lease.facts;
-        debug_assert!(deadline >= before.deadline, "the holder of lease {key} was promised a later deadline");
-        debug_assert!(is_final || !before.is_final, "lease {key} was final, and is renewed again");
-        debug_assert!(doubt_at.is_none_or(|at| at <= deadline), "lease {key} would be lost late");
+        debug_assert!(deadline >= before.deadline, "the holder of {key:?} was promised a later deadline");
+        debug_assert!(is_final || !before.is_final, "{key:?} was final, and is renewed again");
+        debug_assert!(doubt_at.is_none_or(|at| at <= deadline), "{key:?} would be lost late");
         if lease.facts != before {
             changed.push((key, lease.facts));
         }
@@ -223,19 +234,19 @@ impl Renewer {
         }
     }
 
-    fn take(&mut self, key: Key) -> Option<Lease> {
+    fn take(&mut self, key: RenewalKey) -> Option<Lease> {
         let lease = self.leases.remove(&key)?;
         if let Some(at) = lease.renew_at() {
             let was_planned =
                 self.renewals.remove(&(at, key)) || self.ready.remove(&(lease.facts.deadline, key));
-            debug_assert!(was_planned, "lease {key} would never have been renewed");
+            debug_assert!(was_planned, "{key:?} would never have been renewed");
         }
         let was_watched = self.turns.remove(&(lease.turns_at(), key));
-        debug_assert!(was_watched, "the loss of lease {key} would never have been reported");
+        debug_assert!(was_watched, "the loss of {key:?} would never have been reported");
         Some(lease)
     }
 
-    fn put(&mut self, key: Key, lease: Lease) {
+    fn put(&mut self, key: RenewalKey, lease: Lease) {
         if let Some(at) = lease.renew_at() {
             self.renewals.insert((at, key));
         }
@@ -244,10 +255,11 @@ impl Renewer {
     }
 
     /// Counts every lease as lost, because none is renewed any more.
-    pub(crate) fn give_up(&mut self) -> Vec<(Key, LeaseFacts)> {
+    pub(crate) fn give_up(&mut self) -> Vec<(RenewalKey, LeaseFacts)> {
         let given_up = std::mem::take(self);
-        let lost =
-            |(key, lease): (Key, Lease)| (key, LeaseFacts { lost: Some(Loss::ClientGone), ..lease.facts });
+        let lost = |(key, lease): (RenewalKey, Lease)| {
+            (key, LeaseFacts { lost: Some(Loss::ClientGone), ..lease.facts })
+        };
         given_up.leases.into_iter().map(lost).collect()
     }
 }

@@ -190,7 +190,8 @@ impl Request {
         match self {
             Self::Acquire(acquire, session) => acquire.call(session.as_ref(), longest_wait_ms),
             Self::Renew(renewed) => {
-                HttpCall::post(post(&renewed.resource, "renew"), &RenewRequest::from(renewed)).heard_late()
+                HttpCall::post(post(&renewed.resource, "renew"), &RenewRequest::from(renewed))
+                    .outlasting_silence()
             }
             Self::Release { resource, proof, close, session } => {
                 let release = ReleaseArguments { proof: proof.clone(), close_for: *close };
@@ -254,7 +255,7 @@ fn session_call(request: &SessionRequest) -> HttpCall {
             HttpCall::post("/sessions", &body)
         }
         SessionRequest::Keep(proof) => {
-            HttpCall::post(path(proof, "keep"), &OwnSessionRequest::new(&proof.secret)).heard_late()
+            HttpCall::post(path(proof, "keep"), &OwnSessionRequest::new(&proof.secret)).outlasting_silence()
         }
         SessionRequest::List(proof, after) => {
             HttpCall::post(path(proof, "leases"), &SessionTokensRequest::new(&proof.secret, *after))

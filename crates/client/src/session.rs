@@ -6,7 +6,7 @@ use crate::cells::ClientCells;
 use crate::client::Core;
 use crate::clock::LeaseClock;
 use crate::grant::jitter;
-use crate::renewer::{Granted, Key, LeaseTime};
+use crate::renewer::{Granted, LeaseTime, RenewalKey};
 use crate::state::LeaseFacts;
 use crate::timing::Timing;
 use kunci_api::{KeptBody, SessionGrant, SessionProof};
@@ -45,7 +45,7 @@ impl Kept {
 #[derive(Debug)]
 pub(crate) struct Session {
     /// Its entry in the renewer.
-    pub(crate) key: Key,
+    pub(crate) key: RenewalKey,
     pub(crate) proof: SessionProof,
     pub(crate) timing: Timing,
     /// Cancelled when the session is no longer kept.

@@ -28,6 +28,13 @@ const ASK_AGAIN_AFTER: Duration = Duration::from_secs(60);
 /// A begin that is under way. Its result is `None` if the cluster has no sessions.
 type Beginning = BoxFuture<'static, Result<Option<Arc<Session>>, Error>>;
 
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum SessionMode {
+    On,
+    Off,
+    OnlyIfGuarded,
+}
+
 /// The sessions in one cell, for a client that has them turned on.
 #[derive(Debug)]
 pub(crate) struct Sessions {
@@ -60,13 +67,14 @@ pub(crate) enum SessionChoice {
 }
 
 impl Sessions {
-    /// Applies the option `sessions`, whose default is on under a guardian. Returns `None` if sessions are off.
-    pub(crate) fn of_option(is_on: Option<bool>) -> Option<Self> {
-        if is_on == Some(false) {
-            return None;
-        }
-        let guard = guard::inherited();
-        (is_on.is_some() || guard.is_some()).then(|| Self { guard, known: Mutex::default() })
+    /// Returns `None` if this process uses no sessions.
+    pub(crate) fn new(mode: SessionMode) -> Option<Self> {
+        let guard = match mode {
+            SessionMode::On => guard::inherited(),
+            SessionMode::Off => return None,
+            SessionMode::OnlyIfGuarded => Some(guard::inherited()?),
+        };
+        Some(Self { guard, known: Mutex::default() })
     }
 
     pub(crate) fn for_other_cell(&self) -> Self {

@@ -76,8 +76,8 @@ impl Status {
             None => Sharing::Exclusive,
         };
         Ok(Self::Held {
-            holder: holder.ok_or_else(Error::astray)?,
-            token: token.ok_or_else(Error::astray)?,
+            holder: holder.ok_or_else(Error::unexpected_response)?,
+            token: token.ok_or_else(Error::unexpected_response)?,
             remaining: Duration::from_millis(remaining_ms.unwrap_or_default()),
             queue_length,
             holders: listed.holder_count.unwrap_or(1),

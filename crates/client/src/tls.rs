@@ -68,7 +68,7 @@ impl Tls {
         let host = host_of(address).unwrap_or_default().trim_matches(['[', ']']);
         let name = ServerName::try_from(host.to_owned()).map_err(io::Error::other)?;
         let connecting = TlsConnector::from(self.config()).connect(name, stream);
-        Ok(Box::new(SecuredStream(connecting.await.map_err(in_words)?)))
+        Ok(Box::new(SecuredStream(connecting.await.map_err(with_advice)?)))
     }
 
     /// The configuration from the files as they are now, so that a long-running program uses renewed certificates.
@@ -136,7 +136,7 @@ impl AsyncRead for SecuredStream {
         cx: &mut Context<'_>,
         into: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.0).poll_read(cx, into).map_err(in_words)
+        Pin::new(&mut self.0).poll_read(cx, into).map_err(with_advice)
     }
 }
 
@@ -155,14 +155,14 @@ impl AsyncWrite for SecuredStream {
 }
 
 /// The same error, saying what to do about it.
-fn in_words(error: io::Error) -> io::Error {
+fn with_advice(error: io::Error) -> io::Error {
     match error.get_ref().and_then(|cause| cause.downcast_ref::<rustls::Error>()) {
-        Some(cause) => io::Error::new(error.kind(), words(cause)),
+        Some(cause) => io::Error::new(error.kind(), advice(cause)),
         None => error,
     }
 }
 
-fn words(error: &rustls::Error) -> String {
+fn advice(error: &rustls::Error) -> String {
     match error {
         rustls::Error::InvalidCertificate(error) => match error {
             // `BadSignature` means that another authority with the same name signed the certificate.

@@ -109,7 +109,7 @@ async fn transfer(
         Ok(Decision::Refused(problem)) => *problem,
         unknown => {
             release_if_in_session(links, old);
-            return Err(unknown.err().unwrap_or_else(Error::astray));
+            return Err(unknown.err().unwrap_or_else(Error::unexpected_response));
         }
     };
     if let Some(ending) = ending(&problem) {

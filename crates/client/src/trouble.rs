@@ -15,11 +15,11 @@ pub struct Trouble {
 
 /// Publishes the current `Trouble` of one client, so that a program can show it to people.
 #[derive(Debug, Default)]
-pub(crate) struct Troubles(watch::Sender<Option<Trouble>>);
+pub(crate) struct FailureReport(watch::Sender<Option<Trouble>>);
 
-impl Troubles {
+impl FailureReport {
     /// Notes that a try failed for this reason.
-    pub(crate) fn is_that(&self, now: Moment, why: &impl Display) {
+    pub(crate) fn record(&self, now: Moment, why: &impl Display) {
         self.0.send_modify(|trouble| {
             let since = trouble.as_ref().map_or(now, |trouble| trouble.since);
             *trouble = Some(Trouble { since, why: why.to_string() });
@@ -27,7 +27,7 @@ impl Troubles {
     }
 
     /// Notes that a server has decided a request.
-    pub(crate) fn is_over(&self) {
+    pub(crate) fn clear(&self) {
         // Usually there is no trouble, and then nobody has to be notified.
         if self.0.borrow().is_some() {
             self.0.send_replace(None);

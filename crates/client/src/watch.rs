@@ -89,7 +89,7 @@ impl Watch {
             };
             let Watched::Interrupted(why) = outcome else { return Ok(()) };
             let (kind, limit) = match self.unavailable {
-                Some(code) => (ErrorKind::Unavailable(code), core.patience),
+                Some(code) => (ErrorKind::Unavailable(code), core.retry_timeout),
                 None => (ErrorKind::Unreachable, core.outage),
             };
             if self.turn >= self.servers.len() && core.clock.now().plus(Self::PAUSE).since(began_at) >= limit
@@ -111,7 +111,7 @@ impl Watch {
                 Err(why) => {
                     // No revision was read yet, so the next stream may come from any cluster.
                     self.cluster = None;
-                    return self.interrupted(why);
+                    return self.interrupt(why);
                 }
             }
         }
@@ -133,7 +133,7 @@ impl Watch {
             let Some(stream) = &mut self.stream else { return self.connect().await };
             match stream.next().await {
                 Ok(events) => self.arrived.extend(events),
-                Err(why) => return Ok(self.interrupted(why)),
+                Err(why) => return Ok(self.interrupt(why)),
             }
         }
     }
@@ -166,7 +166,7 @@ impl Watch {
         let query = [("prefix", self.prefix.clone()), ("after", after), ("cluster", self.cluster.clone())];
         let call = HttpCall::get(with_query("/events", &query)).in_cell(self.cell.clone());
         let Some(server) = self.servers.get(self.turn % self.servers.len().max(1)) else {
-            return Err(Error::astray());
+            return Err(Error::unexpected_response());
         };
         match server.stream(&call, self.last_seen()).await {
             Ok(Ok(mut stream)) => {
@@ -175,16 +175,16 @@ impl Watch {
                 self.stream = Some(Events::new(stream));
                 Ok(Watched::Connected)
             }
-            Ok(Err(problem)) => self.refused(*problem),
-            Err(error) => Ok(self.interrupted(error.to_string())),
+            Ok(Err(problem)) => self.handle_refusal(*problem),
+            Err(error) => Ok(self.interrupt(error.to_string())),
         }
     }
 
-    fn refused(&mut self, problem: Problem) -> Result<Watched, Error> {
+    fn handle_refusal(&mut self, problem: Problem) -> Result<Watched, Error> {
         match problem.code {
             code if code.status() == 503 => {
                 self.unavailable = Some(code);
-                Ok(self.interrupted(problem.detail))
+                Ok(self.interrupt(problem.detail))
             }
             // The servers answer, so the next call needs no pause.
             Code::OtherHistory if self.cluster.is_some() => {
@@ -204,7 +204,7 @@ impl Watch {
         }
     }
 
-    fn interrupted(&mut self, why: String) -> Watched {
+    fn interrupt(&mut self, why: String) -> Watched {
         (self.stream, self.is_interrupted) = (None, true);
         self.turn = self.turn.wrapping_add(1);
         Watched::Interrupted(why)

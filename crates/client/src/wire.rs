@@ -45,14 +45,14 @@ pub(crate) fn ended(ended: &native::Ended) -> LeaseEnded {
 
 /// A transient error: the same request may succeed in a moment, at this node or another.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Passing {
+pub(crate) struct Transient {
     pub(crate) problem: Box<Problem>,
     pub(crate) after: Duration,
     /// The cell that a redirect names.
     pub(crate) owner: Option<Box<OwningCell>>,
 }
 
-impl Passing {
+impl Transient {
     /// The leader can't be reached at its address.
     pub(crate) fn no_leader(detail: impl Into<String>) -> Self {
         Self { problem: Box::new(Problem::new(Code::NoLeader, detail)), after: PAUSE, owner: None }

@@ -98,7 +98,7 @@ impl<'a> AcquireLoop<'a> {
                 None => match self.session(&cell, &open.request_id).await {
                     Ok(session) => session,
                     Err(error) => {
-                        if Box::pin(repeats.goes_on_without_cell(wanted.locks.first(), &error)).await {
+                        if Box::pin(repeats.try_other_cell(wanted.locks.first(), &error)).await {
                             continue;
                         }
                         match repeats.certainty() {

@@ -6,26 +6,26 @@ use crate::error::{Error, ErrorKind};
 use crate::links::{AttemptOutcome, Round};
 use crate::request::{AcquireOne, Request};
 use crate::timing::as_ms;
-use crate::wire::{PAUSE, Passing};
+use crate::wire::{PAUSE, Transient};
 use kunci_api::native::WaitFor;
 use kunci_types::ResourceName;
 use std::time::Duration;
 
 impl Repeats<'_> {
     /// Handles a redirect to another cell, or the response that the resource is moving.
-    pub(super) fn reroute(&mut self, passing: Passing) -> Result<(), Error> {
+    pub(super) fn reroute(&mut self, transient: Transient) -> Result<(), Error> {
         let now = self.core.clock.now();
-        self.pause = match passing.owner.as_ref().map(|owner| (self.route.follow(owner), owner)) {
+        self.pause = match transient.owner.as_ref().map(|owner| (self.route.follow(owner), owner)) {
             Some((NextHop::Now, _)) => Duration::ZERO,
-            Some((NextHop::AfterPause, _)) => self.pause_after(passing)?,
+            Some((NextHop::AfterPause, _)) => self.pause_after(transient)?,
             Some((NextHop::Unreachable, owner)) => {
                 self.pause_in_outage(now).map_err(|error| error.of_cell(&owner.cell))?
             }
             None => {
                 self.route.begin_anew();
-                self.core.trouble.is_that(now, &passing.problem.detail);
-                let limit = self.limited_wait().map(|(at, wait)| (at, wait.max(self.core.patience)));
-                self.patience.moving(passing, limit, now)?
+                self.core.failures.record(now, &transient.problem.detail);
+                let limit = self.limited_wait().map(|(at, wait)| (at, wait.max(self.core.retry_timeout)));
+                self.attempts.pause_while_moving(transient, limit, now)?
             }
         };
         Ok(())
@@ -34,7 +34,7 @@ impl Repeats<'_> {
     /// Turns to another cell, which may own the resource or know a better address.
     pub(super) fn leave_unreachable(&mut self) -> Result<(), Error> {
         let now = self.core.clock.now();
-        self.patience.nobody_since(now);
+        self.attempts.record_outage(now);
         // A connected cell answers soon. Trying all the others could take minutes.
         if !self.route.leave_unreachable() || (self.is_late(now) && !self.route.cell.links.are_up()) {
             self.pause = self.pause_in_outage(now)?;
@@ -43,18 +43,20 @@ impl Repeats<'_> {
     }
 
     /// Whether an acquire goes on although the current cell has begun no session for it, because another may own its resource.
-    pub(crate) async fn goes_on_without_cell(&mut self, resource: &ResourceName, error: &Error) -> bool {
+    pub(crate) async fn try_other_cell(&mut self, resource: &ResourceName, error: &Error) -> bool {
         if !self.route.cell.links.reach_cell() {
             return false;
         }
         if *error.kind() == ErrorKind::Unreachable {
-            self.patience.was_unreachable(error);
+            self.attempts.record_unreachable(error);
             return self.leave_unreachable().is_ok();
         }
         // A node redirects even without a quorum.
         let status = Request::Status { resource: resource.clone() };
         match self.route.cell.links.attempt(&status, Some(ANSWER_WITHIN), &mut Round::default()).await {
-            AttemptOutcome::Passing(passing) if passing.owner.is_some() => self.reroute(passing).is_ok(),
+            AttemptOutcome::Transient(transient) if transient.owner.is_some() => {
+                self.reroute(transient).is_ok()
+            }
             _ => false,
         }
     }

@@ -3,7 +3,7 @@
 use super::Join;
 use crate::error::Error;
 use crate::release::OpenRequest;
-use crate::renewer::{Granted, Key};
+use crate::renewer::{Granted, RenewalKey};
 use crate::session::Session;
 use crate::shared::Shared;
 use crate::state::Ending;
@@ -22,7 +22,7 @@ pub(crate) enum KeeperCommand {
     /// Give a lease the state of its session from now on.
     Join(Join),
     /// Count a session as lost, because a server said that it is over.
-    SessionEnded { key: Key, how: Ending },
+    SessionEnded { key: RenewalKey, how: Ending },
     /// Release a lease, and stop renewing it.
     Release {
         key: LockKey,
@@ -45,9 +45,9 @@ pub(crate) enum KeeperCommand {
 pub(crate) struct LockKey {
     /// The grant token.
     pub(crate) token: u64,
-    pub(crate) key: Key,
+    pub(crate) key: RenewalKey,
     /// The key of its session.
-    pub(crate) session: Option<Key>,
+    pub(crate) session: Option<RenewalKey>,
 }
 
 /// What identifies a lease in a request.

@@ -5,7 +5,7 @@
 use super::{Keeper, LeaseNames, LockKey, ManagedLease};
 use crate::keep;
 use crate::links::Round;
-use crate::renewer::{Granted, Key, Renewal, Renewer};
+use crate::renewer::{Granted, Renewal, RenewalKey, Renewer};
 use crate::session::{Kept, Retirement, Session, SessionUse};
 use crate::shared::Shared;
 use crate::state::{Ending, LeaseFacts, Loss};
@@ -49,7 +49,7 @@ pub(super) struct SessionLease {
 
 impl SessionLease {
     /// Gives the lock the session's state. Returns false if the keeper has to do more: see [`Keeper::separate`].
-    fn follows(&self, session: &Session, facts: LeaseFacts, newest: &Kept) -> bool {
+    fn follow(&self, session: &Session, facts: LeaseFacts, newest: &Kept) -> bool {
         self.is_final
             || (newest.final_lease(self.grant, session.timing).is_none() && self.shared.follow(facts))
     }
@@ -57,13 +57,13 @@ impl SessionLease {
 
 /// The result of a keep.
 pub(super) struct KeepResult {
-    key: Key,
+    key: RenewalKey,
     kept: Result<Kept, Renewal>,
     /// Set once the leases were listed: those that were in doubt at the keep's answer, and the tokens in the list.
     listed: Option<(Vec<LockKey>, BTreeSet<u64>)>,
     /// The attempts of this keep that may still be answered.
     round: Round,
-    record: fn(&mut Renewer, Key, Renewal, Moment) -> Option<LeaseFacts>,
+    record: fn(&mut Renewer, RenewalKey, Renewal, Moment) -> Option<LeaseFacts>,
 }
 
 impl Keeper {
@@ -84,7 +84,7 @@ impl Keeper {
         let Some(managed) = self.sessions.get_mut(&session.key) else { return };
         let joined =
             SessionLease { lease, shared, grant, is_final: false, _session: session, _listens: listens };
-        let follows = joined.follows(&managed.session, facts, &newest);
+        let follows = joined.follow(&managed.session, facts, &newest);
         managed.leases.insert(lock, joined);
         if !follows {
             self.separate(lock);
@@ -94,7 +94,7 @@ impl Keeper {
 
     /// The lock of a session that has this grant token.
     pub(super) fn find_in_sessions(&self, token: u64) -> Option<LockKey> {
-        let first = LockKey { token, key: Key::MIN, session: None };
+        let first = LockKey { token, key: RenewalKey(0), session: None };
         let next = self.sessions.values().filter_map(|managed| managed.leases.range(first..).next());
         next.map(|(lock, _)| *lock).find(|lock| lock.token == token)
     }
@@ -104,7 +104,7 @@ impl Keeper {
     }
 
     /// Sends the keep that is due, unless the session has been idle for its TTL.
-    pub(super) fn send_keep(&mut self, key: Key) {
+    pub(super) fn send_keep(&mut self, key: RenewalKey) {
         let Some(session) = self.sessions.get(&key).map(|managed| managed.session.clone()) else { return };
         if self.retire_if_idle(&session, session.timing.ttl) {
             return;
@@ -140,7 +140,7 @@ impl Keeper {
             }
             let missing =
                 listed.map(|(in_doubt, tokens)| managed.confirm(in_doubt, &tokens, kept.lost_count));
-            missing.into_iter().flatten().for_each(|lock| self.ended_so(lock, Ending::Unknown));
+            missing.into_iter().flatten().for_each(|lock| self.end_lock(lock, Ending::Unknown));
         }
         let renewal = kept.map_or_else(|other| other, |kept| Renewal::Renewed(kept.time));
         if let Some(facts) = record(&mut self.renewer, key, renewal, self.clock.now()) {
@@ -155,13 +155,13 @@ impl Keeper {
     }
 
     /// Gives a session's new state to all its locks.
-    pub(super) fn publish_session(&mut self, key: Key, facts: LeaseFacts) {
+    pub(super) fn publish_session(&mut self, key: RenewalKey, facts: LeaseFacts) {
         if let Some(loss) = facts.lost {
             return self.lose_session(key, loss);
         }
         let Some(ManagedSession { session, newest, leases }) = self.sessions.get(&key) else { return };
         session.publish(facts, *newest);
-        let others = leases.iter().filter(|(_, lease)| !lease.follows(session, facts, newest));
+        let others = leases.iter().filter(|(_, lease)| !lease.follow(session, facts, newest));
         for lock in others.map(|(lock, _)| *lock).collect::<Vec<_>>() {
             self.separate(lock);
         }
@@ -198,7 +198,7 @@ impl Keeper {
     }
 
     /// Stops keeping a session, and makes all its locks lost.
-    fn lose_session(&mut self, key: Key, loss: Loss) {
+    fn lose_session(&mut self, key: RenewalKey, loss: Loss) {
         self.renewer.forget(key);
         let Some(ManagedSession { session, newest, leases }) = self.sessions.remove(&key) else { return };
         session.publish(LeaseFacts { lost: Some(loss), ..session.current().0 }, newest);
@@ -209,7 +209,7 @@ impl Keeper {
         for (lock, joined) in leases {
             match loss {
                 _ if !joined.is_final => joined.shared.lose(loss),
-                Loss::Ended(how) => self.ended_so(lock, how),
+                Loss::Ended(how) => self.end_lock(lock, how),
                 // The renewer reports every other loss of a final lease.
                 _ => {}
             }
@@ -217,7 +217,7 @@ impl Keeper {
     }
 
     /// A server has refused an acquire because its session is over.
-    pub(super) fn session_ended(&mut self, key: Key, how: Ending) {
+    pub(super) fn end_session(&mut self, key: RenewalKey, how: Ending) {
         self.lose_session(key, Loss::Ended(how));
     }
 
@@ -230,7 +230,7 @@ impl Keeper {
 
     fn retire_if_idle(&mut self, session: &Arc<Session>, idle: Duration) -> bool {
         let Some(retirement) = session.retire_if_idle(idle) else { return false };
-        self.session_ended(session.key, Ending::Released);
+        self.end_session(session.key, Ending::Released);
         if retirement == Retirement::End {
             let (links, session) = (self.links.clone(), session.clone());
             self.others.push(Box::pin(async move { keep::end(&links, &session).await }));

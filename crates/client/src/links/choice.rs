@@ -1,7 +1,8 @@
 //! Ranks the connections, to choose one for the next request.
 
 /// The id of a connection within one client.
-pub(crate) type LinkId = u32;
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct LinkId(pub(super) u32);
 
 /// The state of a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -44,12 +45,16 @@ mod tests {
     use super::*;
     use std::cell::Cell;
 
-    fn choose(candidates: &[Candidate], tried: &[LinkId], turn: usize) -> Option<LinkId> {
-        super::choose(candidates.iter().copied(), tried, turn)
+    fn choose(candidates: &[Candidate], tried: &[u32], turn: usize) -> Option<u32> {
+        let tried: Vec<_> = tried.iter().copied().map(LinkId).collect();
+        super::choose(candidates.iter().copied(), &tried, turn).map(|id| id.0)
     }
 
     fn links(healths: &[Health]) -> Vec<Candidate> {
-        (0..).zip(healths).map(|(id, health)| Candidate { id, health: *health, leads: false }).collect()
+        (0..)
+            .zip(healths)
+            .map(|(id, health)| Candidate { id: LinkId(id), health: *health, leads: false })
+            .collect()
     }
 
     #[test]
@@ -70,8 +75,9 @@ mod tests {
     #[test]
     fn a_connection_that_breaks_during_the_choice_is_still_tried() {
         let health = Cell::new(Health::Up);
-        let link = (0..1).map(|id| Candidate { id, health: health.replace(Health::Down), leads: false });
-        assert_eq!(super::choose(link, &[], 0), Some(0));
+        let link =
+            (0..1).map(|id| Candidate { id: LinkId(id), health: health.replace(Health::Down), leads: false });
+        assert_eq!(super::choose(link, &[], 0), Some(LinkId(0)));
     }
 
     /// A broken connection isn't tried before every request.

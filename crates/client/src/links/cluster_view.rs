@@ -63,7 +63,7 @@ impl ClusterView {
     }
 
     /// Returns a receiver for reports about ended leases. Only the first receiver gets them.
-    pub(super) fn ended(&self) -> mpsc::Receiver<LeaseEnded> {
+    pub(super) fn subscribe_to_ends(&self) -> mpsc::Receiver<LeaseEnded> {
         let (keeper, ended) = mpsc::channel(ENDED_MAX);
         // A second receiver gets nothing.
         let _ = self.keeper.set(keeper);
@@ -71,7 +71,7 @@ impl ClusterView {
     }
 
     /// A server reported that a lease has ended.
-    pub(super) fn has_ended(&self, ended: LeaseEnded) {
+    pub(super) fn report_end(&self, ended: LeaseEnded) {
         if let Some(keeper) = self.keeper.get() {
             let _ = keeper.try_send(ended);
         }
@@ -82,7 +82,12 @@ impl ClusterView {
     /// # Errors
     /// When it belongs to another cluster than the connected servers, because its locks are other locks. A
     /// discovered address never takes the client to another cluster.
-    pub(super) fn welcomed(&self, address: &str, source: Source, welcome: Welcome) -> Result<(), String> {
+    pub(super) fn record_welcome(
+        &self,
+        address: &str,
+        source: Source,
+        welcome: Welcome,
+    ) -> Result<(), String> {
         let mut facts = self.facts();
         facts.other_cells.remove(address);
         let Some(found) = welcome.cluster else {
@@ -116,13 +121,13 @@ impl ClusterView {
         }
         drop(facts);
         if let Some(members) = welcome.members {
-            self.has_members(Some(&found), members);
+            self.record_members(Some(&found), members);
         }
         Ok(())
     }
 
     /// Notes a list of members from a node whose welcome named `cluster`, unless that isn't the client's cluster.
-    pub(super) fn has_members(&self, cluster: Option<&str>, mut members: Vec<String>) {
+    pub(super) fn record_members(&self, cluster: Option<&str>, mut members: Vec<String>) {
         members.retain(|address| is_host_and_port(address));
         let mut facts = self.facts();
         if cluster.is_some() && cluster == facts.cluster.as_deref() {
@@ -132,7 +137,7 @@ impl ClusterView {
     }
 
     /// A connection has broken or couldn't be made, so it is dropped if it leads to no member.
-    pub(super) fn has_failed(&self) {
+    pub(super) fn record_failure(&self) {
         self.members_changed.notify_one();
     }
 
@@ -148,7 +153,7 @@ impl ClusterView {
     }
 
     /// Notes the cluster of a server that answered over HTTP, which has no welcome.
-    pub(super) fn is_of(&self, AnsweringCluster { id: found, is_cell }: AnsweringCluster) {
+    pub(super) fn record_cluster(&self, AnsweringCluster { id: found, is_cell }: AnsweringCluster) {
         let mut facts = self.facts();
         if let Some(cluster) = facts.cluster.as_ref().filter(|cluster| **cluster != found && !is_cell) {
             tracing::warn!(%cluster, %found, "the addresses lead to another cluster than before");
@@ -159,12 +164,12 @@ impl ClusterView {
         }
     }
 
-    pub(super) fn up(&self) {
+    pub(super) fn record_connect(&self) {
         self.facts().up += 1;
     }
 
     /// A connection to `address` has ended, and the leader there may be gone too.
-    pub(super) fn down(&self, address: &str) {
+    pub(super) fn record_disconnect(&self, address: &str) {
         let mut facts = self.facts();
         facts.up = facts.up.saturating_sub(1);
         facts.leader.take_if(|leader| **leader == *address);
@@ -174,7 +179,7 @@ impl ClusterView {
         self.facts().leader.clone()
     }
 
-    pub(super) fn leads(&self, address: &str) {
+    pub(super) fn set_leader(&self, address: &str) {
         let mut facts = self.facts();
         facts.late = 0;
         if facts.leader.as_deref() != Some(address) {
@@ -183,12 +188,12 @@ impl ClusterView {
     }
 
     /// The node that counted as the leader doesn't lead.
-    pub(super) fn leads_no_more(&self, address: &str) {
+    pub(super) fn forget_leader(&self, address: &str) {
         self.facts().leader.take_if(|leader| **leader == *address);
     }
 
     /// An answer of this node is late. After two late answers, it no longer counts as the leader.
-    pub(super) fn is_late(&self, address: &str) {
+    pub(super) fn record_late_answer(&self, address: &str) {
         let mut facts = self.facts();
         if facts.leader.as_deref() == Some(address) {
             facts.late += 1;
@@ -202,7 +207,7 @@ impl ClusterView {
         self.facts().is_cell
     }
 
-    pub(super) fn has_redirected(&self) {
+    pub(super) fn mark_as_cell(&self) {
         self.facts().is_cell = true;
     }
 
@@ -236,14 +241,14 @@ mod tests {
     #[test]
     fn a_server_of_another_cluster_is_left_out_while_one_of_ours_is_connected() {
         let cluster_view = ClusterView::default();
-        cluster_view.welcomed("a:1", Source::Named, of("one")).unwrap();
-        cluster_view.up();
-        let refused = cluster_view.welcomed("b:1", Source::Named, of("two")).unwrap_err();
+        cluster_view.record_welcome("a:1", Source::Named, of("one")).unwrap();
+        cluster_view.record_connect();
+        let refused = cluster_view.record_welcome("b:1", Source::Named, of("two")).unwrap_err();
         assert!(refused.contains("two") && refused.contains("one"), "{refused}");
         assert_eq!(cluster_view.cluster().as_deref(), Some("one"));
 
-        cluster_view.down("a:1");
-        cluster_view.welcomed("b:1", Source::Named, of("two")).unwrap();
+        cluster_view.record_disconnect("a:1");
+        cluster_view.record_welcome("b:1", Source::Named, of("two")).unwrap();
         assert_eq!(cluster_view.cluster().as_deref(), Some("two"));
     }
 
@@ -252,42 +257,42 @@ mod tests {
         let cluster_view = ClusterView::default();
         let list = |text: &str| text.split(',').map(str::to_owned).collect::<Vec<_>>();
         let members = Some(list("a:1,no port,http://c:1,b:1"));
-        cluster_view.welcomed("a:1", Source::Named, Welcome { members, ..of("one") }).unwrap();
-        cluster_view.has_members(Some("two"), list("x:1"));
-        cluster_view.has_members(None, list("x:1"));
-        assert!(cluster_view.welcomed("b:1", Source::Discovered, of("two")).is_err());
+        cluster_view.record_welcome("a:1", Source::Named, Welcome { members, ..of("one") }).unwrap();
+        cluster_view.record_members(Some("two"), list("x:1"));
+        cluster_view.record_members(None, list("x:1"));
+        assert!(cluster_view.record_welcome("b:1", Source::Discovered, of("two")).is_err());
         assert_eq!(cluster_view.members(), (0, Some(list("a:1,b:1"))));
 
-        cluster_view.welcomed("a:1", Source::Named, of("two")).unwrap();
+        cluster_view.record_welcome("a:1", Source::Named, of("two")).unwrap();
         assert_eq!(cluster_view.members(), (1, None));
     }
 
     #[test]
     fn a_leader_is_known_until_its_connection_breaks_or_it_says_otherwise() {
         let cluster_view = ClusterView::default();
-        cluster_view.welcomed("a:1", Source::Named, of("one")).unwrap();
+        cluster_view.record_welcome("a:1", Source::Named, of("one")).unwrap();
         assert_eq!(cluster_view.leader().as_deref(), Some("b:1"));
-        cluster_view.down("a:1");
+        cluster_view.record_disconnect("a:1");
         assert_eq!(cluster_view.leader().as_deref(), Some("b:1"));
-        cluster_view.down("b:1");
+        cluster_view.record_disconnect("b:1");
         assert_eq!(cluster_view.leader(), None);
-        cluster_view.leads("a:1");
-        cluster_view.leads_no_more("a:1");
+        cluster_view.set_leader("a:1");
+        cluster_view.forget_leader("a:1");
         assert_eq!(cluster_view.leader(), None);
     }
 
     #[test]
     fn a_leader_whose_answers_are_late_is_forgotten_unless_they_come() {
         let cluster_view = ClusterView::default();
-        cluster_view.leads("a:1");
+        cluster_view.set_leader("a:1");
         for _ in 0..9 {
-            cluster_view.is_late("a:1");
-            cluster_view.is_late("b:1");
+            cluster_view.record_late_answer("a:1");
+            cluster_view.record_late_answer("b:1");
             assert_eq!(cluster_view.leader().as_deref(), Some("a:1"));
-            cluster_view.leads("a:1");
+            cluster_view.set_leader("a:1");
         }
-        cluster_view.is_late("a:1");
-        cluster_view.is_late("a:1");
+        cluster_view.record_late_answer("a:1");
+        cluster_view.record_late_answer("a:1");
         assert_eq!(cluster_view.leader(), None);
     }
 }

@@ -118,7 +118,7 @@ impl Conversation {
         let end = self.talk(orders).await;
         match &end {
             ConversationEnd::Unwanted => {}
-            ConversationEnd::Silent(why) => self.not_yet(why),
+            ConversationEnd::Silent(why) => self.report_no_answer_yet(why),
             ConversationEnd::Broken(why) => {
                 for reply in std::mem::take(&mut self.unanswered).into_values() {
                     // A caller that has stopped waiting needs no answer.
@@ -130,7 +130,7 @@ impl Conversation {
     }
 
     /// Tells callers that no answer has come yet, so that they ask other nodes too.
-    fn not_yet(&mut self, why: &Arc<str>) {
+    fn report_no_answer_yet(&mut self, why: &Arc<str>) {
         for (tag, reply) in std::mem::take(&mut self.unanswered) {
             let (later, late) = oneshot::channel();
             if reply.send(LinkOutcome::NotYet { why: why.clone(), late: Late(late) }).is_ok() {
@@ -141,8 +141,8 @@ impl Conversation {
 
     /// Takes no more requests, and forwards late answers, so that a slow network doesn't cost a lock that the
     /// server has renewed.
-    pub(super) fn listen_on(mut self, why: &Arc<str>) {
-        self.not_yet(why);
+    pub(super) fn await_late_answers(mut self, why: &Arc<str>) {
+        self.report_no_answer_yet(why);
         let listening = async move {
             loop {
                 self.unanswered.retain(|_, reply| !reply.is_closed());
@@ -151,7 +151,7 @@ impl Conversation {
                 }
                 match timeout(LOOK_EVERY, self.reader.read_buf(self.lines.buffer())).await {
                     Ok(Ok(0) | Err(_)) => return,
-                    Ok(Ok(_)) if self.answers().is_err() => return,
+                    Ok(Ok(_)) if self.deliver_answers().is_err() => return,
                     Ok(Ok(_)) | Err(_) => {}
                 }
             }
@@ -175,8 +175,8 @@ impl Conversation {
                 read = self.reader.read_buf(self.lines.buffer()) => match read {
                     Ok(0) => return ConversationEnd::broken("closed by the server"),
                     Ok(_) => {
-                        self.heard();
-                        if let Err(end) = self.answers() { return end }
+                        self.mark_heard();
+                        if let Err(end) = self.deliver_answers() { return end }
                     }
                     Err(error) => return ConversationEnd::broken(error.to_string()),
                 },
@@ -193,8 +193,8 @@ impl Conversation {
                         self.take_with(order, orders);
                     }
                 },
-                () = silence.as_mut() => if let Some(end) = self.silence() { return end },
-                sent_at = doubted(&mut doubts) => if self.is_mute_since(sent_at) {
+                () = silence.as_mut() => if let Some(end) = self.handle_silence() { return end },
+                sent_at = doubted(&mut doubts) => if self.confirm_silence_since(sent_at) {
                     self.ping(DOUBTED_GONE_AFTER);
                 },
             }
@@ -237,24 +237,24 @@ impl Conversation {
         self.unanswered.insert(self.last_tag, reply);
     }
 
-    fn heard(&mut self) {
-        self.status.heard_now();
+    fn mark_heard(&mut self) {
+        self.status.mark_heard();
         if self.gone_at.take().is_some() {
             self.status.set(Health::Up);
         }
     }
 
-    fn answers(&mut self) -> Result<(), ConversationEnd> {
+    fn deliver_answers(&mut self) -> Result<(), ConversationEnd> {
         let Self { lines, unanswered, cluster_view, cluster, secret, shown, .. } = self;
         lines.take_all(|line| {
             let (tag, answered) = match wire::read(line).map_err(ConversationEnd::broken)? {
                 None => return Ok(()),
                 Some(ServerLine::Members(members, _)) => {
-                    cluster_view.has_members(cluster.as_deref(), members);
+                    cluster_view.record_members(cluster.as_deref(), members);
                     return Ok(());
                 }
                 Some(ServerLine::Lock(Answer { outcome: Outcome::Ended(ended), tag: None, .. }, _)) => {
-                    cluster_view.has_ended(wire::ended(&ended));
+                    cluster_view.report_end(wire::ended(&ended));
                     return Ok(());
                 }
                 Some(ServerLine::Lock(answer, session)) => {
@@ -264,7 +264,7 @@ impl Conversation {
                     Answer { outcome: Outcome::Refused(problem), tag, .. },
                     CellFields::Owner(owner),
                 )) if is_wrong_cell(&problem) => {
-                    cluster_view.has_redirected();
+                    cluster_view.mark_as_cell();
                     (tag, Answered::Decided(Decision::Redirected(problem, owner)))
                 }
                 Some(ServerLine::OfCell(answer, _)) => (answer.tag, Answered::of(answer.outcome, None)),
@@ -276,7 +276,8 @@ impl Conversation {
             match (tag.map(Tag::get), answered) {
                 // Nothing was applied, and a new connection sends the newer access token.
                 (_, Answered::Decided(Decision::Refused(problem)))
-                    if problem.code == Code::Unauthenticated && secret.has_replaced(shown.as_ref()) =>
+                    if problem.code == Code::Unauthenticated
+                        && secret.reload_after_refusal(shown.as_ref()) =>
                 {
                     return Err(ConversationEnd::broken("its access token was replaced"));
                 }
@@ -307,7 +308,7 @@ impl Conversation {
         }
     }
 
-    fn silence(&mut self) -> Option<ConversationEnd> {
+    fn handle_silence(&mut self) -> Option<ConversationEnd> {
         if kunci_process::now() < self.silent_at() {
             return None;
         }
@@ -329,7 +330,7 @@ impl Conversation {
     }
 
     /// Whether this connection was already open at `sent_at`, and nothing was heard since. If not, marks it as up again.
-    fn is_mute_since(&self, sent_at: Instant) -> bool {
+    fn confirm_silence_since(&self, sent_at: Instant) -> bool {
         let is_mute = sent_at >= self.opened_at && self.status.heard() <= sent_at;
         if !is_mute {
             self.status.set(Health::Up);

@@ -161,7 +161,7 @@ impl LinkStatus {
         self.set(Health::Down);
     }
 
-    pub(super) fn heard_now(&self) {
+    pub(super) fn mark_heard(&self) {
         *self.heard.lock().unwrap_or_else(PoisonError::into_inner) = kunci_process::now();
     }
 
@@ -169,9 +169,9 @@ impl LinkStatus {
         *self.heard.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(super) fn welcomed_after(&self, took: Duration) {
+    pub(super) fn record_welcome_time(&self, took: Duration) {
         *self.welcome_took.lock().unwrap_or_else(PoisonError::into_inner) = took;
-        self.heard_now();
+        self.mark_heard();
     }
 
     /// How long the answer to a ping may take.

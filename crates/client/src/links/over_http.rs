@@ -40,17 +40,17 @@ impl HttpLinkKeeper {
                 },
                 // A caller whose request timed out may have marked the server as down. The loop then starts the liveness check.
                 Ok(()) = changes.changed() => {}
-                is_alive = self.lives_after_a_pause(), if self.status.is_down() => if is_alive {
-                    self.status.heard_now();
+                is_alive = self.is_alive_after_a_pause(), if self.status.is_down() => if is_alive {
+                    self.status.mark_heard();
                     self.status.set(Health::Up);
                 },
             }
         }
     }
 
-    async fn lives_after_a_pause(&self) -> bool {
+    async fn is_alive_after_a_pause(&self) -> bool {
         sleep(RETRY_EVERY).await;
-        self.server.lives().await
+        self.server.is_alive().await
     }
 
     async fn carry(&self, order: LinkRequest) {
@@ -63,12 +63,12 @@ impl HttpLinkKeeper {
         };
         let outcome = match answered {
             Ok((decision, cluster)) => {
-                self.status.heard_now();
+                self.status.mark_heard();
                 if self.status.is_down() {
                     self.status.set(Health::Up);
                 }
                 if let Some(cluster) = cluster {
-                    self.cluster_view.is_of(cluster);
+                    self.cluster_view.record_cluster(cluster);
                 }
                 LinkOutcome::Answered(Answered::Decided(decision))
             }
@@ -84,6 +84,7 @@ impl HttpLinkKeeper {
 
 #[cfg(test)]
 mod tests {
+    use super::super::choice::LinkId;
     use super::super::link::Link;
     use super::*;
     use crate::access_secret::AccessSecret;
@@ -121,7 +122,7 @@ mod tests {
     async fn a_silent_server_is_left_and_its_late_renewal_counts_at_once() {
         let connector = NodeConnector::new(Network::simulated(SlowServer), None, AccessSecret::default());
         let server = HttpServer::new("http://a:1", connector);
-        let link = Link::over_http(0, server, Arc::default(), CancellationToken::new());
+        let link = Link::over_http(LinkId(0), server, Arc::default(), CancellationToken::new());
         let proof = Proof::LeaseId(parse_lease_id("AAAAAAAAAAAAAAAAAAAAAA").unwrap());
         let renewed = Renewed { resource: ResourceName::parse("r").unwrap(), proof, ttl: None };
         let sent_at = kunci_process::now();

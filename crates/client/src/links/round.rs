@@ -4,7 +4,7 @@ use super::choice::LinkId;
 use super::cluster_view::ClusterView;
 use super::link::Late;
 use crate::decision::{Answered, Decision};
-use crate::wire::Passing;
+use crate::wire::Transient;
 use futures::future::BoxFuture;
 use futures::stream::{FuturesUnordered, StreamExt as _};
 use kunci_process::Moment;
@@ -66,13 +66,13 @@ pub(super) async fn late_decision(
         Answered::Decided(redirect @ Decision::Redirected(..)) => return Some((redirect, sent_at)),
         Answered::Decided(decision) => decision,
         Answered::Moved(leader) => {
-            cluster_view.leads(&leader);
+            cluster_view.set_leader(&leader);
             return None;
         }
     };
-    if Passing::read(&decision).is_some() {
+    if Transient::read(&decision).is_some() {
         return None;
     }
-    cluster_view.leads(&address);
+    cluster_view.set_leader(&address);
     Some((decision, sent_at))
 }

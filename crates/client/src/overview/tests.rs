@@ -24,7 +24,7 @@ fn scripted(answers: Vec<String>) -> (Client, Receiver<String>) {
             stream.write_all(answer.as_bytes()).unwrap();
         }
     });
-    (Client::builder().patience(Duration::ZERO).build([url]).unwrap(), requests)
+    (Client::builder().retry_timeout(Duration::ZERO).build([url]).unwrap(), requests)
 }
 
 fn answer(status: u16, body: &str) -> String {

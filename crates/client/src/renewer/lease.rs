@@ -53,7 +53,7 @@ impl Lease {
         }
     }
 
-    pub(super) fn time_passed(&mut self, now: Moment) {
+    pub(super) fn advance_to(&mut self, now: Moment) {
         self.is_doubted = true;
         match self.facts.loss_at(now) {
             Some(loss) => self.facts.lost = Some(loss),
@@ -61,7 +61,7 @@ impl Lease {
         }
     }
 
-    pub(super) fn sent(&mut self) {
+    pub(super) fn mark_sent(&mut self) {
         debug_assert!(self.renew_at().is_some(), "a lease is renewed that is final, or twice at a time");
         self.is_on_its_way = true;
     }
@@ -69,23 +69,23 @@ impl Lease {
     pub(super) fn record(&mut self, renewal: Renewal, now: Moment) {
         self.is_on_its_way = false;
         match renewal {
-            Renewal::Failed(failure) => self.failed(failure, now),
-            renewal => self.answered(renewal, now),
+            Renewal::Failed(failure) => self.record_failure(failure, now),
+            renewal => self.record_answer(renewal, now),
         }
     }
 
     /// Notes the answer to an attempt to renew, whether it came in time or late.
-    pub(super) fn answered(&mut self, renewal: Renewal, now: Moment) {
+    pub(super) fn record_answer(&mut self, renewal: Renewal, now: Moment) {
         match renewal {
             // A lost lease stays lost, even if a good answer comes late.
-            Renewal::Renewed(_) if now >= self.facts.deadline => self.time_passed(now),
-            Renewal::Renewed(time) => self.renewed(time),
+            Renewal::Renewed(_) if now >= self.facts.deadline => self.advance_to(now),
+            Renewal::Renewed(time) => self.extend(time),
             Renewal::Failed(_) => {}
             Renewal::Ended(ending) => self.facts.lost = Some(Loss::Ended(ending)),
         }
     }
 
-    fn failed(&mut self, failure: Failure, now: Moment) {
+    fn record_failure(&mut self, failure: Failure, now: Moment) {
         self.failed = self.failed.saturating_add(1);
         let (Failure::NoAnswer { connections } | Failure::Refused { connections }) = failure;
         let is_round = self.failed.is_multiple_of(connections.max(1));
@@ -95,7 +95,7 @@ impl Lease {
         self.facts.failing |= is_round;
     }
 
-    fn renewed(&mut self, time: LeaseTime) {
+    fn extend(&mut self, time: LeaseTime) {
         let LeaseTime { sent_at, remaining, is_final, queue_length } = time;
         // The server never shortens a lease, so the later of two deadlines is right.
         self.facts.deadline = self.facts.deadline.max(deadline(self.timing, sent_at, remaining));

@@ -37,25 +37,25 @@ fn the_times_of_a_lease_follow_from_its_options() {
 /// Sorting all due leases again after each answer would take seconds for 6,000 of them.
 #[test]
 fn leases_that_wait_for_room_are_looked_at_once_and_go_by_their_deadline() {
-    let (ttl, keys) = (Duration::from_secs(30), 0..ON_THEIR_WAY_MAX as Key + 100);
+    let (ttl, keys) = (Duration::from_secs(30), 0..ON_THEIR_WAY_MAX as u64 + 100);
     let timing = Timing::new(ttl, None, None).unwrap();
     let time = |sent_at| LeaseTime { sent_at, remaining: ttl, is_final: false, queue_length: 0 };
     let mut renewer = Renewer::default();
     for key in keys.clone() {
         let sent_at = Moment::at(Duration::from_millis(keys.end - key));
-        renewer.keep(key, &Granted { timing, time: time(sent_at), jitter: 0 });
+        renewer.keep(RenewalKey(key), &Granted { timing, time: time(sent_at), jitter: 0 });
     }
     let now = Moment::at(Duration::from_secs(12));
 
-    let mut sent = renewer.due(now).renew;
+    let mut sent = renewer.take_due(now).renew;
     assert_eq!(renewer.near(now).count(), 0, "the next call would look at these again");
     for answered in 0..100 {
         renewer.record(sent[answered], Renewal::Renewed(time(now)), now);
         assert!(renewer.wake_at().is_some_and(|at| at <= now));
-        sent.extend(renewer.due(now).renew);
+        sent.extend(renewer.take_due(now).renew);
     }
 
-    assert_eq!(sent, keys.rev().collect::<Vec<_>>());
+    assert_eq!(sent, keys.rev().map(RenewalKey).collect::<Vec<_>>());
 }
 
 /// A renewer, its clock, and its last report about each lease.
@@ -63,7 +63,7 @@ fn leases_that_wait_for_room_are_looked_at_once_and_go_by_their_deadline() {
 struct Stage {
     renewer: Renewer,
     now: Moment,
-    reported: BTreeMap<Key, LeaseFacts>,
+    reported: BTreeMap<RenewalKey, LeaseFacts>,
 }
 
 impl Stage {
@@ -73,7 +73,7 @@ impl Stage {
         if time > self.now && verb != "resume" {
             while let Some(at) = self.renewer.wake_at().filter(|at| *at < time) {
                 self.now = self.now.max(at);
-                assert_eq!(self.wake(), [0; 0], "{place}: sent before, at {at:?}");
+                assert_eq!(self.wake(), [], "{place}: sent before, at {at:?}");
             }
         }
         self.now = time;
@@ -95,24 +95,24 @@ impl Stage {
         }
     }
 
-    fn wake(&mut self) -> Vec<Key> {
-        let due = self.renewer.due(self.now);
+    fn wake(&mut self) -> Vec<RenewalKey> {
+        let due = self.renewer.take_due(self.now);
         assert!(self.renewer.wake_at().is_none_or(|at| at > self.now), "the renewer never sleeps");
         self.reported.extend(due.changed);
         due.renew
     }
 
-    fn tell(&mut self, key: Key, line: &PlayLine) {
+    fn tell(&mut self, key: RenewalKey, line: &PlayLine) {
         let facts = match line.words[1] {
             "keep" => Some(self.renewer.keep(key, &line.granted(self.now))),
-            _ if line.has("unasked") => self.renewer.ended(key, Ending::read(line.value("how"))),
+            _ if line.has("unasked") => self.renewer.record_end(key, Ending::read(line.value("how"))),
             _ if line.has("late") => self.renewer.record_late(key, line.renewal(), self.now),
             _ => self.renewer.record(key, line.renewal(), self.now),
         };
         self.reported.extend(facts.map(|facts| (key, facts)));
     }
 
-    fn check(&self, key: Key, line: &PlayLine) {
+    fn check(&self, key: RenewalKey, line: &PlayLine) {
         let facts = self.reported[&key];
         let word = |state: State| format!("{state:?}").to_lowercase();
         line.check("state", word(facts.state_at(self.now)));
@@ -164,10 +164,12 @@ impl PlayLine {
         }
     }
 
-    fn leases(&self) -> Vec<Key> {
+    fn leases(&self) -> Vec<RenewalKey> {
         let ranges = self.words[2].split(',').filter(|range| *range != "none");
         let ends = ranges.map(|range| range.split_once('-').unwrap_or((range, range)));
-        ends.flat_map(|(first, last)| first.parse::<Key>().unwrap()..=last.parse().unwrap()).collect()
+        ends.flat_map(|(first, last)| first.parse::<u64>().unwrap()..=last.parse().unwrap())
+            .map(RenewalKey)
+            .collect()
     }
 
     fn timing(&self) -> Option<Timing> {

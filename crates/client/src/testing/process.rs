@@ -72,7 +72,7 @@ impl ServerProcess {
     }
 
     async fn call<T: DeserializeOwned>(&self, name: &str, call: HttpCall) -> Result<T, TestServerError> {
-        let answer = match self.control.call_once(&call.heard_late().within(WITHIN)).await {
+        let answer = match self.control.call_once(&call.outlasting_silence().within(WITHIN)).await {
             Ok((status, body)) if status.is_success() => json(&body),
             Ok((_, body)) => json(&body).and_then(|RefusedCommand { detail }| Err(detail)),
             Err(error) => Err(error.to_string()),

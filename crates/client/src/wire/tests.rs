@@ -190,8 +190,8 @@ fn refusal(problem: &Problem) -> String {
         Certainty::Unknown => "unknown",
     };
     let common = format!("code={} | certainty={certainty}", or_none(error.code().map(Code::as_str)));
-    if let Some(passing) = Passing::read(&Decision::Refused(Box::new(problem.clone()))) {
-        return format!("passing | {common} | pause_ms={}", passing.after.as_millis());
+    if let Some(transient) = Transient::read(&Decision::Refused(Box::new(problem.clone()))) {
+        return format!("passing | {common} | pause_ms={}", transient.after.as_millis());
     }
     let retry = match error.retry() {
         Retry::Never => "never".to_owned(),

@@ -92,7 +92,7 @@ pub(crate) struct Fixture {
     /// The addresses that a node names after its welcome.
     pub(crate) members: Vec<String>,
     /// The replication mode that a welcome names.
-    pub(crate) agreement: Option<String>,
+    pub(crate) replication_mode: Option<String>,
     /// Connections are closed by their server after this much time.
     pub(crate) closes_after: Option<Duration>,
     /// The delay of every answer.
@@ -139,7 +139,7 @@ impl Fake {
             owners: BTreeMap::new(),
             is_draining: false,
             members: Vec::new(),
-            agreement: None,
+            replication_mode: None,
             closes_after: None,
             delay: Duration::ZERO,
             renewals_vanish: false,

@@ -126,13 +126,13 @@ fn request(fake: &Fake, node: &str, line: Line, answers: &mpsc::UnboundedSender<
         }
         (Request::Hello(_), _) => {
             let cluster = Some(fake.fixture().cluster.clone());
-            let agreement = fake.fixture().agreement.clone();
+            let replication_mode = fake.fixture().replication_mode.clone();
             reply.send(Outcome::Welcome(Welcome {
                 version: 1,
                 cluster,
                 leader: None,
                 caller: None,
-                agreement,
+                agreement: replication_mode,
             }));
             return true;
         }

@@ -5,7 +5,7 @@ use kunci_api::native::{Op, Request};
 use kunci_client::{Certainty, Code, Retry};
 
 fn become_best_effort(fake: &Fake) {
-    fake.fixture().agreement = Some("priority".to_owned());
+    fake.fixture().replication_mode = Some("priority".to_owned());
 }
 
 #[tokio::test(start_paused = true)]

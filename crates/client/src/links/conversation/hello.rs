@@ -52,8 +52,8 @@ impl Conversation {
         let hello = std::mem::take(&mut this.unwritten);
         this.writer.write_all(&hello).await.map_err(|error| error.to_string())?;
         let welcome = this.read_welcome(connector).await?;
-        this.status.welcomed_after(kunci_process::now() - this.opened_at);
-        if welcome.is_none() && this.secret.has_replaced(this.shown.as_ref()) {
+        this.status.record_welcome_time(kunci_process::now() - this.opened_at);
+        if welcome.is_none() && this.secret.reload_after_refusal(this.shown.as_ref()) {
             return Err("its access token was replaced".to_owned());
         }
         this.cluster = welcome.as_ref().and_then(|welcome| welcome.cluster.clone());

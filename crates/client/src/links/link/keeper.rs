@@ -39,10 +39,10 @@ impl LinkKeeper {
             let (began_at, mut has_lasted) = (kunci_process::now(), false);
             let (why, not_before): (Arc<str>, _) = match self.open().await {
                 Ok(conversation) => {
-                    self.cluster_view.up();
+                    self.cluster_view.record_connect();
                     self.status.set(Health::Up);
                     let end = self.converse(conversation, first.take(), &mut orders).await;
-                    self.cluster_view.down(&self.address);
+                    self.cluster_view.record_disconnect(&self.address);
                     has_lasted = kunci_process::now() >= began_at + RETRY_EVERY;
                     match end {
                         ConversationEnd::Unwanted => return,
@@ -60,7 +60,7 @@ impl LinkKeeper {
             };
             tracing::debug!("{why}");
             self.status.set_down(&why);
-            self.cluster_view.has_failed();
+            self.cluster_view.record_failure();
             if not_before > kunci_process::now() {
                 // The requests that waited for this connection fail now, instead of waiting for the next connect.
                 let queued = std::iter::from_fn(|| orders.try_recv().ok());
@@ -72,7 +72,7 @@ impl LinkKeeper {
             if has_lasted && self.status.source() == Source::Discovered {
                 continue;
             }
-            match self.rest(&mut orders, &why, not_before).await {
+            match self.pause(&mut orders, &why, not_before).await {
                 PauseEnd::Over(order) => first = order,
                 PauseEnd::Unwanted => return,
             }
@@ -94,12 +94,12 @@ impl LinkKeeper {
                 biased;
                 opened = self.open() => match opened {
                     Ok(next) => {
-                        std::mem::replace(&mut conversation, next).listen_on(why);
+                        std::mem::replace(&mut conversation, next).await_late_answers(why);
                         self.status.set(Health::Up);
                         end = conversation.run(None, orders).await;
                     }
                     Err(_) => {
-                        conversation.listen_on(why);
+                        conversation.await_late_answers(why);
                         break;
                     }
                 },
@@ -127,7 +127,7 @@ impl LinkKeeper {
             .map_err(|_| format!("connected, and no welcome within {WELCOME_WITHIN:?}"))??;
         if let Some(welcome) = welcome {
             self.status.is_older.store(welcome.version < VERSION_WITH_SESSIONS, Ordering::Relaxed);
-            let welcomed = self.cluster_view.welcomed(&self.address, self.status.source(), welcome);
+            let welcomed = self.cluster_view.record_welcome(&self.address, self.status.source(), welcome);
             self.status
                 .is_of_other_cell
                 .store(self.cluster_view.is_of_other_cell(&self.address), Ordering::Relaxed);
@@ -140,7 +140,7 @@ impl LinkKeeper {
     }
 
     /// Waits before the next connect. A request that comes after `not_before` ends the wait at once; an earlier one fails.
-    async fn rest(
+    async fn pause(
         &self,
         orders: &mut mpsc::Receiver<LinkRequest>,
         why: &Arc<str>,
