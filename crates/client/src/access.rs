@@ -2,8 +2,7 @@
 
 use crate::calls::Calls;
 use crate::error::Error;
-use crate::http::HttpCall;
-use crate::request::{encode, with_query};
+use crate::http_call::{HttpCall, encode, with_query};
 use kunci_api::{
     AccessBody, AccessChangeBody, AccessCheckBody, AccessTokenRequest, CallerRequest, ModeRequest,
     RoleRequest, WhoAmIBody,

@@ -3,27 +3,28 @@
 //! The request is repeated under its request id until the outcome is known. If the caller stops waiting, it is
 //! cancelled.
 
+mod begin_session;
 mod open;
 mod unrenewed;
 
+use crate::cancel::UnclaimedGrant;
 use crate::cells::CellClient;
-use crate::client::Core;
-use crate::decide;
-use crate::decision::{Decision, session_ending};
+use crate::context::Core;
+use crate::decision::Decision;
 use crate::error::{Certainty, Error};
-use crate::grant::GrantedLease;
+use crate::grant::{GrantedLease, LeaseNames};
 use crate::held::HeldLock;
-use crate::keeper::{KeeperCommand, LeaseNames};
+use crate::keeper::KeeperCommand;
 use crate::links::Round;
-use crate::release::UnclaimedGrant;
 use crate::renew;
 use crate::renewer::{Failure, LeaseTime, Renewal};
 use crate::request::{AcquireOne, Request};
 use crate::session::{Session, SessionUse};
 use crate::sessions::SessionChoice;
-use crate::state::Ending;
+use crate::state::{Ending, session_ending};
 use crate::timing::{Timing, as_ms};
 use crate::wire::PAUSE;
+use futures::FutureExt as _;
 use futures::future::BoxFuture;
 use kunci_api::native::WaitFor;
 use kunci_api::{AnyGrantBody, GrantBody};
@@ -249,8 +250,11 @@ impl<'a> AcquireLoop<'a> {
         let Some(sessions) = &cell.sessions else { return Ok(None) };
         let session = match self.plan {
             SessionPlan::Outside => return Ok(None),
+            SessionPlan::Common if cell.links.reach_older_node() => return Ok(None),
             SessionPlan::Common => {
-                match sessions.choose(self.core, cell, self.wanted.timing, self.asked_at) {
+                let timing = self.wanted.timing;
+                let begin = || begin_session::begin_common(self.core.clone(), cell.clone(), timing).boxed();
+                match sessions.choose(timing, self.asked_at, begin) {
                     SessionChoice::Made(session) => return Ok(session),
                     SessionChoice::After(beginning) => beginning.await?.map(|session| session.enter()),
                 }
@@ -358,7 +362,7 @@ async fn renew_for_deadline(
             Renewal::Renewed(time) => return Ok(Ok(time)),
             Renewal::Ended(ending) => return Ok(Err(ending)),
             Renewal::Failed(_) if decided.is_forwardable && decided.cell.links.reach_cell() => {
-                let found = decide::by_owner(core, &renew::request(lease)).await;
+                let found = core.send_to_owner(&renew::request(lease)).await;
                 let (decision, sent_at, cell) = found.map_err(Error::unknown)?;
                 (decided.cell, decided.is_forwardable, round) = (cell, false, Round::default());
                 if let Some(body) = decision.renewed() {
@@ -366,7 +370,7 @@ async fn renew_for_deadline(
                 }
             }
             Renewal::Failed(_)
-                if core.clock.now().since(answered_at) >= timing.ttl.min(core.retry_timeout) =>
+                if core.clock.now().since(answered_at) >= timing.ttl.min(core.retry.timeout) =>
             {
                 return Err(Error::lost_touch());
             }

@@ -2,8 +2,8 @@
 //!
 //! It neither sleeps nor sends. Its caller reports each attempt and its time.
 
-use crate::error::{Certainty, Error, ErrorKind, Retry};
-use crate::links::CallError;
+use crate::call_error::CallError;
+use crate::error::{Certainty, Error, ErrorKind, Retry, problem_text};
 use crate::wire::{self, Transient};
 use kunci_api::Applied;
 use kunci_process::Moment;
@@ -141,7 +141,7 @@ impl FailedAttempts {
     fn unavailable_error(&self, limit: Duration) -> Error {
         let no_answer = || Transient::no_leader("no answer that decides");
         let Transient { problem, after, .. } = self.last.clone().unwrap_or_else(no_answer);
-        let detail = format!("no decision within {limit:?}: {}", wire::detail(&problem));
+        let detail = format!("no decision within {limit:?}: {}", problem_text(&problem));
         let kind = ErrorKind::Unavailable(problem.code);
         Error::new(kind, self.certainty, Retry::After(after), detail).with_problem(*problem)
     }

@@ -1,8 +1,9 @@
 //! Finds a server that sends a backup, and streams it. A download that broke off is never resumed.
 
-use crate::client::Core;
+use crate::context::Core;
 use crate::error::{Certainty, Error, ErrorKind, Retry};
-use crate::http::{HttpCall, StreamedBody};
+use crate::http::StreamedBody;
+use crate::http_call::HttpCall;
 use bytes::Bytes;
 use kunci_process::sleep;
 use std::time::Duration;
@@ -28,7 +29,7 @@ impl BackupStream {
                     Err(error) => unreached = error.to_string(),
                 }
             }
-            if core.clock.now().plus(PAUSE).since(began_at) >= core.retry_timeout {
+            if core.clock.now().plus(PAUSE).since(began_at) >= core.retry.timeout {
                 return Err(
                     refused.map_or_else(|| unreachable(unreached), |problem| Error::refused(*problem))
                 );

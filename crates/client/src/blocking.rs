@@ -18,7 +18,6 @@
 //! A thread of the client renews the locks. Don't call this module from async code: it would block the thread, so it
 //! panics there.
 
-use crate::adopt::Transferred;
 use crate::builder::ClientBuilder;
 use crate::client::Client;
 use crate::election::{Election, Leader};
@@ -29,6 +28,7 @@ use crate::once::RunOnce;
 use crate::state::Loss;
 use crate::status::Status;
 use crate::transfer::NextHolder;
+use crate::transferred::Transferred;
 use std::ops::Deref;
 use std::sync::Arc;
 use std::time::Duration;

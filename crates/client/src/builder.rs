@@ -5,14 +5,16 @@ mod environment;
 use crate::access_secret::AccessSecret;
 use crate::acquire::WAITING_MAX;
 use crate::cells::ClientCells;
-use crate::client::{Client, Core};
+use crate::client::Client;
 use crate::clock::{LeaseClock, MovableClock};
 use crate::connector::NodeConnector;
-use crate::decide;
+use crate::context::Core;
+use crate::decide::RetrySettings;
 use crate::endpoints::Endpoints;
 use crate::error::{Certainty, Error, ErrorKind, Retry};
 use crate::hooks::{InstalledHooks, LockHooks};
-use crate::http::{HttpCall, HttpServer};
+use crate::http::HttpServer;
+use crate::http_call::HttpCall;
 use crate::links::Links;
 use crate::random::RequestIds;
 use crate::request::Request;
@@ -186,7 +188,7 @@ impl ClientBuilder {
     ) -> Result<Client, Error> {
         let client = self.build(addresses)?;
         if client.core.cells.home.links.are_http() {
-            decide::decided(&client.core, &Request::Call(HttpCall::get("/livez"))).await?;
+            client.core.send(&Request::Call(HttpCall::get("/livez"))).await?;
         } else if let Err(why) = client.core.cells.home.links.any_up().await {
             let detail = format!("no server can be reached: {why}");
             let retry = Retry::After(Duration::from_secs(1));
@@ -233,11 +235,14 @@ impl ClientBuilder {
                 cells: Arc::new(ClientCells::new(links, Sessions::new(self.sessions))),
                 http,
                 servers,
-                failures: FailureReport::default(),
+                retry: RetrySettings {
+                    timeout: self.retry_timeout,
+                    outage: self.outage,
+                    failures: FailureReport::default(),
+                },
                 clock: self.clock,
                 owner,
-                retry_timeout: self.retry_timeout,
-                outage: self.outage,
+
                 answer_within: self.answer_within,
                 closed: CancellationToken::new(),
                 acquiring: TaskTracker::new(),

@@ -2,15 +2,15 @@
 
 use crate::acquire;
 use crate::backup::BackupStream;
-use crate::client::{Client, Core};
+use crate::client::Client;
 use crate::cluster_calls::ClusterCalls;
-use crate::decide;
+use crate::context::Core;
 use crate::decision::{Decision, json};
 use crate::error::Error;
-use crate::http::HttpCall;
-use crate::keeper::LeaseNames;
+use crate::grant::LeaseNames;
+use crate::http_call::{HttpCall, lock_path, with_query};
 use crate::lock::LockRequest;
-use crate::request::{AcquireOne, Request, lock_path, with_query};
+use crate::request::{AcquireOne, Request};
 use crate::timing::as_ms;
 use crate::transfer::NextHolder;
 use crate::trouble::Trouble;
@@ -77,7 +77,7 @@ impl Calls {
         request: &Request,
         hoped: impl FnOnce(Decision) -> Option<T>,
     ) -> Result<T, Error> {
-        decide::decided(self.core(), request).await?.0.expect(hoped)
+        self.core().send(request).await?.0.expect(hoped)
     }
 
     pub(crate) async fn bytes(&self, call: HttpCall) -> Result<Bytes, Error> {
@@ -174,7 +174,7 @@ impl Calls {
     ) -> Result<GrantBody, Error> {
         let transfer = to.request(LeaseNames { resource, lease_id, session: None })?;
         let request_id = transfer.request_id.clone();
-        let decided = decide::decided(self.core(), &Request::Transfer(transfer)).await;
+        let decided = self.core().send(&Request::Transfer(transfer)).await;
         decided.map_err(|error| error.of_request(request_id))?.0.expect(Decision::granted)
     }
 
@@ -385,6 +385,6 @@ impl Calls {
 
     /// Follows the reason why no server decides this client's requests; the value is `None` while they are decided.
     pub fn trouble(&self) -> Receiver<Option<Trouble>> {
-        self.core().failures.subscribe()
+        self.core().retry.failures.subscribe()
     }
 }

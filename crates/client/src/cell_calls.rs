@@ -3,8 +3,7 @@
 use crate::calls::{Calls, PageRequest};
 use crate::cluster_calls::CHANGED_WITHIN;
 use crate::error::Error;
-use crate::http::HttpCall;
-use crate::request::encode;
+use crate::http_call::{HttpCall, encode};
 use kunci_api::{
     AbortMoveRequest, AddCellRequest, AnyListBody, CandidateBody, CellsBody, CloseRequest, ClosedBody,
     InvitationBody, MoveRequest, MovesBody, OpenedBody, PolicyChangeRequest, WholePolicyAnswer,

@@ -5,10 +5,16 @@
 mod route;
 mod table;
 
+use crate::decision::Decision;
 use crate::endpoints::is_host_and_port;
+use crate::error::Error;
+use crate::insist::send_briefly;
 use crate::keeper::{self, KeeperCommand, Orders};
 use crate::links::Links;
+use crate::request::Request;
+use crate::session::AskOwner;
 use crate::sessions::Sessions;
+use futures::future::BoxFuture;
 use kunci_api::native::OwningCell;
 use kunci_types::ResourceName;
 use std::collections::BTreeMap;
@@ -16,7 +22,7 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use table::RouteTable;
 use tokio::sync::oneshot;
 
-pub(crate) use route::{CellRoute, NextHop};
+pub(crate) use route::CellRoute;
 
 /// What a client has for each cell. Cells share no task and no queue, so a slow one delays no other.
 #[derive(Debug)]
@@ -144,5 +150,11 @@ impl ClientCells {
             // If the background task is gone, there is no work to wait for.
             let _ = done.await;
         }
+    }
+}
+
+impl AskOwner for ClientCells {
+    fn ask_owner<'a>(&'a self, request: &'a Request) -> BoxFuture<'a, Result<Decision, Error>> {
+        Box::pin(async move { send_briefly(&mut CellRoute::to(self, request.resource()), request).await })
     }
 }

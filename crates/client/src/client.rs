@@ -1,30 +1,22 @@
-//! The client, and the state that all its locks share.
+//! The client: the handle from which a program asks for locks.
 
 use crate::builder::ClientBuilder;
-use crate::cells::{CellClient, CellRoute, ClientCells};
-use crate::clock::LeaseClock;
+use crate::context::Core;
 use crate::decision::Decision;
 use crate::election::Election;
 use crate::error::Error;
-use crate::hooks::{HoldTimer, InstalledHooks};
-use crate::http::HttpServer;
-use crate::insist::{Addressee, insist};
+use crate::insist::send_briefly;
 use crate::links::Links;
 use crate::lock::{AskedNames, LockRequest};
-use crate::random::RequestIds;
-use crate::renewer::RenewalKey;
 use crate::request::Request;
+use crate::route::OneCell;
+use crate::session::AskOwner as _;
 use crate::status::Status;
-use crate::trouble::FailureReport;
 use kunci_api::ListedBody;
 use kunci_process::timeout;
-use kunci_types::{Owner, ResourceName};
+use kunci_types::ResourceName;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
-use tokio::sync::Semaphore;
-use tokio_util::sync::CancellationToken;
-use tokio_util::task::TaskTracker;
 
 /// How long a closing client waits for its acquires to end.
 const ENDS_WITHIN: Duration = Duration::from_millis(200);
@@ -49,47 +41,6 @@ const ENDS_WITHIN: Duration = Duration::from_millis(200);
 #[derive(Clone, Debug)]
 pub struct Client {
     pub(crate) core: Arc<Core>,
-}
-
-/// The parts that all requests and locks of a client share.
-#[derive(Debug)]
-pub(crate) struct Core {
-    pub(crate) cells: Arc<ClientCells>,
-    /// The given addresses over HTTP.
-    pub(crate) http: Links,
-    pub(crate) servers: Vec<HttpServer>,
-    pub(crate) failures: FailureReport,
-    pub(crate) clock: LeaseClock,
-    pub(crate) owner: Owner,
-    pub(crate) retry_timeout: Duration,
-    pub(crate) outage: Duration,
-    pub(crate) answer_within: Option<Duration>,
-    /// Cancelled when the client is closed.
-    pub(crate) closed: CancellationToken,
-    /// Acquires that are under way.
-    pub(crate) acquiring: TaskTracker,
-    /// Limits how many acquires wait at the server at once.
-    pub(crate) waiting: Semaphore,
-    pub(crate) request_ids: RequestIds,
-    pub(crate) hooks: Option<InstalledHooks>,
-    pub(crate) keys: AtomicU64,
-}
-
-impl Core {
-    /// The connections that can carry a request to this cell.
-    pub(crate) fn links_for<'a>(&'a self, cell: &'a CellClient, request: &Request) -> &'a Links {
-        let fits = request.fits_a_line() || (cell.links.reach_cell() && request.fits_a_line_to_cell());
-        if fits { &cell.links } else { &self.http }
-    }
-
-    /// Begins to time a lock, if there are hooks to report to.
-    pub(crate) fn hold_timer(&self, resource: &ResourceName) -> Option<HoldTimer> {
-        Some(HoldTimer { hooks: self.hooks.clone()?, resource: resource.clone(), since: self.clock.now() })
-    }
-
-    pub(crate) fn next_key(&self) -> RenewalKey {
-        RenewalKey(self.keys.fetch_add(1, Ordering::Relaxed))
-    }
 }
 
 impl Client {
@@ -118,7 +69,7 @@ impl Client {
 
     /// Prepares a request for a lock on `resource`: 1 to 256 bytes of UTF-8 in NFC.
     pub fn lock(&self, resource: impl AsRef<str>) -> LockRequest {
-        LockRequest::new(self, AskedNames::One(ResourceName::parse(resource.as_ref())))
+        LockRequest::new(self.core.clone(), AskedNames::One(ResourceName::parse(resource.as_ref())))
     }
 
     /// Prepares one request for exclusive locks on 1 to 16 different resources, in any order. They are granted, renewed,
@@ -128,7 +79,10 @@ impl Client {
     /// Such requests never deadlock with each other. But while one waits, it holds up the queues in which it is first, so
     /// a program that holds one lock and then waits for another can deadlock with it: ask for all at once.
     pub fn locks(&self, resources: impl IntoIterator<Item = impl Into<String>>) -> LockRequest {
-        LockRequest::new(self, AskedNames::Several(resources.into_iter().map(Into::into).collect()))
+        LockRequest::new(
+            self.core.clone(),
+            AskedNames::Several(resources.into_iter().map(Into::into).collect()),
+        )
     }
 
     /// Prepares an election, whose leader is the holder of the lock on `resource`.
@@ -179,11 +133,11 @@ impl Client {
 /// Asks over `links`, or without them the cell that owns the resource.
 async fn status_over(core: &Core, links: Option<&Links>, resource: &str) -> Result<ListedBody, Error> {
     let request = Request::Status { resource: ResourceName::parse(resource).map_err(Error::invalid)? };
-    let asked = match links {
-        Some(links) => Addressee::Cell(links),
-        None => Addressee::Owner(&mut CellRoute::to(&core.cells, request.resource())),
+    let decided = match links {
+        Some(links) => send_briefly(&mut OneCell(links), &request).await,
+        None => core.cells.ask_owner(&request).await,
     };
-    insist(asked, &request).await?.expect(|decision| match decision {
+    decided?.expect(|decision| match decision {
         Decision::Status(body) => Some(body.status),
         _ => None,
     })

@@ -2,7 +2,7 @@
 
 use crate::calls::Calls;
 use crate::error::Error;
-use crate::http::HttpCall;
+use crate::http_call::HttpCall;
 use kunci_api::{
     AccessToken, AddBody, AddRequest, ClusterBody, InitBody, InitRequest, PolicyAnswer, RaiseLevelBody,
     RaiseLevelRequest, RemoveBody, RemoveRequest, ReplaceBody, ReplaceRequest, TransferBody, TransferRequest,

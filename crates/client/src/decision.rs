@@ -2,7 +2,6 @@
 
 use crate::error::Error;
 use crate::request::Request;
-use crate::state::Ending;
 use bytes::Bytes;
 use http::StatusCode;
 use kunci_api::native::{self, OwningCell, SessionOp};
@@ -10,7 +9,6 @@ use kunci_api::{
     AnyGrantBody, CancelAnswer, CancelBody, Code, GrantBody, Problem, REASON_MOVING, REASON_WRONG_CELL,
     ReleaseBody, RenewBody, SessionBody, SessionGrant, StatusBody,
 };
-use kunci_types::SessionFault;
 use serde::de::DeserializeOwned;
 
 /// A server's decision about a request.
@@ -148,18 +146,4 @@ pub(crate) fn is_wrong_cell(problem: &Problem) -> bool {
 
 pub(crate) fn is_moving(problem: &Problem) -> bool {
     problem.code == Code::NotReady && problem.reason.as_deref() == Some(REASON_MOVING)
-}
-
-/// How the leases of a session ended, when an error response says that the session is over.
-pub(crate) fn session_ending(problem: &Problem) -> Option<Ending> {
-    SessionFault::parse(problem.reason.as_deref()?).and(ending(problem))
-}
-
-/// How a lease ended, when an error response says that it has.
-pub(crate) fn ending(problem: &Problem) -> Option<Ending> {
-    match problem.code {
-        Code::LeaseEnded => Some(Ending::read(problem.reason.as_deref())),
-        Code::NotHolder => Some(Ending::Unknown),
-        _ => None,
-    }
 }

@@ -2,10 +2,8 @@
 //!
 //! An unknown outcome is never reported as a failure.
 
-use crate::decision::ending;
-use crate::state::{Ending, Loss};
-use crate::wire;
-use kunci_api::{Applied, Code, Problem};
+use crate::state::{Ending, Loss, ending};
+use kunci_api::{Applied, BEST_EFFORT_FIX, Code, Problem};
 use kunci_types::{FencingToken, Quoted, RequestId};
 use std::fmt;
 use std::time::Duration;
@@ -244,9 +242,9 @@ impl Error {
         };
         let detail = match &kind {
             ErrorKind::Invalid | ErrorKind::Refused(_) => {
-                format!("{}: {}", problem.code.as_str(), wire::detail(&problem))
+                format!("{}: {}", problem.code.as_str(), problem_text(&problem))
             }
-            _ => wire::detail(&problem),
+            _ => problem_text(&problem),
         };
         Self::new(kind, certainty, retry, detail).with_problem(problem)
     }
@@ -316,3 +314,15 @@ impl fmt::Debug for Error {
 }
 
 impl std::error::Error for Error {}
+
+/// The text of an error response.
+pub(crate) fn problem_text(problem: &Problem) -> String {
+    match problem.code {
+        Code::TlsRequired => {
+            "the node speaks TLS; name its cluster's authority with --ca (KUNCI_CA_FILE)".to_owned()
+        }
+        Code::BestEffort => format!("{}; {BEST_EFFORT_FIX} ClientBuilder::best_effort(true)", problem.detail),
+        code if problem.detail.is_empty() => code.as_str().to_owned(),
+        _ => problem.detail.clone(),
+    }
+}

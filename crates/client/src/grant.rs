@@ -1,10 +1,10 @@
 //! The parts of a grant that stay the same for the whole lease: its resources, its id and its two tokens.
 
 use crate::error::Error;
-use crate::keeper::LeaseNames;
+use crate::renewer::jitter;
 use crate::session::Session;
 use kunci_api::{GrantBody, parse_lease_id};
-use kunci_types::{FencingToken, LeaseId, LockSet};
+use kunci_types::{FencingToken, LeaseId, LockSet, ResourceName};
 use std::sync::Arc;
 
 /// What stays the same for as long as a lease lasts.
@@ -46,16 +46,18 @@ impl GrantedLease {
     }
 }
 
-/// A number from 0 to 1,000 that spreads renewals over time. Fibonacci hashing puts neighbouring ids far apart.
-pub(crate) fn jitter(id: u64) -> u32 {
-    let fraction = id.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 32;
-    u32::try_from((fraction * 1_001) >> 32).unwrap_or_default()
+/// What identifies a lease in a request.
+#[derive(Clone, Debug)]
+pub(crate) struct LeaseNames {
+    pub(crate) resource: ResourceName,
+    pub(crate) lease_id: LeaseId,
+    pub(crate) session: Option<Arc<Session>>,
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use kunci_types::{LockMode, ResourceName};
+    use kunci_types::LockMode;
 
     #[test]
     fn leases_that_are_granted_together_are_renewed_apart() {

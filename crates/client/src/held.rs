@@ -1,8 +1,7 @@
 //! A held lock, and its release when it is dropped. The keeper task renews it.
 
-use crate::adopt::Transferred;
 use crate::cells::CellClient;
-use crate::client::Core;
+use crate::context::Core;
 use crate::error::{Certainty, Error};
 use crate::grant::GrantedLease;
 use crate::keeper::{Join, Keep, KeeperCommand, LockKey, Orders};
@@ -12,6 +11,7 @@ use crate::shared::Shared;
 use crate::state::{Ending, Loss, State};
 use crate::timing::{Timing, as_ms};
 use crate::transfer::{NextHolder, TransferOrder};
+use crate::transferred::Transferred;
 use kunci_api::SessionGrant;
 use kunci_process::Moment;
 use kunci_types::{CloseFor, FencingToken, LeaseId, Owner, ResourceName};

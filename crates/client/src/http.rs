@@ -15,12 +15,12 @@ use crate::access_secret::AccessSecret;
 use crate::call_error::CallError;
 use crate::connector::NodeConnector;
 use crate::decision::Decision;
-use crate::request::{Request, encode};
-use crate::timing::LATE_ANSWER_WITHIN;
+use crate::http_call::{ANSWER_WITHIN, HttpCall, encode};
+use crate::request::Request;
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE};
-use http::{HeaderValue, Method, Response, StatusCode};
+use http::{HeaderValue, Response, StatusCode};
 use http_body_util::{BodyExt as _, Full, Limited};
 use hyper::body::Incoming;
 use hyper_util::client::legacy::Client as Pool;
@@ -29,15 +29,12 @@ use kunci_api::native::{Secret, WaitFor};
 use kunci_api::{CELL_HEADER, Code, Problem};
 use kunci_process::{sleep, timeout, timeout_after_lookup};
 use kunci_types::AgreementName;
-use serde::Serialize;
 use std::error::Error as StdError;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use stream::{Dialer, OwnTasks};
 
-/// How long an answer may take without a wait in the queue, and how long any body may take.
-const ANSWER_WITHIN: Duration = Duration::from_secs(5);
 /// A server that is silent for this long is asked whether it is alive, and then again at growing intervals.
 const ASK_AFTER: Duration = Duration::from_secs(1);
 const ASK_EVERY_MAX: Duration = Duration::from_secs(10);
@@ -65,82 +62,6 @@ pub(crate) struct AnsweringCluster {
     pub(crate) id: String,
     /// Whether it belongs to a federation, where the given addresses may lead to several clusters.
     pub(crate) is_cell: bool,
-}
-
-/// One call over HTTP.
-#[derive(Clone, Debug)]
-pub(crate) struct HttpCall {
-    method: Method,
-    /// Path and query, encoded.
-    path: String,
-    body: Option<Bytes>,
-    answer_within: Duration,
-    /// Whether the call stays open while the server is silent.
-    outlasts_silence: bool,
-    /// Whether a node of a priority cluster, which serves without a quorum, has to refuse the call.
-    needs_quorum: bool,
-    /// The name of the one cell that is to answer.
-    pub(crate) cell: Option<Arc<str>>,
-}
-
-impl HttpCall {
-    /// A read.
-    pub(crate) fn get(path: impl Into<String>) -> Self {
-        Self {
-            method: Method::GET,
-            path: path.into(),
-            body: None,
-            answer_within: ANSWER_WITHIN,
-            outlasts_silence: false,
-            needs_quorum: false,
-            cell: None,
-        }
-    }
-
-    /// A change that is answered as soon as it is committed.
-    pub(crate) fn post(path: impl Into<String>, body: &impl Serialize) -> Self {
-        // Bodies are plain structs, so this never fails.
-        let body = serde_json::to_vec(body).unwrap_or_default();
-        Self { method: Method::POST, body: Some(body.into()), ..Self::get(path) }
-    }
-
-    /// As `post`, with the method `PUT`.
-    pub(crate) fn put(path: impl Into<String>, body: &impl Serialize) -> Self {
-        Self { method: Method::PUT, ..Self::post(path, body) }
-    }
-
-    /// Removes something.
-    pub(crate) fn delete(path: impl Into<String>) -> Self {
-        Self { method: Method::DELETE, ..Self::get(path) }
-    }
-
-    /// The same call with another time limit for its answer.
-    #[must_use]
-    pub(crate) fn within(self, answer_within: Duration) -> Self {
-        Self { answer_within, ..self }
-    }
-
-    /// The same call, kept open while the server is silent, so that a late answer still arrives. The caller needs its own
-    /// timeout to try another server meanwhile.
-    #[must_use]
-    pub(crate) fn outlasting_silence(self) -> Self {
-        Self { answer_within: LATE_ANSWER_WITHIN, outlasts_silence: true, ..self }
-    }
-
-    /// The same call, for one cell of a federation.
-    #[must_use]
-    pub(crate) fn in_cell(self, cell: Option<Arc<str>>) -> Self {
-        Self { cell, ..self }
-    }
-
-    /// Whether it changes nothing.
-    pub(crate) fn is_read(&self) -> bool {
-        self.method == Method::GET
-    }
-
-    pub(crate) fn answer_within(&self) -> Duration {
-        self.answer_within
-    }
 }
 
 impl HttpServer {

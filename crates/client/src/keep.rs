@@ -1,11 +1,12 @@
 //! Sends the keeper task's requests about a session: a keep, the list of its leases, and its end.
 
-use crate::decision::{Decision, ending};
+use crate::decision::Decision;
 use crate::links::{Links, Round};
 use crate::renew;
 use crate::renewer::{Failure, Renewal};
 use crate::request::Request;
 use crate::session::{Kept, Session};
+use crate::state::ending;
 use kunci_api::{SessionBody, SessionRequest};
 use kunci_process::{Moment, timeout};
 use kunci_types::FencingToken;

@@ -7,6 +7,7 @@ mod command;
 mod sessions;
 
 use crate::clock::LeaseClock;
+use crate::grant::LeaseNames;
 use crate::links::{Links, Round};
 use crate::release;
 use crate::renew;
@@ -25,7 +26,7 @@ use std::sync::Arc;
 use tokio::sync::{mpsc, oneshot};
 use tokio_util::sync::CancellationToken;
 
-pub(crate) use command::{Keep, KeeperCommand, LeaseNames, LockKey, Orders};
+pub(crate) use command::{Keep, KeeperCommand, LockKey, Orders};
 pub(crate) use sessions::Join;
 
 /// The most leases for which an HTTP call stays open to learn of their end, since each call needs a connection. For other
@@ -185,7 +186,7 @@ impl Keeper {
                 self.forget(key);
                 self.others.push(Box::pin(order.run(self.links.clone())));
             }
-            KeeperCommand::TakeBack(request) => self.others.push(Box::pin(release::take_back(request))),
+            KeeperCommand::Run(work) => self.others.push(work),
             KeeperCommand::Settle { reply } => self.settling.push(reply),
         }
     }

@@ -13,6 +13,7 @@ mod link;
 mod over_http;
 mod round;
 
+use crate::call_error::CallError;
 use crate::clock::LeaseClock;
 use crate::connector::NodeConnector;
 use crate::decision::{Answered, Decision};
@@ -34,7 +35,6 @@ use std::time::Duration;
 use tokio::sync::mpsc;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
-pub(crate) use crate::call_error::CallError;
 pub(crate) use round::Round;
 
 /// The most redirects that one request follows before it pauses.
@@ -46,6 +46,13 @@ const LEARNED_MAX: usize = 16;
 /// them.
 #[derive(Clone, Debug)]
 pub(crate) struct Links(Arc<LinksState>);
+
+/// Handles are equal if they have the same connections.
+impl PartialEq for Links {
+    fn eq(&self, other: &Self) -> bool {
+        Arc::ptr_eq(&self.0, &other.0)
+    }
+}
 
 #[derive(Debug)]
 struct LinksState {
@@ -280,9 +287,7 @@ impl Links {
         let lost = format!("redirected {REDIRECTS_MAX} times without finding the leader");
         (AttemptOutcome::Transient(Transient::no_leader(lost)), None)
     }
-}
 
-impl Links {
     /// Turns an answer into the outcome of a try, and notes what it says about the leader.
     fn record_decision(&self, link: &Link, decision: Decision, sent_at: Moment) -> AttemptOutcome {
         let Some(transient) = Transient::read(&decision) else {

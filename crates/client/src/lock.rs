@@ -1,7 +1,7 @@
 //! The options of a lock request, and their defaults. Nothing is sent before the caller acquires the lock.
 
 use crate::acquire::{self, LockSpec, Wait};
-use crate::client::{Client, Core};
+use crate::context::Core;
 use crate::error::{Certainty, Error};
 use crate::held::HeldLock;
 use crate::timing::Timing;
@@ -94,13 +94,8 @@ impl Options {
 }
 
 impl LockRequest {
-    pub(crate) fn new(client: &Client, names: AskedNames) -> Self {
-        Self {
-            core: client.core().clone(),
-            names,
-            mode: Ok(LockMode::Exclusive),
-            options: Options::default(),
-        }
+    pub(crate) fn new(core: Arc<Core>, names: AskedNames) -> Self {
+        Self { core, names, mode: Ok(LockMode::Exclusive), options: Options::default() }
     }
 
     /// Holds the resource together with others who hold it shared, as a reader does. The queue is strict: a reader waits

@@ -1,13 +1,12 @@
 //! Runs a job in only one of the processes that start it.
 
-use crate::cells::CellRoute;
-use crate::client::Core;
+use crate::context::Core;
 use crate::decision::Decision;
 use crate::error::{Certainty, Error, ErrorKind, Retry};
 use crate::held::HeldLock;
-use crate::insist::{Addressee, insist};
 use crate::lock::LockRequest;
 use crate::request::Request;
+use crate::session::AskOwner as _;
 use crate::timing::as_ms;
 use kunci_api::{Code, Problem, Proof};
 use kunci_types::{CloseFor, LeaseId, ResourceName};
@@ -119,8 +118,7 @@ pub(crate) async fn check_at_least(
         close: Some(CloseFor::from_ms(as_ms(at_least))),
         session: None,
     };
-    let mut route = CellRoute::to(&core.cells, request.resource());
-    match insist(Addressee::Owner(&mut route), &request).await.map_err(Error::not_applied)? {
+    match core.cells.ask_owner(&request).await.map_err(Error::not_applied)? {
         Decision::Refused(problem) if problem.code == Code::NotHolder => Ok(()),
         Decision::Refused(problem) if problem.code == Code::OutOfPolicy => {
             Err(beyond_policy(at_least, *problem))

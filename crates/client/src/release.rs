@@ -1,54 +1,24 @@
-//! Releases leases, and cancels requests that may have been granted, each within a time limit.
+//! Releases leases, each within a time limit.
 //!
 //! A lease in a session doesn't expire by itself. So there a release or a cancel that has failed goes on in the background.
 
-use crate::cells::{CellClient, CellRoute, ClientCells};
-use crate::decision::{Decision, ending};
+use crate::decision::Decision;
 use crate::error::{Certainty, Error, ErrorKind};
-use crate::insist::{ANSWER_WITHIN, Addressee, insist};
-use crate::keeper::{KeeperCommand, LeaseNames};
+use crate::grant::LeaseNames;
+use crate::insist::{ANSWER_WITHIN, send_briefly};
 use crate::links::{AttemptOutcome, Links, Round};
 use crate::request::Request;
+use crate::route::OneCell;
 use crate::session::Session;
-use crate::state::Loss;
-use kunci_api::{Cancelled, Code, Proof, parse_lease_id};
+use crate::state::{Loss, ending};
+use kunci_api::{Code, Proof, parse_lease_id};
 use kunci_process::sleep;
-use kunci_types::{CloseFor, Owner, RequestId, ResourceName};
+use kunci_types::CloseFor;
 use std::sync::Arc;
 use std::time::Duration;
 
 /// How often a release or a cancel in a session is tried after its time limit.
 const REPEAT_EVERY: Duration = Duration::from_secs(1);
-
-/// What identifies an acquire that may have reached a server, so that it can be cancelled.
-#[derive(Clone, Debug)]
-pub(crate) struct OpenRequest {
-    pub(crate) cells: Arc<ClientCells>,
-    /// The cell to which it was sent.
-    pub(crate) cell: Arc<CellClient>,
-    pub(crate) resource: ResourceName,
-    pub(crate) owner: Owner,
-    pub(crate) request_id: RequestId,
-    pub(crate) unclaimed: UnclaimedGrant,
-    pub(crate) session: Option<Arc<Session>>,
-}
-
-impl OpenRequest {
-    /// Cancels the request in the background.
-    pub(crate) fn take_back(self) {
-        // If the keeper is gone, nothing can be cancelled. But then the connections end too, and so do the requests on them.
-        let _ = self.cell.orders.clone().send(KeeperCommand::TakeBack(self));
-    }
-}
-
-/// What becomes of a grant that came before the cancel of its request.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum UnclaimedGrant {
-    /// It is released, so that others needn't wait for its TTL.
-    Release,
-    /// It is left to expire. The caller chose the request id, and may hold that very lease after repeating the request.
-    Leave,
-}
 
 /// Releases a lease for its holder. If the policy refuses to keep the resource closed for `close`, the lease is released
 /// without that option, because its holder no longer uses it.
@@ -76,7 +46,7 @@ pub(crate) async fn release(links: &Links, lease: &LeaseNames) -> Result<(), Err
 
 async fn release_with(links: &Links, lease: &LeaseNames, close: Option<CloseFor>) -> Result<(), Error> {
     let request = release_request(lease, close);
-    let decided = insist(Addressee::Cell(links), &request).await;
+    let decided = send_briefly(&mut OneCell(links), &request).await;
     // The caller of a refused `close` releases the lease without it.
     let is_refused_close = close.is_some() && decided.as_ref().is_ok_and(is_invalid);
     if !is_refused_close && !decided.as_ref().is_ok_and(is_settled) {
@@ -103,45 +73,8 @@ pub(crate) fn release_if_in_session(links: &Links, lease: &LeaseNames) {
     repeat_in_session(links, lease.session.as_ref(), release_request(lease, None));
 }
 
-/// Cancels a request. If it was granted first, releases the grant unless `unclaimed` says to leave it. Each step takes 5 s at
-/// most.
-///
-/// The cancel follows redirects, because only a decision of the owner proves that the first cell has granted nothing.
-pub(crate) async fn take_back(request: OpenRequest) {
-    let OpenRequest { cells, cell, resource, owner, request_id, unclaimed, session } = request;
-    let cancelled = Cancelled { owner, request_id };
-    let cancel = Request::Cancel { resource: resource.clone(), cancelled };
-    let mut route = CellRoute::from_cell(&cells, cell.clone(), Some(&resource));
-    let decided = insist(Addressee::Owner(&mut route), &cancel).await;
-    if !decided.as_ref().is_ok_and(is_settled) {
-        repeat_in_session(&cell.links, session.as_ref(), cancel);
-    }
-    let then = if session.is_some() {
-        "the client goes on trying"
-    } else {
-        "what it may have been granted runs out"
-    };
-    let released = match decided {
-        Ok(Decision::Granted(_)) if unclaimed == UnclaimedGrant::Leave => Ok(()),
-        Ok(Decision::Granted(grant)) => match parse_lease_id(&grant.grant.lease_id) {
-            Ok(lease_id) => {
-                let session = session.filter(|_| route.cell == cell);
-                release(&route.cell.links, &LeaseNames { resource: resource.clone(), lease_id, session })
-                    .await
-            }
-            Err(_) => Err(Error::unexpected_response()),
-        },
-        // The request is cancelled, or had ended before.
-        Ok(_) => Ok(()),
-        Err(error) => Err(error),
-    };
-    if let Err(error) = released {
-        tracing::warn!(%resource, %error, "a request wasn't cancelled; {then}");
-    }
-}
-
 /// Whether a release or a cancel with this answer needn't be sent again.
-fn is_settled(decision: &Decision) -> bool {
+pub(crate) fn is_settled(decision: &Decision) -> bool {
     match decision {
         Decision::Released(_) | Decision::Cancelled(_) | Decision::Granted(_) => true,
         Decision::Refused(problem) => ending(problem).is_some(),
@@ -154,7 +87,7 @@ fn is_invalid(decision: &Decision) -> bool {
 }
 
 /// Repeats a release or a cancel in the background, until it is settled or its session is over. Does nothing without a session.
-fn repeat_in_session(links: &Links, session: Option<&Arc<Session>>, mut request: Request) {
+pub(crate) fn repeat_in_session(links: &Links, session: Option<&Arc<Session>>, mut request: Request) {
     let Some(session) = session.cloned() else { return };
     let (links, over) = (links.clone(), session.over.clone());
     let repeating = async move {
@@ -187,7 +120,7 @@ fn repeat_in_session(links: &Links, session: Option<&Arc<Session>>, mut request:
 /// After a move, the session's own cell would redirect the request for as long as the session lasts.
 async fn ask_owner(session: &Session, request: &Request) -> Option<Decision> {
     let cells = session.cells.upgrade()?;
-    insist(Addressee::Owner(&mut CellRoute::to(&cells, request.resource())), request).await.ok()
+    cells.ask_owner(request).await.ok()
 }
 
 /// The release that has to follow an answer: of the grant that a cancel returned, or without a `close` that was refused.

@@ -1,12 +1,12 @@
 //! Sends one renewal, and waits for the end of a lease.
 
-use crate::decision::{Decision, ending};
-use crate::http::HttpCall;
-use crate::keeper::LeaseNames;
+use crate::decision::Decision;
+use crate::grant::LeaseNames;
+use crate::http_call::{HttpCall, lock_path};
 use crate::links::{AttemptOutcome, Links, Round};
 use crate::renewer::{Failure, LeaseTime, Renewal};
-use crate::request::{Request, lock_path};
-use crate::state::Ending;
+use crate::request::Request;
+use crate::state::{Ending, ending};
 use kunci_api::{EndedRequest, Proof, RenewBody, Renewed};
 use kunci_process::Moment;
 use kunci_process::sleep;

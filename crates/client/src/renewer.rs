@@ -267,5 +267,11 @@ impl Renewer {
 /// The most that a renewal is sent early, so that it can go out together with others.
 const TOGETHER_MAX: Duration = Duration::from_millis(250);
 
+/// A number from 0 to 1,000 that spreads renewals over time. Fibonacci hashing puts neighbouring ids far apart.
+pub(crate) fn jitter(id: u64) -> u32 {
+    let fraction = id.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 32;
+    u32::try_from((fraction * 1_001) >> 32).unwrap_or_default()
+}
+
 #[cfg(test)]
 mod tests;

@@ -1,7 +1,7 @@
 //! The requests of a client, and their conversion to native lines and HTTP calls.
 
 use crate::error::Error;
-use crate::http::HttpCall;
+use crate::http_call::{HttpCall, lock_path};
 use kunci_api::native::{self, ClientLine, LINE_BYTES_MAX, Line, Tag, WaitFor};
 use kunci_api::{
     AcquireArguments, AcquireRequest, AcquireSeveralRequest, BeginSessionRequest, CancelRequest, Cancelled,
@@ -264,40 +264,5 @@ fn session_call(request: &SessionRequest) -> HttpCall {
             HttpCall::post(path(proof, "end"), &OwnSessionRequest::new(&proof.secret))
         }
         SessionRequest::EndGuarded(guard) => HttpCall::post("/guards/end", &EndGuardedRequest::new(guard)),
-    }
-}
-
-/// `/locks/{resource}`.
-pub(crate) fn lock_path(resource: &ResourceName) -> String {
-    format!("/locks/{}", encode(resource.as_str()))
-}
-
-/// `path` with those of `parameters` that have a value.
-pub(crate) fn with_query(path: &str, parameters: &[(&str, Option<String>)]) -> String {
-    let there = parameters.iter().filter_map(|(name, value)| value.as_ref().map(|value| (name, value)));
-    let pairs: Vec<String> = there.map(|(name, value)| format!("{name}={}", encode(value))).collect();
-    if pairs.is_empty() { path.to_owned() } else { format!("{path}?{}", pairs.join("&")) }
-}
-
-/// Percent-encodes everything but the characters that never need it.
-pub(crate) fn encode(text: &str) -> String {
-    // Dots are encoded too, because a name of dots alone would be a relative path.
-    const ENCODED: &percent_encoding::AsciiSet =
-        &percent_encoding::NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'~');
-    percent_encoding::utf8_percent_encode(text, ENCODED).to_string()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_name_is_one_segment_of_a_path_whatever_is_in_it() {
-        let path = |name: &str| lock_path(&ResourceName::parse(name).unwrap());
-        assert_eq!(path("orders/42"), "/locks/orders%2F42");
-        assert_eq!(path(".."), "/locks/%2E%2E");
-        assert_eq!(path("é ?"), "/locks/%C3%A9%20%3F");
-        let query = [("prefix", Some("a&b".to_owned())), ("after", None)];
-        assert_eq!(with_query("/locks", &query), "/locks?prefix=a%26b");
     }
 }

@@ -2,13 +2,14 @@
 //!
 //! A keep is the request that extends a session, and with it all its leases.
 
-use crate::cells::ClientCells;
-use crate::client::Core;
 use crate::clock::LeaseClock;
-use crate::grant::jitter;
-use crate::renewer::{Granted, LeaseTime, RenewalKey};
+use crate::decision::Decision;
+use crate::error::Error;
+use crate::renewer::{Granted, LeaseTime, RenewalKey, jitter};
+use crate::request::Request;
 use crate::state::LeaseFacts;
 use crate::timing::Timing;
+use futures::future::BoxFuture;
 use kunci_api::{KeptBody, SessionGrant, SessionProof};
 use kunci_process::Moment;
 use std::ops::Deref;
@@ -41,6 +42,12 @@ impl Kept {
     }
 }
 
+/// Reaches the cell that owns a resource. After a move, that isn't the cell of the lease's session.
+pub(crate) trait AskOwner: Send + Sync {
+    /// Repeats a short request until that cell decides it, for 5 s at most.
+    fn ask_owner<'a>(&'a self, request: &'a Request) -> BoxFuture<'a, Result<Decision, Error>>;
+}
+
 /// A session that has begun.
 #[derive(Debug)]
 pub(crate) struct Session {
@@ -50,7 +57,7 @@ pub(crate) struct Session {
     pub(crate) timing: Timing,
     /// Cancelled when the session is no longer kept.
     pub(crate) over: CancellationToken,
-    pub(crate) cells: Weak<ClientCells>,
+    pub(crate) cells: Weak<dyn AskOwner>,
     clock: LeaseClock,
     state: Mutex<SessionState>,
 }
@@ -78,8 +85,14 @@ pub(crate) enum Retirement {
 }
 
 impl Session {
-    pub(crate) fn new(core: &Core, proof: SessionProof, timing: Timing, begun: Kept) -> Self {
-        let (key, cells, clock) = (core.next_key(), Arc::downgrade(&core.cells), core.clock.clone());
+    pub(crate) fn new(
+        key: RenewalKey,
+        cells: Weak<dyn AskOwner>,
+        clock: LeaseClock,
+        proof: SessionProof,
+        timing: Timing,
+        begun: Kept,
+    ) -> Self {
         let facts = Granted { timing, time: begun.time, jitter: 0 }.facts();
         let state = SessionState {
             facts,

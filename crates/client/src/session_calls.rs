@@ -3,7 +3,7 @@
 use crate::calls::Calls;
 use crate::decision::Decision;
 use crate::error::Error;
-use crate::http::HttpCall;
+use crate::http_call::HttpCall;
 use crate::request::Request;
 use kunci_api::{
     EndGuardedRequest, ForceEndRequest, GuardEndedBody, SessionBody, SessionEndedBody, SessionRequest,

@@ -2,22 +2,14 @@
 //!
 //! The first acquire that needs a session begins it. On a cluster without sessions, leases are renewed singly.
 
-use crate::cells::CellClient;
-use crate::client::Core;
-use crate::decide;
-use crate::decision::Decision;
-use crate::error::{Certainty, Error};
-use crate::keeper::KeeperCommand;
-use crate::random;
-use crate::request::Request;
-use crate::session::{Kept, Session, SessionUse};
-use crate::timing::{Timing, as_ms};
+use crate::error::Error;
+use crate::session::{Session, SessionUse};
+use crate::timing::Timing;
 use crate::unstable::guard;
 use futures::FutureExt as _;
 use futures::future::{BoxFuture, Shared, WeakShared};
-use kunci_api::{Code, SessionBody, SessionProof, SessionRequest, parse_session_id};
 use kunci_process::Moment;
-use kunci_types::{Owner, SessionSecret, Ttl};
+use kunci_types::SessionSecret;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -85,17 +77,13 @@ impl Sessions {
         self.known.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Chooses the session for an acquire with this timing.
+    /// Chooses the session for an acquire with this timing. If there is none yet, `begin` starts one.
     pub(crate) fn choose(
         &self,
-        core: &Arc<Core>,
-        cell: &Arc<CellClient>,
         timing: Timing,
         now: Moment,
+        begin: impl FnOnce() -> Beginning,
     ) -> SessionChoice {
-        if cell.links.reach_older_node() {
-            return SessionChoice::Made(None);
-        }
         let (mut known, place) = (self.known(), (timing.ttl, timing.renew_every));
         let found = known.slots.get(&place).and_then(|slot| match slot {
             Slot::Begun(session) => session.enter_if_open(now).map(|used| SessionChoice::Made(Some(used))),
@@ -108,56 +96,26 @@ impl Sessions {
             Slot::Begun(session) => !session.over.is_cancelled(),
             Slot::Beginning(beginning) => beginning.upgrade().is_some(),
         });
-        let (core, cell) = (core.clone(), cell.clone());
-        let beginning = async move {
-            let Some(sessions) = &cell.sessions else { return Ok(None) };
-            let begun =
-                async { sessions.begin(&core, &cell, random::secret()?, &core.owner, timing).await }.await;
-            match &begun {
-                Ok(Some(session)) => sessions.known().slots.insert(place, Slot::Begun(session.clone())),
-                Ok(None) | Err(_) => sessions.known().slots.remove(&place),
-            };
-            begun
-        };
-        let beginning = beginning.boxed().shared();
+        let beginning = begin().shared();
         known.slots.extend(beginning.downgrade().map(|weak| (place, Slot::Beginning(weak))));
         SessionChoice::After(beginning)
     }
 
-    /// Begins a session, which the keeper task keeps from then on. Returns `None` if the cluster has no sessions.
-    pub(crate) async fn begin(
-        &self,
-        core: &Core,
-        cell: &Arc<CellClient>,
-        secret: SessionSecret,
-        owner: &Owner,
-        timing: Timing,
-    ) -> Result<Option<Arc<Session>>, Error> {
-        if cell.links.reach_older_node() || core.clock.now() < self.known().not_before {
-            return Ok(None);
-        }
-        let (ttl, owner) = (Some(Ttl::from_ms(as_ms(timing.ttl))), Some(owner.clone()));
-        let request = Request::Session(SessionRequest::Begin { secret, ttl, owner, guard: self.guard });
-        let read = |(decision, sent_at): (Decision, Moment)| {
-            decision.expect(|decision| {
-                let SessionBody::Kept(body) = decision.of_session()? else { return None };
-                Some((parse_session_id("sessionId", &body.session_id).ok()?, Kept::read(&body, sent_at)))
-            })
+    /// Notes the result of the begin that [`Self::choose`] has started for this timing.
+    pub(crate) fn record_begin(&self, timing: Timing, begun: Option<Arc<Session>>) {
+        let place = (timing.ttl, timing.renew_every);
+        match begun {
+            Some(session) => self.known().slots.insert(place, Slot::Begun(session)),
+            None => self.known().slots.remove(&place),
         };
-        let (id, begun) = match decide::in_cell(core, cell, &request).await.and_then(read) {
-            Ok(begun) => begun,
-            // Over HTTP, an older node doesn't know the path.
-            Err(error) if matches!(error.code(), Some(Code::NotEnabled | Code::Invalid | Code::NotFound)) => {
-                tracing::debug!(%error, "the cluster has no sessions, so leases are renewed singly");
-                self.known().not_before = core.clock.now().plus(ASK_AGAIN_AFTER);
-                return Ok(None);
-            }
-            // The session may have begun, but no lock was asked for.
-            Err(error) => return Err(error.not_applied()),
-        };
-        let proof = SessionProof { id, secret };
-        let session = Arc::new(Session::new(core, proof, timing, begun));
-        let kept = cell.orders.send(KeeperCommand::KeepSession(session.clone()));
-        kept.map(|()| Some(session)).map_err(|_| Error::closed(Certainty::NotApplied))
+    }
+
+    /// Notes that the cluster has no sessions, so that it isn't asked again soon.
+    pub(crate) fn record_unsupported(&self, now: Moment) {
+        self.known().not_before = now.plus(ASK_AGAIN_AFTER);
+    }
+
+    pub(crate) fn may_begin(&self, now: Moment) -> bool {
+        now >= self.known().not_before
     }
 }

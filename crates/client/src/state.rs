@@ -1,5 +1,6 @@
 //! The three states of a lock at its holder, and the reasons for a loss.
 
+use kunci_api::{Code, Problem};
 use kunci_process::Moment;
 use kunci_types::{LeaseEnd, SessionFault};
 use std::fmt;
@@ -155,5 +156,19 @@ impl LeaseFacts {
             Some(_) => Duration::ZERO,
             None => self.deadline.since(now),
         }
+    }
+}
+
+/// How the leases of a session ended, when an error response says that the session is over.
+pub(crate) fn session_ending(problem: &Problem) -> Option<Ending> {
+    SessionFault::parse(problem.reason.as_deref()?).and(ending(problem))
+}
+
+/// How a lease ended, when an error response says that it has.
+pub(crate) fn ending(problem: &Problem) -> Option<Ending> {
+    match problem.code {
+        Code::LeaseEnded => Some(Ending::read(problem.reason.as_deref())),
+        Code::NotHolder => Some(Ending::Unknown),
+        _ => None,
     }
 }

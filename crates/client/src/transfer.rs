@@ -1,15 +1,15 @@
 //! Transfers a lease to another holder. The old holder loses the lock even if the transfer fails.
 
-use crate::decision::{Decision, ending};
+use crate::decision::Decision;
 use crate::error::{Certainty, Error, ErrorKind};
-use crate::grant::GrantedLease;
-use crate::insist::{Addressee, insist};
-use crate::keeper::LeaseNames;
+use crate::grant::{GrantedLease, LeaseNames};
+use crate::insist::send_briefly;
 use crate::links::Links;
 use crate::random::RequestIds;
 use crate::release::{release, release_if_in_session};
 use crate::request::Request;
-use crate::state::{Ending, Loss};
+use crate::route::OneCell;
+use crate::state::{Ending, Loss, ending};
 use crate::timing::as_ms;
 use kunci_api::TransferArguments;
 use kunci_process::Moment;
@@ -104,7 +104,7 @@ async fn transfer(
     old: &LeaseNames,
     locks: LockSet,
 ) -> Result<GrantedLease, Error> {
-    let problem = match insist(Addressee::Cell(links), &Request::Transfer(request)).await {
+    let problem = match send_briefly(&mut OneCell(links), &Request::Transfer(request)).await {
         Ok(Decision::Granted(grant)) => return GrantedLease::read(locks, &grant.grant),
         Ok(Decision::Refused(problem)) => *problem,
         unknown => {

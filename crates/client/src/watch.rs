@@ -1,9 +1,9 @@
 //! Follows the cluster's events. A broken stream goes on at the next server, after the last event.
 
-use crate::client::Core;
+use crate::context::Core;
 use crate::error::{Certainty, Error, ErrorKind, Retry};
-use crate::http::{Events, HttpCall, HttpServer, SentEvent};
-use crate::request::with_query;
+use crate::http::{Events, HttpServer, SentEvent};
+use crate::http_call::{HttpCall, with_query};
 use kunci_api::{Code, EventBody, Problem};
 use kunci_process::sleep;
 use std::collections::VecDeque;
@@ -89,8 +89,8 @@ impl Watch {
             };
             let Watched::Interrupted(why) = outcome else { return Ok(()) };
             let (kind, limit) = match self.unavailable {
-                Some(code) => (ErrorKind::Unavailable(code), core.retry_timeout),
-                None => (ErrorKind::Unreachable, core.outage),
+                Some(code) => (ErrorKind::Unavailable(code), core.retry.timeout),
+                None => (ErrorKind::Unreachable, core.retry.outage),
             };
             if self.turn >= self.servers.len() && core.clock.now().plus(Self::PAUSE).since(began_at) >= limit
             {

@@ -5,7 +5,7 @@ use crate::state::{Ending, LeaseEnded};
 use kunci_api::native::{
     self, Hello, Line, OwningCell, Request, Secret, ServerLine, Tag, VERSION_WITH_SESSIONS,
 };
-use kunci_api::{Applied, BEST_EFFORT_FIX, Code, Problem};
+use kunci_api::{Applied, Code, Problem};
 use std::time::Duration;
 
 /// The pause between two tries when the server names no time.
@@ -89,18 +89,6 @@ impl Transient {
             after: if is_moving(problem) { after.max(SUCCEEDED_AFTER) } else { after.min(PAUSE) },
             owner,
         })
-    }
-}
-
-/// The text of an error response.
-pub(crate) fn detail(problem: &Problem) -> String {
-    match problem.code {
-        Code::TlsRequired => {
-            "the node speaks TLS; name its cluster's authority with --ca (KUNCI_CA_FILE)".to_owned()
-        }
-        Code::BestEffort => format!("{}; {BEST_EFFORT_FIX} ClientBuilder::best_effort(true)", problem.detail),
-        code if problem.detail.is_empty() => code.as_str().to_owned(),
-        _ => problem.detail.clone(),
     }
 }
 

@@ -2,12 +2,12 @@
 
 use super::AcquireLoop;
 use super::{LockSpec, SessionPlan, Wait};
+use crate::cancel::{OpenRequest, UnclaimedGrant};
 use crate::cells::{CellClient, CellRoute};
-use crate::client::Core;
+use crate::context::Core;
 use crate::decide::{Repeats, RepeatsEnd};
 use crate::decision::{Decision, is_wrong_cell};
 use crate::error::{Certainty, Error};
-use crate::release::{OpenRequest, UnclaimedGrant};
 use crate::session::SessionUse;
 use kunci_process::Moment;
 use kunci_types::RequestId;
@@ -76,7 +76,7 @@ impl Drop for Open<'_> {
                 unclaimed: self.unclaimed,
                 session: asked.session.as_deref().cloned(),
             };
-            request.take_back();
+            request.cancel_in_background();
         }
     }
 }
@@ -89,7 +89,7 @@ impl<'a> AcquireLoop<'a> {
     ) -> Result<(Decision, DecidedAcquire<'a>), Error> {
         let Self { core, wanted, unclaimed, .. } = *self;
         let mut open = Open { core, wanted, request_id, unclaimed, current: None, earlier: Vec::new() };
-        let mut repeats = Repeats::new(core, CellRoute::to(&core.cells, Some(wanted.locks.first())));
+        let mut repeats = Repeats::new(&core.retry, CellRoute::to(&core.cells, Some(wanted.locks.first())));
         let error = loop {
             repeats.pause().await;
             let cell = repeats.route.cell.clone();

@@ -3,15 +3,15 @@
 //! Under a guardian the lease gets a session of its own, so that it ends when the guarded processes have exited. That session
 //! is kept only while the request waits. A renewal of the lease keeps it too.
 
-use super::{AcquireLoop, DecidedAcquire, LockSpec, SessionPlan, Wait, until_closed};
+use super::{AcquireLoop, DecidedAcquire, LockSpec, SessionPlan, Wait, begin_session, until_closed};
 use crate::cells::CellClient;
-use crate::client::Core;
-use crate::decide;
-use crate::decision::{Decision, json, session_ending};
+use crate::context::Core;
+use crate::decision::{Decision, json};
 use crate::error::{Certainty, Error};
-use crate::http::HttpCall;
+use crate::http_call::HttpCall;
 use crate::request::Request;
 use crate::session::{Session, SessionUse};
+use crate::state::session_ending;
 use crate::timing::{Timing, as_ms};
 use kunci_api::{Code, GrantBody, PolicyAnswer, SessionRequest};
 use kunci_types::{RequestId, SessionSecret};
@@ -59,8 +59,7 @@ async fn guarded_timing(core: &Core, wanted: &LockSpec) -> Result<Option<Timing>
         return Ok(Some(wanted.timing));
     }
     // A session's own default TTL isn't the policy's default for a lease.
-    let (Decision::Body(body), _) = decide::decided(core, &Request::Call(HttpCall::get("/policy"))).await?
-    else {
+    let (Decision::Body(body), _) = core.send(&Request::Call(HttpCall::get("/policy"))).await? else {
         return Ok(None);
     };
     let answer: PolicyAnswer = json(&body).map_err(|why| Error::unreadable(why).not_applied())?;
@@ -97,8 +96,9 @@ impl AcquireLoop<'_> {
             .chain_update(request_id.as_str())
             .finalize();
         let secret = SessionSecret::from_bytes(std::array::from_fn(|at| hash[at]));
-        let session =
-            sessions.begin(self.core, cell, secret, owner, timing).await?.map(|session| session.enter());
+        let session = begin_session::begin(self.core, cell, secret, owner, timing)
+            .await?
+            .map(|session| session.enter());
         // Another process may have a lease in the session of a chosen request id, so this one never ends it.
         if let Some(session) = session.as_ref().filter(|_| self.wanted.request_id.is_some()) {
             session.leave();
@@ -114,11 +114,12 @@ impl AcquireLoop<'_> {
         }
         let granted_at = self.core.clock.now();
         let repeated = async {
-            decide::in_cell(self.core, cell, &Request::Session(SessionRequest::Keep(session.proof)))
+            self.core
+                .send_in_cell(cell, &Request::Session(SessionRequest::Keep(session.proof)))
                 .await
                 .ok()?;
             let request = self.request(&RequestId::parse(&grant.request_id).ok()?, Wait::Try, Some(session));
-            decide::in_cell(self.core, cell, &request).await.ok()?.0.granted()
+            self.core.send_in_cell(cell, &request).await.ok()?.0.granted()
         };
         match repeated.await {
             Some(longer) => GrantBody { repeated: grant.repeated, ..longer },

@@ -1,6 +1,8 @@
 //! Chooses the cell for each attempt of one request. It neither sleeps nor sends.
 
 use super::{CellClient, ClientCells};
+use crate::links::Links;
+use crate::route::{NextHop, Route};
 use kunci_api::native::OwningCell;
 use kunci_types::ResourceName;
 use std::sync::Arc;
@@ -21,17 +23,6 @@ pub(crate) struct CellRoute<'a> {
     failed: Vec<Arc<CellClient>>,
 }
 
-/// How a request goes on after a redirect.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum NextHop {
-    /// At once.
-    Now,
-    /// As after a transient error.
-    AfterPause,
-    /// As in an outage, because it has just failed to reach the owner.
-    Unreachable,
-}
-
 impl<'a> CellRoute<'a> {
     /// Begins at the cached owner of the resource, or else at the home cell.
     pub(crate) fn to(cells: &'a ClientCells, resource: Option<&'a ResourceName>) -> Self {
@@ -46,9 +37,14 @@ impl<'a> CellRoute<'a> {
     ) -> Self {
         Self { cells, resource, cell, redirects: 0, failed: Vec::new() }
     }
+}
 
-    /// Goes on at the cell that a redirect names.
-    pub(crate) fn follow(&mut self, owner: &OwningCell) -> NextHop {
+impl Route for CellRoute<'_> {
+    fn links(&self) -> &Links {
+        &self.cell.links
+    }
+
+    fn follow(&mut self, owner: &OwningCell) -> NextHop {
         let Some((cell, has_new_address)) = self.resource.and_then(|name| self.cells.learn(name, owner))
         else {
             return NextHop::AfterPause;
@@ -69,8 +65,7 @@ impl<'a> CellRoute<'a> {
         hop
     }
 
-    /// Forgets the routes to the current cell, which can't be reached. Returns whether there is another to ask at once.
-    pub(crate) fn leave_unreachable(&mut self) -> bool {
+    fn leave_unreachable(&mut self) -> bool {
         if self.resource.is_none() || !self.cell.links.reach_cell() {
             return false;
         }
@@ -83,8 +78,7 @@ impl<'a> CellRoute<'a> {
         has_other
     }
 
-    /// Forgets the redirects and failures of this request so far.
-    pub(crate) fn begin_anew(&mut self) {
+    fn begin_anew(&mut self) {
         self.redirects = 0;
         self.failed.clear();
     }

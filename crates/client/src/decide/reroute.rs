@@ -1,20 +1,21 @@
 //! Decides when a request goes on, and when it fails, after a redirect, during a move, and while a cell can't be reached.
 
 use super::{ANSWER_WITHIN, Repeats};
-use crate::cells::NextHop;
 use crate::error::{Error, ErrorKind};
 use crate::links::{AttemptOutcome, Round};
 use crate::request::{AcquireOne, Request};
+use crate::route::NextHop;
+use crate::route::Route;
 use crate::timing::as_ms;
 use crate::wire::{PAUSE, Transient};
 use kunci_api::native::WaitFor;
 use kunci_types::ResourceName;
 use std::time::Duration;
 
-impl Repeats<'_> {
+impl<R: Route> Repeats<'_, R> {
     /// Handles a redirect to another cell, or the response that the resource is moving.
     pub(super) fn reroute(&mut self, transient: Transient) -> Result<(), Error> {
-        let now = self.core.clock.now();
+        let now = self.now();
         self.pause = match transient.owner.as_ref().map(|owner| (self.route.follow(owner), owner)) {
             Some((NextHop::Now, _)) => Duration::ZERO,
             Some((NextHop::AfterPause, _)) => self.pause_after(transient)?,
@@ -23,8 +24,8 @@ impl Repeats<'_> {
             }
             None => {
                 self.route.begin_anew();
-                self.core.failures.record(now, &transient.problem.detail);
-                let limit = self.limited_wait().map(|(at, wait)| (at, wait.max(self.core.retry_timeout)));
+                self.settings.failures.record(now, &transient.problem.detail);
+                let limit = self.limited_wait().map(|(at, wait)| (at, wait.max(self.settings.timeout)));
                 self.attempts.pause_while_moving(transient, limit, now)?
             }
         };
@@ -33,10 +34,10 @@ impl Repeats<'_> {
 
     /// Turns to another cell, which may own the resource or know a better address.
     pub(super) fn leave_unreachable(&mut self) -> Result<(), Error> {
-        let now = self.core.clock.now();
+        let now = self.now();
         self.attempts.record_outage(now);
         // A connected cell answers soon. Trying all the others could take minutes.
-        if !self.route.leave_unreachable() || (self.is_late(now) && !self.route.cell.links.are_up()) {
+        if !self.route.leave_unreachable() || (self.is_late(now) && !self.route.links().are_up()) {
             self.pause = self.pause_in_outage(now)?;
         }
         Ok(())
@@ -44,7 +45,7 @@ impl Repeats<'_> {
 
     /// Whether an acquire goes on although the current cell has begun no session for it, because another may own its resource.
     pub(crate) async fn try_other_cell(&mut self, resource: &ResourceName, error: &Error) -> bool {
-        if !self.route.cell.links.reach_cell() {
+        if !self.route.links().reach_cell() {
             return false;
         }
         if *error.kind() == ErrorKind::Unreachable {
@@ -53,7 +54,7 @@ impl Repeats<'_> {
         }
         // A node redirects even without a quorum.
         let status = Request::Status { resource: resource.clone() };
-        match self.route.cell.links.attempt(&status, Some(ANSWER_WITHIN), &mut Round::default()).await {
+        match self.route.links().attempt(&status, Some(ANSWER_WITHIN), &mut Round::default()).await {
             AttemptOutcome::Transient(transient) if transient.owner.is_some() => {
                 self.reroute(transient).is_ok()
             }
@@ -66,7 +67,7 @@ impl Repeats<'_> {
         let (began_at, wait) = self.limited_wait().filter(|(_, wait)| !wait.is_zero())?;
         let Request::Acquire(acquire, session) = request else { return None };
         // A node refuses a request whose wait ends before it is proposed, even for a free resource.
-        let rest = wait.saturating_sub(self.core.clock.now().since(began_at)).max(wait.min(PAUSE));
+        let rest = wait.saturating_sub(self.now().since(began_at)).max(wait.min(PAUSE));
         let acquire = AcquireOne { wait: WaitFor::UpToMs(as_ms(rest)), ..acquire.clone() };
         Some(Box::new(Request::Acquire(acquire, *session)))
     }

@@ -1,19 +1,19 @@
-//! The commands that the keeper takes, and what names a lease in them.
+//! The commands that the keeper takes, and what names a lock in them.
 
 use super::Join;
 use crate::error::Error;
-use crate::release::OpenRequest;
+use crate::grant::LeaseNames;
 use crate::renewer::{Granted, RenewalKey};
 use crate::session::Session;
 use crate::shared::Shared;
 use crate::state::Ending;
 use crate::transfer::TransferOrder;
-use kunci_types::{CloseFor, LeaseId, ResourceName};
+use futures::future::BoxFuture;
+use kunci_types::CloseFor;
 use std::sync::Arc;
 use tokio::sync::{mpsc, oneshot};
 
 /// A command for the keeper. It may come from any thread, or from a destructor.
-#[derive(Debug)]
 pub(crate) enum KeeperCommand {
     /// Renew a granted lease from now on.
     Keep(Keep),
@@ -34,8 +34,8 @@ pub(crate) enum KeeperCommand {
     Transfer { key: LockKey, order: Box<TransferOrder> },
     /// Stop renewing a lease.
     Forget { key: LockKey },
-    /// Cancel a request whose caller has gone.
-    TakeBack(OpenRequest),
+    /// Finish work that outlives its caller, such as the cancellation of a request.
+    Run(BoxFuture<'static, ()>),
     /// Reply when all work in the background is done, and the sessions that nothing uses are ended.
     Settle { reply: oneshot::Sender<()> },
 }
@@ -48,14 +48,6 @@ pub(crate) struct LockKey {
     pub(crate) key: RenewalKey,
     /// The key of its session.
     pub(crate) session: Option<RenewalKey>,
-}
-
-/// What identifies a lease in a request.
-#[derive(Clone, Debug)]
-pub(crate) struct LeaseNames {
-    pub(crate) resource: ResourceName,
-    pub(crate) lease_id: LeaseId,
-    pub(crate) session: Option<Arc<Session>>,
 }
 
 #[derive(Debug)]

@@ -2,7 +2,8 @@
 //!
 //! A session is one entry of the renewer. A lease in it gets an entry of its own only when it is final.
 
-use super::{Keeper, LeaseNames, LockKey, ManagedLease};
+use super::{Keeper, LockKey, ManagedLease};
+use crate::grant::LeaseNames;
 use crate::keep;
 use crate::links::Round;
 use crate::renewer::{Granted, Renewal, RenewalKey, Renewer};

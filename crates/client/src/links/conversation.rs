@@ -9,6 +9,7 @@ use super::link::{Late, LinkOutcome, LinkRequest, LinkStatus, Reply};
 use crate::access_secret::AccessSecret;
 use crate::call_error::CallError;
 use crate::decision::{Answered, Decision, is_wrong_cell};
+use crate::error::problem_text;
 use crate::timing::LATE_ANSWER_WITHIN;
 use crate::wire;
 use kunci_api::native::{Answer, CellFields, Outcome, Request, Secret, ServerLine, SessionAnswer, Tag};
@@ -289,7 +290,7 @@ impl Conversation {
                 }
                 // An error response without a tag is about the whole connection, which is closed then.
                 (None, Answered::Decided(Decision::Refused(problem))) => {
-                    return Err(ConversationEnd::broken(wire::detail(&problem)));
+                    return Err(ConversationEnd::broken(problem_text(&problem)));
                 }
                 (None, _) => {}
             }

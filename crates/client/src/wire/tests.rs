@@ -1,7 +1,7 @@
 //! Runs the records of `docs/wire.txt`, whose head explains them.
 
 use super::*;
-use crate::error::{Certainty, Error, ErrorKind, Retry};
+use crate::error::{Certainty, Error, ErrorKind, Retry, problem_text};
 use crate::grant::GrantedLease;
 use crate::status::{Sharing, Status};
 use kunci_api::native::{Acquire, ClientLine, Outcome, WaitFor};
@@ -211,7 +211,7 @@ fn refusal(problem: &Problem) -> String {
         ErrorKind::Refused(_) => "refused".to_owned(),
         other => format!("{other:?}").to_lowercase(),
     };
-    format!("error | {common} | retry={retry} | kind={kind} | detail={}", detail(problem))
+    format!("error | {common} | retry={retry} | kind={kind} | detail={}", problem_text(problem))
 }
 
 fn or_none(value: Option<impl ToString>) -> String {

@@ -2,6 +2,7 @@
 
 use super::{Conversation, ConversationEnd, OWN_TAG, Welcome};
 use crate::connector::NodeConnector;
+use crate::error::problem_text;
 use crate::links::cluster_view::ClusterView;
 use crate::links::line::Lines;
 use crate::links::link::LinkStatus;
@@ -87,7 +88,7 @@ impl Conversation {
                     Ok(())
                 }
                 Ok(Some(ServerLine::Lock(Answer { outcome: Outcome::Refused(problem), .. }, _))) => {
-                    Err(ConversationEnd::broken(wire::detail(&problem)))
+                    Err(ConversationEnd::broken(problem_text(&problem)))
                 }
                 Ok(Some(ServerLine::Members(members, _))) => {
                     if let Some(Some(welcome)) = &mut welcome {

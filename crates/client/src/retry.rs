@@ -1,0 +1,53 @@
+//! Repeats a request until a server has decided it. Repeating is safe: each change names a request id or a lease, so it is
+//! applied only once.
+//!
+//! One of two policies chooses the next attempt. `configured` follows the client's timeouts and the request's wait. `fixed` gives a
+//! short request, such as a release, 5 s whatever the client's options are.
+
+use crate::links::{AttemptOutcome, Round};
+use crate::request::Request;
+use crate::route::Route;
+use kunci_process::{Moment, sleep};
+use std::time::Duration;
+
+/// How a request goes on after an attempt.
+pub(crate) enum NextAttempt<T> {
+    /// At once, on a connection that this round hasn't tried.
+    OtherLink,
+    /// After the pause, if there is one, on any connection. Late responses to earlier attempts still count.
+    NewRound(Option<Duration>),
+    /// After the pause, if there is one, in the cell that the route has turned to.
+    OtherCell(Option<Duration>),
+    Stop(T),
+}
+
+/// Makes attempts until `policy` stops them. It gets the outcome of each, and the time at which that attempt began.
+pub(crate) async fn repeat<R: Route, T>(
+    route: &mut R,
+    request: &Request,
+    answer_within: Option<Duration>,
+    mut policy: impl FnMut(&mut R, AttemptOutcome, Moment) -> NextAttempt<T>,
+) -> T {
+    let mut round = Round::default();
+    loop {
+        let tried_at = route.links().clock().now();
+        let pause = {
+            let outcome = route.links().attempt(request, answer_within, &mut round).await;
+            match policy(route, outcome, tried_at) {
+                NextAttempt::OtherLink => None,
+                NextAttempt::NewRound(pause) => {
+                    round.begin_anew();
+                    pause
+                }
+                NextAttempt::OtherCell(pause) => {
+                    round = Round::default();
+                    pause
+                }
+                NextAttempt::Stop(end) => return end,
+            }
+        };
+        if let Some(pause) = pause {
+            sleep(pause).await;
+        }
+    }
+}
