@@ -18,17 +18,17 @@
 //! A thread of the client renews the locks. Don't call this module from async code: it would block the thread, so it
 //! panics there.
 
-use crate::builder::ClientBuilder;
 use crate::client::Client;
-use crate::election::{Election, Leader};
+use crate::client::builder::ClientBuilder;
+use crate::client::election::{Election, Leader};
 use crate::error::{Certainty, Error, ErrorKind, Retry};
-use crate::held::HeldLock;
-use crate::lock::LockRequest;
-use crate::once::RunOnce;
-use crate::state::Loss;
-use crate::status::Status;
-use crate::transfer::NextHolder;
-use crate::transferred::Transferred;
+use crate::keeper::transfer::NextHolder;
+use crate::lease::state::Loss;
+use crate::lock::held::HeldLock;
+use crate::lock::once::RunOnce;
+use crate::lock::options::LockRequest;
+use crate::lock::transferred::Transferred;
+use crate::protocol::status::Status;
 use std::ops::Deref;
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,20 +1,24 @@
 //! One typed function for each call of the server's API. None of them renews a lease in the background.
 
-use crate::acquire;
-use crate::backup::BackupStream;
+pub(crate) mod access;
+pub(crate) mod backup;
+pub(crate) mod cells;
+pub(crate) mod sessions;
+pub(crate) mod watch;
+
 use crate::client::Client;
-use crate::cluster_calls::ClusterCalls;
-use crate::context::Core;
-use crate::decision::{Decision, json};
+use crate::context::ClientContext;
 use crate::error::Error;
-use crate::grant::LeaseNames;
-use crate::http_call::{HttpCall, lock_path, with_query};
-use crate::lock::LockRequest;
-use crate::request::{AcquireOne, Request};
-use crate::timing::as_ms;
-use crate::transfer::NextHolder;
-use crate::trouble::Trouble;
-use crate::watch::Watch;
+use crate::keeper::grant::LeaseNames;
+use crate::keeper::transfer::NextHolder;
+use crate::lease::timing::as_ms;
+use crate::lock::acquire;
+use crate::lock::options::LockRequest;
+use crate::protocol::http_call::{HttpCall, lock_path, with_query};
+use crate::protocol::request::{AcquireOne, Request};
+use crate::protocol::response::{Decision, json};
+use crate::retry::report::Trouble;
+use backup::BackupStream;
 use bytes::Bytes;
 use kunci_api::{
     CancelAnswer, Cancelled, CloseRequest, ClosedBody, ClosuresBody, FencingRejection, FencingRejectionBody,
@@ -27,6 +31,10 @@ use serde::de::DeserializeOwned;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch::Receiver;
+use watch::Watch;
+
+/// How long a change of the members may take: the leader may first look for the new node, or wait for a follower.
+pub(crate) const CHANGED_WITHIN: Duration = Duration::from_secs(15);
 
 /// The low-level calls of a client, which return the server's response bodies. While no server can decide a call,
 /// it is repeated until the client's retry timeout.
@@ -68,8 +76,8 @@ impl Calls {
         Self { client: self.client.clone(), cell: Some(cell.into()) }
     }
 
-    pub(crate) fn core(&self) -> &Arc<Core> {
-        self.client.core()
+    pub(crate) fn context(&self) -> &Arc<ClientContext> {
+        self.client.context()
     }
 
     pub(crate) async fn ask<T>(
@@ -77,7 +85,7 @@ impl Calls {
         request: &Request,
         hoped: impl FnOnce(Decision) -> Option<T>,
     ) -> Result<T, Error> {
-        self.core().send(request).await?.0.expect(hoped)
+        self.context().send(request).await?.0.expect(hoped)
     }
 
     pub(crate) async fn bytes(&self, call: HttpCall) -> Result<Bytes, Error> {
@@ -107,7 +115,7 @@ impl Calls {
     /// # Errors
     /// As [`LockRequest::acquire`].
     pub async fn grant(&self, lock: LockRequest) -> Result<GrantBody, Error> {
-        acquire::grant(self.core(), &lock.spec()?).await
+        acquire::grant(self.context(), &lock.spec()?).await
     }
 
     /// As [`Calls::grant`], but doesn't wait if the resource isn't free.
@@ -115,7 +123,7 @@ impl Calls {
     /// # Errors
     /// As [`LockRequest::try_acquire`].
     pub async fn try_grant(&self, lock: LockRequest) -> Result<GrantBody, Error> {
-        acquire::grant(self.core(), &lock.spec_without_wait()?).await
+        acquire::grant(self.context(), &lock.spec_without_wait()?).await
     }
 
     /// Sends one acquire. If this is dropped, the request isn't cancelled.
@@ -174,7 +182,7 @@ impl Calls {
     ) -> Result<GrantBody, Error> {
         let transfer = to.request(LeaseNames { resource, lease_id, session: None })?;
         let request_id = transfer.request_id.clone();
-        let decided = self.core().send(&Request::Transfer(transfer)).await;
+        let decided = self.context().send(&Request::Transfer(transfer)).await;
         decided.map_err(|error| error.of_request(request_id))?.0.expect(Decision::granted)
     }
 
@@ -255,7 +263,7 @@ impl Calls {
 
     /// As [`Calls::watch`], after the cursor of a list or of an earlier watch. A revision is a cursor too.
     pub fn watch_from(&self, prefix: Option<String>, cursor: Option<String>) -> Watch {
-        Watch::new(self.core().servers.clone(), self.cell.clone(), prefix, cursor)
+        Watch::new(self.context().servers.clone(), self.cell.clone(), prefix, cursor)
     }
 
     /// Ends another client's lease.
@@ -349,12 +357,7 @@ impl Calls {
     /// [`Refused`](crate::ErrorKind::Refused) with the server's code if it refuses or no server can send a backup,
     /// and [`Unreachable`](crate::ErrorKind::Unreachable) if no server can be reached.
     pub async fn backup(&self) -> Result<BackupStream, Error> {
-        BackupStream::begin(self.core(), HttpCall::get("/backup").in_cell(self.cell.clone())).await
-    }
-
-    /// The members and the policy.
-    pub fn cluster(&self) -> ClusterCalls {
-        ClusterCalls(self.clone())
+        BackupStream::begin(self.context(), HttpCall::get("/backup").in_cell(self.cell.clone())).await
     }
 
     /// Whether the node answers requests about locks.
@@ -385,6 +388,6 @@ impl Calls {
 
     /// Follows the reason why no server decides this client's requests; the value is `None` while they are decided.
     pub fn trouble(&self) -> Receiver<Option<Trouble>> {
-        self.core().retry.failures.subscribe()
+        self.context().retry.failures.subscribe()
     }
 }

@@ -2,18 +2,19 @@
 //!
 //! The home cell is the one that the given addresses reach. A lone cluster is a home cell that never redirects.
 
+pub(crate) mod cancel;
 mod route;
 mod table;
 
-use crate::decision::Decision;
-use crate::endpoints::is_host_and_port;
 use crate::error::Error;
-use crate::insist::send_briefly;
 use crate::keeper::{self, KeeperCommand, Orders};
 use crate::links::Links;
-use crate::request::Request;
+use crate::network::endpoints::is_host_and_port;
+use crate::protocol::request::Request;
+use crate::protocol::response::Decision;
+use crate::retry::fixed::send_briefly;
 use crate::session::AskOwner;
-use crate::sessions::Sessions;
+use crate::session::pool::Sessions;
 use futures::future::BoxFuture;
 use kunci_api::native::OwningCell;
 use kunci_types::ResourceName;

@@ -1,17 +1,21 @@
 //! The client: the handle from which a program asks for locks.
 
-use crate::builder::ClientBuilder;
-use crate::context::Core;
-use crate::decision::Decision;
-use crate::election::Election;
+pub(crate) mod adopt;
+pub(crate) mod builder;
+pub(crate) mod election;
+
+use crate::context::ClientContext;
 use crate::error::Error;
-use crate::insist::send_briefly;
 use crate::links::Links;
-use crate::lock::{AskedNames, LockRequest};
-use crate::request::Request;
-use crate::route::OneCell;
+use crate::lock::options::{AskedNames, LockRequest};
+use crate::protocol::request::Request;
+use crate::protocol::response::Decision;
+use crate::protocol::status::Status;
+use crate::retry::fixed::send_briefly;
+use crate::retry::route::OneCell;
 use crate::session::AskOwner as _;
-use crate::status::Status;
+use builder::ClientBuilder;
+use election::Election;
 use kunci_api::ListedBody;
 use kunci_process::timeout;
 use kunci_types::ResourceName;
@@ -40,7 +44,7 @@ const ENDS_WITHIN: Duration = Duration::from_millis(200);
 /// ```
 #[derive(Clone, Debug)]
 pub struct Client {
-    pub(crate) core: Arc<Core>,
+    pub(crate) context: Arc<ClientContext>,
 }
 
 impl Client {
@@ -69,7 +73,7 @@ impl Client {
 
     /// Prepares a request for a lock on `resource`: 1 to 256 bytes of UTF-8 in NFC.
     pub fn lock(&self, resource: impl AsRef<str>) -> LockRequest {
-        LockRequest::new(self.core.clone(), AskedNames::One(ResourceName::parse(resource.as_ref())))
+        LockRequest::new(self.context.clone(), AskedNames::One(ResourceName::parse(resource.as_ref())))
     }
 
     /// Prepares one request for exclusive locks on 1 to 16 different resources, in any order. They are granted, renewed,
@@ -80,7 +84,7 @@ impl Client {
     /// a program that holds one lock and then waits for another can deadlock with it: ask for all at once.
     pub fn locks(&self, resources: impl IntoIterator<Item = impl Into<String>>) -> LockRequest {
         LockRequest::new(
-            self.core.clone(),
+            self.context.clone(),
             AskedNames::Several(resources.into_iter().map(Into::into).collect()),
         )
     }
@@ -96,7 +100,7 @@ impl Client {
     /// [`Invalid`](crate::ErrorKind::Invalid) if the name is invalid, and the [common
     /// errors](crate::Error#common-errors). The request is repeated for 5 s at most.
     pub async fn status(&self, resource: impl AsRef<str>) -> Result<Status, Error> {
-        Status::read(status_over(&self.core, None, resource.as_ref()).await?)
+        Status::read(status_over(&self.context, None, resource.as_ref()).await?)
     }
 
     /// The [metadata](LockRequest::metadata) of a resource's oldest lease; `None` if it is free, or the lease has none.
@@ -105,37 +109,41 @@ impl Client {
     /// As [`Client::status`].
     pub async fn metadata(&self, resource: impl AsRef<str>) -> Result<Option<String>, Error> {
         // Older nodes send metadata only over HTTP.
-        let links = (!self.core.cells.home.links.reach_cell()).then_some(&self.core.http);
-        Ok(status_over(&self.core, links, resource.as_ref()).await?.metadata)
+        let links = (!self.context.cells.home.links.reach_cell()).then_some(&self.context.http);
+        Ok(status_over(&self.context, links, resource.as_ref()).await?.metadata)
     }
 
     /// The id of the cluster that was connected last. It changes when another cluster answers under the same addresses.
     pub fn cluster_id(&self) -> Option<String> {
-        self.core.cells.home.links.cluster().or_else(|| self.core.http.cluster())
+        self.context.cells.home.links.cluster().or_else(|| self.context.http.cluster())
     }
 
     /// Refuses new locks, ends the acquires that wait, and returns when the work in the background is done: releases of
     /// dropped locks, and cancellations. This takes 10 s at most. Locks that are still held stay held and renewed.
     /// Sessions without a held lock are ended.
     pub async fn close(&self) {
-        self.core.closed.cancel();
-        self.core.acquiring.close();
+        self.context.closed.cancel();
+        self.context.acquiring.close();
         // An acquire that isn't polled can't end, and must not delay this.
-        let _ = timeout(ENDS_WITHIN, self.core.acquiring.wait()).await;
-        self.core.cells.settle().await;
+        let _ = timeout(ENDS_WITHIN, self.context.acquiring.wait()).await;
+        self.context.cells.settle().await;
     }
 
-    pub(crate) fn core(&self) -> &Arc<Core> {
-        &self.core
+    pub(crate) fn context(&self) -> &Arc<ClientContext> {
+        &self.context
     }
 }
 
 /// Asks over `links`, or without them the cell that owns the resource.
-async fn status_over(core: &Core, links: Option<&Links>, resource: &str) -> Result<ListedBody, Error> {
+async fn status_over(
+    context: &ClientContext,
+    links: Option<&Links>,
+    resource: &str,
+) -> Result<ListedBody, Error> {
     let request = Request::Status { resource: ResourceName::parse(resource).map_err(Error::invalid)? };
     let decided = match links {
         Some(links) => send_briefly(&mut OneCell(links), &request).await,
-        None => core.cells.ask_owner(&request).await,
+        None => context.cells.ask_owner(&request).await,
     };
     decided?.expect(|decision| match decision {
         Decision::Status(body) => Some(body.status),

@@ -3,6 +3,7 @@
 //! The leader checks whether a change is safe.
 
 mod answers;
+pub(crate) mod bodies;
 
 use crate::calls::Calls;
 use crate::client::Client;

@@ -3,14 +3,14 @@
 mod send;
 
 use crate::cells::{CellClient, ClientCells};
-use crate::clock::LeaseClock;
-use crate::decide::RetrySettings;
-use crate::hooks::{HoldTimer, InstalledHooks};
-use crate::http::HttpServer;
+use crate::keeper::hooks::{HoldTimer, InstalledHooks};
+use crate::lease::clock::LeaseClock;
+use crate::lease::renewer::RenewalKey;
 use crate::links::Links;
-use crate::random::RequestIds;
-use crate::renewer::RenewalKey;
-use crate::request::Request;
+use crate::network::http::HttpServer;
+use crate::protocol::random::RequestIds;
+use crate::protocol::request::Request;
+use crate::retry::configured::RetrySettings;
 use kunci_types::{Owner, ResourceName};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -20,7 +20,7 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 #[derive(Debug)]
-pub(crate) struct Core {
+pub(crate) struct ClientContext {
     pub(crate) cells: Arc<ClientCells>,
     /// The given addresses over HTTP.
     pub(crate) http: Links,
@@ -40,7 +40,7 @@ pub(crate) struct Core {
     pub(crate) keys: AtomicU64,
 }
 
-impl Core {
+impl ClientContext {
     /// The connections that can carry a request to this cell.
     pub(crate) fn links_for<'a>(&'a self, cell: &'a CellClient, request: &Request) -> &'a Links {
         let fits = request.fits_a_line() || (cell.links.reach_cell() && request.fits_a_line_to_cell());

@@ -1,6 +1,6 @@
 //! Released names that have been replaced.
 
-use crate::builder::ClientBuilder;
+use crate::client::builder::ClientBuilder;
 use std::time::Duration;
 
 impl ClientBuilder {

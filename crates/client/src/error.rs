@@ -2,7 +2,7 @@
 //!
 //! An unknown outcome is never reported as a failure.
 
-use crate::state::{Ending, Loss, ending};
+use crate::lease::state::{Ending, Loss, ending};
 use kunci_api::{Applied, BEST_EFFORT_FIX, Code, Problem};
 use kunci_types::{FencingToken, Quoted, RequestId};
 use std::fmt;

@@ -4,21 +4,25 @@
 //! The renewer decides when each lease is renewed.
 
 mod command;
+pub(crate) mod grant;
+pub(crate) mod hooks;
+pub(crate) mod published;
+pub(crate) mod release;
+pub(crate) mod renew;
 mod sessions;
+pub(crate) mod transfer;
 
-use crate::clock::LeaseClock;
-use crate::grant::LeaseNames;
+use crate::lease::clock::LeaseClock;
+use crate::lease::renewer::{Renewal, RenewalKey, Renewer};
+use crate::lease::state::{Ending, LeaseEnded, LeaseFacts, Loss};
+use crate::lease::timing::Timing;
 use crate::links::{Links, Round};
-use crate::release;
-use crate::renew;
-use crate::renewer::{Renewal, RenewalKey, Renewer};
-use crate::shared::Shared;
-use crate::state::{Ending, LeaseEnded, LeaseFacts, Loss};
-use crate::timing::Timing;
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
 use futures::stream::{FuturesUnordered, StreamExt as _};
+use grant::LeaseNames;
 use kunci_process::Moment;
+use published::PublishedState;
 use sessions::{KeepResult, ManagedSession};
 use std::collections::{BTreeMap, VecDeque};
 use std::pin::pin;
@@ -51,7 +55,7 @@ struct ManagedLease {
     lock: LockKey,
     lease: LeaseNames,
     timing: Timing,
-    shared: Arc<Shared>,
+    shared: Arc<PublishedState>,
     /// Made for the first call about the lease. Most leases are released before they need one.
     forgotten: Option<CancellationToken>,
 }

@@ -25,81 +25,58 @@
 //! Programs without async code use [`blocking`], and tests use [`testing`].
 //! `docs/clients.md` explains what a client must do, and why.
 
-mod access;
-mod access_secret;
-mod acquire;
-mod adopt;
-mod attempts;
-mod backup;
+// Each module imports only those above it in this list:
+//
+// lease      the clock, the deadlines and the state of a lease, and when to renew it
+// error      the errors, each with whether the request took effect
+// protocol   requests and responses as data
+// network    addresses, TLS, access tokens, and HTTP calls to one server
+// links      the connections to one cluster, and the choice of one for each attempt
+// retry      the loop that repeats a request, and its two policies
+// session    the sessions, and the choice of one for each acquire
+// keeper     the background task of each cell, which renews, releases and transfers leases
+// cells      the cells of a federation, and the route to the owner of a resource
+// context    what all requests of one client share
+// lock       `LockRequest`, the acquire, and `HeldLock`
+// client     `Client`, its builder, and elections
+// calls      one function for each call of the server's API
+// blocking, cluster, deprecated, overview, testing, unstable: further public interfaces
+
 pub mod blocking;
-mod builder;
-mod call_error;
 mod calls;
-mod cancel;
-mod cell_calls;
 mod cells;
 mod client;
-mod clock;
 pub mod cluster;
-mod cluster_calls;
-mod connector;
 mod context;
-mod decide;
-mod decision;
 mod deprecated;
-mod election;
-mod endpoints;
 mod error;
-mod grant;
-mod held;
-mod hooks;
-mod http;
-mod http_call;
-mod insist;
-mod keep;
 mod keeper;
+mod lease;
 mod links;
 mod lock;
-mod once;
+mod network;
 mod overview;
-mod random;
-mod release;
-mod renew;
-mod renewer;
-mod request;
+mod protocol;
 mod retry;
-mod route;
 mod session;
-mod session_calls;
-mod sessions;
-mod shared;
-mod state;
-mod status;
 pub mod testing;
-mod timing;
-mod tls;
-mod transfer;
-mod transferred;
-mod trouble;
 #[doc(hidden)]
 pub mod unstable;
-mod watch;
-mod wire;
 
-pub use builder::ClientBuilder;
 pub use client::Client;
+pub use client::builder::ClientBuilder;
+pub use client::election::{Election, Leader};
 pub use cluster::Cluster;
-pub use election::{Election, Leader};
-pub use endpoints::{ENDPOINTS_DEFAULT, Endpoints, InvalidEndpoints};
 pub use error::{Certainty, Error, ErrorKind, Retry};
-pub use held::{HeldLock, InDoubt, States};
-pub use hooks::LockHooks;
+pub use keeper::hooks::LockHooks;
+pub use keeper::transfer::NextHolder;
 pub use kunci_api::Code;
 pub use kunci_types::{FencingToken, LeaseId, LockMode, NodeId, Owner, Permits, ResourceName};
-pub use lock::LockRequest;
-pub use once::RunOnce;
+pub use lease::state::{Ending, Loss, State};
+pub use lock::held::{HeldLock, InDoubt, States};
+pub use lock::once::RunOnce;
+pub use lock::options::LockRequest;
+pub use lock::transferred::Transferred;
+pub use network::endpoints::{ENDPOINTS_DEFAULT, Endpoints, InvalidEndpoints};
 pub use overview::{ListedResource, LockEvent, LockEvents, QueuedOwner, ResourceListing};
-pub use state::{Ending, Loss, State};
-pub use status::{Sharing, Status};
-pub use transfer::NextHolder;
-pub use transferred::Transferred;
+pub use protocol::status::{Sharing, Status};

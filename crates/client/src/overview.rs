@@ -1,10 +1,10 @@
 //! The calls for observers and operators: lists, queues, history, events and forced releases.
 
+use crate::calls::watch::{Watch, Watched};
 use crate::calls::{Calls, PageRequest};
 use crate::client::Client;
 use crate::error::Error;
-use crate::status::Status;
-use crate::watch::{Watch, Watched};
+use crate::protocol::status::Status;
 use kunci_api::{AnyListedBody, Code, EventBody, Forced, Problem, WaiterBody};
 use kunci_types::{FencingToken, Reason, ResourceName};
 use std::time::Duration;
@@ -219,7 +219,7 @@ pub struct LockEvents {
 impl LockEvents {
     async fn begin(client: &Client, prefix: String, after: Option<String>) -> Result<Self, Error> {
         let mut watch = Calls::of(client).watch_from(Some(prefix), after);
-        watch.begin(client.core()).await?;
+        watch.begin(client.context()).await?;
         Ok(Self { watch: Some(watch) })
     }
 

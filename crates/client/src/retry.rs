@@ -4,14 +4,20 @@
 //! One of two policies chooses the next attempt. `configured` follows the client's timeouts and the request's wait. `fixed` gives a
 //! short request, such as a release, 5 s whatever the client's options are.
 
+mod attempts;
+pub(crate) mod configured;
+pub(crate) mod fixed;
+pub(crate) mod report;
+pub(crate) mod route;
+
 use crate::links::{AttemptOutcome, Round};
-use crate::request::Request;
-use crate::route::Route;
+use crate::protocol::request::Request;
 use kunci_process::{Moment, sleep};
+use route::Route;
 use std::time::Duration;
 
 /// How a request goes on after an attempt.
-pub(crate) enum NextAttempt<T> {
+enum NextAttempt<T> {
     /// At once, on a connection that this round hasn't tried.
     OtherLink,
     /// After the pause, if there is one, on any connection. Late responses to earlier attempts still count.
@@ -22,7 +28,7 @@ pub(crate) enum NextAttempt<T> {
 }
 
 /// Makes attempts until `policy` stops them. It gets the outcome of each, and the time at which that attempt began.
-pub(crate) async fn repeat<R: Route, T>(
+async fn repeat<R: Route, T>(
     route: &mut R,
     request: &Request,
     answer_within: Option<Duration>,

@@ -2,13 +2,16 @@
 //!
 //! A keep is the request that extends a session, and with it all its leases.
 
-use crate::clock::LeaseClock;
-use crate::decision::Decision;
+pub mod guard;
+pub(crate) mod pool;
+
 use crate::error::Error;
-use crate::renewer::{Granted, LeaseTime, RenewalKey, jitter};
-use crate::request::Request;
-use crate::state::LeaseFacts;
-use crate::timing::Timing;
+use crate::lease::clock::LeaseClock;
+use crate::lease::renewer::{Granted, LeaseTime, RenewalKey, jitter};
+use crate::lease::state::LeaseFacts;
+use crate::lease::timing::Timing;
+use crate::protocol::request::Request;
+use crate::protocol::response::Decision;
 use futures::future::BoxFuture;
 use kunci_api::{KeptBody, SessionGrant, SessionProof};
 use kunci_process::Moment;

@@ -8,13 +8,13 @@ mod process;
 
 pub use journal::{AnswerFault, JournalEntry, RequestJournal, RequestKind};
 
-use crate::builder::ClientBuilder;
 use crate::client::Client;
-use crate::clock::MovableClock;
+use crate::client::builder::ClientBuilder;
 use crate::error::Error;
-use crate::held::HeldLock;
-use crate::state::Ending;
-use crate::timing::as_ms;
+use crate::lease::clock::MovableClock;
+use crate::lease::state::Ending;
+use crate::lease::timing::as_ms;
+use crate::lock::held::HeldLock;
 use kunci_api::Code;
 use kunci_process::timeout;
 use kunci_types::Owner;

@@ -2,18 +2,17 @@
 //!
 //! The next release may change any of this. Programs use the crate's root.
 
-pub mod guard;
-
-pub use crate::access::{AskedRight, LeasesOfCaller};
-pub use crate::backup::BackupStream;
+pub use crate::calls::access::{AskedRight, LeasesOfCaller};
+pub use crate::calls::backup::BackupStream;
+pub use crate::calls::cells::ChangeInCells;
+pub use crate::calls::watch::{Watch, Watched};
 pub use crate::calls::{Calls, PageRequest};
-pub use crate::cell_calls::ChangeInCells;
-pub use crate::clock::MovableClock;
-pub use crate::cluster_calls::ClusterCalls;
-pub use crate::request::AcquireOne;
-pub use crate::timing::safety_margin;
-pub use crate::trouble::Trouble;
-pub use crate::watch::{Watch, Watched};
+pub use crate::cluster::bodies::ClusterCalls;
+pub use crate::lease::clock::MovableClock;
+pub use crate::lease::timing::safety_margin;
+pub use crate::protocol::request::AcquireOne;
+pub use crate::retry::report::Trouble;
+pub use crate::session::guard;
 pub use kunci_api as api;
 
 use crate::client::Client;
@@ -46,5 +45,5 @@ pub async fn check_at_least(
     resource: &ResourceName,
     at_least: Duration,
 ) -> Result<(), Error> {
-    crate::once::check_at_least(client.core(), resource, at_least).await
+    crate::lock::once::check_at_least(client.context(), resource, at_least).await
 }

@@ -1,12 +1,12 @@
 //! Sends a request to the cell that can decide it, within the client's timeouts.
 
-use crate::cancel::{OpenRequest, UnclaimedGrant};
+use crate::cells::cancel::{OpenRequest, UnclaimedGrant};
 use crate::cells::{CellClient, CellRoute};
-use crate::context::Core;
-use crate::decide::{Repeats, RepeatsEnd};
-use crate::decision::Decision;
+use crate::context::ClientContext;
 use crate::error::{Certainty, Error};
-use crate::request::{AcquireOne, Request};
+use crate::protocol::request::{AcquireOne, Request};
+use crate::protocol::response::Decision;
+use crate::retry::configured::{Repeats, RepeatsEnd};
 use futures::future::BoxFuture;
 use kunci_process::Moment;
 use std::sync::Arc;
@@ -14,7 +14,7 @@ use std::sync::Arc;
 /// A decision, when its request was sent, and the cell that was asked.
 type DecisionOfCell = (Decision, Moment, Arc<CellClient>);
 
-impl Core {
+impl ClientContext {
     /// Repeats a request until a server decides it. Returns the decision, and when the deciding attempt was sent.
     pub(crate) async fn send(&self, request: &Request) -> Result<(Decision, Moment), Error> {
         self.send_to_owner(request).await.map(|(decision, sent_at, _)| (decision, sent_at))

@@ -2,12 +2,12 @@
 
 use super::Join;
 use crate::error::Error;
-use crate::grant::LeaseNames;
-use crate::renewer::{Granted, RenewalKey};
+use crate::keeper::grant::LeaseNames;
+use crate::keeper::published::PublishedState;
+use crate::keeper::transfer::TransferOrder;
+use crate::lease::renewer::{Granted, RenewalKey};
+use crate::lease::state::Ending;
 use crate::session::Session;
-use crate::shared::Shared;
-use crate::state::Ending;
-use crate::transfer::TransferOrder;
 use futures::future::BoxFuture;
 use kunci_types::CloseFor;
 use std::sync::Arc;
@@ -55,7 +55,7 @@ pub(crate) struct Keep {
     pub(crate) lock: LockKey,
     pub(crate) lease: LeaseNames,
     pub(crate) granted: Granted,
-    pub(crate) shared: Arc<Shared>,
+    pub(crate) shared: Arc<PublishedState>,
 }
 
 /// How to reach the keeper. Sending works on every thread, outside a runtime and while unwinding.

@@ -2,14 +2,15 @@
 //!
 //! A session is one entry of the renewer. A lease in it gets an entry of its own only when it is final.
 
+mod requests;
+
 use super::{Keeper, LockKey, ManagedLease};
-use crate::grant::LeaseNames;
-use crate::keep;
+use crate::keeper::grant::LeaseNames;
+use crate::keeper::published::PublishedState;
+use crate::lease::renewer::{Granted, Renewal, RenewalKey, Renewer};
+use crate::lease::state::{Ending, LeaseFacts, Loss};
 use crate::links::Round;
-use crate::renewer::{Granted, Renewal, RenewalKey, Renewer};
 use crate::session::{Kept, Retirement, Session, SessionUse};
-use crate::shared::Shared;
-use crate::state::{Ending, LeaseFacts, Loss};
 use kunci_api::SessionGrant;
 use kunci_process::Moment;
 use std::collections::{BTreeMap, BTreeSet};
@@ -25,7 +26,7 @@ pub(crate) struct Join {
     pub(crate) grant: SessionGrant,
     /// The time before its acquire was sent.
     pub(crate) sent_at: Moment,
-    pub(crate) shared: Arc<Shared>,
+    pub(crate) shared: Arc<PublishedState>,
     pub(crate) session: SessionUse,
 }
 
@@ -38,7 +39,7 @@ pub(super) struct ManagedSession {
 
 pub(super) struct SessionLease {
     pub(super) lease: LeaseNames,
-    pub(super) shared: Arc<Shared>,
+    pub(super) shared: Arc<PublishedState>,
     /// Its `lost_count` is the session's count at which the lease was last known to be current.
     grant: SessionGrant,
     /// Whether the lease has its own entry in the renewer, and no longer follows the session's state.
@@ -113,7 +114,8 @@ impl Keeper {
         let links = self.links.clone();
         self.keeps.push(Box::pin(async move {
             let mut round = Round::default();
-            let kept = session.over.run_until_cancelled(keep::try_once(&links, &session, &mut round)).await?;
+            let kept =
+                session.over.run_until_cancelled(requests::try_once(&links, &session, &mut round)).await?;
             Some(KeepResult { key, kept, listed: None, round, record: Renewer::record })
         }));
     }
@@ -129,7 +131,7 @@ impl Keeper {
                 let links = self.links.clone();
                 return self.keeps.push(Box::pin(async move {
                     let (kept, listed) =
-                        match session.over.run_until_cancelled(keep::list(&links, &session)).await? {
+                        match session.over.run_until_cancelled(requests::list(&links, &session)).await? {
                             Ok(tokens) => (Ok(kept), Some((in_doubt, tokens))),
                             Err(failed) => (Err(failed), None),
                         };
@@ -149,7 +151,7 @@ impl Keeper {
         }
         if round.awaits_more() {
             self.keeps.push(Box::pin(async move {
-                let kept = session.over.run_until_cancelled(keep::late(&mut round)).await??;
+                let kept = session.over.run_until_cancelled(requests::late(&mut round)).await??;
                 Some(KeepResult { key, kept, listed: None, round, record: Renewer::record_late })
             }));
         }
@@ -234,7 +236,7 @@ impl Keeper {
         self.end_session(session.key, Ending::Released);
         if retirement == Retirement::End {
             let (links, session) = (self.links.clone(), session.clone());
-            self.others.push(Box::pin(async move { keep::end(&links, &session).await }));
+            self.others.push(Box::pin(async move { requests::end(&links, &session).await }));
         }
         true
     }

@@ -5,9 +5,9 @@
 
 use super::conversation::Welcome;
 use super::link::Source;
-use crate::endpoints::is_host_and_port;
-use crate::http::AnsweringCluster;
-use crate::state::LeaseEnded;
+use crate::lease::state::LeaseEnded;
+use crate::network::endpoints::is_host_and_port;
+use crate::network::http::AnsweringCluster;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use tokio::sync::{Notify, mpsc};

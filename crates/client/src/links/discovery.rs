@@ -6,7 +6,7 @@ use super::choice::Health;
 use super::cluster_view::ClusterView;
 use super::link::Source;
 use super::{LEARNED_MAX, LinksState};
-use crate::connector::NodeConnector;
+use crate::network::connector::NodeConnector;
 use std::sync::{Arc, PoisonError, Weak};
 
 /// Adds and drops connections as the list of members changes, until the client is gone.

@@ -1,17 +1,17 @@
 //! Keeps one address connected for as long as the client lives, and queues requests while it reconnects.
 
-mod keeper;
+mod reconnect;
 
 use super::choice::{Health, LinkId};
 use super::cluster_view::ClusterView;
-use super::over_http::HttpLinkKeeper;
-use crate::call_error::CallError;
-use crate::connector::NodeConnector;
-use crate::decision::Answered;
-use crate::http::{HttpServer, OpenConnects};
-use crate::request::Request;
-use keeper::LinkKeeper;
+use super::over_http::HttpLinkTask;
+use crate::network::call_error::CallError;
+use crate::network::connector::NodeConnector;
+use crate::network::http::{HttpServer, OpenConnects};
+use crate::protocol::request::Request;
+use crate::protocol::response::Answered;
 use kunci_process::{LOOKUP_WITHIN, timeout};
+use reconnect::LinkTask;
 use std::pin::pin;
 use std::sync::atomic::{AtomicBool, AtomicU8, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -196,8 +196,8 @@ impl Link {
     ) -> Self {
         let (orders, to_send) = mpsc::channel(ORDERS_MAX);
         let status = Arc::new(LinkStatus::new(source));
-        let keeper = LinkKeeper { address: address.clone(), connector, cluster_view, status: status.clone() };
-        kunci_process::spawn(async move { stop.run_until_cancelled(keeper.run(to_send)).await });
+        let task = LinkTask { address: address.clone(), connector, cluster_view, status: status.clone() };
+        kunci_process::spawn(async move { stop.run_until_cancelled(task.run(to_send)).await });
         Self { id, address, orders, status, connects: None }
     }
 
@@ -211,8 +211,8 @@ impl Link {
         let (orders, to_send) = mpsc::channel(ORDERS_MAX);
         let (address, status) = (server.url(), Arc::new(LinkStatus::new(Source::Named)));
         let connects = Some(server.connects.clone());
-        let keeper = HttpLinkKeeper { server, cluster_view, status: status.clone() };
-        kunci_process::spawn(async move { stop.run_until_cancelled(keeper.run(to_send)).await });
+        let task = HttpLinkTask { server, cluster_view, status: status.clone() };
+        kunci_process::spawn(async move { stop.run_until_cancelled(task.run(to_send)).await });
         Self { id, address, orders, status, connects }
     }
 

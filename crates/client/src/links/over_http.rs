@@ -5,9 +5,9 @@
 use super::choice::Health;
 use super::cluster_view::ClusterView;
 use super::link::{LinkOutcome, LinkRequest, LinkStatus};
-use crate::call_error::CallError;
-use crate::decision::Answered;
-use crate::http::HttpServer;
+use crate::network::call_error::CallError;
+use crate::network::http::HttpServer;
+use crate::protocol::response::Answered;
 use futures::stream::{FuturesUnordered, StreamExt as _};
 use kunci_process::sleep;
 use std::sync::Arc;
@@ -17,13 +17,13 @@ use tokio::sync::mpsc;
 /// How often a server that didn't answer is asked whether it is alive.
 const RETRY_EVERY: Duration = Duration::from_secs(3);
 
-pub(super) struct HttpLinkKeeper {
+pub(super) struct HttpLinkTask {
     pub(super) server: HttpServer,
     pub(super) cluster_view: Arc<ClusterView>,
     pub(super) status: Arc<LinkStatus>,
 }
 
-impl HttpLinkKeeper {
+impl HttpLinkTask {
     /// Carries requests until the client is gone.
     pub(super) async fn run(self, mut orders: mpsc::Receiver<LinkRequest>) {
         // There is no connection to wait for. The first call shows whether the server answers.
@@ -87,10 +87,10 @@ mod tests {
     use super::super::choice::LinkId;
     use super::super::link::Link;
     use super::*;
-    use crate::access_secret::AccessSecret;
-    use crate::connector::NodeConnector;
-    use crate::decision::Decision;
-    use crate::request::Request;
+    use crate::network::access_secret::AccessSecret;
+    use crate::network::connector::NodeConnector;
+    use crate::protocol::request::Request;
+    use crate::protocol::response::Decision;
     use futures::future::BoxFuture;
     use kunci_api::{Proof, Renewed, parse_lease_id};
     use kunci_process::{Network, SimulatedNetwork, Stream};

@@ -3,8 +3,8 @@
 use super::choice::LinkId;
 use super::cluster_view::ClusterView;
 use super::link::Late;
-use crate::decision::{Answered, Decision};
-use crate::wire::Transient;
+use crate::protocol::response::{Answered, Decision};
+use crate::protocol::wire::Transient;
 use futures::future::BoxFuture;
 use futures::stream::{FuturesUnordered, StreamExt as _};
 use kunci_process::Moment;

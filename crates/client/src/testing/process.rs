@@ -2,11 +2,11 @@
 //! repeated.
 
 use super::{TestServerBuilder, TestServerError};
-use crate::access_secret::AccessSecret;
-use crate::connector::NodeConnector;
-use crate::decision::json;
-use crate::http::HttpServer;
-use crate::http_call::HttpCall;
+use crate::network::access_secret::AccessSecret;
+use crate::network::connector::NodeConnector;
+use crate::network::http::HttpServer;
+use crate::protocol::http_call::HttpCall;
+use crate::protocol::response::json;
 use kunci_api::native::Secret;
 use kunci_process::timeout;
 use serde::Deserialize;

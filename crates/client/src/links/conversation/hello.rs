@@ -1,12 +1,12 @@
 //! Begins a connection: sends the hello, and reads the welcome.
 
 use super::{Conversation, ConversationEnd, OWN_TAG, Welcome};
-use crate::connector::NodeConnector;
 use crate::error::problem_text;
 use crate::links::cluster_view::ClusterView;
-use crate::links::line::Lines;
+use crate::links::framing::Lines;
 use crate::links::link::LinkStatus;
-use crate::wire;
+use crate::network::connector::NodeConnector;
+use crate::protocol::wire;
 use kunci_api::Code;
 use kunci_api::native::{self, Answer, CellFields, Outcome, ServerLine};
 use kunci_process::BoxedStream;

@@ -1,0 +1,116 @@
+//! The calls about a federation of cells, and the calls whose responses have further fields there.
+
+use crate::calls::{CHANGED_WITHIN, Calls, PageRequest};
+use crate::error::Error;
+use crate::protocol::http_call::{HttpCall, encode};
+use kunci_api::{
+    AbortMoveRequest, AddCellRequest, AnyListBody, CandidateBody, CellsBody, CloseRequest, ClosedBody,
+    InvitationBody, MoveRequest, MovesBody, OpenedBody, PolicyChangeRequest, WholePolicyAnswer,
+};
+use serde::{Deserialize, Serialize};
+
+/// The response to a change of the policy or of a closure, which all cells share.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct ChangeInCells<T> {
+    /// The response as a lone cluster sends it.
+    #[serde(flatten)]
+    pub body: T,
+    /// The names of the cells that haven't confirmed the change yet.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unconfirmed_cells: Vec<String>,
+}
+
+impl Calls {
+    /// Whether the responses so far show that the cluster is a cell of a federation. This sends nothing.
+    pub fn is_in_federation(&self) -> bool {
+        self.context().cells.home.links.is_in_federation() || self.context().http.is_in_federation()
+    }
+
+    /// The cells, placements and moves of the federation.
+    ///
+    /// # Errors
+    /// [`NotFound`](crate::Code::NotFound) from a node without cells, and the [common errors](crate::Error#common-errors).
+    pub async fn cells(&self) -> Result<CellsBody, Error> {
+        self.get("/cells", &[]).await
+    }
+
+    /// The first step of joining: asks the new cluster to describe itself.
+    ///
+    /// # Errors
+    /// The server's refusal if the cluster can't join, and otherwise as [`Calls::cells`].
+    pub async fn cell_candidate(&self) -> Result<CandidateBody, Error> {
+        self.get("/cells/candidate", &[]).await
+    }
+
+    /// The second step of joining: adds the candidate to the federation.
+    ///
+    /// # Errors
+    /// As [`Calls::cell_candidate`].
+    pub async fn add_cell(&self, request: &AddCellRequest) -> Result<InvitationBody, Error> {
+        self.call(HttpCall::post("/cells/add", request).within(CHANGED_WITHIN)).await
+    }
+
+    /// The last step of joining: gives the invitation to the new cluster.
+    ///
+    /// # Errors
+    /// As [`Calls::cell_candidate`].
+    pub async fn join_cells(&self, invitation: &InvitationBody) -> Result<(), Error> {
+        self.bytes(HttpCall::post("/cells/join", invitation).within(CHANGED_WITHIN)).await.map(drop)
+    }
+
+    /// Begins a move, and returns without waiting for its end.
+    ///
+    /// # Errors
+    /// The server's refusal, and otherwise as [`Calls::cells`].
+    pub async fn move_slots(&self, request: &MoveRequest) -> Result<MovesBody, Error> {
+        self.call(HttpCall::post("/cells/move", request).within(CHANGED_WITHIN)).await
+    }
+
+    /// Asks to abort the moves of a namespace.
+    ///
+    /// # Errors
+    /// As [`Calls::move_slots`].
+    pub async fn abort_move(&self, request: &AbortMoveRequest) -> Result<MovesBody, Error> {
+        self.call(HttpCall::post("/cells/abort", request).within(CHANGED_WITHIN)).await
+    }
+
+    /// As [`Calls::list`], with the cell of each resource.
+    ///
+    /// # Errors
+    /// Only the [common errors](crate::Error#common-errors).
+    pub async fn any_list(&self, page: &PageRequest) -> Result<AnyListBody, Error> {
+        self.get("/locks", &page.query()).await
+    }
+
+    /// As [`Calls::change_policy`], with all limits and the cells that haven't confirmed.
+    ///
+    /// # Errors
+    /// As [`Calls::change_policy`].
+    pub async fn change_policy_in_cells(
+        &self,
+        change: &PolicyChangeRequest,
+    ) -> Result<ChangeInCells<WholePolicyAnswer>, Error> {
+        self.call(HttpCall::put("/policy", change)).await
+    }
+
+    /// As [`Calls::close`], with the cells that haven't confirmed.
+    ///
+    /// # Errors
+    /// As [`Calls::close`].
+    pub async fn close_in_cells(
+        &self,
+        id: &str,
+        closure: &CloseRequest,
+    ) -> Result<ChangeInCells<ClosedBody>, Error> {
+        self.call(HttpCall::put(format!("/closures/{}", encode(id)), closure)).await
+    }
+
+    /// As [`Calls::open`], with the cells that haven't confirmed.
+    ///
+    /// # Errors
+    /// As [`Calls::open`].
+    pub async fn open_in_cells(&self, id: &str) -> Result<ChangeInCells<OpenedBody>, Error> {
+        self.call(HttpCall::delete(format!("/closures/{}", encode(id)))).await
+    }
+}

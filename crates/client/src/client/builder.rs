@@ -1,0 +1,281 @@
+//! The options of a client, and how they make one.
+
+mod environment;
+
+use crate::cells::ClientCells;
+use crate::client::Client;
+use crate::context::ClientContext;
+use crate::error::{Certainty, Error, ErrorKind, Retry};
+use crate::keeper::hooks::{InstalledHooks, LockHooks};
+use crate::lease::clock::{LeaseClock, MovableClock};
+use crate::links::Links;
+use crate::lock::acquire::WAITING_MAX;
+use crate::network::access_secret::AccessSecret;
+use crate::network::connector::NodeConnector;
+use crate::network::endpoints::Endpoints;
+use crate::network::http::HttpServer;
+use crate::network::tls::{Tls, TlsFiles};
+use crate::protocol::http_call::HttpCall;
+use crate::protocol::random::RequestIds;
+use crate::protocol::request::Request;
+use crate::retry::configured::RetrySettings;
+use crate::retry::report::FailureReport;
+use crate::session::pool::{SessionMode, Sessions};
+use kunci_api::native::Secret;
+use kunci_process::{BootClock, Network};
+use kunci_types::Owner;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
+use std::time::Duration;
+use tokio::sync::Semaphore;
+use tokio_util::sync::CancellationToken;
+use tokio_util::task::TaskTracker;
+
+/// How long a request is repeated while there is no leader or no quorum.
+const RETRY_TIMEOUT_DEFAULT: Duration = Duration::from_secs(5);
+
+/// The options of a client.
+#[derive(Clone, Debug)]
+#[must_use = "nothing happens before `connect`"]
+pub struct ClientBuilder {
+    owner: Option<String>,
+    retry_timeout: Duration,
+    outage: Duration,
+    answer_within: Option<Duration>,
+    clock: LeaseClock,
+    network: Network,
+    tls: TlsFiles,
+    secret: SecretSource,
+    takes_best_effort: Option<bool>,
+    sessions: SessionMode,
+    discovers: bool,
+    hooks: Option<InstalledHooks>,
+}
+
+/// Where the access token is from.
+#[derive(Clone, Debug, Default)]
+enum SecretSource {
+    #[default]
+    Nowhere,
+    Given(Secret),
+    File(PathBuf),
+}
+
+impl Default for ClientBuilder {
+    fn default() -> Self {
+        Self {
+            owner: None,
+            retry_timeout: RETRY_TIMEOUT_DEFAULT,
+            outage: Duration::ZERO,
+            answer_within: None,
+            clock: LeaseClock::Boot(BootClock::current()),
+            network: Network::current(),
+            tls: TlsFiles::default(),
+            secret: SecretSource::default(),
+            takes_best_effort: None,
+            sessions: SessionMode::OnlyIfGuarded,
+            discovers: true,
+            hooks: None,
+        }
+    }
+}
+
+impl ClientBuilder {
+    /// The owner of this client's locks, for people to read: 1 to 128 bytes. The default is the host name and the
+    /// process id.
+    pub fn owner(mut self, owner: impl Into<String>) -> Self {
+        self.owner = Some(owner.into());
+        self
+    }
+
+    /// How long a request is repeated while servers answer that they can't decide, as
+    /// during an election or without a quorum. The default is 5 s.
+    pub fn retry_timeout(mut self, retry_timeout: Duration) -> Self {
+        self.retry_timeout = retry_timeout;
+        self
+    }
+
+    /// How long an acquire goes on, under its request id, while no server can be reached at all, as when a single node
+    /// restarts. By default it fails once every connection was tried.
+    pub fn through_outages(mut self, outage: Duration) -> Self {
+        self.outage = outage;
+        self
+    }
+
+    /// How long the answer to a renewal may take before another connection is tried. It has to fit into the TTL of each
+    /// lock. The default is a sixth of the TTL, from 100 ms to 5 s.
+    pub fn answer_within(mut self, answer_within: Duration) -> Self {
+        self.answer_within = Some(answer_within);
+        self
+    }
+
+    /// Accepts locks from a priority cluster, where a lock may get two holders. Use it for locks that only save
+    /// work, or whose data a fence protects. Without it such a cluster's locks are refused with
+    /// [`Code::BestEffort`](crate::Code).
+    pub fn best_effort(mut self, is_taken: bool) -> Self {
+        self.takes_best_effort = Some(is_taken);
+        self
+    }
+
+    /// Keeps all locks of one TTL in a session, with one request in each renewal interval however many they are. They then
+    /// turn uncertain and lost together. The default is on under `kunci guard`, and otherwise off.
+    ///
+    /// A lock with a [request id](crate::LockRequest::request_id) of your own and an adopted lock are still renewed singly. So is
+    /// every lock on a cluster without sessions.
+    pub fn sessions(mut self, is_on: bool) -> Self {
+        self.sessions = if is_on { SessionMode::On } else { SessionMode::Off };
+        self
+    }
+
+    /// Whether the client also connects to the members that the nodes name, so that it can outlive the nodes at its given
+    /// addresses. The default is on. Turn it off if all traffic has to pass a proxy. Calls over HTTP use only the given
+    /// addresses. Redirects to a leader or to another cell are followed in any case.
+    pub fn discover(mut self, is_on: bool) -> Self {
+        self.discovers = is_on;
+        self
+    }
+
+    /// Uses TLS with every address, and trusts nodes whose certificates are signed by an authority in this PEM file,
+    /// such as the `ca.pem` of `kunci cert ca`. An `https://` address doesn't need this if the system knows the
+    /// authority.
+    pub fn ca(mut self, file: impl Into<PathBuf>) -> Self {
+        self.tls.ca = Some(file.into());
+        self
+    }
+
+    /// Sets the client certificate and its key for TLS. Both are PEM files, and are read again for each connection.
+    pub fn certificate(mut self, cert: impl Into<PathBuf>, key: impl Into<PathBuf>) -> Self {
+        self.tls.cert = Some((cert.into(), key.into()));
+        self
+    }
+
+    /// Authenticates with this access token. To replace the token while the program runs, use
+    /// [`Self::access_token_file`].
+    pub fn access_token(mut self, token: impl Into<String>) -> Self {
+        self.secret = SecretSource::Given(Secret::new(token));
+        self
+    }
+
+    /// Authenticates with the access token in this file. The file is read again when a node refuses the token.
+    pub fn access_token_file(mut self, file: impl Into<PathBuf>) -> Self {
+        self.secret = SecretSource::File(file.into());
+        self
+    }
+
+    /// Calls these hooks for each lock of the client.
+    pub fn hooks(mut self, hooks: impl LockHooks) -> Self {
+        self.hooks = Some(InstalledHooks(Arc::new(hooks)));
+        self
+    }
+
+    /// Counts leases by a clock that a test moves.
+    #[doc(hidden)]
+    pub fn clock(mut self, clock: MovableClock) -> Self {
+        self.clock = LeaseClock::Movable(clock);
+        self
+    }
+
+    /// Connects to the cluster. Call it inside a tokio runtime with I/O and time enabled; that runtime renews the
+    /// locks.
+    ///
+    /// # Errors
+    /// The errors of [`ClientBuilder::build`], and [`Unreachable`](crate::ErrorKind::Unreachable) if no address
+    /// answers.
+    pub async fn connect(
+        self,
+        addresses: impl IntoIterator<Item = impl Into<String>>,
+    ) -> Result<Client, Error> {
+        let client = self.build(addresses)?;
+        if client.context.cells.home.links.are_http() {
+            client.context.send(&Request::Call(HttpCall::get("/livez"))).await?;
+        } else if let Err(why) = client.context.cells.home.links.any_up().await {
+            let detail = format!("no server can be reached: {why}");
+            let retry = Retry::After(Duration::from_secs(1));
+            return Err(Error::new(ErrorKind::Unreachable, Certainty::NotApplied, retry, detail));
+        }
+        Ok(client)
+    }
+
+    /// Creates the client without connecting: the first request connects.
+    ///
+    /// # Errors
+    /// [`Invalid`](crate::ErrorKind::Invalid) if an address or the owner is invalid, the access token or a TLS file
+    /// can't be read or used, or the TLS options contradict the addresses.
+    pub fn build(self, addresses: impl IntoIterator<Item = impl Into<String>>) -> Result<Client, Error> {
+        let addresses = addresses.into_iter().map(Into::into);
+        let endpoints = Endpoints::new(addresses).map_err(Error::invalid)?;
+        let owner = self.owner.unwrap_or_else(default_owner);
+        let owner = Owner::parse(&owner).map_err(Error::invalid)?;
+        let (network, files) = (self.network, self.tls);
+        let is_tls = speaks_tls(&endpoints, &files)?;
+        let secret = match self.secret {
+            SecretSource::Nowhere => Ok(AccessSecret::default()),
+            SecretSource::Given(token) => AccessSecret::given(token.reveal()),
+            SecretSource::File(file) => AccessSecret::in_file(file),
+        };
+        let secret = secret.map_err(Error::invalid)?;
+        let connector = |protocol| {
+            let tls = is_tls.then(|| Tls::load(&files, protocol)).transpose().map_err(Error::invalid)?;
+            let mut connector = NodeConnector::new(network.clone(), tls, secret.clone());
+            (connector.takes_best_effort, connector.discovers) =
+                (self.takes_best_effort == Some(true), self.discovers);
+            Ok::<_, Error>(connector)
+        };
+        let over_http = connector(b"http/1.1")?;
+        let server = |url: &String| HttpServer::new(url, over_http.clone());
+        let servers: Vec<HttpServer> = endpoints.urls(is_tls).iter().map(server).collect();
+        let http = Links::http(servers.clone(), self.clock.clone());
+        let links = match endpoints.are_urls() {
+            true => http.clone(),
+            false => Links::lines(endpoints.addresses(), self.clock.clone(), connector(b"kunci/1")?),
+        };
+        Ok(Client {
+            context: Arc::new(ClientContext {
+                cells: Arc::new(ClientCells::new(links, Sessions::new(self.sessions))),
+                http,
+                servers,
+                retry: RetrySettings {
+                    timeout: self.retry_timeout,
+                    outage: self.outage,
+                    failures: FailureReport::default(),
+                },
+                clock: self.clock,
+                owner,
+
+                answer_within: self.answer_within,
+                closed: CancellationToken::new(),
+                acquiring: TaskTracker::new(),
+                waiting: Semaphore::new(WAITING_MAX),
+                request_ids: RequestIds::default(),
+                hooks: self.hooks,
+                keys: AtomicU64::new(0),
+            }),
+        })
+    }
+}
+
+/// Whether the addresses and the files ask for TLS. Options that contradict each other are refused, because secrets
+/// could be sent in plain text.
+fn speaks_tls(endpoints: &Endpoints, files: &TlsFiles) -> Result<bool, Error> {
+    let is_named = files.ca.is_some() || files.cert.is_some();
+    match endpoints.scheme() {
+        Some("https") => Ok(true),
+        Some(_) if is_named => Err(Error::invalid(
+            "http:// speaks no TLS, and an authority or a certificate was named; use https://",
+        )),
+        Some(_) => Ok(false),
+        None if files.ca.is_none() && is_named => Err(Error::invalid(
+            "a certificate is shown over TLS only; name the cluster's authority with --ca",
+        )),
+        None => Ok(is_named),
+    }
+}
+
+/// `host-pid`, so that people see which process holds a lock.
+fn default_owner() -> String {
+    let host = rustix::system::uname().nodename().to_string_lossy().into_owned();
+    let host: String = host.chars().filter(char::is_ascii_graphic).take(100).collect();
+    let host = if host.is_empty() { "unnamed".to_owned() } else { host };
+    format!("{host}-{}", std::process::id())
+}

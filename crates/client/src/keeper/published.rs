@@ -1,0 +1,188 @@
+//! The state of a lease, which the keeper task publishes and the holder reads.
+
+use crate::keeper::hooks::HoldTimer;
+use crate::lease::clock::LeaseClock;
+use crate::lease::state::{LeaseFacts, Loss, State};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+use tokio::sync::Notify;
+use tokio_util::sync::CancellationToken;
+
+/// The state of a lease that the renewing task published last. Each read also checks the clock, for deadlines that have passed.
+#[derive(Debug)]
+pub(crate) struct PublishedState {
+    clock: LeaseClock,
+    latest: Mutex<Latest>,
+    changed: Notify,
+}
+
+#[derive(Debug)]
+struct Latest {
+    facts: LeaseFacts,
+    /// Whether the lock isn't held any more.
+    is_over: bool,
+    /// Cancelled when the lock isn't held any more. It is made when it is first asked for, because most holders never ask.
+    over: Option<CancellationToken>,
+    timer: Option<HoldTimer>,
+}
+
+impl PublishedState {
+    pub(crate) fn new(clock: LeaseClock, facts: LeaseFacts, timer: Option<HoldTimer>) -> Self {
+        let latest = Mutex::new(Latest { facts, is_over: false, over: None, timer });
+        Self { clock, latest, changed: Notify::new() }
+    }
+
+    fn latest(&self) -> MutexGuard<'_, Latest> {
+        self.latest.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(crate) fn publish(&self, facts: LeaseFacts) {
+        let before = std::mem::replace(&mut self.latest().facts, facts);
+        debug_assert!(before.lost.is_none(), "a loss is final, and reported once");
+        if facts.lost.is_some() { self.end() } else { self.changed.notify_waiters() }
+    }
+
+    /// Publishes a state that the lock takes from its session. Returns false instead if the lock's own deadline has passed,
+    /// because its holder may have seen the loss.
+    pub(crate) fn follow(&self, facts: LeaseFacts) -> bool {
+        let mut latest = self.latest();
+        if latest.facts == facts {
+            return true;
+        }
+        if latest.facts.loss_at(self.clock.now()).is_some() {
+            return false;
+        }
+        latest.facts = facts;
+        drop(latest);
+        self.changed.notify_waiters();
+        true
+    }
+
+    pub(crate) fn lose(&self, loss: Loss) {
+        self.publish(LeaseFacts { lost: Some(loss), ..self.facts() });
+    }
+
+    /// Marks the lock as released or lost.
+    pub(crate) fn end(&self) {
+        let mut latest = self.latest();
+        latest.is_over = true;
+        let over = latest.over.take();
+        drop(latest);
+        self.changed.notify_waiters();
+        if let Some(over) = over {
+            over.cancel();
+        }
+        self.stop_timer();
+    }
+
+    /// Tells the hooks that the lock is no longer held. Only the first call does anything.
+    pub(crate) fn stop_timer(&self) {
+        let Some(timer) = self.latest().timer.take() else { return };
+        timer.stop(self.clock.now(), self.loss());
+    }
+
+    pub(crate) fn is_over(&self) -> bool {
+        self.latest().is_over
+    }
+
+    /// A token that is cancelled when the lock isn't held any more. Cancelling it changes nothing else.
+    pub(crate) fn over_token(&self) -> CancellationToken {
+        let mut latest = self.latest();
+        let token = latest.over.get_or_insert_default().child_token();
+        if latest.is_over {
+            token.cancel();
+        }
+        token
+    }
+
+    pub(crate) fn facts(&self) -> LeaseFacts {
+        self.latest().facts
+    }
+
+    pub(crate) fn state(&self) -> State {
+        self.latest().facts.state_at(self.clock.now())
+    }
+
+    pub(crate) fn loss(&self) -> Option<Loss> {
+        self.latest().facts.loss_at(self.clock.now())
+    }
+
+    pub(crate) fn remaining(&self) -> Duration {
+        self.latest().facts.remaining_at(self.clock.now())
+    }
+
+    /// Calls `find` now and after each change, until it returns a value.
+    pub(crate) async fn wait_for<T>(&self, find: impl Fn(&Self) -> Option<T>) -> T {
+        loop {
+            // This also notices a change that comes before its first poll.
+            let changed = self.changed.notified();
+            if let Some(found) = find(self) {
+                return found;
+            }
+            changed.await;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use futures::FutureExt as _;
+    use kunci_process::{BootClock, Moment};
+    use std::pin::pin;
+
+    const HELD: LeaseFacts = LeaseFacts {
+        deadline: Moment::at(Duration::MAX),
+        doubt_at: None,
+        failing: false,
+        is_final: false,
+        queue_length: 0,
+        lost: None,
+    };
+
+    fn held() -> PublishedState {
+        PublishedState::new(LeaseClock::Boot(BootClock::current()), HELD, None)
+    }
+
+    #[test]
+    fn a_token_is_cancelled_whether_it_was_taken_before_the_end_or_after_it() {
+        let lose =
+            |shared: &PublishedState| shared.publish(LeaseFacts { lost: Some(Loss::Deadline), ..HELD });
+        for end in [PublishedState::end, lose] {
+            let shared = held();
+            shared.over_token().cancel();
+            let before = shared.over_token();
+            assert!(!before.is_cancelled());
+            end(&shared);
+            assert!(before.is_cancelled() && shared.over_token().is_cancelled());
+        }
+    }
+
+    #[test]
+    fn a_lock_whose_deadline_has_passed_takes_no_later_one_from_its_session() {
+        let shared = held();
+        assert!(shared.follow(LeaseFacts { deadline: Moment::default(), ..HELD }));
+        assert!(!shared.follow(HELD));
+        assert_eq!(shared.state(), State::Lost);
+    }
+
+    #[test]
+    fn a_waiter_sees_a_release() {
+        let shared = held();
+        let mut over = pin!(shared.wait_for(|shared| shared.is_over().then_some(())));
+        assert_eq!(over.as_mut().now_or_never(), None);
+        shared.end();
+        assert_eq!(over.now_or_never(), Some(()));
+    }
+
+    #[test]
+    fn a_waiter_sees_a_change_that_comes_just_after_it_has_looked() {
+        let shared = held();
+        let waiting = shared.wait_for(|shared| {
+            let seen = shared.facts();
+            shared.publish(LeaseFacts { is_final: true, ..HELD });
+            seen.is_final.then_some(())
+        });
+        assert_eq!(waiting.now_or_never(), Some(()));
+    }
+}

@@ -1,0 +1,208 @@
+//! Runs the scenarios of `docs/renewer.txt`, whose head explains the steps.
+
+use super::*;
+use crate::lease::state::State;
+
+const PLAYS: &str = include_str!("../../../../../docs/renewer.txt");
+
+#[test]
+fn the_renewer_does_what_each_play_says() {
+    let mut stage = Stage::default();
+    let mut plays = 0;
+    for line in lines() {
+        match line.words[0] {
+            "timing" => {}
+            "play" => (stage, plays) = (Stage::default(), plays + 1),
+            time => stage.step(Moment::at(Duration::from_millis(time.parse().unwrap())), &line),
+        }
+    }
+    assert!(plays > 20, "only {plays} plays were found");
+}
+
+#[test]
+fn the_times_of_a_lease_follow_from_its_options() {
+    let lines: Vec<_> = lines().filter(|line| line.words[0] == "timing").collect();
+    assert!(lines.len() > 10, "only {} timings were found", lines.len());
+    for line in lines {
+        assert_eq!(line.timing().is_none(), line.has("refused"), "{}", line.place);
+        let Some(timing) = line.timing() else { continue };
+        line.check("every", timing.renew_every.as_millis());
+        line.check("answer_within", timing.answer_within.as_millis());
+        line.check("margin", timing.margin().as_millis());
+        line.check("retry_after", timing.retry_after().as_millis());
+        line.check("doubt_after", timing.doubt_after().as_millis());
+    }
+}
+
+/// Sorting all due leases again after each answer would take seconds for 6,000 of them.
+#[test]
+fn leases_that_wait_for_room_are_looked_at_once_and_go_by_their_deadline() {
+    let (ttl, keys) = (Duration::from_secs(30), 0..ON_THEIR_WAY_MAX as u64 + 100);
+    let timing = Timing::new(ttl, None, None).unwrap();
+    let time = |sent_at| LeaseTime { sent_at, remaining: ttl, is_final: false, queue_length: 0 };
+    let mut renewer = Renewer::default();
+    for key in keys.clone() {
+        let sent_at = Moment::at(Duration::from_millis(keys.end - key));
+        renewer.keep(RenewalKey(key), &Granted { timing, time: time(sent_at), jitter: 0 });
+    }
+    let now = Moment::at(Duration::from_secs(12));
+
+    let mut sent = renewer.take_due(now).renew;
+    assert_eq!(renewer.near(now).count(), 0, "the next call would look at these again");
+    for answered in 0..100 {
+        renewer.record(sent[answered], Renewal::Renewed(time(now)), now);
+        assert!(renewer.wake_at().is_some_and(|at| at <= now));
+        sent.extend(renewer.take_due(now).renew);
+    }
+
+    assert_eq!(sent, keys.rev().map(RenewalKey).collect::<Vec<_>>());
+}
+
+/// A renewer, its clock, and its last report about each lease.
+#[derive(Default)]
+struct Stage {
+    renewer: Renewer,
+    now: Moment,
+    reported: BTreeMap<RenewalKey, LeaseFacts>,
+}
+
+impl Stage {
+    fn step(&mut self, time: Moment, line: &PlayLine) {
+        let (verb, place) = (line.words[1], &line.place);
+        assert!(time >= self.now, "{place}: the clock goes back");
+        if time > self.now && verb != "resume" {
+            while let Some(at) = self.renewer.wake_at().filter(|at| *at < time) {
+                self.now = self.now.max(at);
+                assert_eq!(self.wake(), [], "{place}: sent before, at {at:?}");
+            }
+        }
+        self.now = time;
+        let wake_at = self.renewer.wake_at();
+        match verb {
+            "resume" => {}
+            "close" => self.reported.extend(self.renewer.give_up()),
+            "wakes" => match wake_at {
+                Some(at) => line.check("at", at.since_beginning().as_millis()),
+                None => line.check("at", "never"),
+            },
+            "sends" => {
+                assert!(line.has("none") || wake_at.is_some_and(|at| at <= time), "{place}: {wake_at:?}");
+                assert_eq!(self.wake(), line.leases(), "{place}");
+            }
+            "forget" => line.leases().into_iter().for_each(|key| self.renewer.forget(key)),
+            "is" => line.leases().into_iter().for_each(|key| self.check(key, line)),
+            _ => line.leases().into_iter().for_each(|key| self.tell(key, line)),
+        }
+    }
+
+    fn wake(&mut self) -> Vec<RenewalKey> {
+        let due = self.renewer.take_due(self.now);
+        assert!(self.renewer.wake_at().is_none_or(|at| at > self.now), "the renewer never sleeps");
+        self.reported.extend(due.changed);
+        due.renew
+    }
+
+    fn tell(&mut self, key: RenewalKey, line: &PlayLine) {
+        let facts = match line.words[1] {
+            "keep" => Some(self.renewer.keep(key, &line.granted(self.now))),
+            _ if line.has("unasked") => self.renewer.record_end(key, Ending::read(line.value("how"))),
+            _ if line.has("late") => self.renewer.record_late(key, line.renewal(), self.now),
+            _ => self.renewer.record(key, line.renewal(), self.now),
+        };
+        self.reported.extend(facts.map(|facts| (key, facts)));
+    }
+
+    fn check(&self, key: RenewalKey, line: &PlayLine) {
+        let facts = self.reported[&key];
+        let word = |state: State| format!("{state:?}").to_lowercase();
+        line.check("state", word(facts.state_at(self.now)));
+        // Reads the state at time zero, before any deadline, to see only what the renewer has reported.
+        line.check("pushed", word(facts.state_at(Moment::default())));
+        line.check("remaining", facts.remaining_at(self.now).as_millis());
+        line.check("final", facts.is_final);
+        match facts.loss_at(self.now) {
+            None => line.check("loss", "none"),
+            Some(Loss::Deadline) => line.check("loss", "deadline"),
+            Some(Loss::HoldLimit) => line.check("loss", "hold_limit"),
+            Some(Loss::ClientGone) => line.check("loss", "closed"),
+            Some(Loss::Fenced) => panic!("the renewer knows no fence"),
+            Some(Loss::Ended(how)) => line.check("loss", format!("{how:?}").to_lowercase()),
+        }
+    }
+}
+
+struct PlayLine {
+    place: String,
+    words: Vec<&'static str>,
+}
+
+fn lines() -> impl Iterator<Item = PlayLine> {
+    let lines = (1..).zip(PLAYS.lines()).filter(|(_, text)| !text.is_empty() && !text.starts_with('#'));
+    lines.map(|(number, text)| PlayLine {
+        place: format!("docs/renewer.txt:{number}"),
+        words: text.split(' ').collect(),
+    })
+}
+
+impl PlayLine {
+    fn has(&self, word: &str) -> bool {
+        self.words.contains(&word)
+    }
+
+    fn value(&self, name: &str) -> Option<&str> {
+        self.words.iter().find_map(|word| word.strip_prefix(name)?.strip_prefix('='))
+    }
+
+    fn time(&self, name: &str) -> Option<Duration> {
+        self.value(name).map(|ms| Duration::from_millis(ms.parse().unwrap()))
+    }
+
+    /// Compares a value, if the line names it.
+    fn check(&self, name: &str, found: impl std::fmt::Display) {
+        if let Some(expected) = self.value(name) {
+            assert_eq!(format!("{found}"), expected, "{}: {name}", self.place);
+        }
+    }
+
+    fn leases(&self) -> Vec<RenewalKey> {
+        let ranges = self.words[2].split(',').filter(|range| *range != "none");
+        let ends = ranges.map(|range| range.split_once('-').unwrap_or((range, range)));
+        ends.flat_map(|(first, last)| first.parse::<u64>().unwrap()..=last.parse().unwrap())
+            .map(RenewalKey)
+            .collect()
+    }
+
+    fn timing(&self) -> Option<Timing> {
+        Timing::new(self.time("ttl").unwrap(), self.time("renew_every"), None).ok()
+    }
+
+    fn granted(&self, now: Moment) -> Granted {
+        let timing = self.timing().unwrap();
+        Granted {
+            timing,
+            time: LeaseTime {
+                sent_at: self.time("sent").map_or(now, Moment::at),
+                remaining: self.time("remaining").unwrap_or(timing.ttl),
+                is_final: self.has("final"),
+                queue_length: 0,
+            },
+            jitter: self.value("jitter").map_or(0, |jitter| jitter.parse().unwrap()),
+        }
+    }
+
+    fn renewal(&self) -> Renewal {
+        let connections = || self.value("connections").unwrap().parse().unwrap();
+        match self.words[1] {
+            "renewed" => Renewal::Renewed(LeaseTime {
+                sent_at: Moment::at(self.time("sent").unwrap()),
+                remaining: self.time("remaining").unwrap(),
+                is_final: self.has("final"),
+                queue_length: 0,
+            }),
+            "unanswered" => Renewal::Failed(Failure::NoAnswer { connections: connections() }),
+            "refused" => Renewal::Failed(Failure::Refused { connections: connections() }),
+            "ended" => Renewal::Ended(Ending::read(self.value("how"))),
+            verb => panic!("{}: there is no step `{verb}`", self.place),
+        }
+    }
+}

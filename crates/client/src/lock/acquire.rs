@@ -1,0 +1,386 @@
+//! Runs one acquire, from the first attempt to a lock that the caller can rely on.
+//!
+//! The request is repeated under its request id until the outcome is known. If the caller stops waiting, it is
+//! cancelled.
+
+mod begin_session;
+mod open;
+mod unrenewed;
+
+use crate::cells::CellClient;
+use crate::cells::cancel::UnclaimedGrant;
+use crate::context::ClientContext;
+use crate::error::{Certainty, Error};
+use crate::keeper::grant::{GrantedLease, LeaseNames};
+use crate::keeper::{KeeperCommand, renew};
+use crate::lease::renewer::{Failure, LeaseTime, Renewal};
+use crate::lease::state::{Ending, session_ending};
+use crate::lease::timing::{Timing, as_ms};
+use crate::links::Round;
+use crate::lock::held::HeldLock;
+use crate::protocol::request::{AcquireOne, Request};
+use crate::protocol::response::Decision;
+use crate::protocol::wire::PAUSE;
+use crate::session::pool::SessionChoice;
+use crate::session::{Session, SessionUse};
+use futures::FutureExt as _;
+use futures::future::BoxFuture;
+use kunci_api::native::WaitFor;
+use kunci_api::{AnyGrantBody, GrantBody};
+use kunci_process::Moment;
+use kunci_process::{sleep, timeout};
+use kunci_types::{LockDelay, LockSet, Metadata, Owner, RequestId, ResourceName, Ttl};
+use open::DecidedAcquire;
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::SemaphorePermit;
+
+pub(crate) use unrenewed::grant;
+
+/// The most acquires of a client that wait at the server. A connection carries 4,096 unanswered requests. The rest is kept for
+/// renewals and releases, without which the waiting acquires could never be granted.
+pub(crate) const WAITING_MAX: usize = 3_072;
+
+/// How long to wait when the resource isn't free.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Wait {
+    /// Don't wait.
+    Try,
+    /// Queue for this long.
+    UpTo(Duration),
+    /// Queue for as long as it takes.
+    NoLimit,
+}
+
+impl Wait {
+    /// The rest of the wait after `waited`; `None` when it is over.
+    fn after(self, waited: Duration) -> Option<Self> {
+        let Self::UpTo(all) = self else { return Some(self) };
+        let left = all.saturating_sub(waited);
+        (left >= Duration::from_millis(1)).then_some(Self::UpTo(left))
+    }
+}
+
+/// The lock to acquire.
+#[derive(Clone, Debug)]
+pub(crate) struct LockSpec {
+    pub(crate) locks: LockSet,
+    pub(crate) owner: Owner,
+    /// The caller's request id. Without one, each request gets a fresh id.
+    pub(crate) request_id: Option<RequestId>,
+    pub(crate) timing: Timing,
+    /// Whether the caller chose the TTL.
+    pub(crate) has_ttl: bool,
+    pub(crate) wait: Wait,
+    pub(crate) lock_delay: Duration,
+    pub(crate) metadata: Option<Metadata>,
+}
+
+/// Which session the requests of an acquire go into, where the cluster has sessions.
+#[derive(Clone, Copy, Debug)]
+enum SessionPlan {
+    /// None: the lease is renewed singly, or not at all.
+    Outside,
+    /// The client's session for the lock's TTL, if the client uses sessions.
+    Common,
+    /// A new session with this timing for each request.
+    Own(Timing),
+}
+
+/// Acquires a lock. If this is dropped, the request is cancelled, and a grant that came first is released.
+pub(crate) fn acquire<'a>(
+    context: &'a Arc<ClientContext>,
+    wanted: &'a LockSpec,
+) -> BoxFuture<'a, Result<HeldLock, Error>> {
+    let acquiring = move || async move {
+        let mut asking = AcquireLoop::new(context, wanted);
+        match wanted.request_id {
+            // Another process may repeat the request, and it couldn't name this client's session.
+            Some(_) => asking.unclaimed = UnclaimedGrant::Leave,
+            None => asking.plan = SessionPlan::Common,
+        }
+        let _room = asking.wait_for_room().await?;
+        loop {
+            let (grant, mut decided) = asking.next().await?;
+            let is_in_session = decided.session.is_some();
+            let handed_out = match decided.session.take() {
+                Some(session) => {
+                    let lease = GrantedLease::read(wanted.locks.clone(), &grant.grant)?;
+                    let grant = grant.session.ok_or_else(Error::unexpected_response)?;
+                    HeldLock::join(
+                        context,
+                        &decided.cell,
+                        wanted.owner.clone(),
+                        lease,
+                        session,
+                        grant,
+                        decided.sent_at,
+                    )?
+                }
+                None => hand_out(context, wanted, &grant.grant, &mut decided).await?,
+            };
+            decided.open.close();
+            match handed_out {
+                Ok(lock) => return Ok(lock),
+                Err(_) if is_in_session && asking.restart_in_new_session() => {}
+                Err(ending) => asking.begin_anew(Error::lease_ended(ending)).await?,
+            }
+        }
+    };
+    report_to_hooks(context, wanted.locks.first(), Box::pin(until_closed(context, acquiring)))
+}
+
+/// Tells the client's hooks how an acquire ends.
+pub(crate) fn report_to_hooks<'a>(
+    context: &'a ClientContext,
+    resource: &'a ResourceName,
+    acquiring: BoxFuture<'a, Result<HeldLock, Error>>,
+) -> BoxFuture<'a, Result<HeldLock, Error>> {
+    let Some(hooks) = &context.hooks else { return acquiring };
+    Box::pin(async move {
+        let began_at = context.clock.now();
+        let acquired = acquiring.await;
+        let waited = context.clock.now().since(began_at);
+        hooks.call(|hooks| hooks.on_acquire(resource.as_str(), waited, acquired.as_ref().err()));
+        acquired
+    })
+}
+
+/// Runs an acquire, unless the client is closed first. It takes a function, because a future that is passed by value is
+/// copied, and takes its space a second time.
+pub(crate) async fn until_closed<T, F: Future<Output = Result<T, Error>>>(
+    context: &ClientContext,
+    acquire: impl FnOnce() -> F,
+) -> Result<T, Error> {
+    let _under_way = context.acquiring.token();
+    // A dropped acquire is cancelled, as if the caller had dropped it. It is dropped while it still counts as under way.
+    let acquiring = pin!(acquire());
+    let acquired = context.closed.run_until_cancelled(acquiring).await;
+    acquired.unwrap_or_else(|| Err(Error::closed(Certainty::Unknown)))
+}
+
+/// Sends one request after another, each with its own id, until there is a grant or the wait is over.
+struct AcquireLoop<'a> {
+    context: &'a Arc<ClientContext>,
+    wanted: &'a LockSpec,
+    began_at: Moment,
+    asked_at: Moment,
+    /// Whether a request whose outcome isn't known is left for the caller to repeat.
+    leaves_unknown: bool,
+    unclaimed: UnclaimedGrant,
+    /// `None` for the policy's default.
+    ttl: Option<Ttl>,
+    plan: SessionPlan,
+    has_lost_session: bool,
+}
+
+impl<'a> AcquireLoop<'a> {
+    fn new(context: &'a Arc<ClientContext>, wanted: &'a LockSpec) -> Self {
+        let began_at = context.clock.now();
+        let ttl = Some(Ttl::from_ms(as_ms(wanted.timing.ttl)));
+        let unclaimed = UnclaimedGrant::Release;
+        Self {
+            context,
+            wanted,
+            began_at,
+            asked_at: began_at,
+            leaves_unknown: false,
+            unclaimed,
+            ttl,
+            plan: SessionPlan::Outside,
+            has_lost_session: false,
+        }
+    }
+
+    /// Waits until fewer than [`WAITING_MAX`] acquires of this client wait at the server. That time is part of the caller's
+    /// wait.
+    async fn wait_for_room(&mut self) -> Result<Option<SemaphorePermit<'a>>, Error> {
+        let waiting = &self.context.waiting;
+        let room = match (self.wanted.wait, waiting.try_acquire()) {
+            (Wait::Try, _) => return Ok(None),
+            (_, Ok(room)) => return Ok(Some(room)),
+            (Wait::UpTo(wait), Err(_)) => {
+                timeout(wait, waiting.acquire()).await.map_err(|_| Error::timed_out())?
+            }
+            (Wait::NoLimit, Err(_)) => waiting.acquire().await,
+        };
+        self.asked_at = self.context.clock.now();
+        Ok(room.ok())
+    }
+
+    /// Returns the next grant.
+    async fn next(&mut self) -> Result<(Box<AnyGrantBody>, DecidedAcquire<'a>), Error> {
+        loop {
+            self.wait_left().ok_or_else(Error::timed_out)?;
+            let request_id = match &self.wanted.request_id {
+                Some(given) => given.clone(),
+                None => self.context.request_ids.next(self.asked_at)?,
+            };
+            let (problem, DecidedAcquire { open, cell, session, .. }) = match self.decide(request_id).await? {
+                (Decision::Granted(grant), decided) => return Ok((grant, decided)),
+                (Decision::Refused(problem), decided) => (problem, decided),
+                _ => return Err(Error::unexpected_response()),
+            };
+            drop(open);
+            if let Some((session, how)) = session.zip(session_ending(&problem)) {
+                session.close();
+                // If the keeper task is gone, the session's locks are lost already.
+                let _ = cell.orders.send(KeeperCommand::SessionEnded { key: session.key, how });
+                if self.restart_in_new_session() {
+                    continue;
+                }
+            }
+            self.begin_anew(Error::refused(*problem)).await?;
+        }
+    }
+
+    /// The rest of the caller's wait; `None` when it is over.
+    fn wait_left(&self) -> Option<Wait> {
+        self.wanted.wait.after(self.asked_at.since(self.began_at))
+    }
+
+    /// The session for the next request. The time that its begin takes is part of the caller's wait.
+    async fn session(
+        &mut self,
+        cell: &Arc<CellClient>,
+        request_id: &RequestId,
+    ) -> Result<Option<SessionUse>, Error> {
+        let Some(sessions) = &cell.sessions else { return Ok(None) };
+        let session = match self.plan {
+            SessionPlan::Outside => return Ok(None),
+            SessionPlan::Common if cell.links.reach_older_node() => return Ok(None),
+            SessionPlan::Common => {
+                let timing = self.wanted.timing;
+                let begin =
+                    || begin_session::begin_common(self.context.clone(), cell.clone(), timing).boxed();
+                match sessions.choose(timing, self.asked_at, begin) {
+                    SessionChoice::Made(session) => return Ok(session),
+                    SessionChoice::After(beginning) => beginning.await?.map(|session| session.enter()),
+                }
+            }
+            SessionPlan::Own(timing) => Box::pin(self.own_session(cell, request_id, timing)).await?,
+        };
+        self.asked_at = self.context.clock.now();
+        Ok(session)
+    }
+
+    /// After its first lost session an acquire goes on at once, even one that only tries. A further loss is treated as a lease
+    /// that has ended.
+    fn restart_in_new_session(&mut self) -> bool {
+        let goes_on =
+            self.wanted.request_id.is_none() && !std::mem::replace(&mut self.has_lost_session, true);
+        if goes_on {
+            self.asked_at = self.context.clock.now();
+        }
+        goes_on
+    }
+
+    /// Prepares to go on under a new request id, unless the error ends the whole wait.
+    async fn begin_anew(&mut self, refused: Error) -> Result<(), Error> {
+        if self.wanted.request_id.is_some() || !may_begin_anew(self.wanted.wait, &refused) {
+            return Err(refused);
+        }
+        if self.context.clock.now().since(self.asked_at) < PAUSE {
+            sleep(PAUSE).await;
+        }
+        self.asked_at = self.context.clock.now();
+        Ok(())
+    }
+
+    fn request(&self, request_id: &RequestId, wait: Wait, session: Option<&Session>) -> Request {
+        Request::Acquire(
+            AcquireOne {
+                locks: self.wanted.locks.clone(),
+                owner: self.wanted.owner.clone(),
+                request_id: request_id.clone(),
+                ttl: self.ttl.filter(|_| session.is_none()),
+                wait: match wait {
+                    Wait::Try => WaitFor::Once,
+                    Wait::UpTo(wait) => WaitFor::UpToMs(as_ms(wait).max(1)),
+                    Wait::NoLimit => WaitFor::AsLongAsAllowed,
+                },
+                lock_delay: LockDelay::from_ms(as_ms(self.wanted.lock_delay)),
+                metadata: self.wanted.metadata.clone(),
+            },
+            session.map(|session| session.proof),
+        )
+    }
+}
+
+/// Whether the caller's wait goes on under a new request id after this error response.
+fn may_begin_anew(wait: Wait, refused: &Error) -> bool {
+    use crate::error::ErrorKind::{LeaseEnded, TimedOut};
+    match (wait, refused.kind()) {
+        // The policy's longest wait is over.
+        (Wait::NoLimit, TimedOut) => true,
+        // The lease was granted while no connection was up, and has ended since.
+        (Wait::NoLimit | Wait::UpTo(_), LeaseEnded(_)) => true,
+        _ => false,
+    }
+}
+
+/// Turns a grant into a lock that the caller can rely on, or returns how the lease ended before that.
+async fn hand_out(
+    context: &ClientContext,
+    wanted: &LockSpec,
+    grant: &GrantBody,
+    decided: &mut DecidedAcquire<'_>,
+) -> Result<Result<HeldLock, Ending>, Error> {
+    let sent_at = decided.sent_at;
+    let lease = GrantedLease::read(wanted.locks.clone(), grant)?;
+    let (timing, remaining) = (wanted.timing, Duration::from_millis(grant.remaining_ms));
+    let mut time = LeaseTime { sent_at, remaining, is_final: false, queue_length: 0 };
+    let answered_at = context.clock.now();
+    // The client doesn't know when the lease began during the call. After a wait, most of the lease may have passed,
+    // and a repeated answer may leave little time too. A renewal gives the lease its full time and an exact deadline.
+    let is_sharp = answered_at.since(sent_at) <= timing.margin() && remaining >= timing.ttl / 2;
+    // A server reports the end of a lease on the connection that renews it. An acquire with metadata went over another
+    // connection, so the lease is renewed here.
+    if !is_sharp || decided.is_forwardable {
+        match renew_for_deadline(context, decided, &lease.names(), timing, answered_at).await? {
+            Ok(renewed) => time = renewed,
+            Err(ending) => return Ok(Err(ending)),
+        }
+    }
+    HeldLock::keep(context, &decided.cell, wanted.owner.clone(), lease, timing, time).map(Ok)
+}
+
+/// Renews a new lease at once, to learn its exact deadline. Retries for at most the TTL or the client's retry timeout. If the
+/// acquire was forwarded, this also finds the cell that has granted it.
+async fn renew_for_deadline(
+    context: &ClientContext,
+    decided: &mut DecidedAcquire<'_>,
+    lease: &LeaseNames,
+    timing: Timing,
+    answered_at: Moment,
+) -> Result<Result<LeaseTime, Ending>, Error> {
+    let mut failed: u32 = 0;
+    let mut round = Round::default();
+    loop {
+        match renew::try_once(&decided.cell.links, lease, timing.answer_within, &mut round).await {
+            Renewal::Renewed(time) => return Ok(Ok(time)),
+            Renewal::Ended(ending) => return Ok(Err(ending)),
+            Renewal::Failed(_) if decided.is_forwardable && decided.cell.links.reach_cell() => {
+                let found = context.send_to_owner(&renew::request(lease)).await;
+                let (decision, sent_at, cell) = found.map_err(Error::unknown)?;
+                (decided.cell, decided.is_forwardable, round) = (cell, false, Round::default());
+                if let Some(body) = decision.renewed() {
+                    return Ok(Ok(renew::lease_time(&body, sent_at)));
+                }
+            }
+            Renewal::Failed(_)
+                if context.clock.now().since(answered_at) >= timing.ttl.min(context.retry.timeout) =>
+            {
+                return Err(Error::lost_touch());
+            }
+            Renewal::Failed(Failure::Refused { .. }) => sleep(timing.retry_after()).await,
+            Renewal::Failed(Failure::NoAnswer { connections }) => {
+                failed = failed.saturating_add(1);
+                if failed.is_multiple_of(connections.max(1)) {
+                    sleep(timing.retry_after()).await;
+                }
+            }
+        }
+    }
+}

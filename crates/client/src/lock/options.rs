@@ -1,0 +1,245 @@
+//! The options of a lock request, and their defaults. Nothing is sent before the caller acquires the lock.
+
+use crate::context::ClientContext;
+use crate::error::{Certainty, Error};
+use crate::lease::timing::Timing;
+use crate::lock::acquire::{self, LockSpec, Wait};
+use crate::lock::held::HeldLock;
+use kunci_types::{
+    InvalidPermits, InvalidText, LockMode, LockSet, Metadata, Owner, Permits, RequestId, ResourceName,
+};
+use std::sync::Arc;
+use std::time::Duration;
+
+/// The TTL when none is chosen.
+pub(crate) const TTL_DEFAULT: Duration = Duration::from_secs(30);
+
+/// A request for a lock: set its options, then call [`acquire`](LockRequest::acquire),
+/// [`try_acquire`](LockRequest::try_acquire) or [`with`](LockRequest::with).
+#[derive(Clone, Debug)]
+#[must_use = "nothing is asked before `acquire`, `try_acquire` or `with`"]
+pub struct LockRequest {
+    context: Arc<ClientContext>,
+    names: AskedNames,
+    /// Invalid permits are reported by the acquire, like all other invalid options.
+    mode: Result<LockMode, InvalidPermits>,
+    options: Options,
+}
+
+/// The resources of a request.
+#[derive(Clone, Debug)]
+pub(crate) enum AskedNames {
+    /// An invalid name is reported by the acquire.
+    One(Result<ResourceName, InvalidText>),
+    Several(Vec<String>),
+}
+
+impl AskedNames {
+    fn locks(&self, mode: LockMode) -> Result<LockSet, Error> {
+        let parse = |name: &String| ResourceName::parse(name).map_err(Error::invalid);
+        match self {
+            Self::One(name) => Ok(LockSet::one(name.clone().map_err(Error::invalid)?, mode)),
+            Self::Several(names) => {
+                LockSet::new(names.iter().map(parse).collect::<Result<_, _>>()?, mode).map_err(Error::invalid)
+            }
+        }
+    }
+}
+
+/// The options of a lock.
+#[derive(Clone, Debug, Default)]
+struct Options {
+    owner: Option<String>,
+    ttl: Option<Duration>,
+    renew_every: Option<Duration>,
+    wait: Option<Duration>,
+    lock_delay: Duration,
+    metadata: Option<String>,
+    request_id: Option<String>,
+}
+
+impl Options {
+    /// Checks the options, and fills in the defaults.
+    fn spec(&self, context: &ClientContext, locks: LockSet) -> Result<LockSpec, Error> {
+        let ttl = self.ttl.unwrap_or(TTL_DEFAULT);
+        let timing = Timing::new(ttl, self.renew_every, context.answer_within);
+        let wait = match self.wait {
+            None => Wait::NoLimit,
+            Some(wait) if wait < Duration::from_millis(1) => {
+                return Err(Error::invalid(format!(
+                    "a wait of {wait:?}: use try_acquire to not wait at all"
+                )));
+            }
+            Some(wait) => Wait::UpTo(wait),
+        };
+        Ok(LockSpec {
+            locks,
+            owner: match &self.owner {
+                Some(owner) => Owner::parse(owner).map_err(Error::invalid)?,
+                None => context.owner.clone(),
+            },
+            timing: timing.map_err(Error::invalid)?,
+            has_ttl: self.ttl.is_some(),
+            wait,
+            lock_delay: self.lock_delay,
+            metadata: self.metadata.as_deref().map(Metadata::parse).transpose().map_err(Error::invalid)?,
+            request_id: self
+                .request_id
+                .as_deref()
+                .map(RequestId::parse)
+                .transpose()
+                .map_err(Error::invalid)?,
+        })
+    }
+}
+
+impl LockRequest {
+    pub(crate) fn new(context: Arc<ClientContext>, names: AskedNames) -> Self {
+        Self { context, names, mode: Ok(LockMode::Exclusive), options: Options::default() }
+    }
+
+    /// Holds the resource together with others who hold it shared, as a reader does. The queue is strict: a reader waits
+    /// behind a writer that waits. There is no upgrade: a reader that asks for the exclusive lock waits for itself.
+    pub fn shared(self) -> Self {
+        self.mode(LockMode::Shared)
+    }
+
+    /// Takes `count` of the resource's `total` permits: 1 ≤ `count` ≤ `total` ≤ 1,000,000. While others hold it or wait
+    /// for it shared or with another total, the request is refused with [`Code::OtherMode`](crate::Code::OtherMode).
+    ///
+    /// Permits limit load, and don't protect data: no fence stops a paused holder from being one too many.
+    pub fn permits(mut self, count: u64, total: u64) -> Self {
+        self.mode = Permits::new(count, total).map(LockMode::Permits);
+        self
+    }
+
+    /// Sets the mode, replacing any that was chosen before. The default is exclusive.
+    pub fn mode(mut self, mode: LockMode) -> Self {
+        self.mode = Ok(mode);
+        self
+    }
+
+    /// How long the lease lasts without renewal: the longest time that others wait for a holder that died. The
+    /// default is 30 s. It must be within the cluster's policy, which by default allows 1 s to 1 h.
+    pub fn ttl(mut self, ttl: Duration) -> Self {
+        self.options.ttl = Some(ttl);
+        self
+    }
+
+    /// The longest wait, at least 1 ms. By default there is no limit. Use `try_acquire` not to wait.
+    pub fn wait(mut self, wait: Duration) -> Self {
+        self.options.wait = Some(wait);
+        self
+    }
+
+    /// The owner of the lock, for people to read: 1 to 128 bytes. The default is the client's owner.
+    pub fn owner(mut self, owner: impl Into<String>) -> Self {
+        self.options.owner = Some(owner.into());
+        self
+    }
+
+    /// How long the resource stays closed after this lease expires or is ended by force. The default is not at all.
+    pub fn lock_delay(mut self, lock_delay: Duration) -> Self {
+        self.options.lock_delay = lock_delay;
+        self
+    }
+
+    /// A note that is shown with the lock: up to 1 KiB.
+    pub fn metadata(mut self, metadata: impl Into<String>) -> Self {
+        self.options.metadata = Some(metadata.into());
+        self
+    }
+
+    /// How often the lease is renewed; a renewal may come up to a tenth of this earlier. At most half of the TTL;
+    /// the default is a third.
+    pub fn renew_every(mut self, renew_every: Duration) -> Self {
+        self.options.renew_every = Some(renew_every);
+        self
+    }
+
+    /// The request id, 1 to 128 bytes, in place of a random one. A request with the same id and owner gets the same
+    /// grant or place in the queue, even from another process. So never use one id for two acquires, and keep it as
+    /// secret as a lease id. With it, a wait without limit ends at the policy's longest wait.
+    ///
+    /// When such an acquire is dropped or its outcome is unknown, it leaves the queue as any other does. But a grant
+    /// that came first isn't released: a repeated request gets it, or it expires.
+    pub fn request_id(mut self, request_id: impl Into<String>) -> Self {
+        self.options.request_id = Some(request_id.into());
+        self
+    }
+
+    /// Waits for the lock. If this is dropped, the request is cancelled on the server, and a grant that came first is
+    /// released.
+    ///
+    /// # Errors
+    /// - [`TimedOut`](crate::ErrorKind::TimedOut) if the wait ends before the resource is free.
+    /// - [`Invalid`](crate::ErrorKind::Invalid) if a name or an option is invalid, or outside the cluster's policy.
+    /// - [`Refused`](crate::ErrorKind::Refused) with [`OverLimit`](crate::Code::OverLimit),
+    ///   [`OtherMode`](crate::Code::OtherMode) or [`BestEffort`](crate::Code::BestEffort) if a limit is reached,
+    ///   the resource is used in another mode, or the cluster is best effort and the client doesn't accept that.
+    /// - [`Cancelled`](crate::ErrorKind::Cancelled) if the request was cancelled, or dropped from the queue.
+    /// - [`LeaseEnded`](crate::ErrorKind::LeaseEnded) if the lease ended before the lock could be returned.
+    /// - [`Closed`](crate::ErrorKind::Closed) if the client is closed, and
+    ///   [`NoRandomness`](crate::ErrorKind::NoRandomness) if no request id can be generated.
+    /// - The [common errors](crate::Error#common-errors).
+    ///
+    /// No error leaves a lock behind.
+    pub async fn acquire(self) -> Result<HeldLock, Error> {
+        acquire::acquire(&self.context, &self.spec()?).await
+    }
+
+    /// Takes the lock if it is free and nobody waits for it.
+    ///
+    /// ```
+    /// # include!(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/doc/node.inc"));
+    /// # fn main() { node::run(async |address| {
+    /// # let client = kunci_client::Client::connect([address]).await?;
+    /// use kunci_client::{Certainty, ErrorKind};
+    ///
+    /// let lock = client.lock("orders/42").try_acquire().await?;
+    /// let refused = client.lock("orders/42").try_acquire().await.unwrap_err();
+    /// assert!(matches!(refused.kind(), ErrorKind::Held { .. }));
+    /// assert_eq!(refused.certainty(), Certainty::NotApplied);
+    /// # drop(lock);
+    /// # Ok(()) }) }
+    /// ```
+    ///
+    /// # Errors
+    /// [`Held`](crate::ErrorKind::Held), [`LockDelay`](crate::ErrorKind::LockDelay),
+    /// [`ResourceClosed`](crate::ErrorKind::ResourceClosed) or [`WaitersAhead`](crate::ErrorKind::WaitersAhead) if
+    /// the resource isn't free; [`Error::is_not_free`] is true for all four. Otherwise as [`LockRequest::acquire`].
+    pub async fn try_acquire(self) -> Result<HeldLock, Error> {
+        acquire::acquire(&self.context, &self.spec_without_wait()?).await
+    }
+
+    pub(crate) fn context(&self) -> &ClientContext {
+        &self.context
+    }
+
+    pub(crate) fn spec(&self) -> Result<LockSpec, Error> {
+        self.options.spec(&self.context, self.names.locks(self.mode.map_err(Error::invalid)?)?)
+    }
+
+    pub(crate) fn spec_without_wait(&self) -> Result<LockSpec, Error> {
+        Ok(LockSpec { wait: Wait::Try, ..self.spec()? })
+    }
+
+    /// Runs `body` under the lock, then releases it and returns what `body` returned.
+    ///
+    /// The lock is renewed until `body` is done. If it is lost before that, `body` is dropped at its current `await`.
+    /// Work that has to clean up in this case uses [`LockRequest::acquire`] and watches [`HeldLock::lost`] itself. A
+    /// failed release is logged, and doesn't change the result.
+    ///
+    /// # Errors
+    /// The errors of [`LockRequest::acquire`]; then `body` didn't run. [`Lost`](crate::ErrorKind::Lost) if the lock
+    /// was lost and `body` was stopped.
+    pub async fn with<T>(self, body: impl AsyncFnOnce(&HeldLock) -> T) -> Result<T, Error> {
+        let lock = self.acquire().await?;
+        let value =
+            lock.until_lost(body(&lock)).await.map_err(|loss| Error::lost(loss, Certainty::Unknown))?;
+        if let Err(error) = lock.release().await {
+            tracing::debug!(%error, "after the work under a lock");
+        }
+        Ok(value)
+    }
+}

@@ -1,0 +1,8 @@
+//! Reaches one server: its address, TLS, the access token, and HTTP calls.
+
+pub(crate) mod access_secret;
+pub(crate) mod call_error;
+pub(crate) mod connector;
+pub(crate) mod endpoints;
+pub(crate) mod http;
+pub(crate) mod tls;

@@ -1,0 +1,279 @@
+//! Sends HTTP calls to one server over pooled connections, and notices when the server falls silent.
+//!
+//! A call with an unknown outcome is never repeated here. The error says whether it may have been applied.
+
+mod body;
+mod dialer;
+mod events;
+
+pub(crate) use body::StreamedBody;
+pub(crate) use events::{Events, SentEvent};
+
+pub(crate) use dialer::OpenConnects;
+
+use crate::network::access_secret::AccessSecret;
+use crate::network::call_error::CallError;
+use crate::network::connector::NodeConnector;
+use crate::protocol::http_call::{ANSWER_WITHIN, HttpCall, encode};
+use crate::protocol::request::Request;
+use crate::protocol::response::Decision;
+use bytes::Bytes;
+use dialer::{Dialer, OwnTasks};
+use futures::future::BoxFuture;
+use http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE};
+use http::{HeaderValue, Response, StatusCode};
+use http_body_util::{BodyExt as _, Full, Limited};
+use hyper::body::Incoming;
+use hyper_util::client::legacy::Client as Pool;
+use hyper_util::rt::TokioTimer;
+use kunci_api::native::{Secret, WaitFor};
+use kunci_api::{CELL_HEADER, Code, Problem};
+use kunci_process::{sleep, timeout, timeout_after_lookup};
+use kunci_types::AgreementName;
+use std::error::Error as StdError;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+/// A server that is silent for this long is asked whether it is alive, and then again at growing intervals.
+const ASK_AFTER: Duration = Duration::from_secs(1);
+const ASK_EVERY_MAX: Duration = Duration::from_secs(10);
+/// A server that doesn't answer the liveness check within this time counts as dead.
+const ALIVE_WITHIN: Duration = Duration::from_secs(4);
+/// The largest response body. The largest page of a list is far below this.
+const BODY_BYTES_MAX: usize = 64 << 20;
+/// The wait to ask for when the caller sets no limit. If the policy allows less, its error response says how much.
+const LONGEST_WAIT_MS: u64 = 3_600_000;
+
+/// The server behind one URL. A clone is another handle to the same connections.
+#[derive(Clone, Debug)]
+pub(crate) struct HttpServer {
+    url: Arc<str>,
+    pool: Pool<Dialer, Full<Bytes>>,
+    pub(crate) connects: OpenConnects,
+    longest_wait_ms: Arc<AtomicU64>,
+    secret: AccessSecret,
+    takes_best_effort: bool,
+}
+
+/// The cluster of the node that has sent a response.
+#[derive(Debug)]
+pub(crate) struct AnsweringCluster {
+    pub(crate) id: String,
+    /// Whether it belongs to a federation, where the given addresses may lead to several clusters.
+    pub(crate) is_cell: bool,
+}
+
+impl HttpServer {
+    /// The server behind `http://host:port/prefix` or the same with `https`; connected when it is first asked.
+    pub(crate) fn new(url: &str, connector: NodeConnector) -> Self {
+        let (secret, takes_best_effort) = (connector.secret.clone(), connector.takes_best_effort);
+        let connects = OpenConnects::default();
+        let dialer = Dialer { connector, connects: connects.clone() };
+        let pool = Pool::builder(OwnTasks).pool_timer(TokioTimer::new()).build(dialer);
+        let longest_wait_ms = Arc::new(AtomicU64::new(LONGEST_WAIT_MS));
+        Self { url: url.into(), pool, connects, longest_wait_ms, secret, takes_best_effort }
+    }
+
+    /// `http://host:port/prefix`.
+    pub(crate) fn url(&self) -> Arc<str> {
+        self.url.clone()
+    }
+
+    /// Repeats the call until the server has decided, because a server answers a waiting call after 20 s. Also returns
+    /// the cluster.
+    pub(crate) async fn ask(
+        &self,
+        request: &Request,
+    ) -> Result<(Decision, Option<AnsweringCluster>), CallError> {
+        let needs_quorum = !self.takes_best_effort && request.needs_quorum();
+        loop {
+            let longest_wait_ms = self.longest_wait_ms.load(Ordering::Relaxed);
+            let response =
+                self.send(&HttpCall { needs_quorum, ..request.call(longest_wait_ms) }, None).await?;
+            let (status, is_cell) = (response.status(), response.headers().contains_key(CELL_HEADER));
+            let cluster = cluster_of(&response).map(|id| AnsweringCluster { id, is_cell });
+            let body = self.body(response).await?;
+            match Decision::read(request, status, body).map_err(|why| self.no_answer(&why))? {
+                None => {}
+                Some(Decision::Refused(problem)) if waits_too_long(request, &problem, longest_wait_ms) => {
+                    // The request was refused before it was recorded, so its id is still unused.
+                    self.longest_wait_ms.store(problem.max_ms.unwrap_or(longest_wait_ms), Ordering::Relaxed);
+                }
+                Some(decision) => return Ok((decision, cluster)),
+            }
+        }
+    }
+
+    /// Sends a call once, and returns the status and the body of any answer.
+    pub(crate) async fn call_once(&self, call: &HttpCall) -> Result<(StatusCode, Bytes), CallError> {
+        let response = self.send(call, None).await?;
+        Ok((response.status(), self.body(response).await?))
+    }
+
+    /// Sends a call whose response body is a stream, such as the events after `last_event_id`. Returns the stream or the error
+    /// response.
+    pub(crate) async fn stream(
+        &self,
+        call: &HttpCall,
+        last_event_id: Option<u64>,
+    ) -> Result<Result<StreamedBody, Box<Problem>>, CallError> {
+        let response = self.send(call, last_event_id).await?;
+        let status = response.status();
+        if status.is_success() {
+            let cluster = cluster_of(&response);
+            return Ok(Ok(StreamedBody { server: self.clone(), cluster, body: response.into_body() }));
+        }
+        let body = self.body(response).await?;
+        match Decision::read(&Request::Call(call.clone()), status, body) {
+            Ok(Some(Decision::Refused(problem))) => Ok(Err(problem)),
+            _ => Err(self.no_answer("neither a stream nor a refusal")),
+        }
+    }
+
+    /// Whether the server answers that it is alive.
+    pub(crate) async fn is_alive(&self) -> bool {
+        // An error response is a sign of life too, and a dead server's connections break.
+        timeout_after_lookup(ALIVE_WITHIN, self.exchange(&HttpCall::get("/livez"), None))
+            .await
+            .is_ok_and(|answered| answered.is_ok())
+    }
+
+    /// Returns once the server no longer answers that it is alive. It is asked first after `quiet`.
+    async fn falls_silent(&self, quiet: Duration) -> CallError {
+        let mut pause = quiet;
+        let mut has_lived = false;
+        loop {
+            sleep(pause).await;
+            pause = (pause * 2).min(ASK_EVERY_MAX);
+            if timeout_after_lookup(ALIVE_WITHIN, self.exchange(&HttpCall::get("/livez"), None))
+                .await
+                .is_err()
+            {
+                let why = "the server accepts and says nothing";
+                return if has_lived {
+                    self.no_answer(why)
+                } else {
+                    CallError::Silence(self.no_answer_text(why))
+                };
+            }
+            has_lived = true;
+        }
+    }
+
+    /// Sends a call and waits for the head of its answer, within the call's time limit. Fails earlier if the server is dead,
+    /// unless the call has `outlasts_silence`. Every kind of call uses this, so none waits for ever.
+    async fn send(
+        &self,
+        call: &HttpCall,
+        last_event_id: Option<u64>,
+    ) -> Result<Response<Incoming>, CallError> {
+        tokio::select! {
+            biased;
+            answered = timeout_after_lookup(call.answer_within, self.exchange(call, last_event_id)) => {
+                answered.unwrap_or_else(|_| Err(self.no_answer(&format!("none within {:?}", call.answer_within))))
+            }
+            silent = self.falls_silent(ASK_AFTER), if !call.outlasts_silence => Err(silent),
+        }
+    }
+
+    /// Sends a call. If its access token is refused and there is a newer one, sends it once more: a refused call took no
+    /// effect.
+    fn exchange<'a>(
+        &'a self,
+        call: &'a HttpCall,
+        last_event_id: Option<u64>,
+    ) -> BoxFuture<'a, Result<Response<Incoming>, CallError>> {
+        Box::pin(async move {
+            let shown = self.secret.current();
+            let response = self.exchange_as(call, last_event_id, shown.as_ref()).await?;
+            if response.status() == StatusCode::UNAUTHORIZED
+                && self.secret.reload_after_refusal(shown.as_ref())
+            {
+                return self.exchange_as(call, last_event_id, self.secret.current().as_ref()).await;
+            }
+            Ok(response)
+        })
+    }
+
+    async fn exchange_as(
+        &self,
+        call: &HttpCall,
+        last_event_id: Option<u64>,
+        shown: Option<&Secret>,
+    ) -> Result<Response<Incoming>, CallError> {
+        let mut request =
+            http::Request::builder().method(call.method.clone()).uri(format!("{}{}", self.url, call.path));
+        if call.body.is_some() {
+            request = request.header(CONTENT_TYPE, "application/json");
+        }
+        if call.needs_quorum {
+            request = request.header("kunci-agreement", AgreementName::Quorum.as_str());
+        }
+        if let Some(cell) = &call.cell {
+            // A valid name stays as it is, and the server says what is wrong with any other.
+            request = request.header(CELL_HEADER, encode(cell));
+        }
+        if let Some(id) = last_event_id {
+            request = request.header("last-event-id", id);
+        }
+        if let Some(secret) = shown
+            && let Ok(mut bearer) = HeaderValue::try_from(format!("Bearer {}", secret.reveal()))
+        {
+            // Keeps the token out of the request's `Debug` output.
+            bearer.set_sensitive(true);
+            request = request.header(AUTHORIZATION, bearer);
+        }
+        let request = request.header(ACCEPT, "application/json, application/problem+json, text/event-stream");
+        let request = request.body(Full::new(call.body.clone().unwrap_or_default()));
+        let request = request.map_err(|error| self.not_sent(&error))?;
+        self.pool.request(request).await.map_err(|error| match error.is_connect() {
+            true => self.not_sent(&error),
+            false => self.no_answer(&innermost(&error)),
+        })
+    }
+
+    async fn body(&self, response: Response<Incoming>) -> Result<Bytes, CallError> {
+        let body = Limited::new(response.into_body(), BODY_BYTES_MAX).collect();
+        match timeout(ANSWER_WITHIN, body).await {
+            Ok(body) => Ok(body.map_err(|error| self.no_answer(&innermost(error.as_ref())))?.to_bytes()),
+            Err(_) => Err(self.no_answer(&format!("it began, and didn't end within {ANSWER_WITHIN:?}"))),
+        }
+    }
+
+    fn not_sent(&self, error: &dyn StdError) -> CallError {
+        CallError::NotSent(format!("can't connect to {}: {}", self.url, innermost(error)).into())
+    }
+
+    fn no_answer(&self, why: &str) -> CallError {
+        CallError::NoAnswer(self.no_answer_text(why))
+    }
+
+    fn no_answer_text(&self, why: &str) -> Arc<str> {
+        format!("no answer from {}: {why}", self.url).into()
+    }
+}
+
+/// `Kunci-Cluster`: the id of the cluster that answered.
+fn cluster_of(response: &Response<Incoming>) -> Option<String> {
+    let cluster = response.headers().get("kunci-cluster")?;
+    cluster.to_str().ok().map(str::to_owned)
+}
+
+/// Whether a wait without a limit was refused because the policy allows a shorter one.
+fn waits_too_long(request: &Request, problem: &Problem, longest_wait_ms: u64) -> bool {
+    let Request::Acquire(acquire, _) = request else { return false };
+    acquire.wait == WaitFor::AsLongAsAllowed
+        && problem.code == Code::OutOfPolicy
+        && problem.field.as_deref() == Some("waitTimeoutMs")
+        && problem.max_ms.is_some_and(|max| (1..longest_wait_ms).contains(&max))
+}
+
+/// The innermost cause: the outer ones only say that a client had an error.
+fn innermost(error: &dyn StdError) -> String {
+    let mut innermost = error;
+    while let Some(source) = innermost.source() {
+        innermost = source;
+    }
+    innermost.to_string()
+}

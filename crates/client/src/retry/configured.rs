@@ -1,0 +1,221 @@
+//! Repeats a request for as long as its wait and the client's timeouts allow.
+
+mod reroute;
+
+use crate::error::{Certainty, Error};
+use crate::links::{AttemptOutcome, Links};
+use crate::network::call_error::CallError;
+use crate::protocol::request::{AcquireOne, Request};
+use crate::protocol::response::{Decision, is_moving, is_wrong_cell};
+use crate::protocol::wire::{PAUSE, Transient};
+use crate::retry::attempts::{FailedAttempts, WAITED_LONG};
+use crate::retry::report::FailureReport;
+use crate::retry::route::{OneCell, Route};
+use crate::retry::{NextAttempt, repeat};
+use kunci_api::native::WaitFor;
+use kunci_api::{Applied, Code};
+use kunci_process::Moment;
+use kunci_process::sleep;
+use std::time::Duration;
+
+/// The response timeout of a request that doesn't queue. A server refuses an acquire without a wait if it couldn't propose it
+/// to the log within 2 s.
+const ANSWER_WITHIN: Duration = Duration::from_secs(2);
+/// How long the answer to an acquire may take after its wait in the queue is over.
+const WAITED_ANSWER_WITHIN: Duration = Duration::from_secs(5);
+
+/// A client's options for repeating its requests, and the report of why they fail.
+#[derive(Debug)]
+pub(crate) struct RetrySettings {
+    /// How long a request is repeated while servers can't decide it.
+    pub(crate) timeout: Duration,
+    /// How long a request is repeated while no server can be reached.
+    pub(crate) outage: Duration,
+    pub(crate) failures: FailureReport,
+}
+
+/// The attempts of one request, in all the cells that it is sent to.
+pub(crate) struct Repeats<'a, R> {
+    settings: &'a RetrySettings,
+    pub(crate) route: R,
+    attempts: FailedAttempts,
+    /// The time of the first attempt, and how long the request may queue from then on.
+    began: Option<(Moment, WaitFor)>,
+    /// The pause before the next call of `ask`.
+    pause: Duration,
+    /// Whether each connection gets another try after all have failed.
+    may_be_cut: bool,
+}
+
+/// How the attempts in one cell have ended.
+pub(crate) enum RepeatsEnd {
+    /// With a decision, whose request was sent at this time.
+    Decided(Decision, Moment),
+    /// The request goes on after [`Repeats::pause`], in the cell that the route has now.
+    Rerouted,
+}
+
+impl<'a, R: Route> Repeats<'a, R> {
+    pub(crate) fn new(settings: &'a RetrySettings, route: R) -> Self {
+        Self {
+            settings,
+            route,
+            attempts: FailedAttempts::new(settings.timeout),
+            began: None,
+            pause: Duration::ZERO,
+            may_be_cut: true,
+        }
+    }
+
+    /// Whether an attempt without a decision may have taken effect, in any cell.
+    pub(crate) fn certainty(&self) -> Certainty {
+        self.attempts.certainty()
+    }
+
+    pub(crate) async fn pause(&mut self) {
+        if !self.pause.is_zero() {
+            sleep(std::mem::take(&mut self.pause)).await;
+        }
+    }
+
+    /// Repeats the request in the route's current cell, over these connections.
+    pub(crate) async fn ask(&mut self, links: &Links, request: &Request) -> Result<RepeatsEnd, Error> {
+        if !links.are_http() {
+            request.check_line_length()?;
+        }
+        let shortened = self.with_rest_of_wait(request);
+        let request = shortened.as_deref().unwrap_or(request);
+        self.may_be_cut = true;
+        repeat(&mut OneCell(links), request, answer_within(request), |_, outcome, tried_at| {
+            self.choose_next(links, request, outcome, tried_at)
+        })
+        .await
+    }
+
+    fn choose_next(
+        &mut self,
+        links: &Links,
+        request: &Request,
+        outcome: AttemptOutcome,
+        tried_at: Moment,
+    ) -> NextAttempt<Result<RepeatsEnd, Error>> {
+        use NextAttempt::{NewRound, OtherLink, Stop};
+        self.began.get_or_insert((tried_at, request.wait()));
+        let pause = match outcome {
+            AttemptOutcome::Decided(decision, sent_at) => return Stop(Ok(self.finish(decision, sent_at))),
+            // All connections can break at the same moment although the servers are up. So each is tried once more, after a
+            // pause, before the servers count as unreachable.
+            AttemptOutcome::NoneLeft
+                if self.may_be_cut && self.certainty() == Certainty::Unknown && !self.is_late(tried_at) =>
+            {
+                self.may_be_cut = false;
+                Ok(PAUSE)
+            }
+            AttemptOutcome::NoneLeft if links.reach_cell() && request.resource().is_some() => {
+                return Stop(self.leave_unreachable().map(|()| RepeatsEnd::Rerouted));
+            }
+            // The acquire that needs the session looks for another cell, and waits out the outage.
+            AttemptOutcome::NoneLeft if links.reach_cell() && request.begins_session() => {
+                Err(self.attempts.unreachable_error())
+            }
+            AttemptOutcome::NoneLeft => self.pause_in_outage(tried_at),
+            AttemptOutcome::Failed(error) => {
+                self.record_no_answer(&error, tried_at);
+                return OtherLink;
+            }
+            AttemptOutcome::Transient(transient)
+                if transient.owner.is_some() || is_moving(&transient.problem) =>
+            {
+                return Stop(self.reroute(transient).map(|()| RepeatsEnd::Rerouted));
+            }
+            AttemptOutcome::Transient(transient)
+                if is_wrong_cell(&transient.problem) && request.is_never_forwarded() =>
+            {
+                return Stop(Ok(self.finish(Decision::Refused(transient.problem), tried_at)));
+            }
+            AttemptOutcome::Transient(transient) => {
+                self.attempts.record_duration(self.now().since(tried_at));
+                self.may_be_cut = true;
+                self.pause_after(transient)
+            }
+        };
+        pause.map_or_else(|error| Stop(Err(error)), |pause| NewRound(Some(pause)))
+    }
+
+    fn record_no_answer(&mut self, error: &CallError, tried_at: Moment) {
+        self.settings.failures.record(self.now(), error);
+        let under_way = self.now().since(tried_at);
+        match error {
+            CallError::NotSent(_) => {}
+            CallError::NoAnswer(_) => {
+                self.attempts.record_duration(under_way);
+                self.may_be_cut |= under_way >= WAITED_LONG;
+            }
+            CallError::Silence(_) => {
+                self.attempts.record_outage(tried_at);
+                self.may_be_cut = false;
+            }
+        }
+        self.attempts.record_no_answer(error);
+    }
+
+    fn now(&self) -> Moment {
+        self.route.links().clock().now()
+    }
+
+    fn finish(&self, mut decision: Decision, sent_at: Moment) -> RepeatsEnd {
+        self.settings.failures.clear();
+        // A node sends `best_effort` before it looks for the request id, so an earlier attempt may still have taken effect.
+        if let Decision::Refused(problem) = &mut decision
+            && problem.code == Code::BestEffort
+            && self.certainty() == Certainty::Unknown
+        {
+            problem.applied = Applied::Unknown;
+        }
+        RepeatsEnd::Decided(decision, sent_at)
+    }
+
+    fn pause_after(&mut self, transient: Transient) -> Result<Duration, Error> {
+        let now = self.now();
+        self.settings.failures.record(now, &transient.problem.detail);
+        let pause = self.attempts.pause_after_transient(transient, now)?;
+        if self.is_late(now) { Err(self.attempts.timeout_error()) } else { Ok(pause) }
+    }
+
+    fn pause_in_outage(&mut self, now: Moment) -> Result<Duration, Error> {
+        if self.is_late(now) {
+            Err(self.attempts.timeout_error())
+        } else {
+            self.attempts.pause_in_outage(self.settings.outage, now)
+        }
+    }
+
+    /// The time of the first attempt, and the request's wait; `None` for a wait without limit.
+    fn limited_wait(&self) -> Option<(Moment, Duration)> {
+        match self.began? {
+            (at, WaitFor::Once) => Some((at, Duration::ZERO)),
+            (at, WaitFor::UpToMs(ms)) => Some((at, Duration::from_millis(ms))),
+            (_, WaitFor::AsLongAsAllowed) => None,
+        }
+    }
+
+    /// Whether the request's wait and the client's retry and outage timeouts have all passed. This also ends a series of slow
+    /// attempts that each look like a wait in the queue.
+    fn is_late(&self, now: Moment) -> bool {
+        self.limited_wait().is_some_and(|(at, wait)| {
+            now >= at.plus(wait).plus(self.settings.timeout).plus(self.settings.outage)
+        })
+    }
+}
+
+fn answer_within(request: &Request) -> Option<Duration> {
+    match request {
+        Request::Acquire(AcquireOne { wait: WaitFor::UpToMs(ms), .. }, _) => {
+            Some(Duration::from_millis(*ms).saturating_add(WAITED_ANSWER_WITHIN))
+        }
+        // The connection itself notices when the server is gone.
+        Request::Acquire(AcquireOne { wait: WaitFor::AsLongAsAllowed, .. }, _) => None,
+        Request::Call(call) => Some(call.answer_within),
+        _ => Some(ANSWER_WITHIN),
+    }
+}
