@@ -45,6 +45,10 @@ pub struct Calls {
     cell: Option<Arc<str>>,
 }
 
+/// The calls of [`crate::Cluster`], with the bodies of the HTTP API as their answers.
+#[derive(Clone, Debug)]
+pub struct ClusterCalls(pub(crate) Calls);
+
 /// Selects a page of [`Calls::list`].
 #[derive(Clone, Debug, Default)]
 pub struct PageRequest {
@@ -358,6 +362,11 @@ impl Calls {
     /// and [`Unreachable`](crate::ErrorKind::Unreachable) if no server can be reached.
     pub async fn backup(&self) -> Result<BackupStream, Error> {
         BackupStream::begin(self.context(), HttpCall::get("/backup").in_cell(self.cell.clone())).await
+    }
+
+    /// The members and the policy.
+    pub fn cluster(&self) -> ClusterCalls {
+        ClusterCalls(self.clone())
     }
 
     /// Whether the node answers requests about locks.

@@ -3,12 +3,17 @@
 //! The leader checks whether a change is safe.
 
 mod answers;
-pub(crate) mod bodies;
 
-use crate::calls::Calls;
+use crate::calls::{CHANGED_WITHIN, Calls, ClusterCalls};
 use crate::client::Client;
 use crate::error::Error;
-use kunci_api::{PolicyBody, PolicyChangeRequest};
+use crate::protocol::http_call::HttpCall;
+use kunci_api::{
+    AddBody, AddRequest, ClusterBody, InitBody, InitRequest, PolicyAnswer, PolicyBody, PolicyChangeRequest,
+    RaiseLevelBody, RaiseLevelRequest, RemoveBody, RemoveRequest, ReplaceBody, ReplaceRequest, TransferBody,
+    TransferRequest,
+};
+use serde::Serialize;
 
 pub use answers::{AddedMember, ChangeEffect, ClusterMember, ClusterStatus, FormedCluster, PolicyInForce};
 pub use kunci_api::AccessToken;
@@ -38,13 +43,40 @@ impl Client {
     }
 }
 
-impl Cluster {
+/// Defines each call for [`ClusterCalls`], which returns the response body, and for [`Cluster`], which reads it into a stable type.
+macro_rules! cluster_calls {
+    ($(
+        $(#[$doc:meta])*
+        fn $name:ident($($argument:ident: $type:ty),*) -> $answer:ty {
+            send: $call:expr,
+            read: |$body:ident: $body_type:ty| $read:expr,
+        }
+    )*) => {
+        impl ClusterCalls {$(
+            #[doc = concat!("As [`Cluster::", stringify!($name), "`], but returns the response body.")]
+            pub async fn $name(&self, $($argument: $type),*) -> Result<$body_type, Error> {
+                self.0.call($call).await
+            }
+        )*}
+
+        impl Cluster {$(
+            $(#[$doc])*
+            pub async fn $name(&self, $($argument: $type),*) -> Result<$answer, Error> {
+                let $body = self.0.cluster().$name($($argument),*).await?;
+                Ok($read)
+            }
+        )*}
+    };
+}
+
+cluster_calls! {
     /// The members and the leader, as one node knows them. This needs no quorum.
     ///
     /// # Errors
     /// Only the [common errors](crate::Error#common-errors).
-    pub async fn status(&self) -> Result<ClusterStatus, Error> {
-        self.0.cluster().status().await.map(ClusterStatus::read)
+    fn status() -> ClusterStatus {
+        send: HttpCall::get("/cluster"),
+        read: |body: ClusterBody| ClusterStatus::read(body),
     }
 
     /// Forms a cluster with the client's only node as its first member. Every fencing token will be larger than
@@ -55,12 +87,9 @@ impl Cluster {
     /// [`Refused`](crate::ErrorKind::Refused) with [`AlreadyFormed`](crate::Code::AlreadyFormed) if the node
     /// belongs to a cluster already, [`Invalid`](crate::ErrorKind::Invalid) if `token_floor` is above 2^52, and the
     /// [common errors](crate::Error#common-errors).
-    pub async fn form(
-        &self,
-        token_floor: Option<u64>,
-        admin_token: Option<&AccessToken>,
-    ) -> Result<FormedCluster, Error> {
-        self.0.cluster().form(token_floor, admin_token).await.map(FormedCluster::read)
+    fn form(token_floor: Option<u64>, admin_token: Option<&AccessToken>) -> FormedCluster {
+        send: change("init", &InitRequest::new(token_floor, admin_token)),
+        read: |body: InitBody| FormedCluster::read(body),
     }
 
     /// Adds the new node whose peer address is `peer`, a `host:port`. It becomes a voter by itself once it has caught up;
@@ -74,8 +103,9 @@ impl Cluster {
     ///   [`AlreadyFormed`](crate::Code::AlreadyFormed), or with [`ChangeInProgress`](crate::Code::ChangeInProgress)
     ///   while another change is under way.
     /// - The [common errors](crate::Error#common-errors).
-    pub async fn add(&self, peer: impl Into<String>) -> Result<AddedMember, Error> {
-        self.0.cluster().add(peer).await.map(|body| AddedMember::read(&body))
+    fn add(peer: impl Into<String>) -> AddedMember {
+        send: change("add", &AddRequest::new(peer)),
+        read: |body: AddBody| AddedMember::read(&body),
     }
 
     /// Adds the new node at `peer`. Once it has caught up, it takes the place of the member `node_id` in one step.
@@ -84,8 +114,9 @@ impl Cluster {
     /// # Errors
     /// As [`Cluster::add`]. Also [`Refused`](crate::ErrorKind::Refused) with
     /// [`UnknownNode`](crate::Code::UnknownNode) if there is no such member.
-    pub async fn replace(&self, node_id: NodeId, peer: impl Into<String>) -> Result<NodeId, Error> {
-        self.0.cluster().replace(node_id, peer).await.map(|body| NodeId::new(body.node_id))
+    fn replace(node_id: NodeId, peer: impl Into<String>) -> NodeId {
+        send: change("replace", &ReplaceRequest::new(node_id.get(), peer)),
+        read: |body: ReplaceBody| NodeId::new(body.node_id),
     }
 
     /// Removes a member, unless the others would have no quorum.
@@ -95,16 +126,18 @@ impl Cluster {
     ///   member, with [`UnsafeChange`](crate::Code::UnsafeChange) if the others would have no quorum, or with
     ///   [`ChangeInProgress`](crate::Code::ChangeInProgress) while another change is under way.
     /// - The [common errors](crate::Error#common-errors).
-    pub async fn remove(&self, node_id: NodeId) -> Result<ChangeEffect, Error> {
-        self.0.cluster().remove(node_id).await.map(|body| ChangeEffect::read(&body))
+    fn remove(node_id: NodeId) -> ChangeEffect {
+        send: change("remove", &RemoveRequest::new(node_id.get())),
+        read: |body: RemoveBody| ChangeEffect::read(&body),
     }
 
     /// Removes a member even if the others aren't known to have a quorum.
     ///
     /// # Errors
     /// As [`Cluster::remove`], without the check of the quorum. The last voter still can't be removed.
-    pub async fn remove_by_force(&self, node_id: NodeId) -> Result<ChangeEffect, Error> {
-        self.0.cluster().remove_by_force(node_id).await.map(|body| ChangeEffect::read(&body))
+    fn remove_by_force(node_id: NodeId) -> ChangeEffect {
+        send: change("remove", &RemoveRequest::by_force(node_id.get())),
+        read: |body: RemoveBody| ChangeEffect::read(&body),
     }
 
     /// Hands leadership over to the member `to`, or to the most suitable one. Returns the new leader.
@@ -113,8 +146,9 @@ impl Cluster {
     /// [`Refused`](crate::ErrorKind::Refused) with [`UnknownNode`](crate::Code::UnknownNode) if there is no such
     /// member, or with [`NotReady`](crate::Code::NotReady) if it can't take over yet, and the [common
     /// errors](crate::Error#common-errors).
-    pub async fn transfer(&self, to: Option<NodeId>) -> Result<NodeId, Error> {
-        self.0.cluster().transfer(to).await.map(|body| NodeId::new(body.leader))
+    fn transfer(to: Option<NodeId>) -> NodeId {
+        send: change("transfer", &TransferRequest::new(to.map(NodeId::get))),
+        read: |body: TransferBody| NodeId::new(body.leader),
     }
 
     /// Raises the feature level to `level`, and returns the level in force. No node can go back to a release below it afterwards.
@@ -125,18 +159,23 @@ impl Cluster {
     /// - [`Unavailable`](crate::ErrorKind::Unavailable) with [`PeerUnreachable`](crate::Code::PeerUnreachable) if a
     ///   member doesn't answer.
     /// - The [common errors](crate::Error#common-errors).
-    pub async fn raise_level(&self, level: u32) -> Result<u32, Error> {
-        self.0.cluster().raise_level(level).await.map(|body| body.feature_level)
+    fn raise_level(level: u32) -> u32 {
+        send: change("raise-level", &RaiseLevelRequest::new(level)),
+        read: |body: RaiseLevelBody| body.feature_level,
     }
 
     /// The limits in force, and the revision at which they were set.
     ///
     /// # Errors
     /// Only the [common errors](crate::Error#common-errors).
-    pub async fn policy(&self) -> Result<PolicyInForce, Error> {
-        self.0.cluster().policy().await.map(|body| PolicyInForce::read(&body))
+    fn policy() -> PolicyInForce {
+        send: HttpCall::get("/policy"),
+        read: |body: PolicyAnswer| PolicyInForce::read(&body),
     }
 
+}
+
+impl Cluster {
     /// Reads the limits in force, lets `change` edit them, and sets the result. Held leases and waiters aren't affected.
     ///
     /// # Errors
@@ -155,4 +194,8 @@ impl Cluster {
         let request = request.map_err(|invalid| Error::invalid(invalid.to_string()))?;
         self.0.change_policy(&request).await.map(|body| PolicyInForce::read(&body))
     }
+}
+
+fn change(verb: &str, body: &impl Serialize) -> HttpCall {
+    HttpCall::post(format!("/cluster/{verb}"), body).within(CHANGED_WITHIN)
 }
