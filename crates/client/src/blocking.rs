@@ -140,6 +140,15 @@ impl BlockingClient {
 
     /// Runs `job` on this thread, unless it is skipped. Nothing can stop it, so it calls [`HeldLock::check`] before each step.
     ///
+    /// ```no_run
+    /// # use {kunci_client::*, std::time::Duration};
+    /// # fn example(client: blocking::BlockingClient) -> Result<(), Error> {
+    /// # fn send_report(_: &HeldLock) -> Result<(), Error> { Ok(()) }
+    /// let report = client.lock("nightly-report").once(Duration::from_secs(600));
+    /// let was_skipped = client.run_once(&report, send_report)?.is_none();
+    /// # Ok(()) }
+    /// ```
+    ///
     /// # Errors
     /// As [`RunOnce::run`].
     pub fn run_once<T, E: From<Error>>(
@@ -168,6 +177,17 @@ impl BlockingClient {
     }
 
     /// Waits until this candidate leads. Releasing the lock resigns.
+    ///
+    /// ```no_run
+    /// # use kunci_client::*;
+    /// # fn example(client: blocking::BlockingClient) -> Result<(), Error> {
+    /// # fn schedule_next_job() {}
+    /// let leadership = client.campaign(&client.election("scheduler"))?;
+    /// while leadership.check().is_ok() {
+    ///     schedule_next_job();
+    /// }
+    /// # Ok(()) }
+    /// ```
     ///
     /// # Errors
     /// As [`Election::campaign`].

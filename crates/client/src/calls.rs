@@ -52,7 +52,7 @@ pub struct ClusterCalls(pub(crate) Calls);
 /// Selects a page of [`Calls::list`].
 #[derive(Clone, Debug, Default)]
 pub struct PageRequest {
-    /// The prefix of the names.
+    /// Only names that begin with this are listed.
     pub prefix: Option<String>,
     /// The last name of the page before.
     pub after: Option<String>,
@@ -68,7 +68,7 @@ impl PageRequest {
 }
 
 impl Calls {
-    /// The calls of this client.
+    /// Shares the client's connections, credentials and timeouts.
     pub fn of(client: &Client) -> Self {
         Self { client: client.clone(), cell: None }
     }

@@ -51,6 +51,13 @@ impl Client {
     /// Connects to a cluster through the addresses of its nodes, each as `host:port`, with the default options. One
     /// address is enough to find the leader; several survive the loss of one.
     ///
+    /// ```no_run
+    /// # use kunci_client::*;
+    /// # async fn example() -> Result<(), Error> {
+    /// let client = Client::connect(["10.0.0.1:7400", "10.0.0.2:7400", "10.0.0.3:7400"]).await?;
+    /// # Ok(()) }
+    /// ```
+    ///
     /// # Errors
     /// - [`Invalid`](crate::ErrorKind::Invalid) if there is no address, or one is malformed.
     /// - [`Unreachable`](crate::ErrorKind::Unreachable) if no address answers.
@@ -59,6 +66,14 @@ impl Client {
     }
 
     /// Connects to the cluster that `KUNCI_ENDPOINTS` and [the other variables](ClientBuilder::connect_from_env) describe.
+    ///
+    /// ```no_run
+    /// # use kunci_client::*;
+    /// # async fn example() -> Result<(), Error> {
+    /// // KUNCI_ENDPOINTS=10.0.0.1:7400,10.0.0.2:7400
+    /// let client = Client::from_env().await?;
+    /// # Ok(()) }
+    /// ```
     ///
     /// # Errors
     /// As [`ClientBuilder::connect_from_env`].
@@ -82,6 +97,13 @@ impl Client {
     ///
     /// Such requests never deadlock with each other. But while one waits, it holds up the queues in which it is first, so
     /// a program that holds one lock and then waits for another can deadlock with it: ask for all at once.
+    ///
+    /// ```no_run
+    /// # use kunci_client::*;
+    /// # async fn example(client: Client) -> Result<(), Error> {
+    /// let both = client.locks(["accounts/7", "accounts/3"]).acquire().await?;
+    /// # Ok(()) }
+    /// ```
     pub fn locks(&self, resources: impl IntoIterator<Item = impl Into<String>>) -> LockRequest {
         LockRequest::new(
             self.context.clone(),
@@ -96,6 +118,15 @@ impl Client {
 
     /// The status of a resource: its holder and its queue.
     ///
+    /// ```no_run
+    /// # use kunci_client::*;
+    /// # async fn example(client: Client) -> Result<(), Error> {
+    /// if let Status::Held { holder, queue_length, .. } = client.status("orders/42").await? {
+    ///     println!("{holder} holds it, and {queue_length} wait");
+    /// }
+    /// # Ok(()) }
+    /// ```
+    ///
     /// # Errors
     /// [`Invalid`](crate::ErrorKind::Invalid) if the name is invalid, and the [common
     /// errors](crate::Error#common-errors). The request is repeated for 5 s at most.
@@ -104,6 +135,14 @@ impl Client {
     }
 
     /// The [metadata](LockRequest::metadata) of a resource's oldest lease; `None` if it is free, or the lease has none.
+    ///
+    /// ```no_run
+    /// # use kunci_client::*;
+    /// # async fn example(client: Client) -> Result<(), Error> {
+    /// let lock = client.lock("deploys/shop").metadata("version 7").acquire().await?;
+    /// assert_eq!(client.metadata("deploys/shop").await?.as_deref(), Some("version 7"));
+    /// # Ok(()) }
+    /// ```
     ///
     /// # Errors
     /// As [`Client::status`].
@@ -121,6 +160,14 @@ impl Client {
     /// Refuses new locks, ends the acquires that wait, and returns when the work in the background is done: releases of
     /// dropped locks, and cancellations. This takes 10 s at most. Locks that are still held stay held and renewed.
     /// Sessions without a held lock are ended.
+    ///
+    /// ```no_run
+    /// # use kunci_client::*;
+    /// # async fn example(client: Client) -> Result<(), Error> {
+    /// drop(client.lock("orders/42").acquire().await?);
+    /// client.close().await; // waits for the release
+    /// # Ok(()) }
+    /// ```
     pub async fn close(&self) {
         self.context.closed.cancel();
         self.context.acquiring.close();

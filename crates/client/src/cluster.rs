@@ -111,6 +111,13 @@ cluster_calls! {
     /// Adds the new node at `peer`. Once it has caught up, it takes the place of the member `node_id` in one step.
     /// Returns the id of the new node.
     ///
+    /// ```no_run
+    /// # use kunci_client::*;
+    /// # async fn example(client: Client) -> Result<(), Error> {
+    /// let new_id = client.cluster().replace(NodeId::new(3), "10.0.0.4:7401").await?;
+    /// # Ok(()) }
+    /// ```
+    ///
     /// # Errors
     /// As [`Cluster::add`]. Also [`Refused`](crate::ErrorKind::Refused) with
     /// [`UnknownNode`](crate::Code::UnknownNode) if there is no such member.

@@ -39,7 +39,7 @@ pub enum ErrorKind {
     Held {
         /// The owner of the oldest current lease.
         holder: String,
-        /// Its fencing token.
+        /// The token of that lease, if the server has named it.
         token: Option<FencingToken>,
         /// How long the lease lasts if it isn't renewed.
         remaining: Duration,
@@ -63,7 +63,7 @@ pub enum ErrorKind {
     },
     /// The wait was over before the resource was free.
     TimedOut,
-    /// The request was cancelled.
+    /// The request was cancelled by its id, or dropped from the queue.
     Cancelled,
     /// The lease has ended. For an acquire: before the caller got the lock.
     LeaseEnded(Ending),
@@ -171,6 +171,16 @@ impl Error {
 
     /// Whether the request failed because the resource is held, closed or waited for. An acquire that waits would
     /// have queued instead.
+    ///
+    /// ```no_run
+    /// # use kunci_client::*;
+    /// # async fn example(client: Client) -> Result<(), Error> {
+    /// match client.lock("orders/42").try_acquire().await {
+    ///     Err(error) if error.is_not_free() => println!("skipped: {error}"),
+    ///     acquired => acquired?.release().await?,
+    /// }
+    /// # Ok(()) }
+    /// ```
     pub fn is_not_free(&self) -> bool {
         use ErrorKind::{Held, LockDelay, ResourceClosed, WaitersAhead};
         matches!(self.kind(), Held { .. } | LockDelay(_) | ResourceClosed { .. } | WaitersAhead { .. })
@@ -194,6 +204,22 @@ impl Error {
 
     /// Whether to try again. Each try is a new request; the client has already repeated this one as often as it made
     /// sense.
+    ///
+    /// ```no_run
+    /// # use kunci_client::*;
+    /// # async fn example(client: Client) -> Result<(), Error> {
+    /// let lock = loop {
+    ///     match client.lock("orders/42").acquire().await {
+    ///         Ok(lock) => break lock,
+    ///         Err(error) => match error.retry() {
+    ///             Retry::After(pause) => tokio::time::sleep(pause).await,
+    ///             Retry::Anytime => {}
+    ///             Retry::Never => return Err(error),
+    ///         },
+    ///     }
+    /// };
+    /// # Ok(()) }
+    /// ```
     pub fn retry(&self) -> Retry {
         self.0.retry
     }
@@ -315,7 +341,6 @@ impl fmt::Debug for Error {
 
 impl std::error::Error for Error {}
 
-/// The text of an error response.
 pub(crate) fn problem_text(problem: &Problem) -> String {
     match problem.code {
         Code::TlsRequired => {

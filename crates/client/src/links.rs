@@ -74,7 +74,6 @@ struct LinksState {
 enum Peers {
     /// The native protocol at each `host:port`. Redirects and lists of members add others.
     Lines(Vec<String>, NodeConnector),
-    /// Over HTTP.
     Http(Vec<HttpServer>),
 }
 
@@ -88,7 +87,6 @@ impl Peers {
     }
 }
 
-/// The outcome of one try.
 #[derive(Debug)]
 pub(crate) enum AttemptOutcome {
     /// A decision, and when its request was sent.
@@ -159,7 +157,6 @@ impl Links {
         &self.0.runtime
     }
 
-    /// Whether requests go over HTTP.
     pub(crate) fn are_http(&self) -> bool {
         matches!(self.0.peers, Peers::Http(_))
     }

@@ -12,7 +12,7 @@ use std::time::Duration;
 /// A resource and its status.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ListedResource {
-    /// Its name.
+    /// The whole name, including the prefix.
     pub resource: String,
     /// Whether it is held, and by whom.
     pub status: Status,
@@ -31,7 +31,7 @@ pub struct ResourceListing {
 /// A waiter of a resource.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct QueuedOwner {
-    /// Its owner.
+    /// The name that will be shown as the holder once the request is granted.
     pub owner: String,
     /// How long it has waited.
     pub waited: Duration,
@@ -95,6 +95,14 @@ impl Client {
 
     /// As [`Client::list`], with a cursor from which to watch the prefix.
     ///
+    /// ```no_run
+    /// # use kunci_client::*;
+    /// # async fn example(client: Client) -> Result<(), Error> {
+    /// let listing = client.listing("orders/").await?;
+    /// let changes = client.watch_from("orders/", listing.cursor).await?;
+    /// # Ok(()) }
+    /// ```
+    ///
     /// # Errors
     /// Only the [common errors](crate::Error#common-errors).
     pub async fn listing(&self, prefix: impl Into<String>) -> Result<ResourceListing, Error> {
@@ -117,6 +125,15 @@ impl Client {
     }
 
     /// The waiters of a resource, in order.
+    ///
+    /// ```no_run
+    /// # use kunci_client::*;
+    /// # async fn example(client: Client) -> Result<(), Error> {
+    /// for waiter in client.queue("orders/42").await? {
+    ///     println!("{} has waited {:?}", waiter.owner, waiter.waited);
+    /// }
+    /// # Ok(()) }
+    /// ```
     ///
     /// # Errors
     /// [`Invalid`](crate::ErrorKind::Invalid) if the name is invalid, and the [common
@@ -189,6 +206,15 @@ impl Client {
 
     /// Ends the lease with this [grant token](crate::HeldLock::grant_token), without its holder's proof. Its holder and
     /// the history show `reason`.
+    ///
+    /// ```no_run
+    /// # use kunci_client::*;
+    /// # async fn example(client: Client) -> Result<(), Error> {
+    /// if let Status::Held { token, .. } = client.status("orders/42").await? {
+    ///     client.force_release("orders/42", token, "its machine is gone").await?;
+    /// }
+    /// # Ok(()) }
+    /// ```
     ///
     /// # Errors
     /// [`LeaseEnded`](crate::ErrorKind::LeaseEnded) if that lease isn't current,

@@ -83,7 +83,6 @@ struct SessionState {
 pub(crate) enum Retirement {
     /// The client ends it.
     End,
-    /// It expires.
     Expire,
 }
 

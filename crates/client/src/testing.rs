@@ -28,6 +28,16 @@ use tokio::sync::Mutex;
 /// dropped, or when the test's process ends. It needs real time, so don't pause tokio's clock.
 ///
 /// Every command fails with a [`TestServerError`] when the server refuses it, or doesn't answer within a minute.
+///
+/// ```no_run
+/// # use kunci_client::{testing::*, *};
+/// # async fn example() -> Result<(), Box<dyn std::error::Error>> {
+/// let server = TestServer::start().await?;
+/// let lock = server.client().await?.lock("orders/42").acquire().await?;
+/// server.lose(&lock).await?;
+/// assert_eq!(lock.state(), State::Lost);
+/// # Ok(()) }
+/// ```
 #[derive(Debug)]
 pub struct TestServer {
     process: ServerProcess,
@@ -348,6 +358,13 @@ impl TestServer {
 }
 
 /// The requests that a fault applies to.
+///
+/// ```no_run
+/// # use kunci_client::{testing::*, *};
+/// # async fn example(server: TestServer) -> Result<(), Box<dyn std::error::Error>> {
+/// server.drop_answers(NextRequests::of(RequestKind::Renew).resource("orders/42").count(3)).await?;
+/// # Ok(()) }
+/// ```
 #[derive(Clone, Debug)]
 #[must_use = "it only selects requests for a fault"]
 pub struct NextRequests {

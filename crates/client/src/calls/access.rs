@@ -21,11 +21,11 @@ pub enum LeasesOfCaller {
 /// asks about all resources.
 #[derive(Clone, Debug, Default)]
 pub struct AskedRight {
-    /// The caller.
+    /// The name of a caller in the access rules, which needn't be this client's.
     pub caller: String,
     /// The name of the right, such as `lock`.
     pub right: String,
-    /// The resource to check.
+    /// The whole name of one resource.
     pub resource: Option<String>,
     /// The prefix to check: all resources whose names begin with it.
     pub prefix: Option<String>,

@@ -34,7 +34,7 @@ pub struct Watch {
 /// A message of a watch.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Watched {
-    /// An event.
+    /// The cursor has moved past this event.
     Event(Box<EventBody>),
     /// A stream has begun.
     Connected,

@@ -39,7 +39,6 @@ impl<C: Clone + PartialEq> RouteTable<C> {
         self.0.insert(resource.namespace_str().to_owned(), routes);
     }
 
-    /// Forgets every route to `cell`.
     pub(super) fn forget(&mut self, cell: &C) {
         self.0.retain(|_, routes| {
             routes.retain(|(_, routed)| routed != cell);

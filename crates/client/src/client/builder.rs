@@ -36,6 +36,19 @@ use tokio_util::task::TaskTracker;
 const RETRY_TIMEOUT_DEFAULT: Duration = Duration::from_secs(5);
 
 /// The options of a client.
+///
+/// ```no_run
+/// # use {kunci_client::*, std::time::Duration};
+/// # async fn example() -> Result<(), Error> {
+/// let client = Client::builder()
+///     .owner("worker-7")
+///     .retry_timeout(Duration::from_secs(20))
+///     .ca("/etc/kunci/ca.pem")
+///     .access_token_file("/etc/kunci/worker.token")
+///     .connect(["locks.example.org:7400"])
+///     .await?;
+/// # Ok(()) }
+/// ```
 #[derive(Clone, Debug)]
 #[must_use = "nothing happens before `connect`"]
 pub struct ClientBuilder {

@@ -53,6 +53,14 @@ impl Election {
     /// Waits without limit until this candidate leads, through every error that may be retried. Releasing the lock
     /// resigns. If this is dropped, the candidate leaves the queue.
     ///
+    /// ```no_run
+    /// # use kunci_client::*;
+    /// # async fn example(client: Client) -> Result<(), Error> {
+    /// let leadership = client.election("scheduler").metadata("10.0.0.7:8080").campaign().await?;
+    /// println!("no longer the leader: {}", leadership.lost().await);
+    /// # Ok(()) }
+    /// ```
+    ///
     /// # Errors
     /// Only errors with [`Retry::Never`]:
     ///
@@ -84,6 +92,15 @@ impl Election {
     /// Returns the current leader; `None` if there is none. The answer may be out of date when it arrives, so only
     /// a held lock says that this candidate leads.
     ///
+    /// ```no_run
+    /// # use kunci_client::*;
+    /// # async fn example(client: Client) -> Result<(), Error> {
+    /// if let Some(leader) = client.election("scheduler").leader().await? {
+    ///     println!("{} leads", leader.owner);
+    /// }
+    /// # Ok(()) }
+    /// ```
+    ///
     /// # Errors
     /// As [`Client::status`].
     pub async fn leader(&self) -> Result<Option<Leader>, Error> {
@@ -96,6 +113,14 @@ impl Election {
     /// Campaigns, and runs `body` while this candidate leads. When the lock is lost, `body` is dropped at its current
     /// `await`, and is called anew after the next campaign. When `body` returns, this resigns and returns its value; a
     /// failed release doesn't change that. If this is dropped, it resigns in the background.
+    ///
+    /// ```no_run
+    /// # use kunci_client::*;
+    /// # async fn example(client: Client) -> Result<(), Error> {
+    /// # async fn schedule_jobs(_: FencingToken) {}
+    /// client.election("scheduler").run(async |lock| schedule_jobs(lock.token()).await).await?;
+    /// # Ok(()) }
+    /// ```
     ///
     /// # Errors
     /// As [`Election::campaign`].

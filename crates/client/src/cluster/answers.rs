@@ -48,7 +48,7 @@ impl ClusterStatus {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct ClusterMember {
-    /// Its id.
+    /// The number by which calls such as [`Cluster::remove`](crate::Cluster::remove) name it.
     pub id: NodeId,
     /// Its role; `None` for a node of no cluster, and for a role that this release doesn't know.
     pub role: Option<NodeRole>,
@@ -103,7 +103,7 @@ impl ClusterMember {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct FormedCluster {
-    /// Its id: 32 hexadecimal digits.
+    /// 32 hexadecimal digits.
     pub cluster_id: String,
     /// The id of its first member.
     pub node_id: NodeId,
@@ -119,7 +119,7 @@ impl FormedCluster {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct AddedMember {
-    /// Its id.
+    /// The id that the cluster has given it, now or when it was first added.
     pub node_id: NodeId,
     /// Whether it was a member before.
     pub effect: ChangeEffect,
@@ -137,7 +137,7 @@ impl AddedMember {
 /// Whether a request changed the members.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ChangeEffect {
-    /// It changed them.
+    /// This request made the change.
     Changed,
     /// The members were already as requested.
     AlreadyDone,
@@ -153,7 +153,7 @@ impl ChangeEffect {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct PolicyInForce {
-    /// The limits.
+    /// The limits that the cluster checks each new request against.
     pub policy: Policy,
     /// The revision at which they were set; 0 for the defaults.
     pub set_at_revision: u64,

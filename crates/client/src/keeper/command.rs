@@ -17,12 +17,14 @@ use tokio::sync::{mpsc, oneshot};
 pub(crate) enum KeeperCommand {
     /// Renew a granted lease from now on.
     Keep(Keep),
-    /// Keep a session from now on.
     KeepSession(Arc<Session>),
     /// Give a lease the state of its session from now on.
     Join(Join),
     /// Count a session as lost, because a server said that it is over.
-    SessionEnded { key: RenewalKey, how: Ending },
+    SessionEnded {
+        key: RenewalKey,
+        how: Ending,
+    },
     /// Release a lease, and stop renewing it.
     Release {
         key: LockKey,
@@ -31,13 +33,20 @@ pub(crate) enum KeeperCommand {
         reply: Option<oneshot::Sender<Result<(), Error>>>,
     },
     /// Count a lease as lost, and then transfer it.
-    Transfer { key: LockKey, order: Box<TransferOrder> },
+    Transfer {
+        key: LockKey,
+        order: Box<TransferOrder>,
+    },
     /// Stop renewing a lease.
-    Forget { key: LockKey },
+    Forget {
+        key: LockKey,
+    },
     /// Finish work that outlives its caller, such as the cancellation of a request.
     Run(BoxFuture<'static, ()>),
     /// Reply when all work in the background is done, and the sessions that nothing uses are ended.
-    Settle { reply: oneshot::Sender<()> },
+    Settle {
+        reply: oneshot::Sender<()>,
+    },
 }
 
 /// What identifies a lock for the keeper. Locks are ordered by token first, because a server reports an end by its token.
@@ -46,7 +55,6 @@ pub(crate) struct LockKey {
     /// The grant token.
     pub(crate) token: u64,
     pub(crate) key: RenewalKey,
-    /// The key of its session.
     pub(crate) session: Option<RenewalKey>,
 }
 

@@ -13,6 +13,21 @@ use std::time::Duration;
 ///
 /// They must be quick, because the task that renews locks calls some of them. A panic in one is logged, and harms no lock. Of
 /// several resources they get the first by name.
+///
+/// ```no_run
+/// # use kunci_client::*;
+/// # async fn example() -> Result<(), Error> {
+/// struct LogLosses;
+///
+/// impl LockHooks for LogLosses {
+///     fn on_loss(&self, resource: &str, loss: Loss) {
+///         eprintln!("{resource}: {loss}");
+///     }
+/// }
+///
+/// let client = Client::builder().hooks(LogLosses).connect_from_env().await?;
+/// # Ok(()) }
+/// ```
 #[expect(unused_variables, reason = "the names document the arguments")]
 pub trait LockHooks: Send + Sync + 'static {
     /// An acquire or adoption has ended: with the lock, or with this error. One that is dropped or has invalid options isn't reported.
@@ -25,7 +40,6 @@ pub trait LockHooks: Send + Sync + 'static {
     fn on_loss(&self, resource: &str, loss: Loss) {}
 }
 
-/// The hooks of a client.
 #[derive(Clone)]
 pub(crate) struct InstalledHooks(pub(crate) Arc<dyn LockHooks>);
 

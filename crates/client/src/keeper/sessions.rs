@@ -57,7 +57,6 @@ impl SessionLease {
     }
 }
 
-/// The result of a keep.
 pub(super) struct KeepResult {
     key: RenewalKey,
     kept: Result<Kept, Renewal>,

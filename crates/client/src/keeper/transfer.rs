@@ -18,6 +18,13 @@ use std::time::Duration;
 use tokio::sync::oneshot;
 
 /// Who gets a lock by [`HeldLock::transfer`](crate::HeldLock::transfer). A `&str` is an owner without options.
+///
+/// ```no_run
+/// # use {kunci_client::*, std::time::Duration};
+/// # async fn example(lock: HeldLock) -> Result<(), Error> {
+/// let transferred = lock.transfer(NextHolder::new("worker-8").ttl(Duration::from_secs(60))).await?;
+/// # Ok(()) }
+/// ```
 #[derive(Clone, Debug)]
 #[must_use = "nothing is asked before `transfer`"]
 pub struct NextHolder {

@@ -31,7 +31,6 @@ pub(crate) struct LeaseTime {
     pub(crate) queue_length: u64,
 }
 
-/// A lease that was granted.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Granted {
     pub(crate) timing: Timing,
@@ -50,11 +49,8 @@ impl Granted {
 /// The result of one try to renew.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Renewal {
-    /// The lease goes on.
     Renewed(LeaseTime),
-    /// The try has no result.
     Failed(Failure),
-    /// The lease has ended.
     Ended(Ending),
 }
 
@@ -111,7 +107,6 @@ impl Renewer {
         }
     }
 
-    /// How many leases are kept.
     pub(crate) fn count(&self) -> usize {
         self.leases.len()
     }

@@ -78,7 +78,7 @@ impl fmt::Display for Ending {
 /// A lease that ended without a release by its holder, as the server reports it unasked.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct LeaseEnded {
-    /// Its fencing token.
+    /// The grant token, which differs from the epoch for a shared lock.
     pub(crate) token: u64,
     pub(crate) how: Ending,
 }
@@ -125,7 +125,6 @@ pub(crate) struct LeaseFacts {
     pub(crate) deadline: Moment,
     /// When it becomes uncertain by time alone; `None` when no renewal is to come.
     pub(crate) doubt_at: Option<Moment>,
-    /// Renewals fail.
     pub(crate) failing: bool,
     /// The total-hold limit is near: no renewal extends it any more.
     pub(crate) is_final: bool,

@@ -9,7 +9,6 @@ pub(crate) struct LinkId(pub(super) u32);
 pub(crate) enum Health {
     /// A server has answered on it.
     Up,
-    /// The client is still connecting.
     Connecting,
     /// It broke, or couldn't be made; it is tried again in the background.
     Down,

@@ -45,7 +45,6 @@ const READ_BYTES: usize = 16 * 1024;
 /// The tag of hellos and pings.
 const OWN_TAG: u64 = 0;
 
-/// Why a conversation ended.
 #[derive(Debug)]
 pub(super) enum ConversationEnd {
     /// The connection broke, for this reason.

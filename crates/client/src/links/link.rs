@@ -26,12 +26,14 @@ const ORDERS_MAX: usize = 4_096;
 /// The message to a caller that waits for an answer.
 #[derive(Debug)]
 pub(super) enum LinkOutcome {
-    /// The answer.
     Answered(Answered),
     /// No answer will come.
     Failed(CallError),
     /// No answer has come yet, so the caller should ask another node. A late answer comes through `late`.
-    NotYet { why: Arc<str>, late: Late },
+    NotYet {
+        why: Arc<str>,
+        late: Late,
+    },
 }
 
 /// The sender to a caller that waits for an answer.

@@ -199,6 +199,18 @@ impl HeldLock {
 
     /// Waits until the lock is lost, and returns the reason. It needs no answer from a server, because the lock's own
     /// deadline is enough.
+    ///
+    /// ```no_run
+    /// # use kunci_client::*;
+    /// # async fn example(lock: HeldLock) -> Result<(), Error> {
+    /// # async fn work() {}
+    /// tokio::select! {
+    ///     biased;
+    ///     loss = lock.lost() => eprintln!("stopped: {loss}"),
+    ///     () = work() => {}
+    /// }
+    /// # Ok(()) }
+    /// ```
     pub async fn lost(&self) -> Loss {
         self.shared.wait_for(|shared| shared.facts().lost).await
     }
@@ -206,6 +218,14 @@ impl HeldLock {
     /// A token that is cancelled when the lock is lost, released or dropped.
     ///
     /// Cancelling the token doesn't change the lock.
+    ///
+    /// ```no_run
+    /// # use kunci_client::*;
+    /// # async fn example(lock: HeldLock) -> Result<(), Error> {
+    /// # async fn work() {}
+    /// tokio::spawn(lock.lost_token().run_until_cancelled_owned(work()));
+    /// # Ok(()) }
+    /// ```
     pub fn lost_token(&self) -> CancellationToken {
         self.shared.over_token()
     }
@@ -218,6 +238,15 @@ impl HeldLock {
 
     /// Waits until [`HeldLock::is_final`] is true, so that the work can end in good order.
     ///
+    /// ```no_run
+    /// # use kunci_client::*;
+    /// # async fn example(lock: HeldLock) -> Result<(), Error> {
+    /// if lock.until_final().await.is_ok() {
+    ///     println!("finish within {:?}", lock.remaining());
+    /// }
+    /// # Ok(()) }
+    /// ```
+    ///
     /// # Errors
     /// The [`Loss`] if the lock is lost.
     pub async fn until_final(&self) -> Result<(), Loss> {
@@ -228,6 +257,16 @@ impl HeldLock {
     }
 
     /// Returns a stream of the lock's state changes, starting with the current state.
+    ///
+    /// ```no_run
+    /// # use kunci_client::*;
+    /// # async fn example(lock: HeldLock) -> Result<(), Error> {
+    /// let mut states = lock.states();
+    /// while let Some(state) = states.next().await {
+    ///     println!("the lock is {state:?}");
+    /// }
+    /// # Ok(()) }
+    /// ```
     pub fn states(&self) -> States {
         States { shared: self.shared.clone(), last: None }
     }
@@ -245,6 +284,14 @@ impl HeldLock {
 
     /// Releases the lock, and keeps the resource closed to new grants until `after_grant` has passed since the
     /// *grant*. Use it for a job that must not run again too soon. If that time is over, this is a plain release.
+    ///
+    /// ```no_run
+    /// # use {kunci_client::*, std::time::Duration};
+    /// # async fn example(lock: HeldLock) -> Result<(), Error> {
+    /// // After 2 minutes of work, nobody gets the resource for another 8.
+    /// lock.release_and_stay_closed(Duration::from_secs(600)).await?;
+    /// # Ok(()) }
+    /// ```
     ///
     /// # Errors
     /// As [`HeldLock::release`]. When the time is beyond the policy's `closeMsMax`, the lock is released plainly, and

@@ -11,7 +11,6 @@ use kunci_types::{
 use std::sync::Arc;
 use std::time::Duration;
 
-/// The TTL when none is chosen.
 pub(crate) const TTL_DEFAULT: Duration = Duration::from_secs(30);
 
 /// A request for a lock: set its options, then call [`acquire`](LockRequest::acquire),
@@ -46,7 +45,6 @@ impl AskedNames {
     }
 }
 
-/// The options of a lock.
 #[derive(Clone, Debug, Default)]
 struct Options {
     owner: Option<String>,
@@ -100,6 +98,13 @@ impl LockRequest {
 
     /// Holds the resource together with others who hold it shared, as a reader does. The queue is strict: a reader waits
     /// behind a writer that waits. There is no upgrade: a reader that asks for the exclusive lock waits for itself.
+    ///
+    /// ```no_run
+    /// # use kunci_client::*;
+    /// # async fn example(client: Client) -> Result<(), Error> {
+    /// let reader = client.lock("catalog").shared().acquire().await?;
+    /// # Ok(()) }
+    /// ```
     pub fn shared(self) -> Self {
         self.mode(LockMode::Shared)
     }
@@ -108,6 +113,13 @@ impl LockRequest {
     /// for it shared or with another total, the request is refused with [`Code::OtherMode`](crate::Code::OtherMode).
     ///
     /// Permits limit load, and don't protect data: no fence stops a paused holder from being one too many.
+    ///
+    /// ```no_run
+    /// # use kunci_client::*;
+    /// # async fn example(client: Client) -> Result<(), Error> {
+    /// let two_of_ten = client.lock("gpus").permits(2, 10).acquire().await?;
+    /// # Ok(()) }
+    /// ```
     pub fn permits(mut self, count: u64, total: u64) -> Self {
         self.mode = Permits::new(count, total).map(LockMode::Permits);
         self
@@ -171,6 +183,15 @@ impl LockRequest {
     /// Waits for the lock. If this is dropped, the request is cancelled on the server, and a grant that came first is
     /// released.
     ///
+    /// ```no_run
+    /// # use {kunci_client::*, std::time::Duration};
+    /// # async fn example(client: Client) -> Result<(), Error> {
+    /// let request = client.lock("orders/42").ttl(Duration::from_secs(10));
+    /// let lock = request.wait(Duration::from_secs(60)).acquire().await?;
+    /// lock.release().await?;
+    /// # Ok(()) }
+    /// ```
+    ///
     /// # Errors
     /// - [`TimedOut`](crate::ErrorKind::TimedOut) if the wait ends before the resource is free.
     /// - [`Invalid`](crate::ErrorKind::Invalid) if a name or an option is invalid, or outside the cluster's policy.
@@ -229,6 +250,14 @@ impl LockRequest {
     /// The lock is renewed until `body` is done. If it is lost before that, `body` is dropped at its current `await`.
     /// Work that has to clean up in this case uses [`LockRequest::acquire`] and watches [`HeldLock::lost`] itself. A
     /// failed release is logged, and doesn't change the result.
+    ///
+    /// ```no_run
+    /// # use kunci_client::*;
+    /// # async fn example(client: Client) -> Result<(), Error> {
+    /// # async fn ship_order(_: FencingToken) {}
+    /// client.lock("orders/42").with(async |lock| ship_order(lock.token()).await).await?;
+    /// # Ok(()) }
+    /// ```
     ///
     /// # Errors
     /// The errors of [`LockRequest::acquire`]; then `body` didn't run. [`Lost`](crate::ErrorKind::Lost) if the lock

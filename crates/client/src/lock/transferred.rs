@@ -15,9 +15,9 @@ use std::time::Duration;
 #[serde(into = "PlainTransferred", try_from = "PlainTransferred")]
 #[must_use = "the lease expires unless it is adopted"]
 pub struct Transferred {
-    /// The locked resources.
+    /// All resources of the lease, in the order of their names.
     pub resources: Vec<ResourceName>,
-    /// The id of the new lease.
+    /// The secret that renews and releases the new lease.
     pub lease_id: LeaseId,
     /// The token of the new lease; see [`HeldLock::grant_token`](crate::HeldLock::grant_token).
     pub grant_token: FencingToken,

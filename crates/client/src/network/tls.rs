@@ -36,7 +36,6 @@ pub(crate) struct Tls {
 
 /// The certificate authorities that may sign a node's certificate.
 enum Authorities {
-    /// Those in a file.
     File(PathBuf),
     /// Those that the system trusts. They are read once, because only a system update changes them.
     System(Arc<RootCertStore>),

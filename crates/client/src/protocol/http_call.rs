@@ -11,7 +11,6 @@ use std::time::Duration;
 /// How long an answer may take without a wait in the queue, and how long any body may take.
 pub(crate) const ANSWER_WITHIN: Duration = Duration::from_secs(5);
 
-/// One call over HTTP.
 #[derive(Clone, Debug)]
 pub(crate) struct HttpCall {
     pub(crate) method: Method,
@@ -28,7 +27,6 @@ pub(crate) struct HttpCall {
 }
 
 impl HttpCall {
-    /// A read.
     pub(crate) fn get(path: impl Into<String>) -> Self {
         Self {
             method: Method::GET,
@@ -53,7 +51,6 @@ impl HttpCall {
         Self { method: Method::PUT, ..Self::post(path, body) }
     }
 
-    /// Removes something.
     pub(crate) fn delete(path: impl Into<String>) -> Self {
         Self { method: Method::DELETE, ..Self::get(path) }
     }

@@ -23,9 +23,7 @@ pub(crate) enum Request {
     Acquire(AcquireOne, Option<SessionProof>),
     /// Set a lease back to its full time.
     Renew(Renewed),
-    /// End a lease.
     Release {
-        /// The resource.
         resource: ResourceName,
         /// The proof that the lease is the caller's.
         proof: Proof,
@@ -38,14 +36,10 @@ pub(crate) enum Request {
     Transfer(TransferArguments),
     /// Cancel a request, also one that hasn't reached the server yet.
     Cancel {
-        /// The resource.
         resource: ResourceName,
-        /// The request to cancel.
         cancelled: Cancelled,
     },
-    /// Read the status of a resource.
     Status {
-        /// The resource.
         resource: ResourceName,
     },
     /// Begin, keep, list or end a session.
@@ -59,9 +53,9 @@ pub(crate) enum Request {
 pub struct AcquireOne {
     /// The resources and their mode.
     pub locks: LockSet,
-    /// The owner of the lease.
+    /// The name that other clients see as the holder.
     pub owner: Owner,
-    /// The request id.
+    /// With the owner, it identifies the request. Use it again only to repeat this acquire.
     pub request_id: RequestId,
     /// How long the lease lasts without renewal; `None` for the policy's default.
     pub ttl: Option<Ttl>,

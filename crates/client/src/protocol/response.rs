@@ -18,17 +18,14 @@ pub(crate) enum Decision {
     Granted(Box<AnyGrantBody>),
     /// The lease has its full time again.
     Renewed(RenewBody),
-    /// The holder released the lease.
     Released(ReleaseBody),
     /// The request is cancelled, and no grant follows.
     Cancelled(CancelBody),
-    /// The status of the resource.
     Status(Box<StatusBody>),
     /// The answer to a request about a session.
     Session(Box<SessionBody>),
     /// The body of the answer to a call that only HTTP has.
     Body(Bytes),
-    /// The request was refused.
     Refused(Box<Problem>),
     /// The node says that this other cell owns the resource. A node without a leader may be wrong about that.
     Redirected(Box<Problem>, Box<OwningCell>),
@@ -37,7 +34,6 @@ pub(crate) enum Decision {
 /// An answer on a connection.
 #[derive(Clone, Debug)]
 pub(crate) enum Answered {
-    /// A decision.
     Decided(Decision),
     /// The node doesn't lead, and names the leader's `host:port`.
     Moved(String),

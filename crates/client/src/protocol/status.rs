@@ -25,7 +25,7 @@ pub enum Status {
     Held {
         /// The owner of the oldest current lease.
         holder: String,
-        /// Its grant token.
+        /// The grant token of that lease, which a forced release names.
         token: FencingToken,
         /// How long the lease lasts if it isn't renewed.
         remaining: Duration,

@@ -41,7 +41,6 @@ impl FailedAttempts {
         }
     }
 
-    /// One connection gave no answer.
     pub(crate) fn record_no_answer(&mut self, error: &CallError) {
         if !matches!(error, CallError::NotSent(_)) {
             self.certainty = Certainty::Unknown;
@@ -58,7 +57,6 @@ impl FailedAttempts {
         }
     }
 
-    /// Notes a transient error.
     pub(crate) fn record_transient(&mut self, transient: Transient) {
         if transient.problem.applied == Applied::Unknown {
             self.certainty = Certainty::Unknown;
@@ -133,7 +131,6 @@ impl FailedAttempts {
         self.certainty
     }
 
-    /// The error when the time is up.
     pub(crate) fn timeout_error(&self) -> Error {
         if self.last.is_some() { self.unavailable_error(self.limit) } else { self.unreachable_error() }
     }

@@ -21,7 +21,6 @@ pub(crate) trait Route {
 /// How a request goes on after a redirect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum NextHop {
-    /// At once.
     Now,
     /// As after a transient error.
     AfterPause,

@@ -7,7 +7,7 @@ use kunci_process::ProcessIdentity;
 use kunci_types::SessionSecret;
 use std::io;
 
-/// The name of the variable.
+/// Set by `kunci guard` for its command, and read when a client is built.
 pub const VARIABLE: &str = "KUNCI_GUARD";
 
 /// The variable's value that names this process as the guardian.

@@ -21,7 +21,7 @@ pub struct RequestJournal {
 pub struct JournalEntry {
     /// What was asked.
     pub op: RequestKind,
-    /// The resource.
+    /// The name that [`NextRequests::resource`](super::NextRequests::resource) selects requests by.
     pub resource: String,
     /// The request, as a line of the native protocol.
     pub request: String,
@@ -42,7 +42,7 @@ pub enum RequestKind {
     Renew,
     /// End a lease.
     Release,
-    /// Transfer a lease.
+    /// Pass a lease to another holder, ahead of the queue.
     Transfer,
     /// Leave the queue.
     Cancel,

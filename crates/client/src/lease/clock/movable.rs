@@ -59,7 +59,6 @@ impl MovableClock {
     }
 }
 
-/// A timer of a movable clock.
 pub(crate) struct MovableAlarm {
     clock: MovableClock,
     boot: Alarm,

@@ -17,7 +17,6 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio_util::task::TaskTracker;
 use tower_service::Service;
 
-/// How long a connect may take.
 const CONNECT_WITHIN: Duration = Duration::from_secs(2);
 /// How long the TLS handshake may take. A node that has just restarted has many handshakes to do at once.
 const SECURE_WITHIN: Duration = Duration::from_secs(5);
@@ -69,7 +68,6 @@ impl Service<Uri> for Dialer {
     }
 }
 
-/// One connection.
 pub(super) struct HttpStream(BoxedStream);
 
 impl Connection for HttpStream {

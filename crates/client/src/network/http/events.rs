@@ -23,12 +23,10 @@ impl Events {
     }
 }
 
-/// One event.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct SentEvent {
     /// The event id: a revision, or a cursor over several cells.
     pub(crate) id: Option<String>,
-    /// The kind, if there is one.
     pub(crate) kind: Option<String>,
     /// The data, its lines joined.
     pub(crate) data: String,
@@ -60,7 +58,6 @@ impl EventParser {
     }
 }
 
-/// An event is too long.
 #[derive(Debug, PartialEq, Eq)]
 struct EventTooLong;
 
