@@ -1,5 +1,6 @@
 //! The integration tests of this crate, as one program.
 
+mod access_tokens;
 mod asking;
 mod cells;
 mod discovery;

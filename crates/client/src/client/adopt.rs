@@ -14,7 +14,6 @@ use crate::protocol::request::Request;
 use crate::protocol::response::Decision;
 use kunci_api::{Proof, Renewed};
 use kunci_types::{LockSet, Ttl};
-use serde::{Deserialize, Serialize};
 
 impl Client {
     /// Takes over a lease that was transferred: renews it at once, and from then on as any other lock. See

@@ -93,6 +93,8 @@ pub(crate) struct Fixture {
     pub(crate) members: Vec<String>,
     /// The replication mode that a welcome names.
     pub(crate) replication_mode: Option<String>,
+    /// The access token without which a hello is refused.
+    pub(crate) access_token: Option<&'static str>,
     /// Connections are closed by their server after this much time.
     pub(crate) closes_after: Option<Duration>,
     /// The delay of every answer.
@@ -140,6 +142,7 @@ impl Fake {
             is_draining: false,
             members: Vec::new(),
             replication_mode: None,
+            access_token: None,
             closes_after: None,
             delay: Duration::ZERO,
             renewals_vanish: false,

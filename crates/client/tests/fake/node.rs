@@ -3,7 +3,8 @@
 use super::table::{Reply, Table};
 use super::{Fake, NodeCondition, ReceivedRequest, RequestFault};
 use kunci_api::native::{
-    Answer, At, CellFields, Ended, Line, Op, Outcome, OwningCell, Request, ServerLine, Subject, Welcome,
+    Answer, At, CellFields, Ended, Hello, Line, Op, Outcome, OwningCell, Request, Secret, ServerLine,
+    Subject, Welcome,
 };
 use kunci_api::{Code, Problem, REASON_MOVING, REASON_WRONG_CELL};
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader, DuplexStream, split};
@@ -124,16 +125,8 @@ fn request(fake: &Fake, node: &str, line: Line, answers: &mpsc::UnboundedSender<
             reply.send(refused(code));
             return true;
         }
-        (Request::Hello(_), _) => {
-            let cluster = Some(fake.fixture().cluster.clone());
-            let replication_mode = fake.fixture().replication_mode.clone();
-            reply.send(Outcome::Welcome(Welcome {
-                version: 1,
-                cluster,
-                leader: None,
-                caller: None,
-                agreement: replication_mode,
-            }));
+        (Request::Hello(hello), _) => {
+            reply.send(welcome(fake, hello));
             return true;
         }
         (Request::Ping, _) => {
@@ -158,6 +151,20 @@ fn request(fake: &Fake, node: &str, line: Line, answers: &mpsc::UnboundedSender<
         _ => {}
     }
     apply(fake, request, reply, fate)
+}
+
+fn welcome(fake: &Fake, hello: &Hello) -> Outcome {
+    let fixture = fake.fixture();
+    if fixture.access_token.is_some_and(|token| hello.token != Some(Secret::new(token))) {
+        return refused("unauthenticated");
+    }
+    Outcome::Welcome(Welcome {
+        version: 1,
+        cluster: Some(fixture.cluster.clone()),
+        leader: None,
+        caller: None,
+        agreement: fixture.replication_mode.clone(),
+    })
 }
 
 /// Applies a request, subject to its injected fault. Returns whether the connection stays open.

@@ -34,11 +34,15 @@ pub(super) struct LinkTask {
 impl LinkTask {
     pub(super) async fn run(self, mut orders: mpsc::Receiver<LinkRequest>) {
         let mut first = None;
+        // Only one pause in a row is skipped, because a token file may change at every read.
+        let mut may_skip_pause = true;
         loop {
             self.status.set(Health::Connecting);
+            let token = self.connector.secret.current();
             let (began_at, mut has_lasted) = (kunci_process::now(), false);
             let (why, not_before): (Arc<str>, _) = match self.open().await {
                 Ok(conversation) => {
+                    may_skip_pause = true;
                     self.cluster_view.record_connect();
                     self.status.set(Health::Up);
                     let end = self.converse(conversation, first.take(), &mut orders).await;
@@ -59,6 +63,11 @@ impl LinkTask {
                 }
             };
             tracing::debug!("{why}");
+            // The node may only have refused the old access token, so requests wait for a connection with the new one.
+            if std::mem::replace(&mut may_skip_pause, true) && self.connector.secret.current() != token {
+                may_skip_pause = false;
+                continue;
+            }
             self.status.set_down(&why);
             self.cluster_view.record_failure();
             if not_before > kunci_process::now() {

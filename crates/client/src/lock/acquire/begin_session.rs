@@ -9,7 +9,6 @@ use crate::protocol::random;
 use crate::protocol::request::Request;
 use crate::protocol::response::Decision;
 use crate::session::{Kept, Session};
-use futures::FutureExt as _;
 use kunci_api::{Code, SessionBody, SessionProof, SessionRequest, parse_session_id};
 use kunci_process::Moment;
 use kunci_types::{Owner, SessionSecret, Ttl};
