@@ -6,10 +6,10 @@ set -euo pipefail
 
 readonly ROUNDS=${ROUNDS:-3} SECONDS_EACH=${SECONDS_EACH:-5} LEADER=127.0.0.1:7600
 unset "${!KUNCI_@}"
-folder=$(mktemp -d "$PWD/bench-tls.XXXXXX")
+directory=$(mktemp -d "$PWD/bench-tls.XXXXXX")
 nodes=()
-trap 'stop_cluster; rm -rf "$folder"' EXIT
-cd "$folder"
+trap 'stop_cluster; rm -rf "$directory"' EXIT
+cd "$directory"
 
 # Starts three nodes, `plain` or with `tls` and access required, and sets `client` to the options that reach them.
 start_cluster() {

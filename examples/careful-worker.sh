@@ -6,7 +6,7 @@
 set -euo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/shared/cluster.bash" careful-worker
 start_cluster
-ledger=$folder/ledger
+ledger=$directory/ledger
 touch "$ledger"
 
 steps() { grep -c " $1 " "$ledger" || true; }
@@ -25,14 +25,14 @@ steps_of_one=$(steps one)
 echo "==> two has the lock; one wakes up"
 kill -CONT "$one"
 must_end "$(within 5)" 3 "$one" "one"
-grep -q 'one stops: the lock is lost' "$folder/one.log" || give_up "one doesn't say why it stopped"
+grep -q 'one stops: the lock is lost' "$directory/one.log" || give_up "one doesn't say why it stopped"
 (($(steps one) == steps_of_one)) || give_up "one has worked under a lock that two had: $(<"$ledger")"
 
 echo "==> every server falls silent"
 for node in 0 1 2; do kill -STOP "$(node_pid "$node")"; done
 # No server has notified the worker. Its own deadline has passed, at most 3 s after the last renewal.
 must_end "$(within 6)" 3 "$two" "two"
-grep -q 'two starts nothing new' "$folder/two.log" || give_up "two has seen no doubt before the loss"
+grep -q 'two starts nothing new' "$directory/two.log" || give_up "two has seen no doubt before the loss"
 for node in 0 1 2; do kill -CONT "$(node_pid "$node")"; done
 
 start three careful-worker three "$ledger"

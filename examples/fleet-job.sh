@@ -6,7 +6,7 @@
 set -euo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/shared/cluster.bash" fleet-job
 start_cluster
-ledger=$folder/report.txt
+ledger=$directory/report.txt
 
 at_once() {
     local day=$1 machine
@@ -20,23 +20,23 @@ is_done() { grep -q "^$1 [0-9]* done\$" "$ledger"; }
 
 # of_day DAY PAGES: checks the number of pages, that the report ends once, and that tokens never decrease.
 of_day() {
-    grep "^$1 " "$ledger" | cut -d' ' -f2- >"$folder/of-day"
-    (($(grep -c page "$folder/of-day") == $2)) || give_up "$1 has other pages than expected: $(<"$ledger")"
-    (($(grep -c done "$folder/of-day") == 1)) || give_up "$1 wasn't done exactly once: $(<"$ledger")"
-    tokens_grow "$folder/of-day"
+    grep "^$1 " "$ledger" | cut -d' ' -f2- >"$directory/of-day"
+    (($(grep -c page "$directory/of-day") == $2)) || give_up "$1 has other pages than expected: $(<"$ledger")"
+    (($(grep -c done "$directory/of-day") == 1)) || give_up "$1 wasn't done exactly once: $(<"$ledger")"
+    tokens_grow "$directory/of-day"
 }
 
 echo "==> monday: five machines at once"
 at_once monday
 for machine in "${machines[@]}"; do must_end 30 0 "$machine" "a machine"; done
-(($(cat "$folder"/monday-*.log | grep -c 'does monday under') == 1)) || give_up "monday was begun more than once"
+(($(cat "$directory"/monday-*.log | grep -c 'does monday under') == 1)) || give_up "monday was begun more than once"
 of_day monday 5
 
 echo "==> tuesday: the machine that does it dies in the middle"
 at_once tuesday
 wait_until 10 "a page is written" grep -q '^tuesday .*page-2' "$ledger"
 for machine in 1 2 3 4 5; do
-    if grep -q 'does tuesday' "$folder/tuesday-machine-$machine.log"; then
+    if grep -q 'does tuesday' "$directory/tuesday-machine-$machine.log"; then
         kill_now "${machines[machine - 1]}"
         echo "==> killed machine-$machine"
     fi

@@ -6,7 +6,7 @@
 set -euo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/shared/cluster.bash" leader-election
 start_cluster
-ledger=$folder/ledger
+ledger=$directory/ledger
 touch "$ledger"
 
 declare -A candidates
@@ -32,7 +32,7 @@ kill -TERM "${candidates[$second]}"
 # At once: nobody waits for a lease that was released.
 wait_until "$(within 2)" "the third one leads" another_leads "$second"
 must_end 10 0 "${candidates[$second]}" "$second"
-grep -q "$second resigns" "$folder/$second.log" || give_up "$second didn't resign"
+grep -q "$second resigns" "$directory/$second.log" || give_up "$second didn't resign"
 has_released() { kunci history election/scheduler | grep " $second .* released"; }
 wait_until 20 "the lease of $second was released" has_released
 

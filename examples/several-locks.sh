@@ -6,7 +6,7 @@
 set -euo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/shared/cluster.bash" several-locks
 start_cluster
-bank=$folder/bank
+bank=$directory/bank
 mkdir "$bank"
 for account in alice bob carol; do echo 1000 >"$bank/$account"; done
 

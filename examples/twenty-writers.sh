@@ -29,13 +29,13 @@ if ! command -v kunci >/dev/null; then
     PATH=${CARGO_TARGET_DIR:-$root/target}/debug:$PATH
 fi
 
-folder=$(mktemp -d)
-export LEDGER=$folder/ledger
+directory=$(mktemp -d)
+export LEDGER=$directory/ledger
 : >"$LEDGER"
 node=
 
 # The protected work: read the last number, take a moment, append the next one. The file is the counter.
-cat >"$folder/append" <<'APPEND'
+cat >"$directory/append" <<'APPEND'
 read -r last _ < <(tail -n 1 "$LEDGER") || last=0
 sleep 0.00$((last % 8 + 1))
 echo "$((last + 1)) ${KUNCI_FENCING_TOKEN:-0} $1" >>"$LEDGER"
@@ -49,7 +49,7 @@ clean_up() {
     for writer in "${pids[@]}"; do kill "$writer" 2>/dev/null || true; done
     [[ -z $node ]] || kill -9 "$node" 2>/dev/null || true
     wait 2>/dev/null || true
-    rm -rf "$folder"
+    rm -rf "$directory"
     exit "$code"
 }
 pids=()
@@ -57,14 +57,14 @@ trap clean_up EXIT
 trap 'exit 130' INT TERM
 
 give_up() {
-    tail -n 20 "$folder"/*.log >&2 || true
+    tail -n 20 "$directory"/*.log >&2 || true
     echo "error: $1" >&2
     exit 1
 }
 
 # Starts the node and waits until it serves. Fails when the node ends or takes more than twenty seconds.
 start_node() {
-    kunci server --data "$folder/data" --listen "127.0.0.1:$port" --peer 127.0.0.1:0 2>>"$folder/node.log" &
+    kunci server --data "$directory/data" --listen "127.0.0.1:$port" --peer 127.0.0.1:0 2>>"$directory/node.log" &
     node=$!
     local try
     for ((try = 0; try < 200; try++)); do
@@ -81,10 +81,10 @@ first_start() {
     for ((port = 20000 + $$ % 10000; ; port++)); do
         export KUNCI_ENDPOINTS=127.0.0.1:$port
         if start_node; then return 0; fi
-        if ! grep -q 'listen for clients' "$folder/node.log" || ((port > 30050)); then
+        if ! grep -q 'listen for clients' "$directory/node.log" || ((port > 30050)); then
             give_up "the node doesn't start"
         fi
-        rm -f "$folder/node.log"
+        rm -f "$directory/node.log"
     done
 }
 
@@ -96,17 +96,17 @@ write() {
         tries=0
         until grep -q " writer-$me/$round\$" "$LEDGER"; do
             if ((++tries > 20)); then
-                echo "writer-$me/$round" >"$folder/gave-up"
+                echo "writer-$me/$round" >"$directory/gave-up"
                 return 1
             fi
             code=0
             if [[ $lock == yes ]]; then
                 kunci exec writers/ledger --ttl 5s --owner "writer-$me" -- \
-                    bash "$folder/append" "writer-$me/$round" 2>>"$folder/exec.log" || code=$?
+                    bash "$directory/append" "writer-$me/$round" 2>>"$directory/exec.log" || code=$?
             else
-                bash "$folder/append" "writer-$me/$round"
+                bash "$directory/append" "writer-$me/$round"
             fi
-            ((code == 0)) || echo "writer-$me/$round: ended with $code" >>"$folder/exec.log"
+            ((code == 0)) || echo "writer-$me/$round: ended with $code" >>"$directory/exec.log"
         done
     done
 }
@@ -127,7 +127,7 @@ killed=0
 lines() { wc -l <"$LEDGER"; }
 while [[ $lock == yes ]] && ((killed < kills)); do
     if (($(lines) < total * (killed + 1) / (kills + 1))); then
-        [[ ! -e $folder/gave-up ]] || give_up "$(<"$folder/gave-up") failed too often"
+        [[ ! -e $directory/gave-up ]] || give_up "$(<"$directory/gave-up") failed too often"
         sleep 0.02
         continue
     fi
@@ -163,7 +163,7 @@ fi
 
 if ((faults > 0)); then
     echo "verdict: corrupt, $faults faults"
-    [[ $lock == no ]] || tail -n 5 "$folder/exec.log" "$folder/node.log" 2>/dev/null || true
+    [[ $lock == no ]] || tail -n 5 "$directory/exec.log" "$directory/node.log" 2>/dev/null || true
     exit 1
 fi
 if [[ $lock == no ]]; then

@@ -59,25 +59,25 @@ def foreign(name: str, version: str | None, licence: str) -> dict:
     return component(f"pkg:generic/{name}" + (f"@{version}" if version else ""), name, version, licence)
 
 
-def carried_version(name: str, crate_version: str, folder: Path) -> str:
+def carried_version(name: str, crate_version: str, directory: Path) -> str:
     if name == "mimalloc":
         return crate_version
-    header = (folder / "include/openssl/base.h").read_text()
+    header = (directory / "include/openssl/base.h").read_text()
     return re.search(r'AWSLC_VERSION_NUMBER_STRING "(.+)"', header)[1]
 
 
 def musl_version() -> str | None:
     """The version of the C library that rustup ships with the target. A machine without the target builds no release."""
-    folder = output("rustc", "--print", "target-libdir", "--target", TARGET).strip()
-    library = Path(folder, "self-contained/libc.a")
+    directory = output("rustc", "--print", "target-libdir", "--target", TARGET).strip()
+    library = Path(directory, "self-contained/libc.a")
     if not library.exists():
         return None
     member = subprocess.run(["ar", "p", library, "version.lo"], check=True, stdout=subprocess.PIPE).stdout
     return re.search(rb"(1\.\d+\.\d+)\0", member)[1].decode()
 
 
-def licence_texts(folder: Path) -> list[str]:
-    files = sorted(file for file in folder.iterdir() if file.is_file() and LICENCE_FILE.match(file.name))
+def licence_texts(directory: Path) -> list[str]:
+    files = sorted(file for file in directory.iterdir() if file.is_file() and LICENCE_FILE.match(file.name))
     return [file.read_text(errors="replace").strip() for file in files]
 
 
@@ -90,20 +90,20 @@ def collect() -> tuple[list[dict], dict[str, list[str]], list[tuple[str, list[st
     components, edges, notices = [], {}, []
     for crate, needs in sorted(shipped_crates().items()):
         package = packages[crate]
-        folder = Path(package["manifest_path"]).parent
+        directory = Path(package["manifest_path"]).parent
         components.append(component(purl(crate), *crate, package["license"]))
         edges[purl(crate)] = sorted(map(purl, needs))
         if not checksums[crate]:
             continue
         components[-1]["hashes"] = [{"alg": "SHA-256", "content": checksums[crate]}]
         authors = ", ".join(package["authors"]) or package["repository"]
-        texts = licence_texts(folder) or [f"The crate has no licence file. Its authors: {authors}"]
+        texts = licence_texts(directory) or [f"The crate has no licence file. Its authors: {authors}"]
         if crate[0] in CARRIED:
             name, below, licence = CARRIED[crate[0]]
-            version = carried_version(name, crate[1], folder / below)
+            version = carried_version(name, crate[1], directory / below)
             components.append(foreign(name, version, licence or package["license"]))
             edges[purl(crate)].append(components[-1]["bom-ref"])
-            texts += licence_texts(folder / below)
+            texts += licence_texts(directory / below)
         if crate[0] == "mlua-sys":
             # Luau's code is in a crate that only a build script uses, and whose version ends with Luau's.
             luau = next(one for one in metadata["packages"] if one["name"] == "luau0-src")

@@ -170,15 +170,15 @@ class Testbed(ExitStack):
     def __init__(self, program: Path) -> None:
         super().__init__()
         self.program = program
-        self.folder = Path(self.enter_context(tempfile.TemporaryDirectory(prefix="kunci-cells-")))
+        self.directory = Path(self.enter_context(tempfile.TemporaryDirectory(prefix="kunci-cells-")))
         self.after_processes = self.enter_context(ExitStack())
 
     def _spawn(self, region: Region, words: str, output: int) -> subprocess.Popen[str]:
         region.enter()
         process = subprocess.Popen(
             ["setpriv", "--pdeathsig", "KILL", str(self.program), *words.split()],
-            cwd=self.folder,
-            env={"PATH": os.environ["PATH"], "HOME": str(self.folder)},
+            cwd=self.directory,
+            env={"PATH": os.environ["PATH"], "HOME": str(self.directory)},
             stdout=output,
             stderr=output,
             text=True,
@@ -213,7 +213,7 @@ class Testbed(ExitStack):
                 f"server --data {port} --listen {region.host}:{port} --wait-for-cluster "
                 f"--peer {region.host}:{port + 1} --without-tls --without-access {settings}"
             )
-            log = self.folder / f"{port}.log"
+            log = self.directory / f"{port}.log"
             with log.open("w") as file:
                 nodes.append(Node(region, port, self._spawn(region, words, file.fileno()), log))
         for node in nodes:
@@ -234,7 +234,7 @@ class Testbed(ExitStack):
         if (root / "cpu").exists():
             root /= "cpu"
             settings = {"cpu.cfs_period_us": str(PERIOD_US), "cpu.cfs_quota_us": str(quota)}
-        cgroup = root / f"{self.folder.name}-{node.port}"
+        cgroup = root / f"{self.directory.name}-{node.port}"
         cgroup.mkdir()
         self.after_processes.callback(cgroup.rmdir)
         for name, value in {**settings, "cgroup.procs": str(node.process.pid)}.items():

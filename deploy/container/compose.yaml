@@ -74,7 +74,7 @@ services:
       - form
       - --access-token-file=/run/secrets/node.token
       - --admin-token-file=/run/secrets/admin.token
-      - --patience=2m
+      - --retry-timeout=2m
     secrets: [ca.pem, node.token, admin.token]
     depends_on: [kunci-1, kunci-2, kunci-3]
 

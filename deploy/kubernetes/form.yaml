@@ -26,7 +26,7 @@ spec:
             - form
             - --access-token-file=/etc/kunci/node.token
             - --admin-token-file=/etc/kunci/admin.token
-            - --patience=5m
+            - --retry-timeout=5m
           env:
             - { name: NAMESPACE, valueFrom: { fieldRef: { fieldPath: metadata.namespace } } }
             - { name: NODES, value: "kunci-nodes.$(NAMESPACE).svc:7400" }

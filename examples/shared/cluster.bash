@@ -2,7 +2,7 @@
 #
 #   source "$(dirname "${BASH_SOURCE[0]}")/shared/cluster.bash" fleet-job
 #
-# Then `start_cluster` starts the cluster and sets KUNCI_ENDPOINTS; $folder is a temporary directory. When the script ends, so
+# Then `start_cluster` starts the cluster and sets KUNCI_ENDPOINTS; $directory is a temporary directory. When the script ends, so
 # does everything that it started through `start` or `start_cluster`.
 #
 # Needs bash, coreutils, and either `kunci` and the example on the PATH or cargo to build them.
@@ -15,7 +15,7 @@ if ! command -v kunci >/dev/null || ! command -v "$1" >/dev/null; then
     PATH=$target/debug:$target/debug/examples:$PATH
 fi
 
-folder=$(mktemp -d)
+directory=$(mktemp -d)
 cluster=
 checks_latency=${KUNCI_CHECK_LATENCY:-}
 # The user's own settings must not reach these nodes.
@@ -31,14 +31,14 @@ clean_up() {
         kill -TERM "$cluster" 2>/dev/null || true
     fi
     wait 2>/dev/null || true
-    rm -rf "$folder"
+    rm -rf "$directory"
     exit "$code"
 }
 trap clean_up EXIT
 trap 'exit 130' INT TERM
 
 give_up() {
-    tail -n 20 "$folder"/*.log "$folder"/nodes/*/log >&2 2>/dev/null || true
+    tail -n 20 "$directory"/*.log "$directory"/nodes/*/log >&2 2>/dev/null || true
     echo "error: $1" >&2
     exit 1
 }
@@ -58,11 +58,11 @@ wait_until() {
     done
 }
 
-# start NAME COMMAND…: runs it in the background; its output goes to $folder/NAME.log, its process id is $started.
+# start NAME COMMAND…: runs it in the background; its output goes to $directory/NAME.log, its process id is $started.
 start() {
     local name=$1
     shift
-    "$@" >"$folder/$name.log" 2>&1 &
+    "$@" >"$directory/$name.log" 2>&1 &
     started=$!
 }
 
@@ -81,7 +81,7 @@ kill_now() {
     wait "$1" 2>/dev/null || true
 }
 
-node_pid() { cat "$folder/nodes/node-$1/pid" 2>/dev/null; }
+node_pid() { cat "$directory/nodes/node-$1/pid" 2>/dev/null; }
 
 # The index of the leader, from 0, as any node reports it.
 leader() {
@@ -109,18 +109,18 @@ kill_leading_node() {
 # Below the ports that the kernel hands out to clients.
 start_cluster() {
     for ((port = 20000 + $$ % 9000; ; port += 30)); do
-        : >"$folder/cluster.log"
-        kunci dev-cluster --data "$folder/nodes" --base-port "$port" >"$folder/cluster.log" 2>&1 &
+        : >"$directory/cluster.log"
+        kunci dev-cluster --data "$directory/nodes" --base-port "$port" >"$directory/cluster.log" 2>&1 &
         cluster=$!
-        until grep -q 'is up' "$folder/cluster.log"; do
+        until grep -q 'is up' "$directory/cluster.log"; do
             if has_ended "$cluster"; then break; fi
             sleep 0.05
         done
         if ! has_ended "$cluster"; then break; fi
-        if ! grep -q 'port [0-9]* is needed' "$folder/cluster.log" || ((port > 30000)); then
+        if ! grep -q 'port [0-9]* is needed' "$directory/cluster.log" || ((port > 30000)); then
             give_up "the cluster doesn't start"
         fi
-        rm -rf "$folder/nodes"
+        rm -rf "$directory/nodes"
     done
     export KUNCI_ENDPOINTS=127.0.0.1:$port,127.0.0.1:$((port + 10)),127.0.0.1:$((port + 20))
     echo "==> a cluster of three nodes: $KUNCI_ENDPOINTS"

@@ -5,8 +5,8 @@ use futures::future::{BoxFuture, ready};
 use http::Request;
 use http_body_util::BodyExt as _;
 use kunci_api::{Code, Problem};
-use kunci_compat::etcd::{EtcdDoor, is_gateway_path};
-use kunci_compat::{ClusterFacts, DoorClient, DoorNode, DoorResult, KeyAnswer, KeyWatch, Keys};
+use kunci_compat::etcd::{EtcdServer, is_gateway_path};
+use kunci_compat::{ClusterFacts, KeyAnswer, KeyWatch, Keys, ProtocolClient, ProtocolNode, ProtocolResult};
 use kunci_core::key::{KeyOperation, KeyRequest, KeySelection, KeyView, TRANSACTION_SIZE_MAX};
 use kunci_types::{Owner, ResourceName, ResourceScope, Revision};
 use libfuzzer_sys::fuzz_target;
@@ -16,7 +16,7 @@ use tokio::runtime::{Builder, Runtime};
 /// Checks that a request is fit for the log, and refuses it.
 struct Refusing;
 
-fn refusal<T>() -> DoorResult<T> {
+fn refusal<T>() -> ProtocolResult<T> {
     Err(Box::new(Problem::new(Code::Forbidden, "")))
 }
 
@@ -27,8 +27,8 @@ fn check(keys: &KeySelection) {
     }
 }
 
-impl DoorNode for Refusing {
-    fn keys_for(&self, _: &DoorClient, _: Option<&str>) -> Arc<dyn Keys> {
+impl ProtocolNode for Refusing {
+    fn keys_for(&self, _: &ProtocolClient, _: Option<&str>) -> Arc<dyn Keys> {
         Arc::new(Self)
     }
 
@@ -42,7 +42,7 @@ impl DoorNode for Refusing {
 }
 
 impl Keys for Refusing {
-    fn ask(&self, request: KeyRequest) -> BoxFuture<'_, DoorResult<KeyAnswer>> {
+    fn ask(&self, request: KeyRequest) -> BoxFuture<'_, ProtocolResult<KeyAnswer>> {
         if let KeyRequest::Transact(asked) = request {
             Owner::parse(asked.owner.as_str()).unwrap();
             assert!(asked.compares.len() + asked.then.len() + asked.otherwise.len() <= TRANSACTION_SIZE_MAX);
@@ -65,16 +65,16 @@ impl Keys for Refusing {
         true
     }
 
-    fn watch(&self, keys: KeySelection, _: Option<Revision>) -> BoxFuture<'_, DoorResult<KeyWatch>> {
+    fn watch(&self, keys: KeySelection, _: Option<Revision>) -> BoxFuture<'_, ProtocolResult<KeyWatch>> {
         check(&keys);
         Box::pin(ready(refusal()))
     }
 
-    fn authenticate(&self) -> BoxFuture<'_, DoorResult<()>> {
+    fn authenticate(&self) -> BoxFuture<'_, ProtocolResult<()>> {
         Box::pin(ready(refusal()))
     }
 
-    fn cluster(&self) -> DoorResult<ClusterFacts> {
+    fn cluster(&self) -> ProtocolResult<ClusterFacts> {
         refusal()
     }
 }
@@ -86,12 +86,12 @@ fuzz_target!(|bytes: &[u8]| {
     let Some(end) = bytes.iter().position(|byte| *byte == b'\n') else { return };
     let request = Request::post(&bytes[..end]).header("content-type", "application/grpc");
     let Ok(request) = request.body(bytes[end + 1..].to_vec().into()) else { return };
-    let door = EtcdDoor::new(Arc::new(Refusing));
+    let server = EtcdServer::new(Arc::new(Refusing));
     RUNTIME.block_on(async {
         if is_gateway_path(request.uri().path()) {
-            drop(door.gateway(request, DoorClient::default()).await.collect().await);
+            drop(server.gateway(request, ProtocolClient::default()).await.collect().await);
         } else {
-            drop(door.grpc(request, DoorClient::default()).await.collect().await);
+            drop(server.grpc(request, ProtocolClient::default()).await.collect().await);
         }
     });
 });

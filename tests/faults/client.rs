@@ -46,7 +46,7 @@ impl Caller {
     }
 
     /// Sets the timeout for a node that doesn't answer.
-    pub(crate) fn patient_for(mut self, within: Duration) -> Self {
+    pub(crate) fn with_timeout(mut self, within: Duration) -> Self {
         self.within = within;
         self
     }

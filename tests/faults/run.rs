@@ -17,7 +17,7 @@ static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
 pub(crate) struct Run {
     name: &'static str,
     seed: u64,
-    folder: PathBuf,
+    directory: PathBuf,
     pub(crate) history: History,
     /// Keeps other tests from running. It is the last field, so that it is dropped after everything else.
     _turn: MutexGuard<'static, ()>,
@@ -33,10 +33,10 @@ impl Run {
             Ok(text) => text.parse().expect("KUNCI_FAULTS_SEED is a whole number"),
             Err(_) => DEFAULT_SEED,
         };
-        let folder = runs().join(format!("run-{}-{name}", std::process::id()));
-        std::fs::create_dir_all(&folder).unwrap();
+        let directory = runs().join(format!("run-{}-{name}", std::process::id()));
+        std::fs::create_dir_all(&directory).unwrap();
         println!("{name}: seed {seed}");
-        Self { name, seed, folder, history: History::default(), _turn: turn }
+        Self { name, seed, directory, history: History::default(), _turn: turn }
     }
 
     /// The seed of all random choices.
@@ -45,15 +45,15 @@ impl Run {
     }
 
     /// Where this run keeps its data directories and logs; gone when it ends.
-    pub(crate) fn folder(&self) -> &Path {
-        &self.folder
+    pub(crate) fn directory(&self) -> &Path {
+        &self.directory
     }
 
     fn keep_evidence(&self) -> std::io::Result<()> {
         let kept = runs().join(format!("{}-{}", self.name, self.seed));
         std::fs::create_dir_all(&kept)?;
         self.history.write(&kept.join("history.jsonl"))?;
-        for entry in std::fs::read_dir(&self.folder)? {
+        for entry in std::fs::read_dir(&self.directory)? {
             let path = entry?.path();
             if let (true, Some(name)) = (path.extension().is_some_and(|end| end == "log"), path.file_name()) {
                 std::fs::copy(&path, kept.join(name))?;
@@ -77,7 +77,7 @@ impl Drop for Run {
         {
             eprintln!("the evidence of {} can't be kept: {error}", self.name);
         }
-        drop(std::fs::remove_dir_all(&self.folder));
+        drop(std::fs::remove_dir_all(&self.directory));
     }
 }
 

@@ -27,7 +27,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// Time for anything that should take a second or two on a quiet machine.
-const PATIENCE: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// The nodes of one test.
 pub(crate) struct Testbed {
@@ -52,7 +52,7 @@ impl Testbed {
     pub(crate) fn prepare(run: &Run, count: usize) -> Self {
         let network = Network::make(count);
         let node =
-            |number: usize| Node::new(number, network.node(number), network.address(number), run.folder());
+            |number: usize| Node::new(number, network.node(number), network.address(number), run.directory());
         Self { nodes: (1..=count).map(node).collect(), disks: BTreeMap::new(), network }
     }
 
@@ -131,7 +131,7 @@ impl Testbed {
 
     /// The number of the node that leads, once a node says that it does.
     pub(crate) fn leader(&self) -> usize {
-        wait_for(PATIENCE, || self.leader_now()).expect("no node leads after 20 s")
+        wait_for(TIMEOUT, || self.leader_now()).expect("no node leads after 20 s")
     }
 
     /// The number of the node that says that it leads and serves, if there is just one.

@@ -30,7 +30,7 @@ mount -t proc proc proc
 mount --bind -o ro proc/sys proc/sys
 mount -t sysfs -o ro sysfs sys
 mount -t cgroup2 cgroup2 sys/fs/cgroup
-for folder in dev run tmp var/tmp var/log mnt; do mount -t tmpfs -o mode=755 tmpfs "$folder"; done
+for directory in dev run tmp var/tmp var/log mnt; do mount -t tmpfs -o mode=755 tmpfs "$directory"; done
 chmod 1777 tmp var/tmp
 cp -a /dev/{null,zero,full,random,urandom,tty} dev
 mkdir dev/{pts,shm}
@@ -45,7 +45,7 @@ rm -rf etc/systemd/system/* {,usr/}lib/systemd/{system/*.wants,system-generators
 rm -f usr/sbin/policy-rc.d etc/dpkg/dpkg.cfg.d/* usr/local/bin/kunci
 : >etc/machine-id
 # A database of dpkg and apt that has only what the package depends on. The machine's own may change while this runs.
-for folder in var/lib/{dpkg,apt} var/cache/apt etc/apt; do mount -t tmpfs -o mode=755 tmpfs "$folder"; done
+for directory in var/lib/{dpkg,apt} var/cache/apt etc/apt; do mount -t tmpfs -o mode=755 tmpfs "$directory"; done
 mkdir -p var/lib/dpkg/{info,updates} var/lib/apt/lists etc/apt/{apt.conf,preferences,sources.list}.d
 for package in adduser libc6 libgcc-s1 libstdc++6; do
     printf 'Package: %s\nStatus: install ok installed\nVersion: 1\nArchitecture: all\nMaintainer: -\nDescription: -\n\n' "$package"

@@ -5,7 +5,7 @@ page "Containers"
 page "Three nodes with compose"
 
 echo "the cluster comes back from its volumes, with healthy nodes and larger tokens"
-token() { kunci exec tokens --patience 1m -- printenv KUNCI_FENCING_TOKEN; }
+token() { kunci exec tokens --retry-timeout 1m -- printenv KUNCI_FENCING_TOKEN; }
 docker compose up --detach
 before=$(token)
 docker compose down

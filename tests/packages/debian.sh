@@ -4,7 +4,7 @@ trap '(($? == 0)) || journalctl --no-pager --lines 80' EXIT
 unit() { systemctl show --value --property "$1" kunci; }
 has_changed() { [[ $(unit "$1") != "$2" ]]; }
 journal_has() { journalctl --sync && journalctl --unit "$1" | grep "$2"; }
-token() { kunci exec tokens --patience 1m -- printenv KUNCI_FENCING_TOKEN; }
+token() { kunci exec tokens --retry-timeout 1m -- printenv KUNCI_FENCING_TOKEN; }
 cd "$SANDBOX"
 ln -s "$PACKAGES"/*.deb .
 
@@ -69,7 +69,7 @@ systemctl kill --kill-whom=main --signal=KILL kunci
 eventually has_changed NRestarts 0
 token
 mkdir /run/systemd/system/kunci.service.d
-printf '[Service]\nWatchdogSec=4\nTimeoutAbortSec=1\n' >/run/systemd/system/kunci.service.d/impatient.conf
+printf '[Service]\nWatchdogSec=4\nTimeoutAbortSec=1\n' >/run/systemd/system/kunci.service.d/short_timeout.conf
 systemctl daemon-reload
 systemctl restart kunci
 rm -r /run/systemd/system/kunci.service.d

@@ -16,7 +16,7 @@ is "$(kubectl logs job/first | grep -cx '[0-9]\+') $(kubectl logs job/second | g
 
 page "A lost volume"
 echo "a lock outlives a rolling restart, in which every pod gets a new address"
-kunci acquire kept --owner me --ttl 10m --patience 1m
+kunci acquire kept --owner me --ttl 10m --retry-timeout 1m
 kubectl --namespace kunci rollout restart statefulset/kunci
 kubectl --namespace kunci port-forward service/kunci 7400
 eventually is_held kept

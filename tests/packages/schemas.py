@@ -15,8 +15,8 @@ KUBERNETES_VERSIONS = ["1.31", "1.37"]
 
 
 def sbom(file: Path) -> None:
-    folder = Path(find_spec("cyclonedx").origin).parent / "schema/_res"
-    schemas = {path.name: json.loads(path.read_text()) for path in folder.glob("*.schema.json")}
+    directory = Path(find_spec("cyclonedx").origin).parent / "schema/_res"
+    schemas = {path.name: json.loads(path.read_text()) for path in directory.glob("*.schema.json")}
     base = "http://cyclonedx.org/schema/"
     registry = Registry().with_resources((base + name, Resource.from_contents(one)) for name, one in schemas.items())
     document = json.loads(file.read_text())

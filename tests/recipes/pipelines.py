@@ -28,9 +28,9 @@ class Pipelines(Case):
     def test_the_page_shows_the_files_and_their_checkers_accept_them(self):
         self.assertEqual(block("ci.md", "runs-on"), GITHUB)
         self.assertEqual(block("ci.md", "stage: deploy"), GITLAB)
-        folder = self.repository()
-        self.start("actionlint -shellcheck= -pyflakes= .github/workflows/deploy.yml", folder).ends_with(0)
-        self.start("check-jsonschema --builtin-schema vendor.gitlab-ci .gitlab-ci.yml", folder).ends_with(0)
+        directory = self.repository()
+        self.start("actionlint -shellcheck= -pyflakes= .github/workflows/deploy.yml", directory).ends_with(0)
+        self.start("check-jsonschema --builtin-schema vendor.gitlab-ci .gitlab-ci.yml", directory).ends_with(0)
 
     def test_a_person_and_jobs_of_both_systems_deploy_one_after_the_other(self):
         secret, variables = self.cluster.secret("ci"), self.cluster.variables

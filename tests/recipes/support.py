@@ -19,7 +19,7 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
 # Nothing here takes this long, even on a busy machine.
-PATIENCE_S = 90
+TIMEOUT_S = 90
 
 # Notes that it has begun, and ends when the test lets it. It fails when it isn't alone.
 WORK = """#!/bin/sh
@@ -32,10 +32,10 @@ rmdir "{0}/busy"
 
 def until(what, look):
     """Waits until `look` gives something."""
-    end = time.monotonic() + PATIENCE_S
+    end = time.monotonic() + TIMEOUT_S
     while not (seen := look()):
         if time.monotonic() > end:
-            raise AssertionError(f"not so after {PATIENCE_S} s: {what}")
+            raise AssertionError(f"not so after {TIMEOUT_S} s: {what}")
         time.sleep(0.05)
     return seen
 
@@ -51,15 +51,15 @@ def block(page, words):
 class Script:
     """Lines of shell that run in a process group of their own."""
 
-    def __init__(self, lines, folder, variables):
+    def __init__(self, lines, directory, variables):
         self.lines = lines
         self.output = tempfile.NamedTemporaryFile("r")
         # No setting of the person who runs this takes part.
-        variables = {"PATH": os.environ["PATH"], "HOME": str(folder), **variables}
+        variables = {"PATH": os.environ["PATH"], "HOME": str(directory), **variables}
         with open(self.output.name, "a") as output:
             self.process = subprocess.Popen(
                 ["bash", "-ec", lines],
-                cwd=folder,
+                cwd=directory,
                 env=variables,
                 stdin=subprocess.DEVNULL,
                 stdout=output,
@@ -73,7 +73,7 @@ class Script:
     def ends_with(self, code):
         """Waits for that exit code, and gives all output."""
         with contextlib.suppress(subprocess.TimeoutExpired):
-            self.process.wait(PATIENCE_S)
+            self.process.wait(TIMEOUT_S)
         found = self.process.returncode
         assert found == code, f"`{self.lines}` ended with {found}, expected {code}:\n{self.said()}"
         return self.said()
@@ -94,21 +94,21 @@ class Cluster:
 
     def __init__(self, stack):
         self.stack = stack
-        self.folder = Path(stack.enter_context(tempfile.TemporaryDirectory(ignore_cleanup_errors=True)))
+        self.directory = Path(stack.enter_context(tempfile.TemporaryDirectory(ignore_cleanup_errors=True)))
         high, low = divmod(os.getpid() % 0xFE00, 0x100)
         hosts = {node: f"127.{high + 1}.{low}.{node}" for node in (1, 2, 3)}
         self.addresses = [f"{host}:9400" for host in hosts.values()]
-        self.variables = {"KUNCI_ENDPOINTS": ",".join(self.addresses), "KUNCI_CA_FILE": f"{self.folder}/ca.pem"}
+        self.variables = {"KUNCI_ENDPOINTS": ",".join(self.addresses), "KUNCI_CA_FILE": f"{self.directory}/ca.pem"}
         self.start("kunci cert ca").ends_with(0)
         for node, host in hosts.items():
             self.start(f"kunci cert node {node} --host {host}").ends_with(0)
             server = f"exec kunci server --wait-for-cluster --data {node} --listen {host}:9400 --peer {host}:9401"
-            script = Script(f"{server} --tls-cert node-{node}.pem --tls-key node-{node}.key", self.folder, {})
+            script = Script(f"{server} --tls-cert node-{node}.pem --tls-key node-{node}.key", self.directory, {})
             stack.callback(script.close)
-        self.start(f"kunci cluster form --admin-token-file admin.token --patience {PATIENCE_S}s").ends_with(0)
+        self.start(f"kunci cluster form --admin-token-file admin.token --retry-timeout {TIMEOUT_S}s").ends_with(0)
 
     def start(self, lines, **variables):
-        script = Script(lines, self.folder, {**self.variables, **variables})
+        script = Script(lines, self.directory, {**self.variables, **variables})
         self.stack.callback(script.close)
         return script
 
@@ -117,17 +117,17 @@ class Cluster:
         return self.start(lines, KUNCI_ACCESS_TOKEN_FILE="admin.token", **variables).ends_with(0)
 
     def secret(self, name):
-        return (self.folder / f"{name}.token").read_text().strip()
+        return (self.directory / f"{name}.token").read_text().strip()
 
     def get(self, path, address=None):
         """The body of a node's answer, once it can give one."""
         headers = {"Authorization": f"Bearer {self.secret('admin')}"}
         request = urllib.request.Request(f"https://{address or self.addresses[0]}{path}", headers=headers)
-        tls = urllib.request.HTTPSHandler(context=ssl.create_default_context(cafile=self.folder / "ca.pem"))
+        tls = urllib.request.HTTPSHandler(context=ssl.create_default_context(cafile=self.directory / "ca.pem"))
         opener = urllib.request.build_opener(tls, urllib.request.ProxyHandler({}))
 
         def ask():
-            with contextlib.suppress(OSError), opener.open(request, timeout=PATIENCE_S) as answer:
+            with contextlib.suppress(OSError), opener.open(request, timeout=TIMEOUT_S) as answer:
                 return answer.read().decode()
 
         return until(f"{path} is answered", ask)
@@ -148,30 +148,30 @@ class Case(unittest.TestCase):
     cluster: Cluster
 
     def setUp(self):
-        self.folder = Path(self.enterContext(tempfile.TemporaryDirectory(ignore_cleanup_errors=True)))
+        self.directory = Path(self.enterContext(tempfile.TemporaryDirectory(ignore_cleanup_errors=True)))
         self.numbers = itertools.count()
 
     def checkout(self, files):
         """A directory with these files, and with the work as `deploy.sh`."""
-        folder = self.folder / f"checkout-{next(self.numbers)}"
-        for name, text in {"deploy.sh": WORK.format(self.folder), **files}.items():
-            (folder / name).parent.mkdir(parents=True, exist_ok=True)
-            (folder / name).write_text(text)
-        (folder / "deploy.sh").chmod(0o755)
-        return folder
+        directory = self.directory / f"checkout-{next(self.numbers)}"
+        for name, text in {"deploy.sh": WORK.format(self.directory), **files}.items():
+            (directory / name).parent.mkdir(parents=True, exist_ok=True)
+            (directory / name).write_text(text)
+        (directory / "deploy.sh").chmod(0o755)
+        return directory
 
-    def start(self, lines, folder, **variables):
-        script = Script(lines, folder, variables)
+    def start(self, lines, directory, **variables):
+        script = Script(lines, directory, variables)
         self.addCleanup(script.close)
         return script
 
     def begun(self):
         """One line for each time that the work has begun."""
-        path = self.folder / "begun"
+        path = self.directory / "begun"
         return path.read_text().splitlines() if path.exists() else []
 
     def let_work_end(self):
-        (self.folder / "go").touch()
+        (self.directory / "go").touch()
 
     def until_while_running(self, what, look, *scripts):
         def look_or_fail():

@@ -53,7 +53,7 @@ class Terraform(Case):
         self.store = self.enterContext(StateServer())
         self.addCleanup(self.store.shutdown)
         self.node = self.cluster.follower()
-        (self.folder / "terraform").symlink_to(shutil.which(self.program))
+        (self.directory / "terraform").symlink_to(shutil.which(self.program))
         self.addCleanup(self.free_lock)
 
     def free_lock(self):
@@ -66,12 +66,12 @@ class Terraform(Case):
         backend = block(PAGE, 'backend "http"')
         backend = backend.replace("https://state.example.com", f"http://127.0.0.1:{self.store.server_port}")
         files = {"main.tf": backend + CONFIGURATION, "terraform.token": self.cluster.secret(caller)}
-        folder = self.checkout({**files, "ca.pem": (self.cluster.folder / "ca.pem").read_text()})
+        directory = self.checkout({**files, "ca.pem": (self.cluster.directory / "ca.pem").read_text()})
         settings = block(PAGE, "export TF_HTTP_LOCK_ADDRESS").replace("kunci.example.com:7400", self.node)
         return self.start(
             settings.replace("ttl=1h", f"ttl={ttl}") + "terraform init >/dev/null\n" + lines,
-            folder,
-            PATH=f"{self.folder}:{os.environ['PATH']}",
+            directory,
+            PATH=f"{self.directory}:{os.environ['PATH']}",
             CHECKPOINT_DISABLE="1",
             TF_CLI_ARGS="-no-color",
             TF_CLI_ARGS_apply="-auto-approve",

@@ -15,7 +15,7 @@ use std::sync::Mutex;
 use std::time::{Duration, Instant};
 use tokio_util::sync::CancellationToken;
 
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 fn acquire(http: SocketAddr, resource: &str, owner: &str, id: &str) -> std::io::Result<(u16, Value)> {
     let body =
@@ -28,9 +28,9 @@ fn release(http: SocketAddr, resource: &str, grant: &Value) -> std::io::Result<(
 }
 
 /// All files of an audit log, oldest first, as text.
-fn text_of(folder: &Path) -> String {
+fn text_of(directory: &Path) -> String {
     let mut names: Vec<PathBuf> =
-        std::fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()).collect();
+        std::fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path()).collect();
     names.retain(|path| {
         let name = path.file_name().unwrap().to_string_lossy();
         name.starts_with("audit") && name.ends_with(".jsonl")
@@ -41,8 +41,8 @@ fn text_of(folder: &Path) -> String {
     names.iter().filter_map(|path| std::fs::read_to_string(path).ok()).collect()
 }
 
-fn records(folder: &Path) -> Vec<Value> {
-    let whole = text_of(folder);
+fn records(directory: &Path) -> Vec<Value> {
+    let whole = text_of(directory);
     whole
         .lines()
         .map(|line| serde_json::from_str(line).unwrap_or_else(|why| panic!("{why}: {line}")))
@@ -50,9 +50,9 @@ fn records(folder: &Path) -> Vec<Value> {
 }
 
 /// Waits until a record with this token and kind is there.
-fn recorded(folder: &Path, kind: &str, token: &Value) -> Value {
+fn recorded(directory: &Path, kind: &str, token: &Value) -> Value {
     until(&format!("{kind} {token} is recorded"), || {
-        let text = text_of(folder);
+        let text = text_of(directory);
         let lines = text.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
         lines.into_iter().find(|record| record["kind"] == kind && record["fencingToken"] == *token)
     })
@@ -101,8 +101,8 @@ fn client(number: usize, http: SocketAddr, received: &Mutex<ReceivedAnswers>, st
 /// once, in log order and without a gap, and no secret is in the files.
 #[test]
 fn after_kills_nothing_is_missing_and_nothing_is_there_twice() {
-    let folder = tempfile::tempdir().unwrap();
-    let (data, port) = (folder.path().join("data"), free_port());
+    let directory = tempfile::tempdir().unwrap();
+    let (data, port) = (directory.path().join("data"), free_port());
     // Small files, so that the log is rotated.
     let flags = ["--audit-file-bytes-max", "65536"];
     let mut node = Node::serving(&data, port, &flags);
@@ -178,8 +178,8 @@ fn after_kills_nothing_is_missing_and_nothing_is_there_twice() {
 /// `--held` reads the holder from the files, whether the node runs or not, with the events before and after.
 #[test]
 fn who_held_a_resource_at_a_time_is_answered_from_the_files() {
-    let folder = tempfile::tempdir().unwrap();
-    let data = folder.path().join("data");
+    let directory = tempfile::tempdir().unwrap();
+    let data = directory.path().join("data");
     let node = Node::serving(&data, free_port(), &[]);
     let http = node.http();
     let (_, first) = acquire(http, "orders%2F42", "worker-7", "a").unwrap();
@@ -215,7 +215,7 @@ fn who_held_a_resource_at_a_time_is_answered_from_the_files() {
     );
     let (_, said) = kunci(&["audit", "--data", &data_text, "--owner", "worker-9", "--last", "1", "--json"]);
     assert_eq!(serde_json::from_str::<Value>(&said).unwrap()["kind"], "forced", "{said}");
-    let (code, said) = kunci(&["audit", "--data", &folder.path().display().to_string()]);
+    let (code, said) = kunci(&["audit", "--data", &directory.path().display().to_string()]);
     assert_eq!(code, Some(2), "{said}");
     assert!(said.contains("there is no audit log in"), "{said}");
 }
@@ -223,8 +223,8 @@ fn who_held_a_resource_at_a_time_is_answered_from_the_files() {
 /// `--follow` continues in the next file, and the node serves its records newest first.
 #[test]
 fn records_are_followed_and_served() {
-    let folder = tempfile::tempdir().unwrap();
-    let data = folder.path().join("data");
+    let directory = tempfile::tempdir().unwrap();
+    let data = directory.path().join("data");
     let node = Node::serving(&data, free_port(), &["--audit-file-bytes-max", "65536", "--audit-renewals"]);
     let http = node.http();
     let (_, grant) = acquire(http, "followed", "w", "f").unwrap();
@@ -272,10 +272,10 @@ fn records_are_followed_and_served() {
 /// memory.
 #[test]
 fn a_full_disk_under_the_audit_log_stalls_no_lock() {
-    let folder = tempfile::tempdir().unwrap();
-    let disk = SmallDisk::mount(folder.path(), 256);
-    let data = folder.path().join("data");
-    let node = Node::serving(&data, free_port(), &["--audit-folder", &disk.path.display().to_string()]);
+    let directory = tempfile::tempdir().unwrap();
+    let disk = SmallDisk::mount(directory.path(), 256);
+    let data = directory.path().join("data");
+    let node = Node::serving(&data, free_port(), &["--audit-dir", &disk.path.display().to_string()]);
     let http = node.http();
     std::fs::write(disk.path.join("ballast"), vec![1; 1 << 20]).unwrap_err();
     let mut tokens = Vec::new();
@@ -311,12 +311,12 @@ fn a_full_disk_under_the_audit_log_stalls_no_lock() {
 /// The address in the records is the client's own, also where the leader got the call from another node.
 #[test]
 fn the_address_of_a_client_survives_being_passed_on() {
-    let folder = tempfile::tempdir().unwrap();
+    let directory = tempfile::tempdir().unwrap();
     let ports = [(); 3].map(|()| (free_port(), free_port()));
     let nodes: Vec<Node> = (0..3)
         .map(|at| {
             let peer = format!("127.0.0.1:{}", ports[at].1);
-            let data = folder.path().join(format!("n{at}"));
+            let data = directory.path().join(format!("n{at}"));
             Node::spawn(&data, ports[at].0, &["--peer", &peer, "--wait-for-cluster"])
         })
         .collect();
@@ -350,7 +350,7 @@ fn the_address_of_a_client_survives_being_passed_on() {
     );
     assert!(answer.contains("\"acquired\":true"), "{answer}");
     for at in 0..3 {
-        let data = folder.path().join(format!("n{at}"));
+        let data = directory.path().join(format!("n{at}"));
         let record = until("the grant is recorded", || {
             let text = text_of(&data);
             let mut records = text.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
@@ -369,7 +369,7 @@ fn call_from(from: SocketAddr, to: SocketAddr, request: &str) -> String {
     bind(&socket, &from).unwrap();
     connect(&socket, &to).unwrap();
     let mut stream = TcpStream::from(socket);
-    stream.set_read_timeout(Some(PATIENCE)).unwrap();
+    stream.set_read_timeout(Some(TIMEOUT)).unwrap();
     stream.write_all(request.as_bytes()).unwrap();
     let mut answer = String::new();
     stream.read_to_string(&mut answer).unwrap();

@@ -8,22 +8,22 @@ use std::process::Command;
 #[test]
 fn the_nightly_timer_is_valid_and_its_command_saves_a_backup() {
     let units = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../deploy/systemd");
-    let folder = tempfile::tempdir().unwrap();
+    let directory = tempfile::tempdir().unwrap();
     for name in ["kunci-backup.service", "kunci-backup.timer"] {
         let unit = std::fs::read_to_string(units.join(name)).unwrap();
-        std::fs::write(folder.path().join(name), unit.replace("/usr/bin/kunci", kunci_harness::program()))
+        std::fs::write(directory.path().join(name), unit.replace("/usr/bin/kunci", kunci_harness::program()))
             .unwrap();
     }
     let mut verify = Command::new("systemd-analyze");
     verify
         .args(["verify", "--man=no", "kunci-backup.service", "kunci-backup.timer"])
-        .current_dir(folder.path());
+        .current_dir(directory.path());
     let verified = verify.output().unwrap();
     assert!(verified.status.success() && !words(&verified).contains("kunci-backup"), "{}", words(&verified));
     let node = Server::start();
-    let service = std::fs::read_to_string(folder.path().join("kunci-backup.service")).unwrap();
+    let service = std::fs::read_to_string(directory.path().join("kunci-backup.service")).unwrap();
     let command = service.lines().find_map(|line| line.strip_prefix("ExecStart=")).unwrap();
-    let backups = folder.path().join("backups");
+    let backups = directory.path().join("backups");
     std::fs::create_dir(&backups).unwrap();
 
     // In a systemd unit, a literal `$` or `%` is written twice.

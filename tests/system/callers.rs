@@ -13,9 +13,9 @@ pub(crate) struct Callers {
 }
 
 impl Callers {
-    /// Forms a cluster of this node. Each access token is also in a file of `folder`, with its caller's name.
-    pub(crate) fn form(node: &Single, folder: &Path) -> Self {
-        let file = |name: &str| folder.join(name).display().to_string();
+    /// Forms a cluster of this node. Each access token is also in a file of `directory`, with its caller's name.
+    pub(crate) fn form(node: &Single, directory: &Path) -> Self {
+        let file = |name: &str| directory.join(name).display().to_string();
         done(&format!("cluster init --endpoints {} --admin-token-file {}", node.url(), file("admin")));
         let as_admin = format!("--endpoints {} --access-token-file {}", node.url(), file("admin"));
         let mut role = Command::new(kunci_harness::program());

@@ -55,8 +55,8 @@ fn client(number: usize, http: SocketAddr, received: &Mutex<ReceivedAnswers>, st
 /// and lease id. This tests the guarantees S2 (tokens grow), S4 (what is acknowledged is on disk) and S5 (one grant per request).
 #[test]
 fn nothing_acknowledged_is_lost_when_the_node_is_killed() {
-    let folder = tempfile::tempdir().unwrap();
-    let data = folder.path().join("data");
+    let directory = tempfile::tempdir().unwrap();
+    let data = directory.path().join("data");
     let port = free_port();
     let mut node = Node::serving(&data, port, &[]);
     let http = node.http();
@@ -114,8 +114,8 @@ fn nothing_acknowledged_is_lost_when_the_node_is_killed() {
 /// that it acknowledged.
 #[test]
 fn a_full_disk_ends_the_node_in_plain_words_and_loses_nothing() {
-    let folder = tempfile::tempdir().unwrap();
-    let disk = SmallDisk::mount(folder.path(), DISK_MIB << 10);
+    let directory = tempfile::tempdir().unwrap();
+    let disk = SmallDisk::mount(directory.path(), DISK_MIB << 10);
     let data = disk.path.join("data");
     let mut node = Node::serving(&data, free_port(), &[]);
     let ballast = disk.path.join("ballast");

@@ -30,9 +30,9 @@ fn checked(server: &RedisServer) -> (i32, Value) {
 /// and admits the old ones.
 #[test]
 fn check_finds_a_token_that_the_cluster_has_not_given_out() {
-    let folder = tempfile::tempdir().unwrap();
-    let server = RedisServer::start(folder.path(), &["--appendonly", "yes", "--appendfsync", "always"]);
-    let node = Node::serving(&folder.path().join("data"), free_port(), &[]);
+    let directory = tempfile::tempdir().unwrap();
+    let server = RedisServer::start(directory.path(), &["--appendonly", "yes", "--appendfsync", "always"]);
+    let node = Node::serving(&directory.path().join("data"), free_port(), &[]);
     let url = format!("http://{}", node.http());
     let check = || kunci(&["check", "--redis", &server.url(), "--endpoints", &url]);
     assert_eq!(kunci(&["install", "--redis", &server.url()]).0, 0);
@@ -56,8 +56,8 @@ fn set(server: &RedisServer, name: &str, value: &str) {
 
 #[test]
 fn the_fence_is_installed_and_checked_by_two_commands() {
-    let folder = tempfile::tempdir().unwrap();
-    let server = RedisServer::start(folder.path(), &["--appendonly", "yes", "--appendfsync", "always"]);
+    let directory = tempfile::tempdir().unwrap();
+    let server = RedisServer::start(directory.path(), &["--appendonly", "yes", "--appendfsync", "always"]);
     let (code, report) = checked(&server);
     assert_eq!((code, codes(&report)), (1, vec!["not_installed"]), "{report}");
 
@@ -80,8 +80,8 @@ fn the_fence_is_installed_and_checked_by_two_commands() {
 
 #[test]
 fn settings_that_put_kept_tokens_at_risk_are_found() {
-    let folder = tempfile::tempdir().unwrap();
-    let server = RedisServer::start(folder.path(), &[]);
+    let directory = tempfile::tempdir().unwrap();
+    let server = RedisServer::start(directory.path(), &[]);
     assert_eq!(kunci(&["install", "--redis", &server.url()]).0, 0);
     let (code, report) = checked(&server);
     assert_eq!((code, codes(&report)), (0, vec!["no_append_only_file"]), "{report}");
@@ -102,8 +102,8 @@ fn settings_that_put_kept_tokens_at_risk_are_found() {
 
 #[test]
 fn in_a_cluster_every_primary_is_asked() {
-    let folder = tempfile::tempdir().unwrap();
-    let server = RedisServer::start(folder.path(), &["--cluster-enabled", "yes"]);
+    let directory = tempfile::tempdir().unwrap();
+    let server = RedisServer::start(directory.path(), &["--cluster-enabled", "yes"]);
     cmd("CLUSTER").arg(&["ADDSLOTSRANGE", "0", "16383"]).exec(&mut server.connect()).unwrap();
     let (code, out, err) = kunci(&["install", "--redis", &server.url()]);
     assert_eq!((code, out.lines().count()), (0, 1), "{out}{err}");
@@ -113,8 +113,8 @@ fn in_a_cluster_every_primary_is_asked() {
 
 #[test]
 fn the_library_can_be_loaded_by_hand() {
-    let folder = tempfile::tempdir().unwrap();
-    let server = RedisServer::start(folder.path(), &[]);
+    let directory = tempfile::tempdir().unwrap();
+    let server = RedisServer::start(directory.path(), &[]);
     let (code, library, _) = kunci(&["print"]);
     assert_eq!(code, 0);
     let name: String =
@@ -135,8 +135,8 @@ fn a_server_that_is_not_there_and_one_that_is_not_meant_end_in_different_codes()
         let (code, _, err) = kunci(&["check", "--redis", url]);
         assert_eq!(code, 2, "{url}: {err}");
     }
-    let folder = tempfile::tempdir().unwrap();
-    let server = RedisServer::start(folder.path(), &["--requirepass", "secret"]);
+    let directory = tempfile::tempdir().unwrap();
+    let server = RedisServer::start(directory.path(), &["--requirepass", "secret"]);
     let (code, _, err) = kunci(&["check", "--redis", &server.url()]);
     assert_eq!(code, 1, "{err}");
     assert!(err.contains("NOAUTH"), "{err}");
@@ -150,13 +150,13 @@ fn every_command_of_the_page_does_what_it_shows() {
     let page = include_str!("../../docs/fence-redis.md");
     let steps = steps(page);
     assert!(steps.len() >= 15, "only {} commands were found", steps.len());
-    let folder = tempfile::tempdir().unwrap();
-    let server = RedisServer::start(folder.path(), &["--appendonly", "yes", "--appendfsync", "always"]);
+    let directory = tempfile::tempdir().unwrap();
+    let server = RedisServer::start(directory.path(), &["--appendonly", "yes", "--appendfsync", "always"]);
     let port = server.url().rsplit(':').next().unwrap().to_owned();
-    let node = Node::serving(&folder.path().join("node"), free_port(), &[]);
+    let node = Node::serving(&directory.path().join("node"), free_port(), &[]);
 
     // A `redis-cli` script that adds the test's port. A shell function wouldn't reach the shells that `kunci exec` starts.
-    let own = folder.path().join("bin");
+    let own = directory.path().join("bin");
     std::fs::create_dir(&own).unwrap();
     std::fs::write(own.join("redis-cli"), format!("#!/bin/sh\nexec /usr/bin/redis-cli -p {port} \"$@\"\n"))
         .unwrap();
@@ -166,11 +166,12 @@ fn every_command_of_the_page_does_what_it_shows() {
     }
     let built = std::path::PathBuf::from(kunci_harness::program());
     let path = std::env::var_os("PATH").unwrap_or_default();
-    let folders = [own, built.parent().unwrap().to_owned()].into_iter().chain(std::env::split_paths(&path));
+    let directories =
+        [own, built.parent().unwrap().to_owned()].into_iter().chain(std::env::split_paths(&path));
     let output = Command::new("timeout")
         .args(["60", "bash", "-c", &script])
-        .current_dir(folder.path())
-        .env("PATH", std::env::join_paths(folders).unwrap())
+        .current_dir(directory.path())
+        .env("PATH", std::env::join_paths(directories).unwrap())
         .env("REDIS_URL", server.url())
         .env("KUNCI_ENDPOINTS", node.http().to_string())
         .stdin(Stdio::null())

@@ -25,7 +25,7 @@ impl Drop for Server {
 
 /// All machines of the page.
 struct Machines {
-    folder: tempfile::TempDir,
+    directory: tempfile::TempDir,
     servers: BTreeMap<String, Server>,
     /// The variables that the operator's shell has set.
     variables: BTreeMap<String, String>,
@@ -33,13 +33,13 @@ struct Machines {
 
 impl Machines {
     fn new() -> Self {
-        Self { folder: tempfile::tempdir().unwrap(), servers: BTreeMap::new(), variables: BTreeMap::new() }
+        Self { directory: tempfile::tempdir().unwrap(), servers: BTreeMap::new(), variables: BTreeMap::new() }
     }
 
-    fn folder_of(&self, machine: &str) -> PathBuf {
-        let folder = self.folder.path().join(if machine.is_empty() { "operator" } else { machine });
-        std::fs::create_dir_all(&folder).unwrap();
-        folder
+    fn directory_of(&self, machine: &str) -> PathBuf {
+        let directory = self.directory.path().join(if machine.is_empty() { "operator" } else { machine });
+        std::fs::create_dir_all(&directory).unwrap();
+        directory
     }
 
     /// A program in a machine's directory, with the built `kunci` first on the path.
@@ -48,7 +48,7 @@ impl Machines {
         let built = PathBuf::from(kunci_harness::program());
         let path = std::iter::once(built.parent().unwrap().to_owned()).chain(std::env::split_paths(&own));
         let mut command = Command::new(program);
-        command.current_dir(self.folder_of(machine)).stdin(Stdio::null());
+        command.current_dir(self.directory_of(machine)).stdin(Stdio::null());
         command.env("PATH", std::env::join_paths(path).unwrap());
         // The page's addresses are loopback here, and a node on loopback would form a cluster of its own.
         command.env("KUNCI_WAIT_FOR_CLUSTER", "true");
@@ -75,7 +75,8 @@ impl Machines {
             command.strip_prefix("scp ").and_then(|copy| copy.strip_suffix(':')?.rsplit_once(' '))
         {
             for file in files.split(' ') {
-                std::fs::copy(self.folder_of("").join(file), self.folder_of(machine).join(file)).unwrap();
+                std::fs::copy(self.directory_of("").join(file), self.directory_of(machine).join(file))
+                    .unwrap();
             }
             return String::new();
         }
@@ -142,7 +143,7 @@ impl Machines {
     }
 
     fn log_of(&self, machine: &str) -> PathBuf {
-        self.folder.path().join(format!("{machine}.log"))
+        self.directory.path().join(format!("{machine}.log"))
     }
 
     fn logs(&self) -> String {

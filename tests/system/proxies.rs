@@ -163,15 +163,15 @@ fn behind(program: &str, arguments: &[&str], file: &str) {
 }
 
 /// nginx' settings outside its file. It removes its `pid` file when it ends.
-fn in_folder(folder: &Path) -> String {
-    format!("daemon off; master_process off; pid {}/nginx.pid;", folder.display())
+fn in_directory(directory: &Path) -> String {
+    format!("daemon off; master_process off; pid {}/nginx.pid;", directory.display())
 }
 
 #[test]
 fn nginx_serves_kunci_with_the_documented_file() {
     if is_alone() {
-        let folder = tempfile::tempdir().unwrap();
-        behind("/usr/sbin/nginx", &["-g", &in_folder(folder.path()), "-c"], "nginx.conf");
+        let directory = tempfile::tempdir().unwrap();
+        behind("/usr/sbin/nginx", &["-g", &in_directory(directory.path()), "-c"], "nginx.conf");
     }
 }
 
@@ -183,7 +183,7 @@ fn haproxy_serves_kunci_with_the_documented_file() {
 }
 
 /// nginx and HAProxy with idle limits of an hour, on both sides.
-const PATIENT: [(&str, &str); 2] = [
+const LONG_TIMEOUTS: [(&str, &str); 2] = [
     (
         "nginx",
         "events {}
@@ -230,8 +230,8 @@ fn a_call_succeeds_after_the_node_closed_a_connection_that_the_proxy_kept() {
     let data = tempfile::tempdir().unwrap();
     let flags = ["--http-hosts", OWN.0, "--peer", "127.0.0.1:0", "--http-idle-ms-max", "500"];
     let _node = Node::spawn(&data.path().join("node"), 7400, &flags);
-    let globals = in_folder(data.path());
-    for (program, text) in PATIENT {
+    let globals = in_directory(data.path());
+    for (program, text) in LONG_TIMEOUTS {
         let file = data.path().join(program);
         std::fs::write(&file, text).unwrap();
         let arguments: &[&str] = if program == "nginx" { &["-g", &globals, "-c"] } else { &["-db", "-f"] };
@@ -269,7 +269,7 @@ fn events_come_at_once_through_an_nginx_that_knows_nothing_of_them() {
     let server = "server { listen 8080; location / { proxy_pass http://127.0.0.1:7400; } }";
     std::fs::write(&file, format!("events {{}} http {{ access_log off; {server} }}")).unwrap();
     let mut nginx = Command::new("/usr/sbin/nginx");
-    nginx.args(["-g", &in_folder(data.path()), "-c"]).arg(&file);
+    nginx.args(["-g", &in_directory(data.path()), "-c"]).arg(&file);
     let _proxy = Proxy(nginx.spawn().unwrap());
     let plain = |path: &str| {
         let mut stream = TcpStream::connect(PROXY).ok()?;

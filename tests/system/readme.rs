@@ -18,12 +18,12 @@ impl Drop for Node {
 }
 
 /// Runs this program in this directory, with the built `kunci` first on the path and a node on another port.
-fn in_folder(program: &str, folder: &Path, ports: &Ports) -> Command {
+fn in_directory(program: &str, directory: &Path, ports: &Ports) -> Command {
     let mut command = Command::new(program);
     let own = std::env::var_os("PATH").unwrap_or_default();
     let built = PathBuf::from(kunci_harness::program());
     let path = std::iter::once(built.parent().unwrap().to_owned()).chain(std::env::split_paths(&own));
-    command.current_dir(folder).stdin(Stdio::null());
+    command.current_dir(directory).stdin(Stdio::null());
     command.env("PATH", std::env::join_paths(path).unwrap());
     command.env("KUNCI_ENDPOINTS", format!("127.0.0.1:{}", ports.node));
     command
@@ -66,9 +66,9 @@ impl Ports {
 }
 
 /// Starts the cluster that README.md starts, and waits for the whole output that README.md shows.
-fn start_cluster(folder: &Path, ports: &Ports, step: &Step<'_>) -> Node {
-    let path = folder.join("cluster.out");
-    let mut shell = in_folder("bash", folder, ports);
+fn start_cluster(directory: &Path, ports: &Ports, step: &Step<'_>) -> Node {
+    let path = directory.join("cluster.out");
+    let mut shell = in_directory("bash", directory, ports);
     shell.args(["-c", &format!("exec {}", ports.instead(step.command))]);
     let node = Node(shell.stdout(std::fs::File::create(&path).unwrap()).spawn().unwrap());
     let shown = ports.instead(&step.shown.join("\n"));
@@ -83,10 +83,10 @@ fn start_cluster(folder: &Path, ports: &Ports, step: &Step<'_>) -> Node {
 }
 
 /// Starts the node that README.md starts. The shell is replaced, so that the node itself ends with the test.
-fn start_node(folder: &Path, ports: &Ports, command: &str) -> Node {
+fn start_node(directory: &Path, ports: &Ports, command: &str) -> Node {
     let port = ports.node;
-    let log = std::fs::File::create(folder.join("node.log")).unwrap();
-    let mut shell = in_folder("bash", folder, ports);
+    let log = std::fs::File::create(directory.join("node.log")).unwrap();
+    let mut shell = in_directory("bash", directory, ports);
     shell.args(["-c", &format!("exec {command}")]).env("KUNCI_LISTEN", format!("127.0.0.1:{port}"));
     shell.env("KUNCI_PEER", "127.0.0.1:0");
     let node = Node(shell.stdout(log.try_clone().unwrap()).stderr(log).spawn().unwrap());
@@ -100,16 +100,16 @@ fn start_node(folder: &Path, ports: &Ports, command: &str) -> Node {
         }
         std::thread::sleep(Duration::from_millis(50));
     }
-    panic!("`{command}` doesn't serve:\n{}", std::fs::read_to_string(folder.join("node.log")).unwrap());
+    panic!("`{command}` doesn't serve:\n{}", std::fs::read_to_string(directory.join("node.log")).unwrap());
 }
 
 /// Runs all commands in one shell, as a reader would; returns the output of each.
-fn outputs(folder: &Path, ports: &Ports, steps: &[Step<'_>]) -> Vec<String> {
+fn outputs(directory: &Path, ports: &Ports, steps: &[Step<'_>]) -> Vec<String> {
     let mut script = String::new();
     for step in steps {
         writeln!(script, "{}\nprintf '\\036'", ports.instead(step.command)).unwrap();
     }
-    let mut shell = in_folder("timeout", folder, ports);
+    let mut shell = in_directory("timeout", directory, ports);
     let output = shell.args(["60", "bash", "-c", &format!("exec 2>&1\n{script}")]).output().unwrap();
     let text = String::from_utf8(output.stdout).unwrap();
     text.split('\u{1e}').map(|output| output.trim_end().to_owned()).take(steps.len()).collect()
@@ -117,20 +117,20 @@ fn outputs(folder: &Path, ports: &Ports, steps: &[Step<'_>]) -> Vec<String> {
 
 /// Runs all commands of a page, of which there are at least `least`.
 fn check_page(page: &str, least: usize) {
-    let folder = tempfile::tempdir().unwrap();
+    let directory = tempfile::tempdir().unwrap();
     let ports = Ports::free();
     let (mut running, mut others) = (Vec::new(), Vec::new());
     for step in steps(page) {
         if step.command.starts_with("kunci server") {
-            running.push(start_node(folder.path(), &ports, step.command));
+            running.push(start_node(directory.path(), &ports, step.command));
         } else if step.command.starts_with("kunci dev-cluster") {
-            running.push(start_cluster(folder.path(), &ports, &step));
+            running.push(start_cluster(directory.path(), &ports, &step));
         } else {
             others.push(step);
         }
     }
 
-    let outputs = outputs(folder.path(), &ports, &others);
+    let outputs = outputs(directory.path(), &ports, &others);
 
     assert!(others.len() >= least, "only {} commands were found", others.len());
     for (step, found) in others.iter().zip(&outputs) {

@@ -21,17 +21,17 @@ enum By {
 struct Guarded {
     server: RedisServer,
     script: String,
-    _folder: TempDir,
+    _directory: TempDir,
 }
 
 impl Guarded {
     fn start(arguments: &[&str]) -> Self {
-        let folder = tempfile::tempdir().unwrap();
-        let server = RedisServer::start(folder.path(), arguments);
+        let directory = tempfile::tempdir().unwrap();
+        let server = RedisServer::start(directory.path(), arguments);
         let mut to = server.connect();
         cmd("FUNCTION").arg(&["LOAD", "REPLACE", LIBRARY]).exec(&mut to).unwrap();
         let script = cmd("SCRIPT").arg(&["LOAD", SCRIPT]).query(&mut to).unwrap();
-        Self { server, script, _folder: folder }
+        Self { server, script, _directory: directory }
     }
 
     fn writer(&self, by: By) -> Writer {
@@ -366,18 +366,18 @@ fn the_order_of_writes_is_the_order_of_tokens() {
 /// With an append-only file that is synced at each write, a kept token survives a kill, and so does the library.
 #[test]
 fn a_kept_token_survives_a_kill() {
-    let folder = tempfile::tempdir().unwrap();
+    let directory = tempfile::tempdir().unwrap();
     let arguments = ["--appendonly", "yes", "--appendfsync", "always"];
     let set = |server: &RedisServer, token: &str| {
         let call = ["kunci_set", "2", "kunci:fence:{r}", "{r}", token, "v", "EX", "600"];
         cmd("FCALL").arg(&call).query::<String>(&mut server.connect())
     };
-    let server = RedisServer::start(folder.path(), &arguments);
+    let server = RedisServer::start(directory.path(), &arguments);
     cmd("FUNCTION").arg(&["LOAD", LIBRARY]).exec(&mut server.connect()).unwrap();
     assert_eq!(set(&server, "7").unwrap(), "OK");
     drop(server);
 
-    let server = RedisServer::start(folder.path(), &arguments);
+    let server = RedisServer::start(directory.path(), &arguments);
     assert_eq!(numbers(set(&server, "6")), ("r".to_owned(), 6, 7));
     let kept =
         cmd("FCALL_RO").arg(&["kunci_kept", "1", "kunci:fence:{r}"]).query::<String>(&mut server.connect());
@@ -387,8 +387,8 @@ fn a_kept_token_survives_a_kill() {
 /// The limit that the documentation states: a replica that had not heard of a token admits an older one once it leads.
 #[test]
 fn a_replica_that_lags_forgets_a_token_when_it_takes_over() {
-    let (folder, other) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
-    let primary = RedisServer::start(folder.path(), &[]);
+    let (directory, other) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let primary = RedisServer::start(directory.path(), &[]);
     let mut to_primary = primary.connect();
     cmd("FUNCTION").arg(&["LOAD", LIBRARY]).exec(&mut to_primary).unwrap();
     let port = primary.url().rsplit(':').next().unwrap().to_owned();

@@ -1,6 +1,6 @@
 //! A node as a process: settings that it refuses, its log, and its end.
 
-use kunci_harness::processes::in_folder;
+use kunci_harness::processes::in_directory;
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
 use std::path::{Path, PathBuf};
@@ -14,11 +14,11 @@ struct Node {
 }
 
 impl Node {
-    fn spawn(folder: &Path, name: &str, arguments: &[&str]) -> Self {
-        let log = folder.join(format!("{name}.log"));
+    fn spawn(directory: &Path, name: &str, arguments: &[&str]) -> Self {
+        let log = directory.join(format!("{name}.log"));
         let words = std::fs::File::create(&log).unwrap();
         let mut command = Command::new(kunci_harness::program());
-        command.arg("server").args(arguments).current_dir(folder).stdin(Stdio::null());
+        command.arg("server").args(arguments).current_dir(directory).stdin(Stdio::null());
         // The user's own settings mustn't reach this node, and other tests run at the same time.
         command.env_remove("KUNCI_CONFIG").env_remove("KUNCI_LISTEN").env_remove("KUNCI_DATA");
         command.env("KUNCI_PEER", "127.0.0.1:0");
@@ -102,9 +102,9 @@ fn has_waiter(http: SocketAddr) -> bool {
 }
 
 #[test]
-fn an_empty_folder_on_loopback_forms_a_cluster_and_says_so() {
-    let folder = tempfile::tempdir().unwrap();
-    let mut node = Node::spawn(folder.path(), "first", &["--listen", "127.0.0.1:0"]);
+fn an_empty_directory_on_loopback_forms_a_cluster_and_says_so() {
+    let directory = tempfile::tempdir().unwrap();
+    let mut node = Node::spawn(directory.path(), "first", &["--listen", "127.0.0.1:0"]);
     node.address();
 
     let words = node.words();
@@ -113,17 +113,17 @@ fn an_empty_folder_on_loopback_forms_a_cluster_and_says_so() {
     node.signal("TERM");
     assert_eq!(node.wait().code(), Some(0), "{}", node.words());
 
-    let again = Node::spawn(folder.path(), "again", &["--listen", "127.0.0.1:0"]);
+    let again = Node::spawn(directory.path(), "again", &["--listen", "127.0.0.1:0"]);
     again.address();
     assert!(again.words().contains(&format!("node 1 of cluster {cluster}")), "{}", again.words());
 }
 
 #[test]
-fn an_empty_folder_beyond_loopback_forms_nothing_and_waits_to_be_told() {
-    let folder = tempfile::tempdir().unwrap();
+fn an_empty_directory_beyond_loopback_forms_nothing_and_waits_to_be_told() {
+    let directory = tempfile::tempdir().unwrap();
     // Clients use loopback, for the test's sake; the address for peers makes it a node that others can reach.
     let arguments = ["--without-tls", "--listen", "127.0.0.1:0", "--peer", "0.0.0.0:0"];
-    let mut node = Node::spawn(folder.path(), "node", &arguments);
+    let mut node = Node::spawn(directory.path(), "node", &arguments);
     assert!(
         node.says("doesn't form a cluster by itself, since other machines can reach it"),
         "{}",
@@ -144,7 +144,7 @@ fn an_empty_folder_beyond_loopback_forms_nothing_and_waits_to_be_told() {
     assert!(!cluster.contains("0.0.0.0"), "{cluster}");
     let refused = answer(acquire(http, r#"{"clientId":"w"}"#));
     assert!(refused.starts_with("HTTP/1.1 503 ") && refused.contains("\"no_leader\""), "{refused}");
-    assert!(!folder.path().join("kunci-data").exists());
+    assert!(!directory.path().join("kunci-data").exists());
 
     node.signal("TERM");
     assert_eq!(node.wait().code(), Some(0), "{}", node.words());
@@ -152,7 +152,7 @@ fn an_empty_folder_beyond_loopback_forms_nothing_and_waits_to_be_told() {
 
 #[test]
 fn settings_that_do_not_fit_together_are_refused_before_anything_is_opened() {
-    let folder = tempfile::tempdir().unwrap();
+    let directory = tempfile::tempdir().unwrap();
     let cases: [(&[&str], &str); 6] = [
         (&["--peer", "0.0.0.0:0"], "--peer-ca, --peer-cert and --peer-key"),
         (&["--peer-ca", "ca.pem"], "--peer-ca is given without --peer-cert and --peer-key"),
@@ -162,21 +162,21 @@ fn settings_that_do_not_fit_together_are_refused_before_anything_is_opened() {
         (&["--priority", "256"], "a whole number from 0 to 255"),
     ];
     for (arguments, words) in cases {
-        let mut node = Node::spawn(folder.path(), "node", arguments);
+        let mut node = Node::spawn(directory.path(), "node", arguments);
         assert_eq!(node.wait().code(), Some(2), "{arguments:?}: {}", node.words());
         assert!(node.words().contains(words), "{arguments:?}: {}", node.words());
     }
     let tls = ["--peer-ca", "no-ca.pem", "--peer-cert", "no-cert.pem", "--peer-key", "no-key.pem"];
-    let mut node = Node::spawn(folder.path(), "node", &[&["--listen", "127.0.0.1:0"], &tls[..]].concat());
+    let mut node = Node::spawn(directory.path(), "node", &[&["--listen", "127.0.0.1:0"], &tls[..]].concat());
     assert_eq!(node.wait().code(), Some(1), "{}", node.words());
     assert!(node.words().contains("no-ca.pem"), "{}", node.words());
-    assert!(!folder.path().join("kunci-data").exists());
+    assert!(!directory.path().join("kunci-data").exists());
 }
 
 #[test]
 fn an_address_beyond_loopback_is_refused_without_tls() {
-    let folder = tempfile::tempdir().unwrap();
-    let mut node = Node::spawn(folder.path(), "node", &["--listen", "0.0.0.0:0"]);
+    let directory = tempfile::tempdir().unwrap();
+    let mut node = Node::spawn(directory.path(), "node", &["--listen", "0.0.0.0:0"]);
 
     assert_eq!(node.wait().code(), Some(2));
     assert!(node.words().starts_with("kunci: --listen: 0.0.0.0:0 can be reached from other machines"));
@@ -184,23 +184,24 @@ fn an_address_beyond_loopback_is_refused_without_tls() {
 }
 
 #[test]
-fn a_folder_or_an_address_in_use_is_refused_in_plain_words() {
-    let folder = tempfile::tempdir().unwrap();
-    let first = Node::spawn(folder.path(), "first", &["--listen", "127.0.0.1:0"]);
+fn a_directory_or_an_address_in_use_is_refused_in_plain_words() {
+    let directory = tempfile::tempdir().unwrap();
+    let first = Node::spawn(directory.path(), "first", &["--listen", "127.0.0.1:0"]);
     let http = first.address();
 
-    let mut second = Node::spawn(folder.path(), "second", &["--listen", "127.0.0.1:0"]);
+    let mut second = Node::spawn(directory.path(), "second", &["--listen", "127.0.0.1:0"]);
     assert_eq!(second.wait().code(), Some(1));
     let words = second.words();
     let expected = format!("data directory ./kunci-data is in use by process {}", first.process.id());
     assert!(words.contains(&expected), "{words}");
 
-    let mut third = Node::spawn(folder.path(), "third", &["--listen", &http.to_string(), "--data", "other"]);
+    let mut third =
+        Node::spawn(directory.path(), "third", &["--listen", &http.to_string(), "--data", "other"]);
     assert_eq!(third.wait().code(), Some(1));
     assert!(third.words().contains(&format!("listen for clients on {http}: ")), "{}", third.words());
     let peer = first.words().split("members at ").nth(1).unwrap().split(',').next().unwrap().to_owned();
     let mut fourth = Node::spawn(
-        folder.path(),
+        directory.path(),
         "fourth",
         &["--listen", "127.0.0.1:0", "--peer", &peer, "--data", "other"],
     );
@@ -210,13 +211,13 @@ fn a_folder_or_an_address_in_use_is_refused_in_plain_words() {
         "{}",
         fourth.words()
     );
-    assert!(!folder.path().join("other").exists(), "a folder was made for a node that never started");
+    assert!(!directory.path().join("other").exists(), "a directory was made for a node that never started");
 }
 
 #[test]
 fn the_native_protocol_is_served_where_the_node_says_until_it_stops() {
-    let folder = tempfile::tempdir().unwrap();
-    let mut node = Node::spawn(folder.path(), "node", &["--listen", "127.0.0.1:0"]);
+    let directory = tempfile::tempdir().unwrap();
+    let mut node = Node::spawn(directory.path(), "node", &["--listen", "127.0.0.1:0"]);
     node.address();
     let mut holder = request(node.address(), "A a 30 try owner=holder\n");
     let mut granted = [0; 4];
@@ -235,8 +236,8 @@ fn the_native_protocol_is_served_where_the_node_says_until_it_stops() {
 
 #[test]
 fn a_stop_ends_waiting_calls_with_a_retriable_answer() {
-    let folder = tempfile::tempdir().unwrap();
-    let mut node = Node::spawn(folder.path(), "node", &["--listen", "127.0.0.1:0"]);
+    let directory = tempfile::tempdir().unwrap();
+    let mut node = Node::spawn(directory.path(), "node", &["--listen", "127.0.0.1:0"]);
     let http = node.address();
     assert!(answer(acquire(http, r#"{"clientId":"holder"}"#)).starts_with("HTTP/1.1 200 "));
     let waiting = acquire(http, r#"{"clientId":"waiter","waitTimeoutMs":60000}"#);
@@ -252,8 +253,8 @@ fn a_stop_ends_waiting_calls_with_a_retriable_answer() {
 
 #[test]
 fn a_second_signal_stops_at_once() {
-    let folder = tempfile::tempdir().unwrap();
-    let mut node = Node::spawn(folder.path(), "node", &["--listen", "127.0.0.1:0"]);
+    let directory = tempfile::tempdir().unwrap();
+    let mut node = Node::spawn(directory.path(), "node", &["--listen", "127.0.0.1:0"]);
     let http = node.address();
     // Half a request: a stop waits for the rest, for a limited time.
     let body_to_come = "POST /locks/a/acquire HTTP/1.1\r\nhost: localhost\r\ncontent-type: application/json\r\n\
@@ -270,8 +271,9 @@ fn a_second_signal_stops_at_once() {
 
 #[test]
 fn json_log_lines_are_json_from_first_to_last() {
-    let folder = tempfile::tempdir().unwrap();
-    let mut node = Node::spawn(folder.path(), "node", &["--listen", "127.0.0.1:0", "--log-format", "json"]);
+    let directory = tempfile::tempdir().unwrap();
+    let mut node =
+        Node::spawn(directory.path(), "node", &["--listen", "127.0.0.1:0", "--log-format", "json"]);
     node.address();
     node.signal("INT");
     assert_eq!(node.wait().code(), Some(0));
@@ -283,12 +285,12 @@ fn json_log_lines_are_json_from_first_to_last() {
 
 #[test]
 fn config_show_says_where_each_value_comes_from() {
-    let folder = tempfile::tempdir().unwrap();
-    std::fs::write(folder.path().join("k.toml"), "\nlog_format = \"json\"\n").unwrap();
+    let directory = tempfile::tempdir().unwrap();
+    std::fs::write(directory.path().join("k.toml"), "\nlog_format = \"json\"\n").unwrap();
     let show = |arguments: &[&str]| {
         let mut command = Command::new(kunci_harness::program());
         command.args(["config", "show", "--config", "k.toml"]).args(arguments);
-        command.env("KUNCI_DATA", "there").current_dir(folder.path()).output().unwrap()
+        command.env("KUNCI_DATA", "there").current_dir(directory.path()).output().unwrap()
     };
 
     let output = show(&["--json", "--http-body-ms-max", "500"]);
@@ -310,20 +312,20 @@ fn config_show_says_where_each_value_comes_from() {
 }
 
 /// A node that speaks TLS with clients that have a certificate, in a directory with all that they need.
-fn node_with_tls(folder: &Path) -> Node {
+fn node_with_tls(directory: &Path) -> Node {
     for made in ["cert ca", "cert node 1 --host 127.0.0.1", "cert client admin"] {
-        let (code, said) = in_folder(folder, kunci_harness::program(), made, "");
+        let (code, said) = in_directory(directory, kunci_harness::program(), made, "");
         assert_eq!(code, Some(0), "{made}: {said}");
     }
     let files = "--tls-cert node-1.pem --tls-key node-1.key --client-ca ca.pem --client-cert-required";
     let arguments = ["--listen", "127.0.0.1:0"].into_iter().chain(files.split(' '));
-    Node::spawn(folder, "node", &arguments.collect::<Vec<_>>())
+    Node::spawn(directory, "node", &arguments.collect::<Vec<_>>())
 }
 
 #[test]
 fn every_command_speaks_tls_once_it_is_told_the_authority() {
-    let folder = tempfile::tempdir().unwrap();
-    let node = node_with_tls(folder.path());
+    let directory = tempfile::tempdir().unwrap();
+    let node = node_with_tls(directory.path());
     let address = node.address();
     let own = "--ca ca.pem --cert client-admin.pem --key client-admin.key";
     for (job, endpoints) in [("nightly", address.to_string()), ("hourly", format!("https://{address}"))] {
@@ -338,26 +340,26 @@ fn every_command_speaks_tls_once_it_is_told_the_authority() {
             ("bench reads --clients 2 --duration 200ms --warm-up 0s", "status"),
         ] {
             let arguments = format!("{command} {own} --endpoints {endpoints}").replace("JOB", job);
-            let (code, said) = in_folder(folder.path(), kunci_harness::program(), &arguments, "");
+            let (code, said) = in_directory(directory.path(), kunci_harness::program(), &arguments, "");
             assert!(code == Some(0) && said.contains(says), "{arguments}: {code:?} {said}");
         }
     }
     // A command under `kunci exec` reaches the same cluster without further options.
     let exec = format!("exec other {own} --endpoints {address} -- {} status other", kunci_harness::program());
-    let (code, said) = in_folder(folder.path(), kunci_harness::program(), &exec, "");
+    let (code, said) = in_directory(directory.path(), kunci_harness::program(), &exec, "");
     assert!(code == Some(0) && said.contains("held"), "{said}");
 }
 
 #[test]
 fn a_certificate_that_is_not_accepted_is_told_with_what_to_do() {
-    let folder = tempfile::tempdir().unwrap();
-    let node = node_with_tls(folder.path());
+    let directory = tempfile::tempdir().unwrap();
+    let node = node_with_tls(directory.path());
     let (address, port) = (node.address(), node.address().port());
-    std::fs::create_dir(folder.path().join("other")).unwrap();
-    let kunci = |arguments: &str| in_folder(folder.path(), kunci_harness::program(), arguments, "");
-    assert_eq!(kunci("cert ca --folder other").0, Some(0));
-    assert_eq!(kunci("cert client admin --folder other").0, Some(0));
-    let plain = Node::spawn(folder.path(), "plain", &["--listen", "127.0.0.1:0", "--data", "plain"]);
+    std::fs::create_dir(directory.path().join("other")).unwrap();
+    let kunci = |arguments: &str| in_directory(directory.path(), kunci_harness::program(), arguments, "");
+    assert_eq!(kunci("cert ca --dir other").0, Some(0));
+    assert_eq!(kunci("cert client admin --dir other").0, Some(0));
+    let plain = Node::spawn(directory.path(), "plain", &["--listen", "127.0.0.1:0", "--data", "plain"]);
     let own = "--cert client-admin.pem --key client-admin.key";
     let foreign = "--cert other/client-admin.pem --key other/client-admin.key";
     for (options, says) in [
@@ -388,17 +390,17 @@ fn a_certificate_that_is_not_accepted_is_told_with_what_to_do() {
 /// Sets up access from nothing, until a program may lock what it needs and nothing else.
 #[test]
 fn an_access_token_is_drawn_shown_once_replaced_and_kept_from_commands() {
-    let folder = tempfile::tempdir().unwrap();
-    let node = Node::spawn(folder.path(), "node", &["--listen", "127.0.0.1:0", "--wait-for-cluster"]);
+    let directory = tempfile::tempdir().unwrap();
+    let node = Node::spawn(directory.path(), "node", &["--listen", "127.0.0.1:0", "--wait-for-cluster"]);
     let how = "kunci cluster init --endpoints ";
     assert!(node.says(how), "{}", node.words());
     let address = node.words().split(how).nth(1).unwrap().split(". ").next().unwrap().to_owned();
     let kunci = |arguments: &str, token: &str| {
-        let home = folder.path().display();
+        let home = directory.path().display();
         let environment =
             format!("XDG_CONFIG_HOME={home} KUNCI_ENDPOINTS={address} KUNCI_ACCESS_TOKEN={token}");
         let program = kunci_harness::program();
-        in_folder(folder.path(), "env", &format!("{environment} {program} {arguments}"), "")
+        in_directory(directory.path(), "env", &format!("{environment} {program} {arguments}"), "")
     };
     let does = |arguments: &str, token: &str, says: &str| {
         let (code, said) = kunci(arguments, token);
@@ -409,7 +411,7 @@ fn an_access_token_is_drawn_shown_once_replaced_and_kept_from_commands() {
         let (code, said) = kunci(arguments, token);
         assert!(code == Some(1) && said.contains(says), "{arguments}: {code:?} {said}");
     };
-    let read = |file: &str| std::fs::read_to_string(folder.path().join(file)).unwrap().trim().to_owned();
+    let read = |file: &str| std::fs::read_to_string(directory.path().join(file)).unwrap().trim().to_owned();
 
     does("cluster init --admin-token-file admin.token", "", "formed cluster");
     let admin = read("admin.token");
@@ -431,9 +433,9 @@ fn an_access_token_is_drawn_shown_once_replaced_and_kept_from_commands() {
     does("exec orders/2 --pass-access-token -- env", &one, &one);
 
     // What `login` keeps serves every command that names the same address.
-    let login = format!("KUNCI_ENDPOINTS={address} XDG_CONFIG_HOME={}", folder.path().display());
+    let login = format!("KUNCI_ENDPOINTS={address} XDG_CONFIG_HOME={}", directory.path().display());
     let login = format!("{login} {} login", kunci_harness::program());
-    let (code, said) = in_folder(folder.path(), "env", &login, &format!("{one}\n"));
+    let (code, said) = in_directory(directory.path(), "env", &login, &format!("{one}\n"));
     assert!(code == Some(0) && said.contains("as jobs/report"), "{said}");
     does("whoami", "", "jobs/report");
     does("logout", "", "logged out");

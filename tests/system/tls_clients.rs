@@ -2,7 +2,7 @@
 
 use kunci_harness::cluster::until;
 use kunci_harness::node::{Node, free_port};
-use kunci_harness::processes::{in_folder, signal};
+use kunci_harness::processes::{in_directory, signal};
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 
@@ -10,21 +10,21 @@ use std::net::TcpStream;
 /// client without a certificate.
 #[test]
 fn clients_speak_tls_and_prove_themselves_where_the_node_wants_it() {
-    let folder = tempfile::tempdir().unwrap();
-    let kunci = |arguments: &str| in_folder(folder.path(), kunci_harness::program(), arguments, "");
+    let directory = tempfile::tempdir().unwrap();
+    let kunci = |arguments: &str| in_directory(directory.path(), kunci_harness::program(), arguments, "");
     for made in ["cert ca", "cert node 1 --host 127.0.0.1", "cert client jobs/report"] {
         assert_eq!(kunci(made).0, Some(0), "{made}: {}", kunci(made).1);
     }
     let [certificate, key, authority] =
-        ["node-1.pem", "node-1.key", "ca.pem"].map(|name| folder.path().join(name).display().to_string());
+        ["node-1.pem", "node-1.key", "ca.pem"].map(|name| directory.path().join(name).display().to_string());
     let tls = ["--peer", "127.0.0.1:0", "--tls-cert", &certificate, "--tls-key", &key];
     let proof = ["--client-ca", &authority, "--client-cert-required"];
-    let mut node = Node::spawn(&folder.path().join("data"), free_port(), &[&tls[..], &proof[..]].concat());
+    let mut node = Node::spawn(&directory.path().join("data"), free_port(), &[&tls[..], &proof[..]].concat());
     let address = node.http();
     let until_said = |words: &str| until(words, || node.words().contains(words).then_some(()));
     until_said("serving clients on ");
 
-    let curl = |arguments: &str| in_folder(folder.path(), "curl", &format!("-sS {arguments}"), "");
+    let curl = |arguments: &str| in_directory(directory.path(), "curl", &format!("-sS {arguments}"), "");
     let own = "--cert client-jobs-report.pem --key client-jobs-report.key";
     let (code, said) = curl(&format!("--cacert ca.pem {own} https://{address}/locks/a"));
     assert!(code == Some(0) && said.contains("\"held\":false"), "{said}");
@@ -45,7 +45,8 @@ fn clients_speak_tls_and_prove_themselves_where_the_node_wants_it() {
     let connect =
         format!("s_client -quiet -connect {address} -CAfile ca.pem -alpn kunci/1 {own}").replace("--", "-");
     let asked: String = (0..2_000).map(|number| format!("Q {} #{number}\n", "r".repeat(200))).collect();
-    let lines = in_folder(folder.path(), "openssl", &connect, &format!("{asked}P #2000\nGET / HTTP/1.1\n")).1;
+    let lines =
+        in_directory(directory.path(), "openssl", &connect, &format!("{asked}P #2000\nGET / HTTP/1.1\n")).1;
     assert!(lines.contains(" #1999\n") && lines.contains("P P at="), "{lines:.300}");
 
     // The node uses a new certificate without a restart.

@@ -19,20 +19,20 @@ const STEPS_MAX: usize = 600;
 /// A running cluster; killed when dropped, and its nodes with it.
 pub(crate) struct Cluster {
     process: Child,
-    folder: PathBuf,
+    directory: PathBuf,
     base_port: u16,
     nodes: u16,
 }
 
 impl Cluster {
     /// Starts it in a directory of its own and waits until it serves.
-    pub(crate) fn start(folder: &Path) -> Self {
-        Self::start_prepared(folder, &format!("--nodes {NODES}"), NODES, |_| ())
+    pub(crate) fn start(directory: &Path) -> Self {
+        Self::start_prepared(directory, &format!("--nodes {NODES}"), NODES, |_| ())
     }
 
     /// Starts a federation of the cells `root` and `cell-1`, with one node each.
-    pub(crate) fn two_cells(folder: &Path) -> Self {
-        Self::start_prepared(folder, "--cells 2 --nodes 1", 2, |_| ())
+    pub(crate) fn two_cells(directory: &Path) -> Self {
+        Self::start_prepared(directory, "--cells 2 --nodes 1", 2, |_| ())
     }
 
     /// Runs a command of `kunci` against it, and returns the standard output.
@@ -42,24 +42,24 @@ impl Cluster {
 
     /// Saves a backup, and returns its file.
     pub(crate) fn backup(&self) -> PathBuf {
-        let file = self.folder.join("backup");
+        let file = self.directory.join("backup");
         succeed(kunci().args(["backup", "save", "--endpoints", &self.endpoints().join(",")]).arg(&file));
         file
     }
 
     /// Kills this cluster, and starts a new one from a backup.
-    pub(crate) fn replace_by(&self, backup: &Path, folder: &Path) -> Self {
+    pub(crate) fn replace_by(&self, backup: &Path, directory: &Path) -> Self {
         succeed(Command::new("kill").args(["-KILL", &self.process.id().to_string()]));
-        Self::start_prepared(folder, &format!("--nodes {NODES}"), NODES, |folder| {
+        Self::start_prepared(directory, &format!("--nodes {NODES}"), NODES, |directory| {
             let mut restore = kunci();
             restore.args(["backup", "restore", "--close-for", &format!("{}ms", TTL.as_millis())]).arg(backup);
-            succeed(restore.arg("--data").arg(folder.join("dev/node-0/data")));
+            succeed(restore.arg("--data").arg(directory.join("dev/node-0/data")));
         })
     }
 
     /// The two nodes of one priority cluster, which both lead; the one with the smaller tokens comes first.
-    pub(crate) fn split(folder: &Path) -> [Self; 2] {
-        let mut whole = Self::start_prepared(folder, "--agreement priority --nodes 2", 2, |_| ());
+    pub(crate) fn split(directory: &Path) -> [Self; 2] {
+        let mut whole = Self::start_prepared(directory, "--replication priority --nodes 2", 2, |_| ());
         succeed(Command::new("kill").arg(whole.process.id().to_string()));
         whole.process.wait().unwrap();
         let mut halves = [0, 1].map(|index| {
@@ -69,10 +69,10 @@ impl Cluster {
             let peer = format!("127.0.0.1:{}", port + 1);
             peers[usize::from(index)].clone_from(&peer);
             let arguments = format!(
-                "server --data data --listen 127.0.0.1:{port} --peer {peer} --agreement priority --peers {}",
+                "server --data data --listen 127.0.0.1:{port} --peer {peer} --replication priority --peers {}",
                 peers.join(",")
             );
-            Self::spawn(whole.folder.join(format!("dev/node-{index}")), port, 1, &arguments)
+            Self::spawn(whole.directory.join(format!("dev/node-{index}")), port, 1, &arguments)
         });
         for half in &mut halves {
             assert!(half.says("leads and serves"), "{}", half.words());
@@ -88,14 +88,14 @@ impl Cluster {
     }
 
     /// `nodes` is how many nodes `kunci dev-cluster` starts with these options.
-    fn start_prepared(folder: &Path, options: &str, nodes: u16, prepare: impl Fn(&Path)) -> Self {
+    fn start_prepared(directory: &Path, options: &str, nodes: u16, prepare: impl Fn(&Path)) -> Self {
         for attempt in 0..TRIES {
-            let folder = folder.join(format!("cluster-{attempt}"));
-            std::fs::create_dir_all(&folder).unwrap();
-            prepare(&folder);
+            let directory = directory.join(format!("cluster-{attempt}"));
+            std::fs::create_dir_all(&directory).unwrap();
+            prepare(&directory);
             let base_port = free_base_port();
             let arguments = format!("dev-cluster --data dev {options} --base-port {base_port}");
-            let mut cluster = Self::spawn(folder, base_port, nodes, &arguments);
+            let mut cluster = Self::spawn(directory, base_port, nodes, &arguments);
             if cluster.says("Ctrl-C here") {
                 return cluster;
             }
@@ -105,19 +105,19 @@ impl Cluster {
         panic!("no cluster after {TRIES} tries");
     }
 
-    fn spawn(folder: PathBuf, base_port: u16, nodes: u16, arguments: &str) -> Self {
-        let words = File::options().create(true).append(true).open(folder.join("words")).unwrap();
+    fn spawn(directory: PathBuf, base_port: u16, nodes: u16, arguments: &str) -> Self {
+        let words = File::options().create(true).append(true).open(directory.join("words")).unwrap();
         // The kernel ends it should this test be killed.
         let process = Command::new("setpriv")
             .args(["--pdeathsig", "KILL", "--", kunci_harness::program()])
             .args(arguments.split(' '))
-            .current_dir(&folder)
+            .current_dir(&directory)
             .stdin(Stdio::null())
             .stdout(words.try_clone().unwrap())
             .stderr(words)
             .spawn()
             .expect("setpriv is there: it is in the package util-linux");
-        Self { process, folder, base_port, nodes }
+        Self { process, directory, base_port, nodes }
     }
 
     /// Waits for these words; false when it ends without them, or takes too long.
@@ -136,7 +136,7 @@ impl Cluster {
 
     /// All its output.
     pub(crate) fn words(&self) -> String {
-        std::fs::read_to_string(self.folder.join("words")).unwrap_or_default()
+        std::fs::read_to_string(self.directory.join("words")).unwrap_or_default()
     }
 
     /// Where clients reach its nodes, as `--endpoints` takes it.

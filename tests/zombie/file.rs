@@ -20,8 +20,8 @@ impl Target for Files {
     const NAME: &'static str = "file";
     type Handle = FileHandle;
 
-    fn start(folder: &Path) -> Self {
-        Self(folder.to_owned())
+    fn start(directory: &Path) -> Self {
+        Self(directory.to_owned())
     }
 
     fn address(&self) -> String {
@@ -34,7 +34,7 @@ impl Target for Files {
 }
 
 pub(crate) struct FileHandle {
-    folder: PathBuf,
+    directory: PathBuf,
     item: ResourceName,
 }
 
@@ -42,7 +42,7 @@ impl FileHandle {
     /// Opens the gate, and waits while another process has it open.
     async fn gate(&self) -> FileGate {
         loop {
-            match FileGate::open(&self.folder.join("gate")) {
+            match FileGate::open(&self.directory.join("gate")) {
                 Ok(gate) => return gate,
                 Err(OpenError::InUse { .. }) => tokio::time::sleep(Duration::from_millis(5)).await,
                 Err(error) => panic!("{error}"),
@@ -67,18 +67,18 @@ impl FileHandle {
     }
 
     fn put(&self, value: &str) {
-        let new = self.folder.join("value.new");
+        let new = self.directory.join("value.new");
         fs::write(&new, value).unwrap();
         fs::File::open(&new).unwrap().sync_all().unwrap();
-        fs::rename(&new, self.folder.join("value")).unwrap();
+        fs::rename(&new, self.directory.join("value")).unwrap();
     }
 }
 
 impl Handle for FileHandle {
     async fn open(address: &str, item: &str) -> Self {
-        let folder = Path::new(address).join(item);
-        fs::create_dir_all(&folder).unwrap();
-        Self { folder, item: ResourceName::parse(item).unwrap() }
+        let directory = Path::new(address).join(item);
+        fs::create_dir_all(&directory).unwrap();
+        Self { directory, item: ResourceName::parse(item).unwrap() }
     }
 
     async fn write(&mut self, fence: Fence, token: u64, value: &str) -> Result<(), Rejected> {
@@ -86,6 +86,6 @@ impl Handle for FileHandle {
     }
 
     async fn read(&mut self, fence: Fence, token: u64) -> Result<String, Rejected> {
-        self.under(fence, token, || fs::read_to_string(self.folder.join("value")).unwrap()).await
+        self.under(fence, token, || fs::read_to_string(self.directory.join("value")).unwrap()).await
     }
 }

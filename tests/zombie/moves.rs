@@ -14,9 +14,9 @@ const CELLS_MAX: u64 = 64;
 /// Guarantees S2 and S9 across a move. Each B asks during the move, and waits until the target has taken over.
 #[test]
 fn a_late_write_is_refused_after_its_namespace_has_moved_to_another_cell() {
-    let folder = tempfile::Builder::new().prefix("kunci-zombie-").tempdir().unwrap();
-    let cells = Cluster::two_cells(folder.path());
-    let store = Redis::start(folder.path());
+    let directory = tempfile::Builder::new().prefix("kunci-zombie-").tempdir().unwrap();
+    let cells = Cluster::two_cells(directory.path());
+    let store = Redis::start(directory.path());
     cells.command("policy retryWindowMs=10s");
     cells.command("cells assign probe cell-1");
     let mut live = Worker::start(&Order::new(&cells, &store, "moved/live", "C", Fence::On));

@@ -17,7 +17,7 @@ impl Target for Mysql {
     const NAME: &'static str = "mysql";
     type Handle = MysqlHandle;
 
-    fn start(_folder: &Path) -> Self {
+    fn start(_directory: &Path) -> Self {
         let server = Mysqld::fenced();
         server.root().run(
             "CREATE DATABASE zombie; CREATE TABLE zombie.item (name varchar(99) PRIMARY KEY, value text)",

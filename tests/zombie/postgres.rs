@@ -30,7 +30,7 @@ impl Target for Postgres {
     type Handle = PostgresHandle;
 
     // The server has a directory that another user may enter: it doesn't run as root.
-    fn start(_folder: &Path) -> Self {
+    fn start(_directory: &Path) -> Self {
         let target = Self(Server::start(&[]));
         target.0.database(DATABASE);
         target.session().run(kunci_fence::postgres::SQL);

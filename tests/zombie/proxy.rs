@@ -46,14 +46,14 @@ impl Target for Service {
     const NAME: &'static str = "proxy";
     type Handle = HttpHandle;
 
-    fn start(folder: &Path) -> Self {
+    fn start(directory: &Path) -> Self {
         let runtime =
             tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
         let listener = runtime.block_on(TcpListener::bind("127.0.0.1:0")).unwrap();
         let address = listener.local_addr().unwrap();
         let values = Values::default();
         runtime.spawn(serve(listener, Arc::clone(&values)));
-        let proxy = Proxy::start(folder, address, SETTINGS);
+        let proxy = Proxy::start(directory, address, SETTINGS);
         Self { values, address, proxy, _runtime: runtime }
     }
 

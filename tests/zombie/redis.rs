@@ -17,8 +17,8 @@ impl Target for Redis {
     const NAME: &'static str = "redis";
     type Handle = RedisHandle;
 
-    fn start(folder: &Path) -> Self {
-        let server = RedisServer::start(folder, &["--appendonly", "yes"]);
+    fn start(directory: &Path) -> Self {
+        let server = RedisServer::start(directory, &["--appendonly", "yes"]);
         let load = ["LOAD", "REPLACE", kunci_fence::redis::LIBRARY];
         redis::cmd("FUNCTION").arg(&load).exec(&mut server.connect()).unwrap();
         Self(server)

@@ -15,7 +15,7 @@ pub(crate) fn is_without_fence() -> bool {
 /// Prints a target's report, and also writes it to its file if a directory is set.
 pub(crate) fn tell(target: &str, words: &str) {
     print!("{words}");
-    if let Some(folder) = std::env::var_os(REPORT).map(PathBuf::from) {
-        std::fs::write(folder.join(target), words).unwrap();
+    if let Some(directory) = std::env::var_os(REPORT).map(PathBuf::from) {
+        std::fs::write(directory.join(target), words).unwrap();
     }
 }

@@ -42,17 +42,17 @@ pub(crate) fn play<T: Target>(cluster: &Cluster, target: &T, item: &str, fence: 
 }
 
 /// The same, where A's cluster is lost while A is stopped, and B asks one that was restored from a backup. The backup is older
-/// than A's lease. Both clusters live in `folder`.
-pub(crate) fn play_across_restore<T: Target>(folder: &Path, target: &T, item: &str) -> Outcome {
-    let old = Cluster::start(&folder.join("old"));
+/// than A's lease. Both clusters live in `directory`.
+pub(crate) fn play_across_restore<T: Target>(directory: &Path, target: &T, item: &str) -> Outcome {
+    let old = Cluster::start(&directory.join("old"));
     let backup = old.backup();
-    play_over(|| old.replace_by(&backup, &folder.join("new")), &old, target, item, Fence::On)
+    play_over(|| old.replace_by(&backup, &directory.join("new")), &old, target, item, Fence::On)
 }
 
 /// The same, where A and B ask two leaders of one priority cluster: neither ends the other's lease. Runs one round without the
 /// fence and one with it.
-pub(crate) fn play_with_two_leaders<T: Target>(folder: &Path, target: &T) -> [Outcome; 2] {
-    let [of_a, of_b] = Cluster::split(folder);
+pub(crate) fn play_with_two_leaders<T: Target>(directory: &Path, target: &T) -> [Outcome; 2] {
+    let [of_a, of_b] = Cluster::split(directory);
     [("bare", Fence::Off), ("fenced", Fence::On)].map(|(name, fence)| {
         play_over(|| &of_b, &of_a, target, &format!("{}/two-leaders-{name}", T::NAME), fence)
     })

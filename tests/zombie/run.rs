@@ -22,8 +22,8 @@ const LANES: usize = 10;
 /// controls, run meanwhile. In one more round the late writer holds a lease of a lost cluster. In another, it holds a lease of
 /// the other leader of a priority cluster, where the fence must work too (promise P3).
 pub(crate) fn run<T: Target>() {
-    let folder = tempfile::Builder::new().prefix("kunci-zombie-").tempdir().unwrap();
-    let (home, cluster) = (folder.path().join("target"), folder.path().join("cluster"));
+    let directory = tempfile::Builder::new().prefix("kunci-zombie-").tempdir().unwrap();
+    let (home, cluster) = (directory.path().join("target"), directory.path().join("cluster"));
     std::fs::create_dir_all(&home).unwrap();
     let cluster = Cluster::start(&cluster);
     let target = T::start(&home);
@@ -33,8 +33,14 @@ pub(crate) fn run<T: Target>() {
         refuse_every_late_write(&cluster, &target);
         drop(cluster);
         let (restored, [control, split]) = side_by_side(
-            || play_across_restore(&folder.path().join("restore"), &target, &format!("{}/restore", T::NAME)),
-            || play_with_two_leaders(&folder.path().join("split"), &target),
+            || {
+                play_across_restore(
+                    &directory.path().join("restore"),
+                    &target,
+                    &format!("{}/restore", T::NAME),
+                )
+            },
+            || play_with_two_leaders(&directory.path().join("split"), &target),
         );
         restored.check();
         assert!(

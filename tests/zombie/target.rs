@@ -33,7 +33,7 @@ pub(crate) trait Target: Sized + Sync {
     type Handle: Handle;
 
     /// Starts it, with everything that it needs, in an empty directory of its own.
-    fn start(folder: &Path) -> Self;
+    fn start(directory: &Path) -> Self;
 
     /// All that a worker process needs to reach it, in one line.
     fn address(&self) -> String;

@@ -21,7 +21,7 @@ use std::time::Duration;
 /// How long a lease lasts. Each round waits for one to end; a shorter one could be lost on a machine that is busy.
 pub(crate) const TTL: Duration = Duration::from_secs(2);
 /// The round fails if a worker's next line takes longer than this.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 const STEP: Duration = Duration::from_millis(2);
 /// How many times a process is polled for having stopped before the test fails.
 const STEPS_MAX: usize = 5_000;
@@ -112,7 +112,7 @@ impl Worker {
 
     /// Waits for its next line, which must begin with one of these words. Returns that word and the rest of the line.
     fn hear<'w>(&mut self, expected: &[&'w str]) -> (&'w str, String) {
-        let Ok(line) = self.words.recv_timeout(PATIENCE) else {
+        let Ok(line) = self.words.recv_timeout(TIMEOUT) else {
             panic!("{} says nothing, expected {expected:?}; it has said {:#?}", self.name, self.said);
         };
         self.said.push(line.clone());
@@ -186,7 +186,7 @@ impl Worker {
     pub(crate) fn end(&mut self) {
         drop(self.orders.take());
         // It would block if its output weren't read to the end.
-        while let Ok(line) = self.words.recv_timeout(PATIENCE) {
+        while let Ok(line) = self.words.recv_timeout(TIMEOUT) {
             self.said.push(line);
         }
         let ended = self.process.wait().unwrap();

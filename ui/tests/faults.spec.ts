@@ -9,10 +9,10 @@ import { expect, screens, test as base } from "./fixtures/test";
 const SEEN_MS = 5_000;
 
 /** A cluster of its own for each test: they break it. */
-const test = base.extend<{ agreement: string; own: Cluster }>({
-  agreement: ["quorum", { option: true }],
-  own: async ({ agreement, complaints }, use, info) => {
-    const cluster = await Cluster.start(agreement);
+const test = base.extend<{ replication: string; own: Cluster }>({
+  replication: ["quorum", { option: true }],
+  own: async ({ replication, complaints }, use, info) => {
+    const cluster = await Cluster.start(replication);
     await use(cluster);
     if (info.status !== info.expectedStatus) cluster.keepLogs(info.outputPath("nodes"));
     await cluster.stop();
@@ -113,7 +113,7 @@ test("a queue that fills and a holder that is stopped are seen, and the next one
 });
 
 test.describe("a priority cluster", () => {
-  test.use({ agreement: "priority" });
+  test.use({ replication: "priority" });
 
   test("says that it is best effort, and that one node is enough", async ({ page, own }) => {
     await page.goto(`${own.url(2)}/`);

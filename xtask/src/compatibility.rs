@@ -9,7 +9,7 @@ mod settings;
 use crate::repo::Repo;
 use crate::sdk::LANGUAGES;
 use anyhow::{Context, ensure};
-use lists::{FOLDER, NameList};
+use lists::{DIRECTORY, NameList};
 use running::RunningServers;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -27,18 +27,18 @@ pub(crate) fn run(repo: &Repo, kunci: &Path, write: bool) -> anyhow::Result<()> 
     for file in files {
         let offered = offered.remove(&file).unwrap_or_default();
         let committed = committed.remove(&file).unwrap_or_default();
-        let path = repo.root().join(FOLDER).join(&file);
+        let path = repo.root().join(DIRECTORY).join(&file);
         let mut list = NameList::read(&path)?;
         if write {
             list.add(&offered);
             list.write(&path)?;
         }
         let found = list.faults(&offered, &committed);
-        faults.extend(found.iter().map(|fault| format!("{FOLDER}/{file}: {fault}")));
+        faults.extend(found.iter().map(|fault| format!("{DIRECTORY}/{file}: {fault}")));
         count += offered.len();
     }
     faults.iter().for_each(|fault| println!("{fault}"));
-    ensure!(faults.is_empty(), "faults in the public names: {}; see {FOLDER}/README.md", faults.len());
+    ensure!(faults.is_empty(), "faults in the public names: {}; see {DIRECTORY}/README.md", faults.len());
     println!("compatibility: all {count} public names are listed, and none is gone");
     Ok(())
 }

@@ -15,10 +15,10 @@ pub(crate) const COMMIT_FILE: &str = "commit";
 
 /// Builds the release and puts `kunci` and `kunci.debug` into `target/shipped`.
 pub(crate) fn run(repo: &Repo) -> anyhow::Result<()> {
-    let folder = build(repo.root(), &repo.target())?;
+    let directory = build(repo.root(), &repo.target())?;
     for name in ["kunci", "kunci.debug"] {
-        let mib = fs::metadata(folder.join(name)).context("look at what was made")?.len() >> 20;
-        println!("{}: {mib} MiB", folder.join(name).display());
+        let mib = fs::metadata(directory.join(name)).context("look at what was made")?.len() >> 20;
+        println!("{}: {mib} MiB", directory.join(name).display());
     }
     Ok(())
 }
@@ -30,8 +30,8 @@ pub(crate) fn build(source: &Path, target: &Path) -> anyhow::Result<PathBuf> {
     let libraries = ask(&["rustc", "--print", "target-libdir", "--target", TARGET])?;
     ensure!(Path::new(&libraries).exists(), "Rust lacks a target: run `rustup target add {TARGET}`");
 
-    let renamed = renamed_folders(source, target)?;
-    let maps = || renamed.iter().map(|(folder, name)| format!("{}={name}", folder.display()));
+    let renamed = renamed_directories(source, target)?;
+    let maps = || renamed.iter().map(|(directory, name)| format!("{}={name}", directory.display()));
     let mut for_rust: Vec<_> = maps().map(|map| format!("--remap-path-prefix={map}")).collect();
     for_rust.push(format!("-Lnative={}", cxx_library(source, target)?.display()));
     // Both flags are needed: GCC 12 passes only `-fdebug-prefix-map` on to the assembler.
@@ -45,33 +45,33 @@ pub(crate) fn build(source: &Path, target: &Path) -> anyhow::Result<PathBuf> {
     cargo.env("CARGO_TARGET_DIR", target).current_dir(source);
     run::shown(cargo)?;
 
-    let folder = target.join("shipped");
-    split(&target.join(TARGET).join("dist/kunci"), &folder)?;
+    let directory = target.join("shipped");
+    split(&target.join(TARGET).join("dist/kunci"), &directory)?;
     let changes = if ask(&["git", "status", "--porcelain"])?.is_empty() { "" } else { " with changes" };
     let commit = ask(&["git", "rev-parse", "HEAD"])?;
-    fs::write(folder.join(COMMIT_FILE), format!("{commit}{changes}\n")).context("note the commit")?;
-    Ok(folder)
+    fs::write(directory.join(COMMIT_FILE), format!("{commit}{changes}\n")).context("note the commit")?;
+    Ok(directory)
 }
 
 /// Makes the C++ library that Luau needs, and returns its directory. Debian has none for musl, but the parts of its own that Luau
 /// uses need only one symbol that musl lacks.
 fn cxx_library(source: &Path, target: &Path) -> anyhow::Result<PathBuf> {
-    let folder = target.join("cxx-library");
-    fs::create_dir_all(&folder).with_context(|| format!("make {}", folder.display()))?;
+    let directory = target.join("cxx-library");
+    fs::create_dir_all(&directory).with_context(|| format!("make {}", directory.display()))?;
     let library = run::line_in(source, &["c++", "-print-file-name=libstdc++.a"])?;
-    fs::copy(&library, folder.join("libstdc++.a")).with_context(|| format!("copy {library}"))?;
-    fs::write(folder.join("glibc.c"), "char __libc_single_threaded = 0;\n").context("write glibc.c")?;
-    run::line_in(&folder, &["musl-gcc", "-c", "-fPIC", "glibc.c"])?;
-    run::line_in(&folder, &["ar", "rsD", "libstdc++.a", "glibc.o"])?;
-    Ok(folder)
+    fs::copy(&library, directory.join("libstdc++.a")).with_context(|| format!("copy {library}"))?;
+    fs::write(directory.join("glibc.c"), "char __libc_single_threaded = 0;\n").context("write glibc.c")?;
+    run::line_in(&directory, &["musl-gcc", "-c", "-fPIC", "glibc.c"])?;
+    run::line_in(&directory, &["ar", "rsD", "libstdc++.a", "glibc.o"])?;
+    Ok(directory)
 }
 
 /// The directories of this machine that compilers would write into the program, each with the name that they write instead. Of
 /// two that match a path, the later one counts.
-fn renamed_folders(source: &Path, target: &Path) -> anyhow::Result<[(PathBuf, String); 4]> {
+fn renamed_directories(source: &Path, target: &Path) -> anyhow::Result<[(PathBuf, String); 4]> {
     let home = || std::env::home_dir().map(|home| home.join(".cargo"));
     let cargo =
-        std::env::var_os("CARGO_HOME").map(PathBuf::from).or_else(home).context("find cargo's folder")?;
+        std::env::var_os("CARGO_HOME").map(PathBuf::from).or_else(home).context("find cargo's directory")?;
     let sysroot = PathBuf::from(run::line_in(source, &["rustc", "--print", "sysroot"])?);
     let compiler = run::line_in(source, &["rustc", "-vV"])?;
     let commit = compiler.lines().find_map(|line| line.strip_prefix("commit-hash: "));
@@ -87,27 +87,27 @@ fn renamed_folders(source: &Path, target: &Path) -> anyhow::Result<[(PathBuf, St
     ])
 }
 
-/// Writes a program without its symbols into `folder`, and those into `NAME.debug` beside it. Debuggers, and the program itself
+/// Writes a program without its symbols into `directory`, and those into `NAME.debug` beside it. Debuggers, and the program itself
 /// when it panics, find them there by the link that the program keeps.
-pub(crate) fn split(program: &Path, folder: &Path) -> anyhow::Result<[PathBuf; 2]> {
+pub(crate) fn split(program: &Path, directory: &Path) -> anyhow::Result<[PathBuf; 2]> {
     let name = program.file_name().context("a program has a name")?;
-    fs::create_dir_all(folder).with_context(|| format!("make {}", folder.display()))?;
-    let (stripped, symbols) = (folder.join(name), folder.join(name).with_extension("debug"));
-    objcopy(&["--only-keep-debug".as_ref(), program.as_os_str(), symbols.as_os_str()], folder)?;
+    fs::create_dir_all(directory).with_context(|| format!("make {}", directory.display()))?;
+    let (stripped, symbols) = (directory.join(name), directory.join(name).with_extension("debug"));
+    objcopy(&["--only-keep-debug".as_ref(), program.as_os_str(), symbols.as_os_str()], directory)?;
     let link = format!("--add-gnu-debuglink={}", symbols.display());
-    objcopy(&["--strip-all".as_ref(), link.as_ref(), program.as_os_str(), stripped.as_os_str()], folder)?;
+    objcopy(&["--strip-all".as_ref(), link.as_ref(), program.as_os_str(), stripped.as_os_str()], directory)?;
     Ok([stripped, symbols])
 }
 
-/// Writes a program without its symbols to `folder/kunci`, and keeps them nowhere.
-pub(crate) fn strip(program: &Path, folder: &Path) -> anyhow::Result<()> {
-    fs::create_dir_all(folder).with_context(|| format!("make {}", folder.display()))?;
-    objcopy(&["--strip-all".as_ref(), program.as_os_str(), "kunci".as_ref()], folder)
+/// Writes a program without its symbols to `directory/kunci`, and keeps them nowhere.
+pub(crate) fn strip(program: &Path, directory: &Path) -> anyhow::Result<()> {
+    fs::create_dir_all(directory).with_context(|| format!("make {}", directory.display()))?;
+    objcopy(&["--strip-all".as_ref(), program.as_os_str(), "kunci".as_ref()], directory)
 }
 
-fn objcopy(arguments: &[&std::ffi::OsStr], folder: &Path) -> anyhow::Result<()> {
+fn objcopy(arguments: &[&std::ffi::OsStr], directory: &Path) -> anyhow::Result<()> {
     programs::provide_all(&["objcopy"])?;
     let mut command = Command::new("objcopy");
-    command.args(arguments).current_dir(folder);
+    command.args(arguments).current_dir(directory);
     run::shown(command)
 }

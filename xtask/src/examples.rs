@@ -21,8 +21,8 @@ pub(crate) fn run(repo: &Repo) -> anyhow::Result<()> {
     // Run `kunci` as it is shipped, with its symbols in a separate file.
     let split = repo.target().join("examples");
     dist::split(&built.join("kunci"), &split)?;
-    let folders = [split, built.join("examples")].into_iter().chain(std::env::split_paths(&own));
-    let path = std::env::join_paths(folders).context("put what was built on the PATH")?;
+    let directories = [split, built.join("examples")].into_iter().chain(std::env::split_paths(&own));
+    let path = std::env::join_paths(directories).context("put what was built on the PATH")?;
 
     for script in scripts {
         println!("--> {}", script.display());

@@ -18,16 +18,16 @@ const FLAGS: &str = "-Cpasses=sancov-module -Cllvm-args=-sanitizer-coverage-leve
 /// Builds the targets, then runs each for `seconds` over its corpus.
 pub(crate) fn run(repo: &Repo, seconds: Option<u32>) -> anyhow::Result<()> {
     programs::provide_all(&["c++"])?;
-    let (folder, target) = (repo.root().join("fuzz"), repo.target().join("fuzz"));
+    let (directory, target) = (repo.root().join("fuzz"), repo.target().join("fuzz"));
     run::shown(building(repo)?)?;
     let programs = target.join(host(repo)?).join("release");
     let fuzz_named = |name: &String| {
         let fuzzed = Target { name: name.clone(), program: programs.join(name) };
-        fuzz(&folder, &target, &fuzzed, seconds.unwrap_or(SECONDS))
+        fuzz(&directory, &target, &fuzzed, seconds.unwrap_or(SECONDS))
     };
     // A target uses one processor, so running one target for each processor slows none of them.
     let processors = std::thread::available_parallelism().map_or(1, usize::from);
-    targets(&folder)?.chunks(processors).try_for_each(|names| {
+    targets(&directory)?.chunks(processors).try_for_each(|names| {
         std::thread::scope(|scope| {
             let running: Vec<_> = names.iter().map(|name| scope.spawn(|| fuzz_named(name))).collect();
             running.into_iter().try_for_each(|one| one.join().map_err(|_| anyhow!("a thread panicked"))?)
@@ -51,10 +51,11 @@ struct Target {
     program: PathBuf,
 }
 
-fn fuzz(folder: &Path, target: &Path, fuzzed: &Target, seconds: u32) -> anyhow::Result<()> {
+fn fuzz(directory: &Path, target: &Path, fuzzed: &Target, seconds: u32) -> anyhow::Result<()> {
     let [found, faults] = ["found", "faults"].map(|kind| target.join(kind).join(&fuzzed.name));
-    for folder in [&found, &faults] {
-        std::fs::create_dir_all(folder).with_context(|| format!("make folder {}", folder.display()))?;
+    for directory in [&found, &faults] {
+        std::fs::create_dir_all(directory)
+            .with_context(|| format!("make directory {}", directory.display()))?;
     }
     let mut command = Command::new(&fuzzed.program);
     command.arg(format!("-max_total_time={seconds}"));
@@ -62,7 +63,7 @@ fn fuzz(folder: &Path, target: &Path, fuzzed: &Target, seconds: u32) -> anyhow::
     command.args(["-max_len=5000", "-timeout=5", "-rss_limit_mb=1024", "-print_final_stats=1"]);
     command.arg(format!("-artifact_prefix={}/", faults.display()));
     // What is new goes into the first directory; the committed corpus is only read.
-    command.arg(&found).arg(folder.join("corpus").join(&fuzzed.name));
+    command.arg(&found).arg(directory.join("corpus").join(&fuzzed.name));
     let words = run::words(&command);
     let output = command.output().with_context(|| format!("start {words}"))?;
     let printed = String::from_utf8_lossy(&output.stderr);
@@ -81,9 +82,10 @@ fn fuzz(folder: &Path, target: &Path, fuzzed: &Target, seconds: u32) -> anyhow::
 }
 
 /// The targets by name, sorted.
-fn targets(folder: &Path) -> anyhow::Result<Vec<String>> {
-    let folder = folder.join("fuzz_targets");
-    let files = std::fs::read_dir(&folder).with_context(|| format!("read folder {}", folder.display()))?;
+fn targets(directory: &Path) -> anyhow::Result<Vec<String>> {
+    let directory = directory.join("fuzz_targets");
+    let files =
+        std::fs::read_dir(&directory).with_context(|| format!("read directory {}", directory.display()))?;
     let mut names = Vec::new();
     for file in files {
         let path = file?.path();
@@ -92,7 +94,7 @@ fn targets(folder: &Path) -> anyhow::Result<Vec<String>> {
         }
     }
     if names.is_empty() {
-        bail!("no target in {}: expected at least one", folder.display());
+        bail!("no target in {}: expected at least one", directory.display());
     }
     names.sort();
     Ok(names)

@@ -73,16 +73,16 @@ fn build(repo: &Repo) -> anyhow::Result<PathBuf> {
 /// Runs the benchmark under valgrind on a table with this many resources.
 fn count(repo: &Repo, program: &Path, resources: u64) -> anyhow::Result<Costs> {
     println!("counting on {resources} resources");
-    let folder = repo.target().join("growth");
-    std::fs::create_dir_all(&folder).with_context(|| format!("make folder {}", folder.display()))?;
-    let profile = folder.join(format!("callgrind-{resources}"));
+    let directory = repo.target().join("growth");
+    std::fs::create_dir_all(&directory).with_context(|| format!("make directory {}", directory.display()))?;
+    let profile = directory.join(format!("callgrind-{resources}"));
     let mut command = Command::new("valgrind");
     // Filling the table isn't counted. Even so it takes a minute.
     command.args(["--quiet", "--tool=callgrind", "--instr-atstart=no"]);
     command.arg(format!("--callgrind-out-file={}", profile.display()));
     command.arg(program).arg(resources.to_string());
     let mut child = command
-        .current_dir(&folder)
+        .current_dir(&directory)
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
         .spawn()

@@ -88,24 +88,27 @@ fn tool(tools: &Path, name: &str, arguments: &[&Path]) -> Command {
 
 /// Generates TypeScript types from the document, and compiles the node's recorded answers as values of those types.
 fn types(config: &Path, work: &Path, document: &Path, answers: &Path) -> anyhow::Result<()> {
-    let folder = work.join("types");
-    fs::create_dir_all(&folder).with_context(|| format!("make {}", folder.display()))?;
+    let directory = work.join("types");
+    fs::create_dir_all(&directory).with_context(|| format!("make {}", directory.display()))?;
     for name in ["package.json", "package-lock.json", "tsconfig.json", "answers.mjs"] {
-        fs::copy(config.join(name), folder.join(name)).with_context(|| format!("copy {name}"))?;
+        fs::copy(config.join(name), directory.join(name)).with_context(|| format!("copy {name}"))?;
     }
-    let in_folder = |program: &str, arguments: &[&str]| {
+    let in_directory = |program: &str, arguments: &[&str]| {
         let mut command = Command::new(program);
-        command.args(arguments).current_dir(&folder).stdin(Stdio::null());
+        command.args(arguments).current_dir(&directory).stdin(Stdio::null());
         command
     };
-    run::shown(in_folder("npm", &["ci", "--no-audit", "--no-fund", "--ignore-scripts", "--prefer-offline"]))?;
-    let mut make = in_folder("node_modules/.bin/openapi-typescript", &[]);
+    run::shown(in_directory(
+        "npm",
+        &["ci", "--no-audit", "--no-fund", "--ignore-scripts", "--prefer-offline"],
+    ))?;
+    let mut make = in_directory("node_modules/.bin/openapi-typescript", &[]);
     make.arg(document).args(["--output", "api.ts"]).env("NO_COLOR", "1");
     run::shown(make)?;
-    let mut record = in_folder("node", &["answers.mjs"]);
+    let mut record = in_directory("node", &["answers.mjs"]);
     record.arg(document).arg(answers).arg("answers.ts");
     run::shown(record)?;
-    run::shown(in_folder("node_modules/.bin/tsc", &["--project", "."]))
+    run::shown(in_directory("node_modules/.bin/tsc", &["--project", "."]))
         .context("an answer in target/openapi/types/answers.ts isn't of its type")
 }
 

@@ -66,13 +66,13 @@ impl<'repo> Scripts<'repo> {
         programs::provide_all(&PROGRAMS)?;
         let (tests, work) = (repo.root().join("tests/packages"), repo.target().join("packages"));
         // The Python directory must be first on the `PATH`, where `tests/packages/machine.sh` looks for it.
-        let mut folders = vec![openapi::python(&tests, &work)?];
+        let mut directories = vec![openapi::python(&tests, &work)?];
         for tool in TOOLS {
-            folders.extend(tool.provide(repo)?.parent().map(Path::to_owned));
+            directories.extend(tool.provide(repo)?.parent().map(Path::to_owned));
         }
-        folders.extend(std::env::split_paths(&std::env::var_os("PATH").unwrap_or_default()));
-        folders.extend(["/usr/sbin".into(), "/sbin".into()]);
-        Ok(Self { repo, path: std::env::join_paths(folders).context("put the tools on the PATH")? })
+        directories.extend(std::env::split_paths(&std::env::var_os("PATH").unwrap_or_default()));
+        directories.extend(["/usr/sbin".into(), "/sbin".into()]);
+        Ok(Self { repo, path: std::env::join_paths(directories).context("put the tools on the PATH")? })
     }
 
     /// The script at this path from the root, ready to run.
@@ -83,12 +83,12 @@ impl<'repo> Scripts<'repo> {
     }
 
     /// Writes and signs the checksums of a directory.
-    pub(crate) fn seal(&self, folder: &Path, key: &str) -> anyhow::Result<()> {
-        run::shown(self.command("packaging/seal", &[folder, Path::new(key)]))
+    pub(crate) fn seal(&self, directory: &Path, key: &str) -> anyhow::Result<()> {
+        run::shown(self.command("packaging/seal", &[directory, Path::new(key)]))
     }
 
     /// The command that checks a sealed directory.
-    pub(crate) fn check(&self, folder: &Path) -> Command {
-        self.command("tests/packages/check", &[folder, &self.repo.target().join("packages/checks")])
+    pub(crate) fn check(&self, directory: &Path) -> Command {
+        self.command("tests/packages/check", &[directory, &self.repo.target().join("packages/checks")])
     }
 }

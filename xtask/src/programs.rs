@@ -65,8 +65,8 @@ fn provide(programs: &[Program]) -> anyhow::Result<()> {
 impl Program {
     fn is_there(&self) -> bool {
         match self.name.split_once("/*/") {
-            Some((folder, rest)) => {
-                let below = std::fs::read_dir(folder).into_iter().flatten().flatten();
+            Some((directory, rest)) => {
+                let below = std::fs::read_dir(directory).into_iter().flatten().flatten();
                 below.into_iter().any(|entry| entry.path().join(rest).exists())
             }
             None if self.name.starts_with('/') => Path::new(self.name).exists(),
@@ -77,7 +77,7 @@ impl Program {
 
 fn find(program: &str) -> Option<PathBuf> {
     let path = std::env::var_os("PATH")?;
-    std::env::split_paths(&path).map(|folder| folder.join(program)).find(|path| path.is_file())
+    std::env::split_paths(&path).map(|directory| directory.join(program)).find(|path| path.is_file())
 }
 
 /// Whether this program has the rights of root.
@@ -99,7 +99,7 @@ mod tests {
     }
 
     #[test]
-    fn a_path_may_leave_one_folder_open() {
+    fn a_path_may_leave_one_directory_open() {
         let program = |name| Program { name, package: "p", needed_by: "ci" };
         assert!(program("/proc/*/status").is_there());
         assert!(!program("/proc/*/no-such-file").is_there());

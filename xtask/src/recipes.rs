@@ -26,13 +26,13 @@ pub(crate) fn run(repo: &Repo, names: &[String]) -> anyhow::Result<()> {
     let (tests, work) = (repo.root().join("tests/recipes"), repo.target().join("recipes"));
     fs::create_dir_all(&work).with_context(|| format!("make {}", work.display()))?;
     let python = openapi::python(&tests, &work)?;
-    let mut folders = vec![repo.target().join("debug"), python.clone(), from_npm(&tests, &work)?];
+    let mut directories = vec![repo.target().join("debug"), python.clone(), from_npm(&tests, &work)?];
     for [program, package, version] in TOOLS {
         let program = Tool { program, package, version, fallback_crate: None }.provide(repo)?;
-        folders.extend(program.parent().map(Path::to_owned));
+        directories.extend(program.parent().map(Path::to_owned));
     }
-    folders.extend(std::env::split_paths(&std::env::var_os("PATH").unwrap_or_default()));
-    let path = std::env::join_paths(folders).context("put the programs on the PATH")?;
+    directories.extend(std::env::split_paths(&std::env::var_os("PATH").unwrap_or_default()));
+    let path = std::env::join_paths(directories).context("put the programs on the PATH")?;
     run::build_kunci(repo)?;
 
     let mut command = Command::new("timeout");

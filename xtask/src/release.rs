@@ -37,7 +37,7 @@ pub(crate) struct ReleaseArgs {
     #[arg(long, conflicts_with = "key")]
     rehearse: bool,
     /// Take two results of `cargo xtask dist`, such as those of two machines, and don't build the program.
-    #[arg(long, num_args = 2, value_name = "FOLDER")]
+    #[arg(long, num_args = 2, value_name = "DIRECTORY")]
     built: Vec<PathBuf>,
 }
 
@@ -57,8 +57,8 @@ pub(crate) fn run(repo: &Repo, args: &ReleaseArgs) -> anyhow::Result<()> {
     let scripts = Scripts::provide(repo)?;
     let work = repo.target().join("releases");
     let (unchecked, again, done) = (work.join("unchecked"), work.join("again"), work.join(version));
-    for folder in [&unchecked, &again, &done] {
-        drop(fs::remove_dir_all(folder));
+    for directory in [&unchecked, &again, &done] {
+        drop(fs::remove_dir_all(directory));
     }
 
     println!("==> the program, twice");
@@ -66,7 +66,7 @@ pub(crate) fn run(repo: &Repo, args: &ReleaseArgs) -> anyhow::Result<()> {
         [first, second] => [take(repo, first)?, take(repo, second)?],
         _ => [build(repo, &work.join("first"))?, build(repo, &work.join("second/build"))?],
     };
-    ensure!(first != second, "both builds are {}: expected two folders", first.display());
+    ensure!(first != second, "both builds are {}: expected two directories", first.display());
     compare(repo, &first.join("kunci"), &second.join("kunci")).context("the build isn't reproducible")?;
 
     println!("==> the packages, twice");
@@ -102,14 +102,14 @@ fn build(repo: &Repo, checkout: &Path) -> anyhow::Result<PathBuf> {
 }
 
 /// A build from elsewhere, if its sources are those of this commit.
-fn take(repo: &Repo, folder: &Path) -> anyhow::Result<PathBuf> {
-    let file = folder.join(dist::COMMIT_FILE);
+fn take(repo: &Repo, directory: &Path) -> anyhow::Result<PathBuf> {
+    let file = directory.join(dist::COMMIT_FILE);
     let commit = fs::read_to_string(&file).with_context(|| format!("read {}", file.display()))?;
     let commit = commit.trim();
-    ensure!(!commit.contains(' '), "{} was built from {commit}", folder.display());
+    ensure!(!commit.contains(' '), "{} was built from {commit}", directory.display());
     let changed = git(repo, &[&["diff", "--name-only", commit, "HEAD", "--"], &SOURCES[..]].concat())?;
-    ensure!(changed.is_empty(), "{} was built from {commit}; changed since:\n{changed}", folder.display());
-    folder.canonicalize().with_context(|| format!("find {}", folder.display()))
+    ensure!(changed.is_empty(), "{} was built from {commit}; changed since:\n{changed}", directory.display());
+    directory.canonicalize().with_context(|| format!("find {}", directory.display()))
 }
 
 fn compare(repo: &Repo, one: &Path, other: &Path) -> anyhow::Result<()> {

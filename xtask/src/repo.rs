@@ -5,7 +5,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 /// Directories that hold nothing of ours.
-const SKIPPED_FOLDERS: [&str; 4] = [".git", "kunci-data", "node_modules", "target"];
+const SKIPPED_DIRECTORIES: [&str; 4] = [".git", "kunci-data", "node_modules", "target"];
 
 /// The repository this tool was built in.
 pub(crate) struct Repo {
@@ -25,7 +25,10 @@ impl Repo {
         let here = Path::new(env!("CARGO_MANIFEST_DIR"));
         match here.ancestors().nth(1) {
             Some(root) if root.join("Cargo.lock").is_file() => Ok(Self { root: root.to_owned() }),
-            _ => bail!("no Cargo.lock two folders above {}: run this through `cargo xtask`", here.display()),
+            _ => bail!(
+                "no Cargo.lock two directories above {}: run this through `cargo xtask`",
+                here.display()
+            ),
         }
     }
 
@@ -37,7 +40,7 @@ impl Repo {
     /// Where cargo builds, following `CARGO_TARGET_DIR`.
     pub(crate) fn target(&self) -> PathBuf {
         match std::env::var_os("CARGO_TARGET_DIR") {
-            Some(folder) => self.root.join(folder),
+            Some(directory) => self.root.join(directory),
             None => self.root.join("target"),
         }
     }
@@ -45,26 +48,26 @@ impl Repo {
     /// Every UTF-8 file, sorted by path.
     pub(crate) fn text_files(&self) -> anyhow::Result<Vec<TextFile>> {
         let mut files = Vec::new();
-        let mut folders = vec![self.root.clone()];
-        while let Some(folder) = folders.pop() {
-            self.read_folder(&folder, &mut folders, &mut files)
-                .with_context(|| format!("read folder {}", folder.display()))?;
+        let mut directories = vec![self.root.clone()];
+        while let Some(directory) = directories.pop() {
+            self.read_directory(&directory, &mut directories, &mut files)
+                .with_context(|| format!("read directory {}", directory.display()))?;
         }
         files.sort_by(|left, right| left.path.cmp(&right.path));
         Ok(files)
     }
 
-    fn read_folder(
+    fn read_directory(
         &self,
-        folder: &Path,
-        folders: &mut Vec<PathBuf>,
+        directory: &Path,
+        directories: &mut Vec<PathBuf>,
         files: &mut Vec<TextFile>,
     ) -> anyhow::Result<()> {
-        for entry in fs::read_dir(folder)? {
+        for entry in fs::read_dir(directory)? {
             let entry = entry?;
             let (kind, path) = (entry.file_type()?, entry.path());
-            if kind.is_dir() && !SKIPPED_FOLDERS.iter().any(|skipped| entry.file_name() == *skipped) {
-                folders.push(path);
+            if kind.is_dir() && !SKIPPED_DIRECTORIES.iter().any(|skipped| entry.file_name() == *skipped) {
+                directories.push(path);
             } else if kind.is_file() && entry.file_name() != ".git" {
                 let bytes = fs::read(&path).with_context(|| format!("read {}", path.display()))?;
                 let relative = path.strip_prefix(&self.root)?.to_string_lossy().replace('\\', "/");

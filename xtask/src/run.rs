@@ -46,24 +46,24 @@ pub(crate) fn captured(mut command: Command) -> anyhow::Result<String> {
 }
 
 /// Runs a program with its arguments in a directory, and gives what it wrote without the last newline.
-pub(crate) fn line_in(folder: &std::path::Path, words: &[&str]) -> anyhow::Result<String> {
+pub(crate) fn line_in(directory: &std::path::Path, words: &[&str]) -> anyhow::Result<String> {
     let (program, arguments) = words.split_first().context("a command names a program")?;
     let mut command = Command::new(program);
-    command.args(arguments).current_dir(folder).stdin(Stdio::null());
+    command.args(arguments).current_dir(directory).stdin(Stdio::null());
     Ok(captured(command)?.trim_end().to_owned())
 }
 
-/// Makes `folder` a checkout of a commit of this repository. Files that stay the same keep their times, so cargo compiles only
+/// Makes `directory` a checkout of a commit of this repository. Files that stay the same keep their times, so cargo compiles only
 /// what has changed since the last one.
-pub(crate) fn check_out(repo: &Repo, commit: &str, folder: &std::path::Path) -> anyhow::Result<()> {
+pub(crate) fn check_out(repo: &Repo, commit: &str, directory: &std::path::Path) -> anyhow::Result<()> {
     let id = line_in(
         repo.root(),
         &["git", "rev-parse", "--verify", "--end-of-options", &format!("{commit}^{{commit}}")],
     )?;
-    std::fs::create_dir_all(folder).with_context(|| format!("make {}", folder.display()))?;
-    line_in(folder, &["git", "init", "--quiet"])?;
-    line_in(folder, &["git", "fetch", "--quiet", &repo.root().to_string_lossy(), &id])?;
-    line_in(folder, &["git", "checkout", "--quiet", "--force", "--detach", "FETCH_HEAD"]).map(drop)
+    std::fs::create_dir_all(directory).with_context(|| format!("make {}", directory.display()))?;
+    line_in(directory, &["git", "init", "--quiet"])?;
+    line_in(directory, &["git", "fetch", "--quiet", &repo.root().to_string_lossy(), &id])?;
+    line_in(directory, &["git", "checkout", "--quiet", "--force", "--detach", "FETCH_HEAD"]).map(drop)
 }
 
 /// The command as a person would type it.

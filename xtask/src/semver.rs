@@ -59,20 +59,20 @@ pub(crate) fn run(repo: &Repo) -> anyhow::Result<()> {
 pub(crate) fn provide_checker(repo: &Repo) -> anyhow::Result<PathBuf> {
     // Its build takes minutes, so it is installed for the user and not for one checkout.
     let home = std::env::home_dir().context("find the home directory")?;
-    let folder = home.join(format!(".local/share/kunci/cargo-semver-checks-{CHECKER_VERSION}"));
-    let program = folder.join("bin/cargo-semver-checks");
+    let directory = home.join(format!(".local/share/kunci/cargo-semver-checks-{CHECKER_VERSION}"));
+    let program = directory.join("bin/cargo-semver-checks");
     // Waits for a build that `.ci/run` has begun.
-    let _lock = fs::create_dir_all(&folder)
-        .and_then(|()| fs::File::open(&folder))
+    let _lock = fs::create_dir_all(&directory)
+        .and_then(|()| fs::File::open(&directory))
         .and_then(|directory| directory.lock().map(|()| directory))
-        .with_context(|| format!("lock {}", folder.display()))?;
+        .with_context(|| format!("lock {}", directory.display()))?;
     if program.exists() {
         return Ok(program);
     }
-    println!("cargo-semver-checks {CHECKER_VERSION} isn't in {}: building it", folder.display());
+    println!("cargo-semver-checks {CHECKER_VERSION} isn't in {}: building it", directory.display());
     let mut cargo = run::cargo_command(repo);
     cargo.args(["install", "--locked", "--debug", "--quiet", "--version", CHECKER_VERSION, "--root"]);
-    cargo.arg(&folder).arg("cargo-semver-checks").env("CARGO_INCREMENTAL", "0");
+    cargo.arg(&directory).arg("cargo-semver-checks").env("CARGO_INCREMENTAL", "0");
     // Its manifest has its 300 dependencies optimised even with --debug, which takes far longer than it saves.
     cargo.args(["--config", r#"profile.dev.package."*".opt-level=0"#]);
     for profile in ["profile.dev", r#"profile.dev.package."*""#] {
@@ -112,10 +112,10 @@ fn document_working_tree(repo: &Repo, features: &BTreeSet<String>) -> anyhow::Re
 fn document_baseline(repo: &Repo, sources: &Path) -> anyhow::Result<PathBuf> {
     // In the working tree's target directory, cargo would take the crates of one checkout for those of the other.
     let target = repo.target().join("semver/baseline");
-    let (folder, mark) = (target.join("doc"), target.join("complete"));
+    let (directory, mark) = (target.join("doc"), target.join("complete"));
     let made_from = format!("{BASELINE} {}", run::line_in(repo.root(), &["rustc", "--version"])?);
     if fs::read_to_string(&mark).is_ok_and(|marked| marked == made_from) {
-        return Ok(folder);
+        return Ok(directory);
     }
     let mut cargo = cargo_doc(repo)?;
     cargo.current_dir(sources).args(["--lib", "--all-features", "--target-dir"]).arg(&target);
@@ -128,7 +128,7 @@ fn document_baseline(repo: &Repo, sources: &Path) -> anyhow::Result<PathBuf> {
     }
     run::shown(cargo)?;
     fs::write(&mark, made_from).with_context(|| format!("write {}", mark.display()))?;
-    Ok(folder)
+    Ok(directory)
 }
 
 /// A `cargo doc` that writes JSON for the published crates and skips all others.
@@ -152,8 +152,8 @@ fn cargo_doc(repo: &Repo) -> anyhow::Result<Command> {
     Ok(cargo)
 }
 
-fn json_file(folder: &Path, name: &str) -> PathBuf {
-    folder.join(format!("{}.json", name.replace('-', "_")))
+fn json_file(directory: &Path, name: &str) -> PathBuf {
+    directory.join(format!("{}.json", name.replace('-', "_")))
 }
 
 fn read(file: &Path) -> anyhow::Result<Value> {

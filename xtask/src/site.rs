@@ -124,8 +124,8 @@ fn fail_with(what: &str, faults: &[String]) -> anyhow::Result<()> {
 
 /// Writes a file, and makes the directories above it.
 fn write(path: &Path, bytes: impl AsRef<[u8]>) -> anyhow::Result<()> {
-    let folder = path.parent().map_or(Ok(()), fs::create_dir_all);
-    folder.and_then(|()| fs::write(path, bytes)).with_context(|| format!("write {}", path.display()))
+    let directory = path.parent().map_or(Ok(()), fs::create_dir_all);
+    directory.and_then(|()| fs::write(path, bytes)).with_context(|| format!("write {}", path.display()))
 }
 
 #[cfg(test)]

@@ -88,7 +88,7 @@ fn is_test_file(path: &str) -> bool {
 /// Whether `path` is in the sources or tests of one of these crates, named by directory.
 fn is_in_crate(path: &str, crates: &[&str]) -> bool {
     let mut parts = path.split('/');
-    parts.next() == Some("crates") && parts.next().is_some_and(|folder| crates.contains(&folder))
+    parts.next() == Some("crates") && parts.next().is_some_and(|directory| crates.contains(&directory))
 }
 
 #[cfg(test)]

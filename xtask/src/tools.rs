@@ -21,26 +21,28 @@ pub(crate) struct Tool {
 impl Tool {
     /// The path of the program, which is installed first when it isn't there.
     pub(crate) fn provide(&self, repo: &Repo) -> anyhow::Result<PathBuf> {
-        let folder = repo.target().join(format!("tools/{}-{}", self.package, self.version));
-        let (program, mark) = (folder.join("bin").join(self.program), folder.join("complete"));
+        let directory = repo.target().join(format!("tools/{}-{}", self.package, self.version));
+        let (program, mark) = (directory.join("bin").join(self.program), directory.join("complete"));
         if mark.exists() && program.exists() {
             return Ok(program);
         }
-        let installation = self.installation(repo, &folder)?;
-        println!("{} {} isn't in {}: installing it", self.package, self.version, folder.display());
+        let installation = self.installation(repo, &directory)?;
+        println!("{} {} isn't in {}: installing it", self.package, self.version, directory.display());
         // micromamba makes nothing in a directory that an interrupted installation has filled.
-        drop(fs::remove_dir_all(&folder));
+        drop(fs::remove_dir_all(&directory));
         run::shown(installation)?;
         ensure!(program.exists(), "the package {} has no program {}", self.package, self.program);
         fs::write(&mark, "").with_context(|| format!("write {}", mark.display()))?;
         Ok(program)
     }
 
-    fn installation(&self, repo: &Repo, folder: &Path) -> anyhow::Result<Command> {
+    fn installation(&self, repo: &Repo, directory: &Path) -> anyhow::Result<Command> {
         let Self { package, version, .. } = self;
         if Command::new("micromamba").arg("--version").output().is_ok() {
             let mut command = Command::new("micromamba");
-            command.args(["create", "--yes", "--quiet", "--channel", "conda-forge", "--prefix"]).arg(folder);
+            command
+                .args(["create", "--yes", "--quiet", "--channel", "conda-forge", "--prefix"])
+                .arg(directory);
             command.arg(format!("{package}=={version}")).stdin(Stdio::null());
             return Ok(command);
         }
@@ -53,7 +55,7 @@ impl Tool {
         // Unoptimised and without debug information: built in a fraction of the time, and it runs for seconds.
         command.env("CARGO_PROFILE_DEV_DEBUG", "0");
         command.args(["install", "--locked", "--debug", "--quiet", "--version", version, "--root"]);
-        command.arg(folder).arg(name);
+        command.arg(directory).arg(name);
         Ok(command)
     }
 }

@@ -36,8 +36,8 @@ pub(crate) fn run(repo: &Repo) -> anyhow::Result<()> {
     install(repo)?;
     npm(repo, &["run", "check"])?;
     let built = repo.target().join("ui-dist");
-    let folder = built.to_string_lossy().into_owned();
-    npm(repo, &["run", "build", "--", "--outDir", &folder, "--emptyOutDir"])?;
+    let directory = built.to_string_lossy().into_owned();
+    npm(repo, &["run", "build", "--", "--outDir", &directory, "--emptyOutDir"])?;
     compare(&read(&built)?, &read(&repo.root().join("ui/dist"))?)?;
     test(repo)
 }
@@ -77,8 +77,9 @@ fn test(repo: &Repo) -> anyhow::Result<()> {
 
 /// Each failed test leaves a directory. The end of a run names them, since CI may show no more than that.
 fn failed_tests(results: &Path) -> Vec<String> {
-    let folders = fs::read_dir(results).into_iter().flatten().flatten().filter(|item| item.path().is_dir());
-    folders.map(|folder| folder.file_name().to_string_lossy().into_owned()).collect()
+    let directories =
+        fs::read_dir(results).into_iter().flatten().flatten().filter(|item| item.path().is_dir());
+    directories.map(|directory| directory.file_name().to_string_lossy().into_owned()).collect()
 }
 
 fn npm(repo: &Repo, arguments: &[&str]) -> anyhow::Result<()> {
@@ -95,17 +96,17 @@ fn in_ui(repo: &Repo, command: &mut Command) {
 /// Each file's bytes, by its path in the directory.
 type Files = BTreeMap<String, Vec<u8>>;
 
-fn read(folder: &Path) -> anyhow::Result<Files> {
+fn read(directory: &Path) -> anyhow::Result<Files> {
     let mut files = Files::new();
-    let mut folders = vec![folder.to_owned()];
-    while let Some(next) = folders.pop() {
-        for entry in fs::read_dir(&next).with_context(|| format!("read folder {}", next.display()))? {
+    let mut directories = vec![directory.to_owned()];
+    while let Some(next) = directories.pop() {
+        for entry in fs::read_dir(&next).with_context(|| format!("read directory {}", next.display()))? {
             let path = entry?.path();
             if path.is_dir() {
-                folders.push(path);
+                directories.push(path);
             } else {
                 let bytes = fs::read(&path).with_context(|| format!("read {}", path.display()))?;
-                files.insert(path.strip_prefix(folder)?.to_string_lossy().into_owned(), bytes);
+                files.insert(path.strip_prefix(directory)?.to_string_lossy().into_owned(), bytes);
             }
         }
     }

@@ -14,15 +14,15 @@ pub(crate) fn run(repo: &Repo, from: &str) -> anyhow::Result<()> {
 }
 
 fn build(repo: &Repo, commit: &str) -> anyhow::Result<PathBuf> {
-    let folder = repo.target().join("before");
-    let sources = folder.join("sources");
+    let directory = repo.target().join("before");
+    let sources = directory.join("sources");
     run::check_out(repo, commit, &sources).context("`git tag` lists the releases")?;
     let mut cargo = Command::new("cargo");
     cargo
         .args(["build", "--locked", "--package", "kunci-cli", "--target-dir"])
-        .arg(&folder)
+        .arg(&directory)
         .current_dir(&sources);
     cargo.env("CARGO_PROFILE_DEV_DEBUG", "false").env("CARGO_INCREMENTAL", "0");
     run::shown(cargo)?;
-    Ok(folder.join("debug/kunci"))
+    Ok(directory.join("debug/kunci"))
 }

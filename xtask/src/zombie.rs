@@ -20,7 +20,7 @@ const LOST: &str = "    LOST ";
 pub(crate) fn run(repo: &Repo, only: Option<&str>) -> anyhow::Result<()> {
     let reports = Reports::empty(repo)?;
     let mut command = test(repo, only)?;
-    command.env(REPORT, &reports.folder);
+    command.env(REPORT, &reports.directory);
     run::shown(command).context("a late write got through, or the test couldn't be run: see above")?;
     for target in chosen(only) {
         print!("{}", reports.of(target)?);
@@ -32,7 +32,7 @@ pub(crate) fn run(repo: &Repo, only: Option<&str>) -> anyhow::Result<()> {
 pub(crate) fn run_without_fence(repo: &Repo, only: Option<&str>) -> anyhow::Result<()> {
     let reports = Reports::empty(repo)?;
     let mut command = test(repo, only)?;
-    command.env(REPORT, &reports.folder).env(WITHOUT_FENCE, "1");
+    command.env(REPORT, &reports.directory).env(WITHOUT_FENCE, "1");
     let output = command.output().with_context(|| format!("start {}", run::words(&command)))?;
     let mut lost = 0;
     for target in chosen(only) {
@@ -89,24 +89,24 @@ fn chosen(only: Option<&str>) -> Vec<&str> {
 
 /// The directory with one report for each target.
 struct Reports {
-    folder: PathBuf,
+    directory: PathBuf,
 }
 
 impl Reports {
     fn empty(repo: &Repo) -> anyhow::Result<Self> {
-        let folder = repo.target().join("zombie");
-        let made = |folder: &Path| {
-            if folder.exists() {
-                std::fs::remove_dir_all(folder)?;
+        let directory = repo.target().join("zombie");
+        let made = |directory: &Path| {
+            if directory.exists() {
+                std::fs::remove_dir_all(directory)?;
             }
-            std::fs::create_dir_all(folder)
+            std::fs::create_dir_all(directory)
         };
-        made(&folder).with_context(|| format!("empty the folder {}", folder.display()))?;
-        Ok(Self { folder })
+        made(&directory).with_context(|| format!("empty the directory {}", directory.display()))?;
+        Ok(Self { directory })
     }
 
     fn of(&self, target: &str) -> anyhow::Result<String> {
-        std::fs::read_to_string(self.folder.join(target))
+        std::fs::read_to_string(self.directory.join(target))
             .with_context(|| format!("there is no report of {target}: its test didn't come to an end"))
     }
 }

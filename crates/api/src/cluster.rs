@@ -12,7 +12,7 @@ pub struct ClusterBody {
     pub cluster_id: Option<String>,
     /// The replication mode, by this node's settings: `quorum`, or `priority`, in which a crash or a partition can give a
     /// lock two holders.
-    #[serde(default = "crate::agreement::unnamed")]
+    #[serde(default = "crate::replication::unnamed")]
     #[schema(value_type = String, required = true)]
     pub agreement: Cow<'static, str>,
     /// The id of the node that leads, as far as this one knows; `null` when it knows none.

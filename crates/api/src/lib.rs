@@ -9,7 +9,6 @@ mod access;
 mod access_token;
 mod access_view;
 mod acquire;
-mod agreement;
 mod audit;
 mod body;
 mod cells;
@@ -29,6 +28,7 @@ mod policy;
 mod problem;
 mod protocol;
 mod release;
+mod replication;
 mod request;
 mod rule_text;
 mod run_once;
@@ -49,7 +49,6 @@ pub use access_view::{
     AccessBody, AccessChangeBody, AccessCheckBody, AccessTokenBody, CallerBody, RoleBody, WhoAmIBody,
 };
 pub use acquire::{AcquireArguments, AcquireRequest, AcquireSeveralRequest};
-pub use agreement::{BEST_EFFORT, BEST_EFFORT_FIX, is_best_effort};
 pub use audit::{
     AUDIT_BACKUP, AUDIT_CELLS_CHANGED, AUDIT_SESSION_BEGAN, AUDIT_SESSION_ENDED, AnyAuditBody,
     AnyAuditRecord, AuditBody, AuditRecord, audit_kinds,
@@ -82,6 +81,7 @@ pub use policy::{PolicyAnswer, PolicyBody, PolicyChangeRequest, WholePolicy, Who
 pub use problem::Problem;
 pub use protocol::{FIRST_BYTES_MAX, Protocol};
 pub use release::{EndedRequest, ReleaseArguments, ReleaseRequest};
+pub use replication::{BEST_EFFORT, BEST_EFFORT_FIX, is_best_effort};
 pub use request::{
     CancelRequest, Cancelled, FencingRejection, FencingRejectionBody, FencingRejectionRequest,
     ForceReleaseRequest, Forced, LEASES_MAX, LeaseToRenew, Proof, RenewManyRequest, RenewRequest, Renewed,

@@ -96,7 +96,7 @@ pub struct InitBody {
     /// Its id: 32 hexadecimal digits.
     pub cluster_id: String,
     /// Its replication mode: `quorum`, or `priority`, whose other nodes join by themselves.
-    #[serde(default = "crate::agreement::unnamed")]
+    #[serde(default = "crate::replication::unnamed")]
     #[schema(value_type = String, required = true)]
     pub agreement: Cow<'static, str>,
     /// This node's id in it.

@@ -31,7 +31,7 @@ use tokio::net::TcpListener;
 use tokio::time::sleep;
 
 /// How long one acquire is repeated while no node answers. It keeps its place in the queue through a leader change.
-const PATIENCE: Duration = Duration::from_secs(10);
+const RETRY_TIMEOUT: Duration = Duration::from_secs(10);
 /// The pause before a former leader campaigns again, so that a hook that always fails doesn't run in a tight loop.
 const PAUSE: Duration = Duration::from_secs(1);
 
@@ -41,7 +41,7 @@ pub(crate) async fn run(args: &ElectArgs, output: &Output) -> Result<Exit, Failu
         GraceSettings::new(args.ttl, args.grace).map_err(|error| Failure::usage(error.to_string()))?;
     let standing = Arc::new(Standing::new(names::resource(&args.resource)?, settings));
     let target = args.cluster.target()?.for_locks(args.best_effort);
-    let client = target.client(PATIENCE)?;
+    let client = target.client(RETRY_TIMEOUT)?;
     let request = args.lease.add_to(client.lock(&args.resource))?.ttl(settings.ttl());
     let campaign = Campaign { client: &client, request, standing: &standing, output };
 

@@ -32,14 +32,14 @@ pub(crate) fn draft(file: &Path, rights: u32) -> io::Result<NamedTempFile> {
     let mut prefix = file.file_name().unwrap_or_default().to_owned();
     prefix.push(".new-");
     let rights = Permissions::from_mode(rights);
-    tempfile::Builder::new().prefix(&prefix).permissions(rights).tempfile_in(folder_of(file))
+    tempfile::Builder::new().prefix(&prefix).permissions(rights).tempfile_in(directory_of(file))
 }
 
 /// Replaces a file by its draft, so that a loss of power doesn't bring the old one back.
 pub(crate) fn put_in_place(draft: &Path, file: &Path) -> io::Result<()> {
-    let folder = File::open(folder_of(file))?;
+    let directory = File::open(directory_of(file))?;
     std::fs::rename(draft, file)?;
-    folder.sync_all()
+    directory.sync_all()
 }
 
 /// Removes a draft.
@@ -48,6 +48,6 @@ pub(crate) fn discard(draft: &Path) {
     let _ = std::fs::remove_file(draft);
 }
 
-fn folder_of(file: &Path) -> &Path {
-    file.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."))
+fn directory_of(file: &Path) -> &Path {
+    file.parent().filter(|directory| !directory.as_os_str().is_empty()).unwrap_or(Path::new("."))
 }

@@ -13,7 +13,7 @@ use crate::output::Output;
 use crate::proc;
 use crate::signals::AllSignals;
 use crate::tree::{Tree, TreePurpose};
-use crate::trouble::patiently;
+use crate::trouble::explain_delay;
 use clap::Args;
 use file::GuardFile;
 use kunci_api::Code;
@@ -143,7 +143,7 @@ async fn end_sessions(
     args: &GuardArgs,
     output: &Output,
 ) -> Result<u64, Failure> {
-    match patiently(calls, args.retry_timeout, output, calls.end_guarded(secret)).await {
+    match explain_delay(calls, args.retry_timeout, output, calls.end_guarded(secret)).await {
         Ok(ended) => Ok(ended.sessions),
         // These are the answers of a cluster below feature level 3, and of an older node by each protocol.
         Err(error)

@@ -19,16 +19,17 @@ const AUTHORITY: &str = "ca";
 
 /// The logins of one account.
 pub(crate) struct Logins {
-    folder: PathBuf,
+    directory: PathBuf,
 }
 
 impl Logins {
     /// The logins of this account; `None` if it has no home or configuration directory.
     pub(crate) fn own() -> Option<Self> {
-        let folder = |name| std::env::var_os(name).map(PathBuf::from).filter(|folder| folder.is_absolute());
+        let directory =
+            |name| std::env::var_os(name).map(PathBuf::from).filter(|directory| directory.is_absolute());
         let settings =
-            folder("XDG_CONFIG_HOME").or_else(|| folder("HOME").map(|home| home.join(".config")))?;
-        Some(Self { folder: settings.join("kunci/access-tokens") })
+            directory("XDG_CONFIG_HOME").or_else(|| directory("HOME").map(|home| home.join(".config")))?;
+        Some(Self { directory: settings.join("kunci/access-tokens") })
     }
 
     /// The certificate authority stored for one of these addresses; `None` if they are `http://` addresses.
@@ -50,8 +51,8 @@ impl Logins {
     pub(crate) fn keep(&self, endpoints: &Endpoints, ca: Option<&Path>, token: &str) -> io::Result<()> {
         // The authority is read before anything is changed: `ca` may be the stored copy from the previous login.
         let authority = ca.map(kunci_process::text_file::read_pem).transpose()?;
-        DirBuilder::new().recursive(true).mode(PRIVATE).create(&self.folder)?;
-        fs::set_permissions(&self.folder, Permissions::from_mode(PRIVATE))?;
+        DirBuilder::new().recursive(true).mode(PRIVATE).create(&self.directory)?;
+        fs::set_permissions(&self.directory, Permissions::from_mode(PRIVATE))?;
         let token = format!("{token}\n");
         let token_for = |kind| (kind == kind_of_token(endpoints, ca)).then_some(&token);
         for (kind, text) in
@@ -79,7 +80,7 @@ impl Logins {
     fn files(&self, kind: &str, endpoints: &Endpoints) -> Vec<PathBuf> {
         let file = |address: &String| {
             let place = address.split_once("://").map_or(address.as_str(), |(_, rest)| rest);
-            self.folder.join(format!("{}.{kind}", place.replace('/', "_")))
+            self.directory.join(format!("{}.{kind}", place.replace('/', "_")))
         };
         endpoints.addresses().iter().map(file).collect()
     }
@@ -111,7 +112,7 @@ mod tests {
     #[test]
     fn a_login_over_tls_remembers_its_authority_and_is_never_shown_in_plain_text() {
         let home = tempfile::tempdir().unwrap();
-        let (logins, ca) = (Logins { folder: home.path().join("logins") }, home.path().join("ca.pem"));
+        let (logins, ca) = (Logins { directory: home.path().join("logins") }, home.path().join("ca.pem"));
         fs::write(&ca, "authority").unwrap();
         logins.keep(&at("a:1"), None, "before").unwrap();
         logins.keep(&at("a:1"), Some(&ca), "secret").unwrap();
@@ -131,11 +132,11 @@ mod tests {
     #[test]
     fn a_login_is_kept_from_other_addresses_and_other_accounts() {
         let home = tempfile::tempdir().unwrap();
-        let logins = Logins { folder: home.path().join("logins") };
+        let logins = Logins { directory: home.path().join("logins") };
         logins.keep(&at("a:1,b:1"), None, "one").unwrap();
         logins.keep(&at("c:1"), None, "another").unwrap();
         let is_shown = |addresses| logins.token(&at(addresses), None).is_some();
         assert_eq!(["b:1", "b:1,a:1", "a:1,c:1", "a:1,d:1"].map(is_shown), [true, true, false, false]);
-        assert_eq!(logins.folder.metadata().unwrap().permissions().mode() & 0o777, 0o700);
+        assert_eq!(logins.directory.metadata().unwrap().permissions().mode() & 0o777, 0o700);
     }
 }

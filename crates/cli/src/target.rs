@@ -91,16 +91,16 @@ impl Target {
         Ok(self.security.builder()?.best_effort(self.best_effort.is_taken))
     }
 
-    /// A client that repeats a call for up to `patience` while no node or no quorum answers. It connects at its first
+    /// A client that repeats a call for up to `retry_timeout` while no node or no quorum answers. It connects at its first
     /// call.
-    pub(crate) fn client(&self, patience: Duration) -> Result<Client, Failure> {
-        let builder = self.builder()?.patience(patience).through_outages(patience);
+    pub(crate) fn client(&self, retry_timeout: Duration) -> Result<Client, Failure> {
+        let builder = self.builder()?.patience(retry_timeout).through_outages(retry_timeout);
         builder.build(self.endpoints.addresses()).map_err(Failure::from)
     }
 
     /// The calls of such a client.
-    pub(crate) fn calls(&self, patience: Duration) -> Result<Calls, Failure> {
-        self.client(patience).map(|client| Calls::of(&client))
+    pub(crate) fn calls(&self, retry_timeout: Duration) -> Result<Calls, Failure> {
+        self.client(retry_timeout).map(|client| Calls::of(&client))
     }
 
     /// Fails if more than one address was named, for a command about one particular node. `why` begins the message.

@@ -7,7 +7,7 @@ use crate::flags::WaitArguments;
 use crate::kinds;
 use crate::output::{Output, quoted};
 use crate::refusal::with_fix;
-use crate::trouble::patiently;
+use crate::trouble::explain_delay;
 use kunci_api::{Code, ListedBody};
 use kunci_client::unstable::Calls;
 use kunci_types::{LockSet, ResourceName};
@@ -79,13 +79,13 @@ impl<'a> Queueing<'a> {
     /// the reason if the cluster doesn't answer.
     pub(crate) async fn during<T>(
         &mut self,
-        patience: Duration,
+        retry_timeout: Duration,
         acquiring: impl Future<Output = Result<T, kunci_client::Error>>,
     ) -> Result<T, Failure> {
         let (calls, output) = (self.calls.clone(), self.output);
         let acquired = tokio::select! {
             biased;
-            acquired = patiently(&calls, patience, output, acquiring) => acquired,
+            acquired = explain_delay(&calls, retry_timeout, output, acquiring) => acquired,
             never = self.talk() => match never {},
         };
         match acquired {

@@ -10,8 +10,8 @@ use std::time::Duration;
 /// A report is counted by the node that took it, and its log has the resource and both tokens.
 #[test]
 fn a_reported_rejection_is_counted_and_logged_with_both_tokens() {
-    let folder = tempfile::tempdir().unwrap();
-    let node = Node::spawn(&folder.path().join("data"), free_port(), &[]);
+    let directory = tempfile::tempdir().unwrap();
+    let node = Node::spawn(&directory.path().join("data"), free_port(), &[]);
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     runtime.block_on(async {
         let (reporter, sending) = reporter(Client::builder(), &[node.http().to_string()]).unwrap();

@@ -7,6 +7,7 @@ mod authority;
 mod call;
 mod cluster;
 mod connection;
+mod creation_wait;
 mod election;
 mod follow;
 mod gateway;
@@ -19,7 +20,6 @@ mod lock;
 mod method;
 mod names;
 mod pace;
-mod patience;
 mod peer;
 mod queue;
 mod refusal;
@@ -31,7 +31,7 @@ pub mod wire;
 
 pub use gateway::{GATEWAY_BYTES_MAX, gateway_too_large, is_gateway_path};
 
-use crate::{DoorClient, DoorNode};
+use crate::{ProtocolClient, ProtocolNode};
 use bytes::Bytes;
 use call::EtcdCall;
 use futures::future::BoxFuture;
@@ -46,14 +46,14 @@ use tokio_util::sync::CancellationToken;
 
 /// Serves the etcd protocol for one node.
 #[derive(Clone)]
-pub struct EtcdDoor {
-    node: Arc<dyn DoorNode>,
+pub struct EtcdServer {
+    node: Arc<dyn ProtocolNode>,
     gateway_pace: Arc<ErrorPace>,
 }
 
-impl EtcdDoor {
+impl EtcdServer {
     /// Creates the etcd server of this node.
-    pub fn new(node: Arc<dyn DoorNode>) -> Self {
+    pub fn new(node: Arc<dyn ProtocolNode>) -> Self {
         Self { node, gateway_pace: Arc::default() }
     }
 
@@ -61,7 +61,7 @@ impl EtcdDoor {
     pub fn serve(
         &self,
         stream: BoxedStream,
-        client: DoorClient,
+        client: ProtocolClient,
         stop: CancellationToken,
     ) -> BoxFuture<'static, ()> {
         let (node, peer) = (Arc::clone(&self.node), EtcdPeer::new(client, stop, Arc::default()));
@@ -72,18 +72,18 @@ impl EtcdDoor {
     pub fn gateway(
         &self,
         request: Request<Bytes>,
-        client: DoorClient,
+        client: ProtocolClient,
     ) -> BoxFuture<'static, Response<UnsyncBoxBody<Bytes, Infallible>>> {
         Box::pin(gateway::serve(self.lone_call(&request, client), request))
     }
 
     /// Answers one gRPC call whose messages are all in the body, without a connection. The fuzz target enters here.
-    pub async fn grpc(&self, request: Request<Bytes>, client: DoorClient) -> Response<tonic::body::Body> {
+    pub async fn grpc(&self, request: Request<Bytes>, client: ProtocolClient) -> Response<tonic::body::Body> {
         let call = self.lone_call(&request, client);
         grpc::serve(call, request.map(|body| tonic::body::Body::new(http_body_util::Full::new(body)))).await
     }
 
-    fn lone_call(&self, request: &Request<Bytes>, client: DoorClient) -> EtcdCall {
+    fn lone_call(&self, request: &Request<Bytes>, client: ProtocolClient) -> EtcdCall {
         let peer = EtcdPeer::new(client, CancellationToken::new(), self.gateway_pace.clone());
         EtcdCall::new(self.node.clone(), peer, request)
     }

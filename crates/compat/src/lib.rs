@@ -1,6 +1,6 @@
 //! The protocols of other systems' lock clients, served on kunci's own locks.
 //!
-//! Each protocol is a module that serves one connection. It reaches its node only through [`DoorNode`] and [`Keys`], and
+//! Each protocol is a module that serves one connection. It reaches its node only through [`ProtocolNode`] and [`Keys`], and
 //! keeps no state about locks.
 #![forbid(unsafe_code)]
 
@@ -10,4 +10,6 @@ pub mod zookeeper;
 
 mod node;
 
-pub use node::{ClusterFacts, ClusterIds, DoorClient, DoorNode, DoorResult, KeyAnswer, KeyWatch, Keys};
+pub use node::{
+    ClusterFacts, ClusterIds, KeyAnswer, KeyWatch, Keys, ProtocolClient, ProtocolNode, ProtocolResult,
+};

@@ -11,9 +11,9 @@ use kunci_types::{ClientAddress, NodeId, RaftTerm, ResourceName, Revision};
 use std::sync::Arc;
 
 /// The node that serves a client of one of these protocols.
-pub trait DoorNode: Send + Sync + 'static {
+pub trait ProtocolNode: Send + Sync + 'static {
     /// The keys as one client may use them. `access_token` is the unchecked text that the client presented.
-    fn keys_for(&self, client: &DoorClient, access_token: Option<&str>) -> Arc<dyn Keys>;
+    fn keys_for(&self, client: &ProtocolClient, access_token: Option<&str>) -> Arc<dyn Keys>;
 
     /// The cluster's feature level, as far as this node knows it.
     fn feature_level(&self) -> u32;
@@ -29,7 +29,7 @@ pub trait DoorNode: Send + Sync + 'static {
 
 /// The peer of one connection.
 #[derive(Clone, Debug, Default)]
-pub struct DoorClient {
+pub struct ProtocolClient {
     /// Its address.
     pub address: Option<ClientAddress>,
     /// The names in its certificate.
@@ -37,7 +37,7 @@ pub struct DoorClient {
 }
 
 /// A value, or the error that kunci's own protocols would give. Its `applied` says whether anything may have happened.
-pub type DoorResult<T> = Result<T, Box<Problem>>;
+pub type ProtocolResult<T> = Result<T, Box<Problem>>;
 
 /// The keys of the cluster, for one client. Each call is decided by the leader, under the rules of access in force.
 pub trait Keys: Send + Sync {
@@ -47,7 +47,7 @@ pub trait Keys: Send + Sync {
     /// # Errors
     /// When it is refused, or its outcome isn't known. A write that is blocked is refused as `held`, `lock_delay`,
     /// `closed` or `waiters_ahead`, with its `resource`.
-    fn ask(&self, request: KeyRequest) -> BoxFuture<'_, DoorResult<KeyAnswer>>;
+    fn ask(&self, request: KeyRequest) -> BoxFuture<'_, ProtocolResult<KeyAnswer>>;
 
     /// What this node knows of a name that the client may lock, without asking the leader. It may be stale, so it is only
     /// good as a guess for the compares of a transaction.
@@ -61,7 +61,7 @@ pub trait Keys: Send + Sync {
     /// # Errors
     /// When the client may not, or the events are no longer kept (`compacted`, with `oldest`). The stream ends with the same
     /// errors, and without one when the node stops.
-    fn watch(&self, keys: KeySelection, after: Option<Revision>) -> BoxFuture<'_, DoorResult<KeyWatch>>;
+    fn watch(&self, keys: KeySelection, after: Option<Revision>) -> BoxFuture<'_, ProtocolResult<KeyWatch>>;
 
     /// Visits the keys of etcd clients under a prefix in order of name, linearizably, and returns the revision of that state. It
     /// is slower than a range, but has no limit and delays no other request.
@@ -72,7 +72,7 @@ pub trait Keys: Send + Sync {
         &'a self,
         _prefix: &'a str,
         _visit: &'a mut (dyn FnMut(KeyView) + Send),
-    ) -> BoxFuture<'a, DoorResult<Revision>> {
+    ) -> BoxFuture<'a, ProtocolResult<Revision>> {
         Box::pin(async {
             Err(Box::new(Problem::new(Code::TooLarge, "the prefix has too many keys: use a longer one")))
         })
@@ -82,7 +82,7 @@ pub trait Keys: Send + Sync {
     ///
     /// # Errors
     /// `unauthenticated` when they don't.
-    fn authenticate(&self) -> BoxFuture<'_, DoorResult<()>>;
+    fn authenticate(&self) -> BoxFuture<'_, ProtocolResult<()>>;
 
     /// Whether the client is authenticated, or needn't be, according to this node's state. No denial is counted or recorded.
     fn is_admitted(&self) -> bool {
@@ -99,7 +99,7 @@ pub trait Keys: Send + Sync {
     ///
     /// # Errors
     /// When access is required and the client isn't authenticated, or the node belongs to no cluster.
-    fn cluster(&self) -> DoorResult<ClusterFacts>;
+    fn cluster(&self) -> ProtocolResult<ClusterFacts>;
 }
 
 /// The answer to a request.
@@ -116,7 +116,7 @@ pub struct KeyWatch {
     /// The cluster's revision when it began.
     pub revision: Revision,
     /// The changes, in order of revision.
-    pub events: BoxStream<'static, DoorResult<KeyEvent>>,
+    pub events: BoxStream<'static, ProtocolResult<KeyEvent>>,
     /// Revisions up to which `events` has given every change. The node sends one after many events of unwatched keys.
     pub progress: BoxStream<'static, Revision>,
 }

@@ -35,7 +35,7 @@ pub use helper::{HelperName, is_beside_lock};
 pub use sentinel::{RedisMaster, SentinelView};
 pub use subscribers::{SubscriberReport, Subscribers};
 
-use crate::{DoorClient, DoorNode, DoorResult, Keys};
+use crate::{Keys, ProtocolClient, ProtocolNode, ProtocolResult};
 use clock::DayClock;
 use connection::RedisConnection;
 use futures::future::BoxFuture;
@@ -53,12 +53,12 @@ use tokio_util::sync::CancellationToken;
 use turns::Turns;
 
 /// The node that serves a Redis client.
-pub trait RedisNode: DoorNode {
+pub trait RedisNode: ProtocolNode {
     /// The time since 1970 that the wall clocks of a majority of the members have reached.
     ///
     /// # Errors
     /// When too few of them answer.
-    fn wall_time(&self) -> BoxFuture<'_, DoorResult<Duration>>;
+    fn wall_time(&self) -> BoxFuture<'_, ProtocolResult<Duration>>;
 }
 
 /// The operator's settings for the Redis protocol.
@@ -88,7 +88,7 @@ impl KeyPatterns {
 
 /// Serves the Redis protocol for one node. Clones share their state.
 #[derive(Clone)]
-pub struct RedisDoor(Arc<RedisParts>);
+pub struct RedisServer(Arc<RedisParts>);
 
 /// What the connections of one node share.
 pub struct RedisParts {
@@ -109,7 +109,7 @@ pub struct RedisParts {
     connections: AtomicU64,
 }
 
-impl Deref for RedisDoor {
+impl Deref for RedisServer {
     type Target = RedisParts;
 
     fn deref(&self) -> &RedisParts {
@@ -117,7 +117,7 @@ impl Deref for RedisDoor {
     }
 }
 
-impl RedisDoor {
+impl RedisServer {
     /// Creates the Redis server for the keys of `node`. The caller must pass reports between `subscribers` and those of the other
     /// members.
     pub fn new(node: Arc<dyn RedisNode>, settings: RedisSettings, subscribers: Arc<Subscribers>) -> Self {
@@ -142,7 +142,7 @@ impl RedisDoor {
     pub fn serve(
         &self,
         stream: BoxedStream,
-        client: DoorClient,
+        client: ProtocolClient,
         stop: CancellationToken,
     ) -> BoxFuture<'static, ()> {
         Box::pin(RedisConnection::new(self.clone(), stream, client, stop).serve())

@@ -22,7 +22,7 @@ mod wire;
 pub use four_letters::may_begin;
 pub use watchers::TreeWatchers;
 
-use crate::{DoorClient, DoorNode};
+use crate::{ProtocolClient, ProtocolNode};
 use futures::future::BoxFuture;
 use futures::stream::BoxStream;
 use kunci_core::key::tree::{ChildListing, LEVEL_OF_RECIPES, TreeCall};
@@ -32,7 +32,7 @@ use std::sync::Arc;
 use tokio_util::sync::CancellationToken;
 
 /// The node that serves a ZooKeeper client. It answers from its own state, and to anybody.
-pub trait ZooKeeperNode: DoorNode {
+pub trait ZooKeeperNode: ProtocolNode {
     /// The timeout that a session would get; `None` without a cluster.
     fn session_timeout(&self, wanted: Ttl) -> Option<Ttl>;
 
@@ -43,7 +43,7 @@ pub trait ZooKeeperNode: DoorNode {
     fn child_listing(&self, name: &ResourceName) -> Option<ChildListing>;
 
     /// What a client may read.
-    fn read_rights(&self, client: &DoorClient, access_token: Option<&str>) -> ReadRights;
+    fn read_rights(&self, client: &ProtocolClient, access_token: Option<&str>) -> ReadRights;
 
     /// Has an item after the access rules have changed.
     fn access_changes(&self) -> BoxStream<'static, ()>;
@@ -97,7 +97,7 @@ impl ZooKeeperServer {
     pub fn serve(
         &self,
         stream: BoxedStream,
-        client: DoorClient,
+        client: ProtocolClient,
         stop: CancellationToken,
     ) -> BoxFuture<'static, ()> {
         Box::pin(connection::serve(self.clone(), stream, client, stop))

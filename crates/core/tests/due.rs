@@ -17,7 +17,7 @@ use kunci_types::{
 };
 
 const TTL_MS: u64 = 10_000;
-const PATIENT: Wait = Wait::UpToMs(60_000);
+const LONG_WAIT: Wait = Wait::UpToMs(60_000);
 
 fn name(number: usize) -> ResourceName {
     ResourceName::from_log(&format!("r{number:05}"))
@@ -99,7 +99,7 @@ fn holders_max(table: &LockTable, holders_per_resource_max: u64) -> Command {
 /// A table in which `commands` ran at time 0, and then client n queued for resource n, for each n below `count`.
 fn waited_for(count: usize, mut commands: Vec<Command>) -> LockTable {
     let mut table = LockTable::new();
-    commands.extend((0..count).rev().map(|number| acquire(number, shared(number), PATIENT)));
+    commands.extend((0..count).rev().map(|number| acquire(number, shared(number), LONG_WAIT)));
     at(&mut table, 0, commands);
     assert_eq!(table.waiter_count(), count as u64);
     table
@@ -194,17 +194,17 @@ fn no_command_meets_a_lease_past_its_end() {
 #[test]
 fn a_resource_that_is_released_goes_to_nobody_whose_wait_is_over() {
     let mut table = held(2);
-    let (over, patient) = (1_000, 9_999);
+    let (over, long_wait) = (1_000, 9_999);
     let mut waits: Vec<Command> =
         (0..over).map(|number| acquire(10 + number, name(0), Wait::UpToMs(5_000))).collect();
-    waits.push(acquire(patient, name(0), Wait::UpToMs(9_000)));
+    waits.push(acquire(long_wait, name(0), Wait::UpToMs(9_000)));
     at(&mut table, 0, waits);
     table.set_due_max(1);
     let release =
         Release { resource: name(0), proof: Proof::LeaseId(lease_id(0)), close_for: None, session: None };
     let applied = at(&mut table, 5_000, vec![Command::Release(release)]);
     assert_eq!(applied.answers.len(), over + 1);
-    assert_eq!(granted(&applied), [patient]);
+    assert_eq!(granted(&applied), [long_wait]);
 }
 
 #[test]
@@ -284,7 +284,7 @@ fn the_readers_that_time_grants_count_as_its_work() {
     let mut closed = LockTable::new();
     at(&mut closed, 0, vec![close("r", None)]);
     for (mut table, commands) in [(closed, vec![open("r")]), (held(10), Vec::new())] {
-        at(&mut table, 0, (100..200).map(|number| acquire(number, shared(number % 10), PATIENT)).collect());
+        at(&mut table, 0, (100..200).map(|number| acquire(number, shared(number % 10), LONG_WAIT)).collect());
         table.set_due_max(10);
         let entries = granted_by_entry(&mut table, TTL_MS, commands);
         assert!(entries.iter().all(|grants| grants.len() <= 20), "{entries:?}");
@@ -316,7 +316,7 @@ fn a_second_open_forgets_no_queue_of_the_first() {
 fn nobody_passes_a_waiter_that_an_open_has_not_reached() {
     let mut table = waited_for(20, vec![close("r", None)]);
     table.set_due_max(1);
-    let entries = granted_by_entry(&mut table, 1, vec![open("r"), acquire(100, name(19), PATIENT)]);
+    let entries = granted_by_entry(&mut table, 1, vec![open("r"), acquire(100, name(19), LONG_WAIT)]);
     assert_eq!(entries.concat().len(), 20);
     assert_eq!(table.view().queue(&name(19))[0].owner.as_str(), "w100");
 }
@@ -332,7 +332,7 @@ fn read_by_ten() -> LockTable {
 #[test]
 fn a_writer_follows_the_last_of_the_readers_that_end_together() {
     let mut table = read_by_ten();
-    at(&mut table, 0, vec![acquire(100, name(0), PATIENT)]);
+    at(&mut table, 0, vec![acquire(100, name(0), LONG_WAIT)]);
     let entries = granted_by_entry(&mut table, TTL_MS, Vec::new());
     assert_eq!(entries.iter().position(|grants| *grants == [100]), Some(9));
 }

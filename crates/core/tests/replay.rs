@@ -22,9 +22,9 @@ fn transcripts_hold() {
     check_transcripts("transcripts", run);
 }
 
-fn check_transcripts(folder: &str, run: fn(&str) -> String) {
+fn check_transcripts(directory: &str, run: fn(&str) -> String) {
     let mut differing = Vec::new();
-    for file in files_in(folder) {
+    for file in files_in(directory) {
         let wanted = std::fs::read_to_string(&file).unwrap();
         let found = run(&wanted);
         if std::env::var_os("KUNCI_BLESS").is_some() {
@@ -246,9 +246,9 @@ fn sixteen_locks_are_one_request() {
     assert!(found.ends_with("held=16 waiters=0 requests=2 next=@32000\n"), "{found}");
 }
 
-fn files_in(folder: &str) -> Vec<PathBuf> {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests").join(folder);
-    let mut files: Vec<_> = std::fs::read_dir(folder).unwrap().map(|file| file.unwrap().path()).collect();
+fn files_in(directory: &str) -> Vec<PathBuf> {
+    let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests").join(directory);
+    let mut files: Vec<_> = std::fs::read_dir(directory).unwrap().map(|file| file.unwrap().path()).collect();
     files.sort();
     assert!(!files.is_empty(), "no transcript was found");
     files

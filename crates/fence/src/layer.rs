@@ -42,9 +42,9 @@ const SENT_WITHIN: Duration = Duration::from_secs(10);
 /// use kunci_fence::FileGate;
 /// use kunci_fence::layer::FenceLayer;
 ///
-/// # let folder = tempfile::tempdir().unwrap();
-/// # let folder = folder.path();
-/// let fence = FenceLayer::new(FileGate::open(folder).unwrap());
+/// # let directory = tempfile::tempdir().unwrap();
+/// # let directory = directory.path();
+/// let fence = FenceLayer::new(FileGate::open(directory).unwrap());
 /// let app: Router = Router::new().route("/orders/{id}", put(async || "written")).layer(fence);
 /// ```
 #[derive(Clone)]

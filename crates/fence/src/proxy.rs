@@ -5,11 +5,11 @@
 
 mod admin;
 mod body;
+mod body_timeout;
 mod connection;
 mod doubt;
 mod exchange;
 mod head;
-mod patience;
 mod rules;
 mod settings;
 mod table;
@@ -58,7 +58,7 @@ pub enum StartError {
         source: io::Error,
     },
     /// The file that shows whether the last stop was clean can't be used.
-    #[error("note in the gate's folder that a proxy runs: {0}")]
+    #[error("note in the gate's directory that a proxy runs: {0}")]
     Note(io::Error),
     /// An address for reports of rejections is invalid.
     #[error("report_to: {0}")]
@@ -92,11 +92,11 @@ impl Proxy {
     /// - [`StartError::Note`] if the file that marks a running proxy can't be written.
     /// - [`StartError::Report`] if the settings of `report_to` are invalid.
     pub async fn start(settings: ProxySettings) -> Result<Self, StartError> {
-        let was_open = std::fs::metadata(&settings.gate).is_ok_and(|folder| folder.mode() & 0o077 != 0);
+        let was_open = std::fs::metadata(&settings.gate).is_ok_and(|directory| directory.mode() & 0o077 != 0);
         let gate = FileGate::open_keeping(&settings.gate, settings.limits.resources_max)?;
         if was_open {
-            let folder = settings.gate.display();
-            tracing::warn!(%folder, "other accounts had access to the gate's folder: now only its owner has");
+            let directory = settings.gate.display();
+            tracing::warn!(%directory, "other accounts had access to the gate's directory: now only its owner has");
         }
         if let Some(floor) = settings.gate_floor {
             let forgotten = gate.raise_floor(floor).map_err(StartError::Floor)?;

@@ -20,11 +20,11 @@ fn token(number: u64) -> FencingToken {
     FencingToken::presented(number).unwrap()
 }
 
-/// Starts this test program as a child process that does `work` in `folder`.
-fn process(work: &str, folder: &Path) -> Child {
+/// Starts this test program as a child process that does `work` in `directory`.
+fn process(work: &str, directory: &Path) -> Child {
     Command::new(std::env::current_exe().unwrap())
         .args(["--exact", "gate::the_other_process", "--nocapture"])
-        .env(WORK, format!("{work} {}", folder.display()))
+        .env(WORK, format!("{work} {}", directory.display()))
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
         .spawn()
@@ -35,8 +35,8 @@ fn process(work: &str, folder: &Path) -> Child {
 #[test]
 fn the_other_process() {
     let Ok(work) = std::env::var(WORK) else { return };
-    let (work, folder) = work.split_once(' ').unwrap();
-    let gate = FileGate::open(Path::new(folder)).unwrap();
+    let (work, directory) = work.split_once(' ').unwrap();
+    let gate = FileGate::open(Path::new(directory)).unwrap();
     match work {
         "hold" => {
             println!("\nopen");
@@ -63,10 +63,10 @@ fn the_other_process() {
 /// one had reported as admitted.
 #[test]
 fn whatever_was_admitted_is_kept_when_the_process_is_killed_under_load() {
-    let folder = tempfile::tempdir().unwrap();
+    let directory = tempfile::tempdir().unwrap();
     let mut admitted: HashMap<String, u64> = HashMap::new();
     for round in 0..8 {
-        let mut process = process("load", folder.path());
+        let mut process = process("load", directory.path());
         let said = BufReader::new(process.stdout.take().unwrap());
         let mut lines = said.lines().map_while(Result::ok);
         let mut note = |line: &str| {
@@ -84,7 +84,7 @@ fn whatever_was_admitted_is_kept_when_the_process_is_killed_under_load() {
         process.wait().unwrap();
         // The kill may cut the last line short. The shorter number is smaller, so it is a valid lower bound too.
         lines.for_each(|line| _ = note(&line));
-        let gate = FileGate::open(folder.path()).unwrap();
+        let gate = FileGate::open(directory.path()).unwrap();
         for (resource, number) in &admitted {
             let kept = gate.kept_of(&name(resource)).unwrap();
             assert!(kept.get() >= *number, "round {round}: {resource} went back from {number} to {kept}");
@@ -96,47 +96,47 @@ fn whatever_was_admitted_is_kept_when_the_process_is_killed_under_load() {
 }
 
 #[test]
-fn a_folder_has_one_process_at_a_time_and_a_killed_one_stops_nobody() {
-    let folder = tempfile::tempdir().unwrap();
-    let mut holder = process("hold", folder.path());
+fn a_directory_has_one_process_at_a_time_and_a_killed_one_stops_nobody() {
+    let directory = tempfile::tempdir().unwrap();
+    let mut holder = process("hold", directory.path());
     let mut said = BufReader::new(holder.stdout.take().unwrap()).lines();
     assert!(said.any(|line| line.unwrap() == "open"));
-    let refused = FileGate::open(folder.path()).unwrap_err();
+    let refused = FileGate::open(directory.path()).unwrap_err();
     assert!(matches!(refused, OpenError::InUse { .. }), "{refused}");
     assert!(refused.to_string().contains(&format!("by process {}", holder.id())), "{refused}");
     holder.kill().unwrap();
     holder.wait().unwrap();
-    FileGate::open(folder.path()).unwrap();
+    FileGate::open(directory.path()).unwrap();
 }
 
 #[test]
 fn a_gate_of_this_process_is_in_use_until_it_is_dropped() {
-    let folder = tempfile::tempdir().unwrap();
-    let gate = FileGate::open(folder.path()).unwrap();
-    assert!(matches!(FileGate::open(folder.path()), Err(OpenError::InUse { .. })));
+    let directory = tempfile::tempdir().unwrap();
+    let gate = FileGate::open(directory.path()).unwrap();
+    assert!(matches!(FileGate::open(directory.path()), Err(OpenError::InUse { .. })));
     drop(gate);
-    FileGate::open(folder.path()).unwrap();
+    FileGate::open(directory.path()).unwrap();
 }
 
 /// The bytes of a gate's file after it has admitted the tokens 1 to 5, each in a write of its own.
-fn left_behind(folder: &Path) -> Vec<u8> {
-    let gate = FileGate::open(folder).unwrap();
+fn left_behind(directory: &Path) -> Vec<u8> {
+    let gate = FileGate::open(directory).unwrap();
     for number in 1..=5 {
         gate.admit_blocking(&name("r"), token(number)).unwrap();
     }
     drop(gate);
-    std::fs::read(folder.join("tokens")).unwrap()
+    std::fs::read(directory.join("tokens")).unwrap()
 }
 
 #[test]
 fn a_file_cut_anywhere_opens_with_what_is_whole_or_is_refused_and_left_alone() {
-    let folder = tempfile::tempdir().unwrap();
-    let bytes = left_behind(folder.path());
-    let path = folder.path().join("tokens");
+    let directory = tempfile::tempdir().unwrap();
+    let bytes = left_behind(directory.path());
+    let path = directory.path().join("tokens");
     let mut last = None;
     for cut in 0..=bytes.len() {
         std::fs::write(&path, &bytes[..cut]).unwrap();
-        match FileGate::open(folder.path()) {
+        match FileGate::open(directory.path()) {
             Ok(gate) => {
                 let kept = gate.kept_of(&name("r"));
                 assert!(kept >= last, "cut at {cut}: {kept:?} after {last:?}");
@@ -144,7 +144,7 @@ fn a_file_cut_anywhere_opens_with_what_is_whole_or_is_refused_and_left_alone() {
                 // The gate still admits tokens, and those that the truncation removed don't come back when it is reopened.
                 gate.admit_blocking(&name("q"), token(9)).unwrap();
                 drop(gate);
-                assert_eq!(FileGate::open(folder.path()).unwrap().kept_of(&name("r")), kept);
+                assert_eq!(FileGate::open(directory.path()).unwrap().kept_of(&name("r")), kept);
             }
             Err(error) => {
                 assert!(matches!(error, OpenError::Damaged { .. }), "{error}");
@@ -158,28 +158,28 @@ fn a_file_cut_anywhere_opens_with_what_is_whole_or_is_refused_and_left_alone() {
 
 #[test]
 fn damage_is_refused_in_words_that_say_what_to_do_and_a_floor_helps() {
-    let folder = tempfile::tempdir().unwrap();
-    let mut bytes = left_behind(folder.path());
+    let directory = tempfile::tempdir().unwrap();
+    let mut bytes = left_behind(directory.path());
     bytes[40] ^= 1;
-    std::fs::write(folder.path().join("tokens"), &bytes).unwrap();
-    let refused = FileGate::open(folder.path()).unwrap_err().to_string();
+    std::fs::write(directory.path().join("tokens"), &bytes).unwrap();
+    let refused = FileGate::open(directory.path()).unwrap_err().to_string();
     for part in ["tokens is damaged at byte 32", "Nothing was changed", "begin with a floor"] {
         assert!(refused.contains(part), "{refused}");
     }
-    std::fs::rename(folder.path().join("tokens"), folder.path().join("tokens.damaged")).unwrap();
-    let gate = FileGate::open(folder.path()).unwrap();
+    std::fs::rename(directory.path().join("tokens"), directory.path().join("tokens.damaged")).unwrap();
+    let gate = FileGate::open(directory.path()).unwrap();
     assert_eq!(gate.raise_floor(token(6)), Ok(0));
     assert!(matches!(gate.admit_blocking(&name("r"), token(5)), Err(AdmitError::Rejected(_))));
     drop(gate);
-    let gate = FileGate::open(folder.path()).unwrap();
+    let gate = FileGate::open(directory.path()).unwrap();
     assert!(matches!(gate.admit_blocking(&name("r"), token(5)), Err(AdmitError::Rejected(_))));
     assert_eq!(gate.admit_blocking(&name("r"), token(7)), Ok(Admitted::Newer));
 }
 
 #[tokio::test]
 async fn a_long_file_is_written_anew_and_keeps_everything() {
-    let folder = tempfile::tempdir().unwrap();
-    let gate = std::sync::Arc::new(FileGate::open(folder.path()).unwrap());
+    let directory = tempfile::tempdir().unwrap();
+    let gate = std::sync::Arc::new(FileGate::open(directory.path()).unwrap());
     let names: Vec<_> = (0..2_000).map(|number| name(&format!("{:0>200}", format!("r/{number}")))).collect();
     // Each round appends about 420 KiB to the file.
     for round in 1..=20 {
@@ -190,14 +190,14 @@ async fn a_long_file_is_written_anew_and_keeps_everything() {
         }
         assert_eq!(admits.join_all().await, vec![Ok(Admitted::Newer); 2_000]);
     }
-    let length = std::fs::metadata(folder.path().join("tokens")).unwrap().len();
+    let length = std::fs::metadata(directory.path().join("tokens")).unwrap().len();
     assert!(length < 6 << 20, "{length} bytes for {} resources", names.len());
     drop(gate);
     // The last admission ran on another thread, which drops its handle to the gate a moment after it answered.
-    let mut opened = FileGate::open(folder.path());
+    let mut opened = FileGate::open(directory.path());
     while matches!(opened, Err(OpenError::InUse { .. })) {
         tokio::time::sleep(Duration::from_millis(10)).await;
-        opened = FileGate::open(folder.path());
+        opened = FileGate::open(directory.path());
     }
     let gate = opened.unwrap();
     assert!(names.iter().all(|name| gate.kept_of(name) == Some(token(20))));
@@ -205,8 +205,8 @@ async fn a_long_file_is_written_anew_and_keeps_everything() {
 
 #[tokio::test]
 async fn many_tasks_on_one_thread_wait_for_the_same_disk() {
-    let folder = tempfile::tempdir().unwrap();
-    let gate = std::sync::Arc::new(FileGate::open(folder.path()).unwrap());
+    let directory = tempfile::tempdir().unwrap();
+    let gate = std::sync::Arc::new(FileGate::open(directory.path()).unwrap());
     let mut tasks = tokio::task::JoinSet::new();
     for number in 1..=1_000 {
         let gate = std::sync::Arc::clone(&gate);

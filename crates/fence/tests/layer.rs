@@ -71,11 +71,11 @@ async fn text<B: http_body::Body<Data = bytes::Bytes, Error: std::fmt::Debug>>(
 /// Guarantee S9: once a token was admitted, no request with a smaller one reaches the handler.
 #[tokio::test]
 async fn a_handler_sees_only_claims_that_were_admitted() {
-    let folder = tempfile::tempdir().unwrap();
+    let directory = tempfile::tempdir().unwrap();
     let store = Store::default();
     let reported = Arc::new(Mutex::new(Vec::new()));
     let reporting = Arc::clone(&reported);
-    let fence = FenceLayer::new(FileGate::open(folder.path()).unwrap());
+    let fence = FenceLayer::new(FileGate::open(directory.path()).unwrap());
     let fence =
         fence.on_rejected(move |late| reporting.lock().unwrap().push((late.found.get(), late.kept.get())));
     let service = store.service(fence);

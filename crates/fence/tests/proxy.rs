@@ -43,13 +43,13 @@ async fn serve(mut stream: TcpStream) {
 }
 
 /// Starts a proxy in front of the fake upstream, and returns its address and its admin address.
-async fn start(folder: &tempfile::TempDir) -> (SocketAddr, SocketAddr) {
-    start_with(folder, "").await
+async fn start(directory: &tempfile::TempDir) -> (SocketAddr, SocketAddr) {
+    start_with(directory, "").await
 }
 
-async fn start_with(folder: &tempfile::TempDir, more: &str) -> (SocketAddr, SocketAddr) {
+async fn start_with(directory: &tempfile::TempDir, more: &str) -> (SocketAddr, SocketAddr) {
     let service = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let (gate, file) = (folder.path().join("gate"), folder.path().join("fence.toml"));
+    let (gate, file) = (directory.path().join("gate"), directory.path().join("fence.toml"));
     let settings = format!(
         "listen = '127.0.0.1:0'\nadmin = '127.0.0.1:0'\nupstream = 'http://{}'\ngate = '{}'\n\
          [times]\nsuperseded_ms_max = 1000\nsettle_ms = 100\n{more}",
@@ -89,8 +89,8 @@ async fn successor(to: SocketAddr) -> String {
 /// The old holder sends each byte of its body before the stall timeout, but never finishes the body.
 #[tokio::test]
 async fn an_old_holder_that_sends_a_byte_now_and_then_does_not_keep_its_successor_out() {
-    let folder = tempfile::tempdir().unwrap();
-    let (proxy, _) = start(&folder).await;
+    let directory = tempfile::tempdir().unwrap();
+    let (proxy, _) = start(&directory).await;
     let mut older = put(proxy, "/slow", 1, 1_000_000).await;
     tokio::spawn(async move {
         while older.write_all(b"x").await.is_ok() {
@@ -104,8 +104,8 @@ async fn an_old_holder_that_sends_a_byte_now_and_then_does_not_keep_its_successo
 
 #[tokio::test]
 async fn an_old_holder_that_reads_an_answer_without_end_does_not_keep_its_successor_out() {
-    let folder = tempfile::tempdir().unwrap();
-    let (proxy, _) = start(&folder).await;
+    let directory = tempfile::tempdir().unwrap();
+    let (proxy, _) = start(&directory).await;
     let mut older = put(proxy, "/endless", 1, 0).await;
     let mut begun = [0; 64];
     older.read_exact(&mut begun).await.unwrap();
@@ -119,8 +119,8 @@ async fn an_old_holder_that_reads_an_answer_without_end_does_not_keep_its_succes
 
 #[tokio::test]
 async fn a_connection_too_many_is_told_so_and_the_others_go_on() {
-    let folder = tempfile::tempdir().unwrap();
-    let (proxy, _) = start_with(&folder, "[limits]\nconnections_max = 2\n").await;
+    let directory = tempfile::tempdir().unwrap();
+    let (proxy, _) = start_with(&directory, "[limits]\nconnections_max = 2\n").await;
     let _idle = TcpStream::connect(proxy).await.unwrap();
     let mut second = BufReader::new(put(proxy, "/x", 2, 0).await);
     let mut answer = String::new();
@@ -139,8 +139,8 @@ async fn a_connection_too_many_is_told_so_and_the_others_go_on() {
 /// Idle connections to the admin port must not keep operators out.
 #[tokio::test]
 async fn the_admin_port_answers_once_and_hangs_up() {
-    let folder = tempfile::tempdir().unwrap();
-    let (_, admin) = start(&folder).await;
+    let directory = tempfile::tempdir().unwrap();
+    let (_, admin) = start(&directory).await;
     let mut stream = TcpStream::connect(admin).await.unwrap();
     let begun = Instant::now();
 

@@ -58,7 +58,7 @@ pub trait Files: fmt::Debug + Send + Sync {
     ///
     /// # Errors
     /// The I/O error of the file system.
-    fn list(&self, folder: &Path) -> io::Result<Vec<PathBuf>>;
+    fn list(&self, directory: &Path) -> io::Result<Vec<PathBuf>>;
     /// All bytes of a file.
     ///
     /// # Errors
@@ -80,10 +80,10 @@ pub trait Files: fmt::Debug + Send + Sync {
     /// The I/O error of the file system.
     fn remove(&self, path: &Path) -> io::Result<()>;
     /// Makes new, changed and removed names of a directory durable.
-    fn sync_folder(&self, folder: &Path) -> Synced;
+    fn sync_folder(&self, directory: &Path) -> Synced;
     /// Makes the directory's own name durable, and those of all directories above it, even if another process made
     /// them.
-    fn sync_way_to(&self, folder: &Path) -> Synced;
+    fn sync_way_to(&self, directory: &Path) -> Synced;
     /// Locks a file for this process alone, and creates it if it is missing.
     ///
     /// # Errors
@@ -102,7 +102,7 @@ pub trait Files: fmt::Debug + Send + Sync {
     ///
     /// # Errors
     /// The I/O error of the file system.
-    fn free_bytes(&self, folder: &Path) -> io::Result<u64>;
+    fn free_bytes(&self, directory: &Path) -> io::Result<u64>;
 }
 
 /// How a file is opened.

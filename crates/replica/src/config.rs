@@ -1,10 +1,10 @@
 //! The configuration of a replica, and the errors of opening one.
 
 use crate::state_machine::observer::Observer;
-use crate::storage::data_folder::FolderError;
+use crate::storage::data_directory::DirectoryError;
 use crate::storage::log_store::LogOptions;
 use kunci_transport::{ClusterId, Member, Peers, TlsError};
-use kunci_types::{AgreementName, NodeId};
+use kunci_types::{NodeId, ReplicationMode};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,7 +17,7 @@ pub struct ReplicaConfig {
     /// The addresses of this node, for the membership.
     pub member: Member,
     /// The replication mode. A data directory keeps its mode for life.
-    pub agreement: AgreementSettings,
+    pub replication: ReplicationSettings,
     /// The interval of a leader's heartbeats.
     pub heartbeat: Duration,
     /// The least time without a leader before a node stands for election; at most twice that.
@@ -50,7 +50,7 @@ impl ReplicaConfig {
         Self {
             data: data.into(),
             member,
-            agreement: AgreementSettings::Quorum,
+            replication: ReplicationSettings::Quorum,
             heartbeat: Duration::from_millis(50),
             election: Duration::from_millis(200),
             snapshot_every_bytes: 64 << 20,
@@ -73,7 +73,7 @@ impl ReplicaConfig {
 
     /// This node's id in a priority cluster; `None` in a quorum, whose leader gives the ids.
     pub(crate) fn id_by_peers(&self) -> Result<Option<NodeId>, OpenError> {
-        let Some(peers) = self.agreement.peers() else { return Ok(None) };
+        let Some(peers) = self.replication.peers() else { return Ok(None) };
         let missing = || OpenError::NotAmongPeers { peer: self.member.peer.clone(), peers: peers.clone() };
         peers.id_of(&self.member.peer).map(Some).ok_or_else(missing)
     }
@@ -99,7 +99,7 @@ impl Default for BatchLimits {
 
 /// The replication mode, with its settings.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum AgreementSettings {
+pub enum ReplicationSettings {
     /// A majority of the nodes commits each entry.
     Quorum,
     /// The first live node in `peers` leads.
@@ -117,12 +117,12 @@ pub struct PrioritySettings {
     pub flush_every: Duration,
 }
 
-impl AgreementSettings {
+impl ReplicationSettings {
     /// The name of the mode.
-    pub fn name(&self) -> AgreementName {
+    pub fn name(&self) -> ReplicationMode {
         match self {
-            Self::Quorum => AgreementName::Quorum,
-            Self::Priority(_) => AgreementName::Priority,
+            Self::Quorum => ReplicationMode::Quorum,
+            Self::Priority(_) => ReplicationMode::Priority,
         }
     }
 
@@ -147,15 +147,15 @@ impl PrioritySettings {
 pub enum OpenError {
     /// The data directory can't be used.
     #[error(transparent)]
-    Folder(#[from] FolderError),
+    Directory(#[from] DirectoryError),
     /// The data directory belongs to a node already, so a new one can't use it.
     #[error(
         "data directory {} holds node {node_id} of cluster {cluster_id} already; start it as it is, or give the new node \
-         an empty folder", folder.display()
+         an empty directory", directory.display()
     )]
     Occupied {
         /// The directory.
-        folder: PathBuf,
+        directory: PathBuf,
         /// The node that the directory belongs to.
         node_id: NodeId,
         /// Its cluster.
@@ -163,25 +163,25 @@ pub enum OpenError {
     },
     /// The data directory belongs to a cluster with the other replication mode.
     #[error(
-        "data directory {} belongs to a cluster with agreement {}, and this node is started with {}; a cluster keeps its agreement: \
-         correct --replication, or restore a backup into a new cluster", folder.display(), found.as_str(), expected.as_str()
+        "data directory {} belongs to a cluster with replication mode {}, and this node is started with {}; a cluster keeps its replication mode: \
+         correct --replication, or restore a backup into a new cluster", directory.display(), found.as_str(), expected.as_str()
     )]
-    OtherAgreement {
+    OtherReplicationMode {
         /// The directory.
-        folder: PathBuf,
+        directory: PathBuf,
         /// The directory's replication mode.
-        found: AgreementName,
+        found: ReplicationMode,
         /// The replication mode in the settings.
-        expected: AgreementName,
+        expected: ReplicationMode,
     },
     /// The node has another place in `peers` than when it joined.
     #[error(
         "data directory {} holds node {found}, and --peers has this node in place {place}; a node keeps its place: correct --peers, \
-         with - for a node that has left", folder.display()
+         with - for a node that has left", directory.display()
     )]
     OtherPlace {
         /// The directory.
-        folder: PathBuf,
+        directory: PathBuf,
         /// The node that the directory belongs to.
         found: NodeId,
         /// The place in `peers`.

@@ -21,7 +21,6 @@ pub mod fuzzing {
     pub use kunci_transport::fuzz::sealed_handshake;
 }
 
-mod agreement;
 mod cells;
 mod config;
 #[cfg(kunci_inject)]
@@ -36,6 +35,7 @@ mod quorum;
 mod readings;
 mod replica;
 mod replica_parts;
+mod replication;
 mod requests;
 mod state_machine;
 mod status;
@@ -43,7 +43,7 @@ mod storage;
 mod tasks;
 mod test_replica;
 
-pub use config::{AgreementSettings, BatchLimits, OpenError, PrioritySettings, ReplicaConfig};
+pub use config::{BatchLimits, OpenError, PrioritySettings, ReplicaConfig, ReplicationSettings};
 pub use kunci_transport::{
     CallsFrom, ClusterId, InvalidPeers, Invited, Member, NodeVersion, PEERS_MAX, PeerEndpoint, PeerSecurity,
     PeerTls, Peers, TlsError,
@@ -63,5 +63,5 @@ pub use state_machine::observer::{ObservedContent, ObservedEntry, Observer};
 pub use status::{
     BLOCKS_A_DAY_MAX, DISK_RESERVE_BYTES, DiskState, MemberStatus, NodeStatus, PendingChange, Readings,
 };
-pub use storage::{backup, data_folder, log_store, repair, snapshot_store};
+pub use storage::{backup, data_directory, log_store, repair, snapshot_store};
 pub use test_replica::TestReplica;

@@ -1,16 +1,16 @@
 //! Opens the replica of an existing node, of the first node of a new cluster, or of a node that a leader has asked to join.
 
-use crate::agreement::{Agreement, AgreementInputs, Founded};
 use crate::config::{OpenError, ReplicaConfig};
 use crate::leadership::Leadership;
 use crate::leadership::clock_check::ClockCheck;
 use crate::replica::{Replica, ReplicaResources};
 use crate::replica_parts::ReplicaParts;
+use crate::replication::{Founded, Replication, ReplicationInputs};
 use crate::requests::batcher::Batcher;
 use crate::requests::slow::SlowRequests;
 use crate::state_machine::log_length::LogLength;
 use crate::state_machine::{MachineState, StateMachine};
-use crate::storage::data_folder::{DataFolder, Expected, Identity, Stores, identity_file};
+use crate::storage::data_directory::{DataDirectory, Expected, Identity, Stores, identity_file};
 use crate::storage::disk::DiskHealth;
 use futures::future::BoxFuture;
 use kunci_process::files;
@@ -37,10 +37,10 @@ impl Replica {
     /// # Errors
     /// When there is none, or the directory can't be used as it is.
     pub async fn open(config: ReplicaConfig, endpoint: PeerEndpoint) -> Result<Self, OpenError> {
-        let folder = DataFolder::open_existing(&config.data)?;
-        check_fits(&config, folder.identity())?;
-        endpoint.check_is_for(folder.identity().id_in_certificate)?;
-        start(config, endpoint, folder, Founded::Earlier).await
+        let directory = DataDirectory::open_existing(&config.data)?;
+        check_fits(&config, directory.identity())?;
+        endpoint.check_is_for(directory.identity().id_in_certificate)?;
+        start(config, endpoint, directory, Founded::Earlier).await
     }
 
     /// Forms a new cluster, whose tokens are all larger than `token_floor`, with this node as its first member.
@@ -54,10 +54,10 @@ impl Replica {
     ) -> Result<Self, OpenError> {
         let node_id = config.id_by_peers()?.unwrap_or(FOUNDER);
         endpoint.check_is_for(node_id)?;
-        let agreement = Some(config.agreement.name());
-        let expected = Expected { node_id: Some(node_id), token_floor, agreement, ..Expected::default() };
-        let folder = new_folder(&config.data, expected).await?;
-        start(config, endpoint, folder, Founded::Now).await
+        let replication = Some(config.replication.name());
+        let expected = Expected { node_id: Some(node_id), token_floor, replication, ..Expected::default() };
+        let directory = new_directory(&config.data, expected).await?;
+        start(config, endpoint, directory, Founded::Now).await
     }
 
     /// Joins a cluster with an empty log. The leader's invitation says which cluster, and gives this node its id.
@@ -75,38 +75,38 @@ impl Replica {
             cluster_id: Some(invited.cluster_id),
             certificate_of: invited.certificate_of,
             token_floor: None,
-            agreement: Some(config.agreement.name()),
+            replication: Some(config.replication.name()),
         };
-        let folder = new_folder(&config.data, expected).await?;
-        let replica = start(config, endpoint, folder, Founded::Earlier).await?;
+        let directory = new_directory(&config.data, expected).await?;
+        let replica = start(config, endpoint, directory, Founded::Earlier).await?;
         invited.accept();
         Ok(replica)
     }
 }
 
-async fn new_folder(data: &Path, expected: Expected) -> Result<DataFolder, OpenError> {
+async fn new_directory(data: &Path, expected: Expected) -> Result<DataDirectory, OpenError> {
     if Replica::has_identity(data) {
-        let folder = DataFolder::open_existing(data)?;
-        let identity = folder.identity();
+        let directory = DataDirectory::open_existing(data)?;
+        let identity = directory.identity();
         return Err(OpenError::Occupied {
-            folder: data.to_owned(),
+            directory: data.to_owned(),
             node_id: identity.node_id,
             cluster_id: identity.cluster_id,
         });
     }
-    Ok(DataFolder::open(data, expected).await?)
+    Ok(DataDirectory::open(data, expected).await?)
 }
 
 /// Checks that the settings match the directory's replication mode and node id, which never change. A member of a quorum that
 /// served alone would break every guarantee, and a node at another position in `peers` would grant another node's tokens.
 fn check_fits(config: &ReplicaConfig, identity: &Identity) -> Result<(), OpenError> {
-    let (folder, expected) = (config.data.clone(), config.agreement.name());
-    if identity.agreement != expected {
-        return Err(OpenError::OtherAgreement { folder, found: identity.agreement, expected });
+    let (directory, expected) = (config.data.clone(), config.replication.name());
+    if identity.replication != expected {
+        return Err(OpenError::OtherReplicationMode { directory, found: identity.replication, expected });
     }
     match config.id_by_peers()? {
         Some(place) if place != identity.node_id => {
-            Err(OpenError::OtherPlace { folder, found: identity.node_id, place })
+            Err(OpenError::OtherPlace { directory, found: identity.node_id, place })
         }
         Some(_) | None => Ok(()),
     }
@@ -119,22 +119,22 @@ fn check_fits(config: &ReplicaConfig, identity: &Identity) -> Result<(), OpenErr
 fn start(
     config: ReplicaConfig,
     endpoint: PeerEndpoint,
-    folder: DataFolder,
+    directory: DataDirectory,
     founded: Founded,
 ) -> BoxFuture<'static, Result<Replica, OpenError>> {
-    Box::pin(build(config, endpoint, folder, founded))
+    Box::pin(build(config, endpoint, directory, founded))
 }
 
 async fn build(
     config: ReplicaConfig,
     endpoint: PeerEndpoint,
-    folder: DataFolder,
+    directory: DataDirectory,
     founded: Founded,
 ) -> Result<Replica, OpenError> {
-    let identity = *folder.identity();
-    let Stores { log, snapshots } = folder.open_stores(&config.log).await?;
+    let identity = *directory.identity();
+    let Stores { log, snapshots } = directory.open_stores(&config.log).await?;
     let (version, observer) = (config.member.version.clone(), config.observer.clone());
-    let state_machine = StateMachine::observed(snapshots.clone(), identity.agreement, version, observer);
+    let state_machine = StateMachine::observed(snapshots.clone(), identity.replication, version, observer);
     let state_machine = state_machine.map_err(OpenError::State)?;
     let machine = state_machine.machine();
     let log = log.counting_reads(Arc::clone(&machine.measures.entries_read));
@@ -146,7 +146,7 @@ async fn build(
         observer.begins(identity.node_id, identity.cluster_id, index, log_end);
     }
     let me = LocalNode { cluster_id: identity.cluster_id, node_id: identity.node_id };
-    let roster = Roster::among(config.agreement.peers().cloned());
+    let roster = Roster::among(config.replication.peers().cloned());
     let (members, members_here) = mpsc::channel(INCOMING_MAX);
     let (calls, calls_here) = mpsc::channel(INCOMING_MAX);
     let disk = DiskHealth::new(files::current(), config.data.clone(), log.syncs());
@@ -167,17 +167,23 @@ async fn build(
     });
     let log_watch = log.watch();
     let incoming = IncomingConnections { members: members_here, calls, stop: parts.tasks.stopped.clone() };
-    let inputs =
-        AgreementInputs { parts: Arc::clone(&parts), config: &config, log, state_machine, incoming, founded };
-    let agreement = Agreement::start(inputs).await.map_err(OpenError::Start)?;
+    let inputs = ReplicationInputs {
+        parts: Arc::clone(&parts),
+        config: &config,
+        log,
+        state_machine,
+        incoming,
+        founded,
+    };
+    let replication = Replication::start(inputs).await.map_err(OpenError::Start)?;
     let guard = endpoint.open(me, parts.roster.clone(), config.member.clone(), members);
     parts.tasks.fail_on(log_watch.failed());
-    let batcher = Arc::new(Batcher::start(&parts.machine, &parts.leadership, agreement.clone(), &config));
+    let batcher = Arc::new(Batcher::start(&parts.machine, &parts.leadership, replication.clone(), &config));
     let resources = Arc::new(ReplicaResources {
         log: log_watch,
         calls: Mutex::new(Some(calls_here)),
         endpoint: Mutex::new(Some(guard)),
-        folder: Mutex::new(Some(folder)),
+        directory: Mutex::new(Some(directory)),
     });
-    Ok(Replica { parts, agreement, batcher, resources })
+    Ok(Replica { parts, replication, batcher, resources })
 }

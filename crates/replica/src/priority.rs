@@ -20,13 +20,13 @@ mod recorder;
 mod standing;
 mod stream;
 
-use crate::agreement::{AgreementInputs, AgreementStatus, Founded, WrittenEntry};
 use crate::config::PrioritySettings;
 use crate::log_answer::Refusal;
 use crate::members::hand_over::Preference;
 use crate::members::membership::Membership;
 use crate::raft_types::EntryBytes;
 use crate::replica_parts::ReplicaParts;
+use crate::replication::{Founded, ReplicationInputs, ReplicationStatus, WrittenEntry};
 use crate::status::BLOCKS_A_DAY_MAX;
 use crate::storage::log_store::LogStore;
 use block::Block;
@@ -93,10 +93,10 @@ struct NodeSignals {
 impl Priority {
     /// Reads the log and starts the background tasks. A founder's first state is on disk when this returns.
     pub(crate) async fn start(
-        inputs: AgreementInputs<'_>,
+        inputs: ReplicationInputs<'_>,
         settings: PrioritySettings,
     ) -> io::Result<Arc<Self>> {
-        let AgreementInputs { parts, log, state_machine, incoming, founded, .. } = inputs;
+        let ReplicationInputs { parts, log, state_machine, incoming, founded, .. } = inputs;
         let last = recorder::replay(&parts, &log).await?;
         let (me, index) =
             (parts.me.node_id, last.map(|last| parts.machine.index_of(last)).unwrap_or_default());
@@ -308,9 +308,9 @@ impl Priority {
         RaftTerm::new(Block::of_index(self.standing.borrow().index).0)
     }
 
-    pub(crate) fn status(&self) -> AgreementStatus {
+    pub(crate) fn status(&self) -> ReplicationStatus {
         let (standing, members) = (*self.standing.borrow(), self.parts.roster.members());
-        AgreementStatus {
+        ReplicationStatus {
             role: match standing.role {
                 PriorityRole::Leader | PriorityRole::HandingOver(_) => NodeRole::Leader,
                 PriorityRole::Promoting => NodeRole::Candidate,

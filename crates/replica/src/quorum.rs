@@ -15,13 +15,13 @@ mod state_machine;
 mod succession;
 mod timeouts;
 
-use crate::agreement::{AgreementInputs, AgreementStatus};
 use crate::lead::Lead;
 use crate::members::member_report::StateDigest;
 use crate::members::membership::Membership;
 use crate::open::FOUNDER;
 use crate::raft_types::{LogId, TypeConfig};
 use crate::replica_parts::ReplicaParts;
+use crate::replication::{ReplicationInputs, ReplicationStatus};
 use crate::state_machine::{MachineState, StateMachine};
 use abstention::Abstention;
 use kunci_types::{LogIndex, NodeId, NodeRole, RaftTerm};
@@ -55,8 +55,8 @@ pub(crate) struct Quorum {
 
 impl Quorum {
     /// Starts the library and the background tasks.
-    pub(crate) async fn start(inputs: AgreementInputs<'_>) -> Result<Arc<Self>, String> {
-        let AgreementInputs { parts, config, log, state_machine, incoming, .. } = inputs;
+    pub(crate) async fn start(inputs: ReplicationInputs<'_>) -> Result<Arc<Self>, String> {
+        let ReplicationInputs { parts, config, log, state_machine, incoming, .. } = inputs;
         let node_id = parts.me.node_id;
         let abstention = Abstention::until(log.lost_entry().map_err(|error| error.to_string())?);
         let settings = settings::settings(config, parts.me)?;
@@ -125,9 +125,9 @@ impl Quorum {
         Membership::of(&self.metrics())
     }
 
-    pub(crate) fn status(&self) -> AgreementStatus {
+    pub(crate) fn status(&self) -> ReplicationStatus {
         let (metrics, health) = (self.metrics(), &self.parts.member_health);
-        AgreementStatus {
+        ReplicationStatus {
             role: match metrics.state {
                 ServerState::Leader => NodeRole::Leader,
                 ServerState::Candidate => NodeRole::Candidate,

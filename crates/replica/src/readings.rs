@@ -12,7 +12,7 @@ impl Replica {
     /// The current figures of this node. No other node is asked.
     pub fn readings(&self) -> Readings {
         let parts = &self.parts;
-        let status = self.agreement.status();
+        let status = self.replication.status();
         let (contended, applied, time) = parts
             .machine
             .view(|state| (state.table.contended_count(), state.applied_index(), state.table.now()));

@@ -1,16 +1,16 @@
 //! One node's replica, as the rest of kunci uses it: propose, read, watch, leader, members, status.
 
-use crate::agreement::Agreement;
 use crate::lead::Lead;
 use crate::leadership::term::LeaderPhase;
 use crate::log_answer::{LogAnswer, Refusal};
 use crate::members::{Added, ChangeRefused, Removal, Removed};
 use crate::replica_parts::ReplicaParts;
+use crate::replication::Replication;
 use crate::requests::batcher::Batcher;
 use crate::state_machine::access_in_force::AccessInForce;
 use crate::state_machine::events::{Compacted, Watch};
 use crate::state_machine::holders::LeaseEndSender;
-use crate::storage::data_folder::DataFolder;
+use crate::storage::data_directory::DataDirectory;
 use crate::storage::log_store::LogWatch;
 use futures::future::BoxFuture;
 use kunci_core::command::{Command, Proof};
@@ -24,7 +24,7 @@ use kunci_core::{FEATURE_LEVEL_FIRST, LockTable, RequestKey};
 use kunci_process::BoxedStream;
 use kunci_process::timeout;
 use kunci_transport::{CallsFrom, ClusterId, EndpointGuard, PeerConnection, Purpose};
-use kunci_types::{AgreementName, NodeId, RaftTerm, ResourceName, Revision, SessionId};
+use kunci_types::{NodeId, RaftTerm, ReplicationMode, ResourceName, Revision, SessionId};
 use std::io;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -37,7 +37,7 @@ const HAND_OVER_WITHIN: Duration = Duration::from_secs(2);
 #[derive(Clone)]
 pub struct Replica {
     pub(crate) parts: Arc<ReplicaParts>,
-    pub(crate) agreement: Agreement,
+    pub(crate) replication: Replication,
     pub(crate) batcher: Arc<Batcher>,
     pub(crate) resources: Arc<ReplicaResources>,
 }
@@ -49,7 +49,7 @@ pub(crate) struct ReplicaResources {
     /// Accepts connections from other nodes until the replica stops and drops it.
     pub(crate) endpoint: Mutex<Option<EndpointGuard>>,
     /// Held until the replica has stopped, so that no other process opens the directory.
-    pub(crate) folder: Mutex<Option<DataFolder>>,
+    pub(crate) directory: Mutex<Option<DataDirectory>>,
 }
 
 impl Replica {
@@ -90,7 +90,7 @@ impl Replica {
     /// # Errors
     /// When this node can't prove that it leads.
     pub async fn read<T>(&self, view: impl FnOnce(&View<'_>) -> T) -> Result<LogAnswer<T>, Refusal> {
-        self.agreement.prove_lead().await?;
+        self.replication.prove_lead().await?;
         // Between two entries, only the leader's clock shows how much of a lease is left.
         let now = self.parts.leadership.term.now().ok_or(Refusal::NoLeader)?;
         #[cfg(kunci_inject)]
@@ -179,12 +179,12 @@ impl Replica {
 
     /// The newest term that this node knows.
     pub fn term(&self) -> RaftTerm {
-        self.agreement.term()
+        self.replication.term()
     }
 
     /// The cluster's replication mode.
-    pub fn agreement(&self) -> AgreementName {
-        self.parts.machine.agreement
+    pub fn replication(&self) -> ReplicationMode {
+        self.parts.machine.replication
     }
 
     /// How many calls wait on this node.
@@ -227,7 +227,7 @@ impl Replica {
     /// # Errors
     /// When there is no new node there, another change is under way, or this node doesn't lead.
     pub fn add_member<'a>(&'a self, peer: &'a str) -> BoxFuture<'a, Result<Added, ChangeRefused>> {
-        Box::pin(async move { self.agreement.quorum()?.add(peer, None).await })
+        Box::pin(async move { self.replication.quorum()?.add(peer, None).await })
     }
 
     /// Adds the new node at `peer`; once it has caught up, it takes the place of voter `node_id` in one step.
@@ -239,7 +239,7 @@ impl Replica {
         node_id: NodeId,
         peer: &'a str,
     ) -> BoxFuture<'a, Result<Added, ChangeRefused>> {
-        Box::pin(async move { self.agreement.quorum()?.add(peer, Some(node_id)).await })
+        Box::pin(async move { self.replication.quorum()?.add(peer, Some(node_id)).await })
     }
 
     /// Removes a member. A forced removal goes ahead even if the remaining voters aren't known to have a quorum.
@@ -252,7 +252,7 @@ impl Replica {
         node_id: NodeId,
         removal: Removal,
     ) -> BoxFuture<'_, Result<Removed, ChangeRefused>> {
-        Box::pin(async move { self.agreement.quorum()?.remove(node_id, removal).await })
+        Box::pin(async move { self.replication.quorum()?.remove(node_id, removal).await })
     }
 
     /// Hands leadership over to voter `to`, or to the most suitable one. Returns the new leader.
@@ -260,17 +260,17 @@ impl Replica {
     /// # Errors
     /// When this node doesn't lead, or no member can take over; it goes on leading then.
     pub async fn transfer_lead(&self, to: Option<NodeId>) -> Result<NodeId, ChangeRefused> {
-        self.agreement.hand_over(to).await
+        self.replication.hand_over(to).await
     }
 
     /// Before a graceful stop: if this node leads and another one can, hands leadership over, within 2 s. Calls that
     /// wait here then end with a retriable error.
     pub async fn hand_over(&self) {
-        self.agreement.leave();
-        if self.agreement.status().membership.voters.len() < 2 {
+        self.replication.leave();
+        if self.replication.status().membership.voters.len() < 2 {
             return;
         }
-        match timeout(HAND_OVER_WITHIN, self.agreement.hand_over(None)).await {
+        match timeout(HAND_OVER_WITHIN, self.replication.hand_over(None)).await {
             // Not the leader: there is nothing to give away.
             Ok(Ok(_) | Err(ChangeRefused::Undecided(_))) => {}
             Ok(Err(refused)) => {
@@ -295,7 +295,7 @@ impl Replica {
     /// Makes a snapshot now, in the background. A node that has applied nothing makes none: it may not have voted yet,
     /// and a snapshot beside a log without a vote looks like a lost vote.
     pub async fn trigger_snapshot(&self) {
-        self.agreement.trigger_snapshot().await;
+        self.replication.trigger_snapshot().await;
     }
 
     /// Stops gracefully: waiting calls end with a retriable error, then the log is closed.
@@ -305,7 +305,7 @@ impl Replica {
         parts.machine.events.close();
         parts.tasks.stopped.cancel();
         drop(self.resources.endpoint.lock().unwrap_or_else(PoisonError::into_inner).take());
-        self.agreement.stop().await;
-        drop(self.resources.folder.lock().unwrap_or_else(PoisonError::into_inner).take());
+        self.replication.stop().await;
+        drop(self.resources.directory.lock().unwrap_or_else(PoisonError::into_inner).take());
     }
 }

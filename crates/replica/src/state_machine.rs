@@ -27,7 +27,7 @@ use kunci_core::reply::AppliedEntry;
 use kunci_core::{LockTable, Restore};
 use kunci_process::files::work;
 use kunci_transport::NodeVersion;
-use kunci_types::{AgreementName, LogIndex, NodeId, RaftTerm};
+use kunci_types::{LogIndex, NodeId, RaftTerm, ReplicationMode};
 pub(crate) use snapshot_maker::SnapshotMaker;
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -38,7 +38,7 @@ use tokio::sync::watch;
 
 /// The state and the receivers of its changes; shared by all tasks.
 pub(crate) struct Machine {
-    pub(crate) agreement: AgreementName,
+    pub(crate) replication: ReplicationMode,
     version: NodeVersion,
     state: RwLock<MachineState>,
     pub(crate) events: Arc<Events>,
@@ -106,11 +106,11 @@ impl MachineState {
     }
 
     /// A table that has the entries up to `last` in it, without members.
-    fn of(table: LockTable, last: Option<LogId>, agreement: AgreementName) -> Self {
+    fn of(table: LockTable, last: Option<LogId>, replication: ReplicationMode) -> Self {
         Self {
             table,
             last,
-            applied_index: last.map(|last| index_of(last, agreement)).unwrap_or_default(),
+            applied_index: last.map(|last| index_of(last, replication)).unwrap_or_default(),
             membership: StoredMembership::default(),
             steps: 0,
             ids_used: NodeId::default(),
@@ -123,10 +123,10 @@ impl MachineState {
 ///
 /// The indexes of a priority cluster jump at each new block of tokens, and a log's own indexes can't. So there the index is
 /// stored as the entry's term, and the log's own index only counts the records of one node.
-fn index_of(id: LogId, agreement: AgreementName) -> LogIndex {
-    LogIndex::new(match agreement {
-        AgreementName::Quorum => id.index,
-        AgreementName::Priority => id.leader_id.term,
+fn index_of(id: LogId, replication: ReplicationMode) -> LogIndex {
+    LogIndex::new(match replication {
+        ReplicationMode::Quorum => id.index,
+        ReplicationMode::Priority => id.leader_id.term,
     })
 }
 
@@ -161,7 +161,7 @@ impl Machine {
     }
 
     pub(crate) fn index_of(&self, id: LogId) -> LogIndex {
-        index_of(id, self.agreement)
+        index_of(id, self.replication)
     }
 
     /// Applies the next entry, and notifies the calls that wait for it. After an error the replica must stop.
@@ -273,7 +273,7 @@ impl Machine {
 
     /// Replaces the state with another node's table, which has the entries up to `last` in it.
     pub(crate) fn replace(&self, table: LockTable, last: LogId) -> io::Result<()> {
-        self.install(MachineState::of(table, Some(last), self.agreement))
+        self.install(MachineState::of(table, Some(last), self.replication))
     }
 
     /// Replaces the state with `restored`. After an error the replica must stop.
@@ -305,26 +305,26 @@ impl StateMachine {
     /// # Errors
     /// When the snapshot can't be read, or is of a later feature level.
     pub fn open(snapshots: SnapshotStore) -> io::Result<Self> {
-        Self::observed(snapshots, AgreementName::Quorum, NodeVersion::default(), None)
+        Self::observed(snapshots, ReplicationMode::Quorum, NodeVersion::default(), None)
     }
 
     /// As [`StateMachine::open`], for any replication mode and release, and with an observer.
     pub(crate) fn observed(
         snapshots: SnapshotStore,
-        agreement: AgreementName,
+        replication: ReplicationMode,
         version: NodeVersion,
         observer: Option<Arc<dyn Observer>>,
     ) -> io::Result<Self> {
         let state = match snapshots.newest() {
-            Some(snapshot) => restore(&snapshot, agreement)?,
-            None => MachineState::of(LockTable::new(), None, agreement),
+            Some(snapshot) => restore(&snapshot, replication)?,
+            None => MachineState::of(LockTable::new(), None, replication),
         };
         version.check_knows(state.table.feature_level())?;
         let events = Events::new(state.table.revision());
         let access = watch::Sender::new(AccessInForce::of(&state.table));
         let federation = watch::Sender::new(state.table.federation().cloned());
         let machine = Arc::new(Machine {
-            agreement,
+            replication,
             version,
             state: RwLock::new(state),
             events,
@@ -369,7 +369,7 @@ impl StateMachine {
             "a snapshot takes back no applied entry"
         );
         let snapshots = self.snapshots.clone();
-        let kept = async move { restore(&snapshots.keep(snapshot).await?, AgreementName::Quorum) };
+        let kept = async move { restore(&snapshots.keep(snapshot).await?, ReplicationMode::Quorum) };
         self.machine.install(work(self.snapshots.files(), kept).await?)
     }
 
@@ -395,7 +395,7 @@ impl StateMachine {
     }
 }
 
-fn restore(snapshot: &SnapshotFile, agreement: AgreementName) -> io::Result<MachineState> {
+fn restore(snapshot: &SnapshotFile, replication: ReplicationMode) -> io::Result<MachineState> {
     let mut restore = Restore::default();
     for chunk in snapshot.chunks()? {
         restore.chunk(&chunk?).map_err(io::Error::other)?;
@@ -407,6 +407,6 @@ fn restore(snapshot: &SnapshotFile, agreement: AgreementName) -> io::Result<Mach
     Ok(MachineState {
         membership,
         ids_used: snapshot.ids_used(),
-        ..MachineState::of(table, last_log_id, agreement)
+        ..MachineState::of(table, last_log_id, replication)
     })
 }

@@ -1,11 +1,11 @@
 //! The status of a node, from its own knowledge.
 
-use crate::agreement::AgreementStatus;
 use crate::lead::Lead;
 use crate::members::member_report::MemberReport;
 use crate::replica::Replica;
+use crate::replication::ReplicationStatus;
 use kunci_transport::{ClusterId, Member, NodeVersion};
-use kunci_types::{AgreementName, ClusterTime, LogIndex, ModeName, NodeId, NodeRole, RaftTerm, Revision};
+use kunci_types::{ClusterTime, LogIndex, ModeName, NodeId, NodeRole, RaftTerm, ReplicationMode, Revision};
 use std::time::Duration;
 
 /// The status of a node.
@@ -16,7 +16,7 @@ pub struct NodeStatus {
     /// Its cluster.
     pub cluster_id: ClusterId,
     /// The cluster's replication mode.
-    pub agreement: AgreementName,
+    pub replication: ReplicationMode,
     /// What it does.
     pub role: NodeRole,
     /// Who leads, as far as it knows.
@@ -167,7 +167,7 @@ impl Replica {
     /// The status of this node, as it knows by itself; no quorum is asked.
     pub fn status(&self) -> NodeStatus {
         let parts = &self.parts;
-        let (status, lead) = (self.agreement.status(), self.lead());
+        let (status, lead) = (self.replication.status(), self.lead());
         let leader = match &lead {
             Lead::Here => Some(parts.me.node_id),
             Lead::At { node_id, .. } => Some(*node_id),
@@ -181,7 +181,7 @@ impl Replica {
         NodeStatus {
             node_id: parts.me.node_id,
             cluster_id: parts.me.cluster_id,
-            agreement: self.agreement(),
+            replication: self.replication(),
             role: status.role,
             leader,
             serving: leader.is_some(),
@@ -196,8 +196,8 @@ impl Replica {
         }
     }
 
-    fn members(&self, status: AgreementStatus, leader: Option<NodeId>) -> Vec<MemberStatus> {
-        let (parts, AgreementStatus { role, membership, mut reports, .. }) = (&self.parts, status);
+    fn members(&self, status: ReplicationStatus, leader: Option<NodeId>) -> Vec<MemberStatus> {
+        let (parts, ReplicationStatus { role, membership, mut reports, .. }) = (&self.parts, status);
         reports.insert(parts.me.node_id, parts.report());
         let of = |(id, (member, pending)): (NodeId, (&Member, Option<PendingChange>))| {
             let report = reports.get(&id);

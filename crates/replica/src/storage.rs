@@ -1,7 +1,7 @@
 //! What a node keeps on disk: its identity, the log, snapshots and backups.
 
 pub mod backup;
-pub mod data_folder;
+pub mod data_directory;
 pub(crate) mod disk;
 pub mod log_store;
 pub mod repair;

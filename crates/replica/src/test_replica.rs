@@ -57,7 +57,7 @@ impl TestReplica {
         let peers = PeerEndpoint::new(listener, PeerSecurity::Plain);
         let replica = files::using(disk, Replica::form(config, peers, None)).await?;
         let quorum =
-            Arc::clone(replica.agreement.quorum().map_err(|error| OpenError::Start(error.to_string()))?);
+            Arc::clone(replica.replication.quorum().map_err(|error| OpenError::Start(error.to_string()))?);
         Ok(Self { replica, quorum, is_frozen: false })
     }
 

@@ -10,7 +10,7 @@ use kunci_replica::{Decision, LogAnswer, Replica};
 use kunci_types::{Origin, ResourceName, Wait};
 use std::time::Duration;
 
-const PATIENT: Wait = Wait::UpToMs(60_000);
+const LONG_WAIT: Wait = Wait::UpToMs(60_000);
 
 /// The request `number`, for the resource of the request `on`.
 fn acquire_of(number: u64, on: u64, wait: Wait) -> Command {
@@ -48,9 +48,9 @@ async fn decisions<const N: usize>(replica: &Replica, commands: [Command; N]) ->
 async fn each_waiter_of_two_batches_in_one_entry_gets_its_own_grant() {
     let data = tempfile::tempdir().unwrap();
     let replica = replica::serving(data.path()).await;
-    let first = [acquire_of(0, 0, PATIENT), acquire_of(1, 0, PATIENT), acquire_of(2, 2, PATIENT)];
+    let first = [acquire_of(0, 0, LONG_WAIT), acquire_of(1, 0, LONG_WAIT), acquire_of(2, 2, LONG_WAIT)];
     // The release grants the waiter of the first batch within the same entry.
-    let second = [acquire_of(3, 2, PATIENT), release_of(0, 0), acquire_of(4, 0, PATIENT)];
+    let second = [acquire_of(3, 2, LONG_WAIT), release_of(0, 0), acquire_of(4, 0, LONG_WAIT)];
 
     let ([zero, one, two], [three, released, four]) =
         tokio::join!(decisions(&replica, first), decisions(&replica, second));
@@ -71,7 +71,7 @@ async fn a_late_acquire_times_out_and_the_rest_of_its_batch_takes_effect() {
     let data = tempfile::tempdir().unwrap();
     let replica = replica::serving(data.path()).await;
     granted(&replica, acquire(0)).await.unwrap();
-    let commands = vec![acquire_of(1, 0, PATIENT), acquire_of(2, 2, Wait::UpToMs(1)), release_of(0, 0)];
+    let commands = vec![acquire_of(1, 0, LONG_WAIT), acquire_of(2, 2, Wait::UpToMs(1)), release_of(0, 0)];
 
     let submitted = replica.submit(commands, Origin::UNKNOWN);
     // On this one thread nothing is proposed meanwhile.
@@ -91,7 +91,7 @@ async fn the_waiters_of_a_batch_that_nobody_awaits_are_detached() {
     let replica = replica::serving(data.path()).await;
     granted(&replica, acquire(0)).await.unwrap();
 
-    drop(replica.submit(vec![acquire_of(1, 0, PATIENT), acquire_of(2, 0, PATIENT)], Origin::UNKNOWN));
+    drop(replica.submit(vec![acquire_of(1, 0, LONG_WAIT), acquire_of(2, 0, LONG_WAIT)], Origin::UNKNOWN));
 
     let detached = || {
         let queue = replica.local_view(|table| table.view().queue(&resource(0))).value;

@@ -304,7 +304,7 @@ async fn a_cluster_that_was_down_altogether_comes_back_with_everything() {
 
 /// A new cluster can't be formed in a data directory that already has a node.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_folder_with_a_node_forms_no_second_cluster() {
+async fn a_directory_with_a_node_forms_no_second_cluster() {
     let cluster = Cluster::of(1).await;
     cluster.nodes[0].replica.stop().await;
     let (endpoint, member) = replica::endpoint().await;

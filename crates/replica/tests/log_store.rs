@@ -12,9 +12,9 @@ use openraft::testing::log::{StoreBuilder, Suite};
 use openraft::{RaftLogReader, StorageError};
 use tempfile::TempDir;
 
-struct InTemporaryFolder(ClusterId);
+struct InTemporaryDirectory(ClusterId);
 
-impl StoreBuilder<TypeConfig, LogStore, StateMachine, (TempDir, TempDir)> for InTemporaryFolder {
+impl StoreBuilder<TypeConfig, LogStore, StateMachine, (TempDir, TempDir)> for InTemporaryDirectory {
     async fn build(&self) -> Result<((TempDir, TempDir), LogStore, StateMachine), StorageError<TypeConfig>> {
         let (log, snapshots) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
         let (store, _) = LogStore::open(log.path(), &LogOptions::default()).await.unwrap();
@@ -26,21 +26,21 @@ impl StoreBuilder<TypeConfig, LogStore, StateMachine, (TempDir, TempDir)> for In
 #[test]
 fn the_storage_contract_of_the_consensus_library_holds() {
     let runtime = tokio::runtime::Runtime::new().unwrap();
-    let builder = InTemporaryFolder(ClusterId::random().unwrap());
+    let builder = InTemporaryDirectory(ClusterId::random().unwrap());
     runtime.block_on(Suite::test_all(builder)).unwrap();
 }
 
 #[tokio::test]
 async fn vote_entries_and_purge_are_there_after_a_restart() {
-    let folder = tempfile::tempdir().unwrap();
-    let (mut log, _) = LogStore::open(folder.path(), &LogOptions::default()).await.unwrap();
+    let directory = tempfile::tempdir().unwrap();
+    let (mut log, _) = LogStore::open(directory.path(), &LogOptions::default()).await.unwrap();
     log.save_vote(&vote(3)).await.unwrap();
     append(&mut log, (1..=5).map(|index| entry(index, &format!("entry {index}")))).await.unwrap();
     log.save_committed(Some(LogId::new_term_index(1, 4))).await.unwrap();
     log.purge(LogId::new_term_index(1, 2)).await.unwrap();
     drop(log);
 
-    let (mut log, cut) = LogStore::open(folder.path(), &LogOptions::default()).await.unwrap();
+    let (mut log, cut) = LogStore::open(directory.path(), &LogOptions::default()).await.unwrap();
 
     assert_eq!(cut, []);
     assert_eq!(log.vote().unwrap(), Some(vote(3)));
@@ -51,8 +51,8 @@ async fn vote_entries_and_purge_are_there_after_a_restart() {
 
 #[tokio::test]
 async fn taking_back_past_the_end_changes_nothing() {
-    let folder = tempfile::tempdir().unwrap();
-    let (mut log, _) = LogStore::open(folder.path(), &LogOptions::default()).await.unwrap();
+    let directory = tempfile::tempdir().unwrap();
+    let (mut log, _) = LogStore::open(directory.path(), &LogOptions::default()).await.unwrap();
     append(&mut log, [entry(1, "one")]).await.unwrap();
 
     log.truncate_after(Some(LogId::new_term_index(1, 9))).await.unwrap();
@@ -62,8 +62,8 @@ async fn taking_back_past_the_end_changes_nothing() {
 
 #[tokio::test]
 async fn one_read_gives_back_a_bounded_number_of_bytes() {
-    let folder = tempfile::tempdir().unwrap();
-    let (mut log, _) = LogStore::open(folder.path(), &LogOptions::default()).await.unwrap();
+    let directory = tempfile::tempdir().unwrap();
+    let (mut log, _) = LogStore::open(directory.path(), &LogOptions::default()).await.unwrap();
     let megabyte = "x".repeat(1 << 20);
     append(&mut log, (1..=12).map(|index| entry(index, &megabyte))).await.unwrap();
 

@@ -2,7 +2,7 @@
 
 mod batches;
 mod cluster;
-mod data_folder;
+mod data_directory;
 mod log_store;
 mod replica;
 mod snapshot_store;

@@ -9,7 +9,7 @@ use kunci_harness::assert_latency;
 use kunci_harness::commands::{self, decided};
 use kunci_harness::log_store;
 use kunci_harness::replica;
-use kunci_replica::data_folder::{DataFolder, Expected};
+use kunci_replica::data_directory::{DataDirectory, Expected};
 use kunci_replica::log_store::LogOptions;
 use kunci_replica::raft_types::{EntryBytes, LogId, Payload};
 use kunci_replica::{Decision, Member, QueuedCall, Refusal, Replica, ReplicaConfig};
@@ -335,8 +335,8 @@ async fn a_failed_purge_ends_an_idle_replica() {
 
 /// Appends to the log an entry with command number 200, which this release doesn't know.
 async fn append_of_a_later_release(data: &Path) {
-    let folder = DataFolder::open(data, Expected::default()).await.unwrap();
-    let mut log = folder.open_stores(&LogOptions::default()).await.unwrap().log;
+    let directory = DataDirectory::open(data, Expected::default()).await.unwrap();
+    let mut log = directory.open_stores(&LogOptions::default()).await.unwrap().log;
     let last = log.last().unwrap().unwrap();
     let mut bytes = vec![kunci_core::ENTRY_FORMAT];
     bytes.extend(0_u64.to_be_bytes());
@@ -381,12 +381,12 @@ async fn however_late_a_request_comes_that_is_known_it_gets_its_own_answer() {
     let replica = open(data.path()).await;
     let held = granted(&replica, acquire("a", Wait::Try)).await;
     let on = |resource: &str, acquire: Acquire| Acquire { locks: name(resource).into(), ..acquire };
-    let (patient, hasty) = (Wait::UpToMs(10_000), Wait::UpToMs(1));
+    let (long_wait, hasty) = (Wait::UpToMs(10_000), Wait::UpToMs(1));
     // Three cases: a request that was granted earlier, one that is repeated while it is being proposed, and a new one.
     let acquires = [
         acquire("a", hasty),
         on("s", acquire("b", hasty)),
-        on("s", acquire("b", patient)),
+        on("s", acquire("b", long_wait)),
         on("s", acquire("b", hasty)),
         on("t", acquire("c", hasty)),
     ];

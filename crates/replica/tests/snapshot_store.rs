@@ -6,7 +6,7 @@
 use bytes::Bytes;
 use kunci_harness::log_store::{at_once, membership};
 use kunci_replica::ClusterId;
-use kunci_replica::data_folder::FolderError;
+use kunci_replica::data_directory::DirectoryError;
 use kunci_replica::raft_types::{LogId, SnapshotMeta, StoredMembership};
 use kunci_replica::snapshot_store::{SnapshotFile, SnapshotStore};
 use kunci_types::NodeId;
@@ -23,8 +23,8 @@ fn covering(index: u64) -> SnapshotMeta {
     SnapshotMeta { last_log_id: last, last_membership: StoredMembership::new(last, membership()) }
 }
 
-fn open(folder: &Path, purged: Option<u64>) -> Result<SnapshotStore, FolderError> {
-    at_once(SnapshotStore::open(folder, cluster(), purged))
+fn open(directory: &Path, purged: Option<u64>) -> Result<SnapshotStore, DirectoryError> {
+    at_once(SnapshotStore::open(directory, cluster(), purged))
 }
 
 fn body(snapshot: &SnapshotFile) -> io::Result<Vec<u8>> {
@@ -32,8 +32,8 @@ fn body(snapshot: &SnapshotFile) -> io::Result<Vec<u8>> {
     Ok(chunks.concat())
 }
 
-fn names(folder: &Path) -> Vec<String> {
-    let items = fs::read_dir(folder).unwrap();
+fn names(directory: &Path) -> Vec<String> {
+    let items = fs::read_dir(directory).unwrap();
     let mut names: Vec<_> = items.map(|item| item.unwrap().file_name().into_string().unwrap()).collect();
     names.sort();
     names
@@ -41,18 +41,18 @@ fn names(folder: &Path) -> Vec<String> {
 
 /// A directory with one snapshot at index 10, and its path.
 fn one_snapshot() -> (tempfile::TempDir, PathBuf) {
-    let folder = tempfile::tempdir().unwrap();
-    let store = open(folder.path(), None).unwrap();
+    let directory = tempfile::tempdir().unwrap();
+    let store = open(directory.path(), None).unwrap();
     let chunks = [b"first chunk".to_vec(), vec![7; 300], b"last".to_vec()];
     let snapshot = at_once(store.write(covering(10), NodeId::new(3), chunks)).unwrap();
-    (folder, snapshot.path().to_owned())
+    (directory, snapshot.path().to_owned())
 }
 
 #[test]
 fn what_was_written_is_read_back_after_a_restart() {
-    let (folder, _) = one_snapshot();
+    let (directory, _) = one_snapshot();
 
-    let newest = open(folder.path(), Some(10)).unwrap().newest().unwrap();
+    let newest = open(directory.path(), Some(10)).unwrap().newest().unwrap();
 
     assert_eq!(newest.meta(), &covering(10));
     assert_eq!(body(&newest).unwrap(), [b"first chunk".to_vec(), vec![7; 300], b"last".to_vec()].concat());
@@ -60,13 +60,13 @@ fn what_was_written_is_read_back_after_a_restart() {
 
 #[test]
 fn the_newest_two_are_kept_and_an_open_handle_outlives_its_file() {
-    let (folder, _) = one_snapshot();
-    let store = open(folder.path(), None).unwrap();
+    let (directory, _) = one_snapshot();
+    let store = open(directory.path(), None).unwrap();
     let oldest = store.newest().unwrap();
     at_once(store.write(covering(20), NodeId::new(3), [b"twenty"])).unwrap();
     at_once(store.write(covering(30), NodeId::new(3), [b"thirty"])).unwrap();
 
-    assert_eq!(names(folder.path()).len(), 2);
+    assert_eq!(names(directory.path()).len(), 2);
     assert!(!oldest.path().exists());
     assert_eq!(body(&oldest).unwrap().len(), 315);
     assert_eq!(store.newest().unwrap().meta(), &covering(30));
@@ -74,51 +74,52 @@ fn the_newest_two_are_kept_and_an_open_handle_outlives_its_file() {
 
 #[test]
 fn a_snapshot_cut_at_any_byte_is_refused_when_the_log_does_not_cover_it() {
-    let (folder, path) = one_snapshot();
+    let (directory, path) = one_snapshot();
     let content = fs::read(&path).unwrap();
     for length in 0..content.len() {
         fs::write(&path, &content[..length]).unwrap();
-        let words = open(folder.path(), Some(10)).unwrap_err().to_string();
+        let words = open(directory.path(), Some(10)).unwrap_err().to_string();
         assert!(words.contains("damaged") && words.contains("rebuild this member"), "{length}: {words}");
     }
     fs::write(&path, [&content[..], b"x"].concat()).unwrap();
-    assert!(open(folder.path(), Some(10)).is_err(), "bytes behind the trailer went unseen");
+    assert!(open(directory.path(), Some(10)).is_err(), "bytes behind the trailer went unseen");
 }
 
 #[test]
 fn a_flipped_bit_anywhere_in_a_snapshot_is_seen() {
-    let (folder, path) = one_snapshot();
+    let (directory, path) = one_snapshot();
     let content = fs::read(&path).unwrap();
     for bit in 0..content.len() * 8 {
         let mut flipped = content.clone();
         flipped[bit / 8] ^= 1 << (bit % 8);
         fs::write(&path, &flipped).unwrap();
-        assert!(open(folder.path(), Some(10)).is_err(), "bit {bit} went unseen");
+        assert!(open(directory.path(), Some(10)).is_err(), "bit {bit} went unseen");
     }
     fs::write(&path, &content).unwrap();
-    open(folder.path(), Some(10)).unwrap();
+    open(directory.path(), Some(10)).unwrap();
 }
 
 #[test]
 fn a_damaged_newest_snapshot_is_set_aside_while_the_log_covers_it() {
-    let (folder, _) = one_snapshot();
+    let (directory, _) = one_snapshot();
     let newest =
-        at_once(open(folder.path(), None).unwrap().write(covering(20), NodeId::new(3), [b"twenty"])).unwrap();
+        at_once(open(directory.path(), None).unwrap().write(covering(20), NodeId::new(3), [b"twenty"]))
+            .unwrap();
     let content = fs::read(newest.path()).unwrap();
     fs::write(newest.path(), &content[..content.len() - 1]).unwrap();
 
-    assert!(matches!(open(folder.path(), Some(11)), Err(FolderError::SnapshotMissing { .. })));
-    let store = open(folder.path(), Some(10)).unwrap();
+    assert!(matches!(open(directory.path(), Some(11)), Err(DirectoryError::SnapshotMissing { .. })));
+    let store = open(directory.path(), Some(10)).unwrap();
 
     assert_eq!(store.newest().unwrap().meta(), &covering(10));
-    assert!(names(folder.path()).iter().any(|name| name.ends_with(".kunci.damaged")));
+    assert!(names(directory.path()).iter().any(|name| name.ends_with(".kunci.damaged")));
 }
 
 #[test]
 fn a_purged_log_without_a_snapshot_is_refused() {
-    let folder = tempfile::tempdir().unwrap();
+    let directory = tempfile::tempdir().unwrap();
 
-    let words = open(folder.path(), Some(5)).unwrap_err().to_string();
+    let words = open(directory.path(), Some(5)).unwrap_err().to_string();
 
     assert!(
         words.contains("the log begins after index 5") && words.contains("there is no snapshot"),
@@ -129,21 +130,21 @@ fn a_purged_log_without_a_snapshot_is_refused() {
 /// Leftovers of a crash before the rename.
 #[test]
 fn half_written_files_of_a_crash_are_removed_at_open() {
-    let (folder, _) = one_snapshot();
-    fs::write(folder.path().join("incoming-3.tmp"), b"KUNCISNP half").unwrap();
+    let (directory, _) = one_snapshot();
+    fs::write(directory.path().join("incoming-3.tmp"), b"KUNCISNP half").unwrap();
 
-    let store = open(folder.path(), None).unwrap();
+    let store = open(directory.path(), None).unwrap();
 
-    assert_eq!(names(folder.path()).len(), 1);
+    assert_eq!(names(directory.path()).len(), 1);
     assert_eq!(store.newest().unwrap().meta(), &covering(10));
 }
 
 #[test]
 fn a_snapshot_of_another_cluster_is_refused() {
-    let (folder, _) = one_snapshot();
+    let (directory, _) = one_snapshot();
 
     let refused =
-        at_once(SnapshotStore::open(folder.path(), ClusterId::random().unwrap(), None)).unwrap_err();
+        at_once(SnapshotStore::open(directory.path(), ClusterId::random().unwrap(), None)).unwrap_err();
 
     assert!(refused.to_string().contains("belongs to cluster 00112233445566778899aabbccddeeff"), "{refused}");
 }
@@ -151,7 +152,7 @@ fn a_snapshot_of_another_cluster_is_refused() {
 /// A later version's snapshot isn't damage, and isn't set aside.
 #[test]
 fn a_snapshot_of_a_later_format_is_refused_and_left_alone() {
-    let (folder, path) = one_snapshot();
+    let (directory, path) = one_snapshot();
     let mut content = fs::read(&path).unwrap();
     content[11] = 2;
     let header = 16 + u32::from_be_bytes(content[12..16].try_into().unwrap()) as usize;
@@ -159,7 +160,7 @@ fn a_snapshot_of_a_later_format_is_refused_and_left_alone() {
     content[header..header + 4].copy_from_slice(&checksum);
     fs::write(&path, &content).unwrap();
 
-    let words = open(folder.path(), None).unwrap_err().to_string();
+    let words = open(directory.path(), None).unwrap_err().to_string();
 
     assert!(words.contains("it has format 2, this version reads format 1"), "{words}");
     assert!(path.exists());
@@ -169,14 +170,14 @@ fn a_snapshot_of_a_later_format_is_refused_and_left_alone() {
 fn a_snapshot_received_in_pieces_counts_once_it_is_whole_and_kept() {
     let (_from, path) = one_snapshot();
     let content = fs::read(&path).unwrap();
-    let folder = tempfile::tempdir().unwrap();
-    let store = open(folder.path(), None).unwrap();
+    let directory = tempfile::tempdir().unwrap();
+    let store = open(directory.path(), None).unwrap();
 
     let mut broken = store.receive().unwrap();
     broken.take(0, &content[..100]).unwrap();
     assert!(broken.take(50, &content[50..]).is_err(), "a piece at a wrong offset was taken");
     assert!(at_once(broken.finish()).is_err(), "half a snapshot was taken for a whole one");
-    assert_eq!(names(folder.path()), Vec::<String>::new(), "a refused one leaves nothing behind");
+    assert_eq!(names(directory.path()), Vec::<String>::new(), "a refused one leaves nothing behind");
 
     let mut receiver = store.receive().unwrap();
     for piece in content.chunks(100) {

@@ -54,7 +54,7 @@ pub(crate) use outcome::Action;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AuditSettings {
     /// The directory that the files are in.
-    pub folder: PathBuf,
+    pub directory: PathBuf,
     /// The data directory, for which room is left if it is on the same disk.
     pub data: PathBuf,
     /// Whether renewals are recorded.
@@ -175,8 +175,8 @@ impl Audit {
     }
 
     /// The directory that the files are in.
-    pub fn folder(&self) -> PathBuf {
-        self.settings.borrow().folder.clone()
+    pub fn directory(&self) -> PathBuf {
+        self.settings.borrow().directory.clone()
     }
 
     /// Counts of recorded and missing events.
@@ -193,7 +193,7 @@ impl Audit {
 
 impl fmt::Debug for Audit {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Audit").field("folder", &self.folder()).finish_non_exhaustive()
+        f.debug_struct("Audit").field("directory", &self.directory()).finish_non_exhaustive()
     }
 }
 

@@ -4,10 +4,10 @@ mod recognized;
 mod secured;
 mod tls;
 
-use crate::doors::ForeignDoors;
+use crate::foreign::ForeignServers;
 use crate::http::HttpServer;
 use crate::native::NativeServer;
-use crate::protocols::{Door, DoorSettings, OpenDoors};
+use crate::protocols::{ClientProtocol, EnabledProtocols, ProtocolSettings};
 use crate::streams::{ClientStream, end};
 use crate::tcp::Accepting;
 use crate::unserved::{self, Unserved};
@@ -41,7 +41,7 @@ const HANDED_MAX: usize = 64;
 pub fn serve(
     listener: Listener,
     tls: Option<ClientTls>,
-    doors: DoorSettings,
+    protocols: ProtocolSettings,
     http: HttpServer,
     native: NativeServer,
     stop: CancellationToken,
@@ -52,7 +52,7 @@ pub fn serve(
         let (to_redis, from_redis) = mpsc::channel(HANDED_MAX);
         let (to_etcd, from_etcd) = mpsc::channel(HANDED_MAX);
         let (to_zookeeper, from_zookeeper) = mpsc::channel(HANDED_MAX);
-        let foreign = ForeignDoors::new(&doors, http.key_route());
+        let foreign = ForeignServers::new(&protocols, http.key_route());
         let connections_max = [http.connections_max(), native.connections_max(), foreign.connections_max()];
         let dispatcher = Dispatcher {
             http: to_http,
@@ -60,7 +60,7 @@ pub fn serve(
             redis: to_redis,
             etcd: to_etcd,
             zookeeper: to_zookeeper,
-            open: doors.open,
+            open: protocols.open,
             first_bytes_within: http.head_within(),
             stopping: CancellationToken::new(),
             places: SharedSlots::new(connections_max.into_iter().fold(0, usize::saturating_add)),
@@ -70,7 +70,7 @@ pub fn serve(
         let stopping = http.stopping();
         tokio::join!(
             accept(listener, dispatcher, stopping),
-            http.serve(from_http, doors.open, (foreign.gateway(), foreign.measures()), stop.clone()),
+            http.serve(from_http, protocols.open, (foreign.gateway(), foreign.measures()), stop.clone()),
             native.serve(from_native, stop.clone()),
             foreign.serve([from_redis, from_etcd, from_zookeeper], stop),
         );
@@ -84,7 +84,7 @@ struct Dispatcher<S> {
     redis: mpsc::Sender<Recognized<S>>,
     etcd: mpsc::Sender<Recognized<S>>,
     zookeeper: mpsc::Sender<Recognized<S>>,
-    open: OpenDoors,
+    open: EnabledProtocols,
     /// How long a connection may take to send the bytes that identify its protocol.
     first_bytes_within: Duration,
     /// Cancelled when the node stops, after which silent connections aren't waited for.
@@ -191,18 +191,22 @@ impl<S: ClientStream> Dispatcher<S> {
     }
 
     async fn hand_over(&self, protocol: Protocol, stream: Recognized<S>) {
-        let (door, server) = match protocol {
+        let (needed, server) = match protocol {
             // Some paths are served even when HTTP is off, so the HTTP server decides.
             Protocol::Http => (None, &self.http),
-            Protocol::Native => (Some(Door::Native), &self.native),
-            Protocol::Redis => (Some(Door::Redis), &self.redis),
-            Protocol::Http2 => (Some(Door::Etcd), &self.etcd),
-            Protocol::Unknown if stream.is_of_zookeeper() => (Some(Door::ZooKeeper), &self.zookeeper),
+            Protocol::Native => (Some(ClientProtocol::Native), &self.native),
+            Protocol::Redis => (Some(ClientProtocol::Redis), &self.redis),
+            Protocol::Http2 => (Some(ClientProtocol::Etcd), &self.etcd),
+            Protocol::Unknown if stream.is_of_zookeeper() => {
+                (Some(ClientProtocol::ZooKeeper), &self.zookeeper)
+            }
             Protocol::Tls | Protocol::Unknown => return refuse(&unserved::unknown(), &stream).await,
         };
-        if let Some(closed) = door.filter(|door| !self.open.has(*door)) {
+        if let Some(closed) = needed.filter(|needed| !self.open.has(*needed)) {
             let words = match closed {
-                Door::ZooKeeper => unserved::in_zookeeper(&self.failed_handshakes, &closed.closed()),
+                ClientProtocol::ZooKeeper => {
+                    unserved::in_zookeeper(&self.failed_handshakes, &closed.closed())
+                }
                 _ => unserved::of(protocol, Unserved::Closed, &closed.closed()),
             };
             return refuse(&words, &stream).await;

@@ -118,8 +118,8 @@ mod tests {
     }
 
     fn layers(flag: Option<&str>, variable: Option<&str>, file: Option<&str>) -> Result<Layers, ConfigError> {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("kunci.toml");
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("kunci.toml");
         if let Some(text) = file {
             std::fs::write(&path, text).unwrap();
         }
@@ -160,8 +160,8 @@ mod tests {
 
     #[test]
     fn the_environment_can_name_the_file() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("other.toml");
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("other.toml");
         std::fs::write(&path, "listen = \"[::1]:9\"").unwrap();
 
         let named = |name: &str| (name == FILE_VARIABLE).then(|| path.clone().into_os_string());

@@ -5,7 +5,6 @@
 mod accept;
 mod access;
 mod acquire;
-mod agreement;
 mod answer;
 mod audit;
 mod backup;
@@ -19,7 +18,6 @@ mod context;
 mod credentials;
 mod dashboard;
 mod denied;
-mod doors;
 mod events;
 mod forward;
 mod health;
@@ -35,7 +33,9 @@ mod measured;
 mod metrics;
 mod openapi;
 mod policy;
+mod protocols;
 mod query;
+mod replication;
 mod routes;
 mod sessions;
 mod socket;
@@ -49,13 +49,13 @@ pub use openapi::openapi_json;
 use crate::certificates::Certificates;
 use crate::credentials::ProofSettings;
 use crate::native::NativeServer;
-use crate::protocols::OpenDoors;
+use crate::protocols::EnabledProtocols;
 use crate::service::Service;
 use crate::streams::ClientStream;
 use connections::HttpConnections;
-use doors::HttpDoors;
 use kunci_replica::Member;
-use kunci_types::AgreementName;
+use kunci_types::ReplicationMode;
+use protocols::HttpProtocols;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{Mutex, mpsc};
@@ -135,8 +135,8 @@ pub struct HttpServer {
 impl HttpServer {
     /// A server that isn't running yet. `me` says how this node is reached: `GET /cluster` and the header `Kunci-Leader` show it.
     /// The replication mode comes from the settings, so that a node without a cluster reports it too.
-    pub fn new(limits: HttpLimits, me: Member, agreement: AgreementName) -> Self {
-        let (shared, forming) = HttpConnections::new(limits, me, agreement);
+    pub fn new(limits: HttpLimits, me: Member, replication: ReplicationMode) -> Self {
+        let (shared, forming) = HttpConnections::new(limits, me, replication);
         Self { shared, forming: Arc::new(Mutex::new(forming)) }
     }
 
@@ -193,17 +193,17 @@ impl HttpServer {
     pub(crate) async fn serve(
         self,
         streams: mpsc::Receiver<impl ClientStream>,
-        open: OpenDoors,
-        (gateway, measures): (Option<Arc<kunci_compat::etcd::EtcdDoor>>, crate::metrics::DoorMeasures),
+        open: EnabledProtocols,
+        (gateway, measures): (Option<Arc<kunci_compat::etcd::EtcdServer>>, crate::metrics::ForeignMeasures),
         stop: CancellationToken,
     ) {
         // Clones of this server share the cell, which keeps its first value.
         self.shared.foreign.set(measures).ok();
-        let doors = HttpDoors { shared: self.shared.clone(), open, gateway };
+        let protocols = HttpProtocols { shared: self.shared.clone(), open, gateway };
         let stopped = async {
             stop.cancelled().await;
             self.shared.end().await;
         };
-        tokio::join!(accept::run(streams, doors), stopped);
+        tokio::join!(accept::run(streams, protocols), stopped);
     }
 }

@@ -12,7 +12,7 @@ pub mod config;
 mod credentials;
 pub mod protocols;
 
-mod doors;
+mod foreign;
 pub mod http;
 pub mod metrics;
 pub mod native;

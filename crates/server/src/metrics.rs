@@ -11,7 +11,7 @@ mod sources;
 mod tables;
 
 pub use page::page;
-pub(crate) use protocol::{DoorMeasures, ProtocolMeasures};
+pub(crate) use protocol::{ForeignMeasures, ProtocolMeasures};
 pub(crate) use requests::{RequestOperation, RequestOutcome};
 pub(crate) use sources::{HttpNumbers, Sources};
 

@@ -24,7 +24,7 @@ use crate::service::Service;
 use crate::streams::ClientStream;
 use connections::NativeConnections;
 use kunci_replica::Member;
-use kunci_types::AgreementName;
+use kunci_types::ReplicationMode;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::mpsc;
@@ -84,8 +84,8 @@ pub struct NativeServer {
 impl NativeServer {
     /// A server that isn't running yet. The answer to a hello shows `me`, which says how this node is reached, and the
     /// replication mode.
-    pub fn new(limits: NativeLimits, me: Member, agreement: AgreementName) -> Self {
-        Self { shared: NativeConnections::new(limits, me, agreement) }
+    pub fn new(limits: NativeLimits, me: Member, replication: ReplicationMode) -> Self {
+        Self { shared: NativeConnections::new(limits, me, replication) }
     }
 
     /// Starts serving the service's cluster, including to clients with open connections. Only the first call has an effect.

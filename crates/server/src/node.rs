@@ -19,7 +19,7 @@ use crate::signals::Signals;
 use beginning::Beginning;
 use futures::future::BoxFuture;
 use kunci_replica::{Observer, Replica};
-use kunci_types::AgreementName;
+use kunci_types::ReplicationMode;
 use reload::Reload;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use servers::RunningServers;
@@ -145,13 +145,13 @@ async fn serve(inputs: NodeInputs, mut signals: StopSignals, entered: OnEntered)
         peers,
         mut replica,
         audit,
-        doors,
+        protocols,
         http_limits,
         native_limits,
         founding,
     } = inputs;
     let listen = listener.address();
-    let (data, agreement) = (replica.data.clone(), replica.agreement.name());
+    let (data, replication) = (replica.data.clone(), replica.replication.name());
     replica.observer = audit.clone().map(|audit| Arc::new(audit) as Arc<dyn Observer>);
     let mut running = RunningServers::new(http_limits, native_limits, &replica, &certificates, audit);
     // Certificates may be replaced during the wait for a cluster, too.
@@ -159,13 +159,13 @@ async fn serve(inputs: NodeInputs, mut signals: StopSignals, entered: OnEntered)
     let servers = running.servers.clone();
     let beginning = Beginning { config: replica, founding, peers, servers: &servers };
     let begun = if awaits_cluster {
-        running.serve(listener, certificates.clients(), doors.clone());
+        running.serve(listener, certificates.clients(), protocols.clone());
         signals.or_else(beginning.wait(listen)).await
     } else {
         // Serve clients only once the replica is open, so that nobody takes this node for one without a cluster.
         let begun = signals.or_else(beginning.at_once()).await;
         if let Ok(Ok(_)) = &begun {
-            running.serve(listener, certificates.clients(), doors);
+            running.serve(listener, certificates.clients(), protocols);
         }
         begun
     };
@@ -185,9 +185,9 @@ async fn serve(inputs: NodeInputs, mut signals: StopSignals, entered: OnEntered)
         biased;
         signal = signals.next() => running.stop(Some(&replica), signal, &mut signals).await,
         why = replica.failed() => {
-            let kept = match agreement {
-                AgreementName::Quorum => "nothing that was acknowledged is lost",
-                AgreementName::Priority => "its last changes may be lost",
+            let kept = match replication {
+                ReplicationMode::Quorum => "nothing that was acknowledged is lost",
+                ReplicationMode::Priority => "its last changes may be lost",
             };
             error!("this node can't go on: {why}; {kept}, start it again");
             NodeEnd::Failed
@@ -224,15 +224,15 @@ mod tests {
     use crate::clients::{ClientTls, ClientTlsFiles};
     use crate::http::HttpLimits;
     use crate::native::NativeLimits;
-    use crate::protocols::DoorSettings;
+    use crate::protocols::ProtocolSettings;
     use kunci_replica::{Member, PeerEndpoint, PeerSecurity, ReplicaConfig};
     use std::net::SocketAddr;
     use std::time::Duration;
 
     #[tokio::test(start_paused = true)]
     async fn a_node_that_waits_for_a_cluster_takes_up_a_new_certificate() {
-        let folder = tempfile::tempdir().unwrap();
-        let [cert, key, data] = ["cert", "key", "data"].map(|name| folder.path().join(name));
+        let directory = tempfile::tempdir().unwrap();
+        let [cert, key, data] = ["cert", "key", "data"].map(|name| directory.path().join(name));
         let files = ClientTlsFiles {
             cert,
             key,
@@ -255,7 +255,7 @@ mod tests {
             peers: PeerEndpoint::new(kunci_process::listen(listen).unwrap(), PeerSecurity::Plain),
             replica: ReplicaConfig::new(&data, Member::default()),
             audit: None,
-            doors: DoorSettings::default(),
+            protocols: ProtocolSettings::default(),
             http_limits: HttpLimits::default(),
             native_limits: NativeLimits::default(),
             founding: Founding::WhenAsked,

@@ -5,7 +5,7 @@ use std::fmt;
 
 /// A client protocol that a node may serve.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Door {
+pub enum ClientProtocol {
     /// JSON over HTTP/1.1, and the dashboard.
     Http,
     /// kunci's own line-based text protocol.
@@ -18,7 +18,7 @@ pub enum Door {
     ZooKeeper,
 }
 
-impl Door {
+impl ClientProtocol {
     /// All of them.
     pub const ALL: [Self; 5] = [Self::Http, Self::Native, Self::Redis, Self::Etcd, Self::ZooKeeper];
 
@@ -44,48 +44,55 @@ impl Door {
 
 /// The enabled protocols; at least one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct OpenDoors([bool; Door::ALL.len()]);
+pub struct EnabledProtocols([bool; ClientProtocol::ALL.len()]);
 
-impl OpenDoors {
+impl EnabledProtocols {
     /// Every protocol.
-    pub const ALL: Self = Self([true; Door::ALL.len()]);
+    pub const ALL: Self = Self([true; ClientProtocol::ALL.len()]);
 
     /// Parses comma-separated names; `None` when one of them is unknown.
     pub fn parse(text: &str) -> Option<Self> {
-        let door = |name: &str| Door::ALL.into_iter().find(|door| door.as_str() == name.trim());
-        let named: Vec<Door> = text.split(',').map(door).collect::<Option<_>>()?;
-        Some(Self(Door::ALL.map(|door| named.contains(&door))))
+        let protocol =
+            |name: &str| ClientProtocol::ALL.into_iter().find(|protocol| protocol.as_str() == name.trim());
+        let named: Vec<ClientProtocol> = text.split(',').map(protocol).collect::<Option<_>>()?;
+        Some(Self(ClientProtocol::ALL.map(|protocol| named.contains(&protocol))))
     }
 
     /// Whether this one is among them.
-    pub fn has(self, door: Door) -> bool {
-        self.iter().any(|open| open == door)
+    pub fn has(self, protocol: ClientProtocol) -> bool {
+        self.iter().any(|open| open == protocol)
     }
 
-    fn iter(self) -> impl Iterator<Item = Door> {
-        Door::ALL.into_iter().zip(self.0).filter_map(|(door, is_open)| is_open.then_some(door))
+    fn iter(self) -> impl Iterator<Item = ClientProtocol> {
+        ClientProtocol::ALL
+            .into_iter()
+            .zip(self.0)
+            .filter_map(|(protocol, is_open)| is_open.then_some(protocol))
     }
 }
 
 /// HTTP and the native protocol.
-impl Default for OpenDoors {
+impl Default for EnabledProtocols {
     fn default() -> Self {
-        Self(Door::ALL.map(|door| matches!(door, Door::Http | Door::Native)))
+        Self(
+            ClientProtocol::ALL
+                .map(|protocol| matches!(protocol, ClientProtocol::Http | ClientProtocol::Native)),
+        )
     }
 }
 
 /// As the setting spells them.
-impl fmt::Display for OpenDoors {
+impl fmt::Display for EnabledProtocols {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.iter().map(Door::as_str).collect::<Vec<_>>().join(","))
+        f.write_str(&self.iter().map(ClientProtocol::as_str).collect::<Vec<_>>().join(","))
     }
 }
 
 /// Which protocols a node serves, and its limits for Redis, etcd and ZooKeeper.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct DoorSettings {
+pub struct ProtocolSettings {
     /// The enabled protocols.
-    pub open: OpenDoors,
+    pub open: EnabledProtocols,
     /// Whether the Redis protocol accepts `FLUSHDB` and `FLUSHALL`.
     pub redis_flush: bool,
     /// The Redis keys for which this node answers as one of Redlock's servers.
@@ -102,9 +109,9 @@ pub struct DoorSettings {
     pub watches_max: usize,
 }
 
-impl DoorSettings {
+impl ProtocolSettings {
     /// These protocols, with the default limits.
-    pub fn of(open: OpenDoors) -> Self {
+    pub fn of(open: EnabledProtocols) -> Self {
         Self {
             open,
             redis_flush: false,
@@ -118,8 +125,8 @@ impl DoorSettings {
     }
 }
 
-impl Default for DoorSettings {
+impl Default for ProtocolSettings {
     fn default() -> Self {
-        Self::of(OpenDoors::default())
+        Self::of(EnabledProtocols::default())
     }
 }

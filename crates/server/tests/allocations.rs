@@ -4,7 +4,7 @@
 #![expect(clippy::disallowed_methods, reason = "a test is the real process, with the real clock")]
 #![expect(unsafe_code, reason = "an allocator that counts can't be written without")]
 
-use crate::doors::support::WholeNode;
+use crate::foreign::support::WholeNode;
 use kunci_core::LockTable;
 use kunci_harness::http_node::until;
 use kunci_harness::is_in_own_process;

@@ -9,8 +9,8 @@ use kunci_replica::Member;
 use kunci_server::clients::{self, ClientTls, ClientTlsFiles};
 use kunci_server::http::{HttpLimits, HttpServer};
 use kunci_server::native::{NativeLimits, NativeServer};
-use kunci_server::protocols::DoorSettings;
-use kunci_types::AgreementName;
+use kunci_server::protocols::ProtocolSettings;
+use kunci_types::ReplicationMode;
 use rustls::pki_types::{CertificateDer, ServerName};
 use std::sync::Arc;
 use std::time::Duration;
@@ -88,8 +88,8 @@ async fn who_says_nothing_is_gone_in_time_and_holds_nobody_up() {
 #[tokio::test]
 async fn silent_handshakes_hold_up_no_other() {
     let made = rcgen::generate_simple_self_signed(vec!["localhost".to_owned()]).unwrap();
-    let folder = tempfile::tempdir().unwrap();
-    let (cert, key) = (folder.path().join("cert"), folder.path().join("key"));
+    let directory = tempfile::tempdir().unwrap();
+    let (cert, key) = (directory.path().join("cert"), directory.path().join("key"));
     std::fs::write(&cert, made.cert.pem()).unwrap();
     std::fs::write(&key, made.signing_key.serialize_pem()).unwrap();
     let tls = ClientTls::load(ClientTlsFiles {
@@ -101,13 +101,13 @@ async fn silent_handshakes_hold_up_no_other() {
     });
     let listener = kunci_process::listen(([127, 0, 0, 1], 0).into()).unwrap();
     let address = listener.address();
-    let http = HttpServer::new(HttpLimits::default(), Member::default(), AgreementName::Quorum);
-    let native = NativeServer::new(NativeLimits::default(), Member::default(), AgreementName::Quorum);
+    let http = HttpServer::new(HttpLimits::default(), Member::default(), ReplicationMode::Quorum);
+    let native = NativeServer::new(NativeLimits::default(), Member::default(), ReplicationMode::Quorum);
     let stop = CancellationToken::new();
     let serving = tokio::spawn(clients::serve(
         listener,
         Some(tls.unwrap()),
-        DoorSettings::default(),
+        ProtocolSettings::default(),
         http,
         native,
         stop.clone(),

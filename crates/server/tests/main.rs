@@ -3,7 +3,7 @@
 mod allocations;
 mod cells;
 mod clients;
-mod doors;
+mod foreign;
 mod http_calls;
 mod http_cluster;
 mod http_dashboard;

@@ -17,12 +17,12 @@ use kunci_process::Listener;
 use kunci_replica::{Member, PeerSecurity, Refusal, Replica, TestReplica};
 use kunci_server::http::{HttpLimits, HttpServer};
 use kunci_server::native::{NativeLimits, NativeServer};
-use kunci_server::protocols::DoorSettings;
+use kunci_server::protocols::ProtocolSettings;
 use kunci_server::service::Service;
 use kunci_server::{Certificates, clients};
 use kunci_types::{
-    AccessMode, AccessTokenKind, AccessTokenRecord, AgreementName, Attempt, Caller, CallerName, CallerRecord,
-    FencingToken, LeaseEnd, LeaseId, LockDelay, Owner, Policy, Quoted, Reason, RequestId, ResourceName,
+    AccessMode, AccessTokenKind, AccessTokenRecord, Attempt, Caller, CallerName, CallerRecord, FencingToken,
+    LeaseEnd, LeaseId, LockDelay, Owner, Policy, Quoted, Reason, ReplicationMode, RequestId, ResourceName,
     RoleName, Ttl, Wait,
 };
 use std::collections::BTreeMap;
@@ -69,15 +69,15 @@ impl TestNode {
         node.set_policy_and_access().await.map_err(|problem| problem.detail)?;
 
         let service = Service::new(node.replica().clone());
-        let http = HttpServer::new(HttpLimits::default(), member.clone(), AgreementName::Quorum);
-        let native = NativeServer::new(NativeLimits::default(), member, AgreementName::Quorum);
+        let http = HttpServer::new(HttpLimits::default(), member.clone(), ReplicationMode::Quorum);
+        let native = NativeServer::new(NativeLimits::default(), member, ReplicationMode::Quorum);
         http.shows(&native, Certificates::new(None, PeerSecurity::Plain));
         http.enter(service.clone());
         native.enter(service);
         tokio::spawn(clients::serve(
             listener,
             None,
-            DoorSettings::default(),
+            ProtocolSettings::default(),
             http,
             native,
             CancellationToken::new(),

@@ -206,8 +206,8 @@ mod tests {
 
     #[test]
     fn a_file_of_another_kind_is_named() {
-        let folder = tempfile::tempdir().unwrap();
-        let key = folder.path().join("a.key");
+        let directory = tempfile::tempdir().unwrap();
+        let key = directory.path().join("a.key");
         std::fs::write(&key, rcgen::KeyPair::generate().unwrap().serialize_pem()).unwrap();
         let file = PemFile { what: "certificate", file: &key };
         let expected = format!("certificate {}: it holds no certificate: expected PEM", key.display());

@@ -76,7 +76,7 @@ impl SimulatedNetwork for Wire {
 
 /// A CA, and the directory with all files that it made.
 pub(crate) struct Ca {
-    folder: tempfile::TempDir,
+    directory: tempfile::TempDir,
     issuer: Issuer<'static, KeyPair>,
 }
 
@@ -104,13 +104,13 @@ impl Ca {
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         params.not_after = rcgen::date_time_ymd(4000, 1, 1);
         let key = KeyPair::generate().unwrap();
-        let folder = tempfile::tempdir().unwrap();
-        std::fs::write(folder.path().join("ca.pem"), params.self_signed(&key).unwrap().pem()).unwrap();
-        Self { folder, issuer: Issuer::new(params, key) }
+        let directory = tempfile::tempdir().unwrap();
+        std::fs::write(directory.path().join("ca.pem"), params.self_signed(&key).unwrap().pem()).unwrap();
+        Self { directory, issuer: Issuer::new(params, key) }
     }
 
     pub(crate) fn file(&self) -> PathBuf {
-        self.folder.path().join("ca.pem")
+        self.directory.path().join("ca.pem")
     }
 
     /// Creates a certificate and its key, and returns their paths.
@@ -122,8 +122,10 @@ impl Ca {
         params.not_after = rcgen::date_time_ymd(made.not_after_year, 1, 1);
         params.extended_key_usages = made.usages;
         let cert = params.signed_by(&key, &self.issuer).unwrap();
-        let files =
-            (self.folder.path().join(format!("{name}.pem")), self.folder.path().join(format!("{name}.key")));
+        let files = (
+            self.directory.path().join(format!("{name}.pem")),
+            self.directory.path().join(format!("{name}.key")),
+        );
         std::fs::write(&files.0, cert.pem()).unwrap();
         std::fs::write(&files.1, key.serialize_pem()).unwrap();
         files

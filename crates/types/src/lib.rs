@@ -9,6 +9,7 @@ extern crate alloc;
 
 mod access;
 mod caller;
+mod deprecated;
 mod host;
 mod ids;
 mod key;
@@ -31,6 +32,7 @@ pub use access::{
     CallerName, Credentials, Identity, RoleName, ShownToken,
 };
 pub use caller::{AccessTokenKind, AccessTokenRecord, CallerLimits, CallerRecord};
+pub use deprecated::*;
 pub use host::{host_of, is_this_machine};
 pub use ids::{Attempt, Caller, ClosureId, LeaseId, Owner, Reason, RequestId};
 pub use key::{KeyValue, SessionId, ValueForm};
@@ -47,6 +49,6 @@ pub use time::{CloseFor, ClusterTime, LockDelay, Ttl, Wait};
 pub use token::{FencingToken, InvalidToken, Revision};
 pub use visible::{Escaped, Quoted, Visible, is_hidden};
 pub use words::{
-    AgreementName, AuditKind, EventName, LeaseEnd, LimitName, ModeName, NodeRole, ProofFault, SessionEnd,
+    AuditKind, EventName, LeaseEnd, LimitName, ModeName, NodeRole, ProofFault, ReplicationMode, SessionEnd,
     SessionFault, WaitEnd,
 };

@@ -276,7 +276,7 @@ mod tests {
 
 words! {
     /// The replication mode of a cluster.
-    AgreementName {
+    ReplicationMode {
         /// A majority has every change on disk before it is acknowledged.
         Quorum = "quorum",
         /// The first live node answers alone. Best effort: a crash or a partition can give a lock two holders.

@@ -63,24 +63,25 @@ pub(crate) struct NodeProcesses {
     pub(crate) members: [usize; NODES],
     pub(crate) options: ClusterOptions,
     processes: [Option<Child>; ADDRESSES],
-    folder: TempDir,
+    directory: TempDir,
 }
 
 impl NodeProcesses {
     /// Starts the nodes, and returns when all of them vote.
     pub(crate) async fn form(kunci: &Path, options: ClusterOptions) -> anyhow::Result<Self> {
         // A slow disk would delay answers at moments that no scenario has chosen.
-        let folder = tempfile::tempdir_in("/dev/shm").or_else(|_| tempfile::tempdir())?;
+        let directory = tempfile::tempdir_in("/dev/shm").or_else(|_| tempfile::tempdir())?;
         // With a loopback address of its own, a node finds its ports free when it starts again.
         let host = Ipv4Addr::new(127, rand::random_range(1..255), rand::random(), rand::random_range(1..255));
         let addresses = [17400, 17410, 17420, 17430, 17440, 17450].map(|port| SocketAddr::from((host, port)));
         let operator =
-            ClusterOperator::new(kunci, folder.path(), &addresses[..options.size()], options.is_secure);
+            ClusterOperator::new(kunci, directory.path(), &addresses[..options.size()], options.is_secure);
         if options.is_secure {
             operator.make_certificates(host.into()).await?;
         }
         let members = std::array::from_fn(|index| index);
-        let mut nodes = Self { operator, addresses, members, options, processes: Default::default(), folder };
+        let mut nodes =
+            Self { operator, addresses, members, options, processes: Default::default(), directory };
         nodes.form_anew().await?;
         Ok(nodes)
     }
@@ -182,14 +183,14 @@ impl NodeProcesses {
         }
         if self.options.is_priority {
             let peers: Vec<_> = (0..NODES).map(|index| self.peer(index)).collect();
-            arguments += &format!(" --agreement priority --peers {}", endpoints(&peers));
+            arguments += &format!(" --replication priority --peers {}", endpoints(&peers));
         }
         let log = File::options().create(true).append(true).open(self.log(index))?;
         let mut command = self.operator.command(&arguments);
         if let Some(script) = self.options.original {
             command = Command::new("sh");
             command.args(["-c", script, "sh", &address.ip().to_string(), &address.port().to_string()]);
-            command.current_dir(self.folder.path()).stdout(log.try_clone()?).kill_on_drop(true);
+            command.current_dir(self.directory.path()).stdout(log.try_clone()?).kill_on_drop(true);
         }
         if self.options.has_false_time {
             fs::write(self.clock_file(index), "+0")?;
@@ -233,7 +234,7 @@ impl NodeProcesses {
 
     /// A file in the cluster's directory, such as `ca.pem`.
     pub(crate) fn file(&self, name: &str) -> PathBuf {
-        self.folder.path().join(name)
+        self.directory.path().join(name)
     }
 
     fn log(&self, index: usize) -> PathBuf {

@@ -21,7 +21,7 @@ pub(crate) const KEY_FILE: &str = "client-worker.key";
 
 pub(crate) struct ClusterOperator {
     kunci: PathBuf,
-    folder: PathBuf,
+    directory: PathBuf,
     endpoints: String,
     is_secure: bool,
     /// The id of the access token that `worker` got last.
@@ -29,9 +29,9 @@ pub(crate) struct ClusterOperator {
 }
 
 impl ClusterOperator {
-    pub(crate) fn new(kunci: &Path, folder: &Path, addresses: &[SocketAddr], is_secure: bool) -> Self {
-        let (kunci, folder) = (kunci.to_owned(), folder.to_owned());
-        Self { kunci, folder, endpoints: endpoints(addresses), is_secure, token_id: None }
+    pub(crate) fn new(kunci: &Path, directory: &Path, addresses: &[SocketAddr], is_secure: bool) -> Self {
+        let (kunci, directory) = (kunci.to_owned(), directory.to_owned());
+        Self { kunci, directory, endpoints: endpoints(addresses), is_secure, token_id: None }
     }
 
     /// Sends later commands to these nodes.
@@ -51,7 +51,7 @@ impl ClusterOperator {
         let mut command = Command::new(&self.kunci);
         command
             .args(arguments.split(' ').map(|word| percent_decode_str(word).decode_utf8_lossy().into_owned()));
-        command.env_clear().current_dir(&self.folder).stdin(Stdio::null()).kill_on_drop(true);
+        command.env_clear().current_dir(&self.directory).stdin(Stdio::null()).kill_on_drop(true);
         command
     }
 
@@ -62,7 +62,7 @@ impl ClusterOperator {
         if self.is_secure {
             command.env("KUNCI_CA_FILE", "ca.pem");
         }
-        if self.folder.join("admin.token").exists() {
+        if self.directory.join("admin.token").exists() {
             command.env("KUNCI_ACCESS_TOKEN_FILE", "admin.token");
         }
         let output = timeout(SETUP_WITHIN, command.output()).await;
@@ -112,8 +112,8 @@ impl ClusterOperator {
     /// Makes the cluster's authority, one certificate for all nodes, one for `worker`, and a second authority that the cluster
     /// doesn't trust.
     pub(crate) async fn make_certificates(&self, host: IpAddr) -> anyhow::Result<()> {
-        fs::create_dir(self.folder.join("other"))?;
-        self.run("cert ca --folder other").await?;
+        fs::create_dir(self.directory.join("other"))?;
+        self.run("cert ca --dir other").await?;
         self.run("cert ca").await?;
         self.run(&format!("cert node 1 --host {host}")).await?;
         self.run("cert client worker").await.map(drop)
@@ -139,8 +139,8 @@ impl ClusterOperator {
     /// Writes a new certificate to the clients' files, and then makes the cluster accept it in place of the previous one.
     pub(crate) async fn rotate_certificate(&self) -> anyhow::Result<()> {
         self.run("cert client next").await?;
-        fs::rename(self.folder.join("client-next.pem"), self.folder.join(CERT_FILE))?;
-        fs::rename(self.folder.join("client-next.key"), self.folder.join(KEY_FILE))?;
+        fs::rename(self.directory.join("client-next.pem"), self.directory.join(CERT_FILE))?;
+        fs::rename(self.directory.join("client-next.key"), self.directory.join(KEY_FILE))?;
         self.accept_certificate_of("next").await
     }
 

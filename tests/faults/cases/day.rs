@@ -25,7 +25,7 @@ fn machines(name: &'static str, count: usize) -> Scene {
 fn try_kunci(scene: &Scene, nodes: usize, words: &str) -> Output {
     let mut command = scene.testbed.command_inside(&programs::kunci());
     command.args(words.split(' ')).env("KUNCI_ENDPOINTS", scene.testbed.endpoints()[..nodes].join(","));
-    let output = command.current_dir(scene.run.folder()).output().unwrap();
+    let output = command.current_dir(scene.run.directory()).output().unwrap();
     println!(
         "$ kunci {words}\n{}{}",
         String::from_utf8_lossy(&output.stderr),
@@ -41,7 +41,7 @@ fn kunci(scene: &Scene, nodes: usize, words: &str) {
 /// Starts the nodes from `first` on, and makes all up to `last` voters.
 fn form(scene: &mut Scene, first: usize, last: usize) {
     (first..=last).for_each(|number| scene.testbed.node(number).start());
-    kunci(scene, last, "cluster form --open --patience 30s");
+    kunci(scene, last, "cluster form --open --retry-timeout 30s");
 }
 
 fn restart_with(scene: &mut Scene, number: usize, program: PathBuf) {
@@ -55,12 +55,12 @@ fn restart_with(scene: &mut Scene, number: usize, program: PathBuf) {
 fn upgrade(scene: &mut Scene) {
     let count = scene.testbed.count();
     restart_with(scene, 1, programs::kunci());
-    kunci(scene, count, "cluster transfer 1 --patience 30s");
+    kunci(scene, count, "cluster transfer 1 --retry-timeout 30s");
     kunci(scene, count, "cluster status");
     pause(300);
     restart_with(scene, 1, programs::kunci_before());
     (1..=count).for_each(|number| restart_with(scene, number, programs::kunci()));
-    kunci(scene, count, "cluster raise-level --yes --patience 30s");
+    kunci(scene, count, "cluster raise-level --yes --retry-timeout 30s");
     pause(300);
 }
 
@@ -87,7 +87,7 @@ impl Job {
         const SCRIPT: &str = r#"while :; do
             "$0" exec day/job --ttl 2s --wait 5s -- sh -c 'echo "$KUNCI_FENCING_TOKEN" >>"$0"' "$1"; sleep 0.1
         done"#;
-        let file = scene.run.folder().join("tokens");
+        let file = scene.run.directory().join("tokens");
         std::fs::write(&file, "").unwrap();
         let mut shell = scene.testbed.command_inside("sh".as_ref());
         shell.args(["-c", SCRIPT]).arg(programs::kunci()).arg(&file).stderr(Stdio::null());
@@ -149,7 +149,7 @@ fn a_day_of_operations_breaks_no_guarantee() {
 
     (3..=5).for_each(|number| scene.testbed.node(number).kill());
     let lost_us = now_us();
-    assert!(!try_kunci(&scene, 2, "acquire day/minority --try --patience 1s").status.success());
+    assert!(!try_kunci(&scene, 2, "acquire day/minority --try --retry-timeout 1s").status.success());
     assert_eq!(scene.next_grant_ms(lost_us), None);
     scene.testbed.revive(3);
     job.goes_on("the quorum's return");

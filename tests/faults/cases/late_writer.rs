@@ -84,7 +84,7 @@ struct Worker {
 
 impl Worker {
     fn start(scene: &Scene, store: SocketAddr, resource: &str) -> Self {
-        let words = scene.run.folder().join(format!("{}.words", resource.replace('/', "-")));
+        let words = scene.run.directory().join(format!("{}.words", resource.replace('/', "-")));
         let addresses: Vec<String> = scene.testbed.addresses().iter().map(SocketAddr::to_string).collect();
         let mut command = scene.testbed.command_inside(&std::env::current_exe().unwrap());
         command.args(["--exact", "cases::late_writer::the_worker_process", "--nocapture"]);

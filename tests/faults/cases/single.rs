@@ -42,7 +42,7 @@ fn a_node_that_is_killed_again_and_again_keeps_its_promises() {
 fn a_node_forgives_a_jumping_clock_a_stall_and_a_slow_disk() {
     use crate::testbed::{DiskFault, FalseTime, Testbed};
     let run = crate::run::Run::begin("a_node_forgives_a_jumping_clock_a_stall_and_a_slow_disk");
-    let clock = FalseTime::new(run.folder(), "node-1");
+    let clock = FalseTime::new(run.directory(), "node-1");
     let mut testbed = Testbed::prepare(&run, 1);
     testbed.node(1).set_clock(clock.clone());
     testbed.node(1).start();

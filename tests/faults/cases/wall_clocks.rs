@@ -24,7 +24,7 @@ fn a_wall_clock_step_moves_no_lease() {
     let run = Run::begin("a_wall_clock_step_moves_no_lease");
     let mut testbed = Testbed::prepare(&run, 3);
     let clocks: Vec<FalseTime> =
-        (1..=3).map(|number| FalseTime::new(run.folder(), &format!("node-{number}"))).collect();
+        (1..=3).map(|number| FalseTime::new(run.directory(), &format!("node-{number}"))).collect();
     for (number, clock) in (1..=3).zip(&clocks) {
         testbed.node(number).set_clock(clock.clone());
         testbed.node(number).start();

@@ -13,8 +13,8 @@ pub(crate) struct FalseTime {
 
 impl FalseTime {
     /// A clock that has no offset yet.
-    pub(crate) fn new(folder: &Path, name: &str) -> Self {
-        let clock = Self { file: folder.join(format!("{name}.time")) };
+    pub(crate) fn new(directory: &Path, name: &str) -> Self {
+        let clock = Self { file: directory.join(format!("{name}.time")) };
         clock.jump(0);
         clock
     }

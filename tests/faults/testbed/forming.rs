@@ -1,6 +1,6 @@
 //! From single nodes to a cluster, the way an operator does it.
 
-use super::{PATIENCE, Testbed};
+use super::{TIMEOUT, Testbed};
 use crate::clock::{pause, wait_for};
 use serde_json::{Value, json};
 
@@ -21,7 +21,7 @@ impl Testbed {
         let peers = (1..=count).map(|number| self.node(number).peer()).collect::<Vec<_>>().join(",");
         for number in 1..=count {
             self.node(number).set(&[
-                "--agreement",
+                "--replication",
                 "priority",
                 "--peers",
                 &peers,
@@ -40,7 +40,7 @@ impl Testbed {
         let revision = |number| self.ask(number, "GET", "/cluster", None)?.1["revision"].as_u64();
         let (leader, id) = (self.leader(), self.id_of(number));
         let wanted = revision(leader).unwrap();
-        let has_it = wait_for(PATIENCE, || revision(number).filter(|has| *has >= wanted));
+        let has_it = wait_for(TIMEOUT, || revision(number).filter(|has| *has >= wanted));
         assert!(has_it.is_some(), "node {number} doesn't catch up:\n{}", self.node(number).words());
         self.wait_voter(leader, id);
     }
@@ -57,13 +57,13 @@ impl Testbed {
 
     /// Waits until a node answers HTTP.
     pub(crate) fn answers(&mut self, number: usize) {
-        let answered = wait_for(PATIENCE, || self.ask(number, "GET", "/livez", None));
+        let answered = wait_for(TIMEOUT, || self.ask(number, "GET", "/livez", None));
         assert!(answered.is_some(), "node {number} doesn't answer:\n{}", self.node(number).words());
     }
 
     /// Waits until a node answers requests about locks.
     pub(crate) fn wait_ready(&mut self, number: usize) {
-        let ready = wait_for(PATIENCE, || {
+        let ready = wait_for(TIMEOUT, || {
             self.ask(number, "GET", "/readyz", None).filter(|(status, _)| *status == 200)
         });
         assert!(ready.is_some(), "node {number} isn't ready:\n{}", self.node(number).words());
@@ -87,7 +87,7 @@ impl Testbed {
 
     /// Waits until a member's id is that of a voter that is up.
     pub(crate) fn wait_voter(&mut self, member: usize, id: u64) {
-        let voter = wait_for(PATIENCE, || {
+        let voter = wait_for(TIMEOUT, || {
             self.member(member, id).filter(|node| is_voter(node) && node["healthy"] == true)
         });
         let seen = self.ask(member, "GET", "/cluster", None);

@@ -17,11 +17,11 @@ pub(crate) fn clean(runs: &Path) {
     }
     for name in names_in(runs) {
         if is_of_a_dead_run(&name, "run-") {
-            let folder = runs.join(&name);
+            let directory = runs.join(&name);
             for mount in mounts().filter(|mount| mount.contains(&name)) {
                 drop(Command::new("umount").args(["--lazy", &mount]).output());
             }
-            drop(std::fs::remove_dir_all(folder));
+            drop(std::fs::remove_dir_all(directory));
         }
     }
 }
@@ -40,8 +40,8 @@ fn is_of_a_dead_run(name: &str, prefix: &str) -> bool {
     process.is_some_and(|process| !Path::new("/proc").join(process.to_string()).exists())
 }
 
-fn names_in(folder: &Path) -> Vec<String> {
-    let entries = std::fs::read_dir(folder).into_iter().flatten().flatten();
+fn names_in(directory: &Path) -> Vec<String> {
+    let entries = std::fs::read_dir(directory).into_iter().flatten().flatten();
     entries.filter_map(|entry| entry.file_name().into_string().ok()).collect()
 }
 

@@ -29,13 +29,13 @@ pub(crate) struct Node {
 }
 
 impl Node {
-    pub(super) fn new(number: usize, namespace: &str, address: Ipv4Addr, folder: &Path) -> Self {
+    pub(super) fn new(number: usize, namespace: &str, address: Ipv4Addr, directory: &Path) -> Self {
         Self {
             number,
             namespace: namespace.to_owned(),
             address,
-            data: folder.join(format!("data-{number}")),
-            log: folder.join(format!("node-{number}.log")),
+            data: directory.join(format!("data-{number}")),
+            log: directory.join(format!("node-{number}.log")),
             program: programs::kunci(),
             settings: Vec::new(),
             clock: None,

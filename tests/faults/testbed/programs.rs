@@ -42,8 +42,8 @@ fn look() -> Result<(), String> {
     if !rustix::process::geteuid().is_root() {
         return Err("these tests make network namespaces: run them as root".to_owned());
     }
-    let folders: Vec<_> = std::env::var_os("PATH").iter().flat_map(std::env::split_paths).collect();
-    let is_missing = |program: &str| !folders.iter().any(|folder| folder.join(program).is_file());
+    let directories: Vec<_> = std::env::var_os("PATH").iter().flat_map(std::env::split_paths).collect();
+    let is_missing = |program: &str| !directories.iter().any(|directory| directory.join(program).is_file());
     let mut packages: Vec<_> =
         PROGRAMS.iter().filter(|(program, _)| is_missing(program)).map(|(_, package)| *package).collect();
     if false_time_library().is_none() {
@@ -61,7 +61,7 @@ fn look() -> Result<(), String> {
 
 /// The library that `faketime` preloads, wherever this architecture has it.
 pub(crate) fn false_time_library() -> Option<PathBuf> {
-    let folders = std::fs::read_dir("/usr/lib").ok()?;
-    let library = |folder: PathBuf| folder.join("faketime").join("libfaketimeMT.so.1");
-    folders.flatten().map(|folder| library(folder.path())).find(|library| library.is_file())
+    let directories = std::fs::read_dir("/usr/lib").ok()?;
+    let library = |directory: PathBuf| directory.join("faketime").join("libfaketimeMT.so.1");
+    directories.flatten().map(|directory| library(directory.path())).find(|library| library.is_file())
 }

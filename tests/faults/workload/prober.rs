@@ -11,7 +11,7 @@ use std::time::Duration;
 /// The prober's name in histories.
 const NAME: u64 = 900;
 /// If a node doesn't answer within this time, the prober moves to the next one.
-const PATIENCE: Duration = Duration::from_millis(250);
+const TIMEOUT: Duration = Duration::from_millis(250);
 
 /// Runs until it is dropped.
 pub(crate) struct Prober {
@@ -24,7 +24,7 @@ impl Prober {
         let stop = Arc::new(AtomicBool::new(false));
         let (addresses, history, stopping) = (testbed.addresses(), history.clone(), Arc::clone(&stop));
         let thread = testbed.begin_inside(move || async move {
-            let mut caller = Caller::new(NAME, &addresses, &history).patient_for(PATIENCE);
+            let mut caller = Caller::new(NAME, &addresses, &history).with_timeout(TIMEOUT);
             for turn in 0_u64.. {
                 if stopping.load(Ordering::Relaxed) {
                     return;

@@ -15,9 +15,9 @@ PYTEST = ["-m", "pytest", "-p", "foreign_outcomes", "-p", "no:cacheprovider"]
 SYSTEM_PYTHON = "/usr/bin/python3"
 
 
-def etcdctl_of_go(folder: str):
-    """The etcdctl that this folder pins, built from its Go module."""
-    return lambda room: room.go(HERE / folder, "go.etcd.io/etcd/etcdctl/v3", "etcdctl")
+def etcdctl_of_go(directory: str):
+    """The etcdctl that this directory pins, built from its Go module."""
+    return lambda room: room.go(HERE / directory, "go.etcd.io/etcd/etcdctl/v3", "etcdctl")
 
 
 def etcdctl_of_debian(_room: Room) -> Path:
@@ -29,7 +29,7 @@ def etcdctl(find):
     def run(room: Room, _target: Target) -> Run:
         python = room.venv(REQUIREMENTS / "tools.txt")
         argv = [str(python), *PYTEST, str(HERE / "python/test_etcdctl.py")]
-        return Run(argv, room.folder, {"FOREIGN_ETCDCTL": str(find(room))})
+        return Run(argv, room.directory, {"FOREIGN_ETCDCTL": str(find(room))})
 
     return run
 
@@ -46,7 +46,7 @@ def tooz(room: Room, target: Target) -> Run:
     """tooz's own lock tests, which are in its wheel."""
     python = room.venv(REQUIREMENTS / "tooz.txt")
     argv = [str(python), *PYTEST, "--pyargs", "tooz.tests.test_coordination", "-k", "lock"]
-    return Run(argv, room.folder, {"TOOZ_TEST_URL": f"etcd3+http://{target.address}"})
+    return Run(argv, room.directory, {"TOOZ_TEST_URL": f"etcd3+http://{target.address}"})
 
 
 def etcd3gw(*options: str):
@@ -56,7 +56,7 @@ def etcd3gw(*options: str):
         python = room.venv(REQUIREMENTS / "tooz.txt")
         argv = [str(python), *PYTEST, "--pyargs", "etcd3gw.tests.test_etcd3gw", *options]
         env = {"TOOZ_TEST_HTTP_URL": f"http://{target.address}", "TOOZ_TEST_ETCD_PORT": str(target.port)}
-        return Run(argv, room.folder, env)
+        return Run(argv, room.directory, env)
 
     return run
 
@@ -66,7 +66,7 @@ def own_pytest(file: str, requirements: str):
 
     def run(room: Room, _target: Target) -> Run:
         python = room.venv(REQUIREMENTS / requirements)
-        return Run([str(python), *PYTEST, str(HERE / "python" / file)], room.folder)
+        return Run([str(python), *PYTEST, str(HERE / "python" / file)], room.directory)
 
     return run
 
@@ -79,7 +79,7 @@ def edges(room: Room, _target: Target) -> Run:
         "FOREIGN_NODE_ETCD3": str(room.npm(HERE / "node") / "node_modules/etcd3"),
     }
     python = room.venv(REQUIREMENTS / "etcd3.txt")
-    return Run([str(python), *PYTEST, "--tb=short", str(HERE / "python/test_edges.py")], room.folder, env)
+    return Run([str(python), *PYTEST, "--tb=short", str(HERE / "python/test_edges.py")], room.directory, env)
 
 
 def needs_kunci(_room: Room) -> str | None:
@@ -87,9 +87,9 @@ def needs_kunci(_room: Room) -> str | None:
 
 
 def postgres_programs() -> Path | None:
-    """The folder with the programs of Debian's newest PostgreSQL."""
+    """The directory with the programs of Debian's newest PostgreSQL."""
     found = Path("/usr/lib/postgresql").glob("*/bin/postgres")
-    return max((program.parent for program in found), key=lambda folder: float(folder.parent.name), default=None)
+    return max((program.parent for program in found), key=lambda directory: float(directory.parent.name), default=None)
 
 
 def needs_postgres(_room: Room) -> str | None:
@@ -100,50 +100,50 @@ def patroni(room: Room, _target: Target) -> Run:
     """Our tests of Patroni. It runs on the system's Python, which an account other than root can start too."""
     requirements = REQUIREMENTS / "patroni.txt"
 
-    def make(folder: Path) -> None:
-        room.call([SYSTEM_PYTHON, "-m", "venv", str(folder)])
-        room.download([*pip(folder / "bin/python"), "install", "--requirement", str(requirements)])
+    def make(directory: Path) -> None:
+        room.call([SYSTEM_PYTHON, "-m", "venv", str(directory)])
+        room.download([*pip(directory / "bin/python"), "install", "--requirement", str(requirements)])
 
     venv = room.once(f"venvs/patroni-{digest(requirements, also=str(Path(SYSTEM_PYTHON).resolve()))}", make)
     (packages,) = venv.glob("lib/*/site-packages")
     env = {"FOREIGN_PYTHON": SYSTEM_PYTHON, "FOREIGN_PATRONI": str(packages), "FOREIGN_POSTGRES": str(postgres_programs())}
-    return Run([str(venv / "bin/python"), *PYTEST, "--capture=no", str(HERE / "python/test_patroni.py")], room.folder, env)
+    return Run([str(venv / "bin/python"), *PYTEST, "--capture=no", str(HERE / "python/test_patroni.py")], room.directory, env)
 
 
 def node(file: str):
     """Our tests of an npm package, whose tarball holds none."""
 
     def run(room: Room, _target: Target) -> Run:
-        folder = room.npm(HERE / "node")
-        return Run(["node", "--test-reporter=./reporter.mjs", file], folder)
+        directory = room.npm(HERE / "node")
+        return Run(["node", "--test-reporter=./reporter.mjs", file], directory)
 
     return run
 
 
 def rust(room: Room, _target: Target) -> Run:
     """Our tests of a crate, as a program; its build wants protoc."""
-    return Run([str(room.cargo(HERE / "rust", "etcd"))], room.folder)
+    return Run([str(room.cargo(HERE / "rust", "etcd"))], room.directory)
 
 
 def go(room: Room, _target: Target) -> Run:
     """Our tests of etcd's Go package `concurrency`, built from Debian's sources of it."""
     sources = room.debian("golang-etcd", GO_PACKAGES, alone=True) / "usr/share/gocode"
 
-    def make(folder: Path) -> None:
+    def make(directory: Path) -> None:
         env = {"GO111MODULE": "off", "GOFLAGS": "", "GOPATH": str(sources)}
-        room.go_build("locks.go", folder / "locks", HERE / "go", env)
+        room.go_build("locks.go", directory / "locks", HERE / "go", env)
 
-    return Run([str(room.once(f"programs/concurrency-{digest(HERE / 'go')}", make) / "locks")], room.folder)
+    return Run([str(room.once(f"programs/concurrency-{digest(HERE / 'go')}", make) / "locks")], room.directory)
 
 
 def go_recipes(room: Room, _target: Target) -> Run:
     """Our tests of the barriers and locks in etcd's Go client."""
-    return Run([str(room.go(HERE / "recipes", ".", "recipes"))], room.folder)
+    return Run([str(room.go(HERE / "recipes", ".", "recipes"))], room.directory)
 
 
 def jetcd(room: Room, _target: Target) -> Run:
     """Our tests of the Java client."""
-    return Run([*room.maven(HERE / "java"), "JetcdLocks"], room.folder)
+    return Run([*room.maven(HERE / "java"), "JetcdLocks"], room.directory)
 
 
 # What the package `concurrency` and its client are built from; their Debian package depends on far more.

@@ -58,7 +58,7 @@ def main() -> int:
     # All of it first: a compiler beside a test would take the processor from locks that last 100 ms.
     with ThreadPoolExecutor(2) as pool:
         installed = list(pool.map(partial(install_only, room), chosen))
-    print(f"{len(chosen)} suites are installed in {room.folder} after {time.monotonic() - began:.0f} s", flush=True)
+    print(f"{len(chosen)} suites are installed in {room.directory} after {time.monotonic() - began:.0f} s", flush=True)
     if arguments.install_only or any(row.count(FAILED) for row in installed):
         return report(installed, time.monotonic() - began, logs)
 

@@ -34,12 +34,12 @@ class Failed(Exception):
 
 class Room:
     def __init__(self) -> None:
-        self.folder = Path(os.environ.get("FOREIGN_DIR") or FOREIGN.parent.parent / "target/foreign").resolve()
-        (self.folder / "runs").mkdir(parents=True, exist_ok=True)
+        self.directory = Path(os.environ.get("FOREIGN_DIR") or FOREIGN.parent.parent / "target/foreign").resolve()
+        (self.directory / "runs").mkdir(parents=True, exist_ok=True)
 
     def new_run(self) -> Path:
         """A directory for the logs of one run; those of earlier days are removed."""
-        runs = self.folder / "runs"
+        runs = self.directory / "runs"
         for old in runs.iterdir():
             if old.stat().st_mtime < time.time() - RUNS_KEPT_SECONDS:
                 shutil.rmtree(old, ignore_errors=True)
@@ -47,34 +47,34 @@ class Room:
 
     def once(self, name: str, make: Callable[[Path], None]) -> Path:
         """The directory `name`, filled by `make` unless it is complete. Who comes second waits for the first."""
-        folder = self.folder / name
-        folder.parent.mkdir(exist_ok=True)
-        with open(f"{folder}.lock", "w") as lock:
+        directory = self.directory / name
+        directory.parent.mkdir(exist_ok=True)
+        with open(f"{directory}.lock", "w") as lock:
             fcntl.flock(lock, fcntl.LOCK_EX)
-            if not (folder / ".done").exists():
-                shutil.rmtree(folder, ignore_errors=True)
-                folder.mkdir()
-                make(folder)
-                (folder / ".done").touch()
-        return folder
+            if not (directory / ".done").exists():
+                shutil.rmtree(directory, ignore_errors=True)
+                directory.mkdir()
+                make(directory)
+                (directory / ".done").touch()
+        return directory
 
     def venv(self, requirements: Path) -> Path:
         """A virtual environment with these requirements; returns its python."""
 
-        def make(folder: Path) -> None:
-            self.call([sys.executable, "-m", "venv", str(folder)])
-            self.download([*pip(folder / "bin/python"), "install", "--requirement", str(requirements)])
+        def make(directory: Path) -> None:
+            self.call([sys.executable, "-m", "venv", str(directory)])
+            self.download([*pip(directory / "bin/python"), "install", "--requirement", str(requirements)])
 
         return self.once(f"venvs/{requirements.stem}-{digest(requirements, also=sys.version)}", make) / "bin/python"
 
     def python_source(self, python: Path, name: str, version: str) -> Path:
         """The unpacked source distribution of a package, as its authors published it."""
 
-        def make(folder: Path) -> None:
-            choice = ["--no-deps", "--no-binary", name, "--dest", str(folder)]
+        def make(directory: Path) -> None:
+            choice = ["--no-deps", "--no-binary", name, "--dest", str(directory)]
             self.download([*pip(python), "download", *choice, f"{name}=={version}"])
-            (archive,) = folder.iterdir()
-            unpack(archive, folder / "unpacked")
+            (archive,) = directory.iterdir()
+            unpack(archive, directory / "unpacked")
 
         (source,) = (self.once(f"sources/{name}-{version}", make) / "unpacked").iterdir()
         return source
@@ -82,52 +82,52 @@ class Room:
     def npm(self, project: Path) -> Path:
         """A directory with the project's packages installed and its tests beside them."""
 
-        def make(folder: Path) -> None:
-            shutil.copytree(project, folder, dirs_exist_ok=True)
-            self.download(["npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund"], cwd=folder)
+        def make(directory: Path) -> None:
+            shutil.copytree(project, directory, dirs_exist_ok=True)
+            self.download(["npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund"], cwd=directory)
 
         return self.once(f"npm/{project.parent.name}-{digest(project)}", make)
 
     def cargo(self, project: Path, name: str, env: dict[str, str] | None = None) -> Path:
         """The built program of a Rust project."""
 
-        def make(folder: Path) -> None:
-            target = self.folder / "cargo"
+        def make(directory: Path) -> None:
+            target = self.directory / "cargo"
             argv = ["cargo", "build", "--locked", "--quiet", "--bin", name, "--target-dir", str(target)]
             self.call(argv, cwd=project, env=env)
-            shutil.copy(target / "debug" / name, folder)
+            shutil.copy(target / "debug" / name, directory)
 
         return self.once(f"programs/{name}-{digest(project)}", make) / name
 
     def go(self, project: Path, package: str, name: str) -> Path:
         """The built program of a package that the Go module in `project` has or requires."""
 
-        def make(folder: Path) -> None:
-            env = {"GOMODCACHE": str(self.folder / "go-modules"), "GOFLAGS": "-modcacherw -buildvcs=false"}
+        def make(directory: Path) -> None:
+            env = {"GOMODCACHE": str(self.directory / "go-modules"), "GOFLAGS": "-modcacherw -buildvcs=false"}
             self.download(["go", "list", "-deps", package], cwd=project, env={**GO, **env})
-            self.go_build(package, folder / name, project, env)
+            self.go_build(package, directory / name, project, env)
 
         return self.once(f"programs/{name}-{digest(project)}", make) / name
 
     def go_build(self, package: str, program: Path, cwd: Path, env: dict[str, str]) -> None:
         # Without optimisation and debugging information the build takes half the time.
         quick = ["-gcflags=all=-N -l -dwarf=false", "-ldflags=-s -w"]
-        env = {**GO, "GOCACHE": str(self.folder / "go-cache"), **env}
+        env = {**GO, "GOCACHE": str(self.directory / "go-cache"), **env}
         self.call(["go", "build", *quick, "-o", str(program), package], cwd=cwd, env=env)
 
     def maven(self, project: Path, *javac_options: str, pom: Path | None = None) -> list[str]:
         """The command that runs a JUnit class of a Java project, whose name comes next."""
         pom = pom or project / "pom.xml"
 
-        def fetch(folder: Path) -> None:
-            argv = ["mvn", "-B", "-ntp", "-q", "-U", f"-Dmaven.repo.local={self.folder / 'maven'}"]
-            argv += ["dependency:build-classpath", f"-Dmdep.outputFile={folder / 'classpath'}"]
+        def fetch(directory: Path) -> None:
+            argv = ["mvn", "-B", "-ntp", "-q", "-U", f"-Dmaven.repo.local={self.directory / 'maven'}"]
+            argv += ["dependency:build-classpath", f"-Dmdep.outputFile={directory / 'classpath'}"]
             self.download(argv, cwd=pom.parent, env={"MAVEN_OPTS": " ".join([os.environ.get("MAVEN_OPTS", ""), *QUICK_JAVA])})
 
-        def build(folder: Path) -> None:
+        def build(directory: Path) -> None:
             sources = [str(path) for path in [*project.glob("*.java"), HARNESS / "Ground.java"]]
             options = [*(f"-J{option}" for option in QUICK_JAVA), *javac_options]
-            self.call(["javac", *options, "-proc:none", "-encoding", "UTF-8", "-cp", jars, "-d", str(folder), *sources])
+            self.call(["javac", *options, "-proc:none", "-encoding", "UTF-8", "-cp", jars, "-d", str(directory), *sources])
 
         name = f"java/{pom.parent.parent.name}"
         jars = (self.once(f"{name}-jars-{digest(pom)}", fetch) / "classpath").read_text()
@@ -140,12 +140,12 @@ class Room:
         With what they depend on and the system hasn't, or `alone`: exactly these.
         """
 
-        def make(folder: Path) -> None:
+        def make(directory: Path) -> None:
             wanted = packages if alone else self.missing(packages)
             if wanted:
-                self.download(["apt-get", "download", *wanted], cwd=folder)
-            for package in list(folder.glob("*.deb")):
-                self.call(["dpkg-deb", "--extract", str(package), str(folder / "root")])
+                self.download(["apt-get", "download", *wanted], cwd=directory)
+            for package in list(directory.glob("*.deb")):
+                self.call(["dpkg-deb", "--extract", str(package), str(directory / "root")])
                 package.unlink()
 
         return self.once(f"debian/{name}-{digest(also=' '.join(packages))}", make) / "root"
@@ -170,7 +170,7 @@ class Room:
     def call(self, argv: list[str], cwd: Path | None = None, env: dict[str, str] | None = None) -> None:
         done = subprocess.run(
             [*ENDS_WITH_US, *argv],
-            cwd=cwd or self.folder,
+            cwd=cwd or self.directory,
             env={**os.environ, **(env or {})},
             stdin=subprocess.DEVNULL,
             stdout=subprocess.PIPE,

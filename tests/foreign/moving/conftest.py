@@ -16,7 +16,7 @@ def logs():
 
 
 @pytest.fixture
-def door():
+def kunci_target():
     """A follower of the cluster that nobody kills."""
     return Target(os.environ["FOREIGN_HOST"], int(os.environ["FOREIGN_PORT"]))
 

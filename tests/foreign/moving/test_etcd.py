@@ -17,8 +17,8 @@ def etcd(logs):
 
 
 @pytest.fixture(params=["etcd", "kunci"])
-def calls(request, etcd, door):
-    return Calls(request.param, etcd if request.param == "etcd" else door)
+def calls(request, etcd, kunci_target):
+    return Calls(request.param, etcd if request.param == "etcd" else kunci_target)
 
 
 class Calls:

@@ -161,12 +161,12 @@ def test_kunci_keeps_a_redlock_when_all_its_nodes_die(new_cluster, tell):
     ],
     ids=["Redis", "kunci", "kunci fenced"],
 )
-def test_only_a_token_stops_a_late_write(logs, door, tell, system, options, expected):
+def test_only_a_token_stops_a_late_write(logs, kunci_target, tell, system, options, expected):
     resource = f"orders/{uuid.uuid4()}"
     with Redis(logs) as store, Redis(logs) as original:
         library = subprocess.check_output([os.environ["KUNCI_BIN"], "fence", "redis", "print"])
         connect(store.target).function_load(library)
-        locks = door if system == "kunci" else original.target
+        locks = kunci_target if system == "kunci" else original.target
         writer = [sys.executable, "writer.py", str(locks.port), str(store.port), resource]
 
         late = subprocess.Popen([*writer, "late", *options, "pauses"], stdout=subprocess.PIPE, text=True)

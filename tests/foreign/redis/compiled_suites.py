@@ -19,14 +19,14 @@ def java(name: str, about: str, tests: int, classes: list[str], clients: list[st
     dependency = "<dependency><groupId>{}</groupId><artifactId>{}</artifactId><version>{}</version></dependency>"
     dependencies = "".join(dependency.format(*client.split(":")) for client in clients)
 
-    def assemble(folder: Path) -> None:
-        (folder / "pom.xml").write_text(pom.read_text().replace("<!-- clients -->", dependencies))
+    def assemble(directory: Path) -> None:
+        (directory / "pom.xml").write_text(pom.read_text().replace("<!-- clients -->", dependencies))
         for source in sources:
-            shutil.copy(source, folder)
+            shutil.copy(source, directory)
 
     def run(room: Room, _target: Target) -> Run:
         project = room.once(f"projects/{name}-{digest(pom, *sources, also=dependencies)}", assemble)
-        return Run([*room.maven(project), classes[0]], room.folder)
+        return Run([*room.maven(project), classes[0]], room.directory)
 
     return Suite(name, about, run, tests, needs=("javac", "mvn"))
 
@@ -35,7 +35,7 @@ def go(name: str, about: str, tests: int, package: str, *arguments: str) -> Suit
     """Our tests of a Go module, as a program."""
 
     def run(room: Room, _target: Target) -> Run:
-        return Run([str(room.go(HERE / "go", f"./{package}", package)), *arguments], room.folder)
+        return Run([str(room.go(HERE / "go", f"./{package}", package)), *arguments], room.directory)
 
     return Suite(name, f"{about}, own tests", run, tests, needs=("go",))
 

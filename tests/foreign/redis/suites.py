@@ -31,7 +31,7 @@ def tooz(room: Room, target: Target) -> Run:
     python = room.venv(HERE.parent / "requirements/tooz.txt")
     argv = [str(python), "-m", "pytest", "-p", "foreign_outcomes", "-p", "no:cacheprovider"]
     argv += ["--pyargs", "tooz.tests.test_coordination", "-k", "lock"]
-    return Run(argv, room.folder, {"TOOZ_TEST_URL": f"redis://{target.address}"})
+    return Run(argv, room.directory, {"TOOZ_TEST_URL": f"redis://{target.address}"})
 
 
 def python_redis_lock(*options: str):
@@ -40,7 +40,7 @@ def python_redis_lock(*options: str):
     def run(room: Room, _target: Target) -> Run:
         python = room.venv(HERE.parent / "requirements/python-redis-lock.txt")
         tests = room.python_source(python, "python-redis-lock", PYTHON_REDIS_LOCK) / "tests"
-        argv = [str(python), "-m", "pytest", "--noconftest", "-p", "foreign_unix_door", "-p", "foreign_outcomes"]
+        argv = [str(python), "-m", "pytest", "--noconftest", "-p", "foreign_unix_socket", "-p", "foreign_outcomes"]
         argv += ["-p", "no:cacheprovider", *options, "test_redis_lock.py"]
         path = f"{HERE / 'python'}:{HERE.parent / 'harness'}:{tests}"
         return Run(argv, tests, {"PYTHONPATH": path})
@@ -54,7 +54,7 @@ def own_pytest(file: str, requirements: str):
     def run(room: Room, _target: Target) -> Run:
         python = room.venv(HERE.parent / "requirements" / requirements)
         argv = [str(python), "-m", "pytest", "-p", "foreign_outcomes", "-p", "no:cacheprovider", str(HERE / "python" / file)]
-        return Run(argv, room.folder)
+        return Run(argv, room.directory)
 
     return run
 
@@ -68,8 +68,8 @@ def node(file: str, **env: str):
     """Our tests of an npm package; their tarballs hold none."""
 
     def run(room: Room, _target: Target) -> Run:
-        folder = room.npm(HERE / "node")
-        return Run(["node", "--test-reporter=./reporter.mjs", file], folder, env)
+        directory = room.npm(HERE / "node")
+        return Run(["node", "--test-reporter=./reporter.mjs", file], directory, env)
 
     return run
 
@@ -78,7 +78,7 @@ def rust(name: str):
     """Our tests of a crate, as a program."""
 
     def run(room: Room, _target: Target) -> Run:
-        return Run([str(room.cargo(HERE / "rust", name))], room.folder)
+        return Run([str(room.cargo(HERE / "rust", name))], room.directory)
 
     return run
 
@@ -94,7 +94,7 @@ def php(framework: str):
             found = [*root.glob(f"usr/lib/php/*/{extension}.so"), *Path("/usr/lib/php").glob(f"*/{extension}.so")]
             argv += ["-d", f"extension={found[0]}"] if found else []
         argv += ["-d", f"include_path={root / 'usr/share/php'}:/usr/share/php", str(HERE / "php/locks.php"), framework]
-        return Run(argv, room.folder)
+        return Run(argv, room.directory)
 
     return run
 

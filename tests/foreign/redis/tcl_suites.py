@@ -28,8 +28,8 @@ def source_lines() -> str:
 def source(room: Room) -> Path:
     """Redis' unpacked source. apt gets lists of its own, so this needs no root and leaves the system's as they are."""
 
-    def make(folder: Path) -> None:
-        with tempfile.TemporaryDirectory(dir=folder) as name:
+    def make(directory: Path) -> None:
+        with tempfile.TemporaryDirectory(dir=directory) as name:
             state = Path(name)
             (state / "lists/partial").mkdir(parents=True)
             (state / "sources.list").write_text(source_lines())
@@ -40,7 +40,7 @@ def source(room: Room) -> Path:
             archive = state / f"redis_{VERSION}.orig.tar.gz"
             if not archive.exists() or hashlib.sha256(archive.read_bytes()).hexdigest() != SHA256:
                 raise Failed(f"Debian's source package of redis isn't the pinned {VERSION}, which Debian 12 has")
-            unpack(archive, folder / "unpacked")
+            unpack(archive, directory / "unpacked")
 
     return room.once(f"sources/redis-server-{VERSION}", make) / f"unpacked/redis-{VERSION}"
 

@@ -36,12 +36,12 @@ def kazoo(*recipes: str):
 def tooz(room: Room, target: Target) -> Run:
     """tooz's own tests of a driver, which are in its wheel."""
     argv = [str(room.venv(REQUIREMENTS / "tooz.txt")), *PYTEST, "--pyargs", "tooz.tests.test_coordination"]
-    return Run(argv, room.folder, {"TOOZ_TEST_URL": f"kazoo://{target.address}?timeout=5"})
+    return Run(argv, room.directory, {"TOOZ_TEST_URL": f"kazoo://{target.address}?timeout=5"})
 
 
 def java(name: str, about: str, tests: int, *classes: str) -> Suite:
     def run(room: Room, _target: Target) -> Run:
-        return Run([*room.maven(HERE / "java"), *classes], room.folder, JAVA_ENV)
+        return Run([*room.maven(HERE / "java"), *classes], room.directory, JAVA_ENV)
 
     return Suite(name, about, run, tests, seconds_max=1500, needs=("javac", "mvn"))
 
@@ -59,32 +59,32 @@ def discovery(room: Room, _target: Target) -> Run:
     names = ("TestServiceCache", "details/TestWatchedInstances", *(f"details/TestService{name}" for name in names))
     classes = [f"org/apache/curator/x/discovery/{name}" for name in names]
 
-    def make(folder: Path) -> None:
+    def make(directory: Path) -> None:
         with zipfile.ZipFile(next(file for file in path.split(":") if file.endswith(".zip"))) as release:
-            sources = [release.extract(f"apache-curator-5.9.0/curator-x-discovery/src/test/java/{name}.java", folder) for name in classes]
-        room.call(["javac", "-proc:none", "-cp", path, "-d", str(folder), *sources])
+            sources = [release.extract(f"apache-curator-5.9.0/curator-x-discovery/src/test/java/{name}.java", directory) for name in classes]
+        room.call(["javac", "-proc:none", "-cp", path, "-d", str(directory), *sources])
 
     tests = room.once(f"java/curator-discovery-{digest(HERE / 'java', also=' '.join(classes))}", make)
-    return Run([*java, f"{path}:{tests}", main, *(name.replace("/", ".") for name in classes)], room.folder, JAVA_ENV)
+    return Run([*java, f"{path}:{tests}", main, *(name.replace("/", ".") for name in classes)], room.directory, JAVA_ENV)
 
 
 def go(room: Room, _target: Target) -> Run:
     """go-zookeeper's own tests, which are in its module."""
 
-    def make(folder: Path) -> None:
-        caches = {"GOMODCACHE": str(room.folder / "go-modules"), "GOCACHE": str(room.folder / "go-cache")}
-        argv = ["go", "test", "-c", "-modcacherw", "-vet=off", "-o", str(folder / "tests"), "github.com/go-zookeeper/zk"]
+    def make(directory: Path) -> None:
+        caches = {"GOMODCACHE": str(room.directory / "go-modules"), "GOCACHE": str(room.directory / "go-cache")}
+        argv = ["go", "test", "-c", "-modcacherw", "-vet=off", "-o", str(directory / "tests"), "github.com/go-zookeeper/zk"]
         room.download(argv, HERE / "go", {**GO, **caches})
 
     tests = room.once(f"programs/go-zookeeper-{digest(HERE / 'go')}", make) / "tests"
     argv = [str(room.venv(REQUIREMENTS / "kazoo.txt")), *PYTEST, str(HERE / "python/test_go.py")]
-    return Run(argv, room.folder, {"FOREIGN_GO_TESTS": str(tests), "ZOOKEEPER_BIN_PATH": str(HERE / "go")})
+    return Run(argv, room.directory, {"FOREIGN_GO_TESTS": str(tests), "ZOOKEEPER_BIN_PATH": str(HERE / "go")})
 
 
 def zkcli(room: Room, _target: Target) -> Run:
     """Our tests of ZooKeeper's shell."""
     argv = [str(room.venv(REQUIREMENTS / "kazoo.txt")), *PYTEST, str(HERE / "python/test_zkcli.py")]
-    return Run(argv, room.folder, {"FOREIGN_ZKCLI": ZKCLI, "CLIENT_JVMFLAGS": " ".join(QUICK_JAVA)})
+    return Run(argv, room.directory, {"FOREIGN_ZKCLI": ZKCLI, "CLIENT_JVMFLAGS": " ".join(QUICK_JAVA)})
 
 
 def node(room: Room, _target: Target) -> Run:

@@ -93,10 +93,10 @@ pub struct Single {
 
 impl Single {
     /// Starts the node, and returns once it is ready to join a cluster.
-    pub fn start(folder: &Path, name: &str, flags: &[&str]) -> Self {
+    pub fn start(directory: &Path, name: &str, flags: &[&str]) -> Self {
         let peer = format!("127.0.0.1:{}", free_port());
         let flags = [&["--peer", &peer, "--wait-for-cluster"], flags].concat();
-        let mut node = Node::spawn(&folder.join(name), free_port(), &flags);
+        let mut node = Node::spawn(&directory.join(name), free_port(), &flags);
         until(&format!("{name} answers"), || {
             let ended = node.ended();
             assert!(ended.is_none(), "{name} ended: {ended:?}\n{}", node.words());
@@ -118,7 +118,7 @@ impl Single {
     }
 
     /// Kills it, and starts it at the same addresses with this data directory and these flags.
-    pub fn with_folder(self, data: &Path, flags: &[&str]) -> Self {
+    pub fn with_directory(self, data: &Path, flags: &[&str]) -> Self {
         let (http, Self { node, peer }) = (self.http(), self);
         node.kill();
         let node = Node::spawn_at(data, http, &[&["--peer", &peer, "--wait-for-cluster"], flags].concat());
@@ -136,19 +136,19 @@ pub fn endpoints(nodes: &[Single]) -> String {
 /// A running `kunci dev-cluster`; killed when dropped, and its nodes with it.
 pub struct Dev {
     process: Child,
-    folder: PathBuf,
+    directory: PathBuf,
     base_port: u16,
 }
 
 impl Dev {
     /// Starts it in a directory, without waiting for it.
-    pub fn spawn(folder: &Path, base_port: u16, nodes: u16) -> Self {
-        Self::spawn_with(folder, base_port, nodes, &[])
+    pub fn spawn(directory: &Path, base_port: u16, nodes: u16) -> Self {
+        Self::spawn_with(directory, base_port, nodes, &[])
     }
 
-    fn spawn_with(folder: &Path, base_port: u16, nodes: u16, flags: &[&str]) -> Self {
+    fn spawn_with(directory: &Path, base_port: u16, nodes: u16, flags: &[&str]) -> Self {
         let out = |name: &str| {
-            let path = folder.join(name);
+            let path = directory.join(name);
             File::options().create(true).append(true).open(path).unwrap()
         };
         let process = Command::new(crate::program())
@@ -157,24 +157,24 @@ impl Dev {
             .args(flags)
             // Settings in the environment are for a single node, and mustn't reach these nodes.
             .env("KUNCI_LISTEN", "127.0.0.1:1")
-            .current_dir(folder)
+            .current_dir(directory)
             .stdin(Stdio::null())
             .stdout(out("dev.out"))
             .stderr(out("dev.err"))
             .spawn()
             .unwrap();
-        Self { process, folder: folder.to_owned(), base_port }
+        Self { process, directory: directory.to_owned(), base_port }
     }
 
     /// Starts it, and waits until it reports that the cluster is up.
-    pub fn start(folder: &Path, base_port: u16, nodes: u16) -> Self {
-        Self::start_with(folder, base_port, nodes, &[])
+    pub fn start(directory: &Path, base_port: u16, nodes: u16) -> Self {
+        Self::start_with(directory, base_port, nodes, &[])
     }
 
     /// The same with these flags besides.
-    pub fn start_with(folder: &Path, base_port: u16, nodes: u16, flags: &[&str]) -> Self {
-        std::fs::write(folder.join("dev.out"), "").unwrap();
-        let mut dev = Self::spawn_with(folder, base_port, nodes, flags);
+    pub fn start_with(directory: &Path, base_port: u16, nodes: u16, flags: &[&str]) -> Self {
+        std::fs::write(directory.join("dev.out"), "").unwrap();
+        let mut dev = Self::spawn_with(directory, base_port, nodes, flags);
         until("the cluster is up", || {
             let ended = dev.process.try_wait().unwrap();
             assert!(ended.is_none(), "dev-cluster ended: {ended:?}\n{}", dev.words());
@@ -185,7 +185,7 @@ impl Dev {
 
     /// All its output.
     pub fn words(&self) -> String {
-        let text = |name: &str| std::fs::read_to_string(self.folder.join(name)).unwrap_or_default();
+        let text = |name: &str| std::fs::read_to_string(self.directory.join(name)).unwrap_or_default();
         format!("{}{}", text("dev.out"), text("dev.err"))
     }
 
@@ -196,7 +196,7 @@ impl Dev {
 
     /// A file or directory of a node.
     pub fn of_node(&self, index: u16, name: &str) -> PathBuf {
-        self.folder.join(format!("dev/node-{index}")).join(name)
+        self.directory.join(format!("dev/node-{index}")).join(name)
     }
 
     /// The log of a node.

@@ -17,20 +17,20 @@ pub struct Proxy {
 }
 
 impl Proxy {
-    /// Starts one in `folder`, in front of this upstream, with more settings, and waits until it serves.
-    pub fn start(folder: &Path, upstream: SocketAddr, more: &str) -> Self {
+    /// Starts one in `directory`, in front of this upstream, with more settings, and waits until it serves.
+    pub fn start(directory: &Path, upstream: SocketAddr, more: &str) -> Self {
         let settings = format!(
             "listen = '127.0.0.1:0'\nadmin = '127.0.0.1:0'\nupstream = 'http://{upstream}'\ngate = '{}'\n{more}\n",
-            folder.join("gate").display()
+            directory.join("gate").display()
         );
-        let proxy = Self::spawn(folder, &settings);
+        let proxy = Self::spawn(directory, &settings);
         assert!(proxy.wait_said("serving at").is_some(), "the proxy doesn't serve:\n{}", proxy.words());
         proxy
     }
 
     /// Starts one with these settings.
-    pub fn spawn(folder: &Path, settings: &str) -> Self {
-        let (config, words) = (folder.join("fence.toml"), folder.join("words"));
+    pub fn spawn(directory: &Path, settings: &str) -> Self {
+        let (config, words) = (directory.join("fence.toml"), directory.join("words"));
         std::fs::write(&config, settings).unwrap();
         // The kernel ends it should this test be killed.
         let process = Command::new("setpriv")

@@ -7,9 +7,9 @@ use kunci_replica::{Member, PeerEndpoint, Replica, ReplicaConfig};
 use kunci_server::clients;
 use kunci_server::http::{HttpLimits, HttpServer};
 use kunci_server::native::{NativeLimits, NativeServer};
-use kunci_server::protocols::DoorSettings;
+use kunci_server::protocols::ProtocolSettings;
 use kunci_server::service::Service;
-use kunci_types::AgreementName;
+use kunci_types::ReplicationMode;
 use serde_json::{Value, json};
 use std::collections::HashMap;
 use std::net::SocketAddr;
@@ -59,13 +59,13 @@ impl Opening {
         let me = Member { address: address.to_string(), peer: peer.to_string(), ..Member::default() };
         let proof = limits.proof.clone();
         let (http, stop) =
-            (HttpServer::new(limits, me.clone(), AgreementName::Quorum), CancellationToken::new());
+            (HttpServer::new(limits, me.clone(), ReplicationMode::Quorum), CancellationToken::new());
         let native_limits = NativeLimits { proof: proof.clone(), ..NativeLimits::default() };
-        let native = NativeServer::new(native_limits, me.clone(), AgreementName::Quorum);
+        let native = NativeServer::new(native_limits, me.clone(), ReplicationMode::Quorum);
         let serving = tokio::spawn(clients::serve(
             listener,
             None,
-            DoorSettings::default(),
+            ProtocolSettings::default(),
             http.clone(),
             native.clone(),
             stop.clone(),

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use futures::FutureExt;
 use kunci_replica::Member;
-use kunci_replica::data_folder::FolderError;
+use kunci_replica::data_directory::DirectoryError;
 use kunci_replica::log_store::{LogOptions, LogStore};
 use kunci_replica::raft_types::{Entry, EntryBytes, LogId, Membership, Payload, Vote};
 use kunci_types::NodeId;
@@ -67,8 +67,8 @@ pub fn text_of(entry: &Entry) -> String {
 }
 
 /// A log with every kind of record in it, over several files.
-pub async fn write_every_kind_of_record(folder: &Path) {
-    let (mut log, _) = LogStore::open(folder, &small_files()).await.unwrap();
+pub async fn write_every_kind_of_record(directory: &Path) {
+    let (mut log, _) = LogStore::open(directory, &small_files()).await.unwrap();
     log.save_vote(&vote(1)).await.unwrap();
     append(&mut log, [Entry { log_id: LogId::new_term_index(1, 0), payload: Payload::Blank }]).await.unwrap();
     append(&mut log, [membership_entry(1)]).await.unwrap();
@@ -83,8 +83,8 @@ pub async fn write_every_kind_of_record(folder: &Path) {
 }
 
 /// The files of the log, oldest first.
-pub fn log_files(folder: &Path) -> Vec<PathBuf> {
-    let names = fs::read_dir(folder).unwrap().map(|item| item.unwrap().path());
+pub fn log_files(directory: &Path) -> Vec<PathBuf> {
+    let names = fs::read_dir(directory).unwrap().map(|item| item.unwrap().path());
     let mut files: Vec<_> =
         names.filter(|path| path.extension().is_some_and(|suffix| suffix == "wal")).collect();
     files.sort();
@@ -102,8 +102,8 @@ pub fn copy_of(from: &Path) -> tempfile::TempDir {
 }
 
 /// Opens a log that must be refused, and gives the reason.
-pub fn refusal(folder: &Path) -> FolderError {
-    match at_once(LogStore::open(folder, &small_files())) {
+pub fn refusal(directory: &Path) -> DirectoryError {
+    match at_once(LogStore::open(directory, &small_files())) {
         Ok(_) => panic!("a damaged log was opened"),
         Err(error) => error,
     }

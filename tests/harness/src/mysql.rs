@@ -21,7 +21,7 @@ const SETTINGS: &str = "--innodb-buffer-pool-size=16M --loose-innodb-log-file-si
 #[derive(Debug)]
 pub struct Mysqld {
     keeper: Child,
-    folder: tempfile::TempDir,
+    directory: tempfile::TempDir,
 }
 
 fn mysql_programs() -> Option<PathBuf> {
@@ -31,8 +31,8 @@ fn mysql_programs() -> Option<PathBuf> {
 impl Mysqld {
     /// Starts one, and waits until it answers.
     pub fn start() -> Self {
-        let folder = tempfile::Builder::new().prefix("kunci-mysql").tempdir().unwrap();
-        let home = folder.path().display();
+        let directory = tempfile::Builder::new().prefix("kunci-mysql").tempdir().unwrap();
+        let home = directory.path().display();
         // A starting server deletes all temporary tables in its `tmpdir`, also those of other servers.
         let places =
             ["--no-defaults".to_owned(), format!("--datadir={home}/data"), format!("--tmpdir={home}")];
@@ -48,20 +48,23 @@ impl Mysqld {
         let output = Command::new(setup).args(&options).args(setup_options.split(' ')).output().unwrap();
         assert!(output.status.success(), "create the data directory: {output:?}");
         let mut keeper = Command::new("sh");
-        keeper.args(["-c", KEEPER]).arg(folder.path()).arg(mysqld).args(options);
+        keeper.args(["-c", KEEPER]).arg(directory.path()).arg(mysqld).args(options);
         // The server ignores `--user` unless root starts it.
         keeper.args(["--user=root", "--skip-networking", "--loose-mysqlx=0", "--log-bin=binlog"]);
         keeper.arg(format!("--socket={home}/socket"));
         let keeper =
             keeper.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
-        let server = Self { keeper, folder };
+        let server = Self { keeper, directory };
         for _ in 0..3_000 {
             if Connection::open(&server.socket(), "root").is_ok() {
                 return server;
             }
             std::thread::sleep(Duration::from_millis(20));
         }
-        panic!("the server doesn't answer: {:?}", std::fs::read_to_string(server.folder.path().join("log")));
+        panic!(
+            "the server doesn't answer: {:?}",
+            std::fs::read_to_string(server.directory.path().join("log"))
+        );
     }
 
     /// Starts one, and installs the fence.
@@ -73,7 +76,7 @@ impl Mysqld {
     }
 
     pub fn socket(&self) -> PathBuf {
-        self.folder.path().join("socket")
+        self.directory.path().join("socket")
     }
 
     pub fn root(&self) -> Connection {
@@ -82,7 +85,7 @@ impl Mysqld {
 
     /// Runs a script as `root` through the server's own client, which knows `DELIMITER`.
     pub fn run_script(&self, script: &str) {
-        let path = self.folder.path().join("script.sql");
+        let path = self.directory.path().join("script.sql");
         std::fs::write(&path, script).unwrap();
         let program =
             mysql_programs().map_or_else(|| PathBuf::from("mariadb"), |programs| programs.join("mysql"));

@@ -6,9 +6,9 @@ use kunci_replica::{Lead, Member, NodeRole, PeerEndpoint, PeerSecurity, Replica,
 use kunci_server::clients;
 use kunci_server::http::{HttpLimits, HttpServer};
 use kunci_server::native::{NativeLimits, NativeServer};
-use kunci_server::protocols::DoorSettings;
+use kunci_server::protocols::ProtocolSettings;
 use kunci_server::service::{CallSource, Service};
-use kunci_types::AgreementName;
+use kunci_types::ReplicationMode;
 use std::net::SocketAddr;
 use std::time::Duration;
 use tempfile::TempDir;
@@ -52,12 +52,12 @@ impl Opening {
         let peer = peers.local_address().to_string();
         let me = Member { address: address.to_string(), peer, ..Member::default() };
         let (native, stop) =
-            (NativeServer::new(limits, me.clone(), AgreementName::Quorum), CancellationToken::new());
-        let http = HttpServer::new(HttpLimits::default(), me.clone(), AgreementName::Quorum);
+            (NativeServer::new(limits, me.clone(), ReplicationMode::Quorum), CancellationToken::new());
+        let http = HttpServer::new(HttpLimits::default(), me.clone(), ReplicationMode::Quorum);
         let serving = tokio::spawn(clients::serve(
             listener,
             None,
-            DoorSettings::default(),
+            ProtocolSettings::default(),
             http,
             native.clone(),
             stop.clone(),

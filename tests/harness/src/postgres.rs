@@ -20,31 +20,31 @@ const STEPS_MAX: usize = 3_000;
 /// stops the server and removes its directory.
 const KEEPER: &str = r#"
 exec 3<&0
-folder=$1
+directory=$1
 shift
-"$0" -D "$folder/data" -k "$folder" -c listen_addresses= "$@" >>"$folder/log" 2>&1 3<&- &
+"$0" -D "$directory/data" -k "$directory" -c listen_addresses= "$@" >>"$directory/log" 2>&1 3<&- &
 server=$!
 (read -r line <&3; kill -QUIT $server 2>/dev/null) &
 wait $server
-touch "$folder/ended"
+touch "$directory/ended"
 read -r line <&3
-rm -rf "$folder"
+rm -rf "$directory"
 "#;
 
 /// A running server; its superuser is `postgres`, and everybody who reaches its socket is trusted.
 #[derive(Debug)]
 pub struct Server {
     keeper: Child,
-    folder: tempfile::TempDir,
+    directory: tempfile::TempDir,
 }
 
 impl Server {
     /// Starts one with these settings besides, as in `max_prepared_transactions=4`, and waits until it answers.
     pub fn start(settings: &[&str]) -> Self {
-        let folder = tempfile::Builder::new().prefix("kunci-pg").tempdir().unwrap();
+        let directory = tempfile::Builder::new().prefix("kunci-pg").tempdir().unwrap();
         let identity = Identity::find();
-        identity.give(folder.path());
-        let data = folder.path().join("data");
+        identity.give(directory.path());
+        let data = directory.path().join("data");
         let output = identity
             .command("initdb")
             .arg("-D")
@@ -54,14 +54,14 @@ impl Server {
             .unwrap();
         assert!(output.status.success(), "initdb: {}", String::from_utf8_lossy(&output.stderr));
         let mut keeper = identity.command("sh");
-        keeper.arg("-c").arg(KEEPER).arg(program("postgres")).arg(folder.path());
+        keeper.arg("-c").arg(KEEPER).arg(program("postgres")).arg(directory.path());
         // A test needs no disk that survives a power cut.
         for setting in ["fsync=off", "max_connections=60"].iter().chain(settings) {
             keeper.args(["-c", setting]);
         }
         let keeper =
             keeper.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
-        let server = Self { keeper, folder };
+        let server = Self { keeper, directory };
         server.wait_until_it_answers();
         server
     }
@@ -71,7 +71,7 @@ impl Server {
             if Session::open(self.socket(), "postgres", "postgres", "").is_ok() {
                 return;
             }
-            assert!(!self.folder.path().join("ended").exists(), "PostgreSQL has ended: {}", self.log());
+            assert!(!self.directory.path().join("ended").exists(), "PostgreSQL has ended: {}", self.log());
             std::thread::sleep(STEP);
         }
         panic!("PostgreSQL doesn't serve: {}", self.log());
@@ -79,12 +79,12 @@ impl Server {
 
     /// The directory of its socket: what libpq takes as `PGHOST`.
     pub fn socket(&self) -> &Path {
-        self.folder.path()
+        self.directory.path()
     }
 
     /// The server's log.
     pub fn log(&self) -> String {
-        fs::read_to_string(self.folder.path().join("log")).unwrap_or_default()
+        fs::read_to_string(self.directory.path().join("log")).unwrap_or_default()
     }
 
     /// A new, empty database.
@@ -182,12 +182,12 @@ impl Identity {
         Self::Other { user, group }
     }
 
-    fn give(&self, folder: &Path) {
+    fn give(&self, directory: &Path) {
         if let Self::Other { user, group } = *self {
-            std::os::unix::fs::chown(folder, Some(user), Some(group)).unwrap();
+            std::os::unix::fs::chown(directory, Some(user), Some(group)).unwrap();
         }
         // The clients are other users than the server.
-        fs::set_permissions(folder, fs::Permissions::from_mode(0o755)).unwrap();
+        fs::set_permissions(directory, fs::Permissions::from_mode(0o755)).unwrap();
     }
 
     fn command(&self, name: &str) -> Command {

@@ -7,7 +7,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// How long a test waits for something before it fails.
-const PATIENCE: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// The result of a command that has exited.
 #[derive(Debug)]
@@ -28,9 +28,9 @@ pub fn finish(child: Child) -> Ran {
     let (tell, ended) = std::sync::mpsc::channel();
     // The output is read during the run, since it may be more than a pipe holds.
     std::thread::spawn(move || drop(tell.send(child.wait_with_output().unwrap())));
-    let Ok(Output { status, stdout, stderr }) = ended.recv_timeout(PATIENCE) else {
+    let Ok(Output { status, stdout, stderr }) = ended.recv_timeout(TIMEOUT) else {
         signal(id, "KILL");
-        panic!("no end after {PATIENCE:?}: {:?}", ended.recv());
+        panic!("no end after {TIMEOUT:?}: {:?}", ended.recv());
     };
     let text = |bytes: Vec<u8>| String::from_utf8(bytes).unwrap();
     Ran { code: status.code(), stdout: text(stdout), stderr: text(stderr) }
@@ -40,7 +40,7 @@ pub fn finish(child: Child) -> Ran {
 pub fn until(what: &str, mut is_so: impl FnMut() -> bool) {
     let began_at = Instant::now();
     while !is_so() {
-        assert!(began_at.elapsed() < PATIENCE, "not so after {PATIENCE:?}: {what}");
+        assert!(began_at.elapsed() < TIMEOUT, "not so after {TIMEOUT:?}: {what}");
         std::thread::sleep(Duration::from_millis(1));
     }
 }
@@ -100,8 +100,8 @@ pub struct Supervised {
 impl Supervised {
     /// Starts `kunci exec` with a script that writes two process ids to a file, and waits for these.
     pub fn start(script: impl FnOnce(&Path) -> String, exec: impl FnOnce(&str) -> Command) -> Self {
-        let folder = tempfile::tempdir().unwrap();
-        let file = folder.path().join("pids");
+        let directory = tempfile::tempdir().unwrap();
+        let file = directory.path().join("pids");
         let wrapper = exec(&script(&file)).spawn().unwrap();
         Self { wrapper, command: pids(&file, 2) }
     }
@@ -117,9 +117,9 @@ impl Supervised {
 }
 
 /// Runs a client program in a directory with the files of `kunci cert`.
-pub fn in_folder(folder: &Path, program: &str, arguments: &str, input: &str) -> (Option<i32>, String) {
+pub fn in_directory(directory: &Path, program: &str, arguments: &str, input: &str) -> (Option<i32>, String) {
     let mut command = Command::new(program);
-    command.args(arguments.split_whitespace()).current_dir(folder).stdin(Stdio::piped());
+    command.args(arguments.split_whitespace()).current_dir(directory).stdin(Stdio::piped());
     let mut child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
     let mut stdin = child.stdin.take().unwrap();
     // Both at once: a program whose output fills its pipe reads no more input.

@@ -21,9 +21,9 @@ pub struct RedisServer {
 
 impl RedisServer {
     /// Starts one with these arguments besides, and waits until it answers.
-    pub fn start(folder: &Path, arguments: &[&str]) -> Self {
+    pub fn start(directory: &Path, arguments: &[&str]) -> Self {
         for _ in 0..TRIES {
-            let mut server = Self::spawn(folder, arguments);
+            let mut server = Self::spawn(directory, arguments);
             if server.is_up() {
                 return server;
             }
@@ -33,14 +33,14 @@ impl RedisServer {
         panic!("no Redis after {TRIES} tries");
     }
 
-    fn spawn(folder: &Path, arguments: &[&str]) -> Self {
-        let (port, log) = (free_port(), folder.join("redis.log"));
+    fn spawn(directory: &Path, arguments: &[&str]) -> Self {
+        let (port, log) = (free_port(), directory.join("redis.log"));
         // The kernel ends it should this test be killed.
         let process = Command::new("setpriv")
             .args(["--pdeathsig", "KILL", "--", "redis-server", "--bind", "127.0.0.1"])
             .args(["--port", &port.to_string(), "--cluster-port", &free_port().to_string()])
             .arg("--dir")
-            .arg(folder)
+            .arg(directory)
             .arg("--logfile")
             .arg(&log)
             .args(["--save", "", "--maxmemory-policy", "noeviction"])

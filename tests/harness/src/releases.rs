@@ -17,8 +17,8 @@ pub fn all() -> Vec<PathBuf> {
 /// The directory to write this build's sample to, if `KEEP_RELEASE` names one.
 pub fn to_write() -> Option<PathBuf> {
     let release = root().join(std::env::var_os("KEEP_RELEASE")?);
-    for folder in ["entries", "frames"] {
-        std::fs::create_dir_all(release.join(folder)).unwrap();
+    for directory in ["entries", "frames"] {
+        std::fs::create_dir_all(release.join(directory)).unwrap();
     }
     Some(release)
 }

@@ -141,7 +141,7 @@ pub struct Cluster {
     pub cuts: Cuts,
     /// The bytes of log after which a snapshot is taken, and the number of entries that stay in the log after it.
     snapshots: (u64, u64),
-    folder: tempfile::TempDir,
+    directory: tempfile::TempDir,
 }
 
 impl Cluster {
@@ -153,10 +153,10 @@ impl Cluster {
     /// The same, with a snapshot after `snapshots.0` bytes of log, after which `snapshots.1` entries stay in the log.
     pub async fn with_snapshots(count: usize, snapshots: (u64, u64)) -> Self {
         log();
-        let folder = tempfile::tempdir().unwrap();
-        let mut cluster = Self { nodes: Vec::new(), cuts: Cuts::default(), snapshots, folder };
+        let directory = tempfile::tempdir().unwrap();
+        let mut cluster = Self { nodes: Vec::new(), cuts: Cuts::default(), snapshots, directory };
         let (endpoint, member) = cluster.endpoint(None).await;
-        let data = cluster.folder(1);
+        let data = cluster.directory(1);
         let replica = Replica::form(cluster.config(&data, &member), endpoint, None).await.unwrap();
         assert!(replica.serving(Duration::from_secs(5)).await, "the founder doesn't serve");
         cluster.nodes.push(Node { replica, member, data });
@@ -179,7 +179,7 @@ impl Cluster {
     /// A node that belongs to no cluster yet. It can join once a member is asked to add it.
     pub async fn new_node(&self, priority: u8) -> NewNode {
         let (endpoint, member) = self.endpoint(None).await;
-        let data = self.folder.path().join(format!("data-{}", member.peer.replace(':', "-")));
+        let data = self.directory.path().join(format!("data-{}", member.peer.replace(':', "-")));
         let member = Member { priority, ..member };
         let config = self.config(&data, &member);
         NewNode { endpoint, member, config }
@@ -198,7 +198,7 @@ impl Cluster {
             let member = Member { version: version.clone(), ..member };
             match Replica::open(self.config(&node.data, &member), endpoint).await {
                 // Tasks of the stopped replica may still be running, with the log open.
-                Err(OpenError::Folder(_)) if tries < 100 => tries += 1,
+                Err(OpenError::Directory(_)) if tries < 100 => tries += 1,
                 opened => return opened.map(|replica| Node { replica, member, data: node.data.clone() }),
             }
             tokio::time::sleep(Duration::from_millis(50)).await;
@@ -241,8 +241,8 @@ impl Cluster {
         }
     }
 
-    fn folder(&self, number: usize) -> PathBuf {
-        self.folder.path().join(format!("data-{number}"))
+    fn directory(&self, number: usize) -> PathBuf {
+        self.directory.path().join(format!("data-{number}"))
     }
 
     async fn endpoint(&self, at: Option<&str>) -> (PeerEndpoint, Member) {

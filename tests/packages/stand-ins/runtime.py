@@ -37,9 +37,9 @@ def until(what: str, condition: Callable[[], object]):
     return result
 
 
-def made(folder: Path) -> Path:
-    folder.mkdir(parents=True, exist_ok=True)
-    return folder
+def made(directory: Path) -> Path:
+    directory.mkdir(parents=True, exist_ok=True)
+    return directory
 
 
 def write(file: Path, content: bytes, mode: int = 0o644, group: int = 0) -> None:
@@ -51,24 +51,24 @@ def write(file: Path, content: bytes, mode: int = 0o644, group: int = 0) -> None
     new.rename(file)
 
 
-def image_folder(image: str) -> Path:
+def image_directory(image: str) -> Path:
     return SANDBOX / "images" / image.replace(":", "-")
 
 
 def image_config(image: str) -> dict:
-    return json.loads((image_folder(image) / "config.json").read_text())["config"]
+    return json.loads((image_directory(image) / "config.json").read_text())["config"]
 
 
 def load(archive: str) -> None:
     with tarfile.open(archive) as outer:
         [manifest] = json.load(outer.extractfile("manifest.json"))
-        folder = image_folder(manifest["RepoTags"][0].split("/")[-1])
-        write(folder / "config.json", outer.extractfile(manifest["Config"]).read())
+        directory = image_directory(manifest["RepoTags"][0].split("/")[-1])
+        write(directory / "config.json", outer.extractfile(manifest["Config"]).read())
         for layer in manifest["Layers"]:
             with tarfile.open(fileobj=outer.extractfile(layer)) as inner:
-                inner.extractall(made(folder / "files"), numeric_owner=True, filter="fully_trusted")
+                inner.extractall(made(directory / "files"), numeric_owner=True, filter="fully_trusted")
     # A build for development needs this machine's C library. The static program of a release gets nothing.
-    add_libraries(folder / "files/usr/bin/kunci", folder / "files")
+    add_libraries(directory / "files/usr/bin/kunci", directory / "files")
 
 
 def add_libraries(program: Path, files: Path) -> None:
@@ -97,18 +97,18 @@ def is_open(address: str, port: int) -> bool:
 
 class Container:
     def __init__(self, name: str):
-        self.name, self.folder = name, SANDBOX / "containers" / name
+        self.name, self.directory = name, SANDBOX / "containers" / name
 
     def exists(self) -> bool:
-        return self.folder.exists()
+        return self.directory.exists()
 
     @property
     def state(self) -> dict:
-        return json.loads((self.folder / "state").read_text())
+        return json.loads((self.directory / "state").read_text())
 
     @property
     def log(self) -> str:
-        return (self.folder / "log").read_text()
+        return (self.directory / "log").read_text()
 
     def start(self, *, image, command, environment, user, mounts, names=(), ports=(), search=""):
         """`mounts` has source, target and whether it is writable; `ports` has pairs of the machine's and its own."""
@@ -127,11 +127,11 @@ class Container:
         confined += [shutil.which("unshare"), "--pid", "--fork", f"--root={root}", "--mount-proc"]
         confined += [f"--setuid={user[0]}", f"--setgid={user[1]}", *command]
         watched = '"$@" >log 2>&1; echo $? >.code; mv .code code'
-        process = subprocess.Popen(["sh", "-c", watched, "sh", *confined], cwd=self.folder, **QUIET)
+        process = subprocess.Popen(["sh", "-c", watched, "sh", *confined], cwd=self.directory, **QUIET)
         forwards = [(forward(outer, address, inner), outer) for outer, inner in ports]
         state = {"watcher": process.pid, "address": address, "names": names, "forwards": forwards}
         state |= {"image": image, "environment": environment, "user": user}
-        write(self.folder / "state", json.dumps(state).encode())
+        write(self.directory / "state", json.dumps(state).encode())
 
     def _make_network(self) -> tuple[int, str]:
         """An address that no container has had before."""
@@ -144,8 +144,8 @@ class Container:
         return number, address
 
     def _make_root(self, image: str, mounts: list, search: str) -> Path:
-        root, upper, scratch = (made(self.folder / name) for name in ["rootfs", "upper", "scratch"])
-        layers = f"lowerdir={image_folder(image) / 'files'},upperdir={upper},workdir={scratch}"
+        root, upper, scratch = (made(self.directory / name) for name in ["rootfs", "upper", "scratch"])
+        layers = f"lowerdir={image_directory(image) / 'files'},upperdir={upper},workdir={scratch}"
         run("mount", "-t", "overlay", "overlay", "-o", layers, root)
         made(root / "proc")
         write(root / "etc/hosts", b"127.0.0.1 localhost\n")
@@ -177,12 +177,12 @@ class Container:
         return subprocess.run([*enter, *command], env=self.state["environment"]).returncode
 
     def wait(self) -> int:
-        until(f"{self.name} ends", (self.folder / "code").exists)
-        return int((self.folder / "code").read_text())
+        until(f"{self.name} ends", (self.directory / "code").exists)
+        return int((self.directory / "code").read_text())
 
     def stop(self) -> None:
         """A node has to end well at TERM, although it is the first process."""
-        if not (self.folder / "code").exists():
+        if not (self.directory / "code").exists():
             os.kill(self._first_process(), signal.SIGTERM)
             if code := self.wait():
                 sys.exit(f"error: {self.name} ended with {code} at TERM:\n{self.log}")
@@ -193,5 +193,5 @@ class Container:
             end_forward(pid, port)
         for name in self.state["names"]:
             (SANDBOX / "names" / name).unlink()
-        run("umount", "--recursive", "--lazy", self.folder / "rootfs")
-        shutil.rmtree(self.folder)
+        run("umount", "--recursive", "--lazy", self.directory / "rootfs")
+        shutil.rmtree(self.directory)

@@ -13,15 +13,15 @@
 
 mod content;
 mod damage;
+mod directory_tree;
 #[cfg(kunci_inject)]
 mod durable;
-mod folder_tree;
 mod mount;
 
 use crate::randomness::Seeded;
+use directory_tree::DirectoryTree;
 #[cfg(kunci_inject)]
 pub(crate) use durable::Durable;
-use folder_tree::FolderTree;
 use kunci_process::files::Files;
 use mount::Mount;
 use std::path::{Path, PathBuf};
@@ -48,7 +48,7 @@ struct DiskShared {
 
 struct SimDiskState {
     random: Seeded,
-    names: FolderTree,
+    names: DirectoryTree,
     /// The newest mount. Older ones can't reach the disk any more.
     mount: u64,
     /// The locked file, and the mount that holds the lock.
@@ -103,7 +103,7 @@ impl DataPart {
     fn of(path: &Path) -> Self {
         match path.extension().and_then(std::ffi::OsStr::to_str) {
             Some("wal") => Self::Log,
-            _ if path.parent().is_some_and(|folder| folder.ends_with("snapshots")) => Self::Snapshots,
+            _ if path.parent().is_some_and(|directory| directory.ends_with("snapshots")) => Self::Snapshots,
             _ => Self::Identity,
         }
     }
@@ -127,7 +127,7 @@ impl Disk {
     pub fn new(random: Seeded) -> Self {
         let state = SimDiskState {
             random,
-            names: FolderTree::default(),
+            names: DirectoryTree::default(),
             mount: 0,
             locked: None,
             room: None,
@@ -168,7 +168,7 @@ impl Disk {
     pub fn wipe(&self) {
         self.cut();
         let mut state = self.state();
-        state.names = FolderTree::default();
+        state.names = DirectoryTree::default();
         state.wipes += 1;
         #[cfg(kunci_inject)]
         state.durable.push(Durable::default());

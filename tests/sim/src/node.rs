@@ -9,12 +9,12 @@ use futures::stream::poll_fn;
 use kunci_process::Process;
 use kunci_replica::log_store::LogOptions;
 use kunci_replica::{
-    AgreementSettings, Member, NodeVersion, PeerEndpoint, PeerSecurity, PrioritySettings, Replica,
-    ReplicaConfig,
+    Member, NodeVersion, PeerEndpoint, PeerSecurity, PrioritySettings, Replica, ReplicaConfig,
+    ReplicationSettings,
 };
 use kunci_server::Certificates;
 use kunci_server::node::{Founding, NodeEnd, NodeInputs, StopSignals, live};
-use kunci_server::protocols::{DoorSettings, KeyPatterns, OpenDoors};
+use kunci_server::protocols::{EnabledProtocols, KeyPatterns, ProtocolSettings};
 use std::io;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -86,13 +86,13 @@ pub fn member(name: &str) -> Member {
 }
 
 /// A node's replication settings: quorum, or priority with the machines that the run begins with as its fixed peers.
-fn agreement(plan: &Plan) -> AgreementSettings {
+fn replication(plan: &Plan) -> ReplicationSettings {
     let peers: Vec<String> = (1..=plan.nodes).map(|number| member(&format!("n{number}")).peer).collect();
     match (plan.priority, peers.join(",").parse()) {
         (Some(PriorityPlan { preempt_after, flush_every, .. }), Ok(peers)) => {
-            AgreementSettings::Priority(PrioritySettings { peers, preempt_after, flush_every })
+            ReplicationSettings::Priority(PrioritySettings { peers, preempt_after, flush_every })
         }
-        _ => AgreementSettings::Quorum,
+        _ => ReplicationSettings::Quorum,
     }
 }
 
@@ -154,7 +154,7 @@ impl Machine {
             certificates: Certificates::new(None, PeerSecurity::Plain),
             peers: PeerEndpoint::new(listen(PEER)?, PeerSecurity::Plain),
             replica: ReplicaConfig {
-                agreement: agreement(plan),
+                replication: replication(plan),
                 heartbeat: plan.heartbeat,
                 election: plan.election,
                 snapshot_every_bytes: plan.snapshot_every_bytes,
@@ -172,9 +172,9 @@ impl Machine {
             },
             // The audit log needs a thread and real files, which a run doesn't have.
             audit: None,
-            doors: DoorSettings {
+            protocols: ProtocolSettings {
                 redis_redlock: KeyPatterns::parse(REDLOCK).unwrap_or_default(),
-                ..DoorSettings::of(OpenDoors::ALL)
+                ..ProtocolSettings::of(EnabledProtocols::ALL)
             },
             http_limits: plan.constants.http.clone(),
             native_limits: plan.constants.native.clone(),

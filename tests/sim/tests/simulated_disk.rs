@@ -7,7 +7,7 @@
 use kunci_harness::commands;
 use kunci_harness::log_store::{append, entry, membership, small_files, text_of, texts, vote};
 use kunci_process::files;
-use kunci_replica::data_folder::{DataFolder, Expected, FolderError, Stores};
+use kunci_replica::data_directory::{DataDirectory, DirectoryError, Expected, Stores};
 use kunci_replica::log_store::LogStore;
 use kunci_replica::raft_types::{LogId, SnapshotMeta, StoredMembership, TypeConfig};
 use kunci_replica::{ClusterId, Member, PeerEndpoint, PeerSecurity, Replica, ReplicaConfig, StateMachine};
@@ -25,18 +25,18 @@ use std::time::Duration;
 const DATA: &str = "/data";
 
 /// Opens the node's directory as a new process would.
-async fn open(disk: &Disk) -> Result<(DataFolder, Stores), FolderError> {
+async fn open(disk: &Disk) -> Result<(DataDirectory, Stores), DirectoryError> {
     open_at(disk, DATA, None).await
 }
 
 async fn open_at(
     disk: &Disk,
-    folder: &str,
+    directory: &str,
     cluster_id: Option<ClusterId>,
-) -> Result<(DataFolder, Stores), FolderError> {
+) -> Result<(DataDirectory, Stores), DirectoryError> {
     let expected = Expected { cluster_id, ..Expected::default() };
     files::using(disk.mount(), async {
-        let data = DataFolder::open(Path::new(folder), expected).await?;
+        let data = DataDirectory::open(Path::new(directory), expected).await?;
         let stores = data.open_stores(&small_files()).await?;
         Ok((data, stores))
     })
@@ -53,8 +53,10 @@ struct OnSimulatedDisk {
     built: AtomicU64,
 }
 
-impl StoreBuilder<TypeConfig, LogStore, StateMachine, (Disk, DataFolder)> for OnSimulatedDisk {
-    async fn build(&self) -> Result<((Disk, DataFolder), LogStore, StateMachine), StorageError<TypeConfig>> {
+impl StoreBuilder<TypeConfig, LogStore, StateMachine, (Disk, DataDirectory)> for OnSimulatedDisk {
+    async fn build(
+        &self,
+    ) -> Result<((Disk, DataDirectory), LogStore, StateMachine), StorageError<TypeConfig>> {
         let number = self.built.fetch_add(1, Ordering::Relaxed);
         let disk = Disk::new(Seeded::new(number));
         // Each store has its own directory.
@@ -179,7 +181,7 @@ async fn what_was_acknowledged_outlives_any_crash_and_no_crash_is_taken_for_dama
 /// Defends S4: the process that made the directory may have been killed before it synced the directory's name, and a power cut
 /// would then remove the directory with all its data.
 #[tokio::test(start_paused = true)]
-async fn a_folder_that_an_earlier_process_made_outlives_a_power_cut_once_a_node_has_started_in_it() {
+async fn a_directory_that_an_earlier_process_made_outlives_a_power_cut_once_a_node_has_started_in_it() {
     let disk = Disk::new(Seeded::new(7));
     disk.set_hanging(true);
     let killed_before_its_first_sync = open(&disk);
@@ -251,7 +253,7 @@ async fn a_misdirected_write_is_found_once_another_write_follows() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_failed_read_keeps_a_folder_from_opening_and_costs_no_entry() {
+async fn a_failed_read_keeps_a_directory_from_opening_and_costs_no_entry() {
     for seed in 0..100 {
         let disk = with_nine_entries(seed).await;
         disk.set_failing_reads(300_000);
@@ -352,7 +354,7 @@ async fn a_replica_keeps_what_it_granted_over_crashes_of_its_machine() {
 async fn a_process_keeps_its_data_on_the_disk_of_its_host() {
     let disk = Disk::new(Seeded::new(3));
     let process = kunci_process::Host::default().with_files(disk.mount()).start("node");
-    process.run(DataFolder::open(Path::new(DATA), Expected::default())).await.unwrap().unwrap();
+    process.run(DataDirectory::open(Path::new(DATA), Expected::default())).await.unwrap().unwrap();
     assert!(process.enter(|| Replica::has_identity(Path::new(DATA))));
     assert!(disk.files().iter().any(|(path, _)| path.starts_with(DATA)));
     assert!(!Replica::has_identity(Path::new(DATA)));

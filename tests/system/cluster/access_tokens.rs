@@ -28,8 +28,8 @@ fn unprinted(line: &str) -> String {
 
 #[test]
 fn a_refused_access_token_leaves_the_old_one_in_its_file() {
-    let (data, folder) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
-    let (node, file) = (Single::start(data.path(), "a", &[]), folder.path().join("token"));
+    let (data, directory) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let (node, file) = (Single::start(data.path(), "a", &[]), directory.path().join("token"));
     let admin = form(&node, &file);
     let old = fs::read(&file).unwrap();
     let new = format!("access token new admin --file {}", file.display());
@@ -38,13 +38,13 @@ fn a_refused_access_token_leaves_the_old_one_in_its_file() {
     assert_eq!(fs::read(&file).unwrap(), old);
     done(&format!("{new} {admin}"));
     assert_ne!(fs::read(&file).unwrap(), old);
-    assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 1);
+    assert_eq!(fs::read_dir(directory.path()).unwrap().count(), 1);
 }
 
 #[test]
 fn an_unprinted_access_token_is_told_if_it_is_the_first_and_else_removed() {
-    let folder = tempfile::tempdir().unwrap();
-    let (node, file) = (Single::start(folder.path(), "a", &[]), folder.path().join("token"));
+    let directory = tempfile::tempdir().unwrap();
+    let (node, file) = (Single::start(directory.path(), "a", &[]), directory.path().join("token"));
     let said = unprinted(&format!("cluster init --endpoints {}", node.url()));
     fs::write(&file, said.split_once("its first access token is ").unwrap().1).unwrap();
     let admin = format!("--endpoints {} --access-token-file {}", node.url(), file.display());
@@ -65,17 +65,17 @@ fn an_admin_token_file_that_cannot_be_read_is_not_written_over() {
 
 #[test]
 fn a_node_warns_of_a_node_token_that_every_account_can_read() {
-    let (folder, file) = (tempfile::tempdir().unwrap(), tempfile::NamedTempFile::new().unwrap());
+    let (directory, file) = (tempfile::tempdir().unwrap(), tempfile::NamedTempFile::new().unwrap());
     fs::set_permissions(&file, fs::Permissions::from_mode(0o644)).unwrap();
-    let single = Single::start(folder.path(), "a", &["--node-token-file", file.path().to_str().unwrap()]);
+    let single = Single::start(directory.path(), "a", &["--node-token-file", file.path().to_str().unwrap()]);
     until("it warns", || single.node.words().contains("can use the node token").then_some(()));
 }
 
 #[test]
 fn a_waiter_hears_of_its_unlimited_wait_with_or_without_the_right_to_read() {
-    let folder = tempfile::tempdir().unwrap();
-    let (node, file) = (Single::start(folder.path(), "a", &[]), folder.path().join("job"));
-    let admin = form(&node, &folder.path().join("admin"));
+    let directory = tempfile::tempdir().unwrap();
+    let (node, file) = (Single::start(directory.path(), "a", &[]), directory.path().join("job"));
+    let admin = form(&node, &directory.path().join("admin"));
     done(&format!("access role put locking --rule lock {admin}"));
     done(&format!("access caller put job --role locking {admin}"));
     done(&format!("access token new job --file {} {admin}", file.display()));
@@ -98,8 +98,8 @@ fn a_waiter_hears_of_its_unlimited_wait_with_or_without_the_right_to_read() {
 
 #[test]
 fn the_hooks_of_an_election_do_not_get_the_access_token() {
-    let folder = tempfile::tempdir().unwrap();
-    let (node, file) = (Single::start(folder.path(), "a", &[]), folder.path().join("admin"));
+    let directory = tempfile::tempdir().unwrap();
+    let (node, file) = (Single::start(directory.path(), "a", &[]), directory.path().join("admin"));
     form(&node, &file);
     let mut elect = command(&format!("elect r --endpoints {} --on-loss env --on-gain", node.url()));
     elect.arg("env; kill $PPID").env("KUNCI_ACCESS_TOKEN", fs::read_to_string(&file).unwrap().trim());
@@ -112,9 +112,9 @@ fn the_hooks_of_an_election_do_not_get_the_access_token() {
 
 #[test]
 fn a_caller_that_may_not_read_opens_what_it_has_closed() {
-    let folder = tempfile::tempdir().unwrap();
-    let (node, file) = (Single::start(folder.path(), "a", &[]), folder.path().join("job"));
-    let admin = form(&node, &folder.path().join("admin"));
+    let directory = tempfile::tempdir().unwrap();
+    let (node, file) = (Single::start(directory.path(), "a", &[]), directory.path().join("job"));
+    let admin = form(&node, &directory.path().join("admin"));
     let role =
         command(&format!("access role put closing {admin} --rule")).arg("force prefix orders/").output();
     assert!(role.unwrap().status.success());

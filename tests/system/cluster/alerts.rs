@@ -23,7 +23,7 @@ struct Prometheus {
 
 impl Prometheus {
     /// Starts it on the configuration of `deploy/`, with these nodes in place of the example's.
-    fn start(folder: &Path, nodes: &[SocketAddr]) -> Self {
+    fn start(directory: &Path, nodes: &[SocketAddr]) -> Self {
         let deploy = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../deploy/prometheus");
         let example = std::fs::read_to_string(deploy.join("prometheus.yml")).unwrap();
         let targets = nodes.iter().map(|node| format!("\"{node}\"")).collect::<Vec<_>>().join(", ");
@@ -33,14 +33,14 @@ impl Prometheus {
         let secured =
             example.find("    scheme: https").unwrap()..example.find("    static_configs:").unwrap();
         let plain = example.replace(&example[secured], "");
-        std::fs::write(folder.join("prometheus.yml"), plain).unwrap();
-        std::fs::copy(deploy.join("kunci-rules.yml"), folder.join("kunci-rules.yml")).unwrap();
+        std::fs::write(directory.join("prometheus.yml"), plain).unwrap();
+        std::fs::copy(deploy.join("kunci-rules.yml"), directory.join("kunci-rules.yml")).unwrap();
         let http = SocketAddr::from(([127, 0, 0, 1], free_port()));
-        let log = std::fs::File::create(folder.join("prometheus.log")).unwrap();
+        let log = std::fs::File::create(directory.join("prometheus.log")).unwrap();
         let process = Command::new("prometheus")
             .args(["--config.file=prometheus.yml", "--storage.tsdb.path=tsdb"])
             .arg(format!("--web.listen-address={http}"))
-            .current_dir(folder)
+            .current_dir(directory)
             .stdin(Stdio::null())
             .stdout(log.try_clone().unwrap())
             .stderr(log)
@@ -85,10 +85,10 @@ impl Drop for Prometheus {
 /// Kill the leader, fill a hot queue, stop a holder. Each is an alert within five seconds.
 #[test]
 fn a_dead_leader_a_hot_queue_and_a_stopped_holder_are_alerts_within_five_seconds() {
-    let folder = tempfile::tempdir().unwrap();
-    let dev = Dev::start(folder.path(), free_base_port(), 3);
+    let directory = tempfile::tempdir().unwrap();
+    let dev = Dev::start(directory.path(), free_base_port(), 3);
     let nodes = [0, 1, 2].map(|index| dev.http(index));
-    let prometheus = Prometheus::start(folder.path(), &nodes);
+    let prometheus = Prometheus::start(directory.path(), &nodes);
     until("all nodes are scraped, for a while", || {
         let up = prometheus.ask("/api/v1/query?query=min(count_over_time(up%5B10s%5D))")?;
         (up["data"]["result"][0]["value"][1].as_str()?.parse::<u32>().ok()? >= 4).then_some(())

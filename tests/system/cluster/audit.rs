@@ -12,20 +12,20 @@ const LEADER_ONLY: &str = "--audit-as-follower=false";
 struct Pair {
     nodes: Vec<Node>,
     flags: [Vec<String>; 2],
-    folder: TempDir,
+    directory: TempDir,
 }
 
 impl Pair {
-    fn form(agreement: &str, setting: &str) -> Self {
+    fn form(replication: &str, setting: &str) -> Self {
         let peers = [(); 2].map(|()| format!("127.0.0.1:{}", free_port()));
-        let of_agreement = match agreement {
-            "priority" => format!("--agreement priority --preempt-ms off --peers {}", peers.join(",")),
+        let of_mode = match replication {
+            "priority" => format!("--replication priority --preempt-ms off --peers {}", peers.join(",")),
             _ => "--wait-for-cluster".to_owned(),
         };
         let flags = peers.map(|peer| {
-            format!("--peer {peer} {of_agreement} {setting}").split_whitespace().map(str::to_owned).collect()
+            format!("--peer {peer} {of_mode} {setting}").split_whitespace().map(str::to_owned).collect()
         });
-        let mut pair = Self { nodes: Vec::new(), flags, folder: tempfile::tempdir().unwrap() };
+        let mut pair = Self { nodes: Vec::new(), flags, directory: tempfile::tempdir().unwrap() };
         pair.nodes = vec![pair.start(0, free_port()), pair.start(1, free_port())];
         done(&format!("cluster form --open --endpoints {},{}", pair.nodes[0].http(), pair.nodes[1].http()));
         pair.let_lead(0);
@@ -38,7 +38,7 @@ impl Pair {
     }
 
     fn data(&self, index: usize) -> PathBuf {
-        self.folder.path().join(index.to_string())
+        self.directory.path().join(index.to_string())
     }
 
     fn let_lead(&self, index: usize) {
@@ -83,8 +83,8 @@ fn a_follower_records_the_grants_too() {
 
 #[test]
 fn without_that_each_leader_records_its_own_and_no_follower_is_certain() {
-    for agreement in ["quorum", "priority"] {
-        let pair = Pair::form(agreement, LEADER_ONLY);
+    for replication in ["quorum", "priority"] {
+        let pair = Pair::form(replication, LEADER_ONLY);
 
         for (leader, resource) in [(0, "first"), (1, "second"), (0, "third")] {
             pair.let_lead(leader);

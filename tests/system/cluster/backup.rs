@@ -18,8 +18,8 @@ fn single(data: &Path) -> Node {
     node
 }
 
-fn names_in(folder: &Path) -> Vec<String> {
-    let items = std::fs::read_dir(folder).unwrap();
+fn names_in(directory: &Path) -> Vec<String> {
+    let items = std::fs::read_dir(directory).unwrap();
     let mut names: Vec<_> = items.map(|item| item.unwrap().file_name().into_string().unwrap()).collect();
     names.sort();
     names
@@ -28,9 +28,9 @@ fn names_in(folder: &Path) -> Vec<String> {
 /// Guarantee S2: fencing tokens keep growing, also across a restore.
 #[test]
 fn a_lost_cluster_goes_on_from_its_backup_with_larger_tokens() {
-    let (old_folder, new_folder) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
-    let file = new_folder.path().join("nightly").display().to_string();
-    let old = Dev::start(old_folder.path(), free_base_port(), 3);
+    let (old_directory, new_directory) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let file = new_directory.path().join("nightly").display().to_string();
+    let old = Dev::start(old_directory.path(), free_base_port(), 3);
     let follower = old.http((old.leader(&[0]) + 1) % 3);
     let held = acquire(follower, "held", "a");
     done(&format!("close db/ --prefix --reason migration --endpoints {follower}"));
@@ -38,9 +38,9 @@ fn a_lost_cluster_goes_on_from_its_backup_with_larger_tokens() {
     let later = acquire(follower, "later", "a")["fencingToken"].as_u64().unwrap();
     drop(old);
 
-    let data = new_folder.path().join("dev/node-0/data");
+    let data = new_directory.path().join("dev/node-0/data");
     let restored = json(&format!("backup restore {file} --data {} --close-for 1h", data.display()));
-    let new = Dev::start(new_folder.path(), free_base_port(), 3);
+    let new = Dev::start(new_directory.path(), free_base_port(), 3);
 
     assert_eq!((&saved["leases"], &saved["closures"]), (&json!(1), &json!(1)), "{saved}");
     assert_eq!(restored["backup"], saved);
@@ -71,8 +71,8 @@ fn a_lost_cluster_goes_on_from_its_backup_with_larger_tokens() {
 /// A second restore doesn't repeat the tokens of the first.
 #[test]
 fn a_restored_node_survives_a_kill_and_a_second_restore_is_ahead_of_it() {
-    let folder = tempfile::tempdir().unwrap();
-    let (file, data) = (folder.path().join("nightly"), |name: &str| folder.path().join(name));
+    let directory = tempfile::tempdir().unwrap();
+    let (file, data) = (directory.path().join("nightly"), |name: &str| directory.path().join(name));
     let restore = |name: &str| {
         done(&format!("backup restore {} --data {} --close-for 0s", file.display(), data(name).display()));
     };
@@ -91,10 +91,10 @@ fn a_restored_node_survives_a_kill_and_a_second_restore_is_ahead_of_it() {
 }
 
 #[test]
-fn a_file_or_a_folder_that_cannot_be_used_is_named_and_nothing_changes() {
-    let folder = tempfile::tempdir().unwrap();
-    let node = single(&folder.path().join("old"));
-    let home = folder.path().join("home");
+fn a_file_or_a_directory_that_cannot_be_used_is_named_and_nothing_changes() {
+    let directory = tempfile::tempdir().unwrap();
+    let node = single(&directory.path().join("old"));
+    let home = directory.path().join("home");
     std::fs::create_dir(&home).unwrap();
     let path = |name: &str| home.join(name).display().to_string();
     done(&format!("backup save {} --endpoints {}", path("whole"), node.http()));
@@ -120,7 +120,7 @@ fn a_file_or_a_folder_that_cannot_be_used_is_named_and_nothing_changes() {
     refused(2, &format!("backup save {} --endpoints {}", home.display(), node.http()));
     let at = node.http();
     node.kill();
-    refused(69, &format!("backup save {} --endpoints {at} --patience 0s", path("whole")));
+    refused(69, &format!("backup save {} --endpoints {at} --retry-timeout 0s", path("whole")));
 
     assert_eq!(names_in(&home), ["cut", "other", "whole"]);
     assert_eq!(std::fs::read(path("whole")).unwrap(), whole);
@@ -137,8 +137,8 @@ fn stalled_reader(at: SocketAddr) -> (TcpStream, String) {
 
 #[test]
 fn readers_that_stall_hold_up_no_lock_and_are_cut_off_when_they_lose_the_right() {
-    let folder = tempfile::tempdir().unwrap();
-    let node = single(&folder.path().join("node"));
+    let directory = tempfile::tempdir().unwrap();
+    let node = single(&directory.path().join("node"));
     let at = node.http();
     // Makes a backup of 8 MB, which is more than the socket buffers of both ends hold.
     let fill = |lane: u32| {
@@ -157,8 +157,10 @@ fn readers_that_stall_hold_up_no_lock_and_are_cut_off_when_they_lose_the_right()
     assert_eq!(readers.each_ref().map(|(_, status)| &status[9..]), ["200", "200", "503"]);
     acquire(at, "meanwhile", "b");
     drop(readers);
-    let saved =
-        json(&format!("backup save {} --endpoints {at} --patience 30s", folder.path().join("f").display()));
+    let saved = json(&format!(
+        "backup save {} --endpoints {at} --retry-timeout 30s",
+        directory.path().join("f").display()
+    ));
     assert_eq!(saved["leases"], 25_601);
     until("the node says so", || node.words().contains("a backup was sent only in part").then_some(()));
     until("one backup is counted", || {

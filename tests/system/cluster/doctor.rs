@@ -25,8 +25,8 @@ fn has(findings: &[String], beginning: &str) {
 
 #[test]
 fn a_sound_cluster_has_no_finding_and_a_node_that_is_down_is_one() {
-    let folder = tempfile::tempdir().unwrap();
-    let [a, b, c] = ["a", "b", "c"].map(|name| Single::start(folder.path(), name, &["--zone", name]));
+    let directory = tempfile::tempdir().unwrap();
+    let [a, b, c] = ["a", "b", "c"].map(|name| Single::start(directory.path(), name, &["--zone", name]));
     has(&findings(a.http()), "members null: this node belongs to no cluster");
     done(&format!("cluster form --open --endpoints {},{},{}", a.http(), b.http(), c.http()));
     acquire(a.http(), "held", "a");
@@ -39,9 +39,9 @@ fn a_sound_cluster_has_no_finding_and_a_node_that_is_down_is_one() {
 
 #[test]
 fn zones_long_ttls_and_long_queues_are_found() {
-    let folder = tempfile::tempdir().unwrap();
+    let directory = tempfile::tempdir().unwrap();
     let nodes = [("a", &["--zone", "one"][..]), ("b", &["--zone", "one"]), ("c", &[])];
-    let [a, b, c] = nodes.map(|(name, flags)| Single::start(folder.path(), name, flags));
+    let [a, b, c] = nodes.map(|(name, flags)| Single::start(directory.path(), name, flags));
     let at = a.http();
     done(&format!("cluster form --open --endpoints {at},{},{}", b.http(), c.http()));
     for number in 0..100 {
@@ -72,8 +72,8 @@ fn zones_long_ttls_and_long_queues_are_found() {
 /// `kunci doctor` reads metrics by name, so renaming one would silently disable a check.
 #[test]
 fn a_node_has_every_metric_that_is_looked_at_and_tells_when_it_sent_a_backup() {
-    let folder = tempfile::tempdir().unwrap();
-    let node = Single::start(folder.path(), "a", &[]);
+    let directory = tempfile::tempdir().unwrap();
+    let node = Single::start(directory.path(), "a", &[]);
     done(&format!("cluster form --open --endpoints {}", node.http()));
     let value = |name: &str| {
         let text = metrics_text(node.http());
@@ -90,6 +90,6 @@ fn a_node_has_every_metric_that_is_looked_at_and_tells_when_it_sent_a_backup() {
     assert!(names.len() >= 12, "{names:?}");
     assert!(names.iter().all(|name| there.contains(&format!("# TYPE {name} "))), "{names:?}");
     assert!(value("kunci_backup_time_seconds") < 1.0);
-    done(&format!("backup save {} --endpoints {}", folder.path().join("backup").display(), node.http()));
+    done(&format!("backup save {} --endpoints {}", directory.path().join("backup").display(), node.http()));
     assert!((value("kunci_wall_time_seconds") - value("kunci_backup_time_seconds")).abs() < 60.0);
 }

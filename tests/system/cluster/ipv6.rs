@@ -8,11 +8,11 @@ use std::net::{Ipv6Addr, SocketAddr};
 /// Every option takes an address in brackets, and so do both protocols.
 #[test]
 fn a_cluster_on_ipv6_is_formed_and_serves_over_both_protocols() {
-    let folder = tempfile::tempdir().unwrap();
+    let directory = tempfile::tempdir().unwrap();
     let nodes = ["a", "b", "c"].map(|name| {
         let [listen, peer] = [(); 2].map(|()| SocketAddr::from((Ipv6Addr::LOCALHOST, free_port())));
         let flags = ["--peer", &peer.to_string(), "--wait-for-cluster"];
-        let node = Node::spawn_at(&folder.path().join(name), listen, &flags);
+        let node = Node::spawn_at(&directory.path().join(name), listen, &flags);
         until("it answers", || cluster(node.http()));
         (node, peer)
     });

@@ -6,8 +6,8 @@ use kunci_harness::node::free_port;
 use serde_json::Value;
 
 /// Three nodes that are one cluster.
-fn three(folder: &std::path::Path) -> [Single; 3] {
-    let all = ["a", "b", "c"].map(|name| Single::start(folder, name, &["--zone", name]));
+fn three(directory: &std::path::Path) -> [Single; 3] {
+    let all = ["a", "b", "c"].map(|name| Single::start(directory, name, &["--zone", name]));
     let url = all[0].url();
     done(&format!("cluster init --open --endpoints {url}"));
     done(&format!("cluster add {} --endpoints {url}", all[1].peer));
@@ -18,10 +18,10 @@ fn three(folder: &std::path::Path) -> [Single; 3] {
 /// Each command works, and every node lists the addresses that the members announce.
 #[test]
 fn a_cluster_is_formed_grown_moved_and_shrunk_by_its_verbs() {
-    let folder = tempfile::tempdir().unwrap();
-    let a = Single::start(folder.path(), "a", &["--zone", "x", "--advertise", "clients.example:1"]);
-    let b = Single::start(folder.path(), "b", &["--zone", "x"]);
-    let c = Single::start(folder.path(), "c", &["--zone", "z"]);
+    let directory = tempfile::tempdir().unwrap();
+    let a = Single::start(directory.path(), "a", &["--zone", "x", "--advertise", "clients.example:1"]);
+    let b = Single::start(directory.path(), "b", &["--zone", "x"]);
+    let c = Single::start(directory.path(), "c", &["--zone", "z"]);
     assert!(done(&format!("cluster status --endpoints {}", a.url())).contains("belongs to no cluster yet"));
 
     let formed: Value =
@@ -45,15 +45,16 @@ fn a_cluster_is_formed_grown_moved_and_shrunk_by_its_verbs() {
     until("c is gone", || (voters(&a.cluster()) == [1, 2]).then_some(()));
     assert_eq!(until("it is known who holds r", || holder(a.http(), "r")).0, "w");
     assert!(
-        refused(1, &format!("cluster transfer 3 --endpoints {} --patience 0s", a.url())).contains("node 3")
+        refused(1, &format!("cluster transfer 3 --endpoints {} --retry-timeout 0s", a.url()))
+            .contains("node 3")
     );
 }
 
 /// A removed node says that it was removed, refuses requests, and can't be added again with its old data.
 #[test]
 fn a_removed_node_stays_up_refuses_and_says_what_to_do() {
-    let folder = tempfile::tempdir().unwrap();
-    let [a, _b, c] = three(folder.path());
+    let directory = tempfile::tempdir().unwrap();
+    let [a, _b, c] = three(directory.path());
 
     done(&format!("cluster remove 3 --endpoints {}", a.url()));
 
@@ -67,8 +68,8 @@ fn a_removed_node_stays_up_refuses_and_says_what_to_do() {
 
 #[test]
 fn tokens_of_a_new_cluster_begin_above_the_floor() {
-    let folder = tempfile::tempdir().unwrap();
-    let a = Single::start(folder.path(), "a", &[]);
+    let directory = tempfile::tempdir().unwrap();
+    let a = Single::start(directory.path(), "a", &[]);
 
     done(&format!("cluster init --open --token-floor 1000000 --endpoints {}", a.url()));
 
@@ -80,10 +81,10 @@ fn tokens_of_a_new_cluster_begin_above_the_floor() {
 /// Two operators, or a script that runs twice, still form only one cluster.
 #[test]
 fn of_two_wishes_to_form_a_cluster_one_is_granted() {
-    let folder = tempfile::tempdir().unwrap();
-    let a = Single::start(folder.path(), "a", &[]);
+    let directory = tempfile::tempdir().unwrap();
+    let a = Single::start(directory.path(), "a", &[]);
 
-    let line = format!("cluster init --open --patience 0s --endpoints {}", a.url());
+    let line = format!("cluster init --open --retry-timeout 0s --endpoints {}", a.url());
     let codes = std::thread::scope(|scope| {
         let wishes = [0; 4].map(|_| scope.spawn(|| kunci(&line).status.code()));
         wishes.map(|wish| wish.join().unwrap())
@@ -97,8 +98,8 @@ fn of_two_wishes_to_form_a_cluster_one_is_granted() {
 /// A leader can be removed like any other member: leadership moves first.
 #[test]
 fn the_member_that_leads_is_removed_too() {
-    let folder = tempfile::tempdir().unwrap();
-    let [a, b, c] = three(folder.path());
+    let directory = tempfile::tempdir().unwrap();
+    let [a, b, c] = three(directory.path());
     acquire(a.http(), "r", "w");
 
     assert_eq!(done(&format!("cluster remove 1 --endpoints {}", b.url())), "node 1 is removed\n");
@@ -111,28 +112,28 @@ fn the_member_that_leads_is_removed_too() {
 /// Adding an address where no node listens changes nothing, and the right address can be added afterwards.
 #[test]
 fn adding_a_wrong_address_changes_nothing() {
-    let folder = tempfile::tempdir().unwrap();
-    let a = Single::start(folder.path(), "a", &[]);
+    let directory = tempfile::tempdir().unwrap();
+    let a = Single::start(directory.path(), "a", &[]);
     done(&format!("cluster init --open --endpoints {}", a.url()));
 
     let nobody = format!("127.0.0.1:{}", free_port());
-    let said = refused(69, &format!("cluster add {nobody} --patience 0s --endpoints {}", a.url()));
+    let said = refused(69, &format!("cluster add {nobody} --retry-timeout 0s --endpoints {}", a.url()));
     assert!(said.contains(&nobody), "{said}");
     // Adding a node's client address fails too, because the peer protocol isn't served there.
-    refused(69, &format!("cluster add {} --patience 0s --endpoints {}", a.http(), a.url()));
+    refused(69, &format!("cluster add {} --retry-timeout 0s --endpoints {}", a.http(), a.url()));
     assert!(refused(2, &format!("cluster add nowhere --endpoints {}", a.url())).contains("host:port"));
 
     assert_eq!(voters(&a.cluster()), [1]);
     acquire(a.http(), "r", "w");
-    let b = Single::start(folder.path(), "b", &[]);
+    let b = Single::start(directory.path(), "b", &[]);
     assert_eq!(done(&format!("cluster add {} --endpoints {}", b.peer, a.url())), "node 2 is a voter\n");
 }
 
 /// Neither `add` nor `join` takes a node with the data of another cluster.
 #[test]
 fn a_node_of_another_cluster_is_refused() {
-    let folder = tempfile::tempdir().unwrap();
-    let (a, other) = (Single::start(folder.path(), "a", &[]), Single::start(folder.path(), "b", &[]));
+    let directory = tempfile::tempdir().unwrap();
+    let (a, other) = (Single::start(directory.path(), "a", &[]), Single::start(directory.path(), "b", &[]));
     done(&format!("cluster init --open --endpoints {}", a.url()));
     done(&format!("cluster init --open --endpoints {}", other.url()));
 
@@ -147,13 +148,13 @@ fn a_node_of_another_cluster_is_refused() {
 /// A learner that never catches up blocks other changes but no locks, and it can be removed.
 #[test]
 fn while_one_change_is_under_way_a_second_is_refused() {
-    let folder = tempfile::tempdir().unwrap();
-    let a = Single::start(folder.path(), "a", &[]);
+    let directory = tempfile::tempdir().unwrap();
+    let a = Single::start(directory.path(), "a", &[]);
     done(&format!("cluster init --open --endpoints {}", a.url()));
     let proxy = Proxy::start();
-    let slow = Single::start(folder.path(), "b", &["--advertise-peer", proxy.address()]);
+    let slow = Single::start(directory.path(), "b", &["--advertise-peer", proxy.address()]);
     proxy.leads_to(&slow.peer);
-    let c = Single::start(folder.path(), "c", &[]);
+    let c = Single::start(directory.path(), "c", &[]);
 
     let added = done(&format!("cluster add {} --no-wait --endpoints {}", proxy.address(), a.url()));
     assert!(added.starts_with("node 2 is a learner"), "{added}");
@@ -169,11 +170,11 @@ fn while_one_change_is_under_way_a_second_is_refused() {
 /// A node that is lost for good is replaced in one step, by one with a new id.
 #[test]
 fn a_lost_node_is_replaced() {
-    let folder = tempfile::tempdir().unwrap();
-    let [a, b, c] = three(folder.path());
+    let directory = tempfile::tempdir().unwrap();
+    let [a, b, c] = three(directory.path());
     acquire(b.http(), "r", "w");
     c.node.kill();
-    let new = Single::start(folder.path(), "d", &[]);
+    let new = Single::start(directory.path(), "d", &[]);
 
     let replaced = done(&format!("cluster replace 3 {} --endpoints {}", new.peer, a.url()));
 

@@ -126,8 +126,8 @@ fn hand_off_and_expire(leads: SocketAddr) {
 /// Each request over either protocol is counted once, by the node that the client asked.
 #[test]
 fn requests_over_both_protocols_count_once_each_and_the_numbers_are_well_formed() {
-    let folder = tempfile::tempdir().unwrap();
-    let dev = Dev::start(folder.path(), free_base_port(), 3);
+    let directory = tempfile::tempdir().unwrap();
+    let dev = Dev::start(directory.path(), free_base_port(), 3);
     let leader = dev.leader(&[0, 1, 2]);
     let (leads, follows) = (dev.http(leader), dev.http((leader + 1) % 3));
     let before = Scrape::of(leads);
@@ -200,8 +200,8 @@ fn requests_over_both_protocols_count_once_each_and_the_numbers_are_well_formed(
 /// The metrics of the remaining nodes show an election and its end.
 #[test]
 fn a_change_of_leader_shows_in_the_numbers_of_the_others() {
-    let folder = tempfile::tempdir().unwrap();
-    let dev = Dev::start(folder.path(), free_base_port(), 3);
+    let directory = tempfile::tempdir().unwrap();
+    let dev = Dev::start(directory.path(), free_base_port(), 3);
     let leader = dev.leader(&[0, 1, 2]);
     let others = [(leader + 1) % 3, (leader + 2) % 3].map(|index| dev.http(index));
     let before = others.map(Scrape::of);

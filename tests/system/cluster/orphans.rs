@@ -22,15 +22,15 @@ fn left_over(words: &str) -> u32 {
 
 #[test]
 fn a_server_buries_the_orphans_of_its_container() {
-    let folder = tempfile::tempdir().unwrap();
-    let (data, port) = (folder.path().join("data"), free_port());
+    let directory = tempfile::tempdir().unwrap();
+    let (data, port) = (directory.path().join("data"), free_port());
     let words = format!("server --data {} --listen 127.0.0.1:{port} --peer 127.0.0.1:0", data.display());
     assert_eq!(left_over(&words), 0);
 }
 
 #[test]
 fn a_dev_cluster_buries_the_orphans_of_its_container_and_knows_its_nodes_ends() {
-    let folder = tempfile::tempdir().unwrap();
-    let (dir, port) = (folder.path().join("dev"), free_base_port());
+    let directory = tempfile::tempdir().unwrap();
+    let (dir, port) = (directory.path().join("dev"), free_base_port());
     assert_eq!(left_over(&format!("dev-cluster --data {} --base-port {port} --nodes 1", dir.display())), 0);
 }

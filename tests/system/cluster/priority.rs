@@ -8,8 +8,8 @@ use std::net::{Shutdown, SocketAddr, TcpStream};
 use std::path::Path;
 use std::process::Command;
 
-fn two_nodes(folder: &Path) -> Dev {
-    Dev::start_with(folder, free_base_port(), 2, &["--agreement", "priority"])
+fn two_nodes(directory: &Path) -> Dev {
+    Dev::start_with(directory, free_base_port(), 2, &["--replication", "priority"])
 }
 
 /// All that a node answers to these bytes.
@@ -27,8 +27,8 @@ fn answer(node: SocketAddr, request: &str) -> String {
 
 #[test]
 fn locks_are_taken_there_only_with_best_effort() {
-    let folder = tempfile::tempdir().unwrap();
-    let dev = two_nodes(folder.path());
+    let directory = tempfile::tempdir().unwrap();
+    let dev = two_nodes(directory.path());
     assert!(dev.words().contains("kunci acquire demo --best-effort"), "{}", dev.words());
 
     for at in [dev.http(1).to_string(), format!("http://{}", dev.http(1))] {
@@ -53,12 +53,12 @@ fn locks_are_taken_there_only_with_best_effort() {
 
 #[test]
 fn its_nodes_say_what_they_are_and_wait_until_one_is_told_to_form_it() {
-    let folder = tempfile::tempdir().unwrap();
+    let directory = tempfile::tempdir().unwrap();
     let peers = [(); 2].map(|()| format!("127.0.0.1:{}", free_port()));
     let list = peers.join(",");
     let nodes = [0, 1].map(|index| {
-        let flags = ["--peer", &peers[index], "--agreement", "priority", "--peers", &list];
-        Node::spawn(&folder.path().join(index.to_string()), free_port(), &flags)
+        let flags = ["--peer", &peers[index], "--replication", "priority", "--peers", &list];
+        Node::spawn(&directory.path().join(index.to_string()), free_port(), &flags)
     });
     let [first, second] = nodes.each_ref().map(Node::http);
 
@@ -73,7 +73,7 @@ fn its_nodes_say_what_they_are_and_wait_until_one_is_told_to_form_it() {
     let [formed, again] = [(); 2].map(|()| done(&format!("cluster form --open {at}")));
     assert!(formed.ends_with("has all these nodes, and 2 members\n") && again == formed, "{formed}{again}");
     assert_eq!([first, second].map(|node| cluster(node).unwrap()["nodeId"].as_u64()), [Some(1), Some(2)]);
-    assert!(done(&format!("cluster status {at}")).contains("\nagreement priority, best effort: "));
+    assert!(done(&format!("cluster status {at}")).contains("\nreplication priority, best effort: "));
     assert!(done(&format!("top --once {at}")).contains("(priority, BEST EFFORT)"));
     assert!(done(&format!("cluster mend {at}")).starts_with("nothing to do"));
     assert!(refused(1, &format!("cluster remove 1 {at}")).contains("peers"));
@@ -85,10 +85,10 @@ fn its_nodes_say_what_they_are_and_wait_until_one_is_told_to_form_it() {
 fn a_client_whose_hello_was_refused_gets_no_lock_without_a_welcome() {
     const TOKEN: &str = "kunci_5f0c19a2b7d4e680_mR3vXq8LhK2cJ0fWdT7pYbN5sGzE1uAoQ9iVx4kBtCw";
     const SHA256: &str = "95a32410ec97f32fc993290b63ac4e6c5421a29f0096db126d44392e56cc51bf";
-    let folder = tempfile::tempdir().unwrap();
-    let dev = two_nodes(folder.path());
+    let directory = tempfile::tempdir().unwrap();
+    let dev = two_nodes(directory.path());
     let (at, file) =
-        (format!("--endpoints {}", dev.http(0)), folder.path().join("token").display().to_string());
+        (format!("--endpoints {}", dev.http(0)), directory.path().join("token").display().to_string());
     let as_admin = format!("--access-token-file {file} {at}");
     done(&format!("access caller put late --role admin {at}"));
     done(&format!("access token new late --file {file} {at}"));
@@ -115,18 +115,18 @@ fn a_client_whose_hello_was_refused_gets_no_lock_without_a_welcome() {
 /// Guarantee S2: fencing tokens keep growing, also across a restore.
 #[test]
 fn it_goes_on_from_a_backup_with_larger_tokens() {
-    let (old_folder, new_folder) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let (old_directory, new_directory) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     let [file, data] =
-        ["nightly", "dev/node-0/data"].map(|name| new_folder.path().join(name).display().to_string());
-    let old = two_nodes(old_folder.path());
+        ["nightly", "dev/node-0/data"].map(|name| new_directory.path().join(name).display().to_string());
+    let old = two_nodes(old_directory.path());
     done(&format!("close db --reason migration --endpoints {}", old.http(0)));
     done(&format!("backup save {file} --endpoints {}", old.http(1)));
     done(&format!("cluster transfer 2 --endpoints {}", old.http(0)));
     let later = acquire(old.http(1), "later", "a")["fencingToken"].as_u64();
     drop(old);
 
-    done(&format!("backup restore {file} --data {data} --close-for 0s --agreement priority"));
-    let new = two_nodes(new_folder.path());
+    done(&format!("backup restore {file} --data {data} --close-for 0s --replication priority"));
+    let new = two_nodes(new_directory.path());
 
     assert!(acquire(new.http(1), "later", "b")["fencingToken"].as_u64() > later);
     assert!(done(&format!("closures --endpoints {}", new.http(1))).contains("migration"));

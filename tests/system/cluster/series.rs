@@ -118,8 +118,8 @@ fn documented() -> Vec<(String, Lists)> {
 /// Prometheus' `increase` misses the event that creates a series, so every series must exist from the start.
 #[test]
 fn a_fresh_node_shows_every_series_that_alerts_panels_and_docs_name() {
-    let folder = tempfile::tempdir().unwrap();
-    let node = Node::spawn(&folder.path().join("node"), free_port(), &["--peer", "127.0.0.1:0"]);
+    let directory = tempfile::tempdir().unwrap();
+    let node = Node::spawn(&directory.path().join("node"), free_port(), &["--peer", "127.0.0.1:0"]);
     until("the node answers", || node.call("GET", "/livez", None).ok());
     let text = until("it serves", || {
         Some(metrics_text(node.http())).filter(|text| text.contains("\nkunci_serving 1\n"))

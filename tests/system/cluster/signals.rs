@@ -18,8 +18,8 @@ fn says(node: &Node, words: &str) {
 /// None of these signals ends a node without a message, and HUP makes it read its settings again.
 #[test]
 fn signals_have_a_meaning_or_are_told_and_ignored() {
-    let folder = tempfile::tempdir().unwrap();
-    let (data, settings) = (folder.path().join("node"), folder.path().join("kunci.toml"));
+    let directory = tempfile::tempdir().unwrap();
+    let (data, settings) = (directory.path().join("node"), directory.path().join("kunci.toml"));
     std::fs::write(&settings, "log_level = \"info\"\n").unwrap();
     let flags = ["--peer", "127.0.0.1:0", "--config", settings.to_str().unwrap()];
     let mut node = Node::spawn(&data, free_port(), &flags);
@@ -50,8 +50,8 @@ fn signals_have_a_meaning_or_are_told_and_ignored() {
 
 #[test]
 fn a_smaller_limit_of_the_audit_log_holds_after_hup() {
-    let folder = tempfile::tempdir().unwrap();
-    let (data, settings) = (folder.path().join("node"), folder.path().join("kunci.toml"));
+    let directory = tempfile::tempdir().unwrap();
+    let (data, settings) = (directory.path().join("node"), directory.path().join("kunci.toml"));
     std::fs::write(&settings, "").unwrap();
     let node =
         Node::spawn(&data, free_port(), &["--peer", "127.0.0.1:0", "--config", settings.to_str().unwrap()]);
@@ -79,20 +79,20 @@ fn a_smaller_limit_of_the_audit_log_holds_after_hup() {
 #[test]
 fn a_closed_terminal_stops_a_node_in_good_order_and_nohup_keeps_it() {
     for (nohup, code) in [(None, Some(0)), (Some("nohup"), None)] {
-        let folder = tempfile::tempdir().unwrap();
+        let directory = tempfile::tempdir().unwrap();
         let terminal = openpt(OpenptFlags::RDWR | OpenptFlags::NOCTTY | OpenptFlags::CLOEXEC).unwrap();
         grantpt(&terminal).unwrap();
         unlockpt(&terminal).unwrap();
         let name = ptsname(&terminal, Vec::new()).unwrap().into_string().unwrap();
         let keys = File::options().read(true).write(true).open(name).unwrap();
-        let log = folder.path().join("log");
+        let log = directory.path().join("log");
         let words = || std::fs::read_to_string(&log).unwrap_or_default();
         let http = std::net::SocketAddr::from(([127, 0, 0, 1], free_port()));
         let mut command = Command::new("setsid");
         command.args(["--ctty", "env", "--default-signal"]).args(nohup);
         command.args([kunci_harness::program(), "server", "--listen", &http.to_string()]);
         command.args(["--peer", "127.0.0.1:0", "--data", "data"]);
-        command.current_dir(folder.path()).stdin(keys).stdout(Stdio::null());
+        command.current_dir(directory.path()).stdin(keys).stdout(Stdio::null());
         let mut node = command.stderr(File::create(&log).unwrap()).spawn().unwrap();
         until("it answers", || cluster(http));
 
@@ -113,8 +113,8 @@ fn a_closed_terminal_stops_a_node_in_good_order_and_nohup_keeps_it() {
 /// The handling of signals by `kunci dev-cluster`.
 #[test]
 fn a_dev_cluster_tells_signals_that_change_nothing_and_stops_by_others() {
-    let folder = tempfile::tempdir().unwrap();
-    let mut dev = Dev::start(folder.path(), free_base_port(), 1);
+    let directory = tempfile::tempdir().unwrap();
+    let mut dev = Dev::start(directory.path(), free_base_port(), 1);
     for name in ["HUP", "USR1", "USR2", "ALRM"] {
         dev.signal(name);
         let message = format!("{name} received: it changes nothing here");

@@ -36,8 +36,8 @@ fn keep_renewing(http: SocketAddr, lease: &Value, stop: &AtomicBool) -> Vec<Fail
 
 /// Stops the leader of a new cluster by TERM while clients ask all nodes. Returns the requests that failed.
 fn failed_while_the_leader_stops() -> Vec<Failed> {
-    let folder = tempfile::tempdir().unwrap();
-    let dev = Dev::start(folder.path(), free_base_port(), 3);
+    let directory = tempfile::tempdir().unwrap();
+    let dev = Dev::start(directory.path(), free_base_port(), 3);
     let leader = dev.leader(&[0]);
     let other = (leader + 1) % 3;
     let grant = acquire(dev.http(other), "r", "w");
@@ -81,8 +81,8 @@ fn a_leader_that_is_asked_to_stop_hands_over_and_fails_no_request() {
 /// A waiter gets a response that asks it to retry, and keeps its place at another node. A stuck client doesn't delay the stop.
 #[test]
 fn a_waiter_of_a_node_that_stops_keeps_its_place_on_another() {
-    let folder = tempfile::tempdir().unwrap();
-    let dev = Dev::start(folder.path(), free_base_port(), 3);
+    let directory = tempfile::tempdir().unwrap();
+    let dev = Dev::start(directory.path(), free_base_port(), 3);
     let leader = dev.leader(&[0]);
     let other = (leader + 1) % 3;
     let grant = acquire(dev.http(leader), "r", "holder");

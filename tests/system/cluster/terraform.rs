@@ -86,19 +86,19 @@ fn get(node: SocketAddr, path: &str) -> Value {
 }
 
 fn one_node() -> (Single, TempDir) {
-    let folder = tempfile::tempdir().unwrap();
-    let single = Single::start(folder.path(), "a", &[]);
+    let directory = tempfile::tempdir().unwrap();
+    let single = Single::start(directory.path(), "a", &[]);
     until("the cluster is formed", || {
         let formed = call(single.http(), "POST", "/cluster/init", Some(&json!({})));
         matches!(formed, Ok((200 | 409, _))).then_some(())
     });
-    (single, folder)
+    (single, directory)
 }
 
 #[test]
 fn runs_exclude_each_other_through_every_node_and_every_call_may_be_repeated() {
-    let folder = tempfile::tempdir().unwrap();
-    let dev = Dev::start(folder.path(), free_base_port(), 3);
+    let directory = tempfile::tempdir().unwrap();
+    let dev = Dev::start(directory.path(), free_base_port(), 3);
     let mut tokens = Vec::new();
     for (index, lock, unlock) in [(0, "LOCK", "UNLOCK"), (1, "LOCK", "UNLOCK"), (2, "POST", "DELETE")] {
         let (node, other) = (dev.http(index), dev.http((index + 1) % 3));
@@ -136,7 +136,7 @@ fn runs_exclude_each_other_through_every_node_and_every_call_may_be_repeated() {
 
 #[test]
 fn a_refusal_describes_the_holder_without_its_id_and_can_not_control_a_terminal() {
-    let (single, _folder) = one_node();
+    let (single, _directory) = one_node();
     let node = single.http();
     let hostile = run("ann").replace("OperationTypeApply", r"\u001b[2J").replace("2026-12-26T", "no time");
     assert_eq!(ask(node, "LOCK", &hostile).0, 200);
@@ -153,7 +153,7 @@ fn a_refusal_describes_the_holder_without_its_id_and_can_not_control_a_terminal(
 
 #[test]
 fn a_run_that_has_outlasted_its_lease_is_told_so_and_leaves_the_next_holder_alone() {
-    let (single, _folder) = one_node();
+    let (single, _directory) = one_node();
     let node = single.http();
     assert_eq!(ask_with(node, &format!("LOCK {PATH}?ttl=1s"), JSON, &run("ann")).0, 200);
     until("the lease has expired", || (ask(node, "LOCK", &run("bob")).0 == 200).then_some(()));
@@ -166,7 +166,7 @@ fn a_run_that_has_outlasted_its_lease_is_told_so_and_leaves_the_next_holder_alon
 
 #[test]
 fn a_forced_unlock_ends_the_lease_that_it_names_or_else_one_of_terraform() {
-    let (single, _folder) = one_node();
+    let (single, _directory) = one_node();
     let node = single.http();
     let first = forcing(&ask(node, "LOCK", &run("ann")).1["fencingToken"].to_string());
     assert_eq!(ask(node, "UNLOCK", &first).1["holder"], "ann@host");
@@ -186,7 +186,7 @@ fn a_forced_unlock_ends_the_lease_that_it_names_or_else_one_of_terraform() {
 
 #[test]
 fn terraform_is_asked_to_wait_for_a_closed_resource() {
-    let (single, _folder) = one_node();
+    let (single, _directory) = one_node();
     let closure = json!({ "prefix": "tf/", "reason": "freeze" }).to_string();
     assert_eq!(ask_with(single.http(), "PUT /closures/c", JSON, &closure).0, 200);
 
@@ -201,7 +201,7 @@ fn terraform_is_asked_to_wait_for_a_closed_resource() {
 
 #[test]
 fn what_is_malformed_or_comes_from_a_web_page_changes_nothing() {
-    let (single, _folder) = one_node();
+    let (single, _directory) = one_node();
     let (node, ann) = (single.http(), run("ann"));
     let held = ask(node, "LOCK", &ann).1["revision"].clone();
     let from_page = format!("{JSON}Origin: https://other.example\r\n");
@@ -232,7 +232,7 @@ fn what_is_malformed_or_comes_from_a_web_page_changes_nothing() {
 
 #[test]
 fn an_odd_account_name_and_a_field_of_a_later_terraform_are_no_obstacle() {
-    let (single, _folder) = one_node();
+    let (single, _directory) = one_node();
     let odd = run("ann").replace("ann@host", &"a".repeat(200)).replace("\"Info\"", "\"Later\"");
 
     assert_eq!(ask(single.http(), "LOCK", &odd).0, 200);
@@ -242,8 +242,8 @@ fn an_odd_account_name_and_a_field_of_a_later_terraform_are_no_obstacle() {
 }
 
 /// Makes a caller for each password, with the rights that its name says, and then requires access.
-fn close(node: SocketAddr, folder: &Path) {
-    let admin = format!("--endpoints {node} --access-token-file {}", folder.join("admin").display());
+fn close(node: SocketAddr, directory: &Path) {
+    let admin = format!("--endpoints {node} --access-token-file {}", directory.join("admin").display());
     let put = |path: &str, body: Value| {
         let (status, said) = ask_with(node, &format!("PUT /access/{path}"), JSON, &body.to_string());
         assert_eq!(status, 200, "{path}: {said}");
@@ -255,18 +255,18 @@ fn close(node: SocketAddr, folder: &Path) {
         put(&format!("tokens/{}", password.id), json!({ "caller": caller, "sha256": password.sha256 }));
     }
     put("callers/admin", json!({ "roles": ["admin"] }));
-    done(&format!("access token new admin --endpoints {node} --file {}", folder.join("admin").display()));
+    done(&format!("access token new admin --endpoints {node} --file {}", directory.join("admin").display()));
     done(&format!("access mode required {admin}"));
 }
 
 /// Guarantee S10: a call is executed only if the rules allow it to the authenticated caller.
 #[test]
 fn the_password_proves_a_caller_on_this_path_alone_and_each_call_needs_its_right() {
-    let folder = tempfile::tempdir().unwrap();
-    let dev = Dev::start(folder.path(), free_base_port(), 3);
+    let directory = tempfile::tempdir().unwrap();
+    let dev = Dev::start(directory.path(), free_base_port(), 3);
     let leader = dev.leader(&[0, 1, 2]);
     let follower = dev.http((leader + 1) % 3);
-    close(dev.http(leader), folder.path());
+    close(dev.http(leader), directory.path());
     let ask = |by: &str, method: &str, body: &str| {
         ask_with(follower, &format!("{method} {PATH}"), &format!("{JSON}{by}"), body)
     };
@@ -309,8 +309,8 @@ fn the_password_proves_a_caller_on_this_path_alone_and_each_call_needs_its_right
 
 #[test]
 fn a_priority_cluster_locks_only_for_an_address_that_accepts_best_effort() {
-    let folder = tempfile::tempdir().unwrap();
-    let dev = Dev::start_with(folder.path(), free_base_port(), 2, &["--agreement", "priority"]);
+    let directory = tempfile::tempdir().unwrap();
+    let dev = Dev::start_with(directory.path(), free_base_port(), 2, &["--replication", "priority"]);
 
     let (status, refusal) = ask(dev.http(1), "LOCK", &run("ann"));
 

@@ -8,19 +8,19 @@ use std::path::{Path, PathBuf};
 
 /// An authority made by `kunci cert` for one test.
 struct Authority {
-    folder: PathBuf,
+    directory: PathBuf,
 }
 
 impl Authority {
-    fn new(folder: &Path) -> Self {
-        done(&format!("cert ca --folder {}", folder.display()));
-        Self { folder: folder.to_owned() }
+    fn new(directory: &Path) -> Self {
+        done(&format!("cert ca --dir {}", directory.display()));
+        Self { directory: directory.to_owned() }
     }
 
     /// Makes a certificate for this id, and returns the flags of a node that has it.
     fn flags(&self, node_id: u64) -> [String; 3] {
-        let at = self.folder.display();
-        done(&format!("cert node {node_id} --replace --folder {at}"));
+        let at = self.directory.display();
+        done(&format!("cert node {node_id} --replace --dir {at}"));
         [
             format!("--peer-ca={at}/ca.pem"),
             format!("--peer-cert={at}/node-{node_id}.pem"),
@@ -30,30 +30,30 @@ impl Authority {
 
     /// Starts a node with a certificate for this id.
     fn start(&self, name: &str, node_id: u64) -> Single {
-        Single::start(&self.folder, name, &self.flags(node_id).each_ref().map(String::as_str))
+        Single::start(&self.directory, name, &self.flags(node_id).each_ref().map(String::as_str))
     }
 
     /// Starts a node again, with the data directory `name` and a certificate for this id.
     fn restart(&self, node: Single, name: &str, node_id: u64) -> Single {
-        node.with_folder(&self.folder.join(name), &self.flags(node_id).each_ref().map(String::as_str))
+        node.with_directory(&self.directory.join(name), &self.flags(node_id).each_ref().map(String::as_str))
     }
 }
 
 #[test]
 fn an_authority_is_never_written_over_and_a_certificate_only_when_asked() {
-    let folder = tempfile::tempdir().unwrap();
-    let at = folder.path().display();
-    done(&format!("cert ca --folder {at}"));
-    let ca = std::fs::read(folder.path().join("ca.key")).unwrap();
-    assert!(refused(1, &format!("cert ca --folder {at}")).contains("is there already"));
-    assert_eq!(std::fs::read(folder.path().join("ca.key")).unwrap(), ca);
+    let directory = tempfile::tempdir().unwrap();
+    let at = directory.path().display();
+    done(&format!("cert ca --dir {at}"));
+    let ca = std::fs::read(directory.path().join("ca.key")).unwrap();
+    assert!(refused(1, &format!("cert ca --dir {at}")).contains("is there already"));
+    assert_eq!(std::fs::read(directory.path().join("ca.key")).unwrap(), ca);
 
-    let said = done(&format!("cert node 4 --host db4 --folder {at}"));
+    let said = done(&format!("cert node 4 --host db4 --dir {at}"));
     assert!(said.contains("node-4.kunci, db4, good until "), "{said}");
-    assert!(refused(1, &format!("cert node 4 --folder {at}")).contains("--replace"));
-    let key = folder.path().join("node-4.key");
+    assert!(refused(1, &format!("cert node 4 --dir {at}")).contains("--replace"));
+    let key = directory.path().join("node-4.key");
     let before = std::fs::read(&key).unwrap();
-    done(&format!("cert node 4 --replace --folder {at}"));
+    done(&format!("cert node 4 --replace --dir {at}"));
     assert_ne!(std::fs::read(&key).unwrap(), before);
     assert_eq!(std::os::unix::fs::MetadataExt::mode(&key.metadata().unwrap()) & 0o777, 0o600);
 }
@@ -61,15 +61,15 @@ fn an_authority_is_never_written_over_and_a_certificate_only_when_asked() {
 /// A certificate names its member. A node without one, or with another member's, isn't let in.
 #[test]
 fn only_a_node_whose_certificate_names_its_id_joins() {
-    let folder = tempfile::tempdir().unwrap();
-    let authority = Authority::new(folder.path());
+    let directory = tempfile::tempdir().unwrap();
+    let authority = Authority::new(directory.path());
     let a = authority.start("a", 1);
     done(&format!("cluster init --open --endpoints {}", a.url()));
 
-    let plain = Single::start(folder.path(), "plain", &[]);
-    refused(69, &format!("cluster add {} --patience 0s --endpoints {}", plain.peer, a.url()));
+    let plain = Single::start(directory.path(), "plain", &[]);
+    refused(69, &format!("cluster add {} --retry-timeout 0s --endpoints {}", plain.peer, a.url()));
     let other = authority.start("other", 7);
-    let said = refused(69, &format!("cluster add {} --patience 0s --endpoints {}", other.peer, a.url()));
+    let said = refused(69, &format!("cluster add {} --retry-timeout 0s --endpoints {}", other.peer, a.url()));
     assert!(said.contains("node-2.kunci"), "{said}");
     assert_eq!(voters(&a.cluster()), [1]);
 
@@ -80,8 +80,8 @@ fn only_a_node_whose_certificate_names_its_id_joins() {
 
 #[test]
 fn an_emptied_node_comes_back_with_its_old_certificate_or_with_that_of_its_new_id() {
-    let folder = tempfile::tempdir().unwrap();
-    let authority = Authority::new(folder.path());
+    let directory = tempfile::tempdir().unwrap();
+    let authority = Authority::new(directory.path());
     let nodes = [("a", 1), ("b", 2), ("c", 3)].map(|(name, node_id)| authority.start(name, node_id));
     let all = endpoints(&nodes);
     done(&format!("cluster form --open {all}"));
@@ -112,10 +112,10 @@ fn an_emptied_node_comes_back_with_its_old_certificate_or_with_that_of_its_new_i
 
 #[test]
 fn a_founder_whose_certificate_is_anothers_says_so_and_ends() {
-    let folder = tempfile::tempdir().unwrap();
-    let mut node = Authority::new(folder.path()).start("a", 5);
+    let directory = tempfile::tempdir().unwrap();
+    let mut node = Authority::new(directory.path()).start("a", 5);
 
-    let said = refused(69, &format!("cluster init --open --patience 0s --endpoints {}", node.url()));
+    let said = refused(69, &format!("cluster init --open --retry-timeout 0s --endpoints {}", node.url()));
 
     assert!(said.contains("node-1.kunci"), "{said}");
     let ended = until("it ends", || node.node.ended());
@@ -124,14 +124,15 @@ fn a_founder_whose_certificate_is_anothers_says_so_and_ends() {
 
 #[test]
 fn in_a_priority_cluster_a_certificate_names_the_place_in_peers() {
-    let folder = tempfile::tempdir().unwrap();
-    let authority = Authority::new(folder.path());
+    let directory = tempfile::tempdir().unwrap();
+    let authority = Authority::new(directory.path());
     let peers = [(); 3].map(|()| format!("127.0.0.1:{}", free_port()));
     let list = peers.join(",");
     let [first, second, third] = [(0, 1), (1, 2), (2, 7)].map(|(index, node_id)| {
         let [ca, cert, key] = authority.flags(node_id);
-        let flags = ["--peer", &peers[index], "--agreement", "priority", "--peers", &list, &ca, &cert, &key];
-        Node::spawn(&folder.path().join(index.to_string()), free_port(), &flags)
+        let flags =
+            ["--peer", &peers[index], "--replication", "priority", "--peers", &list, &ca, &cert, &key];
+        Node::spawn(&directory.path().join(index.to_string()), free_port(), &flags)
     });
     until("the second node answers", || cluster(second.http()));
     done(&format!("cluster init --open --endpoints {}", second.http()));

@@ -42,8 +42,8 @@ fn contains(top: &mut OnTerminal, expected: &[&str]) {
 /// `kunci top` shows the death of a leader within five seconds.
 #[test]
 fn the_death_of_a_leader_is_seen_within_five_seconds() {
-    let folder = tempfile::tempdir().unwrap();
-    let dev = Dev::start(folder.path(), free_base_port(), 3);
+    let directory = tempfile::tempdir().unwrap();
+    let dev = Dev::start(directory.path(), free_base_port(), 3);
     let leader = dev.leader(&[0, 1, 2]);
     let other = (leader + 1) % 3;
     acquire(dev.http(other), "orders%2F1", "worker-7");
@@ -91,8 +91,8 @@ fn the_death_of_a_leader_is_seen_within_five_seconds() {
 /// It shows a growing queue and a holder that has stopped renewing within the same time.
 #[test]
 fn a_hot_queue_and_a_stopped_holder_are_seen_within_five_seconds() {
-    let folder = tempfile::tempdir().unwrap();
-    let dev = Dev::start(folder.path(), free_base_port(), 1);
+    let directory = tempfile::tempdir().unwrap();
+    let dev = Dev::start(directory.path(), free_base_port(), 1);
     let http = dev.http(dev.leader(&[0]));
     let native = http;
     acquire(http, "hot", "w");

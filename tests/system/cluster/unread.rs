@@ -38,7 +38,7 @@ struct Node {
 }
 
 impl Node {
-    fn start(folder: &Path, name: &str, unread: &Unread, flags: &[&str]) -> Self {
+    fn start(directory: &Path, name: &str, unread: &Unread, flags: &[&str]) -> Self {
         let (http, peer) =
             (SocketAddr::from(([127, 0, 0, 1], free_port())), format!("127.0.0.1:{}", free_port()));
         let process = Command::new(kunci_harness::program())
@@ -46,7 +46,7 @@ impl Node {
             .args(["--data", name])
             .args(["--listen", &http.to_string(), "--peer", &peer])
             .args(flags)
-            .current_dir(folder)
+            .current_dir(directory)
             .stdin(Stdio::null())
             .stdout(Stdio::null())
             .stderr(unread.writer.try_clone().unwrap())
@@ -93,8 +93,8 @@ impl Drop for Node {
 /// Locks, probes and TERM work even if nobody reads the log.
 #[test]
 fn a_node_whose_log_nobody_reads_serves_and_stops() {
-    let (folder, unread) = (tempfile::tempdir().unwrap(), Unread::new());
-    let mut node = Node::start(folder.path(), "node", &unread, &[]);
+    let (directory, unread) = (tempfile::tempdir().unwrap(), Unread::new());
+    let mut node = Node::start(directory.path(), "node", &unread, &[]);
     node.talk();
 
     let asked_at = Instant::now();
@@ -113,9 +113,9 @@ fn a_node_whose_log_nobody_reads_serves_and_stops() {
 /// If the log collector of three nodes is stuck, they lose log lines but no leader.
 #[test]
 fn a_cluster_whose_log_nobody_reads_keeps_its_leader_and_hands_over() {
-    let (folder, unread) = (tempfile::tempdir().unwrap(), Unread::new());
+    let (directory, unread) = (tempfile::tempdir().unwrap(), Unread::new());
     let [mut leader, second, third] = ["one", "two", "three"]
-        .map(|name| Node::start(folder.path(), name, &unread, &["--wait-for-cluster"]));
+        .map(|name| Node::start(directory.path(), name, &unread, &["--wait-for-cluster"]));
     done(&format!("cluster init --open --endpoints http://{}", leader.http));
     for other in [&second, &third] {
         done(&format!("cluster add {} --endpoints http://{}", other.peer, leader.http));

@@ -11,8 +11,8 @@ use std::time::Duration;
 #[test]
 fn as_the_first_process_of_a_container_it_buries_everybody_and_knows_its_commands_end() {
     let fake = Fake::start();
-    let folder = tempfile::tempdir().unwrap();
-    let count = folder.path().join("count");
+    let directory = tempfile::tempdir().unwrap();
+    let count = directory.path().join("count");
     fake.take();
     // The shell replaces itself with `kunci exec`, which so inherits the shell's children.
     let script = format!(
@@ -36,9 +36,9 @@ fn as_the_first_process_of_a_container_it_buries_everybody_and_knows_its_command
 #[test]
 fn a_command_that_takes_other_rights_is_said_to_be_out_of_reach() {
     let fake = Fake::start();
-    let folder = tempfile::tempdir().unwrap();
-    std::fs::set_permissions(folder.path(), std::fs::Permissions::from_mode(0o755)).unwrap();
-    let (root, file) = (folder.path().join("root"), folder.path().join("pids"));
+    let directory = tempfile::tempdir().unwrap();
+    std::fs::set_permissions(directory.path(), std::fs::Permissions::from_mode(0o755)).unwrap();
+    let (root, file) = (directory.path().join("root"), directory.path().join("pids"));
     std::fs::copy("/usr/bin/setpriv", &root).unwrap();
     std::fs::set_permissions(&root, std::fs::Permissions::from_mode(0o4755)).unwrap();
     // The account may have no access to the binary's directory, so it gets the binary as its standard input.

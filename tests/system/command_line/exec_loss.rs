@@ -89,8 +89,8 @@ fn after_the_server_has_ended_the_lease_nothing_is_released() {
 #[test]
 fn nobody_who_leaves_standard_error_unread_keeps_the_group_alive_past_the_deadline() {
     let fake = Fake::start();
-    let folder = tempfile::tempdir().unwrap();
-    let file = folder.path().join("pids");
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("pids");
     let deaf = "trap '' TERM; while :; do sleep 0.02; done";
     // The command fills the pipe that it shares with the wrapper.
     let script = format!("head -c 1000000 /dev/zero >&2 & echo $$ >> {}; {deaf}", file.display());

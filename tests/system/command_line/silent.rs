@@ -88,9 +88,11 @@ fn no_verb_waits_for_ever_at_a_node_that_says_nothing() {
             for value in [format!("http://{address}"), address.to_string()].into_iter().filter(|_| asks) {
                 let mut words = required(&help);
                 let options = ["--endpoints".to_owned(), value];
-                let patience = ["--retry-timeout".to_owned(), "2s".to_owned()];
-                let patience = if help.contains(" --retry-timeout <") { &patience[..] } else { &[] };
-                words.splice(verb.len()..verb.len(), options.into_iter().chain(patience.iter().cloned()));
+                let retry_timeout = ["--retry-timeout".to_owned(), "2s".to_owned()];
+                let retry_timeout =
+                    if help.contains(" --retry-timeout <") { &retry_timeout[..] } else { &[] };
+                words
+                    .splice(verb.len()..verb.len(), options.into_iter().chain(retry_timeout.iter().cloned()));
                 running.push(std::thread::spawn(move || {
                     let began = Instant::now();
                     (format!("{node:?}: kunci {}", words.join(" ")), kunci(&words), began.elapsed())

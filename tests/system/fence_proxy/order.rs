@@ -12,16 +12,16 @@ use tokio::time::Instant;
 const TIMES: &str = "[times]\nsettle_ms = 1500\nanswer_ms_max = 500\ndrain_ms_max = 10000\n";
 
 fn start(more: &str) -> (tempfile::TempDir, Upstream, Proxy) {
-    let (folder, upstream) = (tempfile::tempdir().unwrap(), Upstream::start());
-    let proxy = Proxy::start(folder.path(), upstream.address(), more);
-    (folder, upstream, proxy)
+    let (directory, upstream) = (tempfile::tempdir().unwrap(), Upstream::start());
+    let proxy = Proxy::start(directory.path(), upstream.address(), more);
+    (directory, upstream, proxy)
 }
 
 /// Guarantee S9 (no older token writes after a newer one): if the proxy only compared tokens, the newer write would overtake an
 /// older one that is still under way, and the older one would land last.
 #[test]
 fn an_older_write_that_is_on_its_way_lands_before_a_newer_one_begins() {
-    let (_folder, upstream, proxy) = start("");
+    let (_directory, upstream, proxy) = start("");
     let to = proxy.address();
     std::thread::scope(|scope| {
         let older = scope.spawn(|| put(to, "/held", "r", 1));
@@ -44,7 +44,7 @@ fn an_older_write_that_is_on_its_way_lands_before_a_newer_one_begins() {
 /// A write goes on after its client has gone.
 #[test]
 fn an_older_write_whose_client_has_gone_is_waited_for_all_the_same() {
-    let (_folder, upstream, proxy) = start("");
+    let (_directory, upstream, proxy) = start("");
     let mut older = connect(proxy.address());
     older.write_all(text("PUT", "/slow/1000", "r", 1, "body").as_bytes()).unwrap();
     upstream.wait_received("/slow/1000");
@@ -58,7 +58,7 @@ fn an_older_write_whose_client_has_gone_is_waited_for_all_the_same() {
 /// The upstream may still apply a write that it never answered, so the proxy waits for a configured time, the settle time.
 #[test]
 fn after_an_older_write_that_never_is_answered_a_newer_one_waits_for_the_settle_time() {
-    let (_folder, upstream, proxy) = start(TIMES);
+    let (_directory, upstream, proxy) = start(TIMES);
     let to = proxy.address();
     std::thread::scope(|scope| {
         let begun = Instant::now();
@@ -79,7 +79,7 @@ fn after_an_older_write_that_never_is_answered_a_newer_one_waits_for_the_settle_
 
 #[test]
 fn a_newer_write_that_would_wait_too_long_is_told_when_to_come_again() {
-    let (_folder, upstream, proxy) = start(&TIMES.replace("10000", "100"));
+    let (_directory, upstream, proxy) = start(&TIMES.replace("10000", "100"));
     let to = proxy.address();
     assert_eq!(put(to, "/hang", "r", 1).status, 504);
     let put_off = put(to, "/x", "r", 2);
@@ -99,7 +99,7 @@ fn a_newer_write_that_would_wait_too_long_is_told_when_to_come_again() {
 /// half request isn't a write.
 #[test]
 fn an_older_write_that_stalls_in_the_middle_is_cut_off_when_a_newer_one_waits() {
-    let (_folder, upstream, proxy) = start(TIMES);
+    let (_directory, upstream, proxy) = start(TIMES);
     let mut older = connect(proxy.address());
     let whole = text("PUT", "/stalls", "r", 1, "0123456789");
     older.write_all(&whole.as_bytes()[..whole.len() - 5]).unwrap();
@@ -117,7 +117,7 @@ fn an_older_write_that_stalls_in_the_middle_is_cut_off_when_a_newer_one_waits() 
 /// A client that doesn't read its response doesn't delay others: the proxy reads and discards the rest.
 #[test]
 fn an_older_write_whose_client_does_not_read_has_ended_when_the_upstream_is_through() {
-    let (_folder, upstream, proxy) = start("");
+    let (_directory, upstream, proxy) = start("");
     let mut older = connect(proxy.address());
     older.write_all(text("PUT", "/long", "r", 1, "body").as_bytes()).unwrap();
     upstream.wait_came("/long");
@@ -131,7 +131,7 @@ fn an_older_write_whose_client_does_not_read_has_ended_when_the_upstream_is_thro
 /// Without a limit, clients that send and go away would overload the upstream.
 #[test]
 fn the_upstream_has_no_more_requests_than_the_limit_says() {
-    let (_folder, upstream, proxy) = start("[limits]\nrequests_max = 3\n");
+    let (_directory, upstream, proxy) = start("[limits]\nrequests_max = 3\n");
     for number in 0..3 {
         let mut gone = connect(proxy.address());
         let text = text("PUT", &format!("/held/{number}"), &format!("r/{number}"), 1, "body");
@@ -149,7 +149,7 @@ fn the_upstream_has_no_more_requests_than_the_limit_says() {
 /// Slow writes of many successive holders land in the order of their tokens.
 #[test]
 fn under_load_the_tokens_that_land_never_sink() {
-    let (_folder, upstream, proxy) = start("");
+    let (_directory, upstream, proxy) = start("");
     let to = proxy.address();
     std::thread::scope(|scope| {
         for token in 1..=60_u64 {

@@ -8,15 +8,15 @@ use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::TcpListener;
 
 fn start(more: &str) -> (tempfile::TempDir, Upstream, Proxy) {
-    let (folder, upstream) = (tempfile::tempdir().unwrap(), Upstream::start());
-    let proxy = Proxy::start(folder.path(), upstream.address(), more);
-    (folder, upstream, proxy)
+    let (directory, upstream) = (tempfile::tempdir().unwrap(), Upstream::start());
+    let proxy = Proxy::start(directory.path(), upstream.address(), more);
+    (directory, upstream, proxy)
 }
 
 /// Guarantee S9: once a token was accepted, a request with a smaller one is rejected.
 #[test]
 fn equal_and_newer_tokens_pass_and_an_older_one_gets_both_numbers_and_a_line_in_the_log() {
-    let (_folder, upstream, proxy) = start("");
+    let (_directory, upstream, proxy) = start("");
     let to = proxy.address();
     for (token, status) in [(7, 200), (7, 200), (9, 200), (8, 409), (9, 200)] {
         assert_eq!(put(to, "/orders/42", "orders/42", token).status, status, "token {token}");
@@ -48,7 +48,7 @@ fn equal_and_newer_tokens_pass_and_an_older_one_gets_both_numbers_and_a_line_in_
 
 #[test]
 fn reads_need_no_token_and_every_other_method_does() {
-    let (_folder, upstream, proxy) = start("");
+    let (_directory, upstream, proxy) = start("");
     let to = proxy.address();
     assert_eq!(get(to, "/x").body, "read");
     for method in ["POST", "PUT", "PATCH", "DELETE", "PROPPATCH", "get"] {
@@ -67,7 +67,7 @@ fn reads_need_no_token_and_every_other_method_does() {
 
 #[test]
 fn rules_say_what_is_open_and_which_resource_a_path_belongs_to() {
-    let (_folder, upstream, proxy) = start(
+    let (_directory, upstream, proxy) = start(
         "[[rule]]\npath = '/login'\nmethods = ['POST']\naction = 'open'\n\
          [[rule]]\npath = '/orders/{id}'\nresource = 'orders/{id}'\n\
          [[rule]]\npath = '/{rest...}'\naction = 'refuse'\n",
@@ -90,7 +90,7 @@ fn rules_say_what_is_open_and_which_resource_a_path_belongs_to() {
 /// A request that two parsers could read differently is refused or rewritten.
 #[test]
 fn a_second_request_can_not_be_smuggled_past_the_gate() {
-    let (_folder, upstream, proxy) = start("");
+    let (_directory, upstream, proxy) = start("");
     let to = proxy.address();
     put(to, "/x", "r", 5);
     let head = "PUT /x HTTP/1.1\r\nHost: h\r\nX-Kunci-Resource: r\r\nX-Kunci-Token: 5\r\n";
@@ -132,7 +132,7 @@ fn a_second_request_can_not_be_smuggled_past_the_gate() {
 
 #[test]
 fn what_can_not_be_passed_on_is_refused_with_words() {
-    let (_folder, upstream, proxy) = start("[limits]\nhead_bytes_max = 8192\nbody_bytes_max = 10\n");
+    let (_directory, upstream, proxy) = start("[limits]\nhead_bytes_max = 8192\nbody_bytes_max = 10\n");
     let to = proxy.address();
     let with = |more: &str| raw(to, &text("PUT", "/x", "r", 1, "").replace("Host: h\r\n", more));
     assert_eq!(with("Host: h\r\nUpgrade: websocket\r\nConnection: upgrade\r\n").status, 501);
@@ -159,7 +159,7 @@ fn what_can_not_be_passed_on_is_refused_with_words() {
 
 #[test]
 fn the_upstream_sees_the_client_and_no_header_that_was_meant_for_the_proxy() {
-    let (_folder, _upstream, proxy) = start("");
+    let (_directory, _upstream, proxy) = start("");
     let text = text("PUT", "/head", "%C3%A9/1", 3, "").replace(
         "Connection: close\r\n",
         "Connection: close, X-Hop, X-Kunci-Token\r\nX-Hop: 1\r\nKeep-Alive: 5\r\nTE: trailers\r\nX-Forwarded-For: 203.0.113.5\r\n",
@@ -180,9 +180,9 @@ fn the_upstream_sees_the_client_and_no_header_that_was_meant_for_the_proxy() {
 
 #[test]
 fn an_upstream_that_is_not_there_is_said_so_and_nothing_waits_for_what_was_never_sent() {
-    let folder = tempfile::tempdir().unwrap();
+    let directory = tempfile::tempdir().unwrap();
     let nobody = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
-    let proxy = Proxy::start(folder.path(), nobody, "");
+    let proxy = Proxy::start(directory.path(), nobody, "");
     for token in [1, 2, 3] {
         let answer = put(proxy.address(), "/x", "r", token);
         assert_eq!(answer.refusal(), (502, "upstream_unreachable".to_owned()));
@@ -192,7 +192,7 @@ fn an_upstream_that_is_not_there_is_said_so_and_nothing_waits_for_what_was_never
 
 #[test]
 fn settings_that_can_not_be_used_end_it_with_2_and_a_gate_in_use_with_1() {
-    let (folder, upstream, proxy) = start("");
+    let (directory, upstream, proxy) = start("");
     let mut refused =
         Proxy::spawn(tempfile::tempdir().unwrap().path(), "listen = '127.0.0.1:0'\nupstrem = 'x'\n");
     assert_eq!(refused.ended().code(), Some(2));
@@ -200,7 +200,7 @@ fn settings_that_can_not_be_used_end_it_with_2_and_a_gate_in_use_with_1() {
     let settings = format!(
         "listen = '127.0.0.1:0'\nupstream = 'http://{}'\ngate = '{}'\n",
         upstream.address(),
-        folder.path().join("gate").display()
+        directory.path().join("gate").display()
     );
     let mut second = Proxy::spawn(other.path(), &settings);
     assert_eq!(second.ended().code(), Some(1));
@@ -211,7 +211,7 @@ fn settings_that_can_not_be_used_end_it_with_2_and_a_gate_in_use_with_1() {
 #[test]
 fn rejections_are_reported_to_kunci() {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-    let (_folder, _upstream, proxy) =
+    let (_directory, _upstream, proxy) =
         start(&format!("report_to = {{ endpoints = ['http://{}'] }}", listener.local_addr().unwrap()));
     let to = proxy.address();
     assert_eq!((put(to, "/x", "r", 2).status, put(to, "/x", "r", 1).status), (200, 409));
@@ -237,7 +237,7 @@ fn a_thousand_resources_are_written_at_the_same_time() {
     let mut files = rustix::process::getrlimit(rustix::process::Resource::Nofile);
     files.current = files.maximum;
     rustix::process::setrlimit(rustix::process::Resource::Nofile, files).unwrap();
-    let (_folder, upstream, proxy) = start("");
+    let (_directory, upstream, proxy) = start("");
     let to = proxy.address();
     let one = |number: u64| put(to, "/slow/100", &format!("r/{number}"), number + 1).status;
     let answers: Vec<u16> = std::thread::scope(|scope| {

@@ -14,8 +14,8 @@ const TIMES: &str = "[times]\nsettle_ms = 2500\n";
 /// for those that were under way.
 #[test]
 fn a_proxy_that_was_killed_compares_with_what_it_has_admitted_and_waits_for_what_it_left_on_the_way() {
-    let (folder, upstream) = (tempfile::tempdir().unwrap(), Upstream::start());
-    let mut proxy = Proxy::start(folder.path(), upstream.address(), TIMES);
+    let (directory, upstream) = (tempfile::tempdir().unwrap(), Upstream::start());
+    let mut proxy = Proxy::start(directory.path(), upstream.address(), TIMES);
     assert_eq!(put(proxy.address(), "/x", "q", 7).status, 200);
     let mut in_flight = connect(proxy.address());
     in_flight.write_all(text("PUT", "/held", "r", 1, "body").as_bytes()).unwrap();
@@ -23,8 +23,11 @@ fn a_proxy_that_was_killed_compares_with_what_it_has_admitted_and_waits_for_what
     proxy.kill();
 
     // A write that would have to wait is refused, so no outcome depends on the speed of this machine.
-    let mut proxy =
-        Proxy::start(folder.path(), upstream.address(), "[times]\nsettle_ms = 600000\ndrain_ms_max = 100\n");
+    let mut proxy = Proxy::start(
+        directory.path(),
+        upstream.address(),
+        "[times]\nsettle_ms = 600000\ndrain_ms_max = 100\n",
+    );
     assert!(proxy.wait_said("didn't end cleanly").is_some(), "{}", proxy.words());
     assert_eq!(put(proxy.address(), "/x", "q", 6).status, 409, "the gate is kept");
     assert_eq!(put(proxy.address(), "/x", "new", 3).status, 200, "a new resource doesn't wait");
@@ -33,7 +36,7 @@ fn a_proxy_that_was_killed_compares_with_what_it_has_admitted_and_waits_for_what
 
     upstream.release_held();
     let begun = Instant::now();
-    let proxy = Proxy::start(folder.path(), upstream.address(), TIMES);
+    let proxy = Proxy::start(directory.path(), upstream.address(), TIMES);
     assert_eq!(put(proxy.address(), "/x", "r", 2).status, 200);
     assert!(begun.elapsed() >= Duration::from_millis(2_500), "the token that was waiting waits again");
     assert_eq!(upstream.tokens(), [7, 3, 1, 2]);
@@ -41,8 +44,8 @@ fn a_proxy_that_was_killed_compares_with_what_it_has_admitted_and_waits_for_what
 
 #[test]
 fn a_proxy_that_is_asked_to_stop_lets_what_is_on_the_way_end_and_leaves_no_doubt() {
-    let (folder, upstream) = (tempfile::tempdir().unwrap(), Upstream::start());
-    let mut proxy = Proxy::start(folder.path(), upstream.address(), TIMES);
+    let (directory, upstream) = (tempfile::tempdir().unwrap(), Upstream::start());
+    let mut proxy = Proxy::start(directory.path(), upstream.address(), TIMES);
     let to = proxy.address();
     let mut in_flight = connect(to);
     in_flight.write_all(text("PUT", "/slow/1000", "r", 1, "body").as_bytes()).unwrap();
@@ -53,7 +56,7 @@ fn a_proxy_that_is_asked_to_stop_lets_what_is_on_the_way_end_and_leaves_no_doubt
     assert_eq!(proxy.ended().code(), Some(0), "{}", proxy.words());
     assert!(std::net::TcpStream::connect(to).is_err());
 
-    let proxy = Proxy::start(folder.path(), upstream.address(), TIMES);
+    let proxy = Proxy::start(directory.path(), upstream.address(), TIMES);
     let begun = Instant::now();
     assert_eq!(put(proxy.address(), "/x", "r", 2).status, 200);
     assert_latency!(
@@ -67,9 +70,9 @@ fn a_proxy_that_is_asked_to_stop_lets_what_is_on_the_way_end_and_leaves_no_doubt
 
 #[test]
 fn a_stop_that_can_not_wait_longer_leaves_doubt_and_a_second_signal_ends_it_at_once() {
-    let (folder, upstream) = (tempfile::tempdir().unwrap(), Upstream::start());
+    let (directory, upstream) = (tempfile::tempdir().unwrap(), Upstream::start());
     let more = "[times]\nsettle_ms = 300\nstop_ms_max = 200\n";
-    let mut proxy = Proxy::start(folder.path(), upstream.address(), more);
+    let mut proxy = Proxy::start(directory.path(), upstream.address(), more);
     let mut in_flight = connect(proxy.address());
     in_flight.write_all(text("PUT", "/hang", "r", 1, "body").as_bytes()).unwrap();
     upstream.wait_came("/hang");
@@ -77,7 +80,7 @@ fn a_stop_that_can_not_wait_longer_leaves_doubt_and_a_second_signal_ends_it_at_o
     assert_eq!(proxy.ended().code(), Some(0));
     assert!(proxy.words().contains("may still have an effect"), "{}", proxy.words());
 
-    let mut proxy = Proxy::start(folder.path(), upstream.address(), "");
+    let mut proxy = Proxy::start(directory.path(), upstream.address(), "");
     assert!(proxy.wait_said("didn't end cleanly").is_some(), "{}", proxy.words());
     let mut in_flight = connect(proxy.address());
     in_flight.write_all(text("PUT", "/hang/2", "r", 1, "body").as_bytes()).unwrap();
@@ -91,8 +94,8 @@ fn a_stop_that_can_not_wait_longer_leaves_doubt_and_a_second_signal_ends_it_at_o
 /// After the stored tokens were lost, a configured minimum token (the floor) makes the proxy refuse all earlier holders.
 #[test]
 fn a_floor_keeps_everybody_from_before_outside() {
-    let (folder, upstream) = (tempfile::tempdir().unwrap(), Upstream::start());
-    let proxy = Proxy::start(folder.path(), upstream.address(), "gate_floor = 100");
+    let (directory, upstream) = (tempfile::tempdir().unwrap(), Upstream::start());
+    let proxy = Proxy::start(directory.path(), upstream.address(), "gate_floor = 100");
     assert_eq!(put(proxy.address(), "/x", "r", 99).status, 409);
     assert_eq!(put(proxy.address(), "/x", "r", 100).status, 200);
 }

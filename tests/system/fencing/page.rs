@@ -60,9 +60,9 @@ fn check_statement(session: &mut Session, statement: &Statement) {
     );
 }
 
-fn check_command(page: &str, folder: &Path, node: &Node, database: &Database, step: &Step<'_>) {
+fn check_command(page: &str, directory: &Path, node: &Node, database: &Database, step: &Step<'_>) {
     let mut shell = in_shell(&format!("exec 2>&1; {}", step.command), node, database);
-    let output = shell.current_dir(folder).output().unwrap();
+    let output = shell.current_dir(directory).output().unwrap();
     let found = String::from_utf8(output.stdout).unwrap();
     let shown = step.shown.join("\n");
     assert!(
@@ -76,8 +76,8 @@ fn check_command(page: &str, folder: &Path, node: &Node, database: &Database, st
 #[test]
 fn every_command_and_statement_of_the_page_gives_what_it_shows() {
     let page = include_str!("../../../docs/fencing.md");
-    let folder = tempfile::tempdir().unwrap();
-    let node = started(&folder.path().join("data"));
+    let directory = tempfile::tempdir().unwrap();
+    let node = started(&directory.path().join("data"));
     // The page uses tokens up to 36, so the cluster has to grant as many first.
     for number in 0..40 {
         let asked = serde_json::json!({ "clientId": "before" });
@@ -92,25 +92,25 @@ fn every_command_and_statement_of_the_page_gives_what_it_shows() {
 
     for statement in &statements {
         while let Some(step) = commands.next_if(|step| step.line < statement.line) {
-            check_command("fencing", folder.path(), &node, &database, &step);
+            check_command("fencing", directory.path(), &node, &database, &step);
         }
         check_statement(&mut session, statement);
     }
-    commands.for_each(|step| check_command("fencing", folder.path(), &node, &database, &step));
+    commands.for_each(|step| check_command("fencing", directory.path(), &node, &database, &step));
 }
 
 #[test]
 fn every_command_about_migrations_gives_what_it_shows() {
     let page = include_str!("../../../docs/how-to/migrations.md");
-    let folder = tempfile::tempdir().unwrap();
-    let (node, database) = (started(&folder.path().join("data")), empty("migrations"));
+    let directory = tempfile::tempdir().unwrap();
+    let (node, database) = (started(&directory.path().join("data")), empty("migrations"));
     let [(_, script)] = &blocks(page, "sh")[..] else { panic!("expected one `sh` block") };
-    std::fs::write(folder.path().join("migrate.sh"), script).unwrap();
+    std::fs::write(directory.path().join("migrate.sh"), script).unwrap();
     let commands = steps(page);
     assert!(commands.len() >= 10, "the page has lost its examples");
 
     for step in &commands {
-        check_command("how-to/migrations", folder.path(), &node, &database, step);
+        check_command("how-to/migrations", directory.path(), &node, &database, step);
     }
 }
 

@@ -76,8 +76,8 @@ fn check_says_what_is_guarded_and_what_is_missing_and_its_exit_code_does_too() {
 /// and admits the old ones.
 #[test]
 fn check_finds_a_token_that_the_cluster_has_not_given_out() {
-    let folder = tempfile::tempdir().unwrap();
-    let node = started(&folder.path().join("data"));
+    let directory = tempfile::tempdir().unwrap();
+    let node = started(&directory.path().join("data"));
     let url = format!("http://{}", node.http());
     let database = empty("remembering");
     let check = || ended(&mut kunci(&database, &["check", "--endpoints", &url]));
@@ -112,8 +112,8 @@ fn a_database_that_is_not_there_or_refuses_is_told_of_in_words() {
 /// psql works on a terminal under `exec`: it asks for a password, edits lines, and ends on Ctrl-D.
 #[test]
 fn psql_on_a_terminal_works_under_a_lock_as_without() {
-    let folder = tempfile::tempdir().unwrap();
-    let node = started(&folder.path().join("data"));
+    let directory = tempfile::tempdir().unwrap();
+    let node = started(&directory.path().join("data"));
     let database = empty("asked");
     let script = "exec script --quiet --return --command 'kunci exec r -- psql -X --password' /dev/null";
     let mut shell = in_shell(script, &node, &database);
@@ -145,8 +145,8 @@ fn settings_under_exec(node: &Node, database: &Database, resource: &str, options
 
 #[test]
 fn exec_tells_postgres_the_resource_as_it_is_called_and_the_token_and_keeps_other_options() {
-    let folder = tempfile::tempdir().unwrap();
-    let node = started(&folder.path().join("data"));
+    let directory = tempfile::tempdir().unwrap();
+    let node = started(&directory.path().join("data"));
     let database = empty("told");
     let mut last = 0;
     for resource in ["orders/42", "a  b c", r"back\slash \", "it's \"so\" = -c x", "é 日本 🔑"] {

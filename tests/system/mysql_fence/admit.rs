@@ -30,7 +30,7 @@ fn a_rejected_transaction_holds_no_lock_and_writes_nothing_even_if_it_goes_on() 
 
 #[test]
 fn a_transaction_that_timed_out_in_admit_writes_nothing() {
-    let shop = Shop::create("impatient");
+    let shop = Shop::create("short_timeout");
     let (mut older, mut newer) = (shop.connect(), shop.connect());
     older.run(&shop.begin(1, ""));
     newer.run("SET innodb_lock_wait_timeout = 1");

@@ -199,8 +199,8 @@ async fn a_store_that_can_not_write_on_a_condition_is_found_out() {
     probe(&in_memory(), &scratch).await.unwrap();
     probe(&S3Server::start(Faults::default()).await.store(), &scratch).await.unwrap();
 
-    let folder = tempfile::tempdir().unwrap();
-    let files: Arc<dyn ObjectStore> = Arc::new(LocalFileSystem::new_with_prefix(folder.path()).unwrap());
+    let directory = tempfile::tempdir().unwrap();
+    let files: Arc<dyn ObjectStore> = Arc::new(LocalFileSystem::new_with_prefix(directory.path()).unwrap());
     assert!(matches!(probe(&files, &scratch).await, Err(Unfit::NotSupported(_))));
     object(&files).put(token(5), "first").await.unwrap();
     let refused = object(&files).put(token(6), "second").await;

@@ -53,14 +53,14 @@ pub(crate) struct S3Server {
     at: SocketAddr,
     front: Arc<FaultyS3>,
     serving: AbortHandle,
-    _folder: TempDir,
+    _directory: TempDir,
 }
 
 impl S3Server {
     pub(crate) async fn start(faults: Faults) -> Self {
-        let folder = tempfile::tempdir().unwrap();
-        std::fs::create_dir(folder.path().join(BUCKET)).unwrap();
-        let mut builder = S3ServiceBuilder::new(s3s_fs::FileSystem::new(folder.path()).unwrap());
+        let directory = tempfile::tempdir().unwrap();
+        std::fs::create_dir(directory.path().join(BUCKET)).unwrap();
+        let mut builder = S3ServiceBuilder::new(s3s_fs::FileSystem::new(directory.path()).unwrap());
         // A signature covers the headers, so signatures aren't checked when the front removes a header.
         if faults.ignores.is_none() {
             builder.set_auth(SimpleAuth::from_single(KEY, SECRET));
@@ -74,7 +74,7 @@ impl S3Server {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let at = listener.local_addr().unwrap();
         let serving = tokio::spawn(serve(listener, Arc::clone(&front))).abort_handle();
-        Self { at, front, serving, _folder: folder }
+        Self { at, front, serving, _directory: directory }
     }
 
     /// An `ObjectStore` client for this server, as an application would have.

@@ -88,8 +88,8 @@ fn no_node_is_69_and_one_of_several_is_enough() {
     let server = Server::start();
     for nobody in ["127.0.0.1:9,127.0.0.1:10", "http://127.0.0.1:9,http://127.0.0.1:10"] {
         for words in [
-            "acquire r --patience 300ms",
-            "renew r AAAAAAAAAAAAAAAAAAAAAA --patience 300ms",
+            "acquire r --retry-timeout 300ms",
+            "renew r AAAAAAAAAAAAAAAAAAAAAA --retry-timeout 300ms",
             "status r",
             "ls",
         ] {

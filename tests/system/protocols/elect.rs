@@ -15,24 +15,24 @@ use tokio::time::Instant;
 struct Elector {
     process: Child,
     address: SocketAddr,
-    folder: TempDir,
+    directory: TempDir,
 }
 
 impl Elector {
     fn start(server: &Server, options: &str, [on_gain, on_loss]: [&str; 2]) -> Self {
-        let (address, folder) =
+        let (address, directory) =
             (SocketAddr::from(([127, 0, 0, 1], free_port())), tempfile::tempdir().unwrap());
         let mut command = kunci(&format!("elect r --listen {address} {options}"));
         command.args(server.option("native")).args(["--on-gain", on_gain, "--on-loss", on_loss]);
-        let log = std::fs::File::create(folder.path().join("log")).unwrap();
-        let process = command.current_dir(&folder).stdout(Stdio::null()).stderr(log).spawn().unwrap();
-        let elector = Self { process, address, folder };
+        let log = std::fs::File::create(directory.path().join("log")).unwrap();
+        let process = command.current_dir(&directory).stdout(Stdio::null()).stderr(log).spawn().unwrap();
+        let elector = Self { process, address, directory };
         until("it listens", || elector.read("log").contains("serving at"));
         elector
     }
 
     fn read(&self, file: &str) -> String {
-        std::fs::read_to_string(self.folder.path().join(file)).unwrap_or_default()
+        std::fs::read_to_string(self.directory.path().join(file)).unwrap_or_default()
     }
 
     fn leader(&self) -> (u16, Value) {
@@ -95,7 +95,7 @@ fn at_term_a_leader_steps_down_and_keeps_the_lock_until_on_loss_has_ended() {
     until("--on-loss runs", || first.read("hooks") == "begun\n");
     assert_eq!((first.leader().0, second.leader().0), (503, 503));
     assert_eq!(server.status("r")["holder"], "a");
-    std::fs::write(first.folder.path().join("go"), "").unwrap();
+    std::fs::write(first.directory.path().join("go"), "").unwrap();
 
     assert_eq!(first.exit_code(), Some(0));
     assert_eq!(changes.next().unwrap(), "gain");
@@ -143,7 +143,7 @@ fn hooks_that_hang_delay_no_renewal_and_are_killed_with_their_children() {
     let server = Server::start();
     let hangs = deaf_pair("pids".as_ref());
     let elector = Elector::start(&server, "--ttl 3s --gain-timeout 3500ms", [&hangs, &hangs]);
-    let hooks = pids(&elector.folder.path().join("pids"), 4);
+    let hooks = pids(&elector.directory.path().join("pids"), 4);
     server.hold("");
 
     until("both hooks are dead", || !hooks.iter().any(|pid| is_alive(*pid)));
@@ -157,7 +157,7 @@ fn a_loss_ends_on_gain_and_a_failed_on_gain_ends_the_lead() {
     let server = Server::start();
     let on_gain = "[ -e pids ] && exit 3; echo $$ > pids; exec sleep 600";
     let elector = Elector::start(&server, "--gain-timeout 10m", [on_gain, NOTING[1]]);
-    let hook = pids(&elector.folder.path().join("pids"), 1)[0];
+    let hook = pids(&elector.directory.path().join("pids"), 1)[0];
 
     server.force("r");
 

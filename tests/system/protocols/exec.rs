@@ -51,8 +51,8 @@ fn without_the_lock_the_command_is_not_started() {
         assert!(ran.stderr.contains(says), "{options}: {ran:?}");
     }
     for (address, is_said) in [("127.0.0.1:9", true), ("127.0.0.1:9,127.0.0.1:10", false)] {
-        let patience = if is_said { "3500ms" } else { "300ms" };
-        let words = format!("exec r --endpoints {address} --patience {patience} -- echo started");
+        let retry_timeout = if is_said { "3500ms" } else { "300ms" };
+        let words = format!("exec r --endpoints {address} --retry-timeout {retry_timeout} -- echo started");
         let ran = run(&mut kunci(&words));
         assert_eq!((ran.code, ran.stdout.as_str()), (Some(69), ""), "{ran:?}");
         assert_eq!(ran.stderr.contains("trying again for 3.5s"), is_said, "{ran:?}");

@@ -16,7 +16,7 @@ fn assert_shown(found: &str, shown: &str) {
 
 #[test]
 fn every_command_of_the_page_does_what_it_shows() {
-    let (server, folder) = (Server::start(), tempfile::tempdir().unwrap());
+    let (server, directory) = (Server::start(), tempfile::tempdir().unwrap());
     let page = include_str!("../../../docs/kinds.md").to_owned();
     let page =
         [":7471", ":7472"].iter().fold(page, |page, port| page.replace(port, &format!(":{}", free_port())));
@@ -27,7 +27,7 @@ fn every_command_of_the_page_does_what_it_shows() {
     // At its limit `timeout` ends its whole process group, and so the candidates in the background too.
     let mut shell = Command::new("timeout");
     shell.args(["60", "bash", "-c", &format!("exec 2>&1\n{script}")]).stdin(Stdio::null());
-    shell.current_dir(&folder).env("PATH", path).env("KUNCI_ENDPOINTS", &server.native);
+    shell.current_dir(&directory).env("PATH", path).env("KUNCI_ENDPOINTS", &server.native);
     let said = String::from_utf8(shell.output().unwrap().stdout).unwrap();
 
     assert!(steps.len() >= 30 && said.matches('\u{1e}').count() == steps.len(), "{said}");

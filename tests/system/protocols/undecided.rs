@@ -30,7 +30,7 @@ impl Scripted {
     }
 
     fn run(&self, words: &str) -> Ran {
-        run(&mut kunci(&format!("{words} --json --patience 500ms --endpoints {}", self.address)))
+        run(&mut kunci(&format!("{words} --json --retry-timeout 500ms --endpoints {}", self.address)))
     }
 }
 

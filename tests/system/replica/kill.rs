@@ -100,8 +100,8 @@ fn work_and_kill(data: &Path, from: u64, after: Duration) -> Vec<(String, u64, u
 /// and S5 (one grant per request).
 #[tokio::test]
 async fn nothing_acknowledged_is_lost_at_any_kill() {
-    let folder = tempfile::tempdir().unwrap();
-    let data = folder.path().join("data");
+    let directory = tempfile::tempdir().unwrap();
+    let data = directory.path().join("data");
     let mut granted = BTreeMap::new();
     let mut released = BTreeMap::new();
     for round in 0..10 * KILLS {

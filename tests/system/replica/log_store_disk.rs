@@ -2,7 +2,7 @@
 
 use kunci_harness::log_store::{append, at_once, entry, membership, small_files, texts, vote};
 use kunci_harness::small_disk::SmallDisk;
-use kunci_replica::data_folder::{DataFolder, Expected};
+use kunci_replica::data_directory::{DataDirectory, Expected};
 use kunci_replica::log_store::{LogOptions, LogStore};
 use kunci_replica::raft_types::{LogId, SnapshotMeta, StoredMembership};
 use kunci_types::NodeId;
@@ -13,19 +13,19 @@ use std::io::Write;
 use std::path::Path;
 use std::process::Command;
 
-const CHILD_FOLDER: &str = "KUNCI_TEST_TRACED_FOLDER";
+const CHILD_DIRECTORY: &str = "KUNCI_TEST_TRACED_DIRECTORY";
 
 /// Not a test by itself: what the traced process does. It writes a byte to `DATA/../acknowledged` after
 /// each operation that has to be on disk.
 #[tokio::test]
 #[ignore = "the traced child of nothing_is_acknowledged_before_its_content_and_its_name_are_on_disk"]
 async fn traced_child() {
-    let folder = std::env::var(CHILD_FOLDER).unwrap();
-    let folder = Path::new(&folder);
-    let mut acknowledged = fs::File::create(folder.join("acknowledged")).unwrap();
+    let directory = std::env::var(CHILD_DIRECTORY).unwrap();
+    let directory = Path::new(&directory);
+    let mut acknowledged = fs::File::create(directory.join("acknowledged")).unwrap();
     let mut acknowledge = || acknowledged.write_all(b"!").unwrap();
 
-    let data = DataFolder::open(&folder.join("DATA"), Expected::default()).await.unwrap();
+    let data = DataDirectory::open(&directory.join("DATA"), Expected::default()).await.unwrap();
     let mut stores = data.open_stores(&small_files()).await.unwrap();
     stores.log.save_vote(&vote(1)).await.unwrap();
     acknowledge();
@@ -46,9 +46,9 @@ async fn traced_child() {
 /// itself was created by somebody who didn't sync its name.
 #[test]
 fn nothing_is_acknowledged_before_its_content_and_its_name_are_on_disk() {
-    let folder = tempfile::tempdir().unwrap();
-    let trace = folder.path().join("trace");
-    let data = folder.path().join("DATA");
+    let directory = tempfile::tempdir().unwrap();
+    let trace = directory.path().join("trace");
+    let data = directory.path().join("DATA");
     fs::create_dir(&data).unwrap();
     let status = Command::new("strace")
         .args([
@@ -62,7 +62,7 @@ fn nothing_is_acknowledged_before_its_content_and_its_name_are_on_disk() {
         .arg(&trace)
         .arg(std::env::current_exe().unwrap())
         .args(["--exact", "replica::log_store_disk::traced_child", "--ignored"])
-        .env(CHILD_FOLDER, folder.path())
+        .env(CHILD_DIRECTORY, directory.path())
         .status();
     let status = status.unwrap_or_else(|error| panic!("this test needs the program strace: {error}"));
     assert!(status.success(), "the traced child failed, or strace may not trace here: {status}");
@@ -99,7 +99,7 @@ fn the_check_of_the_trace_sees_each_missing_sync() {
         })
     };
     assert_eq!(acknowledges(None).unwrap(), 1);
-    assert!(acknowledges(Some(1)).is_err(), "a missing folder sync went unseen");
+    assert!(acknowledges(Some(1)).is_err(), "a missing directory sync went unseen");
     assert!(acknowledges(Some(5)).is_err(), "a sync that hadn't ended counted");
 }
 
@@ -152,7 +152,7 @@ impl Disk {
                 );
                 assert!(
                     self.unsynced_names.is_empty(),
-                    "acknowledged before a folder sync for {:?}",
+                    "acknowledged before a directory sync for {:?}",
                     self.unsynced_names
                 );
                 self.acknowledged += 1;
@@ -196,10 +196,10 @@ fn is_data(path: &str) -> bool {
 async fn a_full_disk_loses_nothing_acknowledged_and_a_restart_with_room_goes_on() {
     let parent = tempfile::tempdir().unwrap();
     let disk = SmallDisk::mount(parent.path(), 1_024);
-    let (folder, filler) = (disk.path.join("log"), disk.path.join("filler"));
-    fs::create_dir(&folder).unwrap();
+    let (directory, filler) = (disk.path.join("log"), disk.path.join("filler"));
+    fs::create_dir(&directory).unwrap();
     fs::write(&filler, vec![1; 300 << 10]).unwrap();
-    let (mut log, _) = LogStore::open(&folder, &LogOptions::default()).await.unwrap();
+    let (mut log, _) = LogStore::open(&directory, &LogOptions::default()).await.unwrap();
     log.save_vote(&vote(1)).await.unwrap();
     let mut acknowledged = 0;
     let failure = loop {
@@ -218,13 +218,13 @@ async fn a_full_disk_loses_nothing_acknowledged_and_a_restart_with_room_goes_on(
     drop(log);
 
     fs::remove_file(&filler).unwrap();
-    let (mut log, _) = LogStore::open(&folder, &LogOptions::default()).await.unwrap();
+    let (mut log, _) = LogStore::open(&directory, &LogOptions::default()).await.unwrap();
     let found = texts(&mut log).await.len() as u64;
     assert!(found >= acknowledged, "{found} entries found, {acknowledged} were acknowledged");
     append(&mut log, [entry(found + 1, "after")]).await.unwrap();
     drop(log);
 
-    let (mut log, cut) = LogStore::open(&folder, &LogOptions::default()).await.unwrap();
+    let (mut log, cut) = LogStore::open(&directory, &LogOptions::default()).await.unwrap();
     assert_eq!((texts(&mut log).await.len() as u64, cut.len()), (found + 1, 0));
 }
 

@@ -1,26 +1,26 @@
 //! The zeros that pad an open log behind its last record, and how recovery treats them.
 
 use kunci_harness::log_store::{append, copy_of, entry, log_files, small_files, texts, vote};
-use kunci_replica::data_folder::FolderError;
+use kunci_replica::data_directory::DirectoryError;
 use kunci_replica::log_store::{LogOptions, LogStore};
 use openraft::storage::RaftLogStorage;
 use std::fs;
 use std::path::Path;
 
-fn lengths(folder: &Path) -> Vec<u64> {
-    log_files(folder).iter().map(|file| fs::metadata(file).unwrap().len()).collect()
+fn lengths(directory: &Path) -> Vec<u64> {
+    log_files(directory).iter().map(|file| fs::metadata(file).unwrap().len()).collect()
 }
 
 #[tokio::test]
 async fn only_the_last_file_of_an_open_log_is_padded_and_a_start_cuts_that_without_a_word() {
-    let folder = tempfile::tempdir().unwrap();
-    let (mut log, _) = LogStore::open(folder.path(), &small_files()).await.unwrap();
+    let directory = tempfile::tempdir().unwrap();
+    let (mut log, _) = LogStore::open(directory.path(), &small_files()).await.unwrap();
     for index in 1..=12 {
         append(&mut log, [entry(index, "text")]).await.unwrap();
     }
-    let (killed, bytes) = (copy_of(folder.path()), log.bytes_on_disk().unwrap());
+    let (killed, bytes) = (copy_of(directory.path()), log.bytes_on_disk().unwrap());
     drop(log);
-    let closed = lengths(folder.path());
+    let closed = lengths(directory.path());
     assert_eq!(closed.iter().sum::<u64>(), bytes);
     assert_eq!(lengths(killed.path()), [closed[0], closed[1], 4096]);
 
@@ -33,8 +33,8 @@ async fn only_the_last_file_of_an_open_log_is_padded_and_a_start_cuts_that_witho
 /// Returns a log directory as a killed node leaves it, and the offsets at which its last record begins and ends. That record is
 /// an entry with `text` whose checksum ends in the byte `wanted`, or a vote if `wanted` is `None`.
 async fn killed_after(wanted: Option<u8>, text: &str) -> (tempfile::TempDir, usize, usize) {
-    let folder = tempfile::tempdir().unwrap();
-    let (mut log, _) = LogStore::open(folder.path(), &LogOptions::default()).await.unwrap();
+    let directory = tempfile::tempdir().unwrap();
+    let (mut log, _) = LogStore::open(directory.path(), &LogOptions::default()).await.unwrap();
     for index in 1.. {
         log.sync().await.unwrap();
         let start = log.bytes_on_disk().unwrap() as usize;
@@ -43,9 +43,9 @@ async fn killed_after(wanted: Option<u8>, text: &str) -> (tempfile::TempDir, usi
             None => log.save_vote(&vote(1)).await.unwrap(),
         }
         let end = log.bytes_on_disk().unwrap() as usize;
-        let content = fs::read(&log_files(folder.path())[0]).unwrap();
+        let content = fs::read(&log_files(directory.path())[0]).unwrap();
         if content.len() > end + 4 && wanted.is_none_or(|wanted| content[end - 1] == wanted) {
-            return (copy_of(folder.path()), start, end);
+            return (copy_of(directory.path()), start, end);
         }
     }
     unreachable!("some checksum ends with each byte")
@@ -58,18 +58,18 @@ async fn a_flipped_bit_in_the_last_record_before_the_padding_refuses_to_open() {
     // In a long record, recovery doesn't search for the flipped bit. Only the rest of the checksum shows the damage.
     let long = "text".repeat(70);
     for (wanted, text) in [(None, ""), (Some(0), "text"), (Some(0xff), "text"), (Some(0), &long)] {
-        let (folder, start, end) = killed_after(wanted, text).await;
+        let (directory, start, end) = killed_after(wanted, text).await;
         // The file `synced`, which says how far the log was synced, may lag behind the record, so recovery can't rely on it.
-        fs::remove_file(folder.path().join("synced")).unwrap();
-        let file = log_files(folder.path()).remove(0);
+        fs::remove_file(directory.path().join("synced")).unwrap();
+        let file = log_files(directory.path()).remove(0);
         let content = fs::read(&file).unwrap();
         for bit in start * 8..end * 8 {
             let mut flipped = content.clone();
             flipped[bit / 8] ^= 1 << (bit % 8);
             fs::write(&file, &flipped).unwrap();
-            let refused = LogStore::open(folder.path(), &LogOptions::default()).await.err();
+            let refused = LogStore::open(directory.path(), &LogOptions::default()).await.err();
             assert!(
-                matches!(refused, Some(FolderError::LogDamaged { .. })),
+                matches!(refused, Some(DirectoryError::LogDamaged { .. })),
                 "{wanted:?}, bit {}: {refused:?}",
                 bit - start * 8
             );
@@ -87,11 +87,11 @@ async fn a_last_record_whose_next_sector_is_still_padding_is_cut() {
     // In some of these records the lost byte has only one bit set, so the loss looks like a flipped bit.
     let lacks_one_byte = (0..64).map(|index| (fills_sector + 1, index));
     for (length, index) in ends_anywhere.chain(lacks_one_byte) {
-        let folder = tempfile::tempdir().unwrap();
-        let (mut log, _) = LogStore::open(folder.path(), &LogOptions::default()).await.unwrap();
+        let directory = tempfile::tempdir().unwrap();
+        let (mut log, _) = LogStore::open(directory.path(), &LogOptions::default()).await.unwrap();
         let start = log.bytes_on_disk().unwrap();
         append(&mut log, [entry(index, &"x".repeat(length))]).await.unwrap();
-        let killed = copy_of(folder.path());
+        let killed = copy_of(directory.path());
         let file = log_files(killed.path()).remove(0);
         let mut content = fs::read(&file).unwrap();
         let lacking_bits: u32 = content[512..].iter().map(|byte| byte.count_ones()).sum();

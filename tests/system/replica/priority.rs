@@ -5,8 +5,8 @@ use kunci_core::command::{Acquire, Command, RaiseRevision};
 use kunci_harness::commands::{acquire, grant, granted, held};
 use kunci_harness::replica::{endpoint, log, until};
 use kunci_replica::{
-    AgreementSettings, ChangeRefused, Lead, Member, OpenError, PeerEndpoint, PeerSecurity, PrioritySettings,
-    Removal, Replica, ReplicaConfig,
+    ChangeRefused, Lead, Member, OpenError, PeerEndpoint, PeerSecurity, PrioritySettings, Removal, Replica,
+    ReplicaConfig, ReplicationSettings,
 };
 use kunci_types::{Metadata, NodeId, Revision};
 use std::time::Duration;
@@ -14,7 +14,7 @@ use std::time::Duration;
 /// The addresses and directories of some nodes.
 struct Machines {
     peers: Vec<String>,
-    folder: tempfile::TempDir,
+    directory: tempfile::TempDir,
     preempt_after: Option<Duration>,
 }
 
@@ -26,7 +26,7 @@ impl Machines {
             taken.push(endpoint().await);
         }
         let peers = taken.into_iter().map(|(_, member)| member.peer).collect();
-        Self { peers, folder: tempfile::tempdir().unwrap(), preempt_after: None }
+        Self { peers, directory: tempfile::tempdir().unwrap(), preempt_after: None }
     }
 
     /// The configuration of the machine with this number, from 1. Its `peers` are the machines whose numbers are in `among`.
@@ -38,11 +38,11 @@ impl Machines {
         };
         let member = Member { peer: self.peers[number - 1].clone(), ..Member::default() };
         ReplicaConfig {
-            agreement: AgreementSettings::Priority(settings),
+            replication: ReplicationSettings::Priority(settings),
             snapshot_every_bytes: 4 << 10,
             entries_kept: 4,
             entries_purged_min: 1,
-            ..ReplicaConfig::new(self.folder.path().join(number.to_string()), member)
+            ..ReplicaConfig::new(self.directory.path().join(number.to_string()), member)
         }
     }
 
@@ -80,7 +80,7 @@ async fn start(config: ReplicaConfig) -> Result<Replica, OpenError> {
     if Replica::has_identity(&config.data) {
         return Replica::open(config, endpoint).await;
     }
-    let invited = endpoint.invitation(&config.member, config.agreement.peers()).await;
+    let invited = endpoint.invitation(&config.member, config.replication.peers()).await;
     Replica::join(config, endpoint, invited).await
 }
 
@@ -200,18 +200,18 @@ async fn members_change_by_settings_one_node_at_a_time() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_folder_keeps_its_agreement_and_its_place() {
+async fn a_directory_keeps_its_replication_mode_and_its_place() {
     let machines = Machines::of(3).await;
     machines.form(1, None).await.stop().await;
     let refusal = async |config| start(config).await.err().unwrap().to_string();
 
     let as_quorum =
-        refusal(ReplicaConfig { agreement: AgreementSettings::Quorum, ..machines.config(1) }).await;
+        refusal(ReplicaConfig { replication: ReplicationSettings::Quorum, ..machines.config(1) }).await;
     let moved = refusal(machines.config_among(1, &[2, 1, 3])).await;
     let left_out = refusal(machines.config_among(1, &[2, 3])).await;
 
     assert!(
-        as_quorum.contains("with agreement priority, and this node is started with quorum"),
+        as_quorum.contains("with replication mode priority, and this node is started with quorum"),
         "{as_quorum}"
     );
     assert!(moved.contains("holds node 1, and --peers has this node in place 2"), "{moved}");
@@ -219,10 +219,10 @@ async fn a_folder_keeps_its_agreement_and_its_place() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn an_empty_node_with_another_order_or_agreement_takes_no_invitation() {
+async fn an_empty_node_with_another_order_or_replication_takes_no_invitation() {
     let machines = Machines::of(3).await;
     let _first = machines.form(1, None).await;
-    let of_quorum = ReplicaConfig { agreement: AgreementSettings::Quorum, ..machines.config(2) };
+    let of_quorum = ReplicaConfig { replication: ReplicationSettings::Quorum, ..machines.config(2) };
 
     for config in [machines.config_among(2, &[3, 2, 1]), of_quorum] {
         assert!(tokio::time::timeout(Duration::from_secs(1), start(config)).await.is_err());

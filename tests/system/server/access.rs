@@ -486,8 +486,8 @@ async fn the_session_of_a_browser_reads_and_changes_for_the_dashboard_alone() {
 /// A node that other machines can reach is never open by mistake.
 #[tokio::test]
 async fn a_node_that_others_can_reach_wants_proof_whatever_the_mode_is() {
-    let folder = tempfile::tempdir().unwrap();
-    let file = folder.path().join("node-token");
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("node-token");
     let secret = "a secret of thirty-two bytes, or more";
     std::fs::write(&file, secret).unwrap();
     let proof = ProofSettings { must_prove: true, node_token_file: Some(file.clone()) };

@@ -9,7 +9,7 @@ use std::path::Path;
 use std::{fmt, fs};
 
 /// Where the lists are, from the root of the repository.
-pub(super) const FOLDER: &str = "tests/compatibility";
+pub(super) const DIRECTORY: &str = "tests/compatibility";
 
 /// One list as it is in the working tree.
 pub(super) struct NameList(Names);
@@ -69,7 +69,7 @@ pub(super) fn ever_committed(root: &Path) -> anyhow::Result<BTreeMap<String, Nam
     ensure!(!is_shallow, "a shallow clone lacks the earlier lists: run `git fetch --unshallow`");
     // Every version of every list, also on both sides of a merge.
     let log = ["git", "log", "--full-history", "-m", "--root", "--no-renames", "--diff-filter=d", "--raw"];
-    let lists = format!("{FOLDER}/*.txt");
+    let lists = format!("{DIRECTORY}/*.txt");
     let changes = run::line_in(root, &[&log[..], &["--no-abbrev", "--format=", "--", &lists]].concat())?;
     let mut all = BTreeMap::<String, Names>::new();
     for change in changes.lines().filter(|line| line.starts_with(':')) {
@@ -120,15 +120,15 @@ mod tests {
     #[test]
     fn history_remembers_a_struck_line_and_a_deleted_list() {
         let root = std::env::temp_dir().join(format!("kunci-lists-{}", std::process::id()));
-        let folder = root.join(FOLDER);
-        fs::create_dir_all(&folder).unwrap();
+        let directory = root.join(DIRECTORY);
+        fs::create_dir_all(&directory).unwrap();
         let git = |words: &str| {
             let line = format!("git -c user.name=a -c user.email=a@a -c commit.gpgsign=false {words}");
             run::line_in(&root, &Vec::from_iter(line.split(' '))).unwrap();
         };
         git("init --quiet");
         for text in ["a\nb\n", "a\nc\n"] {
-            fs::write(folder.join("flags.txt"), text).unwrap();
+            fs::write(directory.join("flags.txt"), text).unwrap();
             git("add .");
             git("commit --quiet --message=list");
         }

@@ -39,7 +39,7 @@ fn relinked(from: &str, page: &str, texts: &Texts, added: &mut Texts) -> String 
         let ending = if let Some(text) = texts.get(&path) {
             add_file(&path, text, added);
             ".html"
-        } else if add_folder(&path, texts, added) {
+        } else if add_directory(&path, texts, added) {
             "/index.html"
         } else {
             continue;
@@ -62,8 +62,8 @@ fn add_file(path: &str, text: &str, added: &mut Texts) {
 }
 
 /// Adds all files below a directory, and a page that lists them; false if there are none.
-fn add_folder(folder: &str, texts: &Texts, added: &mut Texts) -> bool {
-    let (prefix, mut list) = (format!("{folder}/"), String::new());
+fn add_directory(directory: &str, texts: &Texts, added: &mut Texts) -> bool {
+    let (prefix, mut list) = (format!("{directory}/"), String::new());
     for (path, text) in texts {
         if let Some(name) = path.strip_prefix(&prefix).map(escaped) {
             add_file(path, text, added);
@@ -97,7 +97,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn links_to_a_file_and_a_folder_lead_to_pages_that_show_them_and_nothing_else_is_added() {
+    fn links_to_a_file_and_a_directory_lead_to_pages_that_show_them_and_nothing_else_is_added() {
         let repository = texts(&[("src/a.rs", "Vec<u8>"), ("examples/b/c.sh", ""), ("unlinked.txt", "")]);
         let page = r##"<a href="../src/a.rs#L1"><a href="../examples/"><a href="#top" id="top">"##;
         let mut site = texts(&[("index.html", "")]);

@@ -9,12 +9,12 @@ use std::path::Path;
 
 /// Every page of HTML below `site`.
 pub(super) fn pages(site: &Path) -> anyhow::Result<Texts> {
-    let (mut pages, mut folders) = (Texts::new(), vec![site.to_owned()]);
-    while let Some(folder) = folders.pop() {
-        for entry in fs::read_dir(&folder).with_context(|| format!("read {}", folder.display()))? {
+    let (mut pages, mut directories) = (Texts::new(), vec![site.to_owned()]);
+    while let Some(directory) = directories.pop() {
+        for entry in fs::read_dir(&directory).with_context(|| format!("read {}", directory.display()))? {
             let path = entry?.path();
             if path.is_dir() {
-                folders.push(path);
+                directories.push(path);
             } else if path.extension().is_some_and(|extension| extension == "html") {
                 pages.insert(
                     path.strip_prefix(site)?.to_string_lossy().into_owned(),

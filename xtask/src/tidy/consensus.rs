@@ -24,7 +24,7 @@ mod tests {
     use super::super::tests::check;
 
     #[test]
-    fn the_library_is_found_outside_its_folder() {
+    fn the_library_is_found_outside_its_directory() {
         let text = "//! Head.\nuse openraft::Raft;\n";
         assert_eq!(check("crates/replica/src/requests/batcher.rs", text).len(), 1);
         assert!(check("crates/replica/src/quorum/log.rs", text).is_empty());

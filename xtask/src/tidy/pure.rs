@@ -13,8 +13,8 @@ const ATTRIBUTES: [(&str, &str); 2] = [
 ];
 
 pub(super) fn findings(file: &TextFile, source: &RustSource) -> Vec<Finding> {
-    let folder = file.path.split_once("/src/").map_or("", |(folder, _)| folder);
-    if !is_in_crate(&file.path, &CRATES) || folder.is_empty() {
+    let directory = file.path.split_once("/src/").map_or("", |(directory, _)| directory);
+    if !is_in_crate(&file.path, &CRATES) || directory.is_empty() {
         return Vec::new();
     }
     let finding = |line: usize, text: String| Finding { path: file.path.clone(), line, text };
@@ -25,7 +25,7 @@ pub(super) fn findings(file: &TextFile, source: &RustSource) -> Vec<Finding> {
             finding(line, "`async` in a pure crate: data in, data out; whoever hosts it waits".to_owned())
         })
         .collect();
-    if file.path == format!("{folder}/src/lib.rs") {
+    if file.path == format!("{directory}/src/lib.rs") {
         let missing = ATTRIBUTES.iter().filter(|(attribute, _)| !source.code.contains(attribute));
         findings
             .extend(missing.map(|(attribute, why)| finding(1, format!("`{attribute}` is missing: {why}"))));

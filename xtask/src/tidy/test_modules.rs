@@ -9,9 +9,9 @@ pub(super) fn findings(files: &[TextFile]) -> Vec<Finding> {
         .filter(|file| file.path.ends_with("/tests/main.rs") || file.path == "tests/system/main.rs");
     let mut findings = Vec::new();
     for root in roots {
-        let folder = root.path.trim_end_matches("main.rs");
+        let directory = root.path.trim_end_matches("main.rs");
         for file in files.iter().filter(|file| file.path != root.path) {
-            let Some(module) = module_in(folder, &file.path) else { continue };
+            let Some(module) = module_in(directory, &file.path) else { continue };
             if !root.text.lines().any(|line| line == format!("mod {module};")) {
                 let text = format!("its tests never run: add `mod {module};` to {}", root.path);
                 findings.push(Finding { path: file.path.clone(), line: 1, text });
@@ -21,9 +21,9 @@ pub(super) fn findings(files: &[TextFile]) -> Vec<Finding> {
     findings
 }
 
-/// The name of the module that this file is, if it is one directly in `folder`.
-fn module_in<'a>(folder: &str, path: &'a str) -> Option<&'a str> {
-    let name = path.strip_prefix(folder)?.strip_suffix(".rs")?;
+/// The name of the module that this file is, if it is one directly in `directory`.
+fn module_in<'a>(directory: &str, path: &'a str) -> Option<&'a str> {
+    let name = path.strip_prefix(directory)?.strip_suffix(".rs")?;
     Some(name.strip_suffix("/mod").unwrap_or(name)).filter(|name| !name.contains('/'))
 }
 

@@ -5,7 +5,7 @@ use super::source::RustSource;
 use crate::repo::TextFile;
 
 /// Directories that only one machine has. Split in two, so that this file passes its own rule.
-const MACHINE_FOLDERS: [&str; 3] = [concat!("/", "work/"), concat!("/", "root/"), concat!("/", "home/")];
+const MACHINE_DIRECTORIES: [&str; 3] = [concat!("/", "work/"), concat!("/", "root/"), concat!("/", "home/")];
 
 /// Marks of unfinished work.
 const MARKS: [&str; 3] = [concat!("TO", "DO"), concat!("FIX", "ME"), concat!("X", "XX")];
@@ -14,10 +14,10 @@ pub(super) fn findings(file: &TextFile) -> Vec<Finding> {
     let finding = |line: usize, text: String| Finding { path: file.path.clone(), line, text };
     let mut findings = Vec::new();
     for (index, line) in file.text.lines().enumerate() {
-        if let Some(folder) = MACHINE_FOLDERS.iter().find(|folder| has_path(line, folder)) {
+        if let Some(directory) = MACHINE_DIRECTORIES.iter().find(|directory| has_path(line, directory)) {
             findings.push(finding(
                 index + 1,
-                format!("a path under {folder} is one machine's: make it relative"),
+                format!("a path under {directory} is one machine's: make it relative"),
             ));
         }
     }
@@ -37,9 +37,9 @@ pub(super) fn findings(file: &TextFile) -> Vec<Finding> {
     findings
 }
 
-/// Whether an absolute path begins with `folder` in this line.
-fn has_path(line: &str, folder: &str) -> bool {
-    line.match_indices(folder).any(|(at, _)| {
+/// Whether an absolute path begins with `directory` in this line.
+fn has_path(line: &str, directory: &str) -> bool {
+    line.match_indices(directory).any(|(at, _)| {
         let before = line[..at].chars().next_back();
         before.is_none_or(|c| !(c.is_alphanumeric() || "._-/})*~".contains(c)))
     })
@@ -61,15 +61,15 @@ mod tests {
 
     #[test]
     fn a_path_of_one_machine_is_found_in_any_file() {
-        let line = format!("see `{}main/x`", MACHINE_FOLDERS[0]);
+        let line = format!("see `{}main/x`", MACHINE_DIRECTORIES[0]);
 
         assert_eq!(check("docs/a.md", &line).len(), 1);
-        assert_eq!(check("a.toml", &format!("x = \"{}y\"", MACHINE_FOLDERS[1])).len(), 1);
+        assert_eq!(check("a.toml", &format!("x = \"{}y\"", MACHINE_DIRECTORIES[1])).len(), 1);
     }
 
     #[test]
     fn the_same_words_inside_another_path_pass() {
-        let line = format!("docs{0}a.md https://example.org{0}x ${{dir}}{0}y", MACHINE_FOLDERS[0]);
+        let line = format!("docs{0}a.md https://example.org{0}x ${{dir}}{0}y", MACHINE_DIRECTORIES[0]);
 
         assert_eq!(check("docs/a.md", &line), [""; 0]);
     }

@@ -34,7 +34,7 @@ pub(crate) struct AuditArgs {
     data: PathBuf,
     /// The directory of the audit log, if it isn't the data directory. Also: KUNCI_AUDIT_DIR, or its alias KUNCI_AUDIT_FOLDER
     #[arg(long = "dir", visible_alias = "folder", value_name = "DIR")]
-    folder: Option<PathBuf>,
+    directory: Option<PathBuf>,
     /// Only records of resources whose name begins with this.
     #[arg(long, value_name = "PREFIX", allow_hyphen_values = true, conflicts_with = "resource")]
     prefix: Option<String>,
@@ -85,10 +85,10 @@ impl AuditArgs {
 
     /// The directory of the audit log: from the flag, else from the environment, else the data directory.
     fn directory(&self) -> Result<PathBuf, Failure> {
-        if let Some(directory) = &self.folder {
+        if let Some(directory) = &self.directory {
             return Ok(directory.clone());
         }
-        let given = GivenValue::from_environment(Setting::AuditFolder, |name| std::env::var_os(name));
+        let given = GivenValue::from_environment(Setting::AuditDirectory, |name| std::env::var_os(name));
         let given = given.map_err(|error| Failure::usage(error.to_string()))?;
         Ok(given.map_or_else(|| self.data.clone(), |given| given.text.into()))
     }
@@ -128,24 +128,25 @@ fn past_time(text: &str) -> Result<u64, String> {
 
 /// Prints the records, or who held a resource.
 pub(crate) fn run(args: &AuditArgs, output: &Output) -> Result<Exit, Failure> {
-    let folder = &args.directory()?;
-    let places = files_of(folder).map_err(|error| unreadable(folder, &error))?;
+    let directory = &args.directory()?;
+    let places = files_of(directory).map_err(|error| unreadable(directory, &error))?;
     if places.is_empty() {
         let text = format!(
             "there is no audit log in {}: name the data directory of a node with --data, or the directory of its audit log with \
              --dir",
-            folder.display()
+            directory.display()
         );
         return Err(Failure::usage(text));
     }
     if let Some(resource) = &args.held {
         return held::run(&places, resource, args.at.unwrap_or_else(now_ms), output)
-            .map_err(|error| unreadable(folder, &error))?;
+            .map_err(|error| unreadable(directory, &error))?;
     }
     let sought = args.sought();
-    let failed = |error: io::Error| unreadable(folder, &error);
+    let failed = |error: io::Error| unreadable(directory, &error);
     // The file is opened before the older ones are read, so that no record is missed in between.
-    let mut following = args.follow.then(|| follow::Following::begin(folder)).transpose().map_err(failed)?;
+    let mut following =
+        args.follow.then(|| follow::Following::begin(directory)).transpose().map_err(failed)?;
     let places = following.as_ref().map_or(places.clone(), |following| following.before(&places));
     match args.last {
         Some(last) => {
@@ -177,6 +178,6 @@ pub(crate) fn run(args: &AuditArgs, output: &Output) -> Result<Exit, Failure> {
     Ok(Exit::Done)
 }
 
-fn unreadable(folder: &Path, error: &io::Error) -> Failure {
-    Failure::new(Exit::Refused, format!("read the audit log in {}: {error}", folder.display()))
+fn unreadable(directory: &Path, error: &io::Error) -> Failure {
+    Failure::new(Exit::Refused, format!("read the audit log in {}: {error}", directory.display()))
 }

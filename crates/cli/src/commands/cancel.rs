@@ -1,10 +1,10 @@
 //! `kunci cancel`.
 
 use crate::exit::{Exit, Failure};
-use crate::flags::{AskArgs, PatienceArgs};
+use crate::flags::{AskArgs, RetryArgs};
 use crate::names;
 use crate::output::{Output, card};
-use crate::trouble::patiently;
+use crate::trouble::explain_delay;
 use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
 use kunci_api::{CancelAnswer, Cancelled};
@@ -23,7 +23,7 @@ pub(crate) struct CancelArgs {
     #[arg(long, value_name = "ID", allow_hyphen_values = true)]
     pub(crate) request_id: String,
     #[command(flatten)]
-    pub(crate) retry: PatienceArgs,
+    pub(crate) retry: RetryArgs,
     #[command(flatten)]
     pub(crate) ask: AskArgs,
 }
@@ -35,8 +35,8 @@ pub(crate) async fn run(args: &CancelArgs, output: &Output) -> Result<Exit, Fail
         owner: names::read("clientId", Owner::parse(&args.owner))?,
         request_id: names::read("requestId", RequestId::parse(&args.request_id))?,
     };
-    let (patience, calls) = (args.retry.patience, args.ask.calls(args.retry.patience)?);
-    let answer = patiently(&calls, patience, output, calls.cancel(resource, cancelled)).await?;
+    let (retry_timeout, calls) = (args.retry.retry_timeout, args.ask.calls(args.retry.retry_timeout)?);
+    let answer = explain_delay(&calls, retry_timeout, output, calls.cancel(resource, cancelled)).await?;
     output.answer(&answer, |answer| human_form(&args.resource, answer))?;
     Ok(Exit::Done)
 }

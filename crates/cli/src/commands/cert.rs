@@ -56,7 +56,7 @@ struct CaArgs {
     #[arg(long, default_value_t = 3_650, value_parser = clap::value_parser!(u32).range(1..=DAYS_MAX), value_name = "N")]
     days: u32,
     #[command(flatten)]
-    place: CertFolder,
+    place: CertDirectory,
 }
 
 #[derive(Debug, Args)]
@@ -90,15 +90,15 @@ struct IssueArgs {
     #[arg(long)]
     replace: bool,
     #[command(flatten)]
-    place: CertFolder,
+    place: CertDirectory,
 }
 
 /// Where files are, and the form of the answer.
 #[derive(Debug, Args)]
-struct CertFolder {
+struct CertDirectory {
     /// The directory of ca.pem and ca.key, and of the new files.
     #[arg(long = "dir", visible_alias = "folder", default_value = ".", value_name = "DIR")]
-    folder: PathBuf,
+    directory: PathBuf,
     /// Print what was made as JSON.
     #[arg(long)]
     json: bool,
@@ -123,7 +123,7 @@ pub(crate) fn run(args: &CertArgs, output: &Output) -> Result<Exit, Failure> {
         CertCommand::Cluster(args) => cluster::run(args, output),
         CertCommand::Ca(args) => {
             let made = Authority::make(args.days).map_err(|error| cannot_make(&error))?;
-            keep(&args.place.folder, "ca", &made, Existing::Kept, output)
+            keep(&args.place.directory, "ca", &made, Existing::Kept, output)
         }
         CertCommand::Node(args) => {
             let names = CertifiedNames::of_node(args.id, &args.host).map_err(unusable)?;
@@ -140,18 +140,21 @@ pub(crate) fn run(args: &CertArgs, output: &Output) -> Result<Exit, Failure> {
 
 /// Issues a certificate, signed by the certificate authority in the directory.
 fn issue(args: &IssueArgs, file: &str, names: &CertifiedNames, output: &Output) -> Result<Exit, Failure> {
-    let folder = &args.place.folder;
-    let (authority, _) = read_authority(folder, "--dir")?;
+    let directory = &args.place.directory;
+    let (authority, _) = read_authority(directory, "--dir")?;
     let made = authority.issue(names, args.days).map_err(|error| cannot_make(&error))?;
     let existing = if args.replace { Existing::Replaced } else { Existing::Kept };
-    keep(folder, file, &made, existing, output)
+    keep(directory, file, &made, existing, output)
 }
 
 /// The certificate authority in the directory that `flag` names, and its certificate.
-fn read_authority(folder: &Path, flag: &str) -> Result<(Authority, String), Failure> {
-    let (cert, key) = (read(folder, "ca.pem", flag)?, read(folder, "ca.key", flag)?);
+fn read_authority(directory: &Path, flag: &str) -> Result<(Authority, String), Failure> {
+    let (cert, key) = (read(directory, "ca.pem", flag)?, read(directory, "ca.key", flag)?);
     let authority = Authority::read(&cert, &key).map_err(|error| {
-        refused(format!("{}: {error}; expected what `kunci cert ca` made", folder.join("ca.pem").display()))
+        refused(format!(
+            "{}: {error}; expected what `kunci cert ca` made",
+            directory.join("ca.pem").display()
+        ))
     })?;
     Ok((authority, cert))
 }
@@ -181,13 +184,14 @@ struct CertificateJson<'a> {
 
 /// Writes certificate and key, and prints their names.
 fn keep(
-    folder: &Path,
+    directory: &Path,
     name: &str,
     made: &Issued,
     existing: Existing,
     output: &Output,
 ) -> Result<Exit, Failure> {
-    let (cert, key) = (file_in(folder, &format!("{name}.pem")), file_in(folder, &format!("{name}.key")));
+    let (cert, key) =
+        (file_in(directory, &format!("{name}.pem")), file_in(directory, &format!("{name}.key")));
     if existing == Existing::Kept
         && let Some(there) = [&cert, &key].into_iter().find(|file| file.exists())
     {
@@ -198,7 +202,7 @@ fn keep(
         };
         return Err(refused(format!("{} is there already: {what}", there.display())));
     }
-    std::fs::create_dir_all(folder).map_err(|error| cannot_write(folder, &error))?;
+    std::fs::create_dir_all(directory).map_err(|error| cannot_write(directory, &error))?;
     // The key is written first, since a node reloads both when the certificate has changed.
     for (file, text, rights) in [(&key, &made.key, SECRET), (&cert, &made.certificate, PUBLIC)] {
         write(file, text, rights).map_err(|error| cannot_write(file, &error))?;
@@ -218,12 +222,12 @@ fn keep(
 }
 
 /// A file of the directory, as a person would name it.
-fn file_in(folder: &Path, name: &str) -> PathBuf {
-    if folder == Path::new(".") { PathBuf::from(name) } else { folder.join(name) }
+fn file_in(directory: &Path, name: &str) -> PathBuf {
+    if directory == Path::new(".") { PathBuf::from(name) } else { directory.join(name) }
 }
 
-fn read(folder: &Path, name: &str, flag: &str) -> Result<String, Failure> {
-    let file = file_in(folder, name);
+fn read(directory: &Path, name: &str, flag: &str) -> Result<String, Failure> {
+    let file = file_in(directory, name);
     kunci_process::text_file::read_pem(&file).map_err(|error| {
         refused(format!(
             "read {}: {error}; `kunci cert ca` makes it, and {flag} says where it is",

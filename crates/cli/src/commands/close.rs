@@ -3,9 +3,9 @@
 use crate::duration::{as_ms, parse_positive};
 use crate::exit::{CODES, Exit, Failure};
 use crate::federation::warn_unconfirmed;
-use crate::flags::{AskArgs, ClosureScopeArgs, PatienceArgs};
+use crate::flags::{AskArgs, ClosureScopeArgs, RetryArgs};
 use crate::output::Output;
-use crate::trouble::patiently;
+use crate::trouble::explain_delay;
 use crate::{kinds, names};
 use clap::Args;
 use kunci_api::{CloseArguments, CloseRequest};
@@ -39,7 +39,7 @@ pub(crate) struct CloseArgs {
     #[arg(long, value_parser = ClosureId::parse)]
     id: Option<ClosureId>,
     #[command(flatten)]
-    retry: PatienceArgs,
+    retry: RetryArgs,
     #[command(flatten)]
     pub(crate) ask: AskArgs,
 }
@@ -53,8 +53,8 @@ pub(crate) async fn run(args: &CloseArgs, output: &Output) -> Result<Exit, Failu
         reason: names::read("reason", Reason::parse(&args.reason))?,
         close_for: args.close_for.map(as_ms).map(CloseFor::from_ms),
     });
-    let (patience, calls) = (args.retry.patience, args.ask.calls(args.retry.patience)?);
-    let closed = patiently(&calls, patience, output, calls.close_in_cells(&id, &request)).await?;
+    let (retry_timeout, calls) = (args.retry.retry_timeout, args.ask.calls(args.retry.retry_timeout)?);
+    let closed = explain_delay(&calls, retry_timeout, output, calls.close_in_cells(&id, &request)).await?;
     warn_unconfirmed(&closed.unconfirmed_cells, output);
     output.answer(&closed, |closed| kinds::closure(&closed.body.closure))?;
     Ok(Exit::Done)

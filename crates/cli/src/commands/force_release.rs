@@ -1,10 +1,10 @@
 //! `kunci force-release`.
 
 use crate::exit::{Exit, Failure};
-use crate::flags::{AskArgs, PatienceArgs};
+use crate::flags::{AskArgs, RetryArgs};
 use crate::names;
 use crate::output::Output;
-use crate::trouble::patiently;
+use crate::trouble::explain_delay;
 use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
 use kunci_api::{Code, Forced, Invalid};
@@ -26,7 +26,7 @@ pub(crate) struct ForceReleaseArgs {
     #[arg(long, value_name = "TEXT", allow_hyphen_values = true)]
     pub(crate) reason: String,
     #[command(flatten)]
-    pub(crate) retry: PatienceArgs,
+    pub(crate) retry: RetryArgs,
     #[command(flatten)]
     pub(crate) ask: AskArgs,
 }
@@ -37,8 +37,8 @@ pub(crate) async fn run(args: &ForceReleaseArgs, output: &Output) -> Result<Exit
     let token = FencingToken::presented(args.token)
         .map_err(|cause| names::invalid(Invalid::Token { field: "fencingToken".to_owned(), cause }))?;
     let forced = Forced { token, reason: names::read("reason", Reason::parse(&args.reason))? };
-    let (patience, calls) = (args.retry.patience, args.ask.calls(args.retry.patience)?);
-    let body = patiently(&calls, patience, output, calls.force_release(&resource, &forced))
+    let (retry_timeout, calls) = (args.retry.retry_timeout, args.ask.calls(args.retry.retry_timeout)?);
+    let body = explain_delay(&calls, retry_timeout, output, calls.force_release(&resource, &forced))
         .await
         .map_err(refused)?;
     output.answer(&body, |_| format!("{resource}: the lease with token {token} is ended"))?;

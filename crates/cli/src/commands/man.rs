@@ -9,20 +9,22 @@ use std::path::PathBuf;
 #[derive(Debug, Args)]
 pub(crate) struct ManArgs {
     /// The directory; made if it isn't there.
-    pub(crate) folder: PathBuf,
+    pub(crate) directory: PathBuf,
 }
 
 /// Writes one page for `kunci` and one for each command.
 pub(crate) fn run(args: &ManArgs, root: clap::Command, output: &Output) -> Result<Exit, Failure> {
-    let folder = &args.folder;
-    std::fs::create_dir_all(folder)
-        .and_then(|()| clap_mangen::generate_to(with_all_flags(root), folder))
+    let directory = &args.directory;
+    std::fs::create_dir_all(directory)
+        .and_then(|()| clap_mangen::generate_to(with_all_flags(root), directory))
         .map_err(|error| {
-            let text =
-                format!("write manual pages to {}: {error}; name a directory to write to", folder.display());
+            let text = format!(
+                "write manual pages to {}: {error}; name a directory to write to",
+                directory.display()
+            );
             Failure::new(Exit::Refused, text)
         })?;
-    output.say(&format!("read them with: man {}", folder.join("kunci.1").display()));
+    output.say(&format!("read them with: man {}", directory.join("kunci.1").display()));
     Ok(Exit::Done)
 }
 

@@ -3,10 +3,10 @@
 use super::close::derived_id;
 use crate::exit::{CODES, Exit, Failure};
 use crate::federation::warn_unconfirmed;
-use crate::flags::{AskArgs, ClosureScopeArgs, PatienceArgs};
+use crate::flags::{AskArgs, ClosureScopeArgs, RetryArgs};
 use crate::kinds;
 use crate::output::Output;
-use crate::trouble::patiently;
+use crate::trouble::explain_delay;
 use clap::Args;
 use kunci_api::{ClosureBody, access_scope};
 use kunci_client::Error;
@@ -32,7 +32,7 @@ pub(crate) struct OpenArgs {
     #[arg(long, value_parser = ClosureId::parse)]
     id: Option<ClosureId>,
     #[command(flatten)]
-    retry: PatienceArgs,
+    retry: RetryArgs,
     #[command(flatten)]
     pub(crate) ask: AskArgs,
 }
@@ -55,8 +55,8 @@ struct OpenedJson {
 /// Ends the closures of the resource or prefix, and lists the other closures that still overlap it.
 pub(crate) async fn run(args: &OpenArgs, output: &Output) -> Result<Exit, Failure> {
     let scope = args.scope.read()?;
-    let (patience, calls) = (args.retry.patience, args.ask.calls(args.retry.patience)?);
-    let body = patiently(&calls, patience, output, open(&calls, &scope, args.id.as_ref())).await?;
+    let (retry_timeout, calls) = (args.retry.retry_timeout, args.ask.calls(args.retry.retry_timeout)?);
+    let body = explain_delay(&calls, retry_timeout, output, open(&calls, &scope, args.id.as_ref())).await?;
     warn_unconfirmed(&body.unconfirmed_cells, output);
     output.answer(&body, |body| human_form(&scope, body))?;
     Ok(Exit::Done)

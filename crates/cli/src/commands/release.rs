@@ -2,10 +2,10 @@
 
 use crate::duration::{as_ms, human, parse_positive};
 use crate::exit::{Exit, Failure};
-use crate::flags::{AskArgs, PatienceArgs, ProofArgs};
+use crate::flags::{AskArgs, ProofArgs, RetryArgs};
 use crate::names;
 use crate::output::Output;
-use crate::trouble::patiently;
+use crate::trouble::explain_delay;
 use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
 use std::time::Duration;
@@ -23,7 +23,7 @@ pub(crate) struct ReleaseArgs {
     #[arg(long, value_parser = parse_positive, value_name = "DURATION")]
     pub(crate) at_least: Option<Duration>,
     #[command(flatten)]
-    pub(crate) retry: PatienceArgs,
+    pub(crate) retry: RetryArgs,
     #[command(flatten)]
     pub(crate) ask: AskArgs,
 }
@@ -31,14 +31,14 @@ pub(crate) struct ReleaseArgs {
 /// Releases the lock.
 pub(crate) async fn run(args: &ReleaseArgs, output: &Output) -> Result<Exit, Failure> {
     let (resource, proof) = (names::resource(&args.resource)?, args.proof.read(&args.resource)?);
-    let (patience, calls) = (args.retry.patience, args.ask.calls(args.retry.patience)?);
+    let (retry_timeout, calls) = (args.retry.retry_timeout, args.ask.calls(args.retry.retry_timeout)?);
     let releasing = async {
         match args.at_least {
             Some(at_least) => calls.release_and_stay_closed(resource, proof, at_least).await,
             None => calls.release(resource, proof).await,
         }
     };
-    let body = patiently(&calls, patience, output, releasing).await?;
+    let body = explain_delay(&calls, retry_timeout, output, releasing).await?;
     output.answer(&body, |body| match args.at_least.map(as_ms).map(human) {
         _ if body.already => format!("{} was released before", args.resource),
         Some(at_least) => format!("{} released, and closed until {at_least} after its grant", args.resource),

@@ -2,10 +2,10 @@
 
 use crate::duration::{as_ms, human, parse_positive};
 use crate::exit::{Exit, Failure};
-use crate::flags::{AskArgs, PatienceArgs, ProofArgs};
+use crate::flags::{AskArgs, ProofArgs, RetryArgs};
 use crate::names;
 use crate::output::{Output, card};
-use crate::trouble::patiently;
+use crate::trouble::explain_delay;
 use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
 use kunci_api::{RenewBody, Renewed};
@@ -24,7 +24,7 @@ pub(crate) struct RenewArgs {
     #[arg(long, value_parser = parse_positive, value_name = "DURATION")]
     pub(crate) ttl: Option<Duration>,
     #[command(flatten)]
-    pub(crate) retry: PatienceArgs,
+    pub(crate) retry: RetryArgs,
     #[command(flatten)]
     pub(crate) ask: AskArgs,
 }
@@ -36,8 +36,8 @@ pub(crate) async fn run(args: &RenewArgs, output: &Output) -> Result<Exit, Failu
         proof: args.proof.read(&args.resource)?,
         ttl: args.ttl.map(|ttl| Ttl::from_ms(as_ms(ttl))),
     };
-    let (patience, calls) = (args.retry.patience, args.ask.calls(args.retry.patience)?);
-    let body = patiently(&calls, patience, output, calls.renew(renewed)).await?;
+    let (retry_timeout, calls) = (args.retry.retry_timeout, args.ask.calls(args.retry.retry_timeout)?);
+    let body = explain_delay(&calls, retry_timeout, output, calls.renew(renewed)).await?;
     output.answer(&body, |body| human_form(&args.resource, body))?;
     Ok(Exit::Done)
 }

@@ -3,10 +3,10 @@
 use crate::duration::human;
 use crate::exit::{CODES, Exit, Failure};
 use crate::federation::OneCellArgs;
-use crate::flags::{AskArgs, PatienceArgs};
+use crate::flags::{AskArgs, RetryArgs};
 use crate::names;
 use crate::output::{Form, Output, card, or_dash, quoted, table, table_with_extras};
-use crate::trouble::patiently;
+use crate::trouble::explain_delay;
 use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, Subcommand};
 use kunci_api::{Code, Invalid, ListedSessionBody, SessionLeaseBody, SessionStatusBody};
@@ -71,7 +71,7 @@ struct EndArgs {
     #[arg(long, value_name = "TEXT", allow_hyphen_values = true)]
     reason: String,
     #[command(flatten)]
-    retry: PatienceArgs,
+    retry: RetryArgs,
     #[command(flatten)]
     ask: AskArgs,
 }
@@ -151,9 +151,9 @@ async fn show(args: &ShowArgs, output: &Output) -> Result<(), Failure> {
 
 async fn end(args: &EndArgs, output: &Output) -> Result<(), Failure> {
     let reason = names::read("reason", Reason::parse(&args.reason))?;
-    let (patience, calls) = (args.retry.patience, args.ask.calls(args.retry.patience)?);
+    let (retry_timeout, calls) = (args.retry.retry_timeout, args.ask.calls(args.retry.retry_timeout)?);
     let ending = calls.force_end_session(args.id, &reason);
-    let body = patiently(&calls, patience, output, ending).await.map_err(refused)?;
+    let body = explain_delay(&calls, retry_timeout, output, ending).await.map_err(refused)?;
     output.answer(&body, |_| format!("session {} is ended, with all its leases", args.id))
 }
 

@@ -3,10 +3,10 @@
 use super::acquire::grant_card;
 use crate::duration::parse_positive;
 use crate::exit::{CODES, Exit, Failure};
-use crate::flags::{AskArgs, LeaseIdArgs, PatienceArgs};
+use crate::flags::{AskArgs, LeaseIdArgs, RetryArgs};
 use crate::names;
 use crate::output::{Output, quoted};
-use crate::trouble::patiently;
+use crate::trouble::explain_delay;
 use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
 use kunci_client::NextHolder;
@@ -43,7 +43,7 @@ pub(crate) struct TransferLeaseArgs {
     #[arg(long, value_name = "ID", allow_hyphen_values = true)]
     request_id: Option<String>,
     #[command(flatten)]
-    retry: PatienceArgs,
+    retry: RetryArgs,
     #[command(flatten)]
     pub(crate) ask: AskArgs,
 }
@@ -61,8 +61,9 @@ pub(crate) async fn run(args: &TransferLeaseArgs, output: &Output) -> Result<Exi
     if let Some(request_id) = &args.request_id {
         next = next.request_id(request_id);
     }
-    let (patience, calls) = (args.retry.patience, args.ask.calls(args.retry.patience)?);
-    let grant = patiently(&calls, patience, output, calls.transfer_to(resource, lease_id, next)).await?;
+    let (retry_timeout, calls) = (args.retry.retry_timeout, args.ask.calls(args.retry.retry_timeout)?);
+    let grant =
+        explain_delay(&calls, retry_timeout, output, calls.transfer_to(resource, lease_id, next)).await?;
     let title = format!("{} is transferred to {}", args.resource, quoted(&args.to));
     // Unlike `acquire`, this keeps a lease whose id couldn't be printed: a release would give the lock to a waiter, which a
     // transfer is meant to prevent.

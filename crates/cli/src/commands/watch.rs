@@ -26,7 +26,7 @@ pub(crate) struct WatchArgs {
         long = "retry-timeout", visible_alias = "patience", default_value = "30s",
         value_parser = parse, value_name = "DURATION"
     )]
-    pub(crate) patience: Duration,
+    pub(crate) retry_timeout: Duration,
     #[command(flatten)]
     cell: OneCellArgs,
     #[command(flatten)]
@@ -80,7 +80,7 @@ pub(crate) async fn run(args: &WatchArgs, output: &Output) -> Result<Exit, Failu
             Ok(Watched::Interrupted(why)) => why,
             Err(error) => return Err(refusal(error.into(), watch.last_seen())),
         };
-        if boot_now().plus(Watch::PAUSE).since(failing_since) >= args.patience {
+        if boot_now().plus(Watch::PAUSE).since(failing_since) >= args.retry_timeout {
             return Err(Failure::new(Exit::Unavailable, format!("{why}; {CHECK}")));
         }
         if !has_said {

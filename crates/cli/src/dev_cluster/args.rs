@@ -1,10 +1,10 @@
 //! The arguments of `kunci dev-cluster`.
 
-use crate::flags::agreement;
+use crate::flags::replication;
 use clap::Args;
 use kunci_server::config::ValueKind;
-use kunci_server::protocols::OpenDoors;
-use kunci_types::AgreementName;
+use kunci_server::protocols::EnabledProtocols;
+use kunci_types::ReplicationMode;
 use std::path::PathBuf;
 
 /// `kunci dev-cluster`.
@@ -14,9 +14,9 @@ pub(crate) struct DevClusterArgs {
     /// The replication mode: quorum, or priority, where one running node is enough and a lock may get two holders.
     #[arg(
         long = "replication", visible_alias = "agreement", default_value = "quorum",
-        value_parser = agreement, value_name = "WORD"
+        value_parser = replication, value_name = "WORD"
     )]
-    pub(crate) agreement: AgreementName,
+    pub(crate) replication: ReplicationMode,
     /// How many nodes: 1 to 9, and 2 to 8 with --replication priority.
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..=9), value_name = "N")]
     pub(crate) nodes: u16,
@@ -30,8 +30,8 @@ pub(crate) struct DevClusterArgs {
     #[arg(long, default_value_t = 7400, value_parser = clap::value_parser!(u16).range(1..), value_name = "PORT")]
     pub(crate) base_port: u16,
     /// The protocols that clients may speak, with commas between them: http, native, redis, etcd, zookeeper.
-    #[arg(long = "protocols", visible_alias = "doors", default_value_t, value_parser = doors, value_name = "PROTOCOL,…")]
-    pub(crate) doors: OpenDoors,
+    #[arg(long = "protocols", visible_alias = "doors", default_value_t, value_parser = protocols, value_name = "PROTOCOL,…")]
+    pub(crate) protocols: EnabledProtocols,
     /// Let the Redis protocol accept FLUSHDB and FLUSHALL, which test suites send.
     #[arg(long)]
     pub(crate) redis_flush: bool,
@@ -43,6 +43,6 @@ pub(crate) struct DevClusterArgs {
     pub(crate) redis_service_names: Option<String>,
 }
 
-fn doors(text: &str) -> Result<OpenDoors, String> {
-    OpenDoors::parse(text).ok_or_else(|| format!("expected {}", ValueKind::Doors.expected()))
+fn protocols(text: &str) -> Result<EnabledProtocols, String> {
+    EnabledProtocols::parse(text).ok_or_else(|| format!("expected {}", ValueKind::Protocols.expected()))
 }

@@ -55,7 +55,7 @@ async fn form_cluster(nodes: &[NodeLayout], output: &Output) -> Result<ClusterBo
         nodes: Target::find(Some(&addresses(nodes)), None)?,
         admin_token_file: None,
         token_floor: None,
-        patience: STEP_WITHIN,
+        retry_timeout: STEP_WITHIN,
         within: STEP_WITHIN,
     };
     let mut cluster = wanted.form(output).await?;

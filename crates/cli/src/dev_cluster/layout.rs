@@ -3,8 +3,8 @@
 use super::args::DevClusterArgs;
 use crate::exit::{Exit, Failure};
 use kunci_server::config::PEERS_MAX;
-use kunci_server::protocols::OpenDoors;
-use kunci_types::AgreementName;
+use kunci_server::protocols::EnabledProtocols;
+use kunci_types::ReplicationMode;
 use std::io::ErrorKind;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::path::{Path, PathBuf};
@@ -22,9 +22,9 @@ const LOG_END_BYTES: usize = 2_000;
 #[derive(Debug)]
 pub(super) struct Layout {
     /// `DIR`.
-    pub(super) folder: PathBuf,
+    pub(super) directory: PathBuf,
     base_port: u16,
-    agreement: AgreementName,
+    replication: ReplicationMode,
     nodes: Vec<NodeLayout>,
     nodes_per_cell: usize,
 }
@@ -34,10 +34,10 @@ pub(super) struct Layout {
 pub(super) struct NodeLayout {
     /// Its number, from 0.
     pub(super) index: usize,
-    folder: PathBuf,
+    directory: PathBuf,
     port: u16,
     /// The protocols that its clients may speak.
-    pub(super) doors: OpenDoors,
+    pub(super) protocols: EnabledProtocols,
     /// Whether its Redis clients may delete all keys.
     pub(super) redis_flush: bool,
     /// The Redis keys for which it answers as one of Redlock's servers.
@@ -59,17 +59,17 @@ impl NodeLayout {
 
     /// Its data directory. It is apart from pid and log, so that it holds only the node's data.
     pub(super) fn data(&self) -> PathBuf {
-        self.folder.join("data")
+        self.directory.join("data")
     }
 
     /// The file with its process id, while it runs.
     pub(super) fn pid_file(&self) -> PathBuf {
-        self.folder.join("pid")
+        self.directory.join("pid")
     }
 
     /// Its log.
     pub(super) fn log(&self) -> PathBuf {
-        self.folder.join("log")
+        self.directory.join("log")
     }
 
     /// The last lines of its log.
@@ -92,11 +92,13 @@ impl Layout {
                 args.base_port
             )));
         }
-        if args.agreement == AgreementName::Priority && !(2..=PEERS_MAX).contains(&usize::from(args.nodes)) {
+        if args.replication == ReplicationMode::Priority
+            && !(2..=PEERS_MAX).contains(&usize::from(args.nodes))
+        {
             let text = format!("--nodes {}: a priority cluster has 2 to {PEERS_MAX} nodes", args.nodes);
             return Err(Failure::usage(text));
         }
-        if args.agreement == AgreementName::Priority && args.cells > 1 {
+        if args.replication == ReplicationMode::Priority && args.cells > 1 {
             let text = format!(
                 "--cells {}: a cell is a quorum cluster; leave out --replication priority",
                 args.cells
@@ -105,17 +107,17 @@ impl Layout {
         }
         let node = |index: u16| NodeLayout {
             index: usize::from(index),
-            folder: args.data.join(format!("node-{index}")),
+            directory: args.data.join(format!("node-{index}")),
             port: args.base_port + PORTS_EACH * index,
-            doors: args.doors,
+            protocols: args.protocols,
             redis_flush: args.redis_flush,
             redis_redlock: args.redis_redlock.clone(),
             redis_service_names: args.redis_service_names.clone(),
         };
         Ok(Self {
-            folder: args.data.clone(),
+            directory: args.data.clone(),
             base_port: args.base_port,
-            agreement: args.agreement,
+            replication: args.replication,
             nodes: (0..count).map(node).collect(),
             nodes_per_cell: usize::from(args.nodes),
         })
@@ -132,11 +134,11 @@ impl Layout {
     }
 
     /// The arguments of `kunci server` that set the replication mode.
-    pub(super) fn agreement_arguments(&self) -> Vec<String> {
+    pub(super) fn replication_arguments(&self) -> Vec<String> {
         let peers: Vec<_> = self.nodes.iter().map(|node| node.peer().to_string()).collect();
         let peers =
-            (self.agreement == AgreementName::Priority).then(|| format!("--peers={}", peers.join(",")));
-        [format!("--replication={}", self.agreement.as_str())].into_iter().chain(peers).collect()
+            (self.replication == ReplicationMode::Priority).then(|| format!("--peers={}", peers.join(",")));
+        [format!("--replication={}", self.replication.as_str())].into_iter().chain(peers).collect()
     }
 
     /// One node.
@@ -163,7 +165,8 @@ impl Layout {
             }
         }
         for node in &self.nodes {
-            std::fs::create_dir_all(&node.folder).map_err(|error| cannot("make", &node.folder, &error))?;
+            std::fs::create_dir_all(&node.directory)
+                .map_err(|error| cannot("make", &node.directory, &error))?;
         }
         if self.cells().len() > 1 {
             self.write_note(CELLS, &self.cells_note(self.cells().len()))?;
@@ -175,12 +178,12 @@ impl Layout {
     /// other by their ports, and it misses each one that isn't started.
     fn check_earlier_life(&self) -> Result<(), Failure> {
         let Some(earlier) = self.read_note(BASE_PORT)? else { return Ok(()) };
-        let folder = self.folder.display();
+        let directory = self.directory.display();
         if earlier != self.base_port.to_string() {
             return Err(Failure::new(
                 Exit::Refused,
                 format!(
-                    "the cluster in {folder} was made with --base-port {earlier}, and its members know each other by \
+                    "the cluster in {directory} was made with --base-port {earlier}, and its members know each other by \
                      those ports; use it again, or another --data"
                 ),
             ));
@@ -188,13 +191,13 @@ impl Layout {
         if let Some(note) = self.read_note(CELLS)? {
             return self.check_earlier_cells(&note);
         }
-        let is_there = |index: &usize| self.folder.join(format!("node-{index}")).exists();
+        let is_there = |index: &usize| self.directory.join(format!("node-{index}")).exists();
         match (self.nodes_per_cell..9).rev().find(is_there) {
             None => Ok(()),
             Some(last) => Err(Failure::new(
                 Exit::Refused,
                 format!(
-                    "the cluster in {folder} has {} nodes; start as many with --nodes {}, or choose another --data",
+                    "the cluster in {directory} has {} nodes; start as many with --nodes {}, or choose another --data",
                     last + 1,
                     last + 1
                 ),
@@ -210,7 +213,7 @@ impl Layout {
         }
         let text = format!(
             "the federation in {} was made with {note}; use that again, or another --data",
-            self.folder.display()
+            self.directory.display()
         );
         Err(Failure::new(Exit::Refused, text))
     }
@@ -220,7 +223,7 @@ impl Layout {
     }
 
     fn read_note(&self, name: &str) -> Result<Option<String>, Failure> {
-        let note = self.folder.join(name);
+        let note = self.directory.join(name);
         match std::fs::read_to_string(&note) {
             Ok(text) => Ok(Some(text.trim().to_owned())),
             Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
@@ -229,7 +232,7 @@ impl Layout {
     }
 
     fn write_note(&self, name: &str, text: &str) -> Result<(), Failure> {
-        let note = self.folder.join(name);
+        let note = self.directory.join(name);
         std::fs::write(&note, format!("{text}\n")).map_err(|error| cannot("write", &note, &error))
     }
 }
@@ -255,14 +258,14 @@ fn cannot(action: &str, path: &Path, error: &std::io::Error) -> Failure {
 mod tests {
     use super::*;
 
-    fn layout(folder: &Path, nodes: u16, base_port: u16) -> Result<Layout, Failure> {
+    fn layout(directory: &Path, nodes: u16, base_port: u16) -> Result<Layout, Failure> {
         Layout::new(&DevClusterArgs {
-            agreement: AgreementName::Quorum,
+            replication: ReplicationMode::Quorum,
             nodes,
             cells: 1,
-            data: folder.to_owned(),
+            data: directory.to_owned(),
             base_port,
-            doors: OpenDoors::default(),
+            protocols: EnabledProtocols::default(),
             redis_flush: false,
             redis_redlock: None,
             redis_service_names: None,
@@ -286,13 +289,13 @@ mod tests {
     }
 
     #[test]
-    fn a_folder_of_another_cluster_is_refused_with_what_would_fit() {
-        let folder = tempfile::tempdir().unwrap();
-        std::fs::write(folder.path().join(BASE_PORT), "7400\n").unwrap();
+    fn a_directory_of_another_cluster_is_refused_with_what_would_fit() {
+        let directory = tempfile::tempdir().unwrap();
+        std::fs::write(directory.path().join(BASE_PORT), "7400\n").unwrap();
         for index in 0..5 {
-            std::fs::create_dir(folder.path().join(format!("node-{index}"))).unwrap();
+            std::fs::create_dir(directory.path().join(format!("node-{index}"))).unwrap();
         }
-        let said = |nodes, port| layout(folder.path(), nodes, port).unwrap().check_earlier_life();
+        let said = |nodes, port| layout(directory.path(), nodes, port).unwrap().check_earlier_life();
 
         assert!(said(3, 7500).unwrap_err().text.contains("--base-port 7400"));
         assert!(said(3, 7400).unwrap_err().text.contains("--nodes 5"));

@@ -56,7 +56,7 @@ impl Nodes {
         let log = File::options().create(true).append(true).open(node.log());
         let log = log.map_err(|error| failed("open its log", &error))?;
         let mut command = command(node).map_err(|error| failed("find this program", &error))?;
-        command.args(layout.agreement_arguments());
+        command.args(layout.replication_arguments());
         command.stdout(log.try_clone().map_err(|error| failed("open its log", &error))?).stderr(log);
         let mut child = command.spawn().map_err(|error| failed("start the process", &error))?;
         let id = child.id().unwrap_or_default();
@@ -104,18 +104,18 @@ impl Nodes {
     /// Stops all nodes: by TERM, then by KILL if that takes too long or a second signal comes.
     pub(super) async fn stop(&mut self, signals: &mut Signals, output: &Output) {
         self.signal(Signal::TERM, output);
-        let mut is_patient = true;
+        let mut is_graceful = true;
         loop {
             tokio::select! {
                 ended = self.next_end() => if ended.is_none() { return },
-                () = sleep(STOP_WITHIN), if is_patient => {
+                () = sleep(STOP_WITHIN), if is_graceful => {
                     output.say(&format!("{} nodes didn't stop within {STOP_WITHIN:?}: killing them", self.running()));
-                    is_patient = false;
+                    is_graceful = false;
                     self.signal(Signal::KILL, output);
                 }
-                _ = next_stop(signals, output), if is_patient => {
+                _ = next_stop(signals, output), if is_graceful => {
                     output.say("asked again: killing the nodes that still run");
-                    is_patient = false;
+                    is_graceful = false;
                     self.signal(Signal::KILL, output);
                 }
             }
@@ -139,7 +139,9 @@ fn command(node: &NodeLayout) -> io::Result<Command> {
     command.args(["--listen", &node.address().to_string()]);
     command.args(["--peer", &node.peer().to_string()]);
     command.args(["--zone", &format!("zone-{}", node.index)]);
-    command.args(["--protocols", &node.doors.to_string()]).args(node.redis_flush.then_some("--redis-flush"));
+    command
+        .args(["--protocols", &node.protocols.to_string()])
+        .args(node.redis_flush.then_some("--redis-flush"));
     command.args(node.redis_redlock.iter().map(|patterns| format!("--redis-redlock={patterns}")));
     command.args(node.redis_service_names.iter().map(|names| format!("--redis-master-names={names}")));
     command.arg("--wait-for-cluster").stdin(Stdio::null()).kill_on_drop(true);

@@ -37,7 +37,7 @@ pub(super) fn text(layout: &Layout, clusters: &[ClusterBody], running: &Nodes) -
          Ctrl-C here stops all nodes; their data stays in {}",
         table_with_extras(&["NODE", "ID", "ROLE", "ZONE", "PROCESS", "ADDRESS", "PEERS"], &["CELL"], &rows),
         addresses(layout.cells().next().unwrap_or_default()),
-        layout.folder.display()
+        layout.directory.display()
     )
 }
 

@@ -21,8 +21,9 @@ pub(super) fn look_up(command: &OsStr, path: Option<&OsStr>) -> CommandLookup {
     if command.as_bytes().contains(&b'/') {
         return look_at(Path::new(command));
     }
-    let folders: Vec<PathBuf> = path.map(|path| std::env::split_paths(path).collect()).unwrap_or_default();
-    let found = || folders.iter().map(|folder| look_at(&folder.join(command)));
+    let directories: Vec<PathBuf> =
+        path.map(|path| std::env::split_paths(path).collect()).unwrap_or_default();
+    let found = || directories.iter().map(|directory| look_at(&directory.join(command)));
     if command.is_empty() || found().all(|found| found == CommandLookup::Nothing) {
         return CommandLookup::Nothing;
     }

@@ -36,14 +36,15 @@ pub(super) async fn take(
     signals: &AllSignals,
     output: &Output,
 ) -> Result<ExecLock, NotTaken> {
-    let client = target.client(args.lock.patience).map_err(NotTaken::Refused)?;
+    let client = target.client(args.lock.retry_timeout).map_err(NotTaken::Refused)?;
     let acquiring = async {
         let (calls, wait) = (Calls::of(&client), args.waiting.wait());
         let lock = args.lock.request(&client)?.ttl(settings.ttl());
         checks::at_least_early(&client, locks, args.at_least).await?;
         checks::no_upgrade(&calls, locks).await?;
-        let lock =
-            Queueing::new(calls, locks, wait, output).during(args.lock.patience, acquire(lock, wait)).await?;
+        let lock = Queueing::new(calls, locks, wait, output)
+            .during(args.lock.retry_timeout, acquire(lock, wait))
+            .await?;
         checks::at_least(&client, locks, args.at_least).await.map(|()| lock)
     };
     let acquired = tokio::select! {

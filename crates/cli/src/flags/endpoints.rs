@@ -44,9 +44,9 @@ impl AskArgs {
         if self.json { Form::Json } else { Form::Human }
     }
 
-    /// The calls of the cluster. They are repeated for up to `patience` while no node or no quorum answers.
-    pub(crate) fn calls(&self, patience: Duration) -> Result<Calls, Failure> {
-        self.cluster.target()?.calls(patience)
+    /// The calls of the cluster. They are repeated for up to `retry_timeout` while no node or no quorum answers.
+    pub(crate) fn calls(&self, retry_timeout: Duration) -> Result<Calls, Failure> {
+        self.cluster.target()?.calls(retry_timeout)
     }
 
     /// The calls of the cluster for reads. They aren't retried, since the user can ask again.

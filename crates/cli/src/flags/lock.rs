@@ -112,7 +112,7 @@ pub(crate) struct LockArgs {
         long = "retry-timeout", visible_alias = "patience", default_value = "10s",
         value_parser = parse, value_name = "DURATION"
     )]
-    pub(crate) patience: Duration,
+    pub(crate) retry_timeout: Duration,
 }
 
 impl LockArgs {

@@ -6,11 +6,11 @@ use std::time::Duration;
 
 /// How long a call is repeated while no node or no quorum answers.
 #[derive(Debug, Args)]
-pub(crate) struct PatienceArgs {
+pub(crate) struct RetryArgs {
     /// How long to retry while no node or no quorum is reachable; a retried request is applied only once.
     #[arg(
         long = "retry-timeout", visible_alias = "patience", default_value = "5s",
         value_parser = parse, value_name = "DURATION"
     )]
-    pub(crate) patience: Duration,
+    pub(crate) retry_timeout: Duration,
 }

@@ -107,7 +107,7 @@ fn value(setting: Setting, given: &GivenValue) -> Value {
         ValueKind::Switch => Value::from(text == "true"),
         ValueKind::NumberOrOff { .. } if text == ValueKind::OFF => Value::from(text),
         ValueKind::Number { .. } | ValueKind::NumberOrOff { .. } => Value::from(text.parse::<u64>().ok()),
-        ValueKind::Folder
+        ValueKind::Directory
         | ValueKind::File
         | ValueKind::Address
         | ValueKind::Advertised
@@ -116,7 +116,7 @@ fn value(setting: Setting, given: &GivenValue) -> Value {
         | ValueKind::KeyPatterns
         | ValueKind::Names
         | ValueKind::Peers
-        | ValueKind::Doors
+        | ValueKind::Protocols
         | ValueKind::Word(_)
         | ValueKind::Levels => Value::from(text),
     }

@@ -98,7 +98,7 @@ fn summary(setting: Setting) -> Option<&'static str> {
         Setting::Peer => "The address for the other nodes",
         Setting::Advertise => "How clients reach this node, if not at --listen",
         Setting::AdvertisePeer => "How the other nodes reach this one, if not at --peer",
-        Setting::Doors => "Any of http, native, redis, etcd and zookeeper",
+        Setting::Protocols => "Any of http, native, redis, etcd and zookeeper",
         Setting::TlsCert => "The certificate for TLS with clients",
         Setting::TlsKey => "The key of --tls-cert",
         Setting::PeerCa => "The certificate authority for TLS between nodes",
@@ -115,7 +115,7 @@ fn summary(setting: Setting) -> Option<&'static str> {
 
 fn value_name(kind: ValueKind) -> &'static str {
     match kind {
-        ValueKind::Folder => "DIR",
+        ValueKind::Directory => "DIR",
         ValueKind::File => "FILE",
         ValueKind::Address => "IP:PORT",
         ValueKind::Advertised => "HOST:PORT",
@@ -124,7 +124,7 @@ fn value_name(kind: ValueKind) -> &'static str {
         ValueKind::KeyPatterns => "PATTERN,…",
         ValueKind::Names => "NAME,…",
         ValueKind::Peers => "HOST:PORT,…",
-        ValueKind::Doors => "PROTOCOL,…",
+        ValueKind::Protocols => "PROTOCOL,…",
         ValueKind::Switch => "BOOL",
         ValueKind::Word(_) => "WORD",
         ValueKind::Levels => "LEVEL",

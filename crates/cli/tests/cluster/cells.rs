@@ -15,19 +15,19 @@ use tempfile::{NamedTempFile, TempDir};
 /// A `kunci dev-cluster --cells`.
 struct DevCells {
     dev: Dev,
-    folder: TempDir,
+    directory: TempDir,
 }
 
 impl DevCells {
     fn start(count: &str) -> Self {
-        let folder = tempfile::tempdir().unwrap();
-        Self { dev: Dev::start_with(folder.path(), free_base_port(), 1, &["--cells", count]), folder }
+        let directory = tempfile::tempdir().unwrap();
+        Self { dev: Dev::start_with(directory.path(), free_base_port(), 1, &["--cells", count]), directory }
     }
 
     /// A command that knows only the address of this cell.
     fn at(&self, cell: u16, words: &str) -> Command {
         let mut command = kunci(Some(&self.dev.http(cell).to_string()), words);
-        command.current_dir(&self.folder);
+        command.current_dir(&self.directory);
         command
     }
 
@@ -129,7 +129,7 @@ fn a_dev_cluster_restarts_with_its_placements_and_may_gain_cells_but_not_change_
     cells.fails(0, &again, 1, "made with --cells 2 --nodes 1");
     cells.fails(0, &format!("{again} --cells 2"), 1, "made with --cells 2 --nodes 1");
     cells.fails(0, &format!("{again} --cells 2 --replication priority"), 2, "a cell is a quorum cluster");
-    cells.dev = Dev::start_with(cells.folder.path(), port, 1, &["--cells", "3"]);
+    cells.dev = Dev::start_with(cells.directory.path(), port, 1, &["--cells", "3"]);
 
     let states = pairs(&cells.json(2, "cells")["cells"], ["name", "state"]);
     assert_eq!(states, ["root serving", "cell-1 serving", "cell-2 serving"]);

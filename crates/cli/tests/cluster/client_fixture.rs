@@ -287,8 +287,10 @@ async fn the_program_is_found_by_its_variable_and_then_on_the_path() {
     if std::env::var_os(IS_CHILD).is_some() {
         return TestServer::start().await.unwrap().close().await;
     }
-    let folder = Path::new(KUNCI).parent().unwrap().to_str().unwrap();
-    for (named, path, is_found) in [(KUNCI, "/no", true), ("", folder, true), ("/no/kunci", folder, false)] {
+    let directory = Path::new(KUNCI).parent().unwrap().to_str().unwrap();
+    for (named, path, is_found) in
+        [(KUNCI, "/no", true), ("", directory, true), ("/no/kunci", directory, false)]
+    {
         let mut child = Command::new(std::env::current_exe().unwrap());
         child.arg("the_program_is_found_by_its_variable_and_then_on_the_path");
         let output = child.envs([(IS_CHILD, "1"), ("KUNCI_BIN", named), ("PATH", path)]).output().unwrap();

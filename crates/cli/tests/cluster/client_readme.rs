@@ -103,21 +103,22 @@ async fn the_examples_take_their_locks_and_give_them_back() {
 
 #[tokio::test]
 async fn the_example_with_tls_and_an_access_token_is_let_in() {
-    let folder = tempfile::tempdir().unwrap();
-    let at = folder.path().display();
-    done(&format!("cert ca --folder {at}"));
-    done(&format!("cert node 1 --host 127.0.0.1 --folder {at}"));
+    let directory = tempfile::tempdir().unwrap();
+    let at = directory.path().display();
+    done(&format!("cert ca --dir {at}"));
+    done(&format!("cert node 1 --host 127.0.0.1 --dir {at}"));
     let flags = format!(
         "--wait-for-cluster --peer 127.0.0.1:{} --tls-cert {at}/node-1.pem --tls-key {at}/node-1.key",
         free_port()
     );
-    let node = Node::spawn(&folder.path().join("data"), free_port(), &flags.split(' ').collect::<Vec<_>>());
+    let node =
+        Node::spawn(&directory.path().join("data"), free_port(), &flags.split(' ').collect::<Vec<_>>());
     let address = node.http().to_string();
     done(&format!(
-        "cluster init --endpoints {address} --ca {at}/ca.pem --admin-token-file {at}/my.token --patience 30s"
+        "cluster init --endpoints {address} --ca {at}/ca.pem --admin-token-file {at}/my.token --retry-timeout 30s"
     ));
 
-    let client = connect(&address, folder.path()).await.unwrap();
+    let client = connect(&address, directory.path()).await.unwrap();
 
     assert!(if_free(&client).await.unwrap().is_some());
 }

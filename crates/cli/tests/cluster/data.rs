@@ -17,8 +17,8 @@ fn start(data: &Path, flags: &[&str]) -> Node {
     node
 }
 
-fn all_below(folder: &Path) -> Vec<PathBuf> {
-    let items: Vec<_> = std::fs::read_dir(folder).unwrap().map(|item| item.unwrap().path()).collect();
+fn all_below(directory: &Path) -> Vec<PathBuf> {
+    let items: Vec<_> = std::fs::read_dir(directory).unwrap().map(|item| item.unwrap().path()).collect();
     let below = items.iter().filter(|path| path.is_dir()).flat_map(|path| all_below(path));
     below.chain(items.clone()).collect()
 }
@@ -30,9 +30,9 @@ fn mode(path: &Path) -> u32 {
 /// A lease id is proof of ownership, so no other account may read one, whatever the umask.
 #[test]
 fn no_other_account_can_read_the_data_of_a_node() {
-    let folder = tempfile::tempdir().unwrap();
-    let data = folder.path().join("data");
-    let log = std::fs::File::create(folder.path().join("log")).unwrap();
+    let directory = tempfile::tempdir().unwrap();
+    let data = directory.path().join("data");
+    let log = std::fs::File::create(directory.path().join("log")).unwrap();
     let http = std::net::SocketAddr::from(([127, 0, 0, 1], free_port()));
     let mut node = Command::new("sh")
         .args(["-c", "umask 0; exec \"$0\" \"$@\"", env!("CARGO_BIN_EXE_kunci"), "server", "--data"])
@@ -70,9 +70,9 @@ fn no_other_account_can_read_the_data_of_a_node() {
 /// A volume that isn't mounted looks like the empty directory of a new node: the node logs that, and refuses to start if the
 /// settings say that it isn't new.
 #[test]
-fn an_empty_folder_where_data_is_expected_is_refused() {
-    let folder = tempfile::tempdir().unwrap();
-    let data = folder.path().join("data");
+fn an_empty_directory_where_data_is_expected_is_refused() {
+    let directory = tempfile::tempdir().unwrap();
+    let data = directory.path().join("data");
     let first = start(&data, &[]);
     acquire(first.http(), "a", "w");
     until("it says so", || first.words().contains("its fencing tokens begin at 1").then_some(()));
@@ -84,7 +84,7 @@ fn an_empty_folder_where_data_is_expected_is_refused() {
 
     let expecting = start(&data, &["--expect-data"]);
     expecting.kill();
-    std::fs::rename(&data, folder.path().join("unmounted")).unwrap();
+    std::fs::rename(&data, directory.path().join("unmounted")).unwrap();
     let mut refused = Node::spawn(&data, free_port(), &[&FLAGS[..], &["--expect-data"]].concat());
     let ended = until("it ends", || refused.ended());
     assert_eq!(ended.code(), Some(1), "{}", refused.words());

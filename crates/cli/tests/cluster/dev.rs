@@ -10,8 +10,8 @@ use std::net::TcpListener;
 /// dev-cluster doesn't restart the node.
 #[test]
 fn three_nodes_from_one_command_go_on_without_their_leader() {
-    let folder = tempfile::tempdir().unwrap();
-    let mut dev = Dev::start(folder.path(), free_base_port(), 3);
+    let directory = tempfile::tempdir().unwrap();
+    let mut dev = Dev::start(directory.path(), free_base_port(), 3);
     let body = cluster(dev.http(1)).unwrap();
     assert_eq!(voters(&body), [1, 2, 3], "{body}");
     assert_eq!(body["warnings"].as_array().map(Vec::len), Some(0), "{body}");
@@ -47,8 +47,8 @@ fn three_nodes_from_one_command_go_on_without_their_leader() {
 /// With two nodes, the survivor can't elect a new leader whose health reports would replace those of the dead one.
 #[test]
 fn a_leader_whose_process_has_ended_is_not_shown_as_healthy() {
-    let folder = tempfile::tempdir().unwrap();
-    let dev = Dev::start(folder.path(), free_base_port(), 2);
+    let directory = tempfile::tempdir().unwrap();
+    let dev = Dev::start(directory.path(), free_base_port(), 2);
     let leader = dev.leader(&[0, 1]);
     let is_healthy =
         || cluster(dev.http(1 - leader)).unwrap()["nodes"][usize::from(leader)]["healthy"] == true;
@@ -65,9 +65,9 @@ fn a_leader_whose_process_has_ended_is_not_shown_as_healthy() {
 /// A lower bound, which a busy machine can't miss. With the default a silent leader is replaced in under a second.
 #[test]
 fn a_longer_election_timeout_keeps_a_silent_leader_for_longer() {
-    let folder = tempfile::tempdir().unwrap();
+    let directory = tempfile::tempdir().unwrap();
     let nodes =
-        ["a", "b", "c"].map(|name| Single::start(folder.path(), name, &["--election-timeout-ms", "1000"]));
+        ["a", "b", "c"].map(|name| Single::start(directory.path(), name, &["--election-timeout-ms", "1000"]));
     done(&format!("cluster form --open {}", endpoints(&nodes)));
     let leader = until("one leads", || nodes[0].cluster()["leader"].as_u64());
     let index = usize::try_from(leader - 1).unwrap();
@@ -85,15 +85,15 @@ fn a_longer_election_timeout_keeps_a_silent_leader_for_longer() {
 /// All nodes are stopped and started again, and locks and tokens are as they were.
 #[test]
 fn a_second_start_goes_on_with_the_data() {
-    let folder = tempfile::tempdir().unwrap();
+    let directory = tempfile::tempdir().unwrap();
     let base_port = free_base_port();
-    let mut dev = Dev::start(folder.path(), base_port, 3);
+    let mut dev = Dev::start(directory.path(), base_port, 3);
     let id = cluster(dev.http(0)).unwrap()["clusterId"].clone();
     let grant = acquire(dev.http(2), "a", "w");
     dev.signal("INT");
     assert_eq!(dev.wait().code(), Some(0), "{}", dev.words());
 
-    let dev = Dev::start(folder.path(), base_port, 3);
+    let dev = Dev::start(directory.path(), base_port, 3);
 
     let body = cluster(dev.http(0)).unwrap();
     assert_eq!((&body["clusterId"], voters(&body)), (&id, vec![1, 2, 3]));
@@ -103,16 +103,16 @@ fn a_second_start_goes_on_with_the_data() {
 
 /// A node that lost its data replaces its old self under a new id.
 #[test]
-fn a_node_with_an_emptied_folder_comes_back_under_a_new_id() {
-    let folder = tempfile::tempdir().unwrap();
+fn a_node_with_an_emptied_directory_comes_back_under_a_new_id() {
+    let directory = tempfile::tempdir().unwrap();
     let base_port = free_base_port();
-    let mut dev = Dev::start(folder.path(), base_port, 3);
+    let mut dev = Dev::start(directory.path(), base_port, 3);
     acquire(dev.http(0), "a", "w");
     dev.signal("TERM");
     dev.wait();
     std::fs::remove_dir_all(dev.of_node(2, "data")).unwrap();
 
-    let dev = Dev::start(folder.path(), base_port, 3);
+    let dev = Dev::start(directory.path(), base_port, 3);
 
     assert_eq!(voters(&cluster(dev.http(0)).unwrap()), [1, 2, 4]);
     assert_eq!(until("it is known who holds a", || holder(dev.http(2), "a")).0, "w");
@@ -120,8 +120,8 @@ fn a_node_with_an_emptied_folder_comes_back_under_a_new_id() {
 
 #[test]
 fn no_node_outlives_a_dev_cluster_that_is_killed() {
-    let folder = tempfile::tempdir().unwrap();
-    let mut dev = Dev::start(folder.path(), free_base_port(), 2);
+    let directory = tempfile::tempdir().unwrap();
+    let mut dev = Dev::start(directory.path(), free_base_port(), 2);
     let pids: Vec<u32> = (0..2).map(|index| dev.pid(index).unwrap()).collect();
 
     dev.signal("KILL");
@@ -132,11 +132,11 @@ fn no_node_outlives_a_dev_cluster_that_is_killed() {
 
 #[test]
 fn a_port_in_use_is_refused_by_its_number_before_any_node_starts() {
-    let folder = tempfile::tempdir().unwrap();
+    let directory = tempfile::tempdir().unwrap();
     let base_port = free_base_port();
     let _taken = TcpListener::bind(("127.0.0.1", base_port + 11)).unwrap();
 
-    let mut dev = Dev::spawn(folder.path(), base_port, 3);
+    let mut dev = Dev::spawn(directory.path(), base_port, 3);
 
     assert_eq!(dev.wait().code(), Some(1), "{}", dev.words());
     let expected = format!("port {} is needed for the peers of node-1", base_port + 11);

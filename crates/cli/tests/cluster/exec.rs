@@ -31,8 +31,8 @@ fn finish(child: Child) -> Output {
 /// A leader that dies costs nobody a lock or a place in the queue.
 #[test]
 fn a_leader_is_killed_and_the_commands_under_locks_live_on() {
-    let folder = tempfile::tempdir().unwrap();
-    let dev = Dev::start(folder.path(), free_base_port(), 3);
+    let directory = tempfile::tempdir().unwrap();
+    let dev = Dev::start(directory.path(), free_base_port(), 3);
     let all = endpoints(&dev, &[0, 1, 2]);
     let leader = dev.leader(&[0, 1, 2]);
     let followers: Vec<u16> = (0..3).filter(|index| *index != leader).collect();

@@ -7,15 +7,15 @@ use serde_json::{Value, json};
 use std::path::Path;
 use std::process::Command;
 
-const AGREEMENTS: [&str; 2] = ["quorum", "priority"];
+const REPLICATION_MODES: [&str; 2] = ["quorum", "priority"];
 const SECRET: &str = "mC1uJ0x9Rk2fVq7sYp3LeA";
 
 /// Starts a node that is the only running one of its cluster.
-fn start(data: &Path, agreement: &str) -> Node {
+fn start(data: &Path, replication: &str) -> Node {
     let peer = format!("127.0.0.1:{}", free_port());
     let peers = format!("{peer},127.0.0.1:1");
-    let flags = ["--peer", &peer, "--agreement", agreement, "--peers", &peers];
-    let mut node = Node::spawn(data, free_port(), &flags[..if agreement == "priority" { 6 } else { 4 }]);
+    let flags = ["--peer", &peer, "--replication", replication, "--peers", &peers];
+    let mut node = Node::spawn(data, free_port(), &flags[..if replication == "priority" { 6 } else { 4 }]);
     until("the node serves", || {
         assert!(node.ended().is_none(), "{}", node.words());
         node.call("GET", "/readyz", None).ok().filter(|(status, _)| *status == 200)
@@ -47,8 +47,8 @@ fn hold_in_session(node: &Node) -> Value {
 /// Writes a backup, and for each replication mode the directory of a killed node: a snapshot from that backup, and a log after
 /// it.
 fn keep(release: &Path) {
-    let (folder, backup) = (tempfile::tempdir().unwrap(), release.join("backup"));
-    let first = start(&folder.path().join("first"), "quorum");
+    let (directory, backup) = (tempfile::tempdir().unwrap(), release.join("backup"));
+    let first = start(&directory.path().join("first"), "quorum");
     let at = first.http();
     done(&format!("close db/ --prefix --reason migration --endpoints {at}"));
     let role = first.call(
@@ -60,14 +60,14 @@ fn keep(release: &Path) {
     acquire(at, "in-backup", "a");
     post(&first, "/sessions", &json!({"secret": "AAAAAAAAAAAAAAAAAAAAAQ", "clientId": "a"}));
     done(&format!("backup save {} --endpoints {at}", backup.display()));
-    for agreement in AGREEMENTS {
-        let (data, kept) = (folder.path().join(agreement), release.join(agreement));
+    for replication in REPLICATION_MODES {
+        let (data, kept) = (directory.path().join(replication), release.join(replication));
         done(&format!(
-            "backup restore {} --data {} --close-for 0s --agreement {agreement}",
+            "backup restore {} --data {} --close-for 0s --replication {replication}",
             backup.display(),
             data.display()
         ));
-        let node = start(&data, agreement);
+        let node = start(&data, replication);
         let mut grant = acquire(node.http(), "in-log", "b");
         grant["otherSession"] = hold_in_session(&node);
         // A node of a priority cluster writes to disk after it has answered, so it needs a moment before it is killed.
@@ -88,14 +88,14 @@ fn expect_state_of_backup(node: &Node) {
     assert!(node.call("GET", "/access", None).unwrap().1.to_string().contains("dns:ops"));
 }
 
-fn expect_goes_on(kept: &Path, agreement: &str) {
-    let folder = tempfile::tempdir().unwrap();
-    let data = folder.path().join("data");
+fn expect_goes_on(kept: &Path, replication: &str) {
+    let directory = tempfile::tempdir().unwrap();
+    let data = directory.path().join("data");
     copy(kept, &data);
     let grant: Value = serde_json::from_slice(&std::fs::read(kept.with_extension("json")).unwrap()).unwrap();
     let token = grant["fencingToken"].as_u64().unwrap();
 
-    let node = start(&data, agreement);
+    let node = start(&data, replication);
 
     expect_state_of_backup(&node);
     assert_eq!(until("the lock is shown", || holder(node.http(), "in-log")), ("b".to_owned(), token));
@@ -120,16 +120,16 @@ fn expect_goes_on(kept: &Path, agreement: &str) {
 }
 
 #[test]
-fn this_release_goes_on_with_the_data_folders_and_backups_of_every_release() {
+fn this_release_goes_on_with_the_data_directories_and_backups_of_every_release() {
     if let Some(release) = releases::to_write() {
         keep(&release);
     }
     for release in releases::all() {
-        for agreement in AGREEMENTS {
-            expect_goes_on(&release.join(agreement), agreement);
+        for replication in REPLICATION_MODES {
+            expect_goes_on(&release.join(replication), replication);
         }
-        let folder = tempfile::tempdir().unwrap();
-        let (backup, data) = (release.join("backup"), folder.path().join("data"));
+        let directory = tempfile::tempdir().unwrap();
+        let (backup, data) = (release.join("backup"), directory.path().join("data"));
         done(&format!("backup restore {} --data {} --close-for 0s", backup.display(), data.display()));
         expect_state_of_backup(&start(&data, "quorum"));
     }

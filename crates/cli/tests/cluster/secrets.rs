@@ -25,9 +25,9 @@ fn bearer(secret: &str) -> String {
 }
 
 /// Every file below a directory that has this text in it.
-fn files_with(folder: &Path, secret: &str) -> Vec<String> {
+fn files_with(directory: &Path, secret: &str) -> Vec<String> {
     let mut found = Vec::new();
-    for entry in std::fs::read_dir(folder).unwrap().flatten() {
+    for entry in std::fs::read_dir(directory).unwrap().flatten() {
         let path = entry.path();
         if path.is_dir() {
             found.extend(files_with(&path, secret));
@@ -41,13 +41,13 @@ fn files_with(folder: &Path, secret: &str) -> Vec<String> {
 /// Two nodes log at the most verbose level, and clients present valid and invalid secrets in every possible way.
 #[test]
 fn no_secret_is_written_shown_or_passed_on() {
-    let folder = tempfile::tempdir().unwrap();
+    let directory = tempfile::tempdir().unwrap();
     let token_file = tempfile::NamedTempFile::new().unwrap();
     let node_token = "a node token that nobody else should ever see";
     std::fs::write(token_file.path(), node_token).unwrap();
     let path = token_file.path().display().to_string();
     let flags = ["--log-level", "trace", "--trace-one-in", "1", "--node-token-file", &path];
-    let (a, b) = (Single::start(folder.path(), "a", &flags), Single::start(folder.path(), "b", &flags));
+    let (a, b) = (Single::start(directory.path(), "a", &flags), Single::start(directory.path(), "b", &flags));
 
     let admin = AccessToken::new(&[7; 40]);
     let stolen = AccessToken::new(&[9; 40]);
@@ -92,8 +92,11 @@ fn no_secret_is_written_shown_or_passed_on() {
     for secret in secrets {
         // The id in an access token is no secret, so only the part after it is searched for. That part may contain a `_`.
         let secret = secret.splitn(3, '_').last().unwrap();
-        assert_eq!(files_with(folder.path(), secret), [""; 0], "{secret}");
+        assert_eq!(files_with(directory.path(), secret), [""; 0], "{secret}");
         assert!(shown.iter().all(|answer| !answer.contains(secret)), "{secret}");
     }
-    assert!(!files_with(folder.path(), &admin.id().to_string()).is_empty(), "the search finds what is there");
+    assert!(
+        !files_with(directory.path(), &admin.id().to_string()).is_empty(),
+        "the search finds what is there"
+    );
 }

@@ -17,8 +17,8 @@ impl Drop for Service {
 
 #[test]
 fn a_node_is_ready_before_it_has_a_cluster_says_who_leads_and_feeds_the_watchdog() {
-    let folder = tempfile::tempdir().unwrap();
-    let path = folder.path().join("notify");
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("notify");
     let socket = UnixDatagram::bind(&path).unwrap();
     socket.set_read_timeout(Some(Duration::from_secs(60))).unwrap();
     let awaited = |wanted: &str| {
@@ -30,7 +30,7 @@ fn a_node_is_ready_before_it_has_a_cluster_says_who_leads_and_feeds_the_watchdog
     let at = format!("127.0.0.1:{}", free_port());
     let mut node = Command::new(env!("CARGO_BIN_EXE_kunci"));
     node.args(["server", "--wait-for-cluster", "--listen", &at, "--peer", "127.0.0.1:0"])
-        .current_dir(folder.path());
+        .current_dir(directory.path());
     node.env("NOTIFY_SOCKET", &path).env("WATCHDOG_USEC", "300000").stderr(Stdio::null());
     let _node = Service(node.spawn().unwrap());
 

@@ -19,7 +19,7 @@ type Connection = BufReader<StreamOwned<ClientConnection, TcpStream>>;
 fn certificates() -> tempfile::TempDir {
     let directory = tempfile::tempdir().unwrap();
     for what in ["ca", "node 1 --host 127.0.0.1", "node 2 --host 127.0.0.1", "client job"] {
-        done(&format!("cert {what} --folder {}", directory.path().display()));
+        done(&format!("cert {what} --dir {}", directory.path().display()));
     }
     std::fs::write(directory.path().join("node.token"), "n".repeat(40)).unwrap();
     directory

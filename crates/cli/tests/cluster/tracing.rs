@@ -32,10 +32,10 @@ fn traceparent(answer: &str) -> &str {
 /// secret.
 #[test]
 fn a_followed_request_has_one_id_in_the_logs_of_both_nodes() {
-    let folder = tempfile::tempdir().unwrap();
+    let directory = tempfile::tempdir().unwrap();
     let levels = "info,kunci::request=debug";
-    let leader = Single::start(folder.path(), "leader", &["--log-level", levels]);
-    let other = Single::start(folder.path(), "other", &["--log-level", levels, "--log-format", "json"]);
+    let leader = Single::start(directory.path(), "leader", &["--log-level", levels]);
+    let other = Single::start(directory.path(), "other", &["--log-level", levels, "--log-format", "json"]);
     done(&format!("cluster init --open --endpoints {}", leader.url()));
     done(&format!("cluster add {} --endpoints {}", other.peer, leader.url()));
     until("the other one votes", || (voters(&other.cluster()).len() == 2).then_some(()));
@@ -72,9 +72,9 @@ fn a_followed_request_has_one_id_in_the_logs_of_both_nodes() {
 #[cfg(not(feature = "otlp"))]
 #[test]
 fn spans_are_sent_only_by_a_program_that_can() {
-    let folder = tempfile::tempdir().unwrap();
+    let directory = tempfile::tempdir().unwrap();
     let line =
-        format!("server --otlp 127.0.0.1:4318 --listen 127.0.0.1:0 --data {}", folder.path().display());
+        format!("server --otlp 127.0.0.1:4318 --listen 127.0.0.1:0 --data {}", directory.path().display());
     let said = kunci_harness::cluster::refused(1, &line);
     assert!(said.contains("built without it"), "{said}");
 }

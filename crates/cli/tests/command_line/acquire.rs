@@ -57,7 +57,7 @@ fn an_acquire_whose_answer_was_lost_brings_the_same_lease() {
 fn a_wait_outlives_a_node_that_restarts_however_long_it_had_been_open() {
     let fake = Fake::start();
     fake.take();
-    let waiting = kunci(&fake, "acquire r --patience 350ms").spawn().unwrap();
+    let waiting = kunci(&fake, "acquire r --retry-timeout 350ms").spawn().unwrap();
     until("it waits", || !fake.state().queue.is_empty());
     std::thread::sleep(Duration::from_millis(300));
     fake.set(NodeCondition::Broken);

@@ -20,8 +20,8 @@ fn the_commands_own_end_is_the_end_of_exec() {
 #[test]
 fn a_command_that_is_not_there_is_127_and_one_that_cannot_be_executed_126() {
     let fake = Fake::start();
-    let folder = tempfile::tempdir().unwrap();
-    let plain = folder.path().join("plain");
+    let directory = tempfile::tempdir().unwrap();
+    let plain = directory.path().join("plain");
     std::fs::write(&plain, "echo no").unwrap();
     assert_eq!(run(&mut kunci(&fake, "exec r -- no-such-command-here")).code, Some(127));
     assert_eq!(run(kunci(&fake, "exec r --").arg(&plain)).code, Some(126));
@@ -39,7 +39,7 @@ fn a_command_that_is_not_there_is_127_and_one_that_cannot_be_executed_126() {
 fn without_the_lock_the_command_is_not_started() {
     let fake = Fake::start();
     fake.take();
-    let none = "--patience 300ms --try";
+    let none = "--retry-timeout 300ms --try";
     for (weather, options, code) in [
         (NodeCondition::Fine, "--try", 75),
         (NodeCondition::Fine, "--wait 200ms", 75),
@@ -54,7 +54,7 @@ fn without_the_lock_the_command_is_not_started() {
         assert!(ran.stdout.is_empty(), "{weather:?} {options}: {ran:?}");
     }
     let ran =
-        run(&mut kunci(&fake, "exec r --endpoints http://127.0.0.1:9 --patience 300ms -- echo started"));
+        run(&mut kunci(&fake, "exec r --endpoints http://127.0.0.1:9 --retry-timeout 300ms -- echo started"));
     assert_eq!((ran.code, ran.stdout.as_str()), (Some(69), ""), "{ran:?}");
 }
 

@@ -9,8 +9,8 @@ use tokio::time::Instant;
 /// `su -c` and `runuser -c` run their command in a new session, as this test does.
 #[test]
 fn a_job_in_a_session_of_its_own_has_ended_before_the_lock_is_released() {
-    let (fake, folder) = (Fake::start(), tempfile::tempdir().unwrap());
-    let file = folder.path().join("pids");
+    let (fake, directory) = (Fake::start(), tempfile::tempdir().unwrap());
+    let file = directory.path().join("pids");
     let script = format!(
         "setsid --wait sh -c 'sleep 60 & echo $! >> {0}; echo $$ >> {0}; wait'; true",
         file.display()
@@ -30,8 +30,8 @@ fn a_signal_to_the_wrapper_reaches_the_whole_group_and_the_lock_is_released_afte
         [("TERM", 143), ("INT", 130), ("HUP", 129), ("QUIT", 131), ("USR1", 138), ("USR2", 140)]
     {
         let fake = Fake::start();
-        let folder = tempfile::tempdir().unwrap();
-        let file = folder.path().join("pids");
+        let directory = tempfile::tempdir().unwrap();
+        let file = directory.path().join("pids");
         // In a shell without job control a background process ignores INT and QUIT, so both run in the foreground.
         let script = format!("echo $$ >> {0}; sh -c 'echo $$ >> {0}; exec sleep 1000'", file.display());
         let wrapper = exec(&fake, "", &script).spawn().unwrap();
@@ -47,8 +47,8 @@ fn a_signal_to_the_wrapper_reaches_the_whole_group_and_the_lock_is_released_afte
 #[test]
 fn a_command_that_takes_its_time_after_term_keeps_the_lock_until_it_has_ended() {
     let fake = Fake::start();
-    let folder = tempfile::tempdir().unwrap();
-    let file = folder.path().join("pids");
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("pids");
     let script =
         format!("trap 'sleep 1.5; exit 4' TERM; echo $$ >> {}; while :; do sleep 0.05; done", file.display());
     let wrapper = exec(&fake, "--ttl 1s", &script).spawn().unwrap();
@@ -67,8 +67,8 @@ fn a_command_that_takes_its_time_after_term_keeps_the_lock_until_it_has_ended() 
 #[test]
 fn when_the_wrapper_gets_kill_its_command_dies_too() {
     let fake = Fake::start();
-    let folder = tempfile::tempdir().unwrap();
-    let file = folder.path().join("pids");
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("pids");
     let script = format!("echo $$ >> {}; exec sleep 1000", file.display());
     let mut wrapper = exec(&fake, "", &script).spawn().unwrap();
     let command = pids(&file, 1)[0];
@@ -81,8 +81,8 @@ fn when_the_wrapper_gets_kill_its_command_dies_too() {
 #[test]
 fn what_the_command_leaves_behind_is_ended_before_the_lock_is_released() {
     let fake = Fake::start();
-    let folder = tempfile::tempdir().unwrap();
-    let file = folder.path().join("pids");
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("pids");
     // One ends on TERM, the other ignores it.
     let script = format!(
         "sleep 1000 & echo $! >> {0}; sh -c 'trap \"\" TERM; echo $$ >> {0}; while :; do sleep 0.05; done' & sleep 0.3; exit 5",
@@ -126,8 +126,8 @@ fn whoever_the_command_orphans_is_buried_while_it_runs() {
 #[test]
 fn children_from_before_the_command_are_left_alone() {
     let fake = Fake::start();
-    let folder = tempfile::tempdir().unwrap();
-    let log = folder.path().join("log");
+    let directory = tempfile::tempdir().unwrap();
+    let log = directory.path().join("log");
     let script = format!(
         "exec {} exec r -- echo done > >(sleep 0.5; cat >{})",
         env!("CARGO_BIN_EXE_kunci"),

@@ -81,8 +81,8 @@ fn sleeper(file: &Path, seconds: &str) -> String {
 #[test]
 fn the_command_reads_the_terminal_and_gets_ctrl_c_once() {
     let fake = Fake::start();
-    let folder = tempfile::tempdir().unwrap();
-    let file = folder.path().join("pids");
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("pids");
     let script = format!(
         "trap 'n=$((n+1))' INT; read word; test \"$word\" = yes || exit 1; echo $$ >> {}; sleep 1; sleep 0.2; exit $((40+n))",
         file.display()
@@ -100,8 +100,8 @@ fn the_command_reads_the_terminal_and_gets_ctrl_c_once() {
 #[test]
 fn ctrl_z_stops_command_and_wrapper_and_going_on_in_time_harms_nothing() {
     let fake = Fake::start();
-    let folder = tempfile::tempdir().unwrap();
-    let (file, code) = (folder.path().join("pids"), folder.path().join("code"));
+    let directory = tempfile::tempdir().unwrap();
+    let (file, code) = (directory.path().join("pids"), directory.path().join("code"));
     let mut session = Session::shell(&fake);
     session.press(&format!(
         "$kunci exec --ttl 10s r -- sh -c 'echo $$ >> {0}; {PRINT_WRAPPER} >> {0}; sleep 1; exit 5'; echo $? >> {1}\n",
@@ -121,8 +121,8 @@ fn ctrl_z_stops_command_and_wrapper_and_going_on_in_time_harms_nothing() {
 #[test]
 fn a_command_stopped_by_ctrl_z_is_dead_before_its_lease_ends_and_never_goes_on() {
     let fake = Fake::start();
-    let folder = tempfile::tempdir().unwrap();
-    let (file, code) = (folder.path().join("pids"), folder.path().join("code"));
+    let directory = tempfile::tempdir().unwrap();
+    let (file, code) = (directory.path().join("pids"), directory.path().join("code"));
     let mut session = Session::shell(&fake);
     session.press(&format!(
         "$kunci exec --ttl 2s r -- sh -c 'echo $$ >> {0}; sh -c \"echo \\$\\$ >> {0}; sleep 1000\"; echo on >> {0}'\n",
@@ -156,8 +156,8 @@ fn a_command_asks_on_the_terminal_wherever_its_input_and_output_go() {
         ("sh -c '$kunci exec r -- sh ASK >FILE & wait'", "/dev/null"),
     ] {
         let fake = Fake::start();
-        let folder = tempfile::tempdir().unwrap();
-        let (script, file) = (folder.path().join("ask"), folder.path().join("file"));
+        let directory = tempfile::tempdir().unwrap();
+        let (script, file) = (directory.path().join("ask"), directory.path().join("file"));
         std::fs::write(&script, ask).unwrap();
         let line = way.replace("ASK", script.to_str().unwrap()).replace("FILE", file.to_str().unwrap());
         let mut session = Session::shell(&fake);
@@ -174,8 +174,8 @@ fn a_command_asks_on_the_terminal_wherever_its_input_and_output_go() {
 fn ctrl_c_and_term_end_a_command_in_a_pipeline_that_reads_the_terminal() {
     for (end, codes) in [("\x03", "130 0"), ("TERM", "143 0")] {
         let fake = Fake::start();
-        let folder = tempfile::tempdir().unwrap();
-        let (file, code) = (folder.path().join("pids"), folder.path().join("code"));
+        let directory = tempfile::tempdir().unwrap();
+        let (file, code) = (directory.path().join("pids"), directory.path().join("code"));
         let mut session = Session::shell(&fake);
         session.press(&format!(
             "$kunci exec r -- sh -c 'echo $PPID >> {0}; read x' | (trap \"\" INT; cat); echo ${{PIPESTATUS[@]}} >> {1}\n",
@@ -201,8 +201,8 @@ fn ctrl_c_and_term_end_a_command_in_a_pipeline_that_reads_the_terminal() {
 #[test]
 fn a_job_in_the_background_reads_the_terminal_once_it_is_in_the_foreground() {
     let fake = Fake::start();
-    let folder = tempfile::tempdir().unwrap();
-    let (file, word) = (folder.path().join("pids"), folder.path().join("word"));
+    let directory = tempfile::tempdir().unwrap();
+    let (file, word) = (directory.path().join("pids"), directory.path().join("word"));
     let mut session = Session::shell(&fake);
     session.press(&format!(
         "$kunci exec r -- sh -c 'echo $$ >> {0}; {PRINT_WRAPPER} >> {0}; read x; echo $x > {1}' &\n",
@@ -222,8 +222,8 @@ fn a_job_in_the_background_reads_the_terminal_once_it_is_in_the_foreground() {
 #[test]
 fn jobs_of_an_interactive_shell_under_a_lock_are_ended_with_it() {
     let fake = Fake::start();
-    let folder = tempfile::tempdir().unwrap();
-    let file = folder.path().join("pids");
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("pids");
     let mut session = Session::shell(&fake);
     session.press("$kunci exec r -- bash --norc --noprofile --noediting -i\n");
     until("it holds", || !fake.is_free());
@@ -243,8 +243,8 @@ fn jobs_of_an_interactive_shell_under_a_lock_are_ended_with_it() {
 #[test]
 fn a_command_that_is_stopped_without_job_control_keeps_its_lock_and_hears_term() {
     let fake = Fake::start();
-    let folder = tempfile::tempdir().unwrap();
-    let file = folder.path().join("pids");
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("pids");
     let mut session = Session::start(&fake, "1s", &sleeper(&file, "1000"));
     let command = pids(&file, 1)[0];
     signal(command, "STOP");
@@ -266,8 +266,8 @@ fn a_command_that_is_stopped_without_job_control_keeps_its_lock_and_hears_term()
 #[test]
 fn closing_the_terminal_ends_the_command_and_releases_the_lock() {
     let fake = Fake::start();
-    let folder = tempfile::tempdir().unwrap();
-    let file = folder.path().join("pids");
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("pids");
     let session = Session::start(&fake, "10s", &sleeper(&file, "1000"));
     let command = pids(&file, 1)[0];
     drop(session.keys);
@@ -278,8 +278,8 @@ fn closing_the_terminal_ends_the_command_and_releases_the_lock() {
 
 #[test]
 fn a_guardian_stops_and_goes_on_with_its_program() {
-    let (fake, folder) = (Fake::start(), tempfile::tempdir().unwrap());
-    let (file, word) = (folder.path().join("pids"), folder.path().join("word"));
+    let (fake, directory) = (Fake::start(), tempfile::tempdir().unwrap());
+    let (file, word) = (directory.path().join("pids"), directory.path().join("word"));
     let mut session = Session::shell(&fake);
     session.press(&format!(
         "$kunci guard -- sh -c 'echo $$ >> {0}; {PRINT_WRAPPER} >> {0}; read x; echo $x > {1}' &\n",
@@ -301,8 +301,8 @@ fn a_guardian_stops_and_goes_on_with_its_program() {
 /// The command dies together with the wrapper, so its child looks like a daemon.
 #[test]
 fn kill_to_the_job_ends_a_child_in_another_session() {
-    let (fake, folder) = (Fake::start(), tempfile::tempdir().unwrap());
-    let file = folder.path().join("pids");
+    let (fake, directory) = (Fake::start(), tempfile::tempdir().unwrap());
+    let file = directory.path().join("pids");
     let script = format!("setsid sh -c '{}' & read x; kill -s KILL 0", sleeper(&file, "60"));
     let mut session = Session::start(&fake, "5m", &script);
     let child = pids(&file, 1)[0];

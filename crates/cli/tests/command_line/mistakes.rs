@@ -40,7 +40,7 @@ fn settings_that_would_do_something_else_in_silence_are_refused() {
         ("--log-level inof,kunci_server=debug", "expected error, warn, info"),
         ("--log-level=", "expected error, warn, info"),
         ("--data ~/kunci", "only a shell expands ~"),
-        ("--audit-folder ~ops", "only a shell expands ~"),
+        ("--audit-dir ~ops", "only a shell expands ~"),
         ("--node-token-file short", "expected 32 to 4096"),
     ] {
         assert_refused(directory.path(), &format!("config check {flag}"), cause);

@@ -6,8 +6,8 @@ use std::fs;
 
 #[test]
 fn an_access_token_with_an_unknown_outcome_is_kept_beside_the_old_one() {
-    let (fake, folder) = (Fake::start(), tempfile::tempdir().unwrap());
-    let file = folder.path().join("token");
+    let (fake, directory) = (Fake::start(), tempfile::tempdir().unwrap());
+    let file = directory.path().join("token");
     fs::write(&file, "old").unwrap();
     fake.set(NodeCondition::Broken);
 
@@ -15,7 +15,7 @@ fn an_access_token_with_an_unknown_outcome_is_kept_beside_the_old_one() {
 
     assert_eq!(ran.code, Some(3), "{ran:?}");
     assert_eq!(fs::read_to_string(&file).unwrap(), "old");
-    let mut files = fs::read_dir(folder.path()).unwrap().map(|entry| entry.unwrap().path());
+    let mut files = fs::read_dir(directory.path()).unwrap().map(|entry| entry.unwrap().path());
     let draft = files.find(|path| *path != file).unwrap();
     assert!(ran.stderr.contains(draft.to_str().unwrap()), "{ran:?}");
     assert!(fs::read_to_string(draft).unwrap().starts_with("kunci_"));

@@ -77,13 +77,13 @@ fn no_quorum_and_no_node_are_69_and_say_that_nothing_was_applied() {
     let fake = Fake::start();
     fake.set(NodeCondition::NoQuorum);
     let (release, renew) =
-        (format!("release r {}", lease(1)), format!("renew r {} --patience 300ms", lease(1)));
+        (format!("release r {}", lease(1)), format!("renew r {} --retry-timeout 300ms", lease(1)));
     for verb in ["acquire r --try", &release, "status r"] {
-        let patience = if verb.starts_with("status") { "" } else { " --patience 300ms" };
-        let ran = run(&mut kunci(&fake, &format!("{verb}{patience} --json")));
+        let retry_timeout = if verb.starts_with("status") { "" } else { " --retry-timeout 300ms" };
+        let ran = run(&mut kunci(&fake, &format!("{verb}{retry_timeout} --json")));
         assert_eq!((ran.code, json(&ran)["applied"].as_str()), (Some(69), Some("no")), "{verb}: {ran:?}");
     }
-    for verb in ["acquire r --patience 300ms", &renew, "status r"] {
+    for verb in ["acquire r --retry-timeout 300ms", &renew, "status r"] {
         let ran = run(&mut kunci(&fake, &format!("{verb} --json --endpoints http://127.0.0.1:9")));
         assert_eq!((ran.code, json(&ran)["applied"].as_str()), (Some(69), Some("no")), "{verb}: {ran:?}");
     }
@@ -93,10 +93,10 @@ fn no_quorum_and_no_node_are_69_and_say_that_nothing_was_applied() {
 fn an_outcome_that_stays_unknown_is_3_and_names_the_request_to_repeat() {
     let fake = Fake::start();
     fake.set(NodeCondition::Broken);
-    let ran = run(&mut kunci(&fake, "acquire r --try --json --patience 500ms --request-id abc"));
+    let ran = run(&mut kunci(&fake, "acquire r --try --json --retry-timeout 500ms --request-id abc"));
     assert_eq!((ran.code, json(&ran)["applied"].as_str()), (Some(3), Some("unknown")), "{ran:?}");
     assert!(ran.stderr.contains("--request-id abc"), "{ran:?}");
-    let ran = run(&mut kunci(&fake, &format!("release r {} --patience 500ms", lease(1))));
+    let ran = run(&mut kunci(&fake, &format!("release r {} --retry-timeout 500ms", lease(1))));
     assert_eq!(ran.code, Some(3), "{ran:?}");
 }
 
@@ -137,10 +137,10 @@ fn completions_and_manual_pages_are_written() {
         let ran = run(&mut kunci(&fake, &format!("completions {shell}")));
         assert!(ran.code == Some(0) && ran.stdout.contains("force-release"), "{shell}");
     }
-    let folder = tempfile::tempdir().unwrap();
-    let ran = run(kunci(&fake, "man").arg(folder.path()));
+    let directory = tempfile::tempdir().unwrap();
+    let ran = run(kunci(&fake, "man").arg(directory.path()));
     assert_eq!(ran.code, Some(0), "{ran:?}");
-    let page = std::fs::read_to_string(folder.path().join("kunci-exec.1")).unwrap();
+    let page = std::fs::read_to_string(directory.path().join("kunci-exec.1")).unwrap();
     assert!(page.contains("can\\*(Aqt be promised") || page.contains("be promised"), "{page}");
 }
 

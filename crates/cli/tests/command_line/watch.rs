@@ -45,7 +45,7 @@ fn of_another_cluster_it_says_so_and_begins_with_what_is_kept_there() {
         &refusal(&Problem { oldest: Some(2), ..Problem::new(Code::Compacted, "dropped") }),
     );
     stream(&fake, StatusCode::OK, &GRANTED.replace('7', "3"));
-    let ran = run(&mut kunci(&fake, "watch --patience 600ms"));
+    let ran = run(&mut kunci(&fake, "watch --retry-timeout 600ms"));
     let seen = "       7  granted         r  w  token 7\n       3  granted         r  w  token 3\n";
     assert_eq!(ran.stdout, seen, "{ran:?}");
     assert!(ran.stderr.contains("another cluster than before"), "{ran:?}");
@@ -68,7 +68,7 @@ fn a_place_that_the_cluster_never_had_is_refused() {
 fn under_json_each_event_is_the_servers_own_line() {
     let fake = Fake::start();
     stream(&fake, StatusCode::OK, GRANTED);
-    let ran = run(&mut kunci(&fake, "watch --json --patience 600ms"));
+    let ran = run(&mut kunci(&fake, "watch --json --retry-timeout 600ms"));
     assert_eq!(ran.code, Some(69), "{ran:?}");
     assert!(ran.stdout.starts_with("{\"revision\":7,\"clusterTimeMs\":5,\"kind\":\"granted\","), "{ran:?}");
 }

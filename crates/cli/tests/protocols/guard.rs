@@ -6,11 +6,11 @@ use std::io::{BufRead as _, BufReader};
 use std::path::Path;
 use std::process::Command;
 
-/// A guardian with these options for a script, in which `$K` is the program `kunci` and `$PIDS` a file in `folder`.
-fn guard(server: &Server, folder: &Path, options: &str, script: &str) -> Command {
+/// A guardian with these options for a script, in which `$K` is the program `kunci` and `$PIDS` a file in `directory`.
+fn guard(server: &Server, directory: &Path, options: &str, script: &str) -> Command {
     let mut command = kunci(&format!("guard {options}"));
     command.args(server.option("native")).args(["--", "sh", "-c", script]);
-    command.env("K", kunci_harness::program()).env("PIDS", folder.join("pids"));
+    command.env("K", kunci_harness::program()).env("PIDS", directory.join("pids"));
     command
 }
 
@@ -19,10 +19,10 @@ const HOLD: &str = "$K acquire r --ttl 1h >/dev/null";
 
 #[test]
 fn the_lock_of_a_script_is_free_when_it_exits_and_its_code_is_passed_on() {
-    let (server, folder) = (Server::start(), tempfile::tempdir().unwrap());
+    let (server, directory) = (Server::start(), tempfile::tempdir().unwrap());
     let script = format!("{HOLD} && $K status r --json; exit 7");
 
-    let ran = run(&mut guard(&server, folder.path(), "", &script));
+    let ran = run(&mut guard(&server, directory.path(), "", &script));
 
     assert_eq!((ran.code, &ran.json()["held"]), (Some(7), &true.into()), "{ran:?}");
     assert!(server.is_free("r"));
@@ -30,12 +30,12 @@ fn the_lock_of_a_script_is_free_when_it_exits_and_its_code_is_passed_on() {
 
 #[test]
 fn a_lock_stays_while_a_daemon_of_the_program_lives() {
-    let (server, folder) = (Server::start(), tempfile::tempdir().unwrap());
+    let (server, directory) = (Server::start(), tempfile::tempdir().unwrap());
     let script = format!(
         "{HOLD}; setsid sh -c 'echo $PPID >> $PIDS; echo $$ >> $PIDS; exec sleep 60' >/dev/null 2>&1 & wait"
     );
-    let mut guardian = guard(&server, folder.path(), "", &script).spawn().unwrap();
-    let [program, daemon] = pids(&folder.path().join("pids"), 2)[..] else { panic!("two processes") };
+    let mut guardian = guard(&server, directory.path(), "", &script).spawn().unwrap();
+    let [program, daemon] = pids(&directory.path().join("pids"), 2)[..] else { panic!("two processes") };
 
     signal(program, "KILL");
     until("the program is dead", || !is_alive(program));
@@ -49,11 +49,11 @@ fn a_lock_stays_while_a_daemon_of_the_program_lives() {
 
 #[test]
 fn a_guardian_that_is_told_to_stop_waiting_leaves_the_lock() {
-    let (server, folder) = (Server::start(), tempfile::tempdir().unwrap());
+    let (server, directory) = (Server::start(), tempfile::tempdir().unwrap());
     let script =
         format!("{HOLD}; echo $$ >> $PIDS; setsid sh -c 'echo $$ >> $PIDS; exec sleep 60' >/dev/null 2>&1 &");
-    let mut guardian = guard(&server, folder.path(), "", &script).spawn().unwrap();
-    let daemon = pids(&folder.path().join("pids"), 2)[1];
+    let mut guardian = guard(&server, directory.path(), "", &script).spawn().unwrap();
+    let daemon = pids(&directory.path().join("pids"), 2)[1];
     let mut said = BufReader::new(guardian.stderr.as_mut().unwrap()).lines();
     assert!(said.any(|line| line.unwrap().contains("waiting for the processes that it left")));
 
@@ -66,8 +66,8 @@ fn a_guardian_that_is_told_to_stop_waiting_leaves_the_lock() {
 
 #[test]
 fn a_child_from_before_the_guardian_is_not_waited_for_and_term_reaches_the_program() {
-    let (server, folder) = (Server::start(), tempfile::tempdir().unwrap());
-    let inner = guard(&server, folder.path(), "", &format!("{HOLD}; echo $$ >> $PIDS; exec sleep 60"));
+    let (server, directory) = (Server::start(), tempfile::tempdir().unwrap());
+    let inner = guard(&server, directory.path(), "", &format!("{HOLD}; echo $$ >> $PIDS; exec sleep 60"));
     let mut shell = Command::new("sh");
     shell.args(["-c", r#"sleep 60 >/dev/null 2>&1 & echo $! >> $PIDS; exec "$@""#, "sh"]);
     shell
@@ -75,7 +75,7 @@ fn a_child_from_before_the_guardian_is_not_waited_for_and_term_reaches_the_progr
         .args(inner.get_args())
         .envs(inner.get_envs().filter_map(|(name, value)| Some((name, value?))));
     let mut guardian = shell.spawn().unwrap();
-    let stranger = pids(&folder.path().join("pids"), 2)[0];
+    let stranger = pids(&directory.path().join("pids"), 2)[0];
     assert!(!server.is_free("r"));
 
     signal(guardian.id(), "TERM");
@@ -87,14 +87,14 @@ fn a_child_from_before_the_guardian_is_not_waited_for_and_term_reaches_the_progr
 
 #[test]
 fn a_supervisor_ends_the_sessions_of_a_killed_guardian_but_not_of_a_running_one() {
-    let (server, folder) = (Server::start(), tempfile::tempdir().unwrap());
-    let file = folder.path().join("guard");
+    let (server, directory) = (Server::start(), tempfile::tempdir().unwrap());
+    let file = directory.path().join("guard");
     let end = |protocol| server.ask(protocol, &format!("guard --end {}", file.display()));
     assert_eq!(end("native").code, Some(0), "a first run has no file yet");
     let script = format!("{HOLD}; echo $$ >> $PIDS; exec sleep 60");
     let mut guardian =
-        guard(&server, folder.path(), &format!("--file {}", file.display()), &script).spawn().unwrap();
-    let program = pids(&folder.path().join("pids"), 1)[0];
+        guard(&server, directory.path(), &format!("--file {}", file.display()), &script).spawn().unwrap();
+    let program = pids(&directory.path().join("pids"), 1)[0];
 
     let refused = end("native");
     assert!(refused.code == Some(1) && refused.stderr.contains("still runs"), "{refused:?}");
@@ -109,8 +109,8 @@ fn a_supervisor_ends_the_sessions_of_a_killed_guardian_but_not_of_a_running_one(
 
 #[test]
 fn another_file_is_not_overwritten_and_a_missing_program_has_the_code_of_a_shell() {
-    let folder = tempfile::tempdir().unwrap();
-    let file = folder.path().join("notes");
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("notes");
     std::fs::write(&file, "my notes").unwrap();
 
     let refused =
@@ -127,10 +127,10 @@ fn another_file_is_not_overwritten_and_a_missing_program_has_the_code_of_a_shell
 /// systemd's default `KillMode` does this. The guardian is the last to run.
 #[test]
 fn term_to_all_processes_at_once_frees_the_lock() {
-    let (server, folder) = (Server::start(), tempfile::tempdir().unwrap());
+    let (server, directory) = (Server::start(), tempfile::tempdir().unwrap());
     let script = format!("{HOLD}; echo $PPID >> $PIDS; echo $$ >> $PIDS; exec sleep 60");
-    let guardian = guard(&server, folder.path(), "", &script).spawn().unwrap();
-    let [reaper, program] = pids(&folder.path().join("pids"), 2)[..] else { panic!("two processes") };
+    let guardian = guard(&server, directory.path(), "", &script).spawn().unwrap();
+    let [reaper, program] = pids(&directory.path().join("pids"), 2)[..] else { panic!("two processes") };
 
     signal(guardian.id(), "STOP");
     for pid in [guardian.id(), reaper, program] {

@@ -13,7 +13,7 @@ use std::process::{Child, Stdio};
 use std::time::Duration;
 
 /// How long a test waits for a line that must come.
-const PATIENCE: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(20);
 /// How long a test waits for a line that mustn't come.
 const MOMENT: Duration = Duration::from_millis(150);
 
@@ -97,7 +97,7 @@ impl Talk {
 
     #[track_caller]
     fn hear(&mut self, expected: &str) -> String {
-        self.0.get_ref().set_read_timeout(Some(PATIENCE)).unwrap();
+        self.0.get_ref().set_read_timeout(Some(TIMEOUT)).unwrap();
         let mut line = String::new();
         self.0.read_line(&mut line).unwrap();
         assert!(kunci_harness::console::is_as_shown(expected, &line), "expected {expected}, found {line}");

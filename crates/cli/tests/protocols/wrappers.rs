@@ -12,7 +12,7 @@ const WRAPPERS: [&str; 2] = ["exec r --shared", "guard"];
 /// A wrapper without a terminal, which leads its process group. Its bash script runs in a directory of its own.
 struct Wrapped {
     process: Child,
-    folder: TempDir,
+    directory: TempDir,
 }
 
 fn wrap(server: &Server, wrapper: &str, words: &[&str]) -> Command {
@@ -28,14 +28,14 @@ fn wrap(server: &Server, wrapper: &str, words: &[&str]) -> Command {
 
 impl Wrapped {
     fn start(server: &Server, wrapper: &str, script: &str) -> Self {
-        let folder = tempfile::tempdir().unwrap();
+        let directory = tempfile::tempdir().unwrap();
         let mut command = wrap(server, wrapper, &["bash", "-c", script]);
-        Self { process: command.current_dir(&folder).spawn().unwrap(), folder }
+        Self { process: command.current_dir(&directory).spawn().unwrap(), directory }
     }
 
     /// The numbers in a file, once there are `count`.
     fn numbers(&self, file: &str, count: usize) -> Vec<u32> {
-        pids(&self.folder.path().join(file), count)
+        pids(&self.directory.path().join(file), count)
     }
 }
 
@@ -60,7 +60,7 @@ fn every_signal_that_can_be_caught_reaches_the_command() {
         let wrapped = Wrapped::start(&server, wrapper, &script);
         wrapped.numbers("pids", 1);
         for number in all.clone() {
-            let proof = wrapped.folder.path().join(format!("got-{number}"));
+            let proof = wrapped.directory.path().join(format!("got-{number}"));
             // CONT has come with an earlier signal too.
             drop(std::fs::remove_file(&proof));
             signal(wrapped.process.id(), &number.to_string());

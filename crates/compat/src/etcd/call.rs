@@ -4,7 +4,7 @@
 use crate::etcd::peer::EtcdPeer;
 use crate::etcd::refusal::{self, LEASE_NOT_FOUND, NO_LEADER, NO_USER, STOPPED};
 use crate::etcd::wire::ResponseHeader;
-use crate::{DoorNode, DoorResult, KeyAnswer, Keys};
+use crate::{KeyAnswer, Keys, ProtocolNode, ProtocolResult};
 use futures::StreamExt as _;
 use futures::stream::{self, BoxStream};
 use http::Request;
@@ -28,7 +28,7 @@ pub(crate) type Messages<T> = BoxStream<'static, Result<T, Status>>;
 /// One call.
 #[derive(Clone)]
 pub(crate) struct EtcdCall {
-    pub(crate) node: Arc<dyn DoorNode>,
+    pub(crate) node: Arc<dyn ProtocolNode>,
     pub(crate) peer: Arc<EtcdPeer>,
     pub(crate) keys: Arc<dyn Keys>,
     has_token: bool,
@@ -38,7 +38,7 @@ pub(crate) struct EtcdCall {
 
 impl EtcdCall {
     /// The call that a request makes.
-    pub(crate) fn new<B>(node: Arc<dyn DoorNode>, peer: Arc<EtcdPeer>, request: &Request<B>) -> Self {
+    pub(crate) fn new<B>(node: Arc<dyn ProtocolNode>, peer: Arc<EtcdPeer>, request: &Request<B>) -> Self {
         let headers = request.headers();
         let first = |names: &[&str]| {
             let value = names.iter().find_map(|name| headers.get(*name))?;
@@ -66,16 +66,16 @@ impl EtcdCall {
     }
 
     /// As [`Self::ask`], with the node's own error. It waits a few seconds for a busy node, because Go's client doesn't retry then.
-    pub(crate) async fn ask_once(&self, request: &KeyRequest) -> DoorResult<KeyAnswer> {
+    pub(crate) async fn ask_once(&self, request: &KeyRequest) -> ProtocolResult<KeyAnswer> {
         self.repeat(request, refusal::is_busy).await
     }
 
     /// Retries a request for a few seconds, until a leader answers. Only for requests that do no harm when they apply twice.
-    pub(crate) async fn insist(&self, request: &KeyRequest) -> DoorResult<KeyAnswer> {
+    pub(crate) async fn insist(&self, request: &KeyRequest) -> ProtocolResult<KeyAnswer> {
         self.repeat(request, |problem| refusal::passes(problem) || refusal::is_busy(problem)).await
     }
 
-    async fn repeat(&self, request: &KeyRequest, passes: fn(&Problem) -> bool) -> DoorResult<KeyAnswer> {
+    async fn repeat(&self, request: &KeyRequest, passes: fn(&Problem) -> bool) -> ProtocolResult<KeyAnswer> {
         let began = kunci_process::now();
         let (mut pause, mut unknown) = (REPEAT_AFTER, None);
         loop {

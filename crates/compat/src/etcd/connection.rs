@@ -1,6 +1,6 @@
 //! Serves one HTTP/2 connection of a gRPC client, within its limits. No call outlives its connection.
 
-use crate::DoorNode;
+use crate::ProtocolNode;
 use crate::etcd::authority::UrlAuthority;
 use crate::etcd::call::EtcdCall;
 use crate::etcd::grpc;
@@ -38,7 +38,7 @@ const CALL_WINDOW_BYTES: u32 = 64 << 10;
 const CONNECTION_WINDOW_BYTES: u32 = 1 << 20;
 
 /// Serves a connection to its end.
-pub(crate) async fn serve(node: &Arc<dyn DoorNode>, stream: BoxedStream, peer: &Arc<EtcdPeer>) {
+pub(crate) async fn serve(node: &Arc<dyn ProtocolNode>, stream: BoxedStream, peer: &Arc<EtcdPeer>) {
     let calls = ConnectionCalls { ended: CancellationToken::new(), running: TaskTracker::new() };
     let _guard = calls.ended.clone().drop_guard();
     let was_used = Arc::new(AtomicBool::new(false));
@@ -87,7 +87,7 @@ pub(crate) async fn serve(node: &Arc<dyn DoorNode>, stream: BoxedStream, peer: &
 }
 
 struct GrpcService {
-    node: Arc<dyn DoorNode>,
+    node: Arc<dyn ProtocolNode>,
     peer: Arc<EtcdPeer>,
     was_used: Arc<AtomicBool>,
 }

@@ -1,6 +1,6 @@
 //! The service `v3electionpb.Election`.
 
-use crate::DoorResult;
+use crate::ProtocolResult;
 use crate::etcd::call::{EtcdCall, Messages, REPEAT_AFTER, outcome};
 use crate::etcd::names;
 use crate::etcd::queue::{self, QueueKind};
@@ -90,7 +90,7 @@ struct ElectionObserver {
     /// The leader key that was last sent to the client, unless it is known to have ended.
     leader: Option<KeyView>,
     /// The changes of the candidates' keys since they were read; `None` when they have to be read again.
-    events: Option<BoxStream<'static, DoorResult<KeyEvent>>>,
+    events: Option<BoxStream<'static, ProtocolResult<KeyEvent>>>,
 }
 
 impl ElectionObserver {
@@ -126,7 +126,7 @@ impl ElectionObserver {
         let found = async {
             let answer = keys.ask(request).await?;
             let watch = keys.watch(queue.clone(), Some(answer.revision)).await?;
-            DoorResult::Ok((answer, watch.events))
+            ProtocolResult::Ok((answer, watch.events))
         };
         let (answer, events) = match found.await {
             Ok(found) => found,

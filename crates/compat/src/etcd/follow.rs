@@ -4,7 +4,7 @@
 
 use crate::etcd::call::{EtcdCall, outcome};
 use crate::etcd::refusal;
-use crate::{DoorResult, KeyWatch};
+use crate::{KeyWatch, ProtocolResult};
 use futures::StreamExt as _;
 use futures::stream::{self, BoxStream};
 use kunci_api::{Code, Problem};
@@ -17,7 +17,7 @@ const AGAIN_AFTER: Duration = Duration::from_secs(1);
 
 /// What the node says about one watch.
 pub(super) enum Heard {
-    Event(Box<DoorResult<KeyEvent>>),
+    Event(Box<ProtocolResult<KeyEvent>>),
     Progress(Revision),
     Stopped,
 }
@@ -35,13 +35,13 @@ pub(super) fn follow(
     call: EtcdCall,
     keys: KeySelection,
     after: Revision,
-    begun: DoorResult<KeyWatch>,
+    begun: ProtocolResult<KeyWatch>,
 ) -> BoxStream<'static, Heard> {
     let watch = FollowedWatch { call, keys, after, heard: heard_of(begun) };
     stream::unfold(watch, async |mut watch| Some((watch.next().await?, watch))).boxed()
 }
 
-fn heard_of(begun: DoorResult<KeyWatch>) -> BoxStream<'static, Heard> {
+fn heard_of(begun: ProtocolResult<KeyWatch>) -> BoxStream<'static, Heard> {
     match begun {
         Ok(KeyWatch { events, progress, .. }) => {
             let events = events.map(Box::new).map(Heard::Event).chain(stream::iter([Heard::Stopped]));
@@ -71,7 +71,7 @@ impl FollowedWatch {
         }
     }
 
-    async fn begin_again(&mut self, problem: Box<Problem>) -> DoorResult<()> {
+    async fn begin_again(&mut self, problem: Box<Problem>) -> ProtocolResult<()> {
         let mut missed = None;
         if refusal::is_busy(&problem) {
             kunci_process::sleep(AGAIN_AFTER).await;
@@ -88,7 +88,7 @@ impl FollowedWatch {
 
     /// Moves on to the newest revision if the watched key shows that no lost event was about it, or only its creation, which is
     /// then returned. Unlike etcd, a node loses events when it restarts.
-    async fn skip_lost_events(&mut self, compacted: Box<Problem>) -> DoorResult<Option<KeyEvent>> {
+    async fn skip_lost_events(&mut self, compacted: Box<Problem>) -> ProtocolResult<Option<KeyEvent>> {
         let KeySelection::One(_) = self.keys else { return Err(compacted) };
         let read = vec![KeyOperation::Range(KeyRange::of(self.keys.clone()))];
         let answer = self.call.insist(&self.call.transaction(vec![], read, vec![])).await?;

@@ -3,14 +3,14 @@
 //! Times are converted between seconds and milliseconds, and are never rounded up.
 
 use crate::etcd::call::{EtcdCall, Messages};
+use crate::etcd::creation_wait::{Creation, CreationWait};
 use crate::etcd::names;
-use crate::etcd::patience::{Creation, Patience};
 use crate::etcd::refusal::{self, LEASE_EXISTS, LEASE_NOT_FOUND, TTL_TOO_LARGE};
 use crate::etcd::wire::{
     HeaderResponse, LeaseGrantRequest, LeaseLeasesResponse, LeaseName, LeaseResponse, LeaseTimeToLiveRequest,
     LeaseTimeToLiveResponse,
 };
-use crate::{DoorResult, KeyAnswer};
+use crate::{KeyAnswer, ProtocolResult};
 use futures::{StreamExt as _, TryStreamExt as _};
 use kunci_core::key::{KeyLife, KeyOperation, KeyReply, KeyRequest, KeySelection, Put};
 use kunci_types::{Revision, SessionId, Ttl};
@@ -63,7 +63,7 @@ impl EtcdCall {
             // Only 63 bits, because clients expect an id to be a positive number.
             None => SessionId::new((random()? >> 1).max(1)).ok_or_else(refusal::unexpected_reply)?,
         };
-        let (mut patience, mut place) = (Patience::new(self, Creation::Session), None);
+        let (mut creation_wait, mut place) = (CreationWait::new(self, Creation::Session), None);
         loop {
             let answer = match request.id {
                 0 => self.begin_drawn(id, ttl).await,
@@ -71,12 +71,12 @@ impl EtcdCall {
             };
             match answer {
                 Ok(answer) => return Ok((id, answer)),
-                Err(problem) => patience.wait_in(&mut place, &problem).await?,
+                Err(problem) => creation_wait.wait_in(&mut place, &problem).await?,
             }
         }
     }
 
-    async fn begin_drawn(&self, id: SessionId, ttl: Ttl) -> DoorResult<KeyAnswer> {
+    async fn begin_drawn(&self, id: SessionId, ttl: Ttl) -> ProtocolResult<KeyAnswer> {
         let answer = self.insist(&KeyRequest::BeginSession { id, ttl }).await?;
         if answer.reply == KeyReply::SessionExists {
             // Nobody else generates the same random id, so an earlier attempt took effect.

@@ -1,6 +1,6 @@
 //! Limits what the client of one connection may use on the node: long-running calls, watches and buffered bytes.
 
-use crate::DoorClient;
+use crate::ProtocolClient;
 use crate::etcd::pace::ErrorPace;
 use crate::etcd::refusal;
 use std::sync::Arc;
@@ -26,7 +26,7 @@ pub(crate) type PeerPlace = OwnedSemaphorePermit;
 
 /// The client of one connection.
 pub(crate) struct EtcdPeer {
-    pub(crate) client: DoorClient,
+    pub(crate) client: ProtocolClient,
     /// Cancelled when the node stops.
     pub(crate) stop: CancellationToken,
     /// Cancelled when the client keeps too many bytes on the node.
@@ -42,7 +42,7 @@ pub(crate) struct EtcdPeer {
 
 impl EtcdPeer {
     /// A client that keeps nothing yet.
-    pub(crate) fn new(client: DoorClient, stop: CancellationToken, pace: Arc<ErrorPace>) -> Arc<Self> {
+    pub(crate) fn new(client: ProtocolClient, stop: CancellationToken, pace: Arc<ErrorPace>) -> Arc<Self> {
         Arc::new(Self {
             client,
             stop,

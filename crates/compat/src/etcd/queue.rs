@@ -7,10 +7,10 @@
 //! Calls with the same session share one key, and one of them may go away while another is granted the turn. So a call is granted
 //! only while the key's last put is its own, and deletes the key only while that is so.
 
-use crate::DoorResult;
+use crate::ProtocolResult;
 use crate::etcd::call::{EtcdCall, REPEAT_AFTER, outcome};
+use crate::etcd::creation_wait::{Creation, CreationWait};
 use crate::etcd::names;
-use crate::etcd::patience::{Creation, Patience};
 use crate::etcd::refusal::{self, EtcdError, LEASE_NOT_FOUND, SESSION_EXPIRED, STOPPED};
 use crate::etcd::wire::{LeaseGrantRequest, QueueRequest};
 use futures::StreamExt as _;
@@ -143,7 +143,7 @@ impl QueuedCall {
         let reads = [KeyOperation::Range(own), oldest(queue_of(&self.name)?)];
         let (mut compares, mut writes) = (vec![], vec![self.put(&fresh)]);
         let mut written = fresh.clone();
-        let mut patience = Patience::new(&self.call, Creation::Place(self.session));
+        let mut creation_wait = CreationWait::new(&self.call, Creation::Place(self.session));
         loop {
             let then = writes.into_iter().chain(reads.clone()).collect();
             let request = self.call.transaction(compares, then, vec![]);
@@ -153,7 +153,7 @@ impl QueuedCall {
                     Err(problem) => tokio::select! {
                         biased;
                         () = answer.closed() => return Err(Status::cancelled("")),
-                        waited = patience.wait_out(&problem) => waited?,
+                        waited = creation_wait.wait_out(&problem) => waited?,
                     },
                 }
             };
@@ -234,7 +234,7 @@ impl QueuedCall {
     }
 
     /// Waits for the end of a key after a revision; none when the node stops first.
-    async fn end_of(&self, name: &ResourceName, after: Revision) -> DoorResult<Option<()>> {
+    async fn end_of(&self, name: &ResourceName, after: Revision) -> ProtocolResult<Option<()>> {
         let mut watch = self.call.keys.watch(KeySelection::One(name.clone()), Some(after)).await?;
         while let Some(event) = watch.events.next().await {
             if event?.after.is_none() {

@@ -2,13 +2,13 @@
 
 mod bounds;
 mod client;
+mod creation_wait;
 mod gateway;
-mod patience;
 mod queue;
 mod streams;
 
-use crate::etcd::EtcdDoor;
-use crate::{ClusterFacts, DoorClient, DoorNode, DoorResult, KeyAnswer, KeyWatch, Keys};
+use crate::etcd::EtcdServer;
+use crate::{ClusterFacts, KeyAnswer, KeyWatch, Keys, ProtocolClient, ProtocolNode, ProtocolResult};
 use client::Client;
 use futures::channel::mpsc::{UnboundedReceiver, UnboundedSender, unbounded};
 use futures::future::BoxFuture;
@@ -25,8 +25,8 @@ use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
-type Asked = (KeyRequest, oneshot::Sender<DoorResult<KeyAnswer>>);
-type Watched = (KeySelection, Option<Revision>, UnboundedSender<DoorResult<KeyEvent>>);
+type Asked = (KeyRequest, oneshot::Sender<ProtocolResult<KeyAnswer>>);
+type Watched = (KeySelection, Option<Revision>, UnboundedSender<ProtocolResult<KeyEvent>>);
 
 #[derive(Clone)]
 struct ScriptedNode {
@@ -39,8 +39,8 @@ struct ScriptedNode {
     watch_refusals: Arc<Mutex<Vec<Code>>>,
 }
 
-impl DoorNode for ScriptedNode {
-    fn keys_for(&self, _: &DoorClient, _: Option<&str>) -> Arc<dyn Keys> {
+impl ProtocolNode for ScriptedNode {
+    fn keys_for(&self, _: &ProtocolClient, _: Option<&str>) -> Arc<dyn Keys> {
         Arc::new(self.clone())
     }
 
@@ -54,7 +54,7 @@ impl DoorNode for ScriptedNode {
 }
 
 impl Keys for ScriptedNode {
-    fn ask(&self, request: KeyRequest) -> BoxFuture<'_, DoorResult<KeyAnswer>> {
+    fn ask(&self, request: KeyRequest) -> BoxFuture<'_, ProtocolResult<KeyAnswer>> {
         let (answer, answered) = oneshot::channel();
         drop(self.asked.unbounded_send((request, answer)));
         Box::pin(async { answered.await.unwrap_or_else(|_| Err(problem(Code::NoLeader))) })
@@ -68,7 +68,7 @@ impl Keys for ScriptedNode {
         true
     }
 
-    fn watch(&self, keys: KeySelection, after: Option<Revision>) -> BoxFuture<'_, DoorResult<KeyWatch>> {
+    fn watch(&self, keys: KeySelection, after: Option<Revision>) -> BoxFuture<'_, ProtocolResult<KeyWatch>> {
         if let Some(code) = self.watch_refusals.lock().unwrap().pop() {
             return Box::pin(async move { Err(problem(code)) });
         }
@@ -79,18 +79,18 @@ impl Keys for ScriptedNode {
         Box::pin(async { Ok(KeyWatch { revision: revision(10), events: receiver.boxed(), progress }) })
     }
 
-    fn authenticate(&self) -> BoxFuture<'_, DoorResult<()>> {
+    fn authenticate(&self) -> BoxFuture<'_, ProtocolResult<()>> {
         Box::pin(async { Ok(()) })
     }
 
-    fn cluster(&self) -> DoorResult<ClusterFacts> {
+    fn cluster(&self) -> ProtocolResult<ClusterFacts> {
         Err(problem(Code::NoLeader))
     }
 }
 
 /// A client's connection to the etcd server, and the fake node behind it.
 struct Scene {
-    door: EtcdDoor,
+    server: EtcdServer,
     client: Client,
     asked: UnboundedReceiver<Asked>,
     watched: UnboundedReceiver<Watched>,
@@ -109,7 +109,7 @@ impl Scene {
         let ((ask, asked), (watch, watched)) = (unbounded(), unbounded());
         let [leaderless, far_ahead, stop] = <[CancellationToken; 3]>::default();
         let watch_refusals = Arc::default();
-        let door = EtcdDoor::new(Arc::new(ScriptedNode {
+        let server = EtcdServer::new(Arc::new(ScriptedNode {
             asked: ask,
             watched: watch,
             leaderless: leaderless.clone(),
@@ -117,12 +117,12 @@ impl Scene {
             watch_refusals: Arc::clone(&watch_refusals),
         }));
         let ((near, far), stopped) = (tokio::io::duplex(64 << 10), stop.clone());
-        let serving = door.clone();
+        let serving = server.clone();
         let connection = kunci_process::spawn(async move {
-            serving.serve(Box::new(far), DoorClient::default(), stopped).await;
+            serving.serve(Box::new(far), ProtocolClient::default(), stopped).await;
         });
         Self {
-            door,
+            server,
             client: Client::over(near).await,
             asked,
             watched,
@@ -195,7 +195,7 @@ fn key(session: u64, created: u64, changed: u64) -> KeyView {
     }
 }
 
-fn deleted(key: &KeyView, at: u64) -> DoorResult<KeyEvent> {
+fn deleted(key: &KeyView, at: u64) -> ProtocolResult<KeyEvent> {
     Ok(KeyEvent { revision: revision(at), before: Some(key.clone()), after: None })
 }
 

@@ -40,8 +40,7 @@ impl EtcdCall {
                 .nested_txn(&request, compares.into_iter().map(|compare| (compare.name, None)).collect())
                 .await;
         }
-        let (outcome, revision) =
-            self.transact_patiently(self.transaction(compares, then, otherwise)).await?;
+        let (outcome, revision) = self.transact_or_wait(self.transaction(compares, then, otherwise)).await?;
         answer(
             &request,
             &mut std::iter::once(outcome.succeeded),

@@ -3,7 +3,7 @@
 //! Events aren't buffered here. A watch that the client doesn't read falls behind the node's ring buffer of events, and ends as
 //! compacted.
 
-use crate::DoorResult;
+use crate::ProtocolResult;
 use crate::etcd::call::{EtcdCall, Messages};
 use crate::etcd::follow::{Heard, follow};
 use crate::etcd::names;
@@ -208,7 +208,7 @@ impl WatchStream {
         }
     }
 
-    fn tell(&mut self, id: i64, heard: DoorResult<KeyEvent>) -> Result<(), Status> {
+    fn tell(&mut self, id: i64, heard: ProtocolResult<KeyEvent>) -> Result<(), Status> {
         let mut why = WatchResponse::default();
         match heard {
             Ok(event) => {

@@ -1,7 +1,7 @@
 //! Gets the cluster's time of day for the commands that take or give one.
 
-use crate::redis::RedisDoor;
-use crate::{DoorResult, KeyAnswer, Keys};
+use crate::redis::RedisServer;
+use crate::{KeyAnswer, Keys, ProtocolResult};
 use kunci_api::{Applied, Code, Problem};
 use kunci_core::key::{KeyReply, KeyRequest};
 use kunci_process::{Moment, boot_now, since_1970};
@@ -61,9 +61,9 @@ impl DayClock {
     }
 }
 
-impl RedisDoor {
+impl RedisServer {
     /// A reading that is good for this use. A cluster whose feature level has no time of day uses this node's wall clock.
-    pub(crate) async fn time_of_day(&self, keys: &dyn Keys, used: ClockUse) -> DoorResult<DayReading> {
+    pub(crate) async fn time_of_day(&self, keys: &dyn Keys, used: ClockUse) -> ProtocolResult<DayReading> {
         let (last, asked) = (*self.clock.last(), boot_now());
         let counted_on = |last: RemoteTime| {
             let own = since_1970();
@@ -88,7 +88,7 @@ impl RedisDoor {
     }
 }
 
-async fn ask(keys: &dyn Keys, wall: Duration) -> DoorResult<DayReading> {
+async fn ask(keys: &dyn Keys, wall: Duration) -> ProtocolResult<DayReading> {
     #[cfg(kunci_inject)]
     let wall = if kunci_core::injected::is(kunci_core::injected::Bug::TimeOfDayForgotten) {
         since_1970()

@@ -15,8 +15,8 @@ mod tracking;
 mod waiting;
 mod wire;
 
-use crate::DoorClient;
-use crate::redis::RedisDoor;
+use crate::ProtocolClient;
+use crate::redis::RedisServer;
 use crate::redis::answer::RedisAnswer;
 use crate::redis::command::{Effect, KeyCommand};
 use crate::redis::decide::{Decided, KeyUser, OutcomeLost};
@@ -93,7 +93,7 @@ impl From<Box<Problem>> for Unanswered {
 
 /// The state of one connection.
 pub(crate) struct RedisConnection {
-    client: DoorClient,
+    client: ProtocolClient,
     stop: CancellationToken,
     id: u64,
     wire: RespWire,
@@ -117,27 +117,27 @@ pub(crate) struct RedisConnection {
 
 impl RedisConnection {
     pub(crate) fn new(
-        door: RedisDoor,
+        server: RedisServer,
         stream: BoxedStream,
-        client: DoorClient,
+        client: ProtocolClient,
         stop: CancellationToken,
     ) -> Self {
-        let (keys, owner) = (door.node.keys_for(&client, None), greeting::owner(&client, None));
+        let (keys, owner) = (server.node.keys_for(&client, None), greeting::owner(&client, None));
         Self {
-            id: door.next_connection_id(),
+            id: server.next_connection_id(),
             wire: RespWire::new(stream),
             name: None,
             stranger_until: Some(kunci_process::now() + ADMITTED_WITHIN),
             wrong_tokens: 0,
-            scripts: OwnScripts::new(door.scripts.clone()),
+            scripts: OwnScripts::new(server.scripts.clone()),
             jobs: Vec::new(),
             multi: MultiState::default(),
             subscriptions: Subscriptions::default(),
             tracking: None,
             pushes: Pushes::default(),
             discovery: Discovery::default(),
-            is_unserved: door.sentinel.is_cut_off(),
-            user: KeyUser { door, keys, owner, database: RedisDatabase::default(), successes: 0.into() },
+            is_unserved: server.sentinel.is_cut_off(),
+            user: KeyUser { server, keys, owner, database: RedisDatabase::default(), successes: 0.into() },
             client,
             stop,
         }
@@ -155,7 +155,7 @@ impl RedisConnection {
         // These are registered once, since that takes locks which all connections share.
         let mut stopped = pin!(self.stop.clone().cancelled_owned());
         let mut timer = pin!(kunci_process::sleep(ADMITTED_WITHIN));
-        let mut cut_off = pin!(self.user.door.sentinel.loses_quorum());
+        let mut cut_off = pin!(self.user.server.sentinel.loses_quorum());
         if self.is_unserved {
             Box::pin(self.turn_away()).await?;
         }
@@ -181,7 +181,7 @@ impl RedisConnection {
     async fn turn_away(&mut self) -> Result<(), Hangup> {
         kunci_process::sleep(pace::PAUSE_MAX).await;
         kunci_process::timeout(pace::PAUSE_MAX, self.wire.read()).await.unwrap_or(Ok(()))?;
-        self.is_unserved = self.user.door.sentinel.is_cut_off();
+        self.is_unserved = self.user.server.sentinel.is_cut_off();
         if self.is_unserved { self.turn().await.and(Err(Hangup::NoQuorum)) } else { Ok(()) }
     }
 
@@ -389,7 +389,7 @@ impl RedisConnection {
         self.wire.pace.note_decided(decided);
         let is_put_off =
             matches!(decided.answers.first(), Some(RedisAnswer::Error(text)) if text.starts_with("LOADING"));
-        if is_put_off && !self.is_unserved && self.user.door.sentinel.is_cut_off() {
+        if is_put_off && !self.is_unserved && self.user.server.sentinel.is_cut_off() {
             Err(Hangup::NoQuorum)
         } else {
             Ok(())

@@ -10,7 +10,7 @@
 mod renewal;
 mod rounds;
 
-use crate::redis::RedisDoor;
+use crate::redis::RedisServer;
 use crate::redis::answer::RedisAnswer;
 use crate::redis::draft::{Footprint, RunContext};
 use crate::redis::fault::CommandFault;
@@ -20,7 +20,7 @@ use crate::redis::limits::{FULL_BUDGET, QUICK_BUDGET, UNSENT_BYTES_MAX};
 use crate::redis::names::RedisDatabase;
 use crate::redis::redlock::RedlockServer;
 use crate::redis::release::{tag_extension, tag_wake_ups};
-use crate::{DoorResult, Keys};
+use crate::{Keys, ProtocolResult};
 use kunci_api::{Code, Problem};
 use kunci_core::key::{
     Compare, Compared, KeyOperation, KeyRange, KeyReply, KeyRequest, KeySelection, Relation,
@@ -67,7 +67,7 @@ impl Decided {
 
 /// The keys as one connection uses them.
 pub(crate) struct KeyUser {
-    pub(crate) door: RedisDoor,
+    pub(crate) server: RedisServer,
     pub(crate) keys: Arc<dyn Keys>,
     pub(crate) owner: Owner,
     pub(crate) database: RedisDatabase,
@@ -83,16 +83,19 @@ impl KeyUser {
             database: self.database,
             arrived,
             time_of_day: arrived,
-            has_tags: self.door.own_tag(&*self.keys).is_some(),
+            has_tags: self.server.own_tag(&*self.keys).is_some(),
             is_tracking,
             budget: QUICK_BUDGET,
-            subscribers: &self.door.subscribers,
+            subscribers: &self.server.subscribers,
         };
         Rounds::new(self, jobs, context).decide().await
     }
 
     /// Reads names at one instant; one result for each.
-    pub(crate) async fn read(&self, names: &[ResourceName]) -> DoorResult<(TransactionOutcome, Revision)> {
+    pub(crate) async fn read(
+        &self,
+        names: &[ResourceName],
+    ) -> ProtocolResult<(TransactionOutcome, Revision)> {
         let mut read = self.carry_out(ranges(names.iter())).await;
         // A read has no effect, whatever its outcome.
         if let Err(problem) = &mut read
@@ -107,7 +110,7 @@ impl KeyUser {
     pub(crate) async fn carry_out(
         &self,
         then: Vec<KeyOperation>,
-    ) -> DoorResult<(TransactionOutcome, Revision)> {
+    ) -> ProtocolResult<(TransactionOutcome, Revision)> {
         let owner = self.owner.clone();
         self.transact(Transaction { owner, compares: Vec::new(), then, otherwise: Vec::new() }).await
     }
@@ -118,7 +121,7 @@ impl KeyUser {
         name: &ResourceName,
         knowledge: &mut NameKnowledge<'_>,
     ) -> Option<MutexGuard<'_, u32>> {
-        let mutex = self.door.write_turns.of(name);
+        let mutex = self.server.write_turns.of(name);
         if let Ok(turn) = mutex.try_lock() {
             return Some(turn);
         }
@@ -142,7 +145,7 @@ impl KeyUser {
         if !quick.1.is_over_budget {
             return quick;
         }
-        let _alone = self.door.long_script.lock().await;
+        let _alone = self.server.long_script.lock().await;
         let began = now();
         let full = self.run_together(&jobs[..1], knowledge, RunContext { budget: FULL_BUDGET, ..context });
         // Long scripts get at most half of one thread.
@@ -159,10 +162,10 @@ impl KeyUser {
     ) -> (Vec<RedisAnswer>, Footprint) {
         let (mut answers, mut all, mut bytes) = (Vec::new(), Footprint::default(), 0);
         let size = |footprint: &Footprint| 2 * footprint.looked.len() + footprint.write_count();
-        let redlock = self.door.own_tag(&*self.keys).map(|node| RedlockServer {
+        let redlock = self.server.own_tag(&*self.keys).map(|node| RedlockServer {
             keys: &*self.keys,
             node,
-            patterns: &self.door.settings.redlock_keys.0,
+            patterns: &self.server.settings.redlock_keys.0,
         });
         let began = (jobs.len() > 1).then(now);
         knowledge.forget_guesses();
@@ -173,7 +176,7 @@ impl KeyUser {
             };
             // Each job makes its own random choices.
             context.arrived += Duration::from_micros(1);
-            if self.door.has_time_of_day() {
+            if self.server.has_time_of_day() {
                 tag_wake_ups(&mut one);
                 tag_extension(&mut one);
             }
@@ -200,7 +203,7 @@ impl KeyUser {
         (answers, all)
     }
 
-    async fn write(&self, footprint: &Footprint) -> DoorResult<(TransactionOutcome, Revision)> {
+    async fn write(&self, footprint: &Footprint) -> ProtocolResult<(TransactionOutcome, Revision)> {
         let looked = &footprint.looked;
         let compares = looked.iter().map(|(name, changed)| Compare {
             name: name.clone(),
@@ -221,7 +224,7 @@ impl KeyUser {
         Ok((outcome, revision))
     }
 
-    async fn transact(&self, transaction: Transaction) -> DoorResult<(TransactionOutcome, Revision)> {
+    async fn transact(&self, transaction: Transaction) -> ProtocolResult<(TransactionOutcome, Revision)> {
         let answer = self.keys.ask(KeyRequest::Transact(transaction)).await?;
         match answer.reply {
             KeyReply::Transacted(outcome) => Ok((outcome, answer.revision)),

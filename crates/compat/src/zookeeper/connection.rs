@@ -10,7 +10,7 @@ use super::watchers::WatchKind;
 use super::watches::{ConnectionWatches, WatchTarget};
 use super::wire::{JuteStream, REFUSAL_PAUSE, REQUEST_BYTES_MAX};
 use super::{ZooKeeperServer, four_letters};
-use crate::DoorClient;
+use crate::ProtocolClient;
 use futures::StreamExt as _;
 use kunci_core::key::tree::{
     CallOutcome, CallResult, LEVEL_OF_RECIPES, ReadOf, TREE_OPERATIONS_MAX, TreeCall, TreeCalls, ZnodeFault,
@@ -31,7 +31,7 @@ const FORBIDDEN_WATCHES_MAX: usize = 4_096;
 pub(super) async fn serve(
     server: ZooKeeperServer,
     stream: BoxedStream,
-    client: DoorClient,
+    client: ProtocolClient,
     stop: CancellationToken,
 ) {
     let (server, client, mut stream) = (&server, &client, JuteStream::new(stream));
@@ -95,7 +95,7 @@ pub(super) async fn serve(
 
 struct KeeperConnection<'a> {
     server: &'a ZooKeeperServer,
-    client: &'a DoorClient,
+    client: &'a ProtocolClient,
     owner: Owner,
     stream: &'a mut JuteStream,
     session: KeeperSession,

@@ -2,7 +2,7 @@
 
 use super::fault::{KeeperCode, Rejection, Served};
 use super::jute::JuteReader;
-use crate::DoorClient;
+use crate::ProtocolClient;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use kunci_core::key::tree::{AclEntry, ZnodeAcl};
@@ -39,7 +39,7 @@ pub(super) struct KeeperCredentials {
 }
 
 impl KeeperCredentials {
-    pub(super) fn of(client: &DoorClient) -> Self {
+    pub(super) fn of(client: &ProtocolClient) -> Self {
         let identities = client.identities.iter().take(1).map(|name| format!("x509:{name}")).collect();
         Self { access_token: None, identities }
     }

@@ -3,7 +3,7 @@
 //! The protocol has no room for a reason, so the node logs it. No reason contains a znode's data or an access token.
 
 use super::ZooKeeperServer;
-use crate::DoorClient;
+use crate::ProtocolClient;
 use kunci_api::{Applied, Code, Problem};
 use kunci_core::key::RANGE_NAMES_MAX;
 use kunci_core::key::tree::{ReadOf, TreeCall, ZnodeFault, ZnodeMode, ZnodeWrite, is_of_latch};
@@ -188,7 +188,7 @@ impl RepeatedRejection {
 }
 
 impl ZooKeeperServer {
-    pub(super) fn log(&self, client: &DoorClient, rejection: &Rejection) {
+    pub(super) fn log(&self, client: &ProtocolClient, rejection: &Rejection) {
         let Some(reason) = &rejection.reason else { return };
         let Some(times) = self.log.times(rejection.kind) else { return };
         let what = match rejection.code {

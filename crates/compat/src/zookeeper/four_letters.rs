@@ -3,7 +3,7 @@
 use super::ZooKeeperServer;
 use super::fault::{Rejection, Served};
 use super::wire::JuteStream;
-use crate::DoorClient;
+use crate::ProtocolClient;
 use tokio::time::Instant;
 
 /// Clients choose their features by it. Persistent watches came with 3.6. Go's client demands a date.
@@ -20,7 +20,7 @@ pub fn may_begin(first: &[u8]) -> bool {
 /// Answers a connection that begins with a word, and ends it. `Ok` if it begins with a frame.
 pub(super) async fn answer(
     server: &ZooKeeperServer,
-    client: &DoorClient,
+    client: &ProtocolClient,
     stream: &mut JuteStream,
     deadline: Instant,
 ) -> Served {
@@ -35,7 +35,7 @@ pub(super) async fn answer(
     stream.write(deadline).await.and(Err(Rejection::QUIET_END))
 }
 
-fn text(server: &ZooKeeperServer, client: &DoorClient, word: [u8; 4]) -> String {
+fn text(server: &ZooKeeperServer, client: &ProtocolClient, word: [u8; 4]) -> String {
     let node = match (&word, server.node.serving()) {
         (b"ruok", _) => return "imok".to_owned(),
         (b"isro", serving) => return serving.map_or("null", |_| "rw").to_owned(),

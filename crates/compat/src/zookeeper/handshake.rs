@@ -8,7 +8,7 @@ use super::request::{self, CallPurpose, KeeperRequest, RequestQueue};
 use super::response::put_code;
 use super::session::KeeperSession;
 use super::wire::{JuteFrame, JuteStream, STRANGERS_BYTES_MAX};
-use crate::DoorClient;
+use crate::ProtocolClient;
 use bytes::BufMut as _;
 use kunci_api::secret_hash;
 use kunci_core::key::tree::TreeAction;
@@ -64,7 +64,7 @@ impl ConnectRequest {
 /// A connection that has no session yet, or no credentials.
 pub(super) struct SessionHandshake<'a> {
     pub(super) server: &'a ZooKeeperServer,
-    pub(super) client: &'a DoorClient,
+    pub(super) client: &'a ProtocolClient,
     pub(super) stream: &'a mut JuteStream,
     pub(super) credentials: &'a mut KeeperCredentials,
     /// Nothing is read or written after it.

@@ -46,11 +46,11 @@ fn replay(file: &Path) -> usize {
     count
 }
 
-fn keep(folder: &Path) {
+fn keep(directory: &Path) {
     for transcript in files_in("transcripts") {
         let (mut names, script) = (Names::default(), std::fs::read_to_string(&transcript).unwrap());
         let mut lines = script.lines().filter_map(|line| line.strip_prefix('@'));
-        write(&folder.join(transcript.file_stem().unwrap()), |table| {
+        write(&directory.join(transcript.file_stem().unwrap()), |table| {
             Some(parse::entry(lines.next()?, table, &mut names))
         });
     }
@@ -59,7 +59,7 @@ fn keep(folder: &Path) {
         clusters.run(&std::fs::read_to_string(&transcript).unwrap());
         for (cell, log) in clusters.logs {
             let (name, mut entries) = (transcript.file_stem().unwrap().display(), log.into_iter());
-            write(&folder.join(format!("cells_{name}_{cell}")), |_| entries.next());
+            write(&directory.join(format!("cells_{name}_{cell}")), |_| entries.next());
         }
     }
 }

@@ -1,7 +1,7 @@
 //! A gate that keeps the largest fencing token of each resource on disk, and rejects smaller ones. A larger token is
 //! admitted only after it was synced.
 
-mod folder;
+mod directory;
 mod frame;
 mod log;
 #[cfg(test)]
@@ -10,7 +10,7 @@ mod writer;
 
 use super::kept::{KeptTokens, Verdict};
 use super::{AdmitError, Admitted, RESOURCES_MAX};
-use folder::Folder;
+use directory::Directory;
 use kunci_types::{FencingToken, ResourceName};
 use log::Log;
 use std::io;
@@ -37,7 +37,7 @@ pub enum OpenError {
     },
     /// Another process uses the directory.
     #[error(
-        "the gate in {} is in use by process {process}: end that one, or take another folder; two that compare alone \
+        "the gate in {} is in use by process {process}: end that one, or take another directory; two that compare alone \
          would each let in what the other has refused",
         folder.display()
     )]
@@ -82,16 +82,16 @@ pub enum OpenError {
 /// ```
 /// use kunci_fence::{FencingToken, FileGate, ResourceName};
 ///
-/// # let folder = tempfile::tempdir().unwrap();
-/// # let folder = folder.path();
+/// # let directory = tempfile::tempdir().unwrap();
+/// # let directory = directory.path();
 /// let orders = ResourceName::parse("orders/42").unwrap();
 /// let token = |number| FencingToken::presented(number).unwrap();
 ///
-/// let gate = FileGate::open(folder).unwrap();
+/// let gate = FileGate::open(directory).unwrap();
 /// gate.admit_blocking(&orders, token(7)).unwrap();
 /// drop(gate);
 ///
-/// let gate = FileGate::open(folder).unwrap();
+/// let gate = FileGate::open(directory).unwrap();
 /// assert!(gate.admit_blocking(&orders, token(6)).is_err());
 /// ```
 #[derive(Debug)]
@@ -109,18 +109,18 @@ impl FileGate {
     /// - [`OpenError::Damaged`] if synced data has changed. Damage is never repaired silently.
     /// - [`OpenError::Later`] if a later version of kunci wrote the file.
     /// - [`OpenError::Io`] if a file operation fails.
-    pub fn open(folder: &Path) -> Result<Self, OpenError> {
-        Self::open_keeping(folder, RESOURCES_MAX)
+    pub fn open(directory: &Path) -> Result<Self, OpenError> {
+        Self::open_keeping(directory, RESOURCES_MAX)
     }
 
     /// As [`FileGate::open`], for at most this many resources.
     ///
     /// # Errors
     /// As [`FileGate::open`].
-    pub fn open_keeping(folder: &Path, resources_max: usize) -> Result<Self, OpenError> {
+    pub fn open_keeping(directory: &Path, resources_max: usize) -> Result<Self, OpenError> {
         let mut kept = KeptTokens::new(resources_max);
-        let log = Log::open(Folder::take(folder)?, &mut kept)?;
-        Self::over(log, kept).map_err(folder::doing("start the writing thread for", folder))
+        let log = Log::open(Directory::take(directory)?, &mut kept)?;
+        Self::over(log, kept).map_err(directory::doing("start the writing thread for", directory))
     }
 
     fn over(log: Log, kept: KeptTokens) -> io::Result<Self> {

@@ -17,14 +17,14 @@ pub(super) struct Doubt {
 
 impl Doubt {
     /// Creates the file, and notes whether it already existed. Returns once its name is on disk.
-    pub(super) fn begin(folder: &Path) -> io::Result<Self> {
-        let path = folder.join("running");
+    pub(super) fn begin(directory: &Path) -> io::Result<Self> {
+        let path = directory.join("running");
         let was_there = match OpenOptions::new().write(true).create_new(true).mode(0o600).open(&path) {
             Ok(_) => false,
             Err(error) if error.kind() == ErrorKind::AlreadyExists => true,
             Err(error) => return Err(error),
         };
-        File::open(folder)?.sync_all()?;
+        File::open(directory)?.sync_all()?;
         Ok(Self { path, was_there })
     }
 

@@ -7,9 +7,9 @@
 //! it. So its pass is dropped unsettled, which makes newer requests wait for a configured time.
 
 use super::body::{Cut, Pieces};
+use super::body_timeout::{BodyTimeout, BodyTimeouts};
 use super::connection::{ProxyParts, broken, refusal};
 use super::head;
-use super::patience::{BodyPatience, Patiences};
 use super::settings::ProxyTimes;
 use super::traffic::RequestOutcome;
 use super::upload::{UploadFault, upload};
@@ -77,7 +77,7 @@ pub(super) async fn run(
         }
     };
     let ProxyTimes { stall, superseded: in_all, .. } = front.settings.times;
-    let patience = |stall_when_superseded, in_all| BodyPatience {
+    let body_timeout = |stall_when_superseded, in_all| BodyTimeout {
         superseded: superseded(&pass),
         stall,
         stall_when_superseded,
@@ -85,11 +85,12 @@ pub(super) async fn run(
         until: None,
     };
     let with_client = STALL_WHEN_SUPERSEDED.min(stall);
-    let uploading = Patiences { client: patience(with_client, in_all), upstream: patience(stall, in_all) };
+    let uploading =
+        BodyTimeouts { client: body_timeout(with_client, in_all), upstream: body_timeout(stall, in_all) };
     // The client gets half the upstream's time, so a slow client is cut off first. The proxy then reads on, because only
     // the end of the response proves that the request has ended.
     let delivering =
-        Patiences { client: patience(with_client, in_all / 2), upstream: patience(stall, in_all) };
+        BodyTimeouts { client: body_timeout(with_client, in_all / 2), upstream: body_timeout(stall, in_all) };
     let limit = front.settings.limits.body_bytes_max;
     let (body, upload) = if body.is_end_stream() {
         (Empty::new().map_err(|never| match never {}).boxed_unsync(), None)
@@ -103,7 +104,7 @@ pub(super) async fn run(
         answer: Answering(Some(answer)),
         uploaded: is_uploaded,
         is_uploaded: false,
-        patiences: delivering,
+        timeouts: delivering,
     };
     let request = Request::from_parts(head, body);
     front.exchanges.spawn(async move {
@@ -154,7 +155,7 @@ struct Exchange {
     answer: Answering,
     uploaded: oneshot::Receiver<Result<(), UploadFault>>,
     is_uploaded: bool,
-    patiences: Patiences,
+    timeouts: BodyTimeouts,
 }
 
 impl Exchange {
@@ -257,7 +258,7 @@ impl Exchange {
         loop {
             let frame = tokio::select! {
                 frame = body.frame() => frame,
-                () = self.patiences.upstream.over() => {
+                () = self.timeouts.upstream.over() => {
                     cut(pieces, "the upstream takes too long");
                     return Err(());
                 }
@@ -291,7 +292,7 @@ impl Exchange {
         let mut pieces = pieces?;
         let is_taken = tokio::select! {
             is_taken = pieces.send(frame) => is_taken,
-            () = self.patiences.client.over() => false,
+            () = self.timeouts.client.over() => false,
         };
         if is_taken {
             return Some(pieces);

@@ -321,11 +321,11 @@ mod tests {
     const LEAST: &str = "listen = '127.0.0.1:0'\nupstream = 'http://127.0.0.1:8080'\ngate = 'g'\n";
 
     fn read(more: &str) -> Result<ProxySettings, String> {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("fence.toml");
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("fence.toml");
         std::fs::write(&path, format!("{LEAST}{more}")).unwrap();
         let words =
-            |error: SettingsError| error.to_string().replace(&format!("{}/", folder.path().display()), "");
+            |error: SettingsError| error.to_string().replace(&format!("{}/", directory.path().display()), "");
         ProxySettings::read(&path).map_err(words)
     }
 

@@ -1,8 +1,8 @@
 //! Forwards a request's body to the upstream, the service behind the fence proxy.
 
 use super::body::Pieces;
+use super::body_timeout::BodyTimeouts;
 use super::connection::{broken, too_large};
-use super::patience::Patiences;
 use crate::claim::Problem;
 use bytes::Bytes;
 use http::StatusCode;
@@ -23,13 +23,13 @@ pub(super) async fn upload(
     mut body: Incoming,
     mut pieces: Pieces,
     limit: u64,
-    mut patiences: Patiences,
+    mut timeouts: BodyTimeouts,
 ) -> Result<(), UploadFault> {
     let mut left = limit;
     let fault = loop {
         let frame = tokio::select! {
             frame = body.frame() => frame,
-            () = patiences.client.over() => break UploadFault::Stalled,
+            () = timeouts.client.over() => break UploadFault::Stalled,
         };
         let frame = match frame {
             None => {
@@ -46,7 +46,7 @@ pub(super) async fn upload(
         }
         let is_taken = tokio::select! {
             is_taken = pieces.send(frame) => is_taken,
-            () = patiences.upstream.over() => break UploadFault::UpstreamStalled,
+            () = timeouts.upstream.over() => break UploadFault::UpstreamStalled,
         };
         if !is_taken {
             // The upstream answered before it read the whole body, or its connection broke. The wait for the response

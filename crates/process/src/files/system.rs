@@ -13,7 +13,7 @@ use std::sync::Arc;
 
 /// Only the owner has access: the files contain lease ids, with which a reader could release the locks of others.
 const FILE_MODE: u32 = 0o600;
-const FOLDER_MODE: u32 = 0o700;
+const DIRECTORY_MODE: u32 = 0o700;
 /// The permission bits of the group and of other users.
 const OF_OTHERS: u32 = 0o077;
 
@@ -50,11 +50,11 @@ impl Files for SystemFiles {
     }
 
     fn make_folder(&self, path: &Path) -> io::Result<()> {
-        DirBuilder::new().mode(FOLDER_MODE).create(path)
+        DirBuilder::new().mode(DIRECTORY_MODE).create(path)
     }
 
-    fn list(&self, folder: &Path) -> io::Result<Vec<PathBuf>> {
-        fs::read_dir(folder)?.map(|item| item.map(|item| item.path())).collect()
+    fn list(&self, directory: &Path) -> io::Result<Vec<PathBuf>> {
+        fs::read_dir(directory)?.map(|item| item.map(|item| item.path())).collect()
     }
 
     fn read(&self, path: &Path) -> io::Result<Vec<u8>> {
@@ -87,13 +87,13 @@ impl Files for SystemFiles {
         fs::remove_file(path)
     }
 
-    fn sync_folder(&self, folder: &Path) -> Synced {
-        Box::pin(ready(sync_folder(folder)))
+    fn sync_folder(&self, directory: &Path) -> Synced {
+        Box::pin(ready(sync_directory(directory)))
     }
 
-    fn sync_way_to(&self, folder: &Path) -> Synced {
+    fn sync_way_to(&self, directory: &Path) -> Synced {
         Box::pin(ready(
-            folders_above(folder).and_then(|above| above.iter().try_for_each(|one| sync_shared(one))),
+            directories_above(directory).and_then(|above| above.iter().try_for_each(|one| sync_shared(one))),
         ))
     }
 
@@ -129,31 +129,31 @@ impl Files for SystemFiles {
         Ok(true)
     }
 
-    fn free_bytes(&self, folder: &Path) -> io::Result<u64> {
-        let found = rustix::fs::statvfs(folder)?;
+    fn free_bytes(&self, directory: &Path) -> io::Result<u64> {
+        let found = rustix::fs::statvfs(directory)?;
         Ok(found.f_bavail.saturating_mul(found.f_frsize))
     }
 }
 
-fn sync_folder(folder: &Path) -> io::Result<()> {
-    File::open(folder)?.sync_all()
+fn sync_directory(directory: &Path) -> io::Result<()> {
+    File::open(directory)?.sync_all()
 }
 
-/// The ancestors of `folder`, both by the path as given and by the path with symbolic links resolved.
-fn folders_above(folder: &Path) -> io::Result<BTreeSet<PathBuf>> {
-    let (named, real) = (std::path::absolute(folder)?, fs::canonicalize(folder)?);
+/// The ancestors of `directory`, both by the path as given and by the path with symbolic links resolved.
+fn directories_above(directory: &Path) -> io::Result<BTreeSet<PathBuf>> {
+    let (named, real) = (std::path::absolute(directory)?, fs::canonicalize(directory)?);
     Ok(named.ancestors().skip(1).chain(real.ancestors().skip(1)).map(Path::to_owned).collect())
 }
 
 /// Syncs a directory above the data directory. This account may lack the permission, and some file systems can't sync
 /// directories; only a failing disk is an error.
-fn sync_shared(folder: &Path) -> io::Result<()> {
+fn sync_shared(directory: &Path) -> io::Result<()> {
     use io::ErrorKind::{InvalidInput, PermissionDenied, ReadOnlyFilesystem, Unsupported};
-    match sync_folder(folder) {
+    match sync_directory(directory) {
         Err(error)
             if matches!(error.kind(), PermissionDenied | InvalidInput | Unsupported | ReadOnlyFilesystem) =>
         {
-            tracing::debug!(folder = %folder.display(), %error, "could not sync a folder above the data directory");
+            tracing::debug!(directory = %directory.display(), %error, "could not sync a directory above the data directory");
             Ok(())
         }
         synced => synced,
@@ -205,8 +205,8 @@ mod tests {
 
     #[test]
     fn appends_go_over_the_padding_and_behind_a_cut() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("file");
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("file");
         fs::write(&path, "ab").unwrap();
         let file = SystemFiles.open(&path, Access::Append).unwrap();
         file.pad(5).and_then(|()| file.append(b"c")).unwrap();
@@ -217,8 +217,8 @@ mod tests {
 
     #[test]
     fn a_locked_file_is_free_once_dropped_whoever_still_shares_it() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("lock");
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("lock");
         let Ok(FileLock::Held(hold)) = SystemFiles.lock(&path) else { panic!("it is free") };
         // A copy of the open file, as a forked child has it.
         let _of_a_child = hold._held.downcast_ref::<LockedFile>().unwrap().0.try_clone().unwrap();

@@ -91,16 +91,16 @@ pub(crate) struct Preference {
 
 impl Preference {
     /// Hands leadership over if another member should lead by now. To be called a few times a second.
-    pub(crate) async fn follow(&mut self, agreement: &impl HandsOver) {
-        if let Some(better) = self.due(agreement) {
+    pub(crate) async fn follow(&mut self, replication: &impl HandsOver) {
+        if let Some(better) = self.due(replication) {
             tracing::info!(to = better.get(), "another member should lead");
             // The failure was logged, and the hand-over is tried again later.
-            drop(agreement.hand_over(Some(better)).await);
+            drop(replication.hand_over(Some(better)).await);
         }
     }
 
-    fn due(&mut self, agreement: &impl HandsOver) -> Option<NodeId> {
-        let (parts, now) = (agreement.parts(), kunci_process::now());
+    fn due(&mut self, replication: &impl HandsOver) -> Option<NodeId> {
+        let (parts, now) = (replication.parts(), kunci_process::now());
         if parts.leadership.term.phase() != LeaderPhase::Serving {
             *self = Self::default();
             return None;
@@ -108,11 +108,11 @@ impl Preference {
         let serving_since = *self.serving_since.get_or_insert(now);
         // A leader with a stuck or nearly full disk can't take new acquires, so any ready member is better.
         if parts.disk.is_stuck() || parts.disk.is_low() {
-            return self.may_try(now).then(|| agreement.targets().first().copied()).flatten();
+            return self.may_try(now).then(|| replication.targets().first().copied()).flatten();
         }
-        let preferred_for = agreement.preferred_for()?;
-        let mut better = agreement.targets();
-        better.retain(|id| agreement.is_preferred(*id));
+        let preferred_for = replication.preferred_for()?;
+        let mut better = replication.targets();
+        better.retain(|id| replication.is_preferred(*id));
         self.better_since.retain(|id, _| better.contains(id));
         for id in &better {
             self.better_since.entry(*id).or_insert(now);

@@ -6,10 +6,10 @@
 //! have the same index have the same state.
 
 use super::block::{Block, BlockUse};
-use crate::agreement::WrittenEntry;
 use crate::log_answer::Refusal;
 use crate::raft_types::{EntryBytes, EntryReplies, LogId};
 use crate::replica_parts::ReplicaParts;
+use crate::replication::WrittenEntry;
 use crate::state_machine::{SnapshotMaker, StateMachine};
 use kunci_core::{LockTable, Snapshot};
 use kunci_process::Moment;

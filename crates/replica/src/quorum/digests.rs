@@ -5,7 +5,7 @@
 
 use super::Quorum;
 use crate::members::member_report::{MemberReport, StateDigest};
-use crate::storage::data_folder::mark_diverged;
+use crate::storage::data_directory::mark_diverged;
 use kunci_process::files::background_work;
 use kunci_types::NodeId;
 use std::collections::{BTreeMap, BTreeSet};
@@ -79,7 +79,7 @@ impl Quorum {
             }
             DigestVerdict::Diverged(others) => {
                 let what = format!("its state at index {index} differs from that of {}", named(&others));
-                let marked = mark_diverged(parts.snapshots.files(), parts.disk.folder(), what).await;
+                let marked = mark_diverged(parts.snapshots.files(), parts.disk.directory(), what).await;
                 parts.tasks.fail(marked.to_string());
             }
         }

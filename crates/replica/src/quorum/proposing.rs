@@ -4,10 +4,10 @@
 //! defers.
 
 use super::Quorum;
-use crate::agreement::{AppendedEntry, WrittenEntry};
 use crate::leadership::term::InFlight;
 use crate::log_answer::Refusal;
 use crate::raft_types::{EntryBytes, LogId, TypeConfig};
+use crate::replication::{AppendedEntry, WrittenEntry};
 use futures::future::BoxFuture;
 use kunci_process::timeout;
 use kunci_types::{LogIndex, RaftTerm};
@@ -98,8 +98,8 @@ impl Quorum {
         let proof = self.confirmations.begin(RaftTerm::new(metrics.borrow_watched().current_term));
         // Read-index only: a lease read isn't safe in this version of the library. The library's default wait is shorter than
         // the time after which this node gives up its term, so a slow disk could end a read.
-        let patient = LinearizerOption::from(ReadPolicy::ReadIndex).with_wait_timeout(READ_WITHIN);
-        self.raft.ensure_linearizable(patient).await.map_err(|error| match error {
+        let option = LinearizerOption::from(ReadPolicy::ReadIndex).with_wait_timeout(READ_WITHIN);
+        self.raft.ensure_linearizable(option).await.map_err(|error| match error {
             RaftError::APIError(LinearizableReadError::QuorumNotEnough(_)) => Refusal::NoQuorum,
             RaftError::APIError(LinearizableReadError::ForwardToLeader(_)) | RaftError::Fatal(_) => {
                 Refusal::NoLeader

@@ -5,11 +5,11 @@
 //! queues are bounded, and a command beyond the bound is refused at once. Acquires that waited too long here are handled by
 //! `late`, and commands that would all change nothing by `read`. Only the keep of a session is delayed to wait for others.
 
-use crate::agreement::{Agreement, WrittenEntry};
 use crate::config::{BatchLimits, ReplicaConfig};
 use crate::leadership::Leadership;
 use crate::log_answer::{LogAnswer, Refusal};
 use crate::raft_types::EntryReplies;
+use crate::replication::{Replication, WrittenEntry};
 use crate::requests::fair_queue::{FairQueue, NotQueued, Weighted};
 use crate::requests::keep_window::KeepWindow;
 use crate::requests::late::LateAcquires;
@@ -46,7 +46,7 @@ impl Batcher {
     pub(crate) fn start(
         machine: &Arc<Machine>,
         leadership: &Arc<Leadership>,
-        agreement: Agreement,
+        replication: Replication,
         config: &ReplicaConfig,
     ) -> Self {
         let BatchLimits { entry_weight_max, entries_in_flight, .. } = config.batch;
@@ -59,7 +59,7 @@ impl Batcher {
         let forming = BatchLoop {
             machine: Arc::clone(machine),
             leadership: Arc::clone(leadership),
-            agreement,
+            replication,
             renewals: Arc::clone(&renewals),
             keeps: Arc::clone(&keeps),
             others: Arc::clone(&others),
@@ -104,7 +104,7 @@ impl Batcher {
 struct BatchLoop {
     machine: Arc<Machine>,
     leadership: Arc<Leadership>,
-    agreement: Agreement,
+    replication: Replication,
     renewals: Arc<FairQueue>,
     keeps: Arc<FairQueue>,
     others: Arc<FairQueue>,
@@ -185,9 +185,9 @@ impl BatchLoop {
 
     /// Answers commands that change nothing, after one check for all of them that this node still leads.
     fn read(&self, proposals: Vec<Proposal>, answers: UnchangedAnswers, permit: OwnedSemaphorePermit) {
-        let (agreement, machine) = (self.agreement.clone(), Arc::clone(&self.machine));
+        let (replication, machine) = (self.replication.clone(), Arc::clone(&self.machine));
         kunci_process::spawn(async move {
-            let proved = agreement.prove_lead().await;
+            let proved = replication.prove_lead().await;
             drop(permit);
             answers.give(proposals, &machine, proved);
         });
@@ -208,7 +208,7 @@ impl BatchLoop {
         self.machine.measures.batch_commands.record(entry.commands.len() as u64);
         let (bytes, mut applied) = self.machine.own_entries.keep(entry);
         // Appending in this loop, not in a task, keeps the entries in the order of their time.
-        let appended = self.agreement.append(bytes, &in_flight).await;
+        let appended = self.replication.append(bytes, &in_flight).await;
         let (machine, leadership) = (Arc::clone(&self.machine), Arc::clone(&self.leadership));
         kunci_process::spawn(async move {
             let outcome = appended.outcome().await;

@@ -89,43 +89,43 @@ impl Syncs {
 #[derive(Clone, Debug)]
 pub(crate) struct DiskHealth {
     files: Arc<dyn Files>,
-    folder: PathBuf,
+    directory: PathBuf,
     syncs: Syncs,
     is_low: Arc<AtomicBool>,
     free_bytes: Arc<AtomicU64>,
 }
 
 impl DiskHealth {
-    pub(crate) fn new(files: Arc<dyn Files>, folder: PathBuf, syncs: Syncs) -> Self {
-        let disk = Self { files, folder, syncs, is_low: Arc::default(), free_bytes: Arc::default() };
+    pub(crate) fn new(files: Arc<dyn Files>, directory: PathBuf, syncs: Syncs) -> Self {
+        let disk = Self { files, directory, syncs, is_low: Arc::default(), free_bytes: Arc::default() };
         disk.look();
         disk
     }
 
     /// Reads the free space, and logs when it falls below the reserve or rises above it again.
     pub(crate) fn look(&self) {
-        let free = match self.files.free_bytes(&self.folder) {
+        let free = match self.files.free_bytes(&self.directory) {
             Ok(free) => free,
             Err(error) => {
-                tracing::warn!(folder = %self.folder.display(), %error, "can't see how much disk space is free");
+                tracing::warn!(directory = %self.directory.display(), %error, "can't see how much disk space is free");
                 return;
             }
         };
         self.free_bytes.store(free, Ordering::Relaxed);
         let is_low = free < RESERVE_BYTES;
         if self.is_low.swap(is_low, Ordering::Relaxed) != is_low {
-            let (folder, free_mib) = (self.folder.display(), free >> 20);
+            let (directory, free_mib) = (self.directory.display(), free >> 20);
             if is_low {
-                tracing::error!(%folder, free_mib, "the disk is nearly full: while this node leads new acquires are refused until there is more room");
+                tracing::error!(%directory, free_mib, "the disk is nearly full: while this node leads new acquires are refused until there is more room");
             } else {
-                tracing::info!(%folder, free_mib, "there is room on the disk again");
+                tracing::info!(%directory, free_mib, "there is room on the disk again");
             }
         }
     }
 
     /// The data directory.
-    pub(crate) fn folder(&self) -> &Path {
-        &self.folder
+    pub(crate) fn directory(&self) -> &Path {
+        &self.directory
     }
 
     /// Whether there was less free space than the reserve at the last look.

@@ -21,7 +21,7 @@ mod writer;
 
 use crate::measures::Counter;
 use crate::raft_types::{Entry, LogId, Vote};
-use crate::storage::data_folder::{FolderError, Started, doing};
+use crate::storage::data_directory::{DirectoryError, Started, doing};
 use crate::storage::disk::Syncs;
 use kunci_process::files;
 use log::Log;
@@ -69,19 +69,19 @@ pub struct LogStore {
 }
 
 impl LogStore {
-    /// Opens the log in `folder`, which must exist and be locked by this process. Cuts an unfinished last
+    /// Opens the log in `directory`, which must exist and be locked by this process. Cuts an unfinished last
     /// record and says so; refuses a damaged log.
     pub async fn open(
-        folder: &Path,
+        directory: &Path,
         options: &LogOptions,
-    ) -> Result<(Self, Vec<UnfinishedEnd>), FolderError> {
+    ) -> Result<(Self, Vec<UnfinishedEnd>), DirectoryError> {
         let files = &files::current();
-        let scan = LogScan::of(&**files, folder)?;
-        scan.cut_unfinished(&**files, folder).await?;
-        scan.make_durable(&**files, folder).await?;
+        let scan = LogScan::of(&**files, directory)?;
+        scan.cut_unfinished(&**files, directory).await?;
+        scan.make_durable(&**files, directory).await?;
         scan.tell();
         let lost_end = scan.lost_end();
-        let log = Log::open(files, folder, options, lost_end).await?;
+        let log = Log::open(files, directory, options, lost_end).await?;
         let store = Self {
             failure: log.writer.failure.clone(),
             log: Arc::new(Mutex::new(log)),
@@ -90,7 +90,7 @@ impl LogStore {
             read_from_files: Arc::default(),
             lost_end,
         };
-        store.restore_vote().await.map_err(doing("restore the vote of log", folder))?;
+        store.restore_vote().await.map_err(doing("restore the vote of log", directory))?;
         Ok((store, scan.unfinished))
     }
 

@@ -3,7 +3,7 @@
 //! It never removes a complete record, even a damaged one, because that may have been acknowledged. An ordinary start makes
 //! the same cut; this lets an operator see it first.
 
-use crate::storage::data_folder::{DataFolder, FolderError};
+use crate::storage::data_directory::{DataDirectory, DirectoryError};
 use crate::storage::log_store::UnfinishedEnd;
 use crate::storage::log_store::scan::LogScan;
 use kunci_process::files::{self, at_once};
@@ -42,14 +42,14 @@ impl fmt::Display for RepairReport {
 
 /// Cuts an unfinished last record of the log in the data directory at `path`. Fails, and changes nothing, if a node runs on
 /// the directory or if the log is damaged beyond that.
-pub fn repair(path: &Path) -> Result<RepairReport, FolderError> {
+pub fn repair(path: &Path) -> Result<RepairReport, DirectoryError> {
     let files = &*files::current();
-    let folder = DataFolder::open_existing(path)?;
-    let log_folder = folder.log_folder();
-    if !files.exists(&log_folder) {
+    let directory = DataDirectory::open_existing(path)?;
+    let log_directory = directory.log_directory();
+    if !files.exists(&log_directory) {
         return Ok(RepairReport { files: 0, records: 0, cut: Vec::new() });
     }
-    let scan = LogScan::of(files, &log_folder)?;
-    at_once(scan.cut_unfinished(files, &log_folder))?;
+    let scan = LogScan::of(files, &log_directory)?;
+    at_once(scan.cut_unfinished(files, &log_directory))?;
     Ok(RepairReport { files: scan.files, records: scan.records, cut: scan.unfinished })
 }

@@ -6,7 +6,7 @@ mod file;
 pub(crate) mod format;
 
 use crate::raft_types::SnapshotMeta;
-use crate::storage::data_folder::{FolderError, doing, put_in_place, sync_folder};
+use crate::storage::data_directory::{DirectoryError, doing, put_in_place, sync_directory};
 use file::{FileReader, FileWriter, in_file};
 pub use file::{SnapshotChunks, SnapshotFile, SnapshotReceiver};
 pub use format::CHUNK_BYTES_MAX;
@@ -32,13 +32,13 @@ const TEMPORARY_SUFFIX: &str = ".tmp";
 /// The snapshots in one directory. Clones share the same state.
 #[derive(Clone, Debug)]
 pub struct SnapshotStore {
-    inner: Arc<SnapshotFolder>,
+    inner: Arc<SnapshotDirectory>,
 }
 
 #[derive(Debug)]
-struct SnapshotFolder {
+struct SnapshotDirectory {
     files: Arc<dyn Files>,
-    folder: PathBuf,
+    directory: PathBuf,
     cluster_id: ClusterId,
     newest: Mutex<Option<SnapshotFile>>,
     temporaries: AtomicU64,
@@ -52,20 +52,20 @@ struct FoundSnapshots {
 }
 
 impl SnapshotStore {
-    /// Opens the snapshots in `folder`: removes what a crash left half written, reads the newest ones
+    /// Opens the snapshots in `directory`: removes what a crash left half written, reads the newest ones
     /// completely, and chooses the newest whole one that, with the log behind index `purged`, leaves no gap.
     ///
     /// A damaged file is set aside as `….damaged` if the log still has its entries. Otherwise opening fails.
     pub async fn open(
-        folder: &Path,
+        directory: &Path,
         cluster_id: ClusterId,
         purged: Option<u64>,
-    ) -> Result<Self, FolderError> {
+    ) -> Result<Self, DirectoryError> {
         let files = files::current();
-        remove_temporaries(&*files, folder)?;
-        let inner = SnapshotFolder {
+        remove_temporaries(&*files, directory)?;
+        let inner = SnapshotDirectory {
             files,
-            folder: folder.to_owned(),
+            directory: directory.to_owned(),
             cluster_id,
             newest: Mutex::new(None),
             temporaries: AtomicU64::new(0),
@@ -81,16 +81,16 @@ impl SnapshotStore {
                 (None, None) => "there is no snapshot".to_owned(),
             };
             let purged = purged.unwrap_or_default();
-            return Err(FolderError::SnapshotMissing { folder: folder.to_owned(), purged, found });
+            return Err(DirectoryError::SnapshotMissing { directory: directory.to_owned(), purged, found });
         }
         for (path, what) in &damaged {
             tracing::warn!(file = %path.display(), what, "set a damaged snapshot aside; the log still covers it");
             let renamed = store.files().rename(path, &aside(path));
             renamed.map_err(doing("set aside damaged snapshot", path))?;
         }
-        sync_folder(&**store.files(), folder).await?;
+        sync_directory(&**store.files(), directory).await?;
         *store.newest_slot() = newest;
-        store.remove_old().map_err(doing("remove old snapshots in", folder))?;
+        store.remove_old().map_err(doing("remove old snapshots in", directory))?;
         Ok(store)
     }
 
@@ -100,8 +100,8 @@ impl SnapshotStore {
     }
 
     /// Where the files are.
-    pub(crate) fn folder(&self) -> &Path {
-        &self.inner.folder
+    pub(crate) fn directory(&self) -> &Path {
+        &self.inner.directory
     }
 
     /// The current snapshot.
@@ -146,10 +146,10 @@ impl SnapshotStore {
     /// Makes a checked snapshot the current one, if it isn't. For installing what was received.
     pub async fn keep(&self, snapshot: SnapshotFile) -> io::Result<SnapshotFile> {
         let name = file_name(&snapshot.meta);
-        if snapshot.path == self.inner.folder.join(&name) {
+        if snapshot.path == self.inner.directory.join(&name) {
             return Ok(snapshot);
         }
-        if snapshot.path.parent() == Some(&self.inner.folder) {
+        if snapshot.path.parent() == Some(&self.inner.directory) {
             return self.place(snapshot, &name).await;
         }
         // The file is in another store, which keeps it, so it is copied.
@@ -186,9 +186,9 @@ impl SnapshotStore {
         })
     }
 
-    fn look_at_files(&self) -> Result<FoundSnapshots, FolderError> {
+    fn look_at_files(&self) -> Result<FoundSnapshots, DirectoryError> {
         let (mut whole, mut damaged) = (Vec::new(), Vec::new());
-        for path in snapshot_files(&**self.files(), &self.inner.folder)? {
+        for path in snapshot_files(&**self.files(), &self.inner.directory)? {
             if whole.len() == SNAPSHOTS_KEPT {
                 break;
             }
@@ -207,7 +207,7 @@ impl SnapshotStore {
 
     fn temporary(&self) -> io::Result<(PathBuf, Arc<dyn OpenFile>)> {
         let number = self.inner.temporaries.fetch_add(1, Ordering::Relaxed);
-        let path = self.inner.folder.join(format!("incoming-{number}{TEMPORARY_SUFFIX}"));
+        let path = self.inner.directory.join(format!("incoming-{number}{TEMPORARY_SUFFIX}"));
         let file = self.files().open(&path, Access::New);
         Ok((path.clone(), file.map_err(|error| in_file("make", &path, &error))?))
     }
@@ -230,7 +230,7 @@ impl SnapshotStore {
 
     /// Gives a synced file its name, and removes what it replaces.
     async fn place(&self, snapshot: SnapshotFile, name: &str) -> io::Result<SnapshotFile> {
-        let path = self.inner.folder.join(name);
+        let path = self.inner.directory.join(name);
         put_in_place(&**self.files(), &snapshot.path, &path).await.map_err(io::Error::other)?;
         let placed = SnapshotFile { path, ..snapshot };
         let mut newest = self.newest_slot();
@@ -243,7 +243,7 @@ impl SnapshotStore {
     }
 
     fn remove_old(&self) -> io::Result<()> {
-        let files = snapshot_files(&**self.files(), &self.inner.folder).map_err(io::Error::other)?;
+        let files = snapshot_files(&**self.files(), &self.inner.directory).map_err(io::Error::other)?;
         for path in files.iter().skip(SNAPSHOTS_KEPT) {
             self.files().remove(path).map_err(|error| in_file("remove", path, &error))?;
         }
@@ -277,15 +277,15 @@ async fn write_to<C: AsRef<[u8]>>(
     writer.end().and_then(|mut buffered| buffered.flush()).map_err(failed)
 }
 
-/// The snapshot files in `folder` by name, newest first.
-pub(crate) fn snapshot_files(files: &dyn Files, folder: &Path) -> Result<Vec<PathBuf>, FolderError> {
-    let mut found = files_named(files, folder, |name| name.starts_with(PREFIX) && name.ends_with(SUFFIX))?;
+/// The snapshot files in `directory` by name, newest first.
+pub(crate) fn snapshot_files(files: &dyn Files, directory: &Path) -> Result<Vec<PathBuf>, DirectoryError> {
+    let mut found = files_named(files, directory, |name| name.starts_with(PREFIX) && name.ends_with(SUFFIX))?;
     found.sort_by(|a, b| b.cmp(a));
     Ok(found)
 }
 
-fn remove_temporaries(files: &dyn Files, folder: &Path) -> Result<(), FolderError> {
-    for path in files_named(files, folder, |name| name.ends_with(TEMPORARY_SUFFIX))? {
+fn remove_temporaries(files: &dyn Files, directory: &Path) -> Result<(), DirectoryError> {
+    for path in files_named(files, directory, |name| name.ends_with(TEMPORARY_SUFFIX))? {
         files.remove(&path).map_err(doing("remove half written snapshot", &path))?;
     }
     Ok(())
@@ -293,10 +293,10 @@ fn remove_temporaries(files: &dyn Files, folder: &Path) -> Result<(), FolderErro
 
 fn files_named(
     files: &dyn Files,
-    folder: &Path,
+    directory: &Path,
     is_wanted: impl Fn(&str) -> bool,
-) -> Result<Vec<PathBuf>, FolderError> {
-    let mut found = files.list(folder).map_err(doing("list folder", folder))?;
+) -> Result<Vec<PathBuf>, DirectoryError> {
+    let mut found = files.list(directory).map_err(doing("list directory", directory))?;
     found.retain(|path| path.file_name().and_then(OsStr::to_str).is_some_and(&is_wanted));
     Ok(found)
 }

@@ -14,7 +14,7 @@ const FREE_BYTES: u64 = 1 << 40;
 /// The files of one replica. At first there is only the root directory.
 #[derive(Debug, Default)]
 pub(super) struct MemoryFiles {
-    folders: Mutex<BTreeSet<PathBuf>>,
+    directories: Mutex<BTreeSet<PathBuf>>,
     files: Mutex<BTreeMap<PathBuf, Arc<MemoryFile>>>,
     /// Reports no free space, and still takes every write.
     is_low: bool,
@@ -40,23 +40,28 @@ impl Files for MemoryFiles {
     }
 
     fn is_folder(&self, path: &Path) -> bool {
-        path.parent().is_none() || locked(&self.folders).contains(path)
+        path.parent().is_none() || locked(&self.directories).contains(path)
     }
 
     fn make_folder(&self, path: &Path) -> io::Result<()> {
         if self.exists(path) {
             return Err(ErrorKind::AlreadyExists.into());
         }
-        locked(&self.folders).insert(path.to_owned());
+        locked(&self.directories).insert(path.to_owned());
         Ok(())
     }
 
-    fn list(&self, folder: &Path) -> io::Result<Vec<PathBuf>> {
-        if !self.is_folder(folder) {
+    fn list(&self, directory: &Path) -> io::Result<Vec<PathBuf>> {
+        if !self.is_folder(directory) {
             return Err(ErrorKind::NotFound.into());
         }
-        let (folders, files) = (locked(&self.folders), locked(&self.files));
-        Ok(folders.iter().chain(files.keys()).filter(|path| path.parent() == Some(folder)).cloned().collect())
+        let (directories, files) = (locked(&self.directories), locked(&self.files));
+        Ok(directories
+            .iter()
+            .chain(files.keys())
+            .filter(|path| path.parent() == Some(directory))
+            .cloned()
+            .collect())
     }
 
     fn read(&self, path: &Path) -> io::Result<Vec<u8>> {

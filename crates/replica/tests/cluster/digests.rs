@@ -11,8 +11,8 @@ use std::time::Duration;
 
 /// Gives a stopped node a snapshot with sound checksums, from which all locks are missing.
 async fn lose_the_locks(node: &Node) {
-    let folder = node.data.join("snapshots");
-    let open = || at_once(SnapshotStore::open(&folder, node.replica.cluster_id(), None)).unwrap();
+    let directory = node.data.join("snapshots");
+    let open = || at_once(SnapshotStore::open(&directory, node.replica.cluster_id(), None)).unwrap();
     let sound = open().newest().unwrap();
     std::fs::remove_file(sound.path()).unwrap();
     open().write(sound.meta().clone(), NodeId::new(3), LockTable::new().snapshot().chunks()).await.unwrap();

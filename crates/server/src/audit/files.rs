@@ -37,9 +37,9 @@ pub struct AuditFile {
 ///
 /// # Errors
 /// When the directory can't be read.
-pub fn files_of(folder: &Path) -> io::Result<Vec<AuditFile>> {
-    let mut places = put_aside(folder)?;
-    let current = folder.join(CURRENT);
+pub fn files_of(directory: &Path) -> io::Result<Vec<AuditFile>> {
+    let mut places = put_aside(directory)?;
+    let current = directory.join(CURRENT);
     if current.exists() {
         places.push(AuditFile { number: u64::MAX, is_reduced: false, path: current });
     }
@@ -47,24 +47,24 @@ pub fn files_of(folder: &Path) -> io::Result<Vec<AuditFile>> {
 }
 
 /// The files that were rotated, and before them the reduced one, if there is one.
-fn put_aside(folder: &Path) -> io::Result<Vec<AuditFile>> {
-    Ok(replaced_and_others(folder)?.1)
+fn put_aside(directory: &Path) -> io::Result<Vec<AuditFile>> {
+    Ok(replaced_and_others(directory)?.1)
 }
 
 /// Removes the files that a reduced file has replaced.
-pub(super) fn remove_replaced(folder: &Path) -> io::Result<()> {
-    replaced_and_others(folder)?.0.iter().try_for_each(|place| fs::remove_file(&place.path))
+pub(super) fn remove_replaced(directory: &Path) -> io::Result<()> {
+    replaced_and_others(directory)?.0.iter().try_for_each(|place| fs::remove_file(&place.path))
 }
 
-pub(super) fn reduced_path(folder: &Path, number: u64) -> PathBuf {
-    folder.join(format!("{PREFIX}{number:08}-{REDUCED}{SUFFIX}"))
+pub(super) fn reduced_path(directory: &Path, number: u64) -> PathBuf {
+    directory.join(format!("{PREFIX}{number:08}-{REDUCED}{SUFFIX}"))
 }
 
 /// Files are named `audit-<number>-<time of rotation>.jsonl`, and are ordered by number, since the clock may jump. Those before
 /// the newest reduced file are replaced by it.
-fn replaced_and_others(folder: &Path) -> io::Result<(Vec<AuditFile>, Vec<AuditFile>)> {
+fn replaced_and_others(directory: &Path) -> io::Result<(Vec<AuditFile>, Vec<AuditFile>)> {
     let mut places = Vec::new();
-    for entry in fs::read_dir(folder)? {
+    for entry in fs::read_dir(directory)? {
         let path = entry?.path();
         let name = path.file_name().and_then(|name| name.to_str()).unwrap_or_default();
         let parts = name
@@ -85,7 +85,7 @@ fn replaced_and_others(folder: &Path) -> io::Result<(Vec<AuditFile>, Vec<AuditFi
 /// The open file that records are appended to.
 #[derive(Debug)]
 pub(super) struct Current {
-    folder: PathBuf,
+    directory: PathBuf,
     file: File,
     bytes: u64,
     unsynced: u64,
@@ -95,18 +95,22 @@ pub(super) struct Current {
 impl Current {
     /// Opens the file for appending, or creates it. Its group may read it, whatever the node's umask: it contains no secret, and
     /// a log collector seldom runs under the node's account.
-    pub(super) fn open(folder: &Path) -> io::Result<Self> {
-        fs::create_dir_all(folder)?;
-        let file =
-            OpenOptions::new().create(true).append(true).read(true).mode(0o640).open(folder.join(CURRENT))?;
+    pub(super) fn open(directory: &Path) -> io::Result<Self> {
+        fs::create_dir_all(directory)?;
+        let file = OpenOptions::new()
+            .create(true)
+            .append(true)
+            .read(true)
+            .mode(0o640)
+            .open(directory.join(CURRENT))?;
         // Syncs the names of this file and the one before it. Otherwise a power cut could lose both, even though their content
         // was synced.
-        sync_names(folder);
+        sync_names(directory);
         let bytes = file.metadata()?.len();
         if bytes == 0 {
             file.set_permissions(Permissions::from_mode(0o640))?;
         }
-        Ok(Self { folder: folder.to_owned(), file, bytes, unsynced: 0, runs: OrdinaryRuns::default() })
+        Ok(Self { directory: directory.to_owned(), file, bytes, unsynced: 0, runs: OrdinaryRuns::default() })
     }
 
     pub(super) fn bytes(&self) -> u64 {
@@ -151,34 +155,34 @@ impl Current {
     pub(super) fn put_aside(self, when: &str, runs: &mut RunsByFile) -> io::Result<Self> {
         // Records that count as written must outlive a power cut.
         self.file.sync_data()?;
-        let number = put_aside(&self.folder)?.last().map_or(1, |place| place.number.saturating_add(1));
-        let path = self.folder.join(format!("{PREFIX}{number:08}-{}{SUFFIX}", when.replace(':', "")));
-        fs::rename(self.folder.join(CURRENT), &path)?;
+        let number = put_aside(&self.directory)?.last().map_or(1, |place| place.number.saturating_add(1));
+        let path = self.directory.join(format!("{PREFIX}{number:08}-{}{SUFFIX}", when.replace(':', "")));
+        fs::rename(self.directory.join(CURRENT), &path)?;
         runs.retain(|path, _| path.exists());
         runs.insert(path, self.runs);
-        Self::open(&self.folder)
+        Self::open(&self.directory)
     }
 }
 
 /// Moves the files of another cluster into their own directory, since the log positions of two clusters can't be compared. The
 /// files of an even earlier cluster are deleted.
-pub(super) fn set_apart(folder: &Path, cluster_id: &str) -> io::Result<PathBuf> {
+pub(super) fn set_apart(directory: &Path, cluster_id: &str) -> io::Result<PathBuf> {
     let cluster_id: ClusterId = cluster_id.parse().map_err(io::Error::other)?;
-    let apart = folder.join(format!("{APART}{cluster_id}"));
-    for older in set_apart_before(folder)?.iter().filter(|older| **older != apart) {
+    let apart = directory.join(format!("{APART}{cluster_id}"));
+    for older in set_apart_before(directory)?.iter().filter(|older| **older != apart) {
         fs::remove_dir_all(older)?;
     }
     DirBuilder::new().recursive(true).mode(0o750).create(&apart)?;
     // The current file moves last: after a crash during the move, it still tells which cluster the files belong to.
-    for place in files_of(folder)? {
+    for place in files_of(directory)? {
         fs::rename(&place.path, apart.join(place.path.file_name().unwrap_or_default()))?;
     }
     sync_names(&apart);
     Ok(apart)
 }
 
-fn set_apart_before(folder: &Path) -> io::Result<Vec<PathBuf>> {
-    let paths = fs::read_dir(folder)?.map(|entry| Ok(entry?.path())).collect::<io::Result<Vec<_>>>()?;
+fn set_apart_before(directory: &Path) -> io::Result<Vec<PathBuf>> {
+    let paths = fs::read_dir(directory)?.map(|entry| Ok(entry?.path())).collect::<io::Result<Vec<_>>>()?;
     let is_apart = |path: &PathBuf| {
         path.is_dir() && path.file_name().is_some_and(|name| name.to_string_lossy().starts_with(APART))
     };
@@ -186,11 +190,11 @@ fn set_apart_before(folder: &Path) -> io::Result<Vec<PathBuf>> {
 }
 
 /// Syncs a directory and its ancestors, as far as possible: some of them may be readable only by root.
-pub(super) fn sync_names(folder: &Path) {
-    let folder = std::path::absolute(folder).unwrap_or_else(|_| folder.to_owned());
-    for above in folder.ancestors() {
+pub(super) fn sync_names(directory: &Path) {
+    let directory = std::path::absolute(directory).unwrap_or_else(|_| directory.to_owned());
+    for above in directory.ancestors() {
         if let Err(error) = File::open(above).and_then(|above| above.sync_all()) {
-            tracing::debug!(folder = %above.display(), %error, "could not sync a folder of the audit log");
+            tracing::debug!(directory = %above.display(), %error, "could not sync a directory of the audit log");
         }
     }
 }
@@ -198,14 +202,14 @@ pub(super) fn sync_names(folder: &Path) {
 /// Deletes the oldest files until the rotated ones have at most `bytes_max` together. About `reduced_bytes_max` of their lines
 /// are kept in the reduced file.
 pub(super) fn keep(
-    folder: &Path,
+    directory: &Path,
     runs: &RunsByFile,
     bytes_max: u64,
     reduced_bytes_max: u64,
 ) -> io::Result<()> {
     // A crash may have left files that the reduced file has already replaced.
-    remove_replaced(folder)?;
-    let mut places = put_aside(folder)?;
+    remove_replaced(directory)?;
+    let mut places = put_aside(directory)?;
     let size = |place: &AuditFile| match place.is_reduced {
         true => 0,
         false => fs::metadata(&place.path).map_or(0, |data| data.len()),
@@ -218,24 +222,24 @@ pub(super) fn keep(
         is_too_much
     };
     places.truncate(sizes.iter().take_while(goes).count());
-    reduce::let_go(folder, &places, runs, reduced_bytes_max)
+    reduce::let_go(directory, &places, runs, reduced_bytes_max)
 }
 
 /// Frees space. It deletes the files of another cluster, or else the oldest rotated file, of which it keeps about
 /// `reduced_bytes_max`. The reduced file is deleted last.
 pub(super) fn let_one_go(
-    folder: &Path,
+    directory: &Path,
     runs: &RunsByFile,
     reduced_bytes_max: u64,
 ) -> io::Result<Option<PathBuf>> {
-    if let Some(apart) = set_apart_before(folder)?.pop() {
+    if let Some(apart) = set_apart_before(directory)?.pop() {
         fs::remove_dir_all(&apart)?;
         return Ok(Some(apart));
     }
-    let mut places = put_aside(folder)?;
+    let mut places = put_aside(directory)?;
     if let Some(oldest) = places.iter().position(|place| !place.is_reduced) {
         places.truncate(oldest + 1);
-        reduce::let_go(folder, &places, runs, reduced_bytes_max)?;
+        reduce::let_go(directory, &places, runs, reduced_bytes_max)?;
     } else if let Some(reduced) = places.last() {
         fs::remove_file(&reduced.path)?;
     }
@@ -251,7 +255,7 @@ pub(super) fn on_one_disk(one: &Path, other: &Path) -> bool {
 }
 
 /// Bytes that may still be written to the disk under a directory.
-pub(super) fn free_bytes(folder: &Path) -> io::Result<u64> {
-    let disk = rustix::fs::statvfs(folder)?;
+pub(super) fn free_bytes(directory: &Path) -> io::Result<u64> {
+    let disk = rustix::fs::statvfs(directory)?;
     Ok(disk.f_bavail.saturating_mul(disk.f_frsize))
 }

@@ -157,7 +157,7 @@ mod tests {
     use super::*;
 
     fn held(lines: &str, at: &str) -> HeldAt {
-        let folder = tempfile::tempdir().unwrap();
+        let directory = tempfile::tempdir().unwrap();
         let lines: String = lines
             .lines()
             .map(|line| {
@@ -165,8 +165,8 @@ mod tests {
                 format!("{{\"kind\":\"{kind}\",\"wallTime\":\"2026-11-30T03:{minute}:00.000Z\"{rest}}}\n")
             })
             .collect();
-        std::fs::write(folder.path().join(super::super::CURRENT), lines).unwrap();
-        let places = super::super::files_of(folder.path()).unwrap();
+        std::fs::write(directory.path().join(super::super::CURRENT), lines).unwrap();
+        let places = super::super::files_of(directory.path()).unwrap();
         HeldAt::find(&places, "r", super::super::time_ms(&format!("2026-11-30T03:{at}")).unwrap()).unwrap()
     }
 

@@ -16,7 +16,7 @@ use std::time::Duration;
 const WEIGHT_MAX: usize = 131_072;
 /// The total time that a starting node may wait for space in the queue. It replays its log faster than the log was written, and
 /// no call is delayed by the wait.
-const PATIENCE: Duration = Duration::from_secs(2);
+const REPLAY_WAIT_MAX: Duration = Duration::from_secs(2);
 /// The interval between checks for free space in the queue.
 const ROOM_EVERY: Duration = Duration::from_millis(1);
 
@@ -130,7 +130,7 @@ impl Queue {
 
     /// Notes that the starting node replays its log up to `log_end`. Those entries may wait for space in the queue.
     pub(super) fn starts_with(&self, log_end: LogIndex) {
-        self.waiting().starting = Some((log_end, PATIENCE));
+        self.waiting().starting = Some((log_end, REPLAY_WAIT_MAX));
     }
 
     pub(super) fn push_seen(&self, seen: ObservedEntry) {
@@ -141,7 +141,7 @@ impl Queue {
         }
     }
 
-    /// Waits for space in the queue, but only while a starting node replays its log, and for at most `PATIENCE` in all.
+    /// Waits for space in the queue, but only while a starting node replays its log, and for at most `REPLAY_WAIT_MAX` in all.
     fn wait_for_room(&self, index: LogIndex, weight: usize) {
         loop {
             let mut waiting = self.waiting();
@@ -320,11 +320,11 @@ mod tests {
         queue.push_seen(members(LogIndex::new(1)));
         let began = kunci_process::now();
         queue.push_seen(members(LogIndex::new(2)));
-        assert!(began.elapsed() >= PATIENCE, "entry 2 waits");
+        assert!(began.elapsed() >= REPLAY_WAIT_MAX, "entry 2 waits");
         queue.starts_with(LogIndex::new(2));
         let began = kunci_process::now();
         queue.push_seen(members(LogIndex::new(3)));
-        assert!(began.elapsed() < PATIENCE / 2, "entry 3 waits for nothing");
+        assert!(began.elapsed() < REPLAY_WAIT_MAX / 2, "entry 3 waits for nothing");
     }
 
     #[test]

@@ -25,21 +25,21 @@ const UNFINISHED: &str = "audit.unfinished";
 /// # Errors
 /// When the old files can't be removed.
 pub(super) fn let_go(
-    folder: &Path,
+    directory: &Path,
     oldest: &[AuditFile],
     runs: &RunsByFile,
     bytes_max: u64,
 ) -> io::Result<()> {
-    let Err(error) = replace(folder, oldest, runs, bytes_max) else { return Ok(()) };
-    tracing::warn!(folder = %folder.display(), %error, "nothing could be kept of the oldest files of the audit log");
-    let _ = fs::remove_file(folder.join(UNFINISHED));
+    let Err(error) = replace(directory, oldest, runs, bytes_max) else { return Ok(()) };
+    tracing::warn!(directory = %directory.display(), %error, "nothing could be kept of the oldest files of the audit log");
+    let _ = fs::remove_file(directory.join(UNFINISHED));
     oldest
         .iter()
         .filter(|place| !place.is_reduced && place.path.exists())
         .try_for_each(|place| fs::remove_file(&place.path))
 }
 
-fn replace(folder: &Path, oldest: &[AuditFile], runs: &RunsByFile, bytes_max: u64) -> io::Result<()> {
+fn replace(directory: &Path, oldest: &[AuditFile], runs: &RunsByFile, bytes_max: u64) -> io::Result<()> {
     let Some(newest) = oldest.last() else { return Ok(()) };
     let mut behind = GroupBytes::default();
     each_line(oldest, runs, |line| {
@@ -49,7 +49,7 @@ fn replace(folder: &Path, oldest: &[AuditFile], runs: &RunsByFile, bytes_max: u6
         Ok(())
     })?;
     let share = share_of(behind.others.values().copied().collect(), bytes_max);
-    let unfinished = folder.join(UNFINISHED);
+    let unfinished = directory.join(UNFINISHED);
     let mut file =
         OpenOptions::new().create(true).write(true).truncate(true).mode(0o640).open(&unfinished)?;
     file.set_permissions(Permissions::from_mode(0o640))?;
@@ -66,9 +66,9 @@ fn replace(folder: &Path, oldest: &[AuditFile], runs: &RunsByFile, bytes_max: u6
     })?;
     write(&mut file, &mut lines)?;
     // From here on the reduced file replaces them all, even if a crash comes before they are removed.
-    fs::rename(unfinished, reduced_path(folder, newest.number))?;
-    sync_names(folder);
-    remove_replaced(folder)
+    fs::rename(unfinished, reduced_path(directory, newest.number))?;
+    sync_names(directory);
+    remove_replaced(directory)
 }
 
 /// Reads the files in order, skipping their runs of ordinary lines.
@@ -150,15 +150,15 @@ mod tests {
     use super::super::read::Forward;
     use super::*;
 
-    fn lines(folder: &Path) -> Vec<Vec<u8>> {
-        Forward::open(&files_of(folder).unwrap()).map(Result::unwrap).collect()
+    fn lines(directory: &Path) -> Vec<Vec<u8>> {
+        Forward::open(&files_of(directory).unwrap()).map(Result::unwrap).collect()
     }
 
     #[test]
     fn a_crash_before_the_old_files_are_removed_loses_and_doubles_nothing() {
-        let folder = tempfile::tempdir().unwrap();
+        let directory = tempfile::tempdir().unwrap();
         let old: Vec<_> =
-            (1..=4).map(|number| folder.path().join(format!("audit-{number:08}-x.jsonl"))).collect();
+            (1..=4).map(|number| directory.path().join(format!("audit-{number:08}-x.jsonl"))).collect();
         let line = |kind: &str, at: usize| format!("{{\"kind\":\"{kind}\",\"at\":\"{at}.0\"}}\n");
         let texts: Vec<String> = (1..=4)
             .map(|number| {
@@ -171,8 +171,8 @@ mod tests {
         }
         // The first call deletes two files, and the second one more.
         for (gone, left) in [(2, 2), (3, 1)] {
-            keep(folder.path(), &RunsByFile::new(), (texts[3].len() * left) as u64, 3_000).unwrap();
-            let kept = lines(folder.path());
+            keep(directory.path(), &RunsByFile::new(), (texts[3].len() * left) as u64, 3_000).unwrap();
+            let kept = lines(directory.path());
             let forced = kept.iter().filter(|line| line.starts_with(b"{\"kind\":\"forced\""));
             assert_eq!(forced.count(), 4);
             assert!(kept.is_sorted_by_key(|line| text_in_head(line, b"\"at\":\"").unwrap().to_vec()));
@@ -183,33 +183,33 @@ mod tests {
                 assert!(!path.exists());
                 fs::write(path, text).unwrap();
             }
-            assert_eq!(lines(folder.path()), kept);
+            assert_eq!(lines(directory.path()), kept);
         }
     }
 
     #[test]
     fn of_grants_and_releases_only_the_newest_line_stays_though_there_is_room() {
-        let folder = tempfile::tempdir().unwrap();
+        let directory = tempfile::tempdir().unwrap();
         let kinds = ["granted", "forced", "granted", "granted", "released", "released", "forced"];
         let all: Vec<_> =
             (1..).zip(kinds).map(|(at, kind)| format!("{{\"kind\":\"{kind}\",\"at\":\"{at}.0\"}}")).collect();
-        fs::write(folder.path().join("audit-00000001-x.jsonl"), all.join("\n") + "\n").unwrap();
+        fs::write(directory.path().join("audit-00000001-x.jsonl"), all.join("\n") + "\n").unwrap();
 
-        keep(folder.path(), &RunsByFile::new(), 0, 3_000).unwrap();
+        keep(directory.path(), &RunsByFile::new(), 0, 3_000).unwrap();
 
-        assert_eq!(lines(folder.path()), [1, 5, 6].map(|place| all[place].as_bytes()));
+        assert_eq!(lines(directory.path()), [1, 5, 6].map(|place| all[place].as_bytes()));
     }
 
     #[test]
     fn a_flood_of_released_sessions_does_not_displace_a_forced_one() {
-        let folder = tempfile::tempdir().unwrap();
+        let directory = tempfile::tempdir().unwrap();
         let line = |end: &str| format!("{{\"kind\":\"session_ended\",\"end\":\"{end}\"}}\n");
         let text = line("forced") + &line("expired") + &line("released").repeat(1_000);
-        fs::write(folder.path().join("audit-00000001-x.jsonl"), text).unwrap();
+        fs::write(directory.path().join("audit-00000001-x.jsonl"), text).unwrap();
 
-        keep(folder.path(), &RunsByFile::new(), 0, 3_000).unwrap();
+        keep(directory.path(), &RunsByFile::new(), 0, 3_000).unwrap();
 
-        assert_eq!(lines(folder.path())[0], line("forced").trim_end().as_bytes());
+        assert_eq!(lines(directory.path())[0], line("forced").trim_end().as_bytes());
     }
 
     #[test]
@@ -217,19 +217,19 @@ mod tests {
         let line = |kind: &str, at: usize| format!("{{\"kind\":\"{kind}\",\"at\":\"{at}.0\"}}\n");
         let kind = |at: usize| if at.is_multiple_of(9_000) { "forced" } else { "granted" };
         let text: String = (0..30_000).map(|at| line(kind(at), at)).collect();
-        let (folder, mut runs) = (tempfile::tempdir().unwrap(), RunsByFile::new());
-        let mut current = Current::open(folder.path()).unwrap();
+        let (directory, mut runs) = (tempfile::tempdir().unwrap(), RunsByFile::new());
+        let mut current = Current::open(directory.path()).unwrap();
         assert_eq!(current.write_some(text.as_bytes()).unwrap(), text.len());
         current.put_aside("x", &mut runs).unwrap();
         // The reduction would keep this line if it read it, so its absence proves that it was skipped.
         let injected = text.replace(&line("granted", 5_000), &line("expired", 5_000));
-        fs::write(&files_of(folder.path()).unwrap()[0].path, injected).unwrap();
+        fs::write(&files_of(directory.path()).unwrap()[0].path, injected).unwrap();
 
-        keep(folder.path(), &runs, 0, 3_000).unwrap();
+        keep(directory.path(), &runs, 0, 3_000).unwrap();
 
         let kept =
             [0, 9_000, 18_000, 27_000, 29_999].map(|at| line(kind(at), at).trim_end().as_bytes().to_vec());
-        assert_eq!(lines(folder.path()), kept);
+        assert_eq!(lines(directory.path()), kept);
     }
 
     #[test]

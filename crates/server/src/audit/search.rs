@@ -127,10 +127,10 @@ impl Search {
     ///
     /// # Errors
     /// When they can't be read.
-    pub fn run(&self, folder: &Path) -> io::Result<FoundRecords> {
+    pub fn run(&self, directory: &Path) -> io::Result<FoundRecords> {
         let mut found = FoundRecords::default();
         let before = self.before.as_deref().and_then(parse_at);
-        let mut places = files_of(folder)?;
+        let mut places = files_of(directory)?;
         // Files that lie entirely after the cursor needn't be read.
         while let (Some(before), Some(newest)) = (before, places.last())
             && first_place(newest).is_some_and(|first| first >= before)
@@ -184,7 +184,7 @@ fn at_of(line: &[u8]) -> Option<(LogIndex, u32)> {
 mod tests {
     use super::*;
 
-    fn file(folder: &Path, name: &str, range: std::ops::Range<u64>) {
+    fn file(directory: &Path, name: &str, range: std::ops::Range<u64>) {
         let line = |index: u64| {
             format!(
                 "{{\"kind\":\"granted\",\"wallTime\":\"2026-01-01T00:00:00.000Z\",\"at\":\"{index}.0\",\
@@ -192,20 +192,20 @@ mod tests {
                 index % 3
             )
         };
-        std::fs::write(folder.join(name), range.map(line).collect::<String>()).unwrap();
+        std::fs::write(directory.join(name), range.map(line).collect::<String>()).unwrap();
     }
 
     #[test]
     fn pages_go_back_through_all_files_and_miss_nothing() {
-        let folder = tempfile::tempdir().unwrap();
-        file(folder.path(), "audit-00000001-x.jsonl", 0..2_000);
-        file(folder.path(), "audit-00000002-x.jsonl", 2_000..2_001);
-        file(folder.path(), "audit.jsonl", 2_001..5_000);
+        let directory = tempfile::tempdir().unwrap();
+        file(directory.path(), "audit-00000001-x.jsonl", 0..2_000);
+        file(directory.path(), "audit-00000002-x.jsonl", 2_000..2_001);
+        file(directory.path(), "audit.jsonl", 2_001..5_000);
         let sought = SearchFilter { resource: Some("r1".to_owned()), ..SearchFilter::default() };
         let mut search = Search { sought, before: None, limit: 100, bytes_max: 200_000 };
         let mut seen = Vec::new();
         loop {
-            let found = search.run(folder.path()).unwrap();
+            let found = search.run(directory.path()).unwrap();
             assert!(found.records.len() <= 100);
             seen.extend(found.records.into_iter().map(|record| record.at.clone().unwrap()));
             match found.next {

@@ -23,10 +23,10 @@ pub(super) struct AuditLogEnd {
 }
 
 /// Cuts off an incomplete last line of the current file, and returns where the audit log ends.
-pub(super) fn look(folder: &Path, current: &mut Current) -> io::Result<AuditLogEnd> {
+pub(super) fn look(directory: &Path, current: &mut Current) -> io::Result<AuditLogEnd> {
     cut_unfinished(current)?;
     let mut left = AuditLogEnd::default();
-    let files = files_of(folder)?;
+    let files = files_of(directory)?;
     for place in files.iter().rev() {
         let mut lines = Forward::open(std::slice::from_ref(place));
         // A reduced file is made of several files, each with its own first line.

@@ -99,9 +99,9 @@ fn acquire(resource: &ResourceName, number: u64, wait: Wait) -> Command {
     })
 }
 
-fn settings(folder: &Path) -> AuditSettings {
+fn settings(directory: &Path) -> AuditSettings {
     AuditSettings {
-        folder: folder.to_owned(),
+        directory: directory.to_owned(),
         // Another disk, for which no room is left free.
         data: "/proc".into(),
         renewals: Renewals::Recorded,
@@ -120,26 +120,26 @@ async fn stop(audit: Audit) {
     audit.stop(Duration::from_secs(10)).await;
 }
 
-fn records(folder: &Path) -> Vec<AuditRecord> {
-    let lines = Forward::open(&files_of(folder).unwrap());
+fn records(directory: &Path) -> Vec<AuditRecord> {
+    let lines = Forward::open(&files_of(directory).unwrap());
     lines.map(|line| serde_json::from_slice(&line.unwrap()).unwrap()).collect()
 }
 
-fn kinds(folder: &Path) -> Vec<String> {
-    records(folder).into_iter().map(|record| record.kind).collect()
+fn kinds(directory: &Path) -> Vec<String> {
+    records(directory).into_iter().map(|record| record.kind).collect()
 }
 
 const ONE: [&str; 6] = ["denied", "granted", "denied", "released", "granted", "log"];
 
 #[tokio::test]
 async fn an_entry_has_its_records_in_order_and_no_secret() {
-    let folder = tempfile::tempdir().unwrap();
-    let audit = Audit::start(settings(folder.path())).unwrap();
+    let directory = tempfile::tempdir().unwrap();
+    let audit = Audit::start(settings(directory.path())).unwrap();
     audit.begins(NodeId::new(3), cluster(), LogIndex::new(0), LogIndex::new(0));
     audit.applied(Fixture::new().some());
     stop(audit).await;
-    let found = records(folder.path());
-    assert_eq!(kinds(folder.path())[1..], ONE[..5]);
+    let found = records(directory.path());
+    assert_eq!(kinds(directory.path())[1..], ONE[..5]);
     let said = |record: &AuditRecord| (record.action.clone(), record.outcome.clone());
     let text = |text: &str| Some(text.to_owned());
     assert_eq!(said(&found[1]), (text("renew"), text("not_holder")));
@@ -149,19 +149,19 @@ async fn an_entry_has_its_records_in_order_and_no_secret() {
     assert!(found[1..].iter().all(|record| record.address == text("10.0.0.1:7")));
     let places: Vec<_> = found[1..].iter().map(|record| record.at.clone().unwrap()).collect();
     assert_eq!(places, ["1.0", "1.1", "1.2", "1.3", "1.4"]);
-    let bytes = std::fs::read_to_string(folder.path().join(CURRENT)).unwrap();
+    let bytes = std::fs::read_to_string(directory.path().join(CURRENT)).unwrap();
     assert!(!bytes.contains("secret") && !bytes.contains(&kunci_api::lease_id_text(&lease(0))));
 }
 
 /// A restarted node applies the entries after its snapshot again. Some of them, or half of one, may be recorded already.
 #[tokio::test]
 async fn what_is_shown_again_after_a_restart_is_recorded_once() {
-    let folder = tempfile::tempdir().unwrap();
+    let directory = tempfile::tempdir().unwrap();
     let mut fixture = Fixture::new();
     let shown: Vec<ObservedEntry> = (0..20).map(|_| fixture.some()).collect();
-    let file = folder.path().join(CURRENT);
+    let file = directory.path().join(CURRENT);
     for lives in [1, 2, 3, 5, 8, 13, 20] {
-        let audit = Audit::start(settings(folder.path())).unwrap();
+        let audit = Audit::start(settings(directory.path())).unwrap();
         audit.begins(NodeId::new(1), cluster(), LogIndex::new(0), LogIndex::new(0));
         for seen in &shown[..lives] {
             audit.applied(seen.clone());
@@ -172,11 +172,11 @@ async fn what_is_shown_again_after_a_restart_is_recorded_once() {
         let cut = std::fs::File::options().write(true).open(&file).unwrap();
         cut.set_len(bytes - (lives as u64 * 161) % 700).unwrap();
     }
-    let audit = Audit::start(settings(folder.path())).unwrap();
+    let audit = Audit::start(settings(directory.path())).unwrap();
     audit.begins(NodeId::new(1), cluster(), LogIndex::new(0), LogIndex::new(0));
     shown.iter().for_each(|seen| audit.applied(seen.clone()));
     stop(audit).await;
-    let places: Vec<String> = records(folder.path()).into_iter().filter_map(|record| record.at).collect();
+    let places: Vec<String> = records(directory.path()).into_iter().filter_map(|record| record.at).collect();
     let wanted: Vec<String> =
         (1..=20).flat_map(|index| (0..5).map(move |number| format!("{index}.{number}"))).collect();
     assert_eq!(places, wanted);
@@ -184,9 +184,9 @@ async fn what_is_shown_again_after_a_restart_is_recorded_once() {
 
 #[tokio::test]
 async fn what_a_snapshot_skips_leaves_a_gap_unless_it_is_covered() {
-    let folder = tempfile::tempdir().unwrap();
+    let directory = tempfile::tempdir().unwrap();
     let mut fixture = Fixture::new();
-    let audit = Audit::start(settings(folder.path())).unwrap();
+    let audit = Audit::start(settings(directory.path())).unwrap();
     audit.begins(NodeId::new(1), cluster(), LogIndex::new(0), LogIndex::new(0));
     audit.applied(fixture.some());
     fixture.index = 9;
@@ -194,7 +194,7 @@ async fn what_a_snapshot_skips_leaves_a_gap_unless_it_is_covered() {
     audit.applied(fixture.some());
     stop(audit).await;
     // The node restarts from a snapshot that it made itself.
-    let audit = Audit::start(settings(folder.path())).unwrap();
+    let audit = Audit::start(settings(directory.path())).unwrap();
     audit.begins(NodeId::new(1), cluster(), LogIndex::new(9), LogIndex::new(9));
     fixture.index = 10;
     audit.applied(fixture.some());
@@ -204,10 +204,10 @@ async fn what_a_snapshot_skips_leaves_a_gap_unless_it_is_covered() {
     audit.applied(fixture.some());
     stop(audit).await;
     // The node restarts from a snapshot that was made while nothing was recorded.
-    let audit = Audit::start(settings(folder.path())).unwrap();
+    let audit = Audit::start(settings(directory.path())).unwrap();
     audit.begins(NodeId::new(1), cluster(), LogIndex::new(30), LogIndex::new(30));
     stop(audit).await;
-    let gaps = records(folder.path()).into_iter().filter(|record| record.kind == "gap");
+    let gaps = records(directory.path()).into_iter().filter(|record| record.kind == "gap");
     let gaps: Vec<_> = gaps.map(|gap| (gap.from_index.unwrap(), gap.to_index.unwrap())).collect();
     assert_eq!(gaps, [(12, 20), (22, 30)]);
 }
@@ -216,11 +216,11 @@ async fn what_a_snapshot_skips_leaves_a_gap_unless_it_is_covered() {
 #[tokio::test]
 async fn what_could_not_be_written_leaves_a_gap_with_its_count() {
     let parent = tempfile::tempdir().unwrap();
-    let folder = parent.path().join("audit");
+    let directory = parent.path().join("audit");
     // A file stands where the directory should be.
-    std::fs::write(&folder, "").unwrap();
+    std::fs::write(&directory, "").unwrap();
     let queue = Arc::new(Queue::holding(13));
-    let audit = Audit::with_queue(queue, settings(&folder)).unwrap();
+    let audit = Audit::with_queue(queue, settings(&directory)).unwrap();
     let mut fixture = Fixture::new();
     audit.begins(NodeId::new(1), cluster(), LogIndex::new(0), LogIndex::new(0));
     // Each entry has six commands, so two entries fit in the queue.
@@ -228,13 +228,13 @@ async fn what_could_not_be_written_leaves_a_gap_with_its_count() {
         audit.applied(fixture.some());
     }
     assert_eq!(audit.counts().missing, 18);
-    std::fs::remove_file(&folder).unwrap();
+    std::fs::remove_file(&directory).unwrap();
     while audit.counts().waiting > 0 {
         kunci_process::sleep(Duration::from_millis(5)).await;
     }
     audit.applied(fixture.some());
     stop(audit).await;
-    let found = records(&folder);
+    let found = records(&directory);
     let gap = found.iter().position(|record| record.kind == "gap").unwrap();
     let gap_record = &found[gap];
     assert_eq!(
@@ -259,29 +259,29 @@ async fn flood(audit: &Audit, fixture: &mut Fixture) {
 
 #[tokio::test]
 async fn files_are_put_aside_and_the_oldest_go() {
-    let folder = tempfile::tempdir().unwrap();
+    let directory = tempfile::tempdir().unwrap();
     let audit = Audit::start(AuditSettings {
         file_bytes_max: 4_000,
         total_bytes_max: 24_000,
-        ..settings(folder.path())
+        ..settings(directory.path())
     })
     .unwrap();
     audit.begins(NodeId::new(1), cluster(), LogIndex::new(0), LogIndex::new(0));
     flood(&audit, &mut Fixture::new()).await;
     stop(audit).await;
-    let places = files_of(folder.path()).unwrap();
+    let places = files_of(directory.path()).unwrap();
     assert!(places.len() >= 3 && places[0].number > 1, "{places:?}");
     let bytes: u64 = places.iter().map(|place| std::fs::metadata(&place.path).unwrap().len()).sum();
     assert!(bytes <= 30_000, "{bytes}");
-    let found = records(folder.path());
+    let found = records(directory.path());
     assert_eq!(found.last().unwrap().at.as_deref(), Some("100.4"));
     assert_eq!(found[0].kind, "log");
 }
 
 #[tokio::test]
 async fn a_flood_of_grants_does_not_wash_out_a_forced_release() {
-    let folder = tempfile::tempdir().unwrap();
-    let few = AuditSettings { file_bytes_max: 4_000, total_bytes_max: 24_000, ..settings(folder.path()) };
+    let directory = tempfile::tempdir().unwrap();
+    let few = AuditSettings { file_bytes_max: 4_000, total_bytes_max: 24_000, ..settings(directory.path()) };
     let mut fixture = Fixture::new();
     let resource = name("forced");
     let granted = fixture.apply(vec![acquire(&resource, 1, Wait::Try)]);
@@ -299,10 +299,10 @@ async fn a_flood_of_grants_does_not_wash_out_a_forced_release() {
     }
     let sought = SearchFilter { kinds: vec!["forced".to_owned()], ..SearchFilter::default() };
     let search = Search { sought, before: None, limit: 10, bytes_max: u64::MAX };
-    let found = search.run(folder.path()).unwrap().records;
+    let found = search.run(directory.path()).unwrap().records;
     assert_eq!(found.len(), 1, "{found:?}");
     assert_eq!((found[0].at.as_deref(), found[0].reason.as_deref()), (Some("2.0"), Some("stuck")));
-    let places = files_of(folder.path()).unwrap();
+    let places = files_of(directory.path()).unwrap();
     assert_eq!(places.iter().filter(|place| place.is_reduced).count(), 1, "{places:?}");
     // The deleted files may have contained later grants, so the answer is in doubt.
     let held = HeldAt::find(&places, "forced", now_ms()).unwrap();
@@ -311,25 +311,26 @@ async fn a_flood_of_grants_does_not_wash_out_a_forced_release() {
 
 /// The log positions of two clusters can't be compared, so a search of mixed files would skip or repeat records.
 #[tokio::test]
-async fn the_audit_log_of_another_cluster_goes_into_a_folder_of_its_own() {
-    let folder = tempfile::tempdir().unwrap();
+async fn the_audit_log_of_another_cluster_goes_into_a_directory_of_its_own() {
+    let directory = tempfile::tempdir().unwrap();
     let clusters = [
         "000102030405060708090a0b0c0d0e0f",
         "100102030405060708090a0b0c0d0e0f",
         "200102030405060708090a0b0c0d0e0f",
     ];
     for (cluster, entries) in clusters.into_iter().zip([3, 5, 2]) {
-        let audit = Audit::start(settings(folder.path())).unwrap();
+        let audit = Audit::start(settings(directory.path())).unwrap();
         audit.begins(NodeId::new(1), cluster.parse().unwrap(), LogIndex::new(0), LogIndex::new(0));
         let mut fixture = Fixture::new();
         (0..entries).for_each(|_| audit.applied(fixture.some()));
         stop(audit).await;
     }
 
-    let found = Search { limit: 1_000, bytes_max: u64::MAX, ..Search::default() }.run(folder.path()).unwrap();
+    let found =
+        Search { limit: 1_000, bytes_max: u64::MAX, ..Search::default() }.run(directory.path()).unwrap();
     assert_eq!(found.records.iter().find_map(|record| record.at.as_deref()), Some("2.4"));
     assert!(found.records.is_sorted_by(|newer, older| newer.at >= older.at), "{found:?}");
-    let apart = |cluster: &str| folder.path().join(format!("audit-of-{cluster}"));
+    let apart = |cluster: &str| directory.path().join(format!("audit-of-{cluster}"));
     let newest = records(&apart(clusters[1])).into_iter().rev().find_map(|record| record.at);
     assert_eq!(newest.as_deref(), Some("5.4"));
     assert!(!apart(clusters[0]).exists(), "the files of one other cluster are kept");

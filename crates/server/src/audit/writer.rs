@@ -217,14 +217,14 @@ impl AuditWriter {
     }
 
     fn open(&mut self) -> io::Result<()> {
-        let folder = &self.settings.folder;
-        let mut current = Current::open(folder)?;
-        let left = tail::look(folder, &mut current)?;
+        let directory = &self.settings.directory;
+        let mut current = Current::open(directory)?;
+        let left = tail::look(directory, &mut current)?;
         if let Some(other) = left.cluster_id.filter(|of| *of != self.cluster_id) {
-            let apart = set_apart(folder, &other)?;
+            let apart = set_apart(directory, &other)?;
             tracing::warn!(
-                folder = %apart.display(),
-                "the audit log here was of another cluster: its files are in a folder of their own now, and a new one begins"
+                directory = %apart.display(),
+                "the audit log here was of another cluster: its files are in a directory of their own now, and a new one begins"
             );
             return self.open();
         }
@@ -258,10 +258,10 @@ impl AuditWriter {
         self.current = Some(current.put_aside(&when, &mut self.runs)?);
         self.looked_at = 0;
         self.begin_file();
-        let AuditSettings { folder, file_bytes_max, total_bytes_max, .. } = &self.settings;
+        let AuditSettings { directory, file_bytes_max, total_bytes_max, .. } = &self.settings;
         let reduced = self.settings.reduced_bytes_max();
         let whole = total_bytes_max.saturating_sub(*file_bytes_max).saturating_sub(reduced);
-        keep(folder, &self.runs, whole, reduced)
+        keep(directory, &self.runs, whole, reduced)
     }
 
     /// Writes all lines. False when the node stops and they couldn't be.
@@ -270,7 +270,7 @@ impl AuditWriter {
             match self.try_write() {
                 Ok(()) => {
                     if self.failures > 0 {
-                        tracing::info!(folder = %self.settings.folder.display(), "the audit log is written again");
+                        tracing::info!(directory = %self.settings.directory.display(), "the audit log is written again");
                     }
                     self.failures = 0;
                     self.queue.counts.written.fetch_add(std::mem::take(&mut self.count), Ordering::Relaxed);
@@ -292,7 +292,7 @@ impl AuditWriter {
         }
         self.look_at_room()?;
         if self.current.is_none() {
-            self.current = Some(Current::open(&self.settings.folder)?);
+            self.current = Some(Current::open(&self.settings.directory)?);
         }
         while let (Some(current), false) = (&mut self.current, self.lines.is_empty()) {
             current.sync_in_time()?;
@@ -323,13 +323,13 @@ impl AuditWriter {
         if self.failures == 0 && bytes < self.looked_at + LOOK_AT_ROOM_BYTES && self.looked_at > 0 {
             return Ok(());
         }
-        let folder = &self.settings.folder;
-        if on_one_disk(folder, &self.settings.data) {
+        let directory = &self.settings.directory;
+        if on_one_disk(directory, &self.settings.data) {
             // The reduced file (selected lines of deleted files) is written before the old files are removed. So it may take only
             // a little of the space that is reserved for the locks.
             let reduced = self.settings.reduced_bytes_max().min(ROOM_BYTES / 4);
-            while free_bytes(folder)? < ROOM_BYTES {
-                let Some(gone) = let_one_go(folder, &self.runs, reduced)? else {
+            while free_bytes(directory)? < ROOM_BYTES {
+                let Some(gone) = let_one_go(directory, &self.runs, reduced)? else {
                     return Err(io::Error::other("the disk of the data directory is nearly full"));
                 };
                 tracing::warn!(file = %gone.display(), "the disk is nearly full: the oldest file of the audit log is gone");
@@ -341,9 +341,9 @@ impl AuditWriter {
 
     fn failed(&mut self, what: &str, error: &io::Error) {
         if self.failures.is_multiple_of(SAY_EVERY) {
-            let folder = self.settings.folder.display();
+            let directory = self.settings.directory.display();
             tracing::error!(
-                %folder, %error,
+                %directory, %error,
                 "can't {what} the audit log: the locks go on; what doesn't fit in memory meanwhile leaves a gap"
             );
         }

@@ -277,8 +277,8 @@ mod tests {
         let mut params = CertificateParams::default();
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         let ca = CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap();
-        let folder = tempfile::tempdir().unwrap();
-        let path = |name: &str| folder.path().join(name);
+        let directory = tempfile::tempdir().unwrap();
+        let path = |name: &str| directory.path().join(name);
         let issue = |params: CertificateParams| {
             let key = KeyPair::generate().unwrap();
             (params.signed_by(&key, &ca).unwrap().pem(), key.serialize_pem())

@@ -2,7 +2,7 @@
 
 use super::{Origin, Setting};
 use kunci_replica::Peers;
-use kunci_types::AgreementName;
+use kunci_types::ReplicationMode;
 use std::fmt;
 use std::io;
 use std::path::PathBuf;
@@ -97,13 +97,13 @@ pub enum ConfigError {
         SettingPlace(*setting, origin),
         needs.as_str()
     )]
-    OfOtherAgreement {
+    OfOtherReplicationMode {
         /// The setting.
         setting: Setting,
         /// Where the setting was given.
         origin: Origin,
         /// The replication mode that it belongs to.
-        needs: AgreementName,
+        needs: ReplicationMode,
     },
 
     /// A priority cluster without its nodes.

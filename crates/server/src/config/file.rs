@@ -66,13 +66,13 @@ fn text_of(kind: ValueKind, value: &DeValue<'_>) -> Option<OsString> {
         | ValueKind::KeyPatterns
         | ValueKind::Names
         | ValueKind::Peers
-        | ValueKind::Doors
+        | ValueKind::Protocols
             if value.is_array() =>
         {
             let items = value.as_array()?.iter().map(|item| item.get_ref().as_str());
             Some(items.collect::<Option<Vec<_>>>()?.join(",").into())
         }
-        ValueKind::Folder
+        ValueKind::Directory
         | ValueKind::File
         | ValueKind::Address
         | ValueKind::Advertised
@@ -81,7 +81,7 @@ fn text_of(kind: ValueKind, value: &DeValue<'_>) -> Option<OsString> {
         | ValueKind::KeyPatterns
         | ValueKind::Names
         | ValueKind::Peers
-        | ValueKind::Doors
+        | ValueKind::Protocols
         | ValueKind::Word(_)
         | ValueKind::Levels => value.as_str().map(OsString::from),
     }
@@ -92,11 +92,11 @@ mod tests {
     use super::*;
 
     fn read_text(text: &str) -> Result<BTreeMap<Setting, GivenValue>, String> {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("kunci.toml");
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("kunci.toml");
         std::fs::write(&path, text).unwrap();
         let words =
-            |error: ConfigError| error.to_string().replace(&format!("{}/", folder.path().display()), "");
+            |error: ConfigError| error.to_string().replace(&format!("{}/", directory.path().display()), "");
         read(&path).map_err(words)
     }
 
@@ -112,16 +112,16 @@ mod tests {
 
     #[test]
     fn a_list_may_be_an_array_of_strings() {
-        let all = read_text("doors = ['http', 'redis']\npeers = ['a:1', 'b:1']").unwrap();
-        assert_eq!(all[&Setting::Doors].text, "http,redis");
+        let all = read_text("protocols = ['http', 'redis']\npeers = ['a:1', 'b:1']").unwrap();
+        assert_eq!(all[&Setting::Protocols].text, "http,redis");
         assert_eq!(all[&Setting::Peers].text, "a:1,b:1");
-        assert!(read_text("doors = ['http', 1]").is_err());
+        assert!(read_text("protocols = ['http', 1]").is_err());
     }
 
     #[test]
     fn a_key_and_its_alias_must_not_differ() {
         let all = read_text("protocols = ['http', 'redis']\ndoors = 'http,redis'").unwrap();
-        assert_eq!(all[&Setting::Doors].text, "http,redis");
+        assert_eq!(all[&Setting::Protocols].text, "http,redis");
         let error = read_text("audit_dir = 'a'\naudit_folder = 'b'").unwrap_err();
         assert!(error.contains("kunci.toml:1") && error.contains("kunci.toml:2"), "{error}");
         assert!(

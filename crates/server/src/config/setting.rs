@@ -20,7 +20,7 @@ pub enum Setting {
     /// How the other members reach this one.
     AdvertisePeer,
     /// The protocols that clients may speak.
-    Doors,
+    Protocols,
     /// The certificate that clients are shown.
     TlsCert,
     /// The key of that certificate.
@@ -32,7 +32,7 @@ pub enum Setting {
     /// Whether clients that offer only TLS 1.2 are refused.
     Tls13Required,
     /// The replication mode.
-    Agreement,
+    Replication,
     /// The nodes of a priority cluster, in their order.
     Peers,
     /// In a priority cluster, how long a node that is earlier in the list must be in sync before it takes over as leader.
@@ -74,7 +74,7 @@ pub enum Setting {
     /// Whether an audit log is kept.
     Audit,
     /// The directory of the audit log.
-    AuditFolder,
+    AuditDirectory,
     /// Whether the audit log records renewals.
     AuditRenewals,
     /// Whether a follower writes the log's entries to its audit log too.
@@ -131,13 +131,13 @@ impl Setting {
         Self::Peer,
         Self::Advertise,
         Self::AdvertisePeer,
-        Self::Doors,
+        Self::Protocols,
         Self::TlsCert,
         Self::TlsKey,
         Self::ClientCa,
         Self::ClientCertRequired,
         Self::Tls13Required,
-        Self::Agreement,
+        Self::Replication,
         Self::Peers,
         Self::PreemptMs,
         Self::FlushMs,
@@ -158,7 +158,7 @@ impl Setting {
         Self::SlowRequestMs,
         Self::Otlp,
         Self::Audit,
-        Self::AuditFolder,
+        Self::AuditDirectory,
         Self::AuditRenewals,
         Self::AuditAsFollower,
         Self::AuditFileBytesMax,
@@ -192,9 +192,9 @@ impl Setting {
     /// The name that it had in earlier releases, which works wherever [`Self::name`] does.
     pub fn alias(self) -> Option<&'static str> {
         match self {
-            Self::Doors => Some("doors"),
-            Self::Agreement => Some("agreement"),
-            Self::AuditFolder => Some("audit_folder"),
+            Self::Protocols => Some("doors"),
+            Self::Replication => Some("agreement"),
+            Self::AuditDirectory => Some("audit_folder"),
             _ => None,
         }
     }

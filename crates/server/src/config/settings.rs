@@ -2,7 +2,7 @@
 //!
 //! By default a node listens only on loopback. A TLS configuration must be complete or absent.
 
-mod agreement;
+mod replication;
 
 use super::{ConfigError, GivenValue, Layers, Origin, Setting, ValueKind, address};
 use crate::audit::{AuditSettings, Leaders, Renewals};
@@ -10,9 +10,9 @@ use crate::clients::ClientTlsFiles;
 use crate::credentials::ProofSettings;
 use crate::http::HttpLimits;
 use crate::native::NativeLimits;
-use crate::protocols::{DoorSettings, OpenDoors};
+use crate::protocols::{EnabledProtocols, ProtocolSettings};
 use kunci_compat::redis::KeyPatterns;
-use kunci_replica::AgreementSettings;
+use kunci_replica::ReplicationSettings;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -41,7 +41,7 @@ pub struct Settings {
     /// `host:port` by which the other members reach this node, when that isn't where it listens for them.
     pub advertise_peer: Option<String>,
     /// The replication mode.
-    pub agreement: AgreementSettings,
+    pub replication: ReplicationSettings,
     /// The failure zone, if one is set: 1 to 128 bytes.
     pub zone: Option<String>,
     /// How much this node is preferred as leader; larger is more.
@@ -65,7 +65,7 @@ pub struct Settings {
     /// How the audit log is kept, if it is.
     pub audit: Option<AuditSettings>,
     /// Which protocols clients may speak.
-    pub doors: DoorSettings,
+    pub protocols: ProtocolSettings,
     /// The limits of the HTTP server.
     pub http_limits: HttpLimits,
     /// The limits of the native protocol's server.
@@ -111,7 +111,7 @@ impl Settings {
             listen,
             peer,
             advertise: advertised(Setting::Advertise)?,
-            agreement: agreement::read(layers, reached(advertise_peer.as_deref(), peer))?,
+            replication: replication::read(layers, reached(advertise_peer.as_deref(), peer))?,
             advertise_peer,
             zone: optional(layers, Setting::Zone, |text| name(Setting::Zone, text))?,
             priority: number(layers, Setting::Priority)
@@ -129,7 +129,7 @@ impl Settings {
             log_levels: parse(layers, Setting::LogLevel, log_levels)?,
             otlp: optional(layers, Setting::Otlp, address::advertised)?,
             audit: audit(layers)?,
-            doors: doors(layers)?,
+            protocols: protocols(layers)?,
             http_limits: HttpLimits { proof: proof.clone(), ..http_limits(layers)? },
             native_limits: NativeLimits { proof, ..native_limits(layers)? },
             slow_request: Duration::from_millis(number(layers, Setting::SlowRequestMs)?),
@@ -158,7 +158,7 @@ impl Settings {
 /// its data there.
 fn refuse_tildes(layers: &Layers) -> Result<(), ConfigError> {
     for (setting, given) in layers.iter() {
-        if let (ValueKind::Folder | ValueKind::File, Some(given)) = (setting.kind(), given)
+        if let (ValueKind::Directory | ValueKind::File, Some(given)) = (setting.kind(), given)
             && given.text.as_encoded_bytes().starts_with(b"~")
             && !Path::new(&given.text).exists()
         {
@@ -291,10 +291,10 @@ fn client_tls(layers: &Layers) -> Result<Option<ClientTlsFiles>, ConfigError> {
 fn audit(layers: &Layers) -> Result<Option<AuditSettings>, ConfigError> {
     let is_kept = switch(layers, Setting::Audit)?;
     let data = PathBuf::from(&given(layers, Setting::Data)?.text);
-    let folder = layers.of(Setting::AuditFolder).map(|given| PathBuf::from(&given.text));
+    let directory = layers.of(Setting::AuditDirectory).map(|given| PathBuf::from(&given.text));
     let hours = number(layers, Setting::AuditFileHoursMax)?;
     let settings = AuditSettings {
-        folder: folder.unwrap_or_else(|| data.clone()),
+        directory: directory.unwrap_or_else(|| data.clone()),
         data,
         renewals: if switch(layers, Setting::AuditRenewals)? {
             Renewals::Recorded
@@ -309,20 +309,20 @@ fn audit(layers: &Layers) -> Result<Option<AuditSettings>, ConfigError> {
     Ok(is_kept.then_some(settings))
 }
 
-fn doors(layers: &Layers) -> Result<DoorSettings, ConfigError> {
+fn protocols(layers: &Layers) -> Result<ProtocolSettings, ConfigError> {
     let count = |setting| number(layers, setting).map(|count| usize::try_from(count).unwrap_or(usize::MAX));
     let names = |text: &str| -> Option<Vec<String>> {
         let names = text.split(',').map(str::trim);
         names.map(|name| (name.split_whitespace().count() == 1).then(|| name.to_owned())).collect()
     };
-    Ok(DoorSettings {
+    Ok(ProtocolSettings {
         redis_master_names: parse(layers, Setting::RedisMasterNames, names)?,
         redis_flush: switch(layers, Setting::RedisFlush)?,
         redis_redlock: optional(layers, Setting::RedisRedlock, KeyPatterns::parse)?.unwrap_or_default(),
         redis_connections_max: count(Setting::RedisConnectionsMax)?,
         etcd_connections_max: count(Setting::EtcdConnectionsMax)?,
         zookeeper_connections_max: count(Setting::ZooKeeperConnectionsMax)?,
-        ..DoorSettings::of(parse(layers, Setting::Doors, OpenDoors::parse)?)
+        ..ProtocolSettings::of(parse(layers, Setting::Protocols, EnabledProtocols::parse)?)
     })
 }
 
@@ -390,7 +390,7 @@ mod tests {
         let settings = Settings::check(&flags(&[])).unwrap();
         assert_eq!(format!("{:?}", settings.http_limits), format!("{:?}", HttpLimits::default()));
         assert_eq!(format!("{:?}", settings.native_limits), format!("{:?}", NativeLimits::default()));
-        assert_eq!(settings.doors, DoorSettings::default());
+        assert_eq!(settings.protocols, ProtocolSettings::default());
     }
 
     #[test]

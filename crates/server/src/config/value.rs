@@ -6,7 +6,7 @@ use kunci_replica::PEERS_MAX;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ValueKind {
     /// A directory; the flag's value is called DIR.
-    Folder,
+    Directory,
     /// A file; the flag's value is called FILE.
     File,
     /// `IP:PORT`, to listen on.
@@ -25,7 +25,7 @@ pub enum ValueKind {
     /// `HOST:PORT` of each node of a priority cluster, with commas between them.
     Peers,
     /// Names of protocols, with commas between them.
-    Doors,
+    Protocols,
     /// Patterns of Redis keys, with commas between them.
     KeyPatterns,
     /// Names without spaces, with commas between them.
@@ -57,7 +57,7 @@ impl ValueKind {
     /// A description of valid values.
     pub fn expected(self) -> String {
         match self {
-            Self::Folder => "the path of a directory".to_owned(),
+            Self::Directory => "the path of a directory".to_owned(),
             Self::File => "the path of a file".to_owned(),
             Self::Address => "an IP address and a port, such as 127.0.0.1:7400 or [::1]:7400".to_owned(),
             Self::Advertised => {
@@ -75,7 +75,7 @@ impl ValueKind {
                 "the hosts and ports of 2 to {PEERS_MAX} nodes, with commas between them, such as db1:7401,db2:7401; - in the \
                  place of a node that has left"
             ),
-            Self::Doors => "some of http, native, redis, etcd and zookeeper, with commas between them".to_owned(),
+            Self::Protocols => "some of http, native, redis, etcd and zookeeper, with commas between them".to_owned(),
             Self::KeyPatterns => "patterns of at most 256 bytes, with commas between them, such as locks:*,jobs/*".to_owned(),
             Self::Names => "names without spaces, with commas between them".to_owned(),
             Self::Switch => "true or false".to_owned(),

@@ -1,8 +1,8 @@
 //! Accepts HTTP connections, and refuses those above the limit.
 
-use super::agreement::AGREEMENT;
 use super::connections::HttpConnections;
-use super::doors::{HttpDoors, through_door};
+use super::protocols::{HttpProtocols, by_protocol};
+use super::replication::REPLICATION;
 use super::routes::router;
 use super::{calls, cells, connection, keys};
 use crate::streams::{ClientStream, end};
@@ -25,8 +25,8 @@ const REFUSALS_AT_A_TIME: usize = 64;
 const REFUSAL_WITHIN: Duration = Duration::from_secs(1);
 
 /// Accepts connections until their source ends, then waits for those that are open, for a bounded time.
-pub(super) async fn run<S: ClientStream>(mut streams: mpsc::Receiver<S>, doors: HttpDoors) {
-    let shared = doors.shared.clone();
+pub(super) async fn run<S: ClientStream>(mut streams: mpsc::Receiver<S>, protocols: HttpProtocols) {
+    let shared = protocols.shared.clone();
     let tasks = TaskTracker::new();
     let cut = CancellationToken::new();
     let routes = router(shared.clone());
@@ -37,7 +37,7 @@ pub(super) async fn run<S: ClientStream>(mut streams: mpsc::Receiver<S>, doors: 
         shared.stop.clone().run_until_cancelled_owned(cells::exchange_reports(shared.clone())),
     );
     kunci_process::spawn(tasks.track_future(calls::run(shared.clone(), on_links, cut.clone())));
-    let routes = routes.layer(from_fn_with_state(doors, through_door));
+    let routes = routes.layer(from_fn_with_state(protocols, by_protocol));
     let refusals = Arc::new(Semaphore::new(REFUSALS_AT_A_TIME));
     let take = |stream: S| {
         let client = stream.peer_address().map(ClientAddress::from);
@@ -85,8 +85,8 @@ fn too_many(shared: &HttpConnections, no_place: NoSlot) -> Vec<u8> {
         format!("{}; close some, or raise http_connections_max", no_place.detail("HTTP connections"));
     let refused = shared.refuse(Problem::new(Code::Overloaded, detail)).into_refused();
     let cluster = shared.service.get().map(|service| format!("kunci-cluster: {}\r\n", service.cluster_id()));
-    let agreement = shared.best_effort_agreement().map(|word| format!("{AGREEMENT}: {word}\r\n"));
-    let of_node: String = cluster.into_iter().chain(agreement).collect();
+    let replication = shared.best_effort_mode().map(|word| format!("{REPLICATION}: {word}\r\n"));
+    let of_node: String = cluster.into_iter().chain(replication).collect();
     let headers = format!("retry-after: 1\r\nkunci-position: {}\r\n{of_node}", refused.position);
     unread_refusal(&refused.problem, &headers)
 }

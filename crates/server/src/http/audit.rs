@@ -53,10 +53,10 @@ pub(super) async fn audit(context: HandlerContext, from: CallSource, RawQuery(qu
         let detail = no_place.detail("searches in the audit log that this node does at a time");
         context.service.refuse(Problem::new(Code::Overloaded, detail))
     })?;
-    let folder = audit.folder();
+    let directory = audit.directory();
     let found = kunci_process::blocking(move || {
         let _place = place;
-        search.run(&folder)
+        search.run(&directory)
     });
     match found.await {
         Ok(Ok(found)) => {

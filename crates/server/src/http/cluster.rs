@@ -31,7 +31,7 @@ fn of_no_cluster(shared: &HttpConnections) -> ClusterBody {
     let me = &shared.me;
     ClusterBody {
         cluster_id: None,
-        agreement: shared.agreement.as_str().into(),
+        agreement: shared.replication.as_str().into(),
         leader: None,
         nodes: vec![NodeBody {
             id: 0,

@@ -1,8 +1,8 @@
 //! Serves one HTTP connection within the protocol limits, and adds the headers that every response has.
 
-use super::agreement::AGREEMENT;
 use super::connections::HttpConnections;
 use super::context::PeerClosed;
+use super::replication::REPLICATION;
 use super::socket::{ConnectionPhase, Socket};
 use crate::streams::ClientStream;
 use crate::trace::TRACEPARENT;
@@ -136,8 +136,8 @@ pub(super) fn complete(shared: &HttpConnections, response: &mut Response) {
             }
         }
     }
-    if let Some(word) = shared.best_effort_agreement() {
-        headers.insert(AGREEMENT, HeaderValue::from_static(word));
+    if let Some(word) = shared.best_effort_mode() {
+        headers.insert(REPLICATION, HeaderValue::from_static(word));
     }
     headers.entry(http::header::CACHE_CONTROL).or_insert(HeaderValue::from_static("no-store"));
     headers.insert(http::header::X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));

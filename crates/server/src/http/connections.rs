@@ -7,7 +7,7 @@ use super::init::FormRequest;
 use super::keys::{KeyBatches, MemberClocks};
 use super::link::LeaderLink;
 use crate::certificates::Certificates;
-use crate::metrics::{DoorMeasures, HttpNumbers, ProtocolMeasures, Sources, text};
+use crate::metrics::{ForeignMeasures, HttpNumbers, ProtocolMeasures, Sources, text};
 use crate::service::{Refused, Service};
 use crate::trace::Traces;
 use kunci_api::{Code, Problem};
@@ -15,7 +15,7 @@ use kunci_compat::redis::Subscribers;
 use kunci_process::SharedSlots;
 use kunci_process::{sleep, sleep_until};
 use kunci_replica::{Member, Position};
-use kunci_types::AgreementName;
+use kunci_types::ReplicationMode;
 use std::ops::Deref;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -44,7 +44,7 @@ pub(super) struct HttpParts {
     /// How this node is reached.
     pub(super) me: Member,
     /// The replication mode.
-    pub(super) agreement: AgreementName,
+    pub(super) replication: ReplicationMode,
     /// Set once this node belongs to a cluster.
     pub(super) service: SetOnce<Service>,
     /// Sends requests to form a cluster to the node.
@@ -76,7 +76,7 @@ pub(super) struct HttpParts {
     /// The measurements of the native protocol, if it is served.
     pub(super) native: SetOnce<Arc<ProtocolMeasures>>,
     /// The measurements of the Redis and etcd protocols.
-    pub(super) foreign: SetOnce<DoorMeasures>,
+    pub(super) foreign: SetOnce<ForeignMeasures>,
     /// The node's certificates, if the server runs as part of a whole node.
     pub(super) certificates: SetOnce<Certificates>,
     answers: [AtomicU64; 5],
@@ -88,13 +88,13 @@ impl HttpConnections {
     pub(super) fn new(
         limits: HttpLimits,
         me: Member,
-        agreement: AgreementName,
+        replication: ReplicationMode,
     ) -> (Self, mpsc::Receiver<FormRequest>) {
         let (forming, asked) = mpsc::channel(FORMING_MAX);
         let connections = SharedSlots::new(limits.connections_max);
         let parts = HttpParts {
             me,
-            agreement,
+            replication,
             service: SetOnce::new(),
             forming,
             link: LeaderLink::new(&limits),
@@ -167,9 +167,9 @@ impl HttpConnections {
 
     /// The error of a node that belongs to no cluster.
     pub(super) fn refuse_without_cluster(&self) -> HttpRefusal {
-        let who = match self.agreement {
-            AgreementName::Quorum => "`kunci cluster add`",
-            AgreementName::Priority => "the leader among its peers",
+        let who = match self.replication {
+            ReplicationMode::Quorum => "`kunci cluster add`",
+            ReplicationMode::Priority => "the leader among its peers",
         };
         let detail = format!(
             "this node belongs to no cluster yet: `kunci cluster init` forms one with it, and {who} takes it into one that \
@@ -210,7 +210,7 @@ impl HttpConnections {
             self.foreign.get(),
             self.certificates.get(),
             self.service.get(),
-            self.agreement,
+            self.replication,
         ))
     }
 }

@@ -108,8 +108,8 @@ mod tests {
     fn every_built_file_is_served() {
         let dist = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../ui/dist");
         let mut built = BTreeSet::new();
-        for (folder, path) in [("", "/"), ("ui", "/ui/")] {
-            for entry in std::fs::read_dir(dist.join(folder)).unwrap().flatten() {
+        for (directory, path) in [("", "/"), ("ui", "/ui/")] {
+            for entry in std::fs::read_dir(dist.join(directory)).unwrap().flatten() {
                 if entry.file_type().unwrap().is_file() {
                     built.insert(format!("{path}{}", entry.file_name().to_string_lossy()));
                 }

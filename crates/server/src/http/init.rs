@@ -108,7 +108,7 @@ fn formed_body(service: &Service) -> Stamped<InitBody> {
     let status = service.status_of_node();
     let body = InitBody {
         cluster_id: status.cluster_id.to_string(),
-        agreement: status.agreement.as_str().into(),
+        agreement: status.replication.as_str().into(),
         node_id: status.node_id.get(),
         revision: status.revision.get(),
     };

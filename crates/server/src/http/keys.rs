@@ -18,7 +18,7 @@ use crate::service::{CallSource, KeyIntent, Service};
 use axum::Router;
 use axum::routing::post;
 use kunci_api::{Code, Problem};
-use kunci_compat::{DoorResult, KeyAnswer};
+use kunci_compat::{KeyAnswer, ProtocolResult};
 use kunci_core::key::KeyRequest;
 use kunci_process::{timeout, timeout_at};
 use kunci_replica::Lead;
@@ -39,13 +39,13 @@ pub(crate) struct KeyRoute(pub(super) HttpConnections);
 
 impl KeyRoute {
     /// Lets the leader carry out a request.
-    pub(crate) async fn ask(&self, request: &KeyRequest, from: &CallSource) -> DoorResult<KeyAnswer> {
+    pub(crate) async fn ask(&self, request: &KeyRequest, from: &CallSource) -> ProtocolResult<KeyAnswer> {
         let service = self.service()?;
         until_answered(KeyCall { shared: &self.0, service, request, from }, service.lead_changes()).await
     }
 
     /// This node's service, once it belongs to a cluster.
-    pub(crate) fn service(&self) -> DoorResult<&Service> {
+    pub(crate) fn service(&self) -> ProtocolResult<&Service> {
         self.0.service.get().ok_or_else(|| Box::new(self.0.refuse_without_cluster().into_refused().problem))
     }
 
@@ -90,7 +90,7 @@ struct KeyCall<'a> {
 }
 
 impl LeaderCall for KeyCall<'_> {
-    type Answer = DoorResult<KeyAnswer>;
+    type Answer = ProtocolResult<KeyAnswer>;
 
     const LEADERLESS_MAX: Duration = LEADER_WITHIN;
     const TRIES_WITHIN: Duration = LEADER_WITHIN;
@@ -138,7 +138,7 @@ impl LeaderCall for KeyCall<'_> {
 }
 
 /// Decides whether a request may be retried. Only the error `no_leader` says that nothing was proposed, so that this is safe.
-fn tried(answer: DoorResult<KeyAnswer>) -> ForwardOutcome<DoorResult<KeyAnswer>> {
+fn tried(answer: ProtocolResult<KeyAnswer>) -> ForwardOutcome<ProtocolResult<KeyAnswer>> {
     match &answer {
         Err(problem) if problem.code == Code::NoLeader => ForwardOutcome::InVain(answer),
         Ok(_) | Err(_) => ForwardOutcome::Over(answer),

@@ -1,11 +1,11 @@
 //! The table of HTTP routes, and the response for an unknown path.
 
-use super::agreement::of_this_agreement;
 use super::answer::HttpRefusal;
 use super::connections::HttpConnections;
 use super::forward::{AnswerTime, LeaderRoute, to_leader};
 use super::history::of_this_cluster;
 use super::query::parameters;
+use super::replication::of_this_mode;
 use super::{
     access, acquire, audit, backup, cells, closures, cluster, dashboard, events, health, init, leases, locks,
     metrics, openapi, policy, sessions, terraform,
@@ -26,7 +26,7 @@ pub(super) fn router(shared: HttpConnections) -> Router {
         .method_not_allowed_fallback(no_such_method)
         .layer(from_fn_with_state(shared.clone(), cells::across_cells))
         .layer(from_fn_with_state(shared.clone(), of_this_cluster))
-        .layer(from_fn_with_state(shared.clone(), of_this_agreement))
+        .layer(from_fn_with_state(shared.clone(), of_this_mode))
         .with_state(shared)
 }
 

@@ -89,7 +89,7 @@ impl<S: ClientStream> Socket<S> {
         }
     }
 
-    fn poll_patience(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+    fn poll_timeout(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         let phase = self.phase.now.load(Ordering::Relaxed);
         let within = match phase {
             BUSY => {
@@ -157,7 +157,7 @@ impl<S: ClientStream> AsyncRead for Socket<S> {
                 }
             }
         }
-        this.poll_patience(cx)
+        this.poll_timeout(cx)
     }
 }
 
@@ -195,7 +195,7 @@ mod tests {
     use super::*;
     use crate::http::HttpLimits;
     use kunci_replica::Member;
-    use kunci_types::AgreementName;
+    use kunci_types::ReplicationMode;
     use std::net::SocketAddr;
     use std::sync::Mutex;
     use tokio::io::AsyncWriteExt as _;
@@ -248,7 +248,8 @@ mod tests {
 
     /// Sends 1 MiB to a slow peer. Returns how long that took, and whether it succeeded or timed out.
     async fn answer(bytes: usize, rest: Duration) -> (Duration, io::Result<()>) {
-        let shared = HttpConnections::new(HttpLimits::default(), Member::default(), AgreementName::Quorum).0;
+        let shared =
+            HttpConnections::new(HttpLimits::default(), Member::default(), ReplicationMode::Quorum).0;
         let slow = Slow { bytes, rest, resting: Mutex::new(Box::pin(sleep(rest))) };
         let mut socket = Socket::new(Arc::new(slow), ConnectionPhase::new(), &shared);
         let began = kunci_process::now();

@@ -86,7 +86,7 @@ pub(super) async fn terraform(
     let lock = lock.map_err(|invalid| context.refuse(invalid))?;
     // Terraform ignores the header by which a node says that it is best effort (may give a lock two holders). So the user has to
     // accept that in the URL.
-    let refusal = if context.best_effort_agreement().is_some() && !asked.accepts_best_effort {
+    let refusal = if context.best_effort_mode().is_some() && !asked.accepts_best_effort {
         let detail = format!("{BEST_EFFORT}; {BEST_EFFORT_FIX} bestEffort=true in the lock's address");
         context.refuse(Problem::new(Code::BestEffort, detail))
     } else {

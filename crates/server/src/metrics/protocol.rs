@@ -26,7 +26,7 @@ pub(crate) struct ProtocolMeasures {
 
 /// The measurements of the Redis, etcd and ZooKeeper protocols; `None` for one that is off.
 #[derive(Debug)]
-pub(crate) struct DoorMeasures {
+pub(crate) struct ForeignMeasures {
     pub(crate) redis: Option<Arc<ProtocolMeasures>>,
     pub(crate) etcd: Option<Arc<ProtocolMeasures>>,
     pub(crate) zookeeper: Option<Arc<ProtocolMeasures>>,

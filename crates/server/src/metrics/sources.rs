@@ -1,12 +1,12 @@
 //! The sources from which a scrape reads the metrics.
 
 use super::process::ProcessReadings;
-use super::protocol::{DoorMeasures, ProtocolMeasures};
+use super::protocol::{ForeignMeasures, ProtocolMeasures};
 use crate::certificates::Certificates;
 use crate::service::Service;
 use crate::wall_clock;
 use kunci_replica::{NodeStatus, Readings};
-use kunci_types::AgreementName;
+use kunci_types::ReplicationMode;
 
 /// What a scrape reads from.
 pub(crate) struct Sources<'a> {
@@ -14,9 +14,9 @@ pub(crate) struct Sources<'a> {
     /// Numbers that only HTTP has.
     pub(super) more: HttpNumbers,
     pub(super) native: Option<&'a ProtocolMeasures>,
-    pub(super) foreign: Option<&'a DoorMeasures>,
+    pub(super) foreign: Option<&'a ForeignMeasures>,
     pub(super) certificates: Option<&'a Certificates>,
-    pub(super) agreement: AgreementName,
+    pub(super) replication: ReplicationMode,
     /// None while the node belongs to no cluster.
     pub(super) member: Option<MemberSources<'a>>,
     /// `None` where the system doesn't provide the figures.
@@ -49,10 +49,10 @@ impl<'a> Sources<'a> {
         http: &'a ProtocolMeasures,
         more: HttpNumbers,
         native: Option<&'a ProtocolMeasures>,
-        foreign: Option<&'a DoorMeasures>,
+        foreign: Option<&'a ForeignMeasures>,
         certificates: Option<&'a Certificates>,
         service: Option<&'a Service>,
-        agreement: AgreementName,
+        replication: ReplicationMode,
     ) -> Self {
         let member = service.map(|service| MemberSources {
             service,
@@ -65,7 +65,7 @@ impl<'a> Sources<'a> {
             native,
             foreign,
             certificates,
-            agreement,
+            replication,
             member,
             process: ProcessReadings::read(),
             wall_ms: wall_clock::now_ms(),

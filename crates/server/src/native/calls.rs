@@ -168,7 +168,7 @@ fn welcome(shared: &NativeConnections, hello: &Hello, caller: Option<String>) ->
         cluster: service.map(|service| service.cluster_id().to_string()),
         leader: leader.filter(|native| !native.is_empty()),
         caller,
-        agreement: Some(shared.agreement.as_str()).filter(|word| is_best_effort(word)).map(str::to_owned),
+        agreement: Some(shared.replication.as_str()).filter(|word| is_best_effort(word)).map(str::to_owned),
     });
     CallEnd::at((outcome, shared.position()))
 }

@@ -8,7 +8,7 @@ use kunci_api::native::At;
 use kunci_api::{Code, Problem};
 use kunci_process::SharedSlots;
 use kunci_replica::{Member, Position};
-use kunci_types::AgreementName;
+use kunci_types::ReplicationMode;
 use std::ops::Deref;
 use std::sync::Arc;
 use tokio::sync::{Mutex, SetOnce};
@@ -24,7 +24,7 @@ pub(super) struct NativeParts {
     /// How this node is reached.
     pub(super) me: Member,
     /// The replication mode.
-    pub(super) agreement: AgreementName,
+    pub(super) replication: ReplicationMode,
     /// Set once this node belongs to a cluster.
     pub(super) service: SetOnce<Service>,
     /// Cancelled when the node stops, which ends waiting calls.
@@ -40,11 +40,11 @@ pub(super) struct NativeParts {
 }
 
 impl NativeConnections {
-    pub(super) fn new(limits: NativeLimits, me: Member, agreement: AgreementName) -> Self {
+    pub(super) fn new(limits: NativeLimits, me: Member, replication: ReplicationMode) -> Self {
         let connections = SharedSlots::new(limits.connections_max);
         Self(Arc::new(NativeParts {
             me,
-            agreement,
+            replication,
             service: SetOnce::new(),
             stop: CancellationToken::new(),
             measures: ProtocolMeasures::new(&connections),

@@ -43,7 +43,7 @@ impl ProofWatch {
     ) {
         let is_of_hello = subject.is_some_and(|subject| subject.op == Op::Hello);
         match (outcome, &self) {
-            (Outcome::Refused(_), _) if is_of_hello && is_best_effort(shared.agreement.as_str()) => {
+            (Outcome::Refused(_), _) if is_of_hello && is_best_effort(shared.replication.as_str()) => {
                 *self = Self::Unwelcomed;
             }
             (Outcome::Welcome(_), Self::Unwelcomed) => *self = Self::Nothing,

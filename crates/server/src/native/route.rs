@@ -7,7 +7,7 @@ use kunci_api::native::{Answer, CellFields, ClientLine, Line, Outcome, Request};
 use kunci_api::{Applied, Code, Problem, REASON_WRONG_CELL, SessionRequest};
 use kunci_process::timeout;
 use kunci_replica::{ClusterId, Lead, NoLead, Position};
-use kunci_types::{AgreementName, Origin, ResourceName};
+use kunci_types::{Origin, ReplicationMode, ResourceName};
 use std::slice;
 use std::time::Duration;
 use tokio::sync::watch;
@@ -140,7 +140,7 @@ pub(super) async fn refused(service: &Service, refused: Refused) -> (Outcome, Po
 /// pause for far longer than the transfer takes. So a node of a priority cluster, which always gets a next leader, waits until it
 /// knows that leader.
 async fn other_leader(service: &Service) -> Option<String> {
-    if service.agreement() == AgreementName::Priority {
+    if service.replication() == ReplicationMode::Priority {
         let mut changes = service.lead_changes();
         drop(timeout(LEADERLESS_MAX, changes.wait_for(|lead| matches!(lead, Lead::At { .. }))).await);
     }

@@ -8,8 +8,8 @@ use crate::config::Settings;
 use kunci_core::command::{AccessChange, ChangeAccess, Command};
 use kunci_replica::{OpenError, PeerEndpoint, Refusal, Replica, ReplicaConfig};
 use kunci_types::{
-    AccessMode, AccessTokenHash, AccessTokenId, AccessTokenKind, AccessTokenRecord, AgreementName,
-    CallerName, CallerRecord, Revision, RoleName,
+    AccessMode, AccessTokenHash, AccessTokenId, AccessTokenKind, AccessTokenRecord, CallerName, CallerRecord,
+    ReplicationMode, Revision, RoleName,
 };
 use std::net::SocketAddr;
 use std::path::Path;
@@ -39,8 +39,8 @@ impl Beginning<'_> {
             return Ok(replica);
         }
         let replica = Replica::open(self.config, self.peers).await?;
-        let (folder, cluster) = (data.display(), replica.cluster_id());
-        info!("data directory {folder}: node {} of cluster {cluster}", replica.node_id());
+        let (directory, cluster) = (data.display(), replica.cluster_id());
+        info!("data directory {directory}: node {} of cluster {cluster}", replica.node_id());
         self.servers.enter(&replica);
         Ok(replica)
     }
@@ -49,7 +49,8 @@ impl Beginning<'_> {
     pub(super) async fn wait(self, listen: SocketAddr) -> Result<Replica, OpenError> {
         self.say_what_is_awaited(listen);
         let Self { config, mut peers, servers, .. } = self;
-        let (data, me, agreement) = (config.data.clone(), config.member.clone(), config.agreement.clone());
+        let (data, me, replication) =
+            (config.data.clone(), config.member.clone(), config.replication.clone());
         tokio::select! {
             biased;
             asked = servers.http.asked_to_form() => {
@@ -77,11 +78,11 @@ impl Beginning<'_> {
                     }
                 }
             }
-            invited = peers.invitation(&me, agreement.peers()) => {
+            invited = peers.invitation(&me, replication.peers()) => {
                 let replica = Replica::join(config, peers, invited).await?;
-                let then = match agreement.name() {
-                    AgreementName::Quorum => "a learner until it has caught up, then a voter",
-                    AgreementName::Priority => "it can lead once it has caught up",
+                let then = match replication.name() {
+                    ReplicationMode::Quorum => "a learner until it has caught up, then a voter",
+                    ReplicationMode::Priority => "it can lead once it has caught up",
                 };
                 info!("joined cluster {} as node {}: {then}", replica.cluster_id(), replica.node_id());
                 servers.enter(&replica);
@@ -91,7 +92,7 @@ impl Beginning<'_> {
     }
 
     fn say_what_is_awaited(&self, listen: SocketAddr) {
-        if self.config.agreement.name() == AgreementName::Priority {
+        if self.config.replication.name() == ReplicationMode::Priority {
             return info!(
                 "data directory {} is empty: this node waits until the leader among its peers takes it in. Only if none of them \
                  has ever had a cluster, form one at any one node: kunci cluster init --endpoints {listen}",
@@ -136,10 +137,10 @@ async fn require_access(
 }
 
 fn formed(data: &Path, replica: &Replica) -> String {
-    let (folder, cluster) = (data.display(), replica.cluster_id());
+    let (directory, cluster) = (data.display(), replica.cluster_id());
     let which = if replica.status().members.len() > 1 { "first" } else { "only" };
     format!(
-        "data directory {folder} was empty: formed cluster {cluster}, with this node as its {which} member"
+        "data directory {directory} was empty: formed cluster {cluster}, with this node as its {which} member"
     )
 }
 

@@ -4,7 +4,7 @@ use crate::audit::Audit;
 use crate::certificates::Certificates;
 use crate::http::HttpLimits;
 use crate::native::NativeLimits;
-use crate::protocols::DoorSettings;
+use crate::protocols::ProtocolSettings;
 use futures::stream::{BoxStream, Stream, StreamExt as _};
 use kunci_process::Listener;
 use kunci_replica::{PeerEndpoint, Replica, ReplicaConfig};
@@ -22,7 +22,7 @@ pub struct NodeInputs {
     /// The audit log, if one is kept. It uses real files, also in a simulated process.
     pub audit: Option<Audit>,
     /// Which protocols clients may speak.
-    pub doors: DoorSettings,
+    pub protocols: ProtocolSettings,
     /// The limits of the HTTP server.
     pub http_limits: HttpLimits,
     /// The limits of the native protocol's server.

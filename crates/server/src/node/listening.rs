@@ -6,7 +6,7 @@ use crate::audit::Audit;
 use crate::certificates::Certificates;
 use crate::clients::ClientTls;
 use crate::config::Settings;
-use crate::protocols::{Door, OpenDoors};
+use crate::protocols::{ClientProtocol, EnabledProtocols};
 use kunci_api::BEST_EFFORT;
 use kunci_replica::{Member, PeerEndpoint, PeerSecurity, PeerTls, ReplicaConfig, TlsError};
 use std::io;
@@ -75,18 +75,18 @@ pub(super) fn open(
         certificates,
         peers,
         replica: ReplicaConfig {
-            agreement: settings.agreement.clone(),
+            replication: settings.replication.clone(),
             queued_commands_max: settings.queued_commands_max,
             slow_request: settings.slow_request,
             ..ReplicaConfig::new(&settings.data, me).with_election_timeout(settings.election_timeout)
         },
         audit,
-        doors: settings.doors.clone(),
+        protocols: settings.protocols.clone(),
         http_limits: settings.http_limits.clone(),
         native_limits: settings.native_limits.clone(),
         founding: match (settings.wait_for_cluster || awaits_operator, settings.is_on_loopback()) {
             // A node of a priority cluster always waits: its peers may already have issued the tokens that it would start with.
-            _ if settings.agreement.peers().is_some() => Founding::WhenAsked,
+            _ if settings.replication.peers().is_some() => Founding::WhenAsked,
             (true, _) => Founding::WhenAsked,
             (false, true) => Founding::AtOnce,
             (false, false) => Founding::WhenAskedSinceReachable,
@@ -98,14 +98,14 @@ fn say(settings: &Settings, listen: SocketAddr, me: &Member) {
     let over = |is_tls| if is_tls { "over TLS" } else { "in plain text" };
     let (clients, members) = (over(settings.client_tls.is_some()), over(settings.peer_tls.is_some()));
     info!("clients on {listen}, reached at {}, {clients}; members at {}, {members}", me.address, me.peer);
-    if settings.doors.open.has(Door::Http) {
+    if settings.protocols.open.has(ClientProtocol::Http) {
         info!("dashboard at {}://{}/", if me.tls { "https" } else { "http" }, me.address);
     }
-    if let Some(peers) = settings.agreement.peers() {
+    if let Some(peers) = settings.replication.peers() {
         warn!("replication mode priority, in the order {peers}: {BEST_EFFORT}; see docs/availability.md");
     }
-    if settings.doors.open != OpenDoors::default() {
-        info!("enabled protocols: {}", settings.doors.open);
+    if settings.protocols.open != EnabledProtocols::default() {
+        info!("enabled protocols: {}", settings.protocols.open);
     }
     if !listen.ip().is_loopback() && !settings.http_limits.proof.must_prove {
         warn!(

@@ -7,7 +7,7 @@ use crate::certificates::Certificates;
 use crate::clients::{self, ClientTls};
 use crate::http::{HttpLimits, HttpServer};
 use crate::native::{NativeLimits, NativeServer};
-use crate::protocols::DoorSettings;
+use crate::protocols::ProtocolSettings;
 use crate::service::Service;
 use crate::signals;
 use kunci_process::Listener;
@@ -61,21 +61,21 @@ impl RunningServers {
         certificates: &Certificates,
         audit: Option<Audit>,
     ) -> Self {
-        let (me, agreement) = (&config.member, config.agreement.name());
+        let (me, replication) = (&config.member, config.replication.name());
         let servers = Servers {
-            http: HttpServer::new(http_limits, me.clone(), agreement),
-            native: NativeServer::new(native_limits, me.clone(), agreement),
+            http: HttpServer::new(http_limits, me.clone(), replication),
+            native: NativeServer::new(native_limits, me.clone(), replication),
             audit,
         };
         servers.http.shows(&servers.native, certificates.clone());
         Self { servers, stop: CancellationToken::new(), served: JoinSet::new() }
     }
 
-    pub(super) fn serve(&mut self, listener: Listener, tls: Option<ClientTls>, doors: DoorSettings) {
+    pub(super) fn serve(&mut self, listener: Listener, tls: Option<ClientTls>, protocols: ProtocolSettings) {
         let Servers { http, native, .. } = self.servers.clone();
         kunci_process::spawn_into(
             &mut self.served,
-            clients::serve(listener, tls, doors, http, native, self.stop.clone()),
+            clients::serve(listener, tls, protocols, http, native, self.stop.clone()),
         );
     }
 

@@ -12,14 +12,14 @@ use kunci_process::BoxedStream;
 use kunci_replica::{
     CallsFrom, ChangeRefused, DiskState, Lead, MemberStatus, NoLead, PendingChange, Removal,
 };
-use kunci_types::{AgreementName, NodeId, ResourceScope};
+use kunci_types::{NodeId, ReplicationMode, ResourceScope};
 use std::io;
 use tokio::sync::{mpsc, watch};
 
 impl Service {
     /// The replication mode of its cluster.
-    pub fn agreement(&self) -> AgreementName {
-        self.replica.agreement()
+    pub fn replication(&self) -> ReplicationMode {
+        self.replica.replication()
     }
 
     /// Who leads, as far as this node can tell now.
@@ -80,7 +80,7 @@ impl Service {
         let status = self.status_of_node();
         let body = ClusterBody {
             cluster_id: Some(status.cluster_id.to_string()),
-            agreement: status.agreement.as_str().into(),
+            agreement: status.replication.as_str().into(),
             leader: status.leader.map(NodeId::get),
             nodes: status.members.iter().map(node).collect(),
             node_id: Some(status.node_id.get()),

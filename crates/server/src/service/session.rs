@@ -17,7 +17,7 @@ use kunci_core::session::{
 use kunci_core::view::View;
 use kunci_replica::{LeaseEndSender, LogAnswer};
 use kunci_types::{
-    AgreementName, FencingToken, Owner, Reason, ResourceName, ResourceScope, SessionFault, SessionId,
+    FencingToken, Owner, Reason, ReplicationMode, ResourceName, ResourceScope, SessionFault, SessionId,
 };
 
 /// How many of the takeovers' low bits fit beside 32 bits of lost leases in a number that JSON carries exactly.
@@ -155,9 +155,9 @@ impl Service {
     /// The number that changes whenever a session may have lost a lease. A new leader of a priority cluster may lack the last
     /// grants of the old one, so there each takeover changes it too.
     fn lost_count(&self, losses: Losses) -> u64 {
-        let takeovers = match self.agreement() {
-            AgreementName::Quorum => 0,
-            AgreementName::Priority => losses.takeovers & TAKEOVERS_MASK,
+        let takeovers = match self.replication() {
+            ReplicationMode::Quorum => 0,
+            ReplicationMode::Priority => losses.takeovers & TAKEOVERS_MASK,
         };
         u64::from(takeovers) << u32::BITS | u64::from(losses.leases)
     }

@@ -142,8 +142,8 @@ async fn the_welcome_and_the_invitation_of_every_release_are_understood() {
         std::fs::write(release.join("frames/identify"), bytes).unwrap();
     }
 
-    for folder in kunci_harness::releases::all() {
-        let kept = &mut &std::fs::read(folder.join("frames/identify")).unwrap()[..];
+    for directory in kunci_harness::releases::all() {
+        let kept = &mut &std::fs::read(directory.join("frames/identify")).unwrap()[..];
         assert_eq!(read::<HandshakeAnswer>(kept).await.unwrap(), welcome);
         assert_eq!(read::<Invitation>(kept).await.unwrap(), invitation);
     }

@@ -49,8 +49,8 @@ fn files_that_are_read_again_count_if_they_can_be_used_by_this_node() {
 #[tokio::test]
 async fn a_connection_outlives_a_new_authority_and_ends_when_its_own_is_removed() {
     use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-    let (old, new, folder) = (Ca::new(), Ca::new(), tempfile::tempdir().unwrap());
-    let bundle = folder.path().join("ca.pem");
+    let (old, new, directory) = (Ca::new(), Ca::new(), tempfile::tempdir().unwrap());
+    let bundle = directory.path().join("ca.pem");
     let trust = |all: &[&Ca]| {
         let text: String = all.iter().map(|ca| std::fs::read_to_string(ca.file()).unwrap()).collect();
         std::fs::write(&bundle, text).unwrap();

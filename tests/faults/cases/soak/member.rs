@@ -115,10 +115,10 @@ impl Member {
 
     /// An acquire that is dropped while it waits, or just when it is granted.
     async fn abandoned(&mut self) {
-        let patience = ms(self.random.between(0, 600));
+        let time_limit = ms(self.random.between(0, 600));
         let name = self.hot_name();
         let request = self.client.lock(name).ttl(secs(2));
-        match timeout(patience, request.acquire()).await {
+        match timeout(time_limit, request.acquire()).await {
             // The client has to cancel or release the request, whatever became of it on the server.
             Err(_) => self.shared.tally.add("waits given up"),
             Ok(acquired) => self.use_it(Ok(acquired), "in time", secs(2), Duration::ZERO).await,

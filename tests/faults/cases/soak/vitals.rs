@@ -25,14 +25,14 @@ impl fmt::Display for Vitals {
 impl Vitals {
     /// Measures that process. Returns `None` if it is gone.
     pub(super) fn of(process: u32) -> Option<Self> {
-        let folder = Path::new("/proc").join(process.to_string());
-        let status = std::fs::read_to_string(folder.join("status")).ok()?;
+        let directory = Path::new("/proc").join(process.to_string());
+        let status = std::fs::read_to_string(directory.join("status")).ok()?;
         let field = |name: &str| -> Option<u64> {
             let line = status.lines().find_map(|line| line.strip_prefix(name))?;
             line.trim_start_matches(':').split_whitespace().next()?.parse().ok()
         };
-        let files = std::fs::read_dir(folder.join("fd")).ok()?.count();
-        let stat = std::fs::read_to_string(folder.join("stat")).ok()?;
+        let files = std::fs::read_dir(directory.join("fd")).ok()?.count();
+        let stat = std::fs::read_to_string(directory.join("stat")).ok()?;
         // Parse after the name, which may contain spaces. The kernel counts 100 ticks per second.
         let times = stat.rsplit_once(") ")?.1.split(' ').skip(11).take(2);
         let cpu_s = times.filter_map(|ticks| ticks.parse::<u64>().ok()).sum::<u64>() / 100;

@@ -21,7 +21,7 @@ PROGRAMS = Path(os.environ["FOREIGN_POSTGRES"])
 # The least that Patroni accepts.
 TIMING = {"ttl": 20, "loop_wait": 1, "retry_timeout": 3}
 FIRST_TIMING = {**TIMING, "ttl": TIMING["ttl"] + 1}
-# With `mmap`, a killed server leaves no files outside its folder.
+# With `mmap`, a killed server leaves no files outside its directory.
 SETTINGS = {"unix_socket_directories": "", "fsync": "off", "shared_buffers": "16MB", "dynamic_shared_memory_type": "mmap"}
 # PostgreSQL refuses to run as root.
 ACCOUNT = pwd.getpwnam("nobody") if os.geteuid() == 0 else None
@@ -38,16 +38,16 @@ def until(what, holds, seconds=30):
 class Member:
     """One Patroni and its PostgreSQL."""
 
-    def __init__(self, folder, scope, name, port):
-        self.folder, self.name, self.port = folder, name, port
-        self.data, self.config = folder / name, folder / f"{name}.yml"
+    def __init__(self, directory, scope, name, port):
+        self.directory, self.name, self.port = directory, name, port
+        self.data, self.config = directory / name, directory / f"{name}.yml"
         self.process = None
         postgresql = {
             "listen": f"{HOST}:{port}",
             "connect_address": f"{HOST}:{port}",
             "data_dir": str(self.data),
             "bin_dir": str(PROGRAMS),
-            "pgpass": str(folder / f"{name}.pgpass"),
+            "pgpass": str(directory / f"{name}.pgpass"),
             "authentication": {"superuser": {"username": "postgres"}, "replication": {"username": "replicator"}},
             "parameters": SETTINGS,
             "basebackup": ["no-sync", {"checkpoint": "fast"}],
@@ -69,8 +69,8 @@ class Member:
         argv = ["setpriv", "--pdeathsig", "TERM"]
         if ACCOUNT:
             argv += [f"--reuid={ACCOUNT.pw_uid}", f"--regid={ACCOUNT.pw_gid}", "--clear-groups"]
-        env = {"PATH": os.defpath, "HOME": str(self.folder), "PYTHONPATH": str(self.folder / "packages")}
-        return {"args": [*argv, os.environ["FOREIGN_PYTHON"], *arguments], "env": env, "cwd": self.folder}
+        env = {"PATH": os.defpath, "HOME": str(self.directory), "PYTHONPATH": str(self.directory / "packages")}
+        return {"args": [*argv, os.environ["FOREIGN_PYTHON"], *arguments], "env": env, "cwd": self.directory}
 
     def start(self):
         self.process = subprocess.Popen(**self.command("-m", "patroni", str(self.config)), start_new_session=True)
@@ -114,14 +114,14 @@ class Member:
 @pytest.fixture(scope="module")
 def members():
     with tempfile.TemporaryDirectory(prefix="foreign-patroni-", ignore_cleanup_errors=True) as name:
-        folder, scope, port = Path(name), f"foreign-{uuid.uuid4().hex}", free_block()
+        directory, scope, port = Path(name), f"foreign-{uuid.uuid4().hex}", free_block()
         # A copy, because the other account may have no way to the installed packages.
         unused = shutil.ignore_patterns("pip", "setuptools", "_pytest", "pygments", "tzdata")
-        shutil.copytree(os.environ["FOREIGN_PATRONI"], folder / "packages", ignore=unused)
+        shutil.copytree(os.environ["FOREIGN_PATRONI"], directory / "packages", ignore=unused)
         if ACCOUNT:
-            for path in [folder, *folder.rglob("*")]:
+            for path in [directory, *directory.rglob("*")]:
                 os.chown(path, ACCOUNT.pw_uid, ACCOUNT.pw_gid)
-        first, second = Member(folder, scope, "first", port), Member(folder, scope, "second", port + 2)
+        first, second = Member(directory, scope, "first", port), Member(directory, scope, "second", port + 2)
         try:
             first.start()
             until("the first primary", lambda: first.is_primary() and first.roles() == {"first": ("Leader", "running")})

@@ -44,16 +44,16 @@ def formed(stack, node=Node):
     return cluster
 
 
-def require_access(cluster, folder, *rules):
+def require_access(cluster, directory, *rules):
     """Returns the token of a caller that has only these rules."""
     node = cluster.nodes[0]
     node.command("access", "role", "put", "worker", *(f"--rule={rule}" for rule in rules))
     for caller in ("admin", "worker"):
         node.command("access", "caller", "put", caller, "--role", caller)
-        node.command("access", "token", "new", caller, "--file", folder / caller)
-    node.access = ["--access-token-file", folder / "admin"]
+        node.command("access", "token", "new", caller, "--file", directory / caller)
+    node.access = ["--access-token-file", directory / "admin"]
     node.command("access", "mode", "required")
-    return (folder / "worker").read_text().strip()
+    return (directory / "worker").read_text().strip()
 
 
 @pytest.fixture

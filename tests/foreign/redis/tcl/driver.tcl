@@ -1,6 +1,6 @@
 # Runs one file of Redis' own Tcl tests against a running server, and gives every test an outcome of its own.
 #
-# Usage, in Redis' source folder: tclsh driver.tcl unit/type/hash
+# Usage, in Redis' source directory: tclsh driver.tcl unit/type/hash
 # It takes Redis' client, assertions and helpers as they are, and replaces `test`, `tags` and `start_server`.
 
 namespace eval foreign {

@@ -1,4 +1,4 @@
-//! The rare code paths that a history can take. The model records those that it takes, because agreement with the table proves
+//! The rare code paths that a history can take. The model records those that it takes, because matching the table proves
 //! nothing about a path that no history took.
 
 use super::Reference;

@@ -4,7 +4,7 @@
 
 use super::DataPart;
 use super::content::{self, Content};
-use super::folder_tree::FolderTree;
+use super::directory_tree::DirectoryTree;
 use kunci_replica::injected::{RecordContent, record};
 use kunci_types::{LogIndex, NodeId, RaftTerm};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -36,7 +36,7 @@ struct Read {
 
 impl Durable {
     /// Records the entries that are on the disk now.
-    pub(super) fn note(&mut self, names: &FolderTree) {
+    pub(super) fn note(&mut self, names: &DirectoryTree) {
         for (path, file) in names.files() {
             let mut content = content::lock(file);
             let now = Some((content.rewrites(), content.bytes().len()));

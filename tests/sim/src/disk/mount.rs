@@ -80,7 +80,7 @@ impl Mount {
         }
         match wanted {
             SyncTarget::Content(content, length) => content::lock(&content).sync(length),
-            SyncTarget::Names(folder, count) => state.names.sync(&folder, count),
+            SyncTarget::Names(directory, count) => state.names.sync(&directory, count),
         }
         #[cfg(kunci_inject)]
         state.note_log();
@@ -125,15 +125,15 @@ impl Files for Mount {
     }
 
     fn is_folder(&self, path: &Path) -> bool {
-        self.state().is_ok_and(|state| state.names.is_folder(path))
+        self.state().is_ok_and(|state| state.names.is_directory(path))
     }
 
     fn make_folder(&self, path: &Path) -> io::Result<()> {
-        self.state()?.names.make_folder(path)
+        self.state()?.names.make_directory(path)
     }
 
-    fn list(&self, folder: &Path) -> io::Result<Vec<PathBuf>> {
-        self.state()?.names.list(folder)
+    fn list(&self, directory: &Path) -> io::Result<Vec<PathBuf>> {
+        self.state()?.names.list(directory)
     }
 
     fn read(&self, path: &Path) -> io::Result<Vec<u8>> {
@@ -181,14 +181,14 @@ impl Files for Mount {
         state.names.remove(path)
     }
 
-    fn sync_folder(&self, folder: &Path) -> Synced {
-        let part = DataPart::of(&folder.join("any"));
-        self.sync(part, |state| SyncTarget::Names(folder.to_owned(), state.names.changes_of(folder)))
+    fn sync_folder(&self, directory: &Path) -> Synced {
+        let part = DataPart::of(&directory.join("any"));
+        self.sync(part, |state| SyncTarget::Names(directory.to_owned(), state.names.changes_of(directory)))
     }
 
-    fn sync_way_to(&self, folder: &Path) -> Synced {
+    fn sync_way_to(&self, directory: &Path) -> Synced {
         // The directory above a data directory is the root, which is always there.
-        self.sync_folder(folder.parent().unwrap_or(Path::new("")))
+        self.sync_folder(directory.parent().unwrap_or(Path::new("")))
     }
 
     fn lock(&self, path: &Path) -> io::Result<FileLock> {
@@ -204,7 +204,7 @@ impl Files for Mount {
         Ok(FileLock::Held(FileLockGuard::new(Unlock(self.clone()))))
     }
 
-    fn free_bytes(&self, _folder: &Path) -> io::Result<u64> {
+    fn free_bytes(&self, _directory: &Path) -> io::Result<u64> {
         let state = self.state()?;
         Ok(state.room.map_or(u64::MAX, |room| room.saturating_sub(state.names.bytes())))
     }

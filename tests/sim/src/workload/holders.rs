@@ -155,8 +155,8 @@ pub(super) async fn acquire(
     match random.below(10) {
         0 | 1 => Some(asked.try_acquire().await),
         2 => {
-            let patience = Duration::from_millis(random.between(1, 1_500));
-            kunci_process::timeout(patience, asked.wait(wait).acquire()).await.ok()
+            let time_limit = Duration::from_millis(random.between(1, 1_500));
+            kunci_process::timeout(time_limit, asked.wait(wait).acquire()).await.ok()
         }
         _ => Some(asked.wait(wait).acquire().await),
     }

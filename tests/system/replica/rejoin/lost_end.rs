@@ -5,7 +5,7 @@ use kunci_harness::commands::held;
 use kunci_harness::replica_cluster::{Cluster, Node};
 use kunci_process::files::at_once;
 use kunci_replica::Lead;
-use kunci_replica::data_folder::{DataFolder, Expected};
+use kunci_replica::data_directory::{DataDirectory, Expected};
 use kunci_replica::log_store::LogOptions;
 use kunci_types::NodeId;
 use std::path::Path;
@@ -34,8 +34,8 @@ async fn stop_and_lose(cluster: &mut Cluster, node_id: NodeId, bytes: u64) -> No
 /// Waits until the tasks of a stopped replica have closed its log.
 async fn until_closed(data: &Path) {
     for _ in 0..100 {
-        if let Ok(folder) = at_once(DataFolder::open(data, Expected::default()))
-            && folder.open_stores(&LogOptions::default()).await.is_ok()
+        if let Ok(directory) = at_once(DataDirectory::open(data, Expected::default()))
+            && directory.open_stores(&LogOptions::default()).await.is_ok()
         {
             return;
         }

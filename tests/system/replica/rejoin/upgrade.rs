@@ -121,8 +121,8 @@ async fn a_new_node_of_the_release_before_is_not_taken_in() {
 
 #[tokio::test]
 async fn a_new_cluster_begins_at_the_level_of_its_release() {
-    let (folder, (endpoint, member)) = (tempfile::tempdir().unwrap(), endpoint().await);
-    let config = ReplicaConfig::new(folder.path(), Member { version: next(), ..member });
+    let (directory, (endpoint, member)) = (tempfile::tempdir().unwrap(), endpoint().await);
+    let config = ReplicaConfig::new(directory.path(), Member { version: next(), ..member });
 
     let replica = Replica::form(config, endpoint, None).await.unwrap();
 

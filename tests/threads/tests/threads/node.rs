@@ -1,6 +1,5 @@
 //! A leader made of the product's parts, and the commands that scenarios send to it.
 
-use crate::agreement::Agreement;
 use crate::batcher::Batcher;
 use crate::call::Decision;
 use crate::leadership::{Leadership, own_entry};
@@ -8,6 +7,7 @@ use crate::log_answer::{LogAnswer, Refusal};
 use crate::observer::Observer;
 use crate::replica::Replica;
 use crate::replica_parts::ReplicaParts;
+use crate::replication::Replication;
 use crate::scheduled::kunci_process;
 use crate::snapshot_store::SnapshotStore;
 use crate::state_machine::StateMachine;
@@ -16,7 +16,7 @@ use kunci_core::command::{Acquire, Command, Proof, Release, Renew, Renewal, Requ
 use kunci_core::reply::{AcquireReply, Grant, Reply};
 use kunci_replica::{BatchLimits, Member, NodeVersion, ReplicaConfig};
 use kunci_types::{
-    AgreementName, Attempt, Caller, ClusterTime, LeaseId, LockDelay, Origin, Owner, RaftTerm, RequestId,
+    Attempt, Caller, ClusterTime, LeaseId, LockDelay, Origin, Owner, RaftTerm, ReplicationMode, RequestId,
     ResourceName, Revision, Ttl, Wait,
 };
 use std::sync::Arc;
@@ -27,22 +27,23 @@ const QUEUED_MAX: usize = 4;
 /// Few enough that the batcher has to wait for the end of an entry.
 const IN_FLIGHT_MAX: usize = 2;
 /// Longer than any run.
-pub(crate) const PATIENT: Wait = Wait::UpToMs(60_000);
+pub(crate) const LONG_WAIT: Wait = Wait::UpToMs(60_000);
 
 impl Replica {
     /// A node that serves. Its tasks end when its last handle is dropped.
     pub(crate) async fn leading(observer: Option<Arc<dyn Observer>>) -> Self {
         let (snapshots, version) = (SnapshotStore::default(), NodeVersion::default());
         let machine =
-            StateMachine::observed(snapshots, AgreementName::Quorum, version, observer).unwrap().machine();
+            StateMachine::observed(snapshots, ReplicationMode::Quorum, version, observer).unwrap().machine();
         let leadership = Arc::new(Leadership::new(Arc::clone(&machine), Revision::ZERO));
         let parts = Arc::new(ReplicaParts { machine, leadership });
-        let agreement = Agreement::start(&parts);
+        let replication = Replication::start(&parts);
         let batch = BatchLimits { entries_in_flight: IN_FLIGHT_MAX, ..BatchLimits::default() };
         let config = ReplicaConfig::new("", Member::default());
         let config = ReplicaConfig { queued_commands_max: QUEUED_MAX, batch, ..config };
-        let batcher = Arc::new(Batcher::start(&parts.machine, &parts.leadership, agreement.clone(), &config));
-        let replica = Self { parts, agreement, batcher };
+        let batcher =
+            Arc::new(Batcher::start(&parts.machine, &parts.leadership, replication.clone(), &config));
+        let replica = Self { parts, replication, batcher };
         replica.take_over().await;
         replica
     }
@@ -59,7 +60,7 @@ impl Replica {
     /// Applies an entry that bypasses the batcher, `ms` after the last entry. Returns its time.
     pub(crate) async fn apply_after(&self, ms: u64, commands: Vec<Command>) -> ClusterTime {
         let now = self.parts.machine.view(|state| state.table.now()).plus_ms(ms);
-        self.agreement.write(own_entry(now, commands)).outcome().await.unwrap().replies.now
+        self.replication.write(own_entry(now, commands)).outcome().await.unwrap().replies.now
     }
 
     /// Submits a command without waiting for its reply, as a client does that sends several at once.
@@ -83,7 +84,7 @@ impl Replica {
 
     /// The grant of the free [`resource`] to this client.
     pub(crate) async fn grant(&self, client: u8) -> Grant {
-        match self.call(acquire(client, PATIENT)).await {
+        match self.call(acquire(client, LONG_WAIT)).await {
             Ok(AcquireReply::Granted(grant)) => grant,
             other => panic!("expected a grant, found {other:?}"),
         }

@@ -2,7 +2,7 @@
 
 use crate::explore::{finds, holds};
 use crate::log_answer::Refusal;
-use crate::node::{PATIENT, acquire, beside, release, renew, resource};
+use crate::node::{LONG_WAIT, acquire, beside, release, renew, resource};
 use crate::races;
 use crate::replica::Replica;
 use crate::state_machine::MachineState;
@@ -15,7 +15,7 @@ use std::sync::Arc;
 
 /// Submits three acquires at once, and returns how many were applied.
 async fn send_three(replica: Replica, first_client: u8) -> usize {
-    let sent = [0, 1, 2].map(|at| replica.send(Command::Acquire(acquire(first_client + at, PATIENT))));
+    let sent = [0, 1, 2].map(|at| replica.send(Command::Acquire(acquire(first_client + at, LONG_WAIT))));
     let mut places = Vec::new();
     for reply in sent {
         match reply.await {

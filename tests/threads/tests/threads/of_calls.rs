@@ -2,7 +2,7 @@
 
 use crate::call::Decision;
 use crate::explore::{finds, holds};
-use crate::node::{PATIENT, acquire, beside, proof, release, resource};
+use crate::node::{LONG_WAIT, acquire, beside, proof, release, resource};
 use crate::races;
 use crate::replica::Replica;
 use crate::scheduled::kunci_process::all_tasks_ended;
@@ -27,7 +27,7 @@ async fn a_release_meets_two_waiters() {
     replica.propose(release(1)).await.unwrap();
 
     for (client, waiter) in [2, 3].into_iter().zip(waiters) {
-        assert_eq!(waiter.await.unwrap().lease_id, acquire(client, PATIENT).lease_id);
+        assert_eq!(waiter.await.unwrap().lease_id, acquire(client, LONG_WAIT).lease_id);
     }
     assert_eq!(replica.waiting_calls(), 0);
 }
@@ -46,7 +46,7 @@ async fn the_term_ends_while_a_call_arrives() {
     let replica = Replica::leading(None).await;
     replica.grant(1).await;
 
-    let waiter = beside(&replica, async |replica| replica.call(acquire(2, PATIENT)).await);
+    let waiter = beside(&replica, async |replica| replica.call(acquire(2, LONG_WAIT)).await);
     replica.parts.leadership.end_term(LeaderPhase::NotLeading);
 
     waiter.await.unwrap().unwrap_err();
@@ -74,7 +74,7 @@ fn a_call_that_is_ended_while_the_node_leads_again_leaves_no_attached_waiter() {
     holds(async || {
         let replica = Replica::leading(None).await;
         replica.grant(1).await;
-        let call = replica.acquire(acquire(2, PATIENT));
+        let call = replica.acquire(acquire(2, LONG_WAIT));
 
         replica.parts.leadership.end_term(LeaderPhase::WithoutQuorum);
         replica.take_over().await;
@@ -100,8 +100,8 @@ fn a_grant_whose_call_is_gone_goes_to_the_next_waiter() {
         let replica = Replica::leading(None).await;
         replica.grant(1).await;
 
-        let gone = beside(&replica, async |replica| drop(replica.acquire(acquire(2, PATIENT))));
-        let next = beside(&replica, async |replica| replica.call(acquire(3, PATIENT)).await);
+        let gone = beside(&replica, async |replica| drop(replica.acquire(acquire(2, LONG_WAIT))));
+        let next = beside(&replica, async |replica| replica.call(acquire(3, LONG_WAIT)).await);
         replica.propose(release(1)).await.unwrap();
 
         gone.await.unwrap();

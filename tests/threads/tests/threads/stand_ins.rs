@@ -1,7 +1,7 @@
 //! Minimal replacements for the product's modules that need a disk or peers, including replication in memory.
 
 /// Applies entries in their order on a task of its own, as the consensus library does.
-pub(crate) mod agreement {
+pub(crate) mod replication {
     use crate::log_answer::Refusal;
     use crate::raft_types::{EntryBytes, EntryReplies, LogId};
     use crate::replica_parts::ReplicaParts;
@@ -12,7 +12,7 @@ pub(crate) mod agreement {
     use std::sync::Arc;
 
     #[derive(Clone)]
-    pub(crate) struct Agreement {
+    pub(crate) struct Replication {
         parts: Arc<ReplicaParts>,
         log: mpsc::UnboundedSender<(EntryBytes, oneshot::Sender<WrittenEntry>)>,
     }
@@ -24,7 +24,7 @@ pub(crate) mod agreement {
         pub(crate) replies: EntryReplies,
     }
 
-    impl Agreement {
+    impl Replication {
         pub(crate) fn start(parts: &Arc<ReplicaParts>) -> Self {
             let (log, mut entries) = mpsc::unbounded_channel::<(_, oneshot::Sender<_>)>();
             let machine = Arc::clone(&parts.machine);
@@ -76,13 +76,13 @@ pub(crate) mod replica_parts {
 /// A `Replica` with the product's methods, except for `check_proposed` and `note_if_slow`.
 #[allow(unused_imports, unreachable_pub, reason = "checked in its own crate")]
 pub(crate) mod replica {
-    use crate::agreement::Agreement;
     use crate::batcher::Batcher;
     use crate::events::{Compacted, Watch};
     use crate::holders::LeaseEndSender;
     use crate::log_answer::{LogAnswer, Refusal};
     use crate::proposal::ProposalAnswers;
     use crate::replica_parts::ReplicaParts;
+    use crate::replication::Replication;
     use kunci_core::command::{Command, Proof};
     use kunci_core::reply::NotHolder;
     use kunci_core::view::View;
@@ -93,7 +93,7 @@ pub(crate) mod replica {
     #[derive(Clone)]
     pub(crate) struct Replica {
         pub(crate) parts: Arc<ReplicaParts>,
-        pub(crate) agreement: Agreement,
+        pub(crate) replication: Replication,
         pub(crate) batcher: Arc<Batcher>,
     }
 

@@ -13,7 +13,7 @@ const LOOK_EVERY: Duration = Duration::from_millis(100);
 
 /// The file that the node writes, read from its beginning.
 pub(super) struct Following {
-    folder: PathBuf,
+    directory: PathBuf,
     file: BufReader<File>,
     inode: u64,
     /// The beginning of a line whose rest isn't written yet.
@@ -22,10 +22,10 @@ pub(super) struct Following {
 
 impl Following {
     /// Opens the file that the node writes.
-    pub(super) fn begin(folder: &Path) -> io::Result<Self> {
-        let file = File::open(folder.join(CURRENT))?;
+    pub(super) fn begin(directory: &Path) -> io::Result<Self> {
+        let file = File::open(directory.join(CURRENT))?;
         let inode = file.metadata()?.ino();
-        Ok(Self { folder: folder.to_owned(), file: BufReader::new(file), inode, line: Vec::new() })
+        Ok(Self { directory: directory.to_owned(), file: BufReader::new(file), inode, line: Vec::new() })
     }
 
     /// The files among `places` other than the followed one.
@@ -39,7 +39,7 @@ impl Following {
     pub(super) fn run(&mut self, mut show: impl FnMut(&[u8]) -> Result<(), Failure>) -> Result<(), Failure> {
         loop {
             self.read(&mut show)?;
-            let now = std::fs::metadata(self.folder.join(CURRENT));
+            let now = std::fs::metadata(self.directory.join(CURRENT));
             if now.is_ok_and(|data| data.ino() != self.inode) {
                 // The rest of the rotated file comes first.
                 self.read(&mut show)?;
@@ -72,7 +72,7 @@ impl Following {
         let mut next = Vec::new();
         // A reduced file keeps selected records of deleted files. They were shown already, or their files were deleted too early
         // to be read.
-        for place in files_of(&self.folder)?.iter().rev().take_while(|place| !place.is_reduced) {
+        for place in files_of(&self.directory)?.iter().rev().take_while(|place| !place.is_reduced) {
             let Ok(file) = File::open(&place.path) else { continue };
             if file.metadata()?.ino() == self.inode {
                 break;

@@ -3,13 +3,13 @@
 use super::file::{self, BackupJson};
 use crate::duration::{as_ms, human, parse};
 use crate::exit::{Exit, Failure};
-use crate::flags::agreement;
+use crate::flags::replication;
 use crate::output::{Output, card};
 use clap::Args;
 use kunci_api::is_best_effort;
 use kunci_server::backup::RestoreOptions;
 use kunci_server::node::make_files_private;
-use kunci_types::{AgreementName, CloseFor, Policy, Revision};
+use kunci_types::{CloseFor, Policy, ReplicationMode, Revision};
 use serde::Serialize;
 use std::path::PathBuf;
 
@@ -24,9 +24,9 @@ pub(super) struct RestoreArgs {
     /// The replication mode of the new cluster, whichever the old one had: quorum or priority.
     #[arg(
         long = "replication", visible_alias = "agreement", default_value = "quorum",
-        value_parser = agreement, value_name = "WORD"
+        value_parser = replication, value_name = "WORD"
     )]
-    agreement: AgreementName,
+    replication: ReplicationMode,
     /// Make every fencing token larger than N too, at most 2^52. Needed only when the lost cluster was restored from a later
     /// backup than this one, or when it got a floor of its own after this backup.
     #[arg(long, value_name = "N", value_parser = parse_floor)]
@@ -50,7 +50,8 @@ pub(super) struct RestoreArgs {
 struct RestoredJson {
     data: String,
     cluster_id: String,
-    agreement: &'static str,
+    #[serde(rename = "agreement")]
+    replication: &'static str,
     revision: u64,
     close_ms: u64,
     /// Whether it has to join its federation again.
@@ -66,7 +67,7 @@ pub(super) async fn run(args: &RestoreArgs, output: &Output) -> Result<Exit, Fai
     let options = RestoreOptions {
         token_floor: args.token_floor,
         close_for: args.close_for,
-        agreement: args.agreement,
+        replication: args.replication,
         leaves_federation: args.leave_federation,
     };
     let restored = backup.restore(&args.data, options).await;
@@ -74,7 +75,7 @@ pub(super) async fn run(args: &RestoreArgs, output: &Output) -> Result<Exit, Fai
     let body = RestoredJson {
         data: args.data.display().to_string(),
         cluster_id: restored.cluster_id.to_string(),
-        agreement: args.agreement.as_str(),
+        replication: args.replication.as_str(),
         revision: restored.revision.get(),
         close_ms: restored.close_for.as_ms(),
         is_cell: restored.is_cell,
@@ -92,7 +93,7 @@ fn human_form(body: &RestoredJson) -> String {
         ("tokens", Some(format!("above {}", body.revision))),
         ("closed", (body.close_ms > 0).then_some(closed)),
     ];
-    let next = match is_best_effort(body.agreement) {
+    let next = match is_best_effort(body.replication) {
         true => {
             "Start the first node of --peers with this directory. Then start the others with empty directories: they \
              join by themselves"

@@ -3,7 +3,7 @@
 use super::file::{self, ByteProgress};
 use crate::exit::{Exit, Failure};
 use crate::files;
-use crate::flags::{AskArgs, PatienceArgs};
+use crate::flags::{AskArgs, RetryArgs};
 use crate::output::Output;
 use clap::Args;
 use std::io::{self, Write as _};
@@ -15,7 +15,7 @@ pub(super) struct SaveArgs {
     /// The file to write, which only its owner can read.
     file: PathBuf,
     #[command(flatten)]
-    patience: PatienceArgs,
+    retry_timeout: RetryArgs,
     #[command(flatten)]
     pub(super) ask: AskArgs,
 }
@@ -33,7 +33,7 @@ pub(super) async fn run(args: &SaveArgs, output: &Output) -> Result<Exit, Failur
     if args.file.metadata().is_ok_and(|found| !found.is_file()) {
         return Err(Failure::usage(format!("{} is no file: name the file to write", args.file.display())));
     }
-    let calls = args.ask.calls(args.patience.patience)?;
+    let calls = args.ask.calls(args.retry_timeout.retry_timeout)?;
     let mut draft = files::draft(&args.file, files::SECRET).map_err(unwritten)?;
     let mut backup = calls.backup().await?;
     let mut progress = ByteProgress::new(output, "received");

@@ -2,7 +2,7 @@
 
 use crate::duration::parse_positive;
 use crate::exit::CODES;
-use crate::flags::{AskArgs, PatienceArgs};
+use crate::flags::{AskArgs, RetryArgs};
 use clap::{Args, Subcommand};
 use kunci_types::SlotRange;
 use std::path::PathBuf;
@@ -89,7 +89,7 @@ pub(super) struct NamespaceArgs {
     #[arg(long)]
     pub(super) no_wait: bool,
     #[command(flatten)]
-    pub(super) retry: PatienceArgs,
+    pub(super) retry: RetryArgs,
     #[command(flatten)]
     pub(super) ask: AskArgs,
 }
@@ -115,7 +115,7 @@ pub(super) struct JoinCellArgs {
     #[arg(long, default_value = "1m", value_parser = parse_positive, value_name = "DURATION")]
     pub(super) within: Duration,
     #[command(flatten)]
-    pub(super) retry: PatienceArgs,
+    pub(super) retry: RetryArgs,
     #[command(flatten)]
     pub(super) ask: AskArgs,
 }

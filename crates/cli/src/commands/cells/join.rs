@@ -24,7 +24,7 @@ pub(crate) struct JoiningCell<'a> {
 }
 
 pub(super) async fn run(args: &JoinCellArgs, output: &Output) -> Result<(), Failure> {
-    let federation = args.ask.calls(args.retry.patience)?;
+    let federation = args.ask.calls(args.retry.retry_timeout)?;
     let calls = &calls_of_new_cluster(args).await?;
     let cell =
         JoiningCell { name: &args.name, calls, root_name: args.root_name.clone(), replace: args.replace };
@@ -35,7 +35,7 @@ pub(super) async fn run(args: &JoinCellArgs, output: &Output) -> Result<(), Fail
 async fn calls_of_new_cluster(args: &JoinCellArgs) -> Result<Calls, Failure> {
     let target = args.ask.target()?.at(&args.address)?;
     if let Some(file) = &args.cell_access_token_file {
-        let calls = target.clone().with_access_token_file(file).calls(args.retry.patience)?;
+        let calls = target.clone().with_access_token_file(file).calls(args.retry.retry_timeout)?;
         match calls.cell_candidate().await {
             Ok(_) => return Ok(calls),
             // If an earlier run has joined it, it knows only the root's access tokens.
@@ -43,7 +43,7 @@ async fn calls_of_new_cluster(args: &JoinCellArgs) -> Result<Calls, Failure> {
             Err(error) => return Err(of_new_cluster(error)),
         }
     }
-    target.calls(args.retry.patience)
+    target.calls(args.retry.retry_timeout)
 }
 
 impl JoiningCell<'_> {

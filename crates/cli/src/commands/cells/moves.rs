@@ -80,7 +80,7 @@ struct NamespaceMover<'a> {
 
 impl<'a> NamespaceMover<'a> {
     fn new(args: &'a NamespaceArgs, output: &'a Output) -> Result<Self, Failure> {
-        Ok(Self { args, calls: args.ask.calls(args.retry.patience)?, output, only_if_free: false })
+        Ok(Self { args, calls: args.ask.calls(args.retry.retry_timeout)?, output, only_if_free: false })
     }
 
     async fn view(&self) -> Result<NamespaceView, Failure> {

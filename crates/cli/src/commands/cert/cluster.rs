@@ -3,7 +3,7 @@
 //! It never replaces a file: if one of its names is taken, it writes nothing.
 
 use super::issue::{Authority, CertifiedNames, Issued};
-use super::{CertFolder, DAYS_MAX, cannot_make, cannot_write, file_in, read_authority, refused, unusable};
+use super::{CertDirectory, DAYS_MAX, cannot_make, cannot_write, file_in, read_authority, refused, unusable};
 use crate::exit::{Exit, Failure};
 use crate::files::{PUBLIC, SECRET, draft};
 use crate::output::Output;
@@ -37,7 +37,7 @@ pub(super) struct CertClusterArgs {
     #[arg(long, value_name = "DIR")]
     ca_dir: Option<PathBuf>,
     #[command(flatten)]
-    pub(super) place: CertFolder,
+    pub(super) place: CertDirectory,
 }
 
 /// The output under `--json`.
@@ -53,11 +53,11 @@ type NewFile = (String, String, u32);
 
 /// Writes the files, and prints the next commands.
 pub(super) fn run(args: &CertClusterArgs, output: &Output) -> Result<Exit, Failure> {
-    let directory = &args.place.folder;
+    let directory = &args.place.directory;
     check_names_are_free(directory, &args.hosts)?;
     let mut files = Vec::new();
-    let (authority, ca) = if let Some(folder) = &args.ca_dir {
-        read_authority(folder, "--ca-dir")?
+    let (authority, ca) = if let Some(directory) = &args.ca_dir {
+        read_authority(directory, "--ca-dir")?
     } else {
         let ca = Authority::make(args.days.max(AUTHORITY_DAYS)).map_err(|error| cannot_make(&error))?;
         let authority = Authority::read(&ca.certificate, &ca.key).map_err(|error| cannot_make(&error))?;
@@ -202,7 +202,7 @@ fn next_commands(args: &CertClusterArgs) -> Vec<String> {
 }
 
 fn summary(args: &CertClusterArgs, body: &ClusterFilesJson) -> String {
-    let directory = &args.place.folder;
+    let directory = &args.place.directory;
     let key = if args.ca_dir.is_some() { "" } else { " ca.key," };
     let [copy, starts @ .., form] = body.commands.as_slice() else { return String::new() };
     let place = if directory == Path::new(".") {

@@ -2,7 +2,7 @@
 
 use crate::duration::{parse, parse_positive};
 use crate::exit::CODES;
-use crate::flags::{AskArgs, PatienceArgs};
+use crate::flags::{AskArgs, RetryArgs};
 use clap::{ArgGroup, Args, Subcommand};
 use kunci_types::NodeId;
 use std::path::PathBuf;
@@ -148,7 +148,7 @@ pub(crate) struct InitArgs {
     #[arg(long)]
     pub(crate) open: bool,
     #[command(flatten)]
-    pub(crate) retry: PatienceArgs,
+    pub(crate) retry: RetryArgs,
     #[command(flatten)]
     pub(crate) ask: AskArgs,
 }
@@ -160,7 +160,7 @@ pub(crate) struct MemberTimesArgs {
     #[arg(long, default_value = "5m", value_parser = parse_positive, value_name = "DURATION")]
     pub(crate) within: Duration,
     #[command(flatten)]
-    pub(crate) retry: PatienceArgs,
+    pub(crate) retry: RetryArgs,
 }
 
 /// Waiting for a new member to become a voter.
@@ -207,7 +207,7 @@ pub(crate) struct RemoveArgs {
     #[arg(long)]
     pub(crate) force: bool,
     #[command(flatten)]
-    pub(crate) retry: PatienceArgs,
+    pub(crate) retry: RetryArgs,
     #[command(flatten)]
     pub(crate) ask: AskArgs,
 }
@@ -234,7 +234,7 @@ pub(crate) struct TransferArgs {
     #[arg(value_name = "ID")]
     pub(crate) to: Option<NodeId>,
     #[command(flatten)]
-    pub(crate) retry: PatienceArgs,
+    pub(crate) retry: RetryArgs,
     #[command(flatten)]
     pub(crate) ask: AskArgs,
 }
@@ -249,7 +249,7 @@ pub(crate) struct RaiseLevelArgs {
     #[arg(long)]
     pub(crate) yes: bool,
     #[command(flatten)]
-    pub(crate) retry: PatienceArgs,
+    pub(crate) retry: RetryArgs,
     #[command(flatten)]
     pub(crate) ask: AskArgs,
 }

@@ -11,7 +11,7 @@ use super::voter::{Joined, PAUSE, until_voter};
 use crate::exit::{Exit, Failure};
 use crate::output::Output;
 use crate::target::Target;
-use crate::trouble::patiently;
+use crate::trouble::explain_delay;
 use kunci_api::{ClusterBody, Code};
 use kunci_client::unstable::Calls;
 use kunci_process::boot_now;
@@ -28,7 +28,7 @@ pub(crate) struct WantedCluster<'a> {
     /// If the cluster is formed now, all its fencing tokens are larger than this.
     pub(crate) token_floor: Option<u64>,
     /// How long a call is retried while no node or no quorum answers.
-    pub(crate) patience: Duration,
+    pub(crate) retry_timeout: Duration,
     /// How long one node may take to become a full member.
     pub(crate) within: Duration,
 }
@@ -39,7 +39,7 @@ pub(super) async fn run(args: &FormArgs, output: &Output) -> Result<Exit, Failur
         nodes: args.ask.target()?,
         admin_token_file: args.admin_token_file.as_deref(),
         token_floor: args.token_floor,
-        patience: args.times.retry.patience,
+        retry_timeout: args.times.retry.retry_timeout,
         within: args.times.within,
     };
     output.answer(&wanted.form(output).await?, |cluster| {
@@ -57,7 +57,7 @@ impl WantedCluster<'_> {
         for address in self.nodes.endpoints.addresses() {
             nodes.push(self.ask(address, output).await?);
         }
-        check_one_agreement(&nodes)?;
+        check_one_mode(&nodes)?;
         if let Some(first) =
             nodes.first().filter(|_| nodes.iter().all(|node| node.status.cluster_id.is_none()))
         {
@@ -128,7 +128,7 @@ impl WantedCluster<'_> {
 
     async fn ask<'a>(&self, address: &'a str, output: &Output) -> Result<NamedNode<'a>, Failure> {
         let calls = self.calls_at(address)?;
-        let status = patiently(&calls, self.patience, output, calls.cluster().status()).await?;
+        let status = explain_delay(&calls, self.retry_timeout, output, calls.cluster().status()).await?;
         Ok(NamedNode { address, status })
     }
 
@@ -136,8 +136,8 @@ impl WantedCluster<'_> {
     fn calls_at(&self, address: &str) -> Result<Calls, Failure> {
         let node = self.nodes.at(address)?;
         match self.admin_token_file.filter(|file| file.exists()) {
-            Some(file) => node.with_access_token_file(file).calls(self.patience),
-            None => node.calls(self.patience),
+            Some(file) => node.with_access_token_file(file).calls(self.retry_timeout),
+            None => node.calls(self.retry_timeout),
         }
     }
 
@@ -145,7 +145,7 @@ impl WantedCluster<'_> {
         output.say(&format!("no node belongs to a cluster: forming one at {address}"));
         let token = self.admin_token_file.map(admin_token).transpose()?;
         // This call uses the user's own credentials, not the new admin token. From another machine it needs the node token.
-        let cluster = self.nodes.at(address)?.calls(self.patience)?.cluster();
+        let cluster = self.nodes.at(address)?.calls(self.retry_timeout)?.cluster();
         match cluster.form(self.token_floor, token.as_ref()).await.map_err(Failure::from) {
             // `AlreadyFormed` is no error: the same command may run twice at once, or a response was lost.
             Err(failure) if failure.code != Some(Code::AlreadyFormed) => Err(failure),
@@ -155,7 +155,7 @@ impl WantedCluster<'_> {
 }
 
 /// Refuses nodes with different replication modes. A cluster has one mode, so a node with the other would never join.
-fn check_one_agreement(nodes: &[NamedNode<'_>]) -> Result<(), Failure> {
+fn check_one_mode(nodes: &[NamedNode<'_>]) -> Result<(), Failure> {
     let Some([one, other]) =
         nodes.array_windows().find(|[one, other]| one.status.agreement != other.status.agreement)
     else {

@@ -6,7 +6,7 @@ use super::args::InitArgs;
 use crate::commands::access::{draw, write_token};
 use crate::exit::{Exit, Failure};
 use crate::output::Output;
-use crate::trouble::patiently;
+use crate::trouble::explain_delay;
 use kunci_api::{AccessToken, InitBody, is_best_effort};
 use kunci_client::Certainty;
 use serde::Serialize;
@@ -29,10 +29,10 @@ pub(super) async fn run(args: &InitArgs, output: &Output) -> Result<Exit, Failur
     let token =
         (!args.open).then(|| args.admin_token_file.as_deref().map_or_else(draw, admin_token)).transpose()?;
     let shown = token.as_ref().filter(|_| args.admin_token_file.is_none()).map(AccessToken::reveal);
-    let (patience, calls) = (args.retry.patience, target.calls(args.retry.patience)?);
+    let (retry_timeout, calls) = (args.retry.retry_timeout, target.calls(args.retry.retry_timeout)?);
     let cluster = calls.cluster();
     let forming = cluster.form(args.token_floor, token.as_ref());
-    let body = match patiently(&calls, patience, output, forming).await {
+    let body = match explain_delay(&calls, retry_timeout, output, forming).await {
         Ok(body) => body,
         Err(error) => {
             if let Some(token) = shown.filter(|_| error.certainty() == Certainty::Unknown) {

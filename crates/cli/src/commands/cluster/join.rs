@@ -4,15 +4,15 @@ use super::args::JoinArgs;
 use super::voter::{joined, tell};
 use crate::exit::{Exit, Failure};
 use crate::output::Output;
-use crate::trouble::patiently;
+use crate::trouble::explain_delay;
 use kunci_api::ClusterBody;
 
 /// Asks the new node for its peer address, and then asks a member to add it to the cluster.
 pub(super) async fn run(args: &JoinArgs, output: &Output) -> Result<Exit, Failure> {
-    let patience = args.joining.times.retry.patience;
+    let retry_timeout = args.joining.times.retry.retry_timeout;
     let new = args.ask.target()?;
-    let member = new.at(&args.member)?.calls(patience)?;
-    let from_new = new.calls(patience)?.cluster().status().await?;
+    let member = new.at(&args.member)?.calls(retry_timeout)?;
+    let from_new = new.calls(retry_timeout)?.cluster().status().await?;
     let address = new.addresses();
     if let Some(own) = &from_new.cluster_id
         // The node has joined already, perhaps by an earlier run of this command, which then only has to wait.
@@ -30,7 +30,7 @@ pub(super) async fn run(args: &JoinArgs, output: &Output) -> Result<Exit, Failur
             format!("{address} doesn't say its peer address; use `kunci cluster add`"),
         )
     })?;
-    let added = patiently(&member, patience, output, member.cluster().add(peer)).await?;
+    let added = explain_delay(&member, retry_timeout, output, member.cluster().add(peer)).await?;
     joined(&member, added.node_id, &args.joining, output).await?;
     output.answer(&added, |added| tell(&args.joining, added.node_id, None))?;
     Ok(Exit::Done)

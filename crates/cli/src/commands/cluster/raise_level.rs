@@ -3,15 +3,15 @@
 use super::args::RaiseLevelArgs;
 use crate::exit::{Exit, Failure};
 use crate::output::Output;
-use crate::trouble::patiently;
+use crate::trouble::explain_delay;
 use kunci_api::ClusterBody;
 
 /// Raises the feature level.
 pub(super) async fn run(args: &RaiseLevelArgs, output: &Output) -> Result<Exit, Failure> {
-    let (patience, calls) = (args.retry.patience, args.ask.calls(args.retry.patience)?);
-    let cluster = patiently(&calls, patience, output, calls.cluster().status()).await?;
+    let (retry_timeout, calls) = (args.retry.retry_timeout, args.ask.calls(args.retry.retry_timeout)?);
+    let cluster = explain_delay(&calls, retry_timeout, output, calls.cluster().status()).await?;
     let level = level_to_ask_for(&cluster, args)?;
-    let body = patiently(&calls, patience, output, calls.cluster().raise_level(level)).await?;
+    let body = explain_delay(&calls, retry_timeout, output, calls.cluster().raise_level(level)).await?;
     output.answer(&body, |body| {
         format!(
             "feature level {} is in force {}",

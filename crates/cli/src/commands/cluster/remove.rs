@@ -3,11 +3,11 @@
 use super::args::RemoveArgs;
 use crate::exit::{Exit, Failure};
 use crate::output::Output;
-use crate::trouble::patiently;
+use crate::trouble::explain_delay;
 
 /// Removes a member from the cluster.
 pub(super) async fn run(args: &RemoveArgs, output: &Output) -> Result<Exit, Failure> {
-    let (patience, calls) = (args.retry.patience, args.ask.calls(args.retry.patience)?);
+    let (retry_timeout, calls) = (args.retry.retry_timeout, args.ask.calls(args.retry.retry_timeout)?);
     let cluster = calls.cluster();
     let removing = async {
         if args.force {
@@ -16,7 +16,7 @@ pub(super) async fn run(args: &RemoveArgs, output: &Output) -> Result<Exit, Fail
             cluster.remove(args.node_id).await
         }
     };
-    let removed = patiently(&calls, patience, output, removing).await?;
+    let removed = explain_delay(&calls, retry_timeout, output, removing).await?;
     output.answer(&removed, |removed| match removed.already {
         true => format!("node {} was removed before", args.node_id),
         false => format!("node {} is removed", args.node_id),

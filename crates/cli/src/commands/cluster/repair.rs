@@ -28,7 +28,7 @@ pub(super) async fn run(args: &ClusterRepairArgs, output: &Output) -> Result<Exi
     let text = "no named node that answers belongs to a cluster; name a member with --endpoints. If all have lost their data: \
                 `kunci backup restore`";
     let named = member_among(&nodes)?.ok_or_else(|| Failure::new(Exit::Refused, text))?;
-    let (member, cluster) = (target.at(named.address)?.calls(args.times.retry.patience)?, &named.status);
+    let (member, cluster) = (target.at(named.address)?.calls(args.times.retry.retry_timeout)?, &named.status);
     if cluster.is_best_effort() {
         let text =
             "nothing to do: in a priority cluster a node with an empty data directory joins again by itself";

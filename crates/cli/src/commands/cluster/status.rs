@@ -36,13 +36,13 @@ fn human_form(cluster: &ClusterBody) -> String {
         ["ID", "ROLE", "ZONE", "PRIORITY", "HEALTHY", "APPLIED", "ADDRESS", "PEER", "VERSION", "LEVEL"];
     let rows: Vec<_> = cluster.nodes.iter().map(row).collect();
     let warnings = cluster.warnings.iter().map(|warning| format!("\nwarning: {warning}"));
-    let agreement = cluster
+    let replication = cluster
         .is_best_effort()
-        .then(|| format!("\nagreement {}, best effort: {BEST_EFFORT}", cluster.agreement));
+        .then(|| format!("\nreplication {}, best effort: {BEST_EFFORT}", cluster.agreement));
     format!(
         "{}{}\n{}{}",
         title(cluster),
-        agreement.unwrap_or_default(),
+        replication.unwrap_or_default(),
         table(&heads, &rows),
         warnings.collect::<String>()
     )

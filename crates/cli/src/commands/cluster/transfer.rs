@@ -3,12 +3,12 @@
 use super::args::TransferArgs;
 use crate::exit::{Exit, Failure};
 use crate::output::Output;
-use crate::trouble::patiently;
+use crate::trouble::explain_delay;
 
 /// Lets another member lead.
 pub(super) async fn run(args: &TransferArgs, output: &Output) -> Result<Exit, Failure> {
-    let (patience, calls) = (args.retry.patience, args.ask.calls(args.retry.patience)?);
-    let body = patiently(&calls, patience, output, calls.cluster().transfer(args.to)).await?;
+    let (retry_timeout, calls) = (args.retry.retry_timeout, args.ask.calls(args.retry.retry_timeout)?);
+    let body = explain_delay(&calls, retry_timeout, output, calls.cluster().transfer(args.to)).await?;
     output.answer(&body, |body| format!("node {} leads", body.leader))?;
     Ok(Exit::Done)
 }

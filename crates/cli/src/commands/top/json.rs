@@ -53,7 +53,8 @@ struct TotalsJson {
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
 struct ScreenJson<'a> {
-    agreement: Option<&'a str>,
+    #[serde(rename = "agreement")]
+    replication: Option<&'a str>,
     alarms: Vec<String>,
     closures: &'a [ClosureBody],
     cluster_id: Option<String>,
@@ -124,7 +125,7 @@ pub(super) fn screen(model: &Model, now: Moment) -> impl Serialize {
             .collect()
     };
     ScreenJson {
-        agreement: view.map(|view| view.agreement.as_str()),
+        replication: view.map(|view| view.replication.as_str()),
         alarms: model.alarms(now),
         closures: &model.closures.value,
         cluster_id: view.and_then(|view| view.id.clone()),

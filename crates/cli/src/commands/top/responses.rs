@@ -21,7 +21,7 @@ pub(super) struct Cluster {
     /// The cluster's id.
     pub(super) id: Option<String>,
     /// Its replication mode.
-    pub(super) agreement: String,
+    pub(super) replication: String,
     /// The node that answered.
     pub(super) node_id: Option<u64>,
     /// The leader, if the node knows it.
@@ -145,7 +145,7 @@ impl From<ClusterBody> for Cluster {
     fn from(body: ClusterBody) -> Self {
         Self {
             id: cleaned(body.cluster_id.as_ref()),
-            agreement: clean(&body.agreement),
+            replication: clean(&body.agreement),
             node_id: body.node_id,
             leader: body.leader,
             members: body.nodes.into_iter().take(MEMBERS_MAX).map(Member::from).collect(),

@@ -112,9 +112,10 @@ pub(super) fn title(model: &Model, now: Moment) -> String {
         None => "nobody leads".to_owned(),
     };
     let revision = view.map_or(0, |view| view.revision);
-    let agreement = view.map(|view| &view.agreement).filter(|agreement| is_best_effort(agreement));
-    let agreement = agreement.map(|agreement| format!(" ({agreement}, BEST EFFORT)")).unwrap_or_default();
-    format!("cluster{id}{agreement}: {leader}, revision {revision}")
+    let replication = view.map(|view| &view.replication).filter(|replication| is_best_effort(replication));
+    let replication =
+        replication.map(|replication| format!(" ({replication}, BEST EFFORT)")).unwrap_or_default();
+    format!("cluster{id}{replication}: {leader}, revision {revision}")
 }
 
 /// The cluster's figures as short texts.

@@ -22,7 +22,7 @@ fn after_loss(lost: u16, name: &str, other: &str) -> (DevCells, u64) {
 fn replace(lost: u16, name: &str, other: &str) {
     let (cells, last) = after_loss(lost, name, other);
     assert!(cells.done(0, "backup restore backup --data new --close-for 0s").stdout.contains("--replace"));
-    let node = Single::start(cells.folder.path(), "new", &[]);
+    let node = Single::start(cells.directory.path(), "new", &[]);
     until("it has a leader", || node.cluster()["leader"].as_u64());
     let (alive, at_new) = (1 - lost, format!("--endpoints {}", node.http()));
     exits(69, &mut cells.at(alive, &format!("acquire left/1 --try --retry-timeout 1s {at_new}")));
@@ -61,7 +61,7 @@ fn the_closure_of_a_restored_cell_counts_from_its_join() {
     assert!(
         cells.done(0, "backup restore backup --data new --close-for 2s").stdout.contains("from its join")
     );
-    let node = Single::start(cells.folder.path(), "new", &[]);
+    let node = Single::start(cells.directory.path(), "new", &[]);
     until("it has a leader", || node.cluster()["leader"].as_u64());
     std::thread::sleep(Duration::from_secs(2));
 
@@ -79,7 +79,7 @@ fn a_backup_that_leaves_its_federation_is_a_lone_cluster_with_every_name() {
     let (cells, last) = after_loss(1, "cell-1", "root");
     let restored = cells.done(0, "backup restore backup --data new --close-for 0s --leave-federation");
     assert!(!restored.stdout.contains("--replace"));
-    let node = Single::start(cells.folder.path(), "new", &[]);
+    let node = Single::start(cells.directory.path(), "new", &[]);
     let alone = |words: &str| format!("{words} --endpoints {}", node.http());
 
     assert!(token(&cells.json(0, &alone("acquire us/1"))) > last);

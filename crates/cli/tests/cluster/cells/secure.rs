@@ -6,26 +6,26 @@ use kunci_harness::processes::{kunci, run};
 
 #[test]
 fn cells_with_one_authority_join_and_an_access_token_made_once_works_in_all() {
-    let (folder, port) = (tempfile::tempdir().unwrap(), free_base_port());
+    let (directory, port) = (tempfile::tempdir().unwrap(), free_base_port());
     let (us, eu) = (("us", port), ("eu", port + 10));
     // Runs in the directory of a cell, at its address.
     let at = |(name, port): (&str, u16), words: &str| {
         let mut command = kunci(Some(&format!("127.0.0.1:{port}")), words);
         command
-            .current_dir(folder.path().join(name))
+            .current_dir(directory.path().join(name))
             .env("KUNCI_CA_FILE", "../us/ca.pem")
-            .env("XDG_CONFIG_HOME", folder.path());
+            .env("XDG_CONFIG_HOME", directory.path());
         command
     };
     let _nodes = [(us, ""), (eu, "--ca-dir ../us")].map(|(cell, authority)| {
-        std::fs::create_dir(folder.path().join(cell.0)).unwrap();
+        std::fs::create_dir(directory.path().join(cell.0)).unwrap();
         exits(0, &mut at(cell, &format!("cert cluster 127.0.0.1 --port {} {authority}", cell.1)));
         let node = Background::start(at(cell, "server --config 127.0.0.1/kunci.toml"));
         node.until_said("it waits");
         exits(0, &mut at(cell, "cluster form --access-token-file node.token --admin-token-file admin.token"));
         node
     });
-    assert!(!folder.path().join("eu/ca.key").exists());
+    assert!(!directory.path().join("eu/ca.key").exists());
     let admin = |cell, words: &str| at(cell, &format!("{words} --access-token-file ../us/admin.token"));
 
     let join = format!("cells join eu 127.0.0.1:{} --root-name us --json", eu.1);

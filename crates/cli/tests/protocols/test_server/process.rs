@@ -75,8 +75,8 @@ fn a_web_page_uses_no_control_no_lock_and_no_rule() {
 
 #[test]
 fn a_node_of_kunci_server_has_no_controls() {
-    let folder = tempfile::tempdir().unwrap();
-    let node = Node::spawn(&folder.path().join("data"), free_port(), &["--peer", "127.0.0.1:0"]);
+    let directory = tempfile::tempdir().unwrap();
+    let node = Node::spawn(&directory.path().join("data"), free_port(), &["--peer", "127.0.0.1:0"]);
     until("the node serves", || matches!(node.call("GET", "/readyz", None), Ok((200, _))));
     assert_eq!(node.call("POST", "/test/clock", Some(&json!({ "advanceMs": 1 }))).unwrap().0, 404);
 }

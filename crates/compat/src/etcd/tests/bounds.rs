@@ -111,7 +111,7 @@ async fn a_repeated_error_is_delayed_for_calls_watches_streams_and_the_gateway()
                 "stream" => {
                     drop(strict.call::<_, HeaderResponse>("Lease/LeaseKeepAlive", LeaseName { id: 1 }).await);
                 }
-                _ => drop(scene.door.gateway(gateway, DoorClient::default()).await),
+                _ => drop(scene.server.gateway(gateway, ProtocolClient::default()).await),
             }
         }
         assert_eq!(kunci_process::since(began).as_millis() / 100, 5, "{way}");

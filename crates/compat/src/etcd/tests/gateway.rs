@@ -6,10 +6,10 @@ use http_body_util::BodyExt as _;
 use serde_json::{Value, json};
 
 /// The status of an answer, and each chunk of its body.
-fn post(door: &EtcdDoor, path: &str, body: &'static str) -> JoinHandle<(StatusCode, Vec<Value>)> {
-    let (door, request) = (door.clone(), Request::post(path).body(body.into()).unwrap());
+fn post(server: &EtcdServer, path: &str, body: &'static str) -> JoinHandle<(StatusCode, Vec<Value>)> {
+    let (server, request) = (server.clone(), Request::post(path).body(body.into()).unwrap());
     kunci_process::spawn(async move {
-        let (head, body) = door.gateway(request, DoorClient::default()).await.into_parts();
+        let (head, body) = server.gateway(request, ProtocolClient::default()).await.into_parts();
         let chunks =
             body.into_data_stream().map(|chunk| serde_json::from_slice::<Value>(&chunk.unwrap()).unwrap());
         (head.status, chunks.collect().await)
@@ -19,7 +19,7 @@ fn post(door: &EtcdDoor, path: &str, body: &'static str) -> JoinHandle<(StatusCo
 #[tokio::test(start_paused = true)]
 async fn a_refusal_has_etcds_body_and_status() {
     let mut scene = Scene::new().await;
-    let revoked = post(&scene.door, "/v3/kv/lease/revoke", r#"{"ID": "7"}"#);
+    let revoked = post(&scene.server, "/v3/kv/lease/revoke", r#"{"ID": "7"}"#);
     let (request, answer) = scene.request().await;
     assert_eq!(request, KeyRequest::EndSession(SessionId::new(7).unwrap()));
     answer.send(Ok(KeyAnswer { reply: KeyReply::UnknownSession, revision: revision(1) })).unwrap();
@@ -41,7 +41,7 @@ async fn a_refusal_has_etcds_body_and_status() {
         ("/v3/kv/compaction", "{}", 501),
         ("/version", "", 405),
     ] {
-        assert_eq!(post(&scene.door, path, body).await.unwrap().0, status, "{path} {body}");
+        assert_eq!(post(&scene.server, path, body).await.unwrap().0, status, "{path} {body}");
     }
     scene.asks_no_more().await;
 }
@@ -49,7 +49,7 @@ async fn a_refusal_has_etcds_body_and_status() {
 #[tokio::test(start_paused = true)]
 async fn a_stream_has_one_message_in_each_chunk_and_its_error_last() {
     let mut scene = Scene::new().await;
-    let watched = post(&scene.door, "/v3/watch", r#"{"create_request": {"key": "cS8x"}}"#);
+    let watched = post(&scene.server, "/v3/watch", r#"{"create_request": {"key": "cS8x"}}"#);
     scene.watch().await.2.unbounded_send(deleted(&key(1, 4, 4), 11)).unwrap();
     let (_, chunks) = soon(watched).await.unwrap();
     assert_eq!(chunks[0], json!({"result": {"header": {"revision": "10"}, "created": true}}));

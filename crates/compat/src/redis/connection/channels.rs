@@ -89,7 +89,7 @@ impl RedisConnection {
             }
             self.confirm(kind, "subscribe", Some(word));
         }
-        self.user.door.subscribers.reported().await;
+        self.user.server.subscribers.reported().await;
         Ok(None)
     }
 
@@ -110,7 +110,7 @@ impl RedisConnection {
             }
             changes => changes?,
         };
-        let subscribed = self.user.door.subscribers.subscribe(topic.clone());
+        let subscribed = self.user.server.subscribers.subscribe(topic.clone());
         Ok((
             changes.flat_map(move |change| stream::iter(pushes_of(change, &topic))).boxed(),
             Some(subscribed),
@@ -132,7 +132,7 @@ impl RedisConnection {
             self.subscriptions.remove(&(kind, word.clone()));
             self.confirm(kind, "unsubscribe", Some(&word));
         }
-        self.user.door.subscribers.reported().await;
+        self.user.server.subscribers.reported().await;
         Ok(None)
     }
 

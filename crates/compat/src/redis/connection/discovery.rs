@@ -51,19 +51,24 @@ impl RedisConnection {
 
     /// `SENTINEL`
     pub(super) async fn about_sentinel(&mut self, word: &[u8], rest: &[Bytes]) -> CommandResult {
-        let door = &self.user.door;
-        let mut views = door.sentinel.view.subscribe();
+        let server = &self.user.server;
+        let mut views = server.sentinel.view.subscribe();
         drop(timeout(MASTER_WITHIN, views.wait_for(|view| view.master != RedisMaster::Electing)).await);
         let view = views.borrow().clone();
         let address = view.address().ok_or_else(CommandFault::no_leader)?;
         Ok(match (word.to_ascii_lowercase().as_slice(), rest) {
             (b"get-master-addr-by-name", [name]) => {
-                door.sentinel.remember(name);
+                server.sentinel.remember(name);
                 self.discovery.told = Some((name.clone(), address.to_owned()));
                 RedisAnswer::List(host_and_port(address).map(RedisAnswer::text).into())
             }
             (b"masters", []) => RedisAnswer::List(
-                door.settings.master_names.iter().map(|name| view.describe_master(name.as_bytes())).collect(),
+                server
+                    .settings
+                    .master_names
+                    .iter()
+                    .map(|name| view.describe_master(name.as_bytes()))
+                    .collect(),
             ),
             (b"master", [name]) => view.describe_master(name),
             (b"sentinels", [_]) => view.describe_others(),
@@ -85,14 +90,14 @@ impl RedisConnection {
 
     /// The messages of one of a sentinel's channels.
     pub(super) fn listen_to_sentinel(&mut self, channel: &Bytes) -> BoxStream<'static, Push> {
-        let door = self.user.door.clone();
+        let server = self.user.server.clone();
         if channel != SWITCH_MASTER {
             return stream::empty().boxed();
         }
         if self.stranger_until.is_some() && self.discovery.place.is_none() {
-            self.discovery.place = door.sentinel.anonymous.clone().try_acquire_owned().ok();
+            self.discovery.place = server.sentinel.anonymous.clone().try_acquire_owned().ok();
         }
-        let (views, (name, told)) = (door.sentinel.view.subscribe(), self.discovery.told.clone().unzip());
+        let (views, (name, told)) = (server.sentinel.view.subscribe(), self.discovery.told.clone().unzip());
         // The leader may have changed since the client asked.
         let known = told.or_else(|| views.borrow().address().map(str::to_owned));
         let switches = stream::unfold((views, known), |(mut views, old)| async move {
@@ -103,7 +108,7 @@ impl RedisConnection {
         });
         let messages = switches.flat_map(move |words| {
             let names =
-                name.clone().map_or_else(|| door.sentinel.names(&door.settings), |name| [name].into());
+                name.clone().map_or_else(|| server.sentinel.names(&server.settings), |name| [name].into());
             stream::iter(names).map(move |name| {
                 let text = [&name[..], words.as_bytes()].join(&b' ');
                 Push::Message(RedisAnswer::Push(

@@ -2,7 +2,7 @@
 
 use super::server::REDIS_VERSION;
 use super::{Hangup, RedisConnection, Served, Unanswered};
-use crate::DoorClient;
+use crate::ProtocolClient;
 use crate::redis::answer::{RedisAnswer, RespVersion};
 use crate::redis::command::is;
 use crate::redis::fault::{CommandFault, CommandResult};
@@ -19,7 +19,7 @@ const NAME_BYTES_MAX: usize = 1_024;
 impl RedisConnection {
     /// `AUTH`. The access token says who the caller is, so a user's name isn't looked at.
     pub(super) async fn authenticate(&mut self, token: &[u8]) -> Served {
-        let keys = self.user.door.node.keys_for(&self.client, Some(&String::from_utf8_lossy(token)));
+        let keys = self.user.server.node.keys_for(&self.client, Some(&String::from_utf8_lossy(token)));
         match keys.authenticate().await {
             Ok(()) => {
                 (self.user.keys, self.stranger_until, self.discovery.place) = (keys, None, None);
@@ -102,7 +102,7 @@ impl RedisConnection {
 
     /// `RESET`: the connection is as a new one.
     pub(super) fn reset(&mut self) -> RedisAnswer {
-        let (keys, owner) = (self.user.door.node.keys_for(&self.client, None), owner(&self.client, None));
+        let (keys, owner) = (self.user.server.node.keys_for(&self.client, None), owner(&self.client, None));
         (self.user.keys, self.user.owner, self.user.database) = (keys, owner, RedisDatabase::default());
         // An unauthenticated client doesn't get more time by sending `RESET`.
         self.stranger_until.get_or_insert_with(|| kunci_process::now() + ADMITTED_WITHIN);
@@ -131,7 +131,7 @@ impl RedisConnection {
 }
 
 /// The holder that people see for the keys of a connection. `name` is printable ASCII.
-pub(super) fn owner(client: &DoorClient, name: Option<&[u8]>) -> Owner {
+pub(super) fn owner(client: &ProtocolClient, name: Option<&[u8]>) -> Owner {
     let mut label = match (name, client.address) {
         (Some(name), _) => format!("redis:{}", String::from_utf8_lossy(name)),
         (None, Some(address)) => format!("redis:{address}"),

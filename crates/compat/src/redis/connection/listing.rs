@@ -18,7 +18,7 @@ use kunci_core::key::{
 impl RedisConnection {
     pub(super) fn check_flush(&self) -> CommandResult<()> {
         let refusal = || CommandFault::refused("flushing is for tests, and needs a node with --redis-flush");
-        self.user.door.settings.flush.then_some(()).ok_or_else(refusal)
+        self.user.server.settings.flush.then_some(()).ok_or_else(refusal)
     }
 
     /// The cursor is a fencing token: keys are listed in the order of their creation, so none that stays is missed.

@@ -3,7 +3,7 @@
 use super::{Hangup, RedisConnection};
 use crate::redis::answer::RedisAnswer;
 use crate::redis::limits::EVENTS_AT_ONCE_MAX;
-use crate::{DoorResult, Keys};
+use crate::{Keys, ProtocolResult};
 use futures::stream::{self, AbortHandle, Abortable, BoxStream, SelectAll};
 use futures::{FutureExt as _, Stream, StreamExt as _};
 use kunci_core::key::{KeyEvent, KeySelection};
@@ -78,7 +78,7 @@ pub(super) async fn watch_changes(
     keys: &dyn Keys,
     of: KeySelection,
     after: Option<Revision>,
-) -> DoorResult<KeyChanges> {
+) -> ProtocolResult<KeyChanges> {
     let events = keys.watch(of, after).await?.events;
     Ok(events.map(Result::ok).chain(stream::iter([None])).boxed())
 }

@@ -64,13 +64,13 @@ impl RedisConnection {
             lists.events.push(watch_changes(&*self.user.keys, list, None).await?);
         }
         self.wire.flush().await?;
-        let (job, door) = (KeyJob::Command(command, words.to_vec()), self.user.door.clone());
+        let (job, server) = (KeyJob::Command(command, words.to_vec()), self.user.server.clone());
         let mut answer = self.try_to_pop(&job).await?;
         while answer == RedisAnswer::NilList {
             let Some(noted) = self.wait_for(lists.note_change(), deadline).await? else { break };
             noted?;
             if !lists.filled.is_empty() {
-                let Some(_turn) = self.wait_for(door.pop_turns.of(keys).lock(), deadline).await? else {
+                let Some(_turn) = self.wait_for(server.pop_turns.of(keys).lock(), deadline).await? else {
                     break;
                 };
                 if lists.may_have_signal()? {
@@ -97,7 +97,7 @@ impl RedisConnection {
         deadline: Option<Instant>,
     ) -> Result<Option<F::Output>, Hangup> {
         let mut awaited = std::pin::pin!(awaited);
-        let mut cut_off = std::pin::pin!(self.user.door.sentinel.loses_quorum());
+        let mut cut_off = std::pin::pin!(self.user.server.sentinel.loses_quorum());
         loop {
             tokio::select! {
                 biased;

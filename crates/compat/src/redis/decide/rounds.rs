@@ -2,7 +2,7 @@
 
 use super::renewal::{Parts, is_renewal};
 use super::{Decided, KeyUser, OutcomeLost};
-use crate::DoorResult;
+use crate::ProtocolResult;
 use crate::redis::answer::RedisAnswer;
 use crate::redis::clock::{ClockUse, DayReading};
 use crate::redis::draft::{Footprint, RunContext, too_many_names};
@@ -56,7 +56,7 @@ impl<'a> Rounds<'a> {
             let (answers, mut footprint) = user.run(self.jobs, &mut self.knowledge, self.context).await;
             self.omitted.remove_from(&mut footprint);
             if let Some(name) = footprint.written.keys().next().filter(|_| turn.is_none())
-                && (self.has_lost || user.door.write_turns.of(name).try_lock().is_err())
+                && (self.has_lost || user.server.write_turns.of(name).try_lock().is_err())
             {
                 (turn, self.time) = (Some(user.wait_for_turn(name, &mut self.knowledge).await), None);
                 continue;
@@ -96,11 +96,12 @@ impl<'a> Rounds<'a> {
     }
 
     /// Commits a run, or finds out what it has only guessed. Returns whether the run counts.
-    async fn settle(&mut self, answers: &[RedisAnswer], footprint: &Footprint) -> DoorResult<bool> {
+    async fn settle(&mut self, answers: &[RedisAnswer], footprint: &Footprint) -> ProtocolResult<bool> {
         let (is_certain, has_time) = (self.knowledge.is_certain(footprint), self.has_time_for(footprint));
         // A time that was too early is asked again only after a read, because the next guess could be newer still.
         if !has_time && (is_certain || self.time.is_none()) {
-            let reading = Box::pin(self.user.door.time_of_day(&*self.user.keys, footprint.clock_use)).await?;
+            let reading =
+                Box::pin(self.user.server.time_of_day(&*self.user.keys, footprint.clock_use)).await?;
             (self.time, self.context.time_of_day) = (Some(reading), reading.time);
             return Ok(false);
         }

@@ -200,7 +200,7 @@ async fn a_node_that_stops_ends_idle_and_waiting_connections() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn every_command_that_the_door_lists_is_known_and_flushing_is_off() {
+async fn every_command_that_the_protocol_lists_is_known_and_flushing_is_off() {
     let node = FakeNode::default();
     for name in node.connect().ask("COMMAND LIST").await.split(' ').skip(1) {
         assert!(!node.connect().ask(name).await.contains("unknown"), "{name}");

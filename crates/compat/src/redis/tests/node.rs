@@ -1,7 +1,7 @@
 //! A fake node whose keys are a map, and a Redis client that talks to it.
 
-use crate::redis::{RedisDoor, RedisNode, RedisSettings};
-use crate::{ClusterFacts, DoorClient, DoorNode, DoorResult, KeyAnswer, KeyWatch, Keys};
+use crate::redis::{RedisNode, RedisServer, RedisSettings};
+use crate::{ClusterFacts, KeyAnswer, KeyWatch, Keys, ProtocolClient, ProtocolNode, ProtocolResult};
 use futures::future::BoxFuture;
 use futures::{FutureExt as _, StreamExt as _};
 use kunci_api::{Code, Problem};
@@ -43,7 +43,7 @@ pub(crate) struct FakeNode {
     id: u64,
     settings: RedisSettings,
     token: Option<String>,
-    door: Arc<OnceLock<RedisDoor>>,
+    server: Arc<OnceLock<RedisServer>>,
 }
 
 impl FakeNode {
@@ -58,24 +58,24 @@ impl FakeNode {
 
     /// Another node of the same cluster.
     pub(crate) fn member(&self, id: u64, settings: RedisSettings) -> Self {
-        Self { id, settings, door: Arc::default(), ..self.clone() }
+        Self { id, settings, server: Arc::default(), ..self.clone() }
     }
 
-    pub(crate) fn server(&self) -> &RedisDoor {
-        self.door
-            .get_or_init(|| RedisDoor::new(Arc::new(self.clone()), self.settings.clone(), Arc::default()))
+    pub(crate) fn server(&self) -> &RedisServer {
+        self.server
+            .get_or_init(|| RedisServer::new(Arc::new(self.clone()), self.settings.clone(), Arc::default()))
     }
 
     pub(crate) fn connect(&self) -> Talker {
         let (near, far) = tokio::io::duplex(64 << 10);
-        let (door, stop) = (self.server().clone(), self.fixture().stop.clone());
-        drop(kunci_process::spawn(
-            async move { door.serve(Box::new(far), DoorClient::default(), stop).await },
-        ));
+        let (server, stop) = (self.server().clone(), self.fixture().stop.clone());
+        drop(kunci_process::spawn(async move {
+            server.serve(Box::new(far), ProtocolClient::default(), stop).await;
+        }));
         Talker(BufReader::new(near))
     }
 
-    fn admit(&self) -> DoorResult<()> {
+    fn admit(&self) -> ProtocolResult<()> {
         let is_proven =
             self.fixture().required_token.is_none_or(|token| self.token.as_deref() == Some(token));
         is_proven.then_some(()).ok_or_else(|| Problem::new(Code::Unauthenticated, "no caller").into())
@@ -83,7 +83,7 @@ impl FakeNode {
 }
 
 impl Fixture {
-    fn transact(&mut self, transaction: &Transaction) -> DoorResult<TransactionOutcome> {
+    fn transact(&mut self, transaction: &Transaction) -> ProtocolResult<TransactionOutcome> {
         let Transaction { compares, then, otherwise, .. } = transaction;
         assert!(compares.len() + then.len() + otherwise.len() <= TRANSACTION_SIZE_MAX);
         let reads = then.iter().all(|operation| matches!(operation, KeyOperation::Range(_)));
@@ -147,8 +147,8 @@ impl Fixture {
     }
 }
 
-impl DoorNode for FakeNode {
-    fn keys_for(&self, _: &DoorClient, access_token: Option<&str>) -> Arc<dyn Keys> {
+impl ProtocolNode for FakeNode {
+    fn keys_for(&self, _: &ProtocolClient, access_token: Option<&str>) -> Arc<dyn Keys> {
         Arc::new(Self { token: access_token.map(str::to_owned), ..self.clone() })
     }
 
@@ -162,13 +162,13 @@ impl DoorNode for FakeNode {
 }
 
 impl RedisNode for FakeNode {
-    fn wall_time(&self) -> BoxFuture<'_, DoorResult<Duration>> {
+    fn wall_time(&self) -> BoxFuture<'_, ProtocolResult<Duration>> {
         std::future::ready(Ok(kunci_process::since_1970())).boxed()
     }
 }
 
 impl Keys for FakeNode {
-    fn ask(&self, request: KeyRequest) -> BoxFuture<'_, DoorResult<KeyAnswer>> {
+    fn ask(&self, request: KeyRequest) -> BoxFuture<'_, ProtocolResult<KeyAnswer>> {
         Box::pin(async move {
             // Other connections run while a request is on its way.
             kunci_process::sleep(Duration::from_micros(1)).await;
@@ -196,7 +196,7 @@ impl Keys for FakeNode {
         true
     }
 
-    fn watch(&self, keys: KeySelection, _: Option<Revision>) -> BoxFuture<'_, DoorResult<KeyWatch>> {
+    fn watch(&self, keys: KeySelection, _: Option<Revision>) -> BoxFuture<'_, ProtocolResult<KeyWatch>> {
         let (sender, mut receiver) = mpsc::unbounded_channel();
         self.fixture().watches.push((keys, sender));
         let events = futures::stream::poll_fn(move |context| receiver.poll_recv(context)).map(Ok).boxed();
@@ -208,11 +208,11 @@ impl Keys for FakeNode {
         .boxed()
     }
 
-    fn authenticate(&self) -> BoxFuture<'_, DoorResult<()>> {
+    fn authenticate(&self) -> BoxFuture<'_, ProtocolResult<()>> {
         std::future::ready(self.admit()).boxed()
     }
 
-    fn cluster(&self) -> DoorResult<ClusterFacts> {
+    fn cluster(&self) -> ProtocolResult<ClusterFacts> {
         let (node_id, term) = (NodeId::new(self.id), RaftTerm::new(1));
         let facts = ClusterFacts {
             ids: crate::ClusterIds { cluster_id: 1, node_id, term },

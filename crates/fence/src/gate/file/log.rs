@@ -1,7 +1,7 @@
 //! Appends fencing tokens to the file of a `FileGate`, handles failed writes, and rewrites the file when it has grown long.
 
 use super::OpenError;
-use super::folder::{Folder, doing};
+use super::directory::{Directory, doing};
 use super::frame::{self, Body, Fault, HEADER_BYTES};
 use crate::gate::kept::KeptTokens;
 use std::fs::File;
@@ -46,7 +46,7 @@ pub(super) enum AppendError {
 pub(super) struct Log {
     medium: Box<dyn Medium>,
     /// `None` only in tests, which bring a medium of their own.
-    folder: Option<Folder>,
+    directory: Option<Directory>,
     /// Everything before this offset is synced and whole.
     end: u64,
     base_bytes: u64,
@@ -56,9 +56,9 @@ pub(super) struct Log {
 
 impl Log {
     /// Reads what the directory holds into `kept`, and gets ready to append.
-    pub(super) fn open(folder: Folder, kept: &mut KeptTokens) -> Result<Self, OpenError> {
-        let bytes = folder.read()?;
-        let path = folder.tokens();
+    pub(super) fn open(directory: Directory, kept: &mut KeptTokens) -> Result<Self, OpenError> {
+        let bytes = directory.read()?;
+        let path = directory.tokens();
         let found = match bytes.as_deref().map(|bytes| frame::read(bytes, kept)) {
             None => None,
             Some(Ok(contents)) => Some(contents),
@@ -69,19 +69,19 @@ impl Log {
         let is_only_a_base =
             found.is_some_and(|contents| contents.base_end == contents.end && contents.end == length);
         if is_only_a_base {
-            return Ok(Self::at(Box::new(folder.open()?), Some(folder), length));
+            return Ok(Self::at(Box::new(directory.open()?), Some(directory), length));
         }
         // The file is rewritten, not synced in place: after a failed sync, the system may return bytes that never
         // reached the disk.
         let bytes = frame::file_of(kept);
-        let prepared = folder.prepare(&bytes).map_err(doing("write anew", &path))?;
-        let file = folder.put_in_place(prepared).map_err(doing("put in place", &path))?;
-        Ok(Self::at(Box::new(file), Some(folder), bytes.len() as u64))
+        let prepared = directory.prepare(&bytes).map_err(doing("write anew", &path))?;
+        let file = directory.put_in_place(prepared).map_err(doing("put in place", &path))?;
+        Ok(Self::at(Box::new(file), Some(directory), bytes.len() as u64))
     }
 
-    pub(super) fn at(medium: Box<dyn Medium>, folder: Option<Folder>, end: u64) -> Self {
+    pub(super) fn at(medium: Box<dyn Medium>, directory: Option<Directory>, end: u64) -> Self {
         let base_bytes = end.saturating_sub(HEADER_BYTES as u64);
-        let mut log = Self { medium, folder, end, base_bytes, anew_at: 0 };
+        let mut log = Self { medium, directory, end, base_bytes, anew_at: 0 };
         log.anew_at = log.end + log.base_bytes.max(APPENDED_BYTES_MIN);
         log
     }
@@ -117,13 +117,13 @@ impl Log {
 
     /// Whether so much was appended that the file should be rewritten.
     pub(super) fn is_long(&self) -> bool {
-        self.folder.is_some() && self.end >= self.anew_at
+        self.directory.is_some() && self.end >= self.anew_at
     }
 
     /// Replaces the file by a new one with these bytes, and appends to that one from now on.
     pub(super) fn begin_anew(&mut self, bytes: &[u8]) -> Result<(), AppendError> {
-        let Some(folder) = &self.folder else { return Ok(()) };
-        let prepared = match folder.prepare(bytes) {
+        let Some(directory) = &self.directory else { return Ok(()) };
+        let prepared = match directory.prepare(bytes) {
             Ok(prepared) => prepared,
             Err(_) => {
                 // The old file is still good. Once it has grown as much again, there may be space for a new one.
@@ -131,8 +131,8 @@ impl Log {
                 return Ok(());
             }
         };
-        let file = folder.put_in_place(prepared).map_err(AppendError::Unknown)?;
-        *self = Self::at(Box::new(file), self.folder.take(), bytes.len() as u64);
+        let file = directory.put_in_place(prepared).map_err(AppendError::Unknown)?;
+        *self = Self::at(Box::new(file), self.directory.take(), bytes.len() as u64);
         Ok(())
     }
 }

@@ -4,11 +4,13 @@
 use super::Backup;
 use crate::open::FOUNDER;
 use crate::raft_types::{LogId, Membership, SnapshotMeta, StoredMembership, Vote};
-use crate::storage::data_folder::{DataFolder, FolderError, Identity, Stores, doing, draw_cluster_id};
+use crate::storage::data_directory::{
+    DataDirectory, DirectoryError, Identity, Stores, doing, draw_cluster_id,
+};
 use kunci_core::LockTable;
 use kunci_core::cell::CELLS_MAX;
 use kunci_transport::{ClusterId, Member};
-use kunci_types::{AgreementName, CloseFor, Revision, WallTime};
+use kunci_types::{CloseFor, ReplicationMode, Revision, WallTime};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::Path;
@@ -23,7 +25,7 @@ const REVISIONS_PER_MS: u64 = 1_000;
 #[derive(Clone, Copy, Debug)]
 pub struct RestoreOptions {
     /// The replication mode of the new cluster. It needn't be as in the old one.
-    pub agreement: AgreementName,
+    pub replication: ReplicationMode,
     /// Every token is to be larger than this too.
     pub token_floor: Option<Revision>,
     /// How long the new cluster grants nothing. The default is [`LockTable::close_after_restore`].
@@ -35,7 +37,7 @@ pub struct RestoreOptions {
 impl Default for RestoreOptions {
     fn default() -> Self {
         Self {
-            agreement: AgreementName::Quorum,
+            replication: ReplicationMode::Quorum,
             token_floor: None,
             close_for: None,
             leaves_federation: false,
@@ -61,7 +63,7 @@ pub struct RestoredCluster {
 pub enum RestoreError {
     /// The directory isn't empty, or can't be written.
     #[error(transparent)]
-    Folder(#[from] FolderError),
+    Directory(#[from] DirectoryError),
     /// A cell needs a quorum.
     #[error(
         "the backup is of a cell, which can't be a priority cluster: restore it as a quorum, or with --leave-federation"
@@ -95,20 +97,20 @@ impl Backup {
         let cluster_id = draw_cluster_id(data)?;
         table.set_restored_cell((!options.leaves_federation).then(|| cluster_id.into()));
         let is_cell = table.federation().is_some();
-        if is_cell && options.agreement == AgreementName::Priority {
+        if is_cell && options.replication == ReplicationMode::Priority {
             return Err(RestoreError::PriorityCell);
         }
         let identity = Identity {
             cluster_id,
             node_id: FOUNDER,
             id_in_certificate: FOUNDER,
-            agreement: options.agreement,
+            replication: options.replication,
             token_floor: revision,
             has_started: true,
         };
         let fill =
             async |stores| write_beginning(stores, &table).await.map_err(doing("fill data directory", data));
-        DataFolder::make_filled(data, identity, fill).await?;
+        DataDirectory::make_filled(data, identity, fill).await?;
         Ok(RestoredCluster { cluster_id, revision, close_for, is_cell })
     }
 

@@ -9,7 +9,7 @@ use super::stored::StoredEntries;
 use super::synced_mark::SyncedEnd;
 use super::writer::{LogWriter, OnSynced, WriterCommand};
 use crate::raft_types::{Entry, LogId};
-use crate::storage::data_folder::{FolderError, doing};
+use crate::storage::data_directory::{DirectoryError, doing};
 use kunci_process::files::Files;
 use std::collections::VecDeque;
 use std::io;
@@ -19,7 +19,7 @@ use std::sync::Arc;
 /// The records of one log. A record that doesn't fit the log is refused, and then changes nothing.
 pub(super) struct Log {
     disk: Arc<dyn Files>,
-    folder: PathBuf,
+    directory: PathBuf,
     options: LogOptions,
     content: LogContent,
     /// The files before the current one, oldest first.
@@ -48,17 +48,17 @@ struct CurrentFile {
 }
 
 impl Log {
-    /// Opens the log in `folder`, whose records are all whole and on disk. `lost` is its earlier end, if the disk lost synced
+    /// Opens the log in `directory`, whose records are all whole and on disk. `lost` is its earlier end, if the disk lost synced
     /// records.
     pub(super) async fn open(
         disk: &Arc<dyn Files>,
-        folder: &Path,
+        directory: &Path,
         options: &LogOptions,
         lost: Option<SyncedEnd>,
-    ) -> Result<Self, FolderError> {
+    ) -> Result<Self, DirectoryError> {
         let (mut content, mut full, mut current) =
             (LogContent::default(), VecDeque::new(), CurrentFile::default());
-        let files = log_files(&**disk, folder)?;
+        let files = log_files(&**disk, directory)?;
         // The last entry of the files that were removed.
         let mut removed = None;
         for file in &files {
@@ -78,11 +78,11 @@ impl Log {
             return Err(damage(first, 0, "the file before it is missing, and wasn't purged".to_owned()));
         }
         let end = SyncedEnd::at(current.end, content.ends, lost);
-        let writer = LogWriter::start(disk, folder, files.last(), end).await?;
-        let (disk, folder, options) = (Arc::clone(disk), folder.to_owned(), options.clone());
-        let mut log = Self { disk, folder, options, content, full, current, lost, writer };
+        let writer = LogWriter::start(disk, directory, files.last(), end).await?;
+        let (disk, directory, options) = (Arc::clone(disk), directory.to_owned(), options.clone());
+        let mut log = Self { disk, directory, options, content, full, current, lost, writer };
         if files.is_empty() {
-            log.add(Record::Checkpoint(LogEnds::default())).map_err(doing("begin log", &log.folder))?;
+            log.add(Record::Checkpoint(LogEnds::default())).map_err(doing("begin log", &log.directory))?;
         }
         Ok(log)
     }
@@ -140,7 +140,7 @@ impl Log {
         self.full.push_back(FullFile { start: self.current.start, last: self.content.ends.last });
         let start = self.current.end;
         self.current = CurrentFile { start, end: start, records: 0, pending: Vec::new() };
-        self.writer.send(WriterCommand::Begin(LogFile::at(&self.folder, start)))?;
+        self.writer.send(WriterCommand::Begin(LogFile::at(&self.directory, start)))?;
         self.add(Record::Checkpoint(self.content.ends))
     }
 
@@ -150,7 +150,7 @@ impl Log {
         self.hand_over(then)?;
         let purged = self.content.ends.purged;
         while let Some(oldest) = self.full.pop_front_if(|oldest| purged.is_some() && oldest.last <= purged) {
-            self.writer.send(WriterCommand::Remove(LogFile::at(&self.folder, oldest.start).path))?;
+            self.writer.send(WriterCommand::Remove(LogFile::at(&self.directory, oldest.start).path))?;
         }
         Ok(())
     }
@@ -168,11 +168,11 @@ impl Log {
         from: u64,
         until: u64,
         bytes_max: u64,
-    ) -> Result<(Vec<StoredEntries>, Vec<Entry>), FolderError> {
+    ) -> Result<(Vec<StoredEntries>, Vec<Entry>), DirectoryError> {
         let (places, cached) = self.content.range(from, until, bytes_max);
         let of_files = places.chunk_by(|one, next| self.file_start(one.start) == self.file_start(next.start));
         let stored = of_files.map(|places| {
-            let file = LogFile::at(&self.folder, self.file_start(places[0].start));
+            let file = LogFile::at(&self.directory, self.file_start(places[0].start));
             StoredEntries::open(&*self.disk, file, places.to_vec())
         });
         Ok((stored.collect::<Result<_, _>>()?, cached))

@@ -19,7 +19,7 @@ use super::record::{Record, is_short_entry, may_be_record};
 use super::synced_mark::{SyncedEnd, SyncedMark};
 #[cfg(kunci_inject)]
 use crate::injected;
-use crate::storage::data_folder::{FolderError, doing, sync_folder};
+use crate::storage::data_directory::{DirectoryError, doing, sync_directory};
 use kunci_process::files::{Access, Files};
 use std::io;
 use std::path::{Path, PathBuf};
@@ -70,9 +70,9 @@ pub(super) struct LogFile {
 }
 
 impl LogFile {
-    /// The file of the log in `folder` that begins at `start`.
-    pub(super) fn at(folder: &Path, start: u64) -> Self {
-        Self { path: folder.join(format!("{start:020}.wal")), start }
+    /// The file of the log in `directory` that begins at `start`.
+    pub(super) fn at(directory: &Path, start: u64) -> Self {
+        Self { path: directory.join(format!("{start:020}.wal")), start }
     }
 
     /// `None` for a file that isn't one of the log's.
@@ -99,10 +99,10 @@ pub(super) enum FileEnd {
 }
 
 impl LogScan {
-    /// Reads all files of the log in `folder`. Changes nothing.
-    pub(crate) fn of(disk: &dyn Files, folder: &Path) -> Result<Self, FolderError> {
-        let mut files = log_files(disk, folder)?;
-        let synced = SyncedMark::read(disk, folder)?;
+    /// Reads all files of the log in `directory`. Changes nothing.
+    pub(crate) fn of(disk: &dyn Files, directory: &Path) -> Result<Self, DirectoryError> {
+        let mut files = log_files(disk, directory)?;
+        let synced = SyncedMark::read(disk, directory)?;
         let mut scan =
             Self { records: 0, files: files.len(), unfinished: Vec::new(), padded: None, end: 0, synced };
         let mut expected_end = None;
@@ -171,7 +171,11 @@ impl LogScan {
     }
 
     /// Cuts the unfinished ends and the padding, and returns when the cut is on disk. Whole records stay.
-    pub(crate) async fn cut_unfinished(&self, disk: &dyn Files, folder: &Path) -> Result<(), FolderError> {
+    pub(crate) async fn cut_unfinished(
+        &self,
+        disk: &dyn Files,
+        directory: &Path,
+    ) -> Result<(), DirectoryError> {
         let unfinished = self.unfinished.iter().map(|end| (&end.file, end.whole_bytes));
         for (path, whole_bytes) in unfinished.chain(self.padded.iter().map(|(path, bytes)| (path, *bytes))) {
             if whole_bytes == 0 {
@@ -182,7 +186,7 @@ impl LogScan {
             file.cut(whole_bytes).map_err(doing("cut log file", path))?;
             file.sync_all().await.map_err(doing("sync log file", path))?;
         }
-        if self.unfinished.is_empty() { Ok(()) } else { sync_folder(disk, folder).await }
+        if self.unfinished.is_empty() { Ok(()) } else { sync_directory(disk, directory).await }
     }
 
     /// Makes every record of the log durable. To be called after [`Self::cut_unfinished`].
@@ -191,8 +195,12 @@ impl LogScan {
     /// them: it doesn't vote again, and doesn't ask for those entries again. A sync alone isn't enough, because after a failed
     /// sync Linux may mark pages as clean that never reached the disk. So the records behind the mark are written again.
     /// Older files were synced before the newest was made.
-    pub(crate) async fn make_durable(&self, disk: &dyn Files, folder: &Path) -> Result<(), FolderError> {
-        if let Some(LogFile { path, start }) = log_files(disk, folder)?.pop() {
+    pub(crate) async fn make_durable(
+        &self,
+        disk: &dyn Files,
+        directory: &Path,
+    ) -> Result<(), DirectoryError> {
+        if let Some(LogFile { path, start }) = log_files(disk, directory)?.pop() {
             let file = disk.open(&path, Access::Append).map_err(doing("open log file", &path))?;
             let synced = self.synced.map_or(start, |synced| synced.position.max(start));
             #[cfg(kunci_inject)]
@@ -205,28 +213,28 @@ impl LogScan {
             }
             file.sync_all().await.map_err(doing("sync log file", &path))?;
         }
-        sync_folder(disk, folder).await
+        sync_directory(disk, directory).await
     }
 }
 
-/// The files of the log in `folder`, oldest first.
-pub(super) fn log_files(disk: &dyn Files, folder: &Path) -> Result<Vec<LogFile>, FolderError> {
-    let paths = disk.list(folder).map_err(doing("list log folder", folder))?;
+/// The files of the log in `directory`, oldest first.
+pub(super) fn log_files(disk: &dyn Files, directory: &Path) -> Result<Vec<LogFile>, DirectoryError> {
+    let paths = disk.list(directory).map_err(doing("list log directory", directory))?;
     let mut files: Vec<LogFile> = paths.into_iter().filter_map(LogFile::named).collect();
     files.sort_by_key(|file| file.start);
     Ok(files)
 }
 
-/// Whether `folder` holds any file of a log.
-pub(crate) fn has_log(disk: &dyn Files, folder: &Path) -> Result<bool, FolderError> {
-    Ok(disk.exists(folder) && !log_files(disk, folder)?.is_empty())
+/// Whether `directory` holds any file of a log.
+pub(crate) fn has_log(disk: &dyn Files, directory: &Path) -> Result<bool, DirectoryError> {
+    Ok(disk.exists(directory) && !log_files(disk, directory)?.is_empty())
 }
 
-pub(super) fn damage(file: &LogFile, at: u64, what: String) -> FolderError {
-    FolderError::LogDamaged { file: file.path.clone(), at, what }
+pub(super) fn damage(file: &LogFile, at: u64, what: String) -> DirectoryError {
+    DirectoryError::LogDamaged { file: file.path.clone(), at, what }
 }
 
-fn scan_file(disk: &dyn Files, file: &LogFile, synced: Option<u64>) -> Result<FileScan, FolderError> {
+fn scan_file(disk: &dyn Files, file: &LogFile, synced: Option<u64>) -> Result<FileScan, DirectoryError> {
     // A file is bounded by the size at which the log begins a new one, so it is read in one piece.
     let bytes = disk.read(&file.path).map_err(doing("read log file", &file.path))?;
     let synced =

@@ -6,7 +6,7 @@ use super::content::EntryPlace;
 use super::record::Record;
 use super::scan::{LogFile, damage};
 use crate::raft_types::Entry;
-use crate::storage::data_folder::{FolderError, doing};
+use crate::storage::data_directory::{DirectoryError, doing};
 use kunci_process::files::{Access, Files, OpenFile};
 use std::sync::Arc;
 
@@ -23,13 +23,13 @@ impl StoredEntries {
         disk: &dyn Files,
         file: LogFile,
         places: Vec<EntryPlace>,
-    ) -> Result<Self, FolderError> {
+    ) -> Result<Self, DirectoryError> {
         let opened = disk.open(&file.path, Access::Read).map_err(doing("open log file", &file.path))?;
         Ok(Self { file, opened, places })
     }
 
     /// Reads the entries, with one system call where it can, and adds them to `entries`.
-    pub(super) fn read_into(&self, entries: &mut Vec<Entry>) -> Result<(), FolderError> {
+    pub(super) fn read_into(&self, entries: &mut Vec<Entry>) -> Result<(), DirectoryError> {
         let (Some(first), Some(last)) = (self.places.first(), self.places.last()) else { return Ok(()) };
         let bytes = self.bytes(first.start, last.end)?;
         for place in &self.places {
@@ -48,7 +48,7 @@ impl StoredEntries {
     }
 
     /// The bytes of the log from `start` to `end`; fewer if the file was cut.
-    fn bytes(&self, start: u64, end: u64) -> Result<Vec<u8>, FolderError> {
+    fn bytes(&self, start: u64, end: u64) -> Result<Vec<u8>, DirectoryError> {
         let (mut bytes, mut filled) = (vec![0; (end - start) as usize], 0);
         while filled < bytes.len() {
             let read = self.opened.read_at(&mut bytes[filled..], start - self.file.start + filled as u64);

@@ -12,7 +12,7 @@
 
 use super::record::LogEnds;
 use crate::raft_types::{LogId, Vote};
-use crate::storage::data_folder::{FolderError, doing, sync_folder};
+use crate::storage::data_directory::{DirectoryError, doing, sync_directory};
 use kunci_process::files::{Access, Files, OpenFile};
 use serde::{Deserialize, Serialize};
 use std::io;
@@ -71,8 +71,8 @@ pub(super) struct SyncedMark {
 
 impl SyncedMark {
     /// The end that was noted last; `None` when none can be read, as in a directory that never had one.
-    pub(super) fn read(disk: &dyn Files, folder: &Path) -> Result<Option<SyncedEnd>, FolderError> {
-        let path = path(folder);
+    pub(super) fn read(disk: &dyn Files, directory: &Path) -> Result<Option<SyncedEnd>, DirectoryError> {
+        let path = path(directory);
         match disk.read(&path) {
             Ok(bytes) => Ok(SyncedEnd::decode(&bytes)),
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
@@ -81,16 +81,20 @@ impl SyncedMark {
     }
 
     /// Begins to note, in a log that is on disk up to `end`.
-    pub(super) async fn begin(disk: &dyn Files, folder: &Path, end: SyncedEnd) -> Result<Self, FolderError> {
-        let before = Self::read(disk, folder)?;
-        let path = path(folder);
+    pub(super) async fn begin(
+        disk: &dyn Files,
+        directory: &Path,
+        end: SyncedEnd,
+    ) -> Result<Self, DirectoryError> {
+        let before = Self::read(disk, directory)?;
+        let path = path(directory);
         let mark = Self { file: disk.open(&path, Access::Over).map_err(doing("open log mark", &path))? };
         if before != Some(end) {
             mark.write(end).map_err(doing("write log mark", &path))?;
             mark.file.sync_all().await.map_err(doing("sync log mark", &path))?;
         }
         if before.is_none() {
-            sync_folder(disk, folder).await?;
+            sync_directory(disk, directory).await?;
         }
         Ok(mark)
     }
@@ -107,8 +111,8 @@ impl SyncedMark {
     }
 }
 
-fn path(folder: &Path) -> PathBuf {
-    folder.join("synced")
+fn path(directory: &Path) -> PathBuf {
+    directory.join("synced")
 }
 
 #[cfg(test)]

@@ -11,7 +11,7 @@
 
 use super::scan::{BLOCK_BYTES, LogFile};
 use super::synced_mark::{SyncedEnd, SyncedMark};
-use crate::storage::data_folder::{FolderError, doing, sync_folder};
+use crate::storage::data_directory::{DirectoryError, doing, sync_directory};
 use kunci_process::files::{Access, Files, OpenFile, at_once};
 use std::io;
 use std::path::{Path, PathBuf};
@@ -80,23 +80,23 @@ impl LogWriter {
     /// Starts to write behind `last`, the last file of a log that is on disk up to `end`; or begins a log.
     pub(super) async fn start(
         disk: &Arc<dyn Files>,
-        folder: &Path,
+        directory: &Path,
         last: Option<&LogFile>,
         end: SyncedEnd,
-    ) -> Result<Self, FolderError> {
-        let mark = SyncedMark::begin(&**disk, folder, end).await?;
-        let current = LogFile::at(folder, last.map_or(0, |last| last.start));
+    ) -> Result<Self, DirectoryError> {
+        let mark = SyncedMark::begin(&**disk, directory, end).await?;
+        let current = LogFile::at(directory, last.map_or(0, |last| last.start));
         let path = &current.path;
         let file = match last {
             Some(_) => disk.open(path, Access::Append).map_err(doing("open log file", path))?,
-            None => make_file(&**disk, folder, path).await?,
+            None => make_file(&**disk, directory, path).await?,
         };
         let ((sender, commands), (failed, failure)) = (unbounded_channel(), watch::channel(None));
         let (written, disk, blocks) =
             (Arc::new(AtomicU64::new(end.position)), Arc::clone(disk), disk.blocks());
         let mut writer = Writing {
             disk,
-            folder: folder.to_owned(),
+            directory: directory.to_owned(),
             current,
             file,
             padded_to: 0,
@@ -116,7 +116,7 @@ impl LogWriter {
                 drop(writer.cut_padding());
             };
             let thread = std::thread::Builder::new().name("log-writer".to_owned()).spawn(run);
-            Some(thread.map_err(doing("start the writer of log", folder))?)
+            Some(thread.map_err(doing("start the writer of log", directory))?)
         } else {
             kunci_process::spawn(async move {
                 while let Some(command) = writer.commands.recv().await
@@ -144,7 +144,7 @@ impl LogWriter {
 /// The writer itself.
 struct Writing {
     disk: Arc<dyn Files>,
-    folder: PathBuf,
+    directory: PathBuf,
     current: LogFile,
     file: Arc<dyn OpenFile>,
     /// The length to which the file was last padded.
@@ -170,7 +170,7 @@ impl Writing {
         &mut self,
         first: WriterCommand,
         waiters: &mut Vec<OnSynced>,
-    ) -> Result<(), FolderError> {
+    ) -> Result<(), DirectoryError> {
         let mut next = Some(first);
         while let Some(command) = next.take() {
             match command {
@@ -193,13 +193,13 @@ impl Writing {
                     if self.cut_padding()? {
                         self.file.sync_data().await.map_err(doing("sync log file", &self.current.path))?;
                     }
-                    self.file = make_file(&*self.disk, &self.folder, &begun.path).await?;
+                    self.file = make_file(&*self.disk, &self.directory, &begun.path).await?;
                     self.current = begun;
                 }
                 // One at a time, so that a power cut leaves no gap between the files.
                 WriterCommand::Remove(path) => {
                     self.disk.remove(&path).map_err(doing("remove log file", &path))?;
-                    sync_folder(&*self.disk, &self.folder).await?;
+                    sync_directory(&*self.disk, &self.directory).await?;
                 }
             }
         }
@@ -207,7 +207,7 @@ impl Writing {
     }
 
     /// Writes and syncs the bytes that bring the log to `end`. Without bytes everything is on disk already.
-    async fn write(&mut self, bytes: &[u8], end: u64) -> Result<(), FolderError> {
+    async fn write(&mut self, bytes: &[u8], end: u64) -> Result<(), DirectoryError> {
         debug_assert_eq!(self.written.load(Ordering::Relaxed) + bytes.len() as u64, end);
         if !bytes.is_empty() {
             self.file.append(bytes).map_err(doing("write log file", &self.current.path))?;
@@ -228,7 +228,7 @@ impl Writing {
     }
 
     /// Cuts the padding, and returns whether there was any.
-    fn cut_padding(&mut self) -> Result<bool, FolderError> {
+    fn cut_padding(&mut self) -> Result<bool, DirectoryError> {
         let is_padded = std::mem::take(&mut self.padded_to) > self.file_bytes();
         if is_padded {
             self.file.cut(self.file_bytes()).map_err(doing("cut log file", &self.current.path))?;
@@ -242,8 +242,12 @@ fn is_short(write: &[u8]) -> bool {
 }
 
 /// Creates a file, and syncs its name to disk.
-async fn make_file(disk: &dyn Files, folder: &Path, path: &Path) -> Result<Arc<dyn OpenFile>, FolderError> {
+async fn make_file(
+    disk: &dyn Files,
+    directory: &Path,
+    path: &Path,
+) -> Result<Arc<dyn OpenFile>, DirectoryError> {
     let file = disk.open(path, Access::New).map_err(doing("make log file", path))?;
-    sync_folder(disk, folder).await?;
+    sync_directory(disk, directory).await?;
     Ok(file)
 }

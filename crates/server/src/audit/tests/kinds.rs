@@ -25,8 +25,8 @@ fn transfer(from: u64, to: u64) -> Command {
 
 #[tokio::test]
 async fn modes_transfers_and_closures_are_recorded_and_found() {
-    let folder = tempfile::tempdir().unwrap();
-    let audit = Audit::start(settings(folder.path())).unwrap();
+    let directory = tempfile::tempdir().unwrap();
+    let audit = Audit::start(settings(directory.path())).unwrap();
     audit.begins(NodeId::new(1), cluster(), LogIndex::new(0), LogIndex::new(0));
     let (mut fixture, pool) = (Fixture::new(), name("db/pool"));
     let permits = LockSet::one(pool.clone(), LockMode::Permits(Permits::new(2, 10).unwrap()));
@@ -53,7 +53,7 @@ async fn modes_transfers_and_closures_are_recorded_and_found() {
     let search = |resource: Option<&str>, prefix: Option<&str>| {
         let (resource, prefix) = (resource.map(str::to_owned), prefix.map(str::to_owned));
         let sought = SearchFilter { resource, prefix, ..SearchFilter::default() };
-        let found = Search { sought, before: None, limit: 100, bytes_max: u64::MAX }.run(folder.path());
+        let found = Search { sought, before: None, limit: 100, bytes_max: u64::MAX }.run(directory.path());
         found.unwrap().records.iter().rev().map(|record| json!(record)).collect::<Vec<Value>>()
     };
     let wanted = [

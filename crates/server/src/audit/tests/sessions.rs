@@ -37,12 +37,12 @@ fn from_other(fixture: &mut Fixture, commands: Vec<Command>) -> ObservedEntry {
 
 /// The records that `feed` causes, oldest first.
 async fn recorded(renewals: Renewals, feed: impl FnOnce(&Audit, &mut Fixture)) -> Vec<Value> {
-    let folder = tempfile::tempdir().unwrap();
-    let audit = Audit::start(AuditSettings { renewals, ..settings(folder.path()) }).unwrap();
+    let directory = tempfile::tempdir().unwrap();
+    let audit = Audit::start(AuditSettings { renewals, ..settings(directory.path()) }).unwrap();
     audit.begins(NodeId::new(1), cluster(), LogIndex::new(0), LogIndex::new(0));
     feed(&audit, &mut Fixture::new());
     stop(audit).await;
-    let found = Search { limit: 100, bytes_max: u64::MAX, ..Search::default() }.run(folder.path());
+    let found = Search { limit: 100, bytes_max: u64::MAX, ..Search::default() }.run(directory.path());
     found.unwrap().records.iter().rev().map(|record| json!(record)).collect()
 }
 

@@ -2,20 +2,20 @@
 
 use super::Setting;
 use crate::config::ValueKind;
-use kunci_types::AgreementName;
+use kunci_types::ReplicationMode;
 
 impl Setting {
     #[expect(clippy::too_many_lines, reason = "a table: one row for each setting, and nothing is decided")]
     pub(super) fn row(self) -> (&'static str, Option<&'static str>, ValueKind, &'static str) {
         const FORMATS: ValueKind = ValueKind::Word(&["text", "json"]);
-        const AGREEMENTS: ValueKind =
-            ValueKind::Word(&[AgreementName::Quorum.as_str(), AgreementName::Priority.as_str()]);
+        const REPLICATION_MODES: ValueKind =
+            ValueKind::Word(&[ReplicationMode::Quorum.as_str(), ReplicationMode::Priority.as_str()]);
         const MS: ValueKind = ValueKind::Number { least: 10, most: 600_000 };
         match self {
             Self::Data => (
                 "data",
                 Some("./kunci-data"),
-                ValueKind::Folder,
+                ValueKind::Directory,
                 "The data directory. One process at a time may use it",
             ),
             Self::Listen => (
@@ -43,10 +43,10 @@ impl Setting {
                 ValueKind::Advertised,
                 "How the other members reach this node, when that isn't the address of --peer",
             ),
-            Self::Doors => (
+            Self::Protocols => (
                 "protocols",
                 Some("http,native"),
-                ValueKind::Doors,
+                ValueKind::Protocols,
                 "The protocols that clients may speak, with commas between them: http, native, and redis, etcd and zookeeper \
                  for their lock clients; without http, the HTTP paths for operating the cluster remain available",
             ),
@@ -72,10 +72,10 @@ impl Setting {
             Self::Tls13Required => {
                 ("tls13_required", Some("false"), ValueKind::Switch, "Refuse clients that offer only TLS 1.2")
             }
-            Self::Agreement => (
+            Self::Replication => (
                 "replication",
-                Some(AgreementName::Quorum.as_str()),
-                AGREEMENTS,
+                Some(ReplicationMode::Quorum.as_str()),
+                REPLICATION_MODES,
                 "The replication mode: quorum, or priority, where the first running node of --peers serves alone and a lock may \
                  get two holders (docs/availability.md). A data directory keeps its mode",
             ),
@@ -207,10 +207,10 @@ impl Setting {
                 ValueKind::Switch,
                 "Record who acquired, released or was denied which lock: docs/audit.md; --audit=false records nothing",
             ),
-            Self::AuditFolder => (
+            Self::AuditDirectory => (
                 "audit_dir",
                 None,
-                ValueKind::Folder,
+                ValueKind::Directory,
                 "The directory of the audit log; without it, the data directory",
             ),
             Self::AuditRenewals => (

@@ -12,10 +12,10 @@ use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 use http_body_util::{BodyExt as _, Limited};
 use kunci_api::{Code, Problem};
-use kunci_compat::DoorResult;
+use kunci_compat::ProtocolResult;
 use kunci_compat::redis::RemoteTime;
 use kunci_process::{Moment, boot_now, now, since_1970, timeout_at};
-use kunci_types::{AgreementName, NodeId};
+use kunci_types::{NodeId, ReplicationMode};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -87,7 +87,7 @@ impl OtherClocks {
 
 impl KeyRoute {
     /// The time since 1970 that the wall clocks of a majority have reached.
-    pub(crate) async fn wall_time(&self) -> DoorResult<Duration> {
+    pub(crate) async fn wall_time(&self) -> ProtocolResult<Duration> {
         let (service, end) = (self.service()?, now() + LEADER_WITHIN);
         let mut others = self.0.clocks.others.lock().await;
         if is_old(others.compared) {
@@ -101,13 +101,13 @@ impl KeyRoute {
         service: &Service,
         others: &mut OtherClocks,
         end: Instant,
-    ) -> DoorResult<()> {
+    ) -> ProtocolResult<()> {
         let (me, members) = (service.cluster_ids().node_id, service.status_of_node().members);
         let ids: Vec<NodeId> = members.iter().map(|member| member.id).filter(|id| *id != me).collect();
         others.tried = Some(boot_now());
         others.readings.retain(|id, _| ids.contains(id));
         others.majority = members.len() / 2 + 1;
-        let needed = if service.agreement() == AgreementName::Quorum { others.majority } else { 1 };
+        let needed = if service.replication() == ReplicationMode::Quorum { others.majority } else { 1 };
         let mut asked: FuturesUnordered<_> =
             ids.into_iter().map(|id| self.read_clock(service, id, end)).collect();
         let mut heard = 1;

@@ -12,7 +12,7 @@ use http::{Method, Uri};
 use http_body_util::{BodyExt as _, Collected, Full, Limited};
 use hyper::body::Incoming;
 use kunci_api::{Code, Problem};
-use kunci_compat::{DoorResult, KeyAnswer};
+use kunci_compat::{KeyAnswer, ProtocolResult};
 use kunci_core::key::{KeyReply, KeyRequest};
 use kunci_types::{NodeId, Revision};
 use tokio::time::Instant;
@@ -28,7 +28,7 @@ pub(super) const ANSWER_BYTES_MAX: usize = 64 << 20;
 
 /// What became of a forwarded request.
 pub(super) enum Forwarded {
-    Answered(DoorResult<KeyAnswer>),
+    Answered(ProtocolResult<KeyAnswer>),
     /// Nothing of it was sent.
     NotSent,
     /// It was sent, and no answer came that can be read.

@@ -8,8 +8,8 @@ use axum::routing::get;
 use futures::future::join_all;
 use http_body_util::BodyExt as _;
 use kunci_replica::Member;
-use kunci_types::AgreementName;
 use kunci_types::NodeId;
+use kunci_types::ReplicationMode;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -59,7 +59,7 @@ impl Leader {
             .route("/wait", get(wait))
             .route("/large", get(async || vec![0_u8; 1 << 20]));
         let link = LeaderLink::new(&limits);
-        let shared = HttpConnections::new(limits, Member::default(), AgreementName::Quorum).0;
+        let shared = HttpConnections::new(limits, Member::default(), ReplicationMode::Quorum).0;
         let made = AtomicUsize::new(0);
         Self { shared, routes, link, made, is_cut: Arc::default(), open }
     }

@@ -2,7 +2,7 @@
 
 use crate::metrics::row::{Row, Section, Unit, label};
 use kunci_replica::{MemberStatus, NodeRole, NodeStatus, PendingChange};
-use kunci_types::AgreementName;
+use kunci_types::ReplicationMode;
 
 pub(super) const SECTION: Section = Section { title: "Leadership", rows: ROWS, below: "" };
 
@@ -17,8 +17,8 @@ const ROWS: &[Row] = &[
         &[label("agreement", "`quorum`, `priority`")],
         "1 for the replication mode in this node's settings, 0 for the other. `priority` is best effort.",
         |from, out| {
-            for agreement in AgreementName::ALL {
-                out.under(&[("agreement", agreement.as_str())], (from.agreement == agreement).into());
+            for replication in ReplicationMode::ALL {
+                out.under(&[("agreement", replication.as_str())], (from.replication == replication).into());
             }
         },
     ),

@@ -6,7 +6,7 @@ use kunci_api::{Code, Problem};
 use kunci_compat::zookeeper::WatchNeed;
 use kunci_core::access::AccessNeed;
 use kunci_core::key::tree::{ReadOf, TreeAction, TreeCall, TreeRequest, ZnodeMode, ZnodeWrite, is_reserved};
-use kunci_types::{AccessRight, AgreementName, ResourceName, ResourceScope};
+use kunci_types::{AccessRight, ReplicationMode, ResourceName, ResourceScope};
 
 impl Service {
     /// Admits a request for all znodes that it names.
@@ -16,7 +16,7 @@ impl Service {
         kind: CallKind,
         request: &TreeRequest,
     ) -> Result<AdmittedCall, Box<Refused>> {
-        if self.replica.agreement() == AgreementName::Priority {
+        if self.replica.replication() == ReplicationMode::Priority {
             let detail = "a priority cluster serves no ZooKeeper clients, since the trees of two leaders can't be merged";
             return Err(self.refuse(Problem::new(Code::Invalid, detail)));
         }

@@ -10,7 +10,7 @@ use kunci_core::DecodeError;
 use kunci_core::cell::{
     Candidate, CellCommand, CellRecord, CellReport, Federation, LEVEL_OF_CELLS, Placements,
 };
-use kunci_types::{AgreementName, Quoted, ResourceScope, Revision};
+use kunci_types::{Quoted, ReplicationMode, ResourceScope, Revision};
 use std::sync::Arc;
 
 const NAME_BYTES_MAX: usize = 32;
@@ -71,7 +71,7 @@ impl Service {
         let mut admitted = self.admit(from, CallKind::ChangeMembers, ResourceScope::everything()).await?;
         self.admit_also(&mut admitted, CallKind::ChangeAccess, ResourceScope::everything()).await?;
         let level = self.local_feature_level();
-        let problem = if self.agreement() == AgreementName::Priority {
+        let problem = if self.replication() == ReplicationMode::Priority {
             Problem::new(Code::NotEnabled, "a priority cluster can't be a cell: expected a quorum cluster")
         } else if level < LEVEL_OF_CELLS {
             let fix = "upgrade all nodes, and run `kunci cluster raise-level`";

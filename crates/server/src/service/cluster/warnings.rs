@@ -1,7 +1,7 @@
 //! The warnings for operators in the cluster's status, for each replication mode.
 
 use kunci_replica::{BLOCKS_A_DAY_MAX, MemberStatus, NodeRole, NodeStatus, PendingChange};
-use kunci_types::AgreementName;
+use kunci_types::ReplicationMode;
 use std::collections::BTreeMap;
 
 /// With fewer voters than this, the loss of one is the loss of the quorum.
@@ -16,9 +16,9 @@ pub(super) fn warnings(status: &NodeStatus) -> Vec<String> {
     for member in status.members.iter().filter(|member| !member.healthy) {
         warnings.push(format!("node {} isn't heard of, or its disk doesn't answer", member.id));
     }
-    warnings.extend(match status.agreement {
-        AgreementName::Quorum => of_quorum(status),
-        AgreementName::Priority => of_priority(status),
+    warnings.extend(match status.replication {
+        ReplicationMode::Quorum => of_quorum(status),
+        ReplicationMode::Priority => of_priority(status),
     });
     warnings.extend(differing(&status.members));
     warnings.extend(unfinished_upgrade(status));
@@ -162,7 +162,7 @@ mod tests {
 
     fn status(members: Vec<MemberStatus>) -> NodeStatus {
         NodeStatus {
-            agreement: AgreementName::Quorum,
+            replication: ReplicationMode::Quorum,
             blocks_today: 0,
             node_id: NodeId::new(1),
             cluster_id: ClusterId::random().unwrap(),
@@ -259,7 +259,7 @@ mod tests {
     #[test]
     fn a_priority_cluster_gets_no_advice_about_a_quorum() {
         let of = |members, blocks_today| {
-            warnings(&NodeStatus { agreement: AgreementName::Priority, blocks_today, ..status(members) })
+            warnings(&NodeStatus { replication: ReplicationMode::Priority, blocks_today, ..status(members) })
         };
         let mut two = three();
         two.truncate(2);

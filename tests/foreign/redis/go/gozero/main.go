@@ -17,7 +17,7 @@ var opened atomic.Int32
 func redisLock(key string, ttl time.Duration) *redis.RedisLock {
 	// go-zero keeps one pool for each spelling of an address, so zeros before the port give a lock its own connections.
 	address := os.Getenv("FOREIGN_HOST") + ":" + strings.Repeat("0", int(opened.Add(1))) + os.Getenv("FOREIGN_PORT")
-	lock := redis.NewRedisLock(Get(redis.NewRedis(redis.RedisConf{Host: address, Type: redis.NodeType, PingTimeout: Patience})), key)
+	lock := redis.NewRedisLock(Get(redis.NewRedis(redis.RedisConf{Host: address, Type: redis.NodeType, PingTimeout: Timeout})), key)
 	lock.SetExpire(int(ttl.Seconds()))
 	return lock
 }

@@ -18,8 +18,8 @@ const (
 	// Short is a TTL that is renewed every Period.
 	Short  = 3 * time.Second
 	Period = time.Second
-	// Patience is how long a test waits for what must happen.
-	Patience = 20 * time.Second
+	// Timeout is how long a test waits for what must happen.
+	Timeout = 20 * time.Second
 )
 
 // Address is the server under test.
@@ -73,7 +73,7 @@ func Done(did bool, err error) {
 
 // Until waits for a condition.
 func Until(what string, holds func() bool) {
-	for end := time.Now().Add(Patience); !holds(); time.Sleep(20 * time.Millisecond) {
+	for end := time.Now().Add(Timeout); !holds(); time.Sleep(20 * time.Millisecond) {
 		Expect(time.Now().Before(end), what+": not in time")
 	}
 }
@@ -93,12 +93,12 @@ func Start(body func()) <-chan error {
 	return ended
 }
 
-func finish(ended <-chan error, patience time.Duration) error {
+func finish(ended <-chan error, time_limit time.Duration) error {
 	select {
 	case err := <-ended:
 		return err
-	case <-time.After(patience):
-		return errors.New("no end within " + patience.String())
+	case <-time.After(time_limit):
+		return errors.New("no end within " + time_limit.String())
 	}
 }
 
@@ -138,7 +138,7 @@ func Checks(open func(key string, ttl time.Duration) Lock) Tests {
 			case <-time.After(time.Second):
 			}
 			holder.Unlock()
-			Must(finish(waiter, Patience))
+			Must(finish(waiter, Timeout))
 			rival.Unlock()
 		},
 		"it is kept for three renewals beyond its TTL": func(key string) {
@@ -176,7 +176,7 @@ func Run(prefix string, groups ...Tests) {
 		for name, test := range tests {
 			running.Go(func() {
 				outcome := map[string]string{"test": name, "outcome": "passed", "detail": ""}
-				if err := finish(Start(func() { test(prefix + rand.Text()) }), 2*Patience); err != nil {
+				if err := finish(Start(func() { test(prefix + rand.Text()) }), 2*Timeout); err != nil {
 					status.Store(1)
 					outcome["outcome"], outcome["detail"] = "failed", err.Error()
 				}

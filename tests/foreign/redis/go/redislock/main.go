@@ -19,7 +19,7 @@ func client() *redislock.Client {
 	return redislock.New(redis.NewClient(&redis.Options{Addr: Address}))
 }
 
-func patient() *redislock.Options {
+func retrying() *redislock.Options {
 	return &redislock.Options{RetryStrategy: redislock.LinearBackoff(50 * time.Millisecond)}
 }
 
@@ -37,7 +37,7 @@ func open(key string, ttl time.Duration) Lock {
 			held, err = locks.Obtain(ctx, key, ttl, nil)
 			return !isRefused(held, err)
 		},
-		Wait:   func() { held = Get(locks.Obtain(ctx, key, ttl, patient())) },
+		Wait:   func() { held = Get(locks.Obtain(ctx, key, ttl, retrying())) },
 		Renew:  func() { Must(held.Refresh(ctx, ttl, nil)) },
 		Unlock: func() { Must(held.Release(ctx)) },
 	}
@@ -45,12 +45,12 @@ func open(key string, ttl time.Duration) Lock {
 
 func lost(key string) {
 	first := Get(client().Obtain(ctx, key, time.Second, nil))
-	second := Get(client().Obtain(ctx, key, Long, patient()))
+	second := Get(client().Obtain(ctx, key, Long, retrying()))
 	Expect(first.Refresh(ctx, Long, nil) != nil, "who lost the lock could refresh it")
 	Expect(errors.Is(first.Release(ctx), redislock.ErrLockNotHeld), "who lost the lock could release it")
 	Expect(Get(first.TTL(ctx)) == 0, "a lost lock has time left")
 	left := Get(second.TTL(ctx))
-	Expect(left > Long-Patience && left <= Long, fmt.Sprint(left, " are left"))
+	Expect(left > Long-Timeout && left <= Long, fmt.Sprint(left, " are left"))
 	Must(second.Release(ctx))
 }
 

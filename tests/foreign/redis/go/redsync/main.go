@@ -26,8 +26,8 @@ func mutex(name string, options ...redsync.Option) *redsync.Mutex {
 	for _, address := range addresses {
 		servers = append(servers, goredis.NewPool(redis.NewClient(&redis.Options{Addr: address})))
 	}
-	patient := []redsync.Option{redsync.WithExpiry(Long), redsync.WithTimeoutFactor(0.5), redsync.WithTries(200)}
-	return redsync.New(servers...).NewMutex(name, append(patient, options...)...)
+	retrying := []redsync.Option{redsync.WithExpiry(Long), redsync.WithTimeoutFactor(0.5), redsync.WithTries(200)}
+	return redsync.New(servers...).NewMutex(name, append(retrying, options...)...)
 }
 
 func isTaken(err error) bool {

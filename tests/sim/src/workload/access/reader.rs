@@ -25,8 +25,8 @@ pub(super) async fn work(sender: Sender, finish: Finish) {
         let path = format!("/events?prefix={}", prefix.replace('/', "%2F"));
         let on_event = |event: &Value| record(&sender, began_us, &prefix, event);
         let from = CallFrom { host: &sender.host, token: Some(token.reveal()) };
-        let patience = Duration::from_millis(random.between(2_000, 15_000));
-        drop(timeout(patience, http::events(from, &address, &path, on_event)).await);
+        let time_limit = Duration::from_millis(random.between(2_000, 15_000));
+        drop(timeout(time_limit, http::events(from, &address, &path, on_event)).await);
         sleep(Duration::from_millis(random.between(50, 500))).await;
     }
 }

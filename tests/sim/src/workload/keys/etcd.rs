@@ -200,12 +200,12 @@ impl EtcdCalls {
         self.ask::<wire::HeaderResponse>("/v3lockpb.Lock/Unlock", &request).await.map(drop)
     }
 
-    /// Watches from a revision, or from now on for 0, until `changed` breaks or `patience` is over. `changed` gets the revision
+    /// Watches from a revision, or from now on for 0, until `changed` breaks or `time_limit` is over. `changed` gets the revision
     /// of each change, and the key after it.
     pub(super) async fn watch(
         &self,
         (names, from): (&NameSet, u64),
-        patience: Duration,
+        time_limit: Duration,
         mut changed: impl FnMut(u64, Option<&SeenKey>) -> ControlFlow<()>,
     ) -> EtcdResult<()> {
         const PATH: &str = "/etcdserverpb.Watch/Watch";
@@ -232,7 +232,7 @@ impl EtcdCalls {
                 }
             }
         };
-        let Ok(ended) = kunci_process::timeout(patience, watching).await else {
+        let Ok(ended) = kunci_process::timeout(time_limit, watching).await else {
             if let Some(number) = number {
                 self.link.record().watches[number].open_us.end = self.link.now_us();
             }

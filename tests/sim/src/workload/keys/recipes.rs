@@ -9,9 +9,9 @@ use std::ops::ControlFlow;
 use std::time::Duration;
 
 /// How long a client waits in the queue.
-const PATIENCE: Duration = Duration::from_secs(5);
+const TIMEOUT: Duration = Duration::from_secs(5);
 /// How long it waits for a name that a delay, a closure or a waiter blocks. A longer silence would count as a lost answer.
-const ONE_KEY_PATIENCE: Duration = Duration::from_secs(2);
+const ONE_KEY_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// How the work of a session ends.
 enum SessionEnd {
@@ -82,8 +82,8 @@ impl SessionJobs<'_> {
             self.client.next_beat().await;
             let (asked_us, recipe) = (self.client.link.now_us(), self.client.random.below(4));
             let taken = match recipe {
-                0 => within_patience(self.ask_the_service(asked_us)).await?,
-                1 => within_patience(self.queue_up(asked_us)).await?,
+                0 => within_timeout(self.ask_the_service(asked_us)).await?,
+                1 => within_timeout(self.queue_up(asked_us)).await?,
                 _ => match self.take_one_key(asked_us).await? {
                     Some(taken) => taken,
                     None => continue,
@@ -128,7 +128,7 @@ impl SessionJobs<'_> {
             // The node keeps the session alive while the call waits, but the answer promises no time.
             let (link, life) = (&self.client.link, LifeOf::Session(self.session.id));
             link.record().extending(&life, self.session.ttl_ms, asked_us);
-            let answer = kunci_process::timeout(ONE_KEY_PATIENCE, creating)
+            let answer = kunci_process::timeout(ONE_KEY_TIMEOUT, creating)
                 .await
                 .unwrap_or(Err(EtcdFailure::Unknown))?;
             link.record().extended(&life, 0..link.now_us(), Some(0));
@@ -158,7 +158,7 @@ impl SessionJobs<'_> {
             let until_gone = |_, after: Option<&SeenKey>| {
                 after.map_or(ControlFlow::Break(()), |_| ControlFlow::Continue(()))
             };
-            self.calls.watch((&NameSet::One(ahead.name), revision), PATIENCE, until_gone).await?;
+            self.calls.watch((&NameSet::One(ahead.name), revision), TIMEOUT, until_gone).await?;
         }
         let (mine, _) = self.calls.range(&NameSet::One(key.name.clone()), RangePick::All).await?;
         if mine.is_empty() {
@@ -180,6 +180,6 @@ impl SessionJobs<'_> {
     }
 }
 
-async fn within_patience<T>(waiting: impl Future<Output = EtcdResult<T>>) -> EtcdResult<T> {
-    kunci_process::timeout(PATIENCE, waiting).await.unwrap_or(Err(EtcdFailure::Unknown))
+async fn within_timeout<T>(waiting: impl Future<Output = EtcdResult<T>>) -> EtcdResult<T> {
+    kunci_process::timeout(TIMEOUT, waiting).await.unwrap_or(Err(EtcdFailure::Unknown))
 }

@@ -22,8 +22,8 @@ pub(super) async fn work(mut client: KeyClient) {
         let mut from = read.map_or(0, |(_, revision)| revision + 1);
         for _ in 0..client.random.between(1, 2) {
             calls.channel.turn();
-            let patience = Duration::from_millis(client.random.between(500, 6_000));
-            let watching = calls.watch((&names, from), patience, |revision, _| {
+            let time_limit = Duration::from_millis(client.random.between(500, 6_000));
+            let watching = calls.watch((&names, from), time_limit, |revision, _| {
                 from = revision + 1;
                 ControlFlow::Continue(())
             });

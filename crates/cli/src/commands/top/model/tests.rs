@@ -19,7 +19,7 @@ pub(in crate::commands::top) fn said_by(id: u64, leader: u64) -> Cluster {
     };
     Cluster {
         id: Some("c1".to_owned()),
-        agreement: "quorum".to_owned(),
+        replication: "quorum".to_owned(),
         node_id: Some(id),
         leader: Some(leader).filter(|leader| *leader > 0),
         members: (1..=3).map(member).collect(),

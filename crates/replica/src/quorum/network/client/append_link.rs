@@ -131,10 +131,10 @@ impl AppendLink {
     ///
     /// # Errors
     /// The connection is dropped then.
-    pub(super) async fn send(&mut self, request: &Request, patience: Duration) -> Result<(), Broken> {
+    pub(super) async fn send(&mut self, request: &Request, rpc_timeout: Duration) -> Result<(), Broken> {
         let round = self.confirmations.round(RaftTerm::new(request.vote.leader_id.term));
         let up = self.connected().await?;
-        let sent = up.send(request, round, patience).await;
+        let sent = up.send(request, round, rpc_timeout).await;
         if sent.is_err() {
             self.drop_connection();
         }
@@ -206,11 +206,16 @@ impl OpenLink {
     }
 
     /// Answers aren't read during the write. The other end buffers as many as can be outstanding, so this can't deadlock.
-    async fn send(&mut self, request: &Request, round: ProofRound, patience: Duration) -> Result<(), Broken> {
+    async fn send(
+        &mut self,
+        request: &Request,
+        round: ProofRound,
+        rpc_timeout: Duration,
+    ) -> Result<(), Broken> {
         let number = self.next_number;
         let frame = Frame::holding(APPEND, &(number, request))?;
         let bytes = frame.body.len();
-        let within = allowed(self.owed_bytes + bytes, patience);
+        let within = allowed(self.owed_bytes + bytes, rpc_timeout);
         self.is_writing = true;
         timeout(within, self.writer.send(&frame)).await.map_err(|_| Broken::Silent(within))??;
         self.is_writing = false;
@@ -258,8 +263,8 @@ fn malformed(what: String) -> Broken {
     io::Error::new(io::ErrorKind::InvalidData, what).into()
 }
 
-/// How long the other end may be silent while `bytes` are in flight. `patience` is the library's limit, usually one heartbeat
+/// How long the other end may be silent while `bytes` are in flight. `rpc_timeout` is the library's limit, usually one heartbeat
 /// interval. That is shorter than a slow sync, so it is used only if it exceeds `SILENT_MAX`.
-fn allowed(bytes: usize, patience: Duration) -> Duration {
-    SILENT_MAX.max(patience) + Duration::from_millis((bytes / SLOW_BYTES_PER_MILLI) as u64)
+fn allowed(bytes: usize, rpc_timeout: Duration) -> Duration {
+    SILENT_MAX.max(rpc_timeout) + Duration::from_millis((bytes / SLOW_BYTES_PER_MILLI) as u64)
 }

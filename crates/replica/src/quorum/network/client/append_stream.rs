@@ -14,12 +14,12 @@ use openraft::raft::{AppendEntriesRequest, StreamAppendResult};
 use std::time::Duration;
 
 /// Sends the requests of `input` and gives their answers.
-pub(super) fn run<S>(link: &mut AppendLink, input: S, patience: Duration) -> BoxStream<'_, Appended>
+pub(super) fn run<S>(link: &mut AppendLink, input: S, rpc_timeout: Duration) -> BoxStream<'_, Appended>
 where
     S: Stream<Item = AppendEntriesRequest<TypeConfig>> + Send + Unpin + 'static,
 {
     link.tidy();
-    let run = AppendRun { link, input: Some(input), patience, waiting: 0, again: None };
+    let run = AppendRun { link, input: Some(input), rpc_timeout, waiting: 0, again: None };
     stream::unfold(Some(run), |run| async move {
         let mut run = run?;
         let answer = run.next().await?;
@@ -34,7 +34,7 @@ struct AppendRun<'l, S> {
     link: &'l mut AppendLink,
     /// `None` when all requests were taken.
     input: Option<S>,
-    patience: Duration,
+    rpc_timeout: Duration,
     /// How many requests of this stream await their answer. The connection may have more answers outstanding: those for dropped
     /// streams come first.
     waiting: usize,
@@ -100,7 +100,7 @@ where
 
     async fn request(&mut self, request: AppendEntriesRequest<TypeConfig>) -> Result<(), Broken> {
         let (is_first, is_kept) = (self.waiting == 0, self.link.is_up());
-        let sent = self.link.send(&request, self.patience).await;
+        let sent = self.link.send(&request, self.rpc_timeout).await;
         self.again = (is_first && is_kept).then_some(request);
         match sent {
             Ok(()) => {
@@ -120,7 +120,7 @@ where
     async fn try_again(&mut self, broken: Broken) -> Result<(), Broken> {
         let may_help = matches!(broken, Broken::Io(_) | Broken::Closed);
         let Some(request) = self.again.take().filter(|_| may_help) else { return Err(broken) };
-        self.link.send(&request, self.patience).await?;
+        self.link.send(&request, self.rpc_timeout).await?;
         self.waiting = 1;
         Ok(())
     }

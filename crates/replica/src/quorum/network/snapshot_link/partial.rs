@@ -35,7 +35,7 @@ pub(super) struct PartialFile {
     from: NodeId,
     offer: SnapshotOffer,
     files: Arc<dyn Files>,
-    folder: PathBuf,
+    directory: PathBuf,
     receiver: SnapshotReceiver,
 }
 
@@ -80,9 +80,9 @@ impl PartialSnapshot {
         let (store, reserve_bytes) = (store.clone(), self.slot.reserve_bytes);
         let files = Arc::clone(store.files());
         work(&Arc::clone(&files), async move {
-            let folder = store.folder().to_owned();
-            check_room(&*files, &folder, offer.bytes, reserve_bytes)?;
-            Ok(PartialFile { from, offer, files, folder, receiver: store.receive()? })
+            let directory = store.directory().to_owned();
+            check_room(&*files, &directory, offer.bytes, reserve_bytes)?;
+            Ok(PartialFile { from, offer, files, directory, receiver: store.receive()? })
         })
         .await
     }
@@ -100,7 +100,7 @@ impl PartialSnapshot {
         let reserve_bytes = self.slot.reserve_bytes;
         work(&Arc::clone(&half.files), async move {
             // Others write to this disk too.
-            check_room(&*half.files, &half.folder, bytes.len() as u64, reserve_bytes)?;
+            check_room(&*half.files, &half.directory, bytes.len() as u64, reserve_bytes)?;
             half.receiver.take(offset, &bytes)?;
             Ok(half)
         })
@@ -149,14 +149,14 @@ impl PartialFile {
     }
 }
 
-fn check_room(files: &dyn Files, folder: &Path, bytes: u64, reserve_bytes: u64) -> io::Result<()> {
-    let free = files.free_bytes(folder)?;
+fn check_room(files: &dyn Files, directory: &Path, bytes: u64, reserve_bytes: u64) -> io::Result<()> {
+    let free = files.free_bytes(directory)?;
     if free >= bytes.saturating_add(reserve_bytes) {
         return Ok(());
     }
     let text = format!(
         "the disk of {} has {} MiB free, expected {} MiB for the snapshot beside a reserve of {} MiB; make room there",
-        folder.display(),
+        directory.display(),
         free >> 20,
         bytes >> 20,
         reserve_bytes >> 20
@@ -174,10 +174,10 @@ mod tests {
     /// The partial file from a leader that never comes back must not take up disk space for ever.
     #[tokio::test(start_paused = true)]
     async fn what_was_received_is_kept_for_a_minute_and_not_longer() {
-        let folder = tempfile::tempdir().unwrap();
+        let directory = tempfile::tempdir().unwrap();
         let cluster_id = "00112233445566778899aabbccddeeff".parse().unwrap();
-        let store = SnapshotStore::open(folder.path(), cluster_id, None).await.unwrap();
-        let files = || std::fs::read_dir(folder.path()).unwrap().count();
+        let store = SnapshotStore::open(directory.path(), cluster_id, None).await.unwrap();
+        let files = || std::fs::read_dir(directory.path()).unwrap().count();
         let vote = Vote { leader_id: LeaderId { term: 1, voted_for: NodeId::new(2) }, committed: true };
         let offer = SnapshotOffer { vote, meta: SnapshotMeta::default(), bytes: 10 };
 

@@ -40,7 +40,7 @@ pub(super) struct Node {
     pub(super) peer_requests: PeerRequests,
     /// How many connections came in, by node and purpose.
     pub(super) came_in: Arc<Mutex<BTreeMap<(u64, Purpose), usize>>>,
-    pub(super) folder: tempfile::TempDir,
+    pub(super) directory: tempfile::TempDir,
     serving: JoinHandle<()>,
     _endpoint: EndpointGuard,
 }
@@ -62,12 +62,13 @@ impl Node {
         election_ms: u64,
         half_received: PartialSnapshot,
     ) -> Self {
-        let folder = tempfile::tempdir().unwrap();
-        let (log_folder, snapshot_folder) = (folder.path().join("log"), folder.path().join("snapshots"));
-        std::fs::create_dir(&log_folder).unwrap();
-        std::fs::create_dir(&snapshot_folder).unwrap();
-        let (log, _) = LogStore::open(&log_folder, &LogOptions::default()).await.unwrap();
-        let snapshots = SnapshotStore::open(&snapshot_folder, me(id).cluster_id, None).await.unwrap();
+        let directory = tempfile::tempdir().unwrap();
+        let (log_directory, snapshot_directory) =
+            (directory.path().join("log"), directory.path().join("snapshots"));
+        std::fs::create_dir(&log_directory).unwrap();
+        std::fs::create_dir(&snapshot_directory).unwrap();
+        let (log, _) = LogStore::open(&log_directory, &LogOptions::default()).await.unwrap();
+        let snapshots = SnapshotStore::open(&snapshot_directory, me(id).cluster_id, None).await.unwrap();
         let state_machine = StateMachine::open(snapshots.clone()).unwrap();
         let machine = state_machine.machine();
         let endpoint = net.endpoint(id.get());
@@ -90,7 +91,7 @@ impl Node {
         let guard = endpoint.open(me(id), dialer.roster().clone(), member(id.get()), incoming);
         let came_in = Arc::default();
         let serving = tokio::spawn(serve_all(host.clone(), taken, Arc::clone(&came_in)));
-        Self { id, raft, machine, host, peer_requests, came_in, folder, serving, _endpoint: guard }
+        Self { id, raft, machine, host, peer_requests, came_in, directory, serving, _endpoint: guard }
     }
 
     /// Its process ends: nothing of it goes on, and its address refuses each other member after `accepts` more connections.

@@ -147,24 +147,24 @@ async fn a_question_whose_time_is_over_takes_its_connection_out_of_use_but_harms
     let mut fixture = fixture();
     let answering = async {
         let mut old = accept(&mut fixture.taken).await;
-        let (patient, _) = question(&mut old).await;
+        let (long_wait, _) = question(&mut old).await;
         question(&mut old).await;
         let mut fresh = accept(&mut fixture.taken).await;
         let (third, _) = question(&mut fresh).await;
         say(&mut fresh, REPORT, third, &reports(NodeId::new(3))).await;
-        say(&mut old, REPORT, patient, &reports(NodeId::new(1))).await;
+        say(&mut old, REPORT, long_wait, &reports(NodeId::new(1))).await;
         // The old connection is closed once no request waits on it.
         assert!(old.reader.read(1 << 20).await.unwrap_or(None).is_none());
         fresh
     };
-    let patient = report(&fixture.peer_requests, 1_000);
+    let long_wait = report(&fixture.peer_requests, 1_000);
     let others = async {
         sleep(Duration::from_millis(10)).await;
         assert!(matches!(report(&fixture.peer_requests, 100).await, Err(PeerRequestError::Slow { .. })));
         report(&fixture.peer_requests, 100).await
     };
-    let (patient, third, _) = tokio::join!(patient, others, answering);
-    assert_eq!((patient.unwrap(), third.unwrap()), (reports(NodeId::new(1)), reports(NodeId::new(3))));
+    let (long_wait, third, _) = tokio::join!(long_wait, others, answering);
+    assert_eq!((long_wait.unwrap(), third.unwrap()), (reports(NodeId::new(1)), reports(NodeId::new(3))));
 }
 
 #[tokio::test(start_paused = true)]

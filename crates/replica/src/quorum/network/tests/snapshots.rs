@@ -178,7 +178,7 @@ async fn a_snapshot_that_would_fill_the_disk_is_refused_with_words_and_stops_nob
 
 /// Whether the node has no partly received file.
 fn is_tidy(node: &Node) -> bool {
-    let files = std::fs::read_dir(node.folder.path().join("snapshots")).unwrap();
+    let files = std::fs::read_dir(node.directory.path().join("snapshots")).unwrap();
     files.map(|file| file.unwrap().file_name().into_string().unwrap()).all(|name| !name.ends_with(".tmp"))
 }
 

@@ -8,7 +8,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
 
-const PATIENCE_MS: u64 = 20_000;
+const ELECTION_TIMEOUT_MS: u64 = 20_000;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_leader_whose_process_has_ended_is_followed_by_another_at_once() {
@@ -21,7 +21,7 @@ async fn a_leader_whose_address_closes_late_is_followed_without_a_timeout() {
 }
 
 async fn is_followed_at_once(accepts: usize) {
-    let mut cluster = Cluster::start_with(PATIENCE_MS).await;
+    let mut cluster = Cluster::start_with(ELECTION_TIMEOUT_MS).await;
     let leader = cluster.leader().await.id;
     let index = cluster.leader().await.write(Vec::new()).await;
     cluster.all_applied(LogIndex::new(index)).await;
@@ -30,7 +30,7 @@ async fn is_followed_at_once(accepts: usize) {
     ended.end(&cluster.net, accepts).await;
 
     let others: Vec<NodeId> = cluster.nodes.iter().map(|node| node.id).collect();
-    let next = timeout(Duration::from_millis(PATIENCE_MS / 2), cluster.leader_among(&others)).await;
+    let next = timeout(Duration::from_millis(ELECTION_TIMEOUT_MS / 2), cluster.leader_among(&others)).await;
     let next = next.expect("they waited for an election timeout");
     // The second stands too if the first needs more than 60 ms.
     assert_latency!((next.id, next.term()) == (others[0], term + 1), "not the first in turn, or not at once");
@@ -40,7 +40,7 @@ async fn is_followed_at_once(accepts: usize) {
 /// A broken connection doesn't prove that the leader has ended: a leader that accepts a new connection is alive.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_leader_that_loses_its_connections_goes_on_leading() {
-    let cluster = Cluster::start_with(PATIENCE_MS).await;
+    let cluster = Cluster::start_with(ELECTION_TIMEOUT_MS).await;
     let leader = cluster.leader().await;
     let term = leader.term();
     for _ in 0..3 {
@@ -60,7 +60,7 @@ async fn a_leader_that_loses_its_connections_goes_on_leading() {
 /// refuse their votes.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_member_that_alone_takes_the_leader_for_gone_deposes_nobody() {
-    let cluster = Cluster::start_with(PATIENCE_MS).await;
+    let cluster = Cluster::start_with(ELECTION_TIMEOUT_MS).await;
     let leader = cluster.leader().await;
     let [mistaken, other] = cluster.others(leader);
     let index = leader.write(Vec::new()).await;

@@ -7,14 +7,14 @@ use axum::routing::post;
 use futures::future::join_all;
 use kunci_core::key::KeyReply;
 use kunci_replica::{CallsFrom, Member};
-use kunci_types::{AgreementName, SessionId};
+use kunci_types::{ReplicationMode, SessionId};
 use std::time::Duration;
 
 const LEADER: NodeId = NodeId::new(1);
 
 /// A follower whose link leads to these routes.
 async fn follower_of(routes: Router) -> HttpConnections {
-    let new = || HttpConnections::new(HttpLimits::default(), Member::default(), AgreementName::Quorum).0;
+    let new = || HttpConnections::new(HttpLimits::default(), Member::default(), ReplicationMode::Quorum).0;
     let (follower, (here, there)) = (new(), tokio::io::duplex(64 << 10));
     tokio::spawn(calls::serve(
         CallsFrom { node_id: Some(NodeId::new(2)), stream: Box::new(there) },

@@ -1,0 +1,52 @@
+//! Creates a data directory that has a state before its node starts, for a restore.
+//!
+//! The identity is written last. A node refuses a directory with data and no identity, so it never mistakes a half-finished
+//! restore for an empty cluster.
+
+use super::durable::{make_directory, settle_names};
+use super::lock::DirectoryLock;
+use super::{DataDirectory, DirectoryError, Identity, Stores, doing, private};
+use crate::storage::log_store::{LogOptions, LogStore};
+use crate::storage::snapshot_store::SnapshotStore;
+use kunci_process::files::{self, Files};
+use std::path::Path;
+use std::sync::Arc;
+
+/// A new file system has this directory, and a data directory is often a volume of its own.
+const OF_FILE_SYSTEM: &str = "lost+found";
+
+impl DataDirectory {
+    /// Makes the directory at `path`, which must be empty or missing, and lets `fill` write its log and its snapshot.
+    pub(crate) async fn make_filled(
+        path: &Path,
+        identity: Identity,
+        fill: impl AsyncFnOnce(Stores) -> Result<(), DirectoryError>,
+    ) -> Result<(), DirectoryError> {
+        let disk = files::current();
+        let files = &*disk;
+        make_directory(files, path)?;
+        check_is_empty(files, path, &[OF_FILE_SYSTEM])?;
+        let lock = DirectoryLock::take(files, path)?;
+        // Check again: another process may have filled the directory before the lock was taken.
+        check_is_empty(files, path, &[OF_FILE_SYSTEM, "lock"])?;
+        private::close(files, path);
+        let directory = Self { files: Arc::clone(&disk), path: path.to_owned(), identity, _lock: lock };
+        let (log_directory, snapshots_directory) =
+            (directory.log_directory(), directory.snapshots_directory());
+        make_directory(files, &log_directory)?;
+        make_directory(files, &snapshots_directory)?;
+        settle_names(files, path).await?;
+        let (log, _) = LogStore::open(&log_directory, &LogOptions::default()).await?;
+        let snapshots = SnapshotStore::open(&snapshots_directory, identity.cluster_id, None).await?;
+        fill(Stores { log, snapshots }).await?;
+        identity.write(files, path).await
+    }
+}
+
+fn check_is_empty(files: &dyn Files, directory: &Path, but: &[&str]) -> Result<(), DirectoryError> {
+    let all = files.list(directory).map_err(doing("list directory", directory))?;
+    match all.into_iter().filter(|path| !but.iter().any(|name| path.ends_with(name))).min() {
+        Some(found) => Err(DirectoryError::NotEmpty { directory: directory.to_owned(), found }),
+        None => Ok(()),
+    }
+}

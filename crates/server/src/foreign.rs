@@ -1,0 +1,14 @@
+//! Connects the protocols of `kunci_compat` to a node.
+
+mod keys;
+mod scan;
+mod sentinel;
+mod servers;
+mod stream;
+#[cfg(test)]
+mod tests;
+mod tree_events;
+mod watch;
+mod watchers;
+
+pub(crate) use servers::ForeignServers;

@@ -1,0 +1,236 @@
+//! Implements the node's traits for the protocols of other systems: it sends their requests to the leader, and counts them in the
+//! metrics.
+
+use super::watchers::KeyWatchers;
+use super::{scan, watch};
+use crate::http::KeyRoute;
+use crate::metrics::{ProtocolMeasures, RequestOperation, RequestOutcome};
+use crate::service::{CallSource, KeyIntent, Service};
+use futures::future::BoxFuture;
+use futures::stream::{BoxStream, unfold};
+use kunci_compat::redis::RedisNode;
+use kunci_compat::zookeeper::{ReadRights, ServingNode, ZooKeeperNode};
+use kunci_compat::{
+    ClusterFacts, ClusterIds, KeyAnswer, KeyWatch, Keys, ProtocolClient, ProtocolNode, ProtocolResult,
+};
+use kunci_core::access::AccessNeed;
+use kunci_core::key::tree::{CallResult, ChildListing, LEVEL_OF_TREE, TreeReply};
+use kunci_core::key::{KeyOperation, KeyRange, KeyReply, KeyRequest, KeySelection, KeyView, Transaction};
+use kunci_replica::Lead;
+use kunci_types::{Owner, ReplicationMode, ResourceName, Revision, Ttl};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::Semaphore;
+
+/// The node's side of one protocol.
+#[derive(Clone)]
+pub(super) struct RoutedNode {
+    route: KeyRoute,
+    watchers: Arc<KeyWatchers>,
+    measures: Arc<ProtocolMeasures>,
+    /// One scan runs at a time, so that many together take no more of the processor than one.
+    scans: Arc<Semaphore>,
+}
+
+/// One client's access to the keys.
+struct ClientKeys {
+    node: RoutedNode,
+    source: CallSource,
+}
+
+impl RoutedNode {
+    pub(super) fn new(
+        route: KeyRoute,
+        watchers: Arc<KeyWatchers>,
+        measures: Arc<ProtocolMeasures>,
+    ) -> Arc<Self> {
+        Arc::new(Self { route, watchers, measures, scans: Arc::new(Semaphore::new(1)) })
+    }
+}
+
+impl ProtocolNode for RoutedNode {
+    fn keys_for(&self, client: &ProtocolClient, access_token: Option<&str>) -> Arc<dyn Keys> {
+        let credentials = self.route.proof().credentials(access_token, &client.identities);
+        Arc::new(ClientKeys {
+            node: self.clone(),
+            source: CallSource { address: client.address, credentials },
+        })
+    }
+
+    fn feature_level(&self) -> u32 {
+        self.route.service().map_or(0, Service::local_feature_level)
+    }
+
+    fn is_best_effort(&self) -> bool {
+        self.route.service().is_ok_and(|service| service.replication() == ReplicationMode::Priority)
+    }
+
+    fn leaderless(&self) -> BoxFuture<'_, ()> {
+        Box::pin(self.route.leaderless())
+    }
+}
+
+impl RedisNode for RoutedNode {
+    fn wall_time(&self) -> BoxFuture<'_, ProtocolResult<Duration>> {
+        Box::pin(self.route.wall_time())
+    }
+}
+
+impl ZooKeeperNode for RoutedNode {
+    fn session_timeout(&self, wanted: Ttl) -> Option<Ttl> {
+        self.route.service().ok().map(|service| service.tree_timeout(wanted))
+    }
+
+    fn child_listing(&self, name: &ResourceName) -> Option<ChildListing> {
+        self.route.service().ok()?.child_listing(name)
+    }
+
+    fn read_rights(&self, client: &ProtocolClient, access_token: Option<&str>) -> ReadRights {
+        let credentials = self.route.proof().credentials(access_token, &client.identities);
+        let (route, source) = (self.route.clone(), CallSource { address: client.address, credentials });
+        Box::new(move |need| route.service().is_ok_and(|service| service.allows_watch(&source, need)))
+    }
+
+    fn access_changes(&self) -> BoxStream<'static, ()> {
+        Box::pin(unfold(self.route.service().ok().map(Service::access_in_force), |mut access| async {
+            access.as_mut()?.changed().await.ok()?;
+            Some(((), access))
+        }))
+    }
+
+    fn serving(&self) -> Option<ServingNode> {
+        let service = self.route.service().ok().filter(|_| self.feature_level() >= LEVEL_OF_TREE)?;
+        let is_leader = match *service.lead_changes().borrow() {
+            Lead::Here => true,
+            Lead::At { .. } => false,
+            Lead::Nobody { .. } => return None,
+        };
+        Some(ServingNode {
+            is_leader,
+            znode_count: service.tree_counts().0,
+            connections: self.measures.connections(),
+        })
+    }
+}
+
+impl Keys for ClientKeys {
+    fn ask(&self, request: KeyRequest) -> BoxFuture<'_, ProtocolResult<KeyAnswer>> {
+        Box::pin(async move {
+            let RoutedNode { route, measures, .. } = &self.node;
+            let began = kunci_process::now();
+            let op = operation(KeyIntent::of(&request, |name| self.guess(name).is_some()));
+            let answered = route.ask(&request, &self.source).await;
+            let took = kunci_process::now().saturating_duration_since(began);
+            measures.requests.record(op, outcome(op, &request, &answered), took);
+            answered
+        })
+    }
+
+    fn guess(&self, name: &ResourceName) -> Option<KeyView> {
+        let service = self.node.route.service().ok()?;
+        service.guess_key(name).filter(|_| service.may_read_key(&self.source, name))
+    }
+
+    fn may_read(&self, name: &ResourceName) -> bool {
+        self.node.route.service().is_ok_and(|service| service.may_read_key(&self.source, name))
+    }
+
+    fn watch(&self, keys: KeySelection, after: Option<Revision>) -> BoxFuture<'_, ProtocolResult<KeyWatch>> {
+        Box::pin(async move {
+            let RoutedNode { route, watchers, .. } = &self.node;
+            let place = watchers.take_place(self.source.address)?;
+            let revision = self.admitted(Some(keys.clone())).await?;
+            let wanted = watch::WantedWatch { keys, after: after.unwrap_or(revision), admitted_at: revision };
+            watch::begin(wanted, route, watchers, self.source.clone(), place)
+        })
+    }
+
+    fn scan_etcd<'a>(
+        &'a self,
+        prefix: &'a str,
+        visit: &'a mut (dyn FnMut(KeyView) + Send),
+    ) -> BoxFuture<'a, ProtocolResult<Revision>> {
+        Box::pin(async move {
+            let _turn = self.node.scans.acquire().await;
+            let revision = self.admitted(Some(KeySelection::OfEtcd(prefix.into()))).await?;
+            scan::etcd_keys(self.node.route.service()?, prefix, revision, visit).await
+        })
+    }
+
+    fn authenticate(&self) -> BoxFuture<'_, ProtocolResult<()>> {
+        Box::pin(async move { self.admitted(None).await.map(drop) })
+    }
+
+    fn is_admitted(&self) -> bool {
+        self.node
+            .route
+            .service()
+            .is_ok_and(|service| service.allows_here(&self.source, &AccessNeed::AnyCaller))
+    }
+
+    fn cluster_ids(&self) -> Option<ClusterIds> {
+        self.node.route.service().ok().filter(|_| self.is_admitted()).map(Service::cluster_ids)
+    }
+
+    fn cluster(&self) -> ProtocolResult<ClusterFacts> {
+        self.node.route.service()?.cluster_facts(&self.source).map_err(|refused| Box::new(refused.problem))
+    }
+}
+
+impl ClientKeys {
+    /// Asks the leader whether the client has access, to these keys if any are given. Returns the cluster's revision at that
+    /// time.
+    async fn admitted(&self, keys: Option<KeySelection>) -> ProtocolResult<Revision> {
+        // The read goes into the `otherwise` branch: the leader checks the rights of both branches, but without compares it never
+        // executes that one.
+        let otherwise = keys.map(|keys| KeyOperation::Range(KeyRange::of(keys))).into_iter().collect();
+        let nothing = Transaction {
+            owner: Owner::from_log("protocol"),
+            compares: Vec::new(),
+            then: Vec::new(),
+            otherwise,
+        };
+        Ok(self.node.route.ask(&KeyRequest::Transact(nothing), &self.source).await?.revision)
+    }
+}
+
+fn operation(intent: KeyIntent) -> RequestOperation {
+    match intent {
+        KeyIntent::Create => RequestOperation::Acquire,
+        KeyIntent::Extend => RequestOperation::Renew,
+        KeyIntent::End => RequestOperation::Release,
+        KeyIntent::Read | KeyIntent::Nothing => RequestOperation::Read,
+    }
+}
+
+fn outcome(
+    op: RequestOperation,
+    request: &KeyRequest,
+    answered: &ProtocolResult<KeyAnswer>,
+) -> RequestOutcome {
+    let reply = match answered {
+        Ok(answer) => &answer.reply,
+        Err(problem) => return RequestOutcome::refused(problem.code),
+    };
+    let has_written = match (request, reply) {
+        (KeyRequest::Transact(asked), KeyReply::Transacted(outcome)) => {
+            let taken = if outcome.succeeded { &asked.then } else { &asked.otherwise };
+            taken.iter().any(|operation| !matches!(operation, KeyOperation::Range(_)))
+        }
+        (_, KeyReply::Tree(TreeReply::Ran(outcomes))) => {
+            outcomes.iter().any(|outcome| matches!(outcome.result, CallResult::Written(_)))
+        }
+        (_, reply) => !matches!(
+            reply,
+            KeyReply::Tree(TreeReply::Expired | TreeReply::Moved)
+                | KeyReply::UnknownSession
+                | KeyReply::SessionExists
+        ),
+    };
+    match (op, has_written) {
+        (RequestOperation::Acquire, true) => RequestOutcome::Granted,
+        (RequestOperation::Acquire, false) => RequestOutcome::Refused,
+        (RequestOperation::Renew | RequestOperation::Release, false) => RequestOutcome::Lost,
+        _ => RequestOutcome::Done,
+    }
+}

@@ -1,0 +1,43 @@
+//! Reads any number of etcd keys from a frozen copy of this node's state, so that no other request waits for the read.
+
+use crate::service::Service;
+use kunci_api::{Code, Problem};
+use kunci_compat::ProtocolResult;
+use kunci_core::key::KeyView;
+use kunci_types::Revision;
+use std::time::Duration;
+
+/// How long a follower may take to apply what the leader has.
+const CATCH_UP_WITHIN: Duration = Duration::from_secs(5);
+const PAUSE: Duration = Duration::from_millis(1);
+/// How many names are read between two pauses.
+const NAMES_PER_STEP: usize = 1_024;
+
+/// Visits the keys under a prefix in a state of at least this revision, and returns the state's revision.
+pub(super) async fn etcd_keys(
+    service: &Service,
+    prefix: &str,
+    at_least: Revision,
+    visit: &mut (dyn FnMut(KeyView) + Send),
+) -> ProtocolResult<Revision> {
+    let began = kunci_process::now();
+    while service.local_revision() < at_least {
+        if kunci_process::since(began) > CATCH_UP_WITHIN {
+            return Err(Box::new(Problem::new(
+                Code::NoLeader,
+                "this node is behind its leader: ask another",
+            )));
+        }
+        kunci_process::sleep(PAUSE).await;
+    }
+    let (state, revision) = service.frozen_state();
+    for (count, key) in (1_usize..).zip(state.etcd_keys(prefix)) {
+        if let Some(key) = key {
+            visit(key);
+        }
+        if count.is_multiple_of(NAMES_PER_STEP) {
+            kunci_process::sleep(PAUSE).await;
+        }
+    }
+    Ok(revision)
+}

@@ -1,0 +1,215 @@
+//! Runs the connections of Redis, etcd and ZooKeeper clients, limits their number, and waits a limited time for them when the
+//! node stops.
+
+use super::keys::RoutedNode;
+use super::sentinel::report_leaders;
+use super::stream::ForeignStream;
+use super::tree_events;
+use super::watchers::KeyWatchers;
+use crate::http::KeyRoute;
+use crate::metrics::{ForeignMeasures, ProtocolMeasures};
+use crate::protocols::{ClientProtocol, ProtocolSettings};
+use crate::streams::{ClientStream, end};
+use crate::unserved::{self, Unserved};
+use futures::future::BoxFuture;
+use kunci_compat::ProtocolClient;
+use kunci_compat::etcd::EtcdServer;
+use kunci_compat::redis::{RedisServer, RedisSettings};
+use kunci_compat::zookeeper::{TreeWatchers, ZooKeeperServer};
+use kunci_process::{BoxedStream, LogThrottle, SharedSlots, timeout};
+use kunci_types::ClientAddress;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::{Semaphore, mpsc};
+use tokio_util::sync::CancellationToken;
+use tokio_util::task::TaskTracker;
+
+/// How many connections over the limit get an error response at a time. Further ones are just closed.
+const REFUSALS_AT_A_TIME: usize = 64;
+/// How long a peer has to read the final message.
+const LAST_WORD_WITHIN: Duration = Duration::from_secs(1);
+/// How long a stop waits for answers that are in progress.
+const DRAIN_WITHIN: Duration = Duration::from_secs(5);
+
+/// The servers for Redis, etcd and ZooKeeper, if they are enabled.
+pub(crate) struct ForeignServers {
+    redis: Option<ForeignServer<RedisServer>>,
+    etcd: Option<ForeignServer<EtcdServer>>,
+    zookeeper: Option<ForeignServer<ZooKeeperServer>>,
+    tree_watchers: Arc<TreeWatchers>,
+    route: KeyRoute,
+    watchers: Arc<KeyWatchers>,
+}
+
+/// The server of one enabled protocol.
+struct ForeignServer<D> {
+    name: ClientProtocol,
+    handler: Arc<D>,
+    /// One for each open connection.
+    connections: Arc<SharedSlots>,
+    measures: Arc<ProtocolMeasures>,
+}
+
+impl ForeignServers {
+    /// Creates the servers that the settings enable. Requests go to the leader by `route`.
+    pub(crate) fn new(settings: &ProtocolSettings, route: KeyRoute) -> Self {
+        let watchers = KeyWatchers::new(settings.watches_max);
+        let node = |measures| RoutedNode::new(route.clone(), Arc::clone(&watchers), measures);
+        let redis = settings.open.has(ClientProtocol::Redis).then(|| {
+            ForeignServer::new(ClientProtocol::Redis, settings.redis_connections_max, |measures| {
+                let own = RedisSettings {
+                    flush: settings.redis_flush,
+                    redlock_keys: settings.redis_redlock.clone(),
+                    master_names: settings.redis_master_names.clone(),
+                    anonymous_listeners_max: settings.redis_connections_max / 4,
+                };
+                RedisServer::new(node(measures), own, route.subscribers())
+            })
+        });
+        let etcd = settings.open.has(ClientProtocol::Etcd).then(|| {
+            ForeignServer::new(ClientProtocol::Etcd, settings.etcd_connections_max, |measures| {
+                EtcdServer::new(node(measures))
+            })
+        });
+        let tree_watchers = TreeWatchers::new(watchers.places());
+        let zookeeper = settings.open.has(ClientProtocol::ZooKeeper).then(|| {
+            ForeignServer::new(ClientProtocol::ZooKeeper, settings.zookeeper_connections_max, |measures| {
+                ZooKeeperServer::new(node(measures), Arc::clone(&tree_watchers))
+            })
+        });
+        Self { redis, etcd, zookeeper, tree_watchers, route, watchers }
+    }
+
+    /// The etcd server, for the paths of its gateway.
+    pub(crate) fn gateway(&self) -> Option<Arc<EtcdServer>> {
+        self.etcd.as_ref().map(|server| Arc::clone(&server.handler))
+    }
+
+    /// The measurements of the servers, for `/metrics`.
+    pub(crate) fn measures(&self) -> ForeignMeasures {
+        ForeignMeasures {
+            redis: self.redis.as_ref().map(|server| Arc::clone(&server.measures)),
+            etcd: self.etcd.as_ref().map(|server| Arc::clone(&server.measures)),
+            zookeeper: self.zookeeper.as_ref().map(|server| Arc::clone(&server.measures)),
+            watches: self.watchers.places(),
+        }
+    }
+
+    /// How many connections the servers may have together.
+    pub(crate) fn connections_max(&self) -> usize {
+        let ForeignMeasures { redis, etcd, zookeeper, .. } = self.measures();
+        [redis, etcd, zookeeper]
+            .iter()
+            .flatten()
+            .map(|server| server.connections_max())
+            .fold(0, usize::saturating_add)
+    }
+
+    /// Serves the connections of each protocol until they end, which `stop` announces. Then it sends the responses that
+    /// are in progress.
+    pub(crate) async fn serve<S: ClientStream>(
+        &self,
+        [redis, etcd, zookeeper]: [mpsc::Receiver<S>; 3],
+        stop: CancellationToken,
+    ) {
+        if self.redis.is_none() && self.etcd.is_none() && self.zookeeper.is_none() {
+            return;
+        }
+        let redis = async {
+            let Some(server) = &self.redis else { return };
+            kunci_process::spawn(self.route.clone().report_subscribers());
+            kunci_process::spawn(report_leaders(self.route.clone(), RedisServer::clone(&server.handler)));
+            server.accept(redis, RedisServer::serve, &stop, &unserved::in_redis).await;
+        };
+        let etcd = async {
+            let Some(server) = &self.etcd else { return };
+            server.accept(etcd, EtcdServer::serve, &stop, &unserved::in_http2).await;
+        };
+        let zookeeper = async {
+            let Some(server) = &self.zookeeper else { return };
+            // The responses that are in progress at a stop still need events.
+            let (route, watchers) = (self.route.clone(), Arc::clone(&self.tree_watchers));
+            let events = kunci_process::spawn(async move { tree_events::dispatch(&route, &watchers).await });
+            let log = LogThrottle::default();
+            server
+                .accept(zookeeper, ZooKeeperServer::serve, &stop, &|_, text| {
+                    unserved::in_zookeeper(&log, text)
+                })
+                .await;
+            events.abort();
+        };
+        // A task of its own, so that a flood of events doesn't delay new connections.
+        let (route, watchers) = (self.route.clone(), Arc::clone(&self.watchers));
+        kunci_process::spawn(async move { watchers.dispatch(&route).await });
+        tokio::join!(redis, etcd, zookeeper);
+    }
+}
+
+impl<D> ForeignServer<D> {
+    fn new(
+        name: ClientProtocol,
+        connections_max: usize,
+        handler: impl FnOnce(Arc<ProtocolMeasures>) -> D,
+    ) -> Self {
+        let connections = SharedSlots::new(connections_max);
+        let measures = ProtocolMeasures::new(&connections);
+        Self { name, handler: Arc::new(handler(Arc::clone(&measures))), connections, measures }
+    }
+
+    /// Accepts connections until their source ends, then waits for those that are open, for a bounded time.
+    async fn accept<S: ClientStream>(
+        &self,
+        mut streams: mpsc::Receiver<S>,
+        serve: fn(&D, BoxedStream, ProtocolClient, CancellationToken) -> BoxFuture<'static, ()>,
+        stop: &CancellationToken,
+        words: &(dyn Fn(Unserved, &str) -> Vec<u8> + Sync),
+    ) {
+        let (tasks, cut, name) = (TaskTracker::new(), CancellationToken::new(), self.name.as_str());
+        let refusals = Arc::new(Semaphore::new(REFUSALS_AT_A_TIME));
+        while let Some(stream) = streams.recv().await {
+            let address = stream.peer_address().map(ClientAddress::from);
+            match self.connections.take(address) {
+                Ok(_) if stream.prepare().is_err() => {}
+                Ok(place) => {
+                    self.measures.opened.count();
+                    let client = ProtocolClient { address, identities: stream.identities().to_vec() };
+                    let (stream, cut) = (Arc::new(stream), cut.clone());
+                    let bytes = ForeignStream::new(Arc::clone(&stream), Arc::clone(&self.measures));
+                    let served = serve(&self.handler, Box::new(bytes), client, stop.clone());
+                    kunci_process::spawn(tasks.track_future(async move {
+                        let _place = place;
+                        cut.run_until_cancelled(served).await;
+                        last_word(&*stream).await;
+                    }));
+                }
+                Err(no_place) => {
+                    self.measures.too_many.count();
+                    let Ok(permit) = Arc::clone(&refusals).try_acquire_owned() else { continue };
+                    let why = no_place.detail(format_args!("{name} connections"));
+                    let text = words(
+                        Unserved::TooMany,
+                        &format!("{why}; close some, or raise {name}_connections_max"),
+                    );
+                    kunci_process::spawn(tasks.track_future(async move {
+                        let _permit = permit;
+                        // An empty socket buffer accepts this much without blocking.
+                        if stream.try_write(&text).is_ok() {
+                            last_word(&stream).await;
+                        }
+                    }));
+                }
+            }
+        }
+        tasks.close();
+        if timeout(DRAIN_WITHIN, tasks.wait()).await.is_err() {
+            tracing::info!(open = tasks.len(), "the stop doesn't wait longer for open {name} connections");
+            cut.cancel();
+            tasks.wait().await;
+        }
+    }
+}
+
+/// Ends a connection from this side, once its peer has read the final message or has had time to.
+async fn last_word(stream: &impl ClientStream) {
+    drop(timeout(LAST_WORD_WITHIN, end(stream)).await);
+}

@@ -1,0 +1,146 @@
+//! One watch of keys, which reads the events of this node.
+//!
+//! It misses no change, repeats none, and ends when its client loses the right to read. On a node that is behind the leader, it
+//! waits.
+
+use super::watchers::{KeyWatchers, WaitingWatch, is_progress_due};
+use crate::http::KeyRoute;
+use crate::service::{CallSource, Service};
+use futures::stream::unfold;
+use kunci_compat::{KeyWatch, ProtocolResult};
+use kunci_core::key::{KeyEvent, KeySelection};
+use kunci_process::Slot;
+use kunci_replica::{AccessInForce, Compacted};
+use kunci_types::Revision;
+use std::sync::Arc;
+use tokio::sync::watch;
+use tokio_util::sync::CancellationToken;
+
+/// A watch whose access rights the leader has checked.
+pub(super) struct WantedWatch {
+    pub(super) keys: KeySelection,
+    /// Its client has the changes up to this revision, or doesn't want them.
+    pub(super) after: Revision,
+    /// The leader's revision at that check. Until this node has reached it, the node may not know of the client's right.
+    pub(super) admitted_at: Revision,
+}
+
+struct KeyWatcher {
+    wanted: WantedWatch,
+    service: Service,
+    watchers: Arc<KeyWatchers>,
+    source: CallSource,
+    access: watch::Receiver<AccessInForce>,
+    /// Whether the client's right was checked against the rules that `access` saw last.
+    is_checked: bool,
+    stop: CancellationToken,
+    /// The last revision that was reported as progress.
+    progress: watch::Sender<Revision>,
+    _place: Slot,
+}
+
+/// The stream of changes for a watch.
+pub(super) fn begin(
+    wanted: WantedWatch,
+    route: &KeyRoute,
+    watchers: &Arc<KeyWatchers>,
+    source: CallSource,
+    place: Slot,
+) -> ProtocolResult<KeyWatch> {
+    let service = route.service()?.clone();
+    service.watch_here(wanted.after).map_err(|compacted| service.compacted(compacted))?;
+    let (revision, (progress, reported)) = (wanted.admitted_at, watch::channel(wanted.after));
+    let watcher = KeyWatcher {
+        wanted,
+        progress,
+        access: service.access_in_force(),
+        service,
+        watchers: Arc::clone(watchers),
+        source,
+        is_checked: false,
+        stop: route.stopping().clone(),
+        _place: place,
+    };
+    let events = Box::pin(unfold(Some(watcher), |watcher| async {
+        let mut watcher = watcher?;
+        let next = watcher.next().await.transpose()?;
+        let goes_on = next.is_ok().then_some(watcher);
+        Some((next, goes_on))
+    }));
+    let progress = Box::pin(unfold(reported, |mut reported| async {
+        reported.changed().await.ok()?;
+        let revision = *reported.borrow_and_update();
+        Some((revision, reported))
+    }));
+    Ok(KeyWatch { revision, events, progress })
+}
+
+impl KeyWatcher {
+    /// The next change; none when the node stops.
+    async fn next(&mut self) -> ProtocolResult<Option<KeyEvent>> {
+        while !self.stop.is_cancelled() {
+            match self.watchers.wait(&self.wanted.keys, self.wanted.after) {
+                Ok(waiting) => self.wait(waiting).await?,
+                Err(until) => {
+                    let read = self.read_until(until).await;
+                    if let Some(event) = read.map_err(|compacted| self.service.compacted(compacted))? {
+                        // The rules change before the events of their entry are published, so no event is sent after the right
+                        // has ended.
+                        self.check_right()?;
+                        return Ok(Some(event));
+                    }
+                }
+            }
+        }
+        Ok(None)
+    }
+
+    async fn wait(&mut self, mut waiting: WaitingWatch) -> ProtocolResult<()> {
+        loop {
+            self.check_right()?;
+            if is_progress_due(&self.service, *self.progress.borrow(), self.wanted.after) {
+                self.progress.send_replace(self.wanted.after);
+            }
+            tokio::select! {
+                biased;
+                () = self.stop.cancelled() => return Ok(()),
+                Ok(()) = self.access.changed() => self.is_checked = false,
+                missed_nothing_until = waiting.woken() => {
+                    self.wanted.after = self.wanted.after.max(missed_nothing_until);
+                    return Ok(());
+                }
+            }
+        }
+    }
+
+    /// The first change of its keys among the events up to `until`, which this node has applied.
+    async fn read_until(&mut self, until: Revision) -> Result<Option<KeyEvent>, Compacted> {
+        let mut events = self.service.watch_here(self.wanted.after)?;
+        while self.wanted.after < until {
+            let Some(event) = events.next().await.transpose()? else {
+                // The replica has stopped, so no event will come any more.
+                self.stop.cancelled().await;
+                break;
+            };
+            self.wanted.after = event.revision;
+            if let Some(change) = event.of_key(&self.wanted.keys) {
+                return Ok(Some(change));
+            }
+            tokio::task::consume_budget().await;
+        }
+        Ok(None)
+    }
+
+    fn check_right(&mut self) -> ProtocolResult<()> {
+        if self.is_checked && !self.access.has_changed().unwrap_or_default() {
+            return Ok(());
+        }
+        self.access.mark_unchanged();
+        let checked = self.service.key_watch_refusal(&self.source, &self.wanted.keys);
+        self.is_checked = checked.revision >= self.wanted.admitted_at;
+        match checked.value {
+            Some(problem) if self.is_checked => Err(Box::new(problem)),
+            Some(_) | None => Ok(()),
+        }
+    }
+}

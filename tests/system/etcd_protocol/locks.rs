@@ -1,0 +1,161 @@
+//! Locks and elections over the etcd protocol.
+
+use crate::etcd_protocol::client::Client;
+use crate::etcd_protocol::node::{PROTOCOLS, lone_node, soon};
+use kunci_compat::etcd::wire::{
+    CampaignResponse, EmptyMessage, HeaderResponse, Kv, LeaderRequest, LeaderResponse, LeaseName,
+    ProclaimRequest, QueueRequest, StatusResponse,
+};
+use kunci_harness::cluster::{Single, acquire, done, holder, until};
+use serde_json::json;
+use std::io::Write as _;
+use tonic::Code;
+
+#[tokio::test]
+async fn waiters_follow_in_order_and_one_that_goes_away_or_runs_out_is_passed_over() {
+    let (node, _directory) = lone_node();
+    let client = Client::to(node.http()).await;
+    let held = client.locked("q", client.grant(600).await.unwrap()).await;
+    let (mut waiters, mut leases) = (Vec::new(), Vec::new());
+    for length in 2..=5 {
+        leases.push(client.grant(600).await.unwrap());
+        waiters.push(client.lock("q", leases[length - 2]));
+        client.queue("q", length).await;
+    }
+    let [gone, revoked, third, last] = waiters.try_into().unwrap();
+    gone.abort();
+    client.call::<_, HeaderResponse>("Lease/LeaseRevoke", LeaseName { id: leases[1] }).await.unwrap();
+    assert_eq!(revoked.await.unwrap().unwrap_err().message(), "mutex: session is expired");
+    let runs_out = client.lock("q", client.grant(1).await.unwrap()).await.unwrap().unwrap_err();
+    assert!(matches!(runs_out.code(), Code::Unknown | Code::NotFound), "{runs_out}");
+
+    let queue = client.queue("q", 3).await;
+    assert!(!third.is_finished());
+    client.unlock(&held).await.unwrap();
+    assert_eq!(third.await.unwrap().unwrap().key, queue[1].key);
+    client.queue("q", 2).await;
+    assert!(!last.is_finished());
+    client.unlock(&queue[1].key).await.unwrap();
+    assert_eq!(last.await.unwrap().unwrap().key, queue[2].key);
+}
+
+#[tokio::test]
+async fn a_repeated_unlock_spares_the_next_turn_of_its_session() {
+    let (node, _directory) = lone_node();
+    let client = Client::to(node.http()).await;
+    let lease = client.grant(600).await.unwrap();
+    let first = client.locked("q", lease).await;
+    assert_eq!(client.locked("q", lease).await, first);
+    // A real etcd never creates a key at revision 1, and its clients can't win an election with such a key.
+    assert!(client.queue("q", 1).await[0].create_revision > 1);
+    client.unlock(&first).await.unwrap();
+
+    let second = client.locked("q", lease).await;
+    client.unlock(&first).await.unwrap();
+    assert_eq!(client.queue("q", 1).await[0].key, second);
+    client.unlock(format!("q/{lease:x}").as_bytes()).await.unwrap();
+    client.queue("q", 0).await;
+}
+
+#[tokio::test]
+async fn a_key_and_a_native_lease_exclude_each_other_and_share_their_tokens() {
+    let (node, _directory) = lone_node();
+    let client = Client::to(node.http()).await;
+    let lease = client.grant(600).await.unwrap();
+    let token = client.put("one", lease).await.unwrap().header.unwrap().revision.cast_unsigned();
+    assert_eq!(holder(node.http(), "one"), Some((format!("etcd:{lease:x}"), token)));
+    let (status, refusal) =
+        node.call("POST", "/locks/one/acquire", Some(&json!({"clientId": "native"}))).unwrap();
+    assert_eq!((status, &refusal["code"]), (409, &json!("held")), "{refusal}");
+
+    client.call::<_, HeaderResponse>("Lease/LeaseRevoke", LeaseName { id: lease }).await.unwrap();
+    assert!(acquire(node.http(), "one", "native")["fencingToken"].as_u64().unwrap() > token);
+    let refused = client.put("one", client.grant(600).await.unwrap()).await.unwrap_err();
+    assert!(refused.code() == Code::FailedPrecondition && refused.message().contains("held"), "{refused}");
+    let change = json!({ "policy": { "keysWithoutEndMax": 0 }, "replaces": 0 });
+    assert_eq!(node.call("PUT", "/policy", Some(&change)).unwrap().0, 200);
+    let endless = client.put("two", 0).await.unwrap_err();
+    assert!(
+        endless.code() == Code::InvalidArgument && endless.message().ends_with("docs/etcd.md"),
+        "{endless}"
+    );
+}
+
+#[tokio::test]
+async fn an_observer_sees_each_value_of_each_leader_and_a_stale_proof_changes_nothing() {
+    let (node, _directory) = lone_node();
+    let client = Client::to(node.http()).await;
+    let campaign = |value: &str, lease| {
+        let request = QueueRequest { name: b"e".into(), lease, value: value.into() };
+        tokio::spawn(soon(client.call::<_, CampaignResponse>("Election/Campaign", request)))
+    };
+    let observe = futures::stream::iter([LeaderRequest { name: b"e".into() }]);
+    let mut observed = client.begin::<_, LeaderResponse>("Election/Observe", observe).await.unwrap();
+    let mut sees = async |value: &str| {
+        assert_eq!(soon(observed.message()).await.unwrap().unwrap().kv.unwrap().value, value.as_bytes());
+    };
+    let leader = campaign("one", client.grant(600).await.unwrap()).await.unwrap().unwrap().leader;
+    sees("one").await;
+    let second = campaign("two", client.grant(600).await.unwrap());
+    client.queue("e", 2).await;
+    let proof = ProclaimRequest { leader, value: b"one again".into() };
+    client.call::<_, HeaderResponse>("Election/Proclaim", proof.clone()).await.unwrap();
+    sees("one again").await;
+    client.call::<_, HeaderResponse>("Election/Resign", proof.clone()).await.unwrap();
+    sees("two").await;
+    second.await.unwrap().unwrap();
+    let stale = client.call::<_, HeaderResponse>("Election/Proclaim", proof).await.unwrap_err();
+    assert_eq!(stale.message(), "election: not leader");
+}
+
+#[tokio::test]
+async fn a_waiter_of_the_gateway_that_hangs_up_leaves_the_queue() {
+    let (node, _directory) = lone_node();
+    let client = Client::to(node.http()).await;
+    client.locked("q", 0).await;
+    let (mut stream, body) = (std::net::TcpStream::connect(node.http()).unwrap(), r#"{"name":"cQ=="}"#);
+    write!(
+        stream,
+        "POST /v3/lock/lock HTTP/1.1\r\nHost: localhost\r\nContent-Length: {}\r\n\r\n{body}",
+        body.len()
+    )
+    .unwrap();
+    let lease = client.queue("q", 2).await[1].lease;
+    drop(stream);
+    client.queue("q", 1).await;
+    // The node removed the waiter; its session hasn't ended.
+    client.put("other", lease).await.unwrap();
+}
+
+#[tokio::test]
+async fn a_waiter_at_a_follower_keeps_its_place_when_the_leader_is_killed() {
+    let directory = tempfile::tempdir().unwrap();
+    let mut nodes = Vec::from(["a", "b", "c"].map(|name| Single::start(directory.path(), name, &PROTOCOLS)));
+    done(&format!("cluster init --open --endpoints {}", nodes[0].url()));
+    for node in &nodes[1..] {
+        done(&format!("cluster add {} --endpoints {}", node.peer, nodes[0].url()));
+    }
+    let leader = until("a node leads", || {
+        nodes.iter().position(|node| {
+            let cluster = node.cluster();
+            let is_leader = |member: &&serde_json::Value| member["id"] == cluster["leader"];
+            let leader = cluster["nodes"].as_array().and_then(|members| members.iter().find(is_leader));
+            leader.is_some_and(|leader| leader["address"] == node.http().to_string())
+        })
+    });
+    let leader = nodes.remove(leader);
+    let (one, other) = (Client::to(nodes[0].http()).await, Client::to(nodes[1].http()).await);
+    let held = one.locked("q", one.grant(600).await.unwrap()).await;
+    let waiter = other.lock("q", other.grant(600).await.unwrap());
+    let queue = one.queue("q", 2).await;
+
+    leader.node.kill();
+    // The answer to the waiter's put may be lost with the leader. Its key is then put again, and keeps its place.
+    let places = |keys: &[Kv]| keys.iter().map(|kv| (kv.key.clone(), kv.create_revision)).collect::<Vec<_>>();
+    assert_eq!(places(&other.queue("q", 2).await), places(&queue));
+    assert!(!waiter.is_finished());
+    one.unlock(&held).await.unwrap();
+    assert_eq!(waiter.await.unwrap().unwrap().key, queue[1].key);
+    let status: StatusResponse = one.call("Maintenance/Status", EmptyMessage {}).await.unwrap();
+    assert!(status.header.is_some_and(|header| header.cluster_id != 0 && header.member_id != 0));
+}
