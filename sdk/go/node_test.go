@@ -47,6 +47,7 @@ type node struct {
 
 	mu       sync.Mutex
 	requests map[string][]string // by operation
+	conns    []net.Conn
 }
 
 func startNode(t *testing.T, s script) *node {
@@ -72,6 +73,9 @@ func (n *node) serve(conn net.Conn) {
 	n.open.Add(1)
 	defer n.open.Add(-1)
 	defer conn.Close()
+	n.mu.Lock()
+	n.conns = append(n.conns, conn)
+	n.mu.Unlock()
 	for lines := bufio.NewScanner(conn); lines.Scan(); {
 		words := strings.Fields(lines.Text())
 		if len(words) == 0 {

@@ -179,6 +179,11 @@ func (c *conn) nextAnswer() (*wire.Answer, error) {
 	switch {
 	case err != nil || answer.Code != "unauthenticated":
 	case c.pool.config.Token.replaced(c.shown):
+		c.pool.mu.Lock()
+		defer c.pool.mu.Unlock()
+		if c.link.conn == c {
+			c.link.hasNewToken = true
+		}
 		return nil, errTokenReplaced
 	case c.shown != "":
 		// A node gives a caller with a bad token the same answer as one without any.

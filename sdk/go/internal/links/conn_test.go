@@ -89,3 +89,16 @@ func TestTheAnswerToAClosedRoundDoesNotReachTheRoundThatReusesIt(t *testing.T) {
 		t.Errorf("got %v and %v, want the second answer", reply.Answer, err)
 	}
 }
+
+func TestCallsWaitForThePauseAfterAConnectionThatWorked(t *testing.T) {
+	p, _ := piped(t)
+	l := p.links[0]
+	l.conn.end(errTokenReplaced)
+	before := p.Start(p.ctx, &wire.Request{Op: wire.Query, Key: "r"}, 0)
+	// With this time, the pause outlasts the test.
+	l.failed(errTokenReplaced, time.Now().Add(time.Hour))
+	after := p.Start(p.ctx, &wire.Request{Op: wire.Query, Key: "r"}, 0)
+	if before.current.finished || after.current.finished {
+		t.Errorf("got %v and %v, want both calls to wait", before.current.err, after.current.err)
+	}
+}

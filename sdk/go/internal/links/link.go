@@ -38,8 +38,13 @@ type link struct {
 	health      health
 	conn        *conn     // takes the calls; nil between two connections
 	err         error     // the last failure
-	notBefore   time.Time // until then a call fails with err, and causes no try
+	notBefore   time.Time // the earliest time of the next try
 	queue       queue     // the calls that aren't sent yet
+
+	// wasUp says that the last try succeeded. A call then waits for notBefore, and otherwise fails with err:
+	// a working node also closes a connection, when its access token is removed.
+	wasUp       bool
+	hasNewToken bool // the last connection ended for a replaced token, and no try has ended since
 }
 
 // enqueue has the call sent as soon as there is a connection with room. The caller holds the mutex.
@@ -47,7 +52,7 @@ func (l *link) enqueue(c *call) {
 	switch {
 	case l.conn != nil:
 		l.conn.writable.raise()
-	case time.Now().Before(l.notBefore):
+	case !l.wasUp && time.Now().Before(l.notBefore):
 		c.finish(nil, l.err)
 		return
 	default:
@@ -60,13 +65,13 @@ func (l *link) run() {
 	for {
 		began := time.Now()
 		if c, err := l.open(l.ctx); err != nil {
-			l.failed(fmt.Errorf("can't connect to %s: %w", l.address, err), time.Now())
+			l.notOpened(fmt.Errorf("can't connect to %s: %w", l.address, err))
 		} else {
 			// A connection that has worked for a while may be made again at once.
 			l.failed(l.serve(c), began)
 		}
-		if !l.rest() {
-			l.failed(fmt.Errorf("the connection to %s was given up", l.address), time.Now())
+		if !l.rest() || !sleep(l.ctx, time.Until(l.notBefore)) {
+			l.notOpened(fmt.Errorf("the connection to %s was given up", l.address))
 			return
 		}
 	}
@@ -75,7 +80,7 @@ func (l *link) run() {
 // open makes a connection, and lets it take the link's calls.
 func (l *link) open(ctx context.Context) (*conn, error) {
 	s, err := handshake(ctx, l.address, &l.pool.config)
-	if errors.Is(err, errTokenReplaced) {
+	for pause := time.Duration(0); errors.Is(err, errTokenReplaced) && sleep(ctx, pause); pause = retryAtOnceEvery {
 		s, err = handshake(ctx, l.address, &l.pool.config)
 	}
 	if err != nil {
@@ -103,6 +108,7 @@ func (l *link) adopt(s *stream) (*conn, error) {
 		return nil, errors.New("the node doesn't know this client, and may belong to another cluster")
 	}
 	l.conn, l.health, l.notBefore = startConn(l, s), up, time.Time{}
+	l.wasUp, l.hasNewToken = true, false
 	l.pool.settled.raise()
 	return l.conn, nil
 }
@@ -125,6 +131,13 @@ func (l *link) serve(c *conn) error {
 	}
 }
 
+func (l *link) notOpened(err error) {
+	l.pool.mu.Lock()
+	l.wasUp, l.hasNewToken = false, false
+	l.pool.mu.Unlock()
+	l.failed(err, time.Now())
+}
+
 func (l *link) failed(err error, triedAt time.Time) {
 	l.pool.mu.Lock()
 	defer l.pool.mu.Unlock()
@@ -134,7 +147,7 @@ func (l *link) failed(err error, triedAt time.Time) {
 	if l.pool.matchMembers(); broke {
 		l.pool.hurryIfAllDown()
 	}
-	if !time.Now().Before(l.notBefore) && l.ctx.Err() == nil && l.counts() {
+	if l.wasUp && l.ctx.Err() == nil && l.counts() {
 		l.wanted.raise()
 		return
 	}
@@ -164,4 +177,16 @@ func (l *link) rest() bool {
 		l.pool.mu.Unlock()
 	}
 	return true
+}
+
+// sleep reports whether d has passed before ctx ended.
+func sleep(ctx context.Context, d time.Duration) bool {
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+		return true
+	case <-ctx.Done():
+		return false
+	}
 }

@@ -33,8 +33,10 @@ func (p *Pool) learn(from *conn, members []string) {
 // The callers of the following methods hold the mutex.
 
 // counts reports whether requests may try the link. A listed address may be unreachable from this
-// machine, so no request waits for it.
-func (l *link) counts() bool { return l.origin != listed && !l.ofOtherCell || l.health == up }
+// machine, so no request waits for it, unless its node has only refused a token that is replaced.
+func (l *link) counts() bool {
+	return l.origin != listed && !l.ofOtherCell || l.health == up || l.hasNewToken
+}
 
 // matchMembers drops the former members that aren't connected, and adds the new ones.
 func (p *Pool) matchMembers() {

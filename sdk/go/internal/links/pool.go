@@ -86,7 +86,7 @@ func (p *Pool) connected() (settled bool, err error) {
 	defer p.mu.Unlock()
 	var failures failures
 	for _, l := range p.links {
-		if l.conn != nil {
+		if l.wasUp {
 			return true, nil
 		}
 		if l.err != nil && l.origin == given {

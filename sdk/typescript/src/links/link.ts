@@ -54,9 +54,14 @@ export class Link {
   /** The current connection, the one that is being opened, and the retired ones. */
   readonly #connections = new Set<Connection>();
   #current: Connection | undefined;
+  /**
+   * The connection that broke, until the next try to connect has ended. Calls wait for that try, because a working
+   * node also closes a connection, when its access token is removed.
+   */
+  #broken: Connection | undefined;
   /** The welcome of the current connection. A client that the node doesn't know has none. */
   #welcome: Welcome | undefined;
-  /** A try to connect: first its dial, then the connection that waits for its welcome. */
+  /** A try to connect: first its pause and its dial, then the connection that waits for its welcome. */
   #opening: Cancellation | Connection | undefined;
   #notBefore = 0;
   #retry: NodeJS.Timeout | undefined;
@@ -71,6 +76,11 @@ export class Link {
   get health(): Health {
     if (this.#current) return this.#current.isDoubted ? "down" : "up";
     return this.#opening ? "connecting" : "down";
+  }
+
+  /** Whether it is up, or only has to connect again with a new access token. */
+  get isInReach(): boolean {
+    return this.#broken?.hasOldToken ?? this.health === "up";
   }
 
   /** The protocol version of the node, while the connection is up. */
@@ -105,7 +115,7 @@ export class Link {
     this.#notBefore = Infinity;
     clearTimeout(this.#retry);
     if (this.#opening instanceof Cancellation) this.#opening.cancel(new Error(this.why));
-    this.#opening = undefined;
+    this.#opening = this.#broken = undefined;
     this.#dropCurrent();
     for (const connection of this.#connections) connection.close(this.why);
     this.#planFlush();
@@ -130,7 +140,7 @@ export class Link {
       for (const call of [...this.#tries, ...this.#waits]) call.finish({ type: "answered", outcome: BEST_EFFORT });
     }
     if (this.#current) this.#current.send(this.#others, this.#tries, this.#waits);
-    else if (this.#opening || steadyNow() >= this.#notBefore) void this.#open();
+    else if (this.#opening || this.#broken || steadyNow() >= this.#notBefore) void this.#open();
     else this.#failCalls();
   }
 
@@ -142,11 +152,13 @@ export class Link {
   async #open(): Promise<void> {
     if (this.#opening) return;
     clearTimeout(this.#retry);
-    this.#notBefore = steadyNow() + RETRY_AT_ONCE_EVERY_MS;
+    const pauseMs = Math.max(this.#notBefore - steadyNow(), 0);
+    this.#notBefore = steadyNow() + pauseMs + RETRY_AT_ONCE_EVERY_MS;
     const dialing = new Cancellation();
     this.#opening = dialing;
     let socket: Socket | undefined;
     try {
+      if (pauseMs > 0) await dialing.sleep(pauseMs);
       socket = await dial(this.address, dialing);
       dialing.throwIfCancelled();
       this.#opening = this.#greet(this.#context.tls?.secure(socket, this.address.host) ?? socket);
@@ -186,7 +198,7 @@ export class Link {
     const replaced = this.#current;
     this.#current = connection;
     this.#welcome = welcome;
-    this.#opening = undefined;
+    this.#opening = this.#broken = undefined;
     replaced?.retire();
     this.#planFlush();
     this.#context.changed();
@@ -195,9 +207,9 @@ export class Link {
   #closed(connection: Connection, why: string): void {
     this.#connections.delete(connection);
     if (connection === this.#current) {
-      this.#dropCurrent();
+      this.#broken = this.#dropCurrent();
       this.#rest(`the connection to ${this.address.text} broke: ${why}`);
-      if (this.isLearned) this.#failCalls();
+      if (this.isLearned && !this.isInReach) this.#failCalls();
       else this.#planFlush();
     } else if (connection === this.#opening && connection.hasOldToken) {
       // The calls that wait shouldn't fail for a token that the program has replaced in time.
@@ -209,7 +221,7 @@ export class Link {
   }
 
   #failedToOpen(why: string): void {
-    this.#opening = undefined;
+    this.#opening = this.#broken = undefined;
     // The connection that was to be replaced has been heard again.
     if (this.health === "up") return;
     this.#dropCurrent()?.retire();

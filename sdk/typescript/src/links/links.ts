@@ -152,12 +152,12 @@ export class Links {
     for (const link of this.#links) link.close();
   }
 
-  /** A learned address may be out of reach, so it counts only while its connection is up. */
+  /** A learned address may be out of reach, and then no request waits for it. */
   get #usable(): readonly Link[] {
     const learned = this.#members.links;
     const isMixed = this.#links.some(isOfOtherCell) && !this.#links.every(isOfOtherCell);
     const own = isMixed ? this.#links.filter((link) => !link.isOfOtherCell) : this.#links;
-    return learned.length === 0 ? own : [...own, ...learned.filter(isUp)];
+    return learned.length === 0 ? own : [...own, ...learned.filter((link) => link.isInReach)];
   }
 
   #rank(link: Link): number {

@@ -66,6 +66,9 @@ class Connection(asyncio.BufferedProtocol):
     def is_healthy(self) -> bool:
         return not self._is_doubted and self.why_closed is None
 
+    def has_old_token(self) -> bool:
+        return self._shown != self._token.current
+
     def serve(self, queue: OrderedDict[int, Call]) -> None:
         self._queue = queue
         self._watch()

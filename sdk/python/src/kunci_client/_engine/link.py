@@ -58,18 +58,26 @@ class Link:
         self._dialer = Dialer(reactor)
         self._queue: OrderedDict[int, Call] = OrderedDict()
         self._serving: Connection | None = None
+        # The newest connection, also after its end, until a try to connect fails.
+        self._last: Connection | None = None
         # These include the one that is being opened, and retired ones.
         self._connections: list[Connection] = []
-        # This is clear while the link rests after a failure.
+        # This is set from when a new connection is wanted until the try has ended.
         self._wanted = asyncio.Event()
         self._wanted.set()
-        self._refuses_until = 0.0
+        self._not_before = 0.0
         self.task = self._loop.create_task(self._run())
 
     def health(self) -> Health:
-        if self._serving is not None:
+        if self._serving is not None and self._serving.why_closed is None:
             return Health.UP if self._serving.is_healthy() else Health.DOWN
         return Health.CONNECTING if self._wanted.is_set() else Health.DOWN
+
+    def is_in_reach(self) -> bool:
+        """Says whether it is up, or only has to connect again with a new access token."""
+        if self._last is not None and self._last.why_closed is not None:
+            return self._last.has_old_token()
+        return self.health() is Health.UP
 
     def is_connected(self) -> bool:
         return self._serving is not None
@@ -79,7 +87,7 @@ class Link:
         return self._serving is not None and self._serving.is_old
 
     def wake_unless_just_failed(self) -> None:
-        if self._loop.time() >= self._refuses_until:
+        if self._serving is None and self._loop.time() >= self._not_before:
             self.wake()
 
     def wake(self) -> None:
@@ -90,7 +98,8 @@ class Link:
         if self._serving is not None:
             self._queue[call.tag] = call
             self._serving.flush_soon()
-        elif self._wanted.is_set() or self._loop.time() >= self._refuses_until:
+        elif self._last or self._wanted.is_set() or self._loop.time() >= self._not_before:
+            # A working node also closes a connection, when its access token is removed.
             self._queue[call.tag] = call
             self.wake()
         else:
@@ -108,6 +117,7 @@ class Link:
 
     def close(self) -> None:
         self.task.cancel()
+        self._last = None
         self._wanted.clear()
         self._view.link_settled.set()
         self._fail_queued()
@@ -121,36 +131,39 @@ class Link:
                 connection = await self._open()
             except ConnectionError as error:
                 self.why_down = f"can't connect to {self.address}: {error}"
-                self._refuses_until = self._loop.time() + _RETRY_AT_ONCE_EVERY
+                self._not_before = self._loop.time() + _RETRY_AT_ONCE_EVERY
+                self._last = None
+                self._wanted.clear()
                 self._fail_queued()
             else:
                 why = await self._serve(connection)
                 self.why_down = f"the connection to {self.address} broke: {why}"
                 # A connection that has worked for a while may be made again at once.
-                self._refuses_until = began_at + _RETRY_AT_ONCE_EVERY
+                self._not_before = began_at + _RETRY_AT_ONCE_EVERY
                 self._view.on_change()
-                if self._loop.time() < self._refuses_until:
-                    self._fail_queued()
-                elif self._is_learned:
+                if self._is_learned:
                     # No call is sent to it while it is down, so none would end its rest.
-                    continue
-            if not self._queue:
+                    self.wake_unless_just_failed()
+            if not self._queue and not self._wanted.is_set():
                 await self._rest()
+            self._wanted.set()
+            if self._last is not None:
+                await asyncio.sleep(self._not_before - self._loop.time())
 
     async def _rest(self) -> None:
-        self._wanted.clear()
         self._view.link_settled.set()
         with suppress(TimeoutError):
             async with asyncio.timeout(None if self.is_of_other_cell else _RETRY_EVERY):
                 await self._wanted.wait()
-        self._wanted.set()
 
     async def _serve(self, connection: Connection) -> str:
         """Carries calls until there is no connection any more, and returns the reason."""
         self._view.links_up += 1
         try:
             while True:
-                self._serving = connection
+                self._serving = self._last = connection
+                self._wanted.clear()
+                self._view.connections_made += 1
                 self._view.link_settled.set()
                 connection.serve(self._queue)
                 while connection.why_closed is None and not connection.is_silent:
@@ -179,14 +192,17 @@ class Link:
 
     async def _open(self) -> Connection:
         """Returns a connection whose hello was answered, or raises `ConnectionError`."""
-        shown = self._settings.access_token.current
-        try:
-            return await self._open_once()
-        except ConnectionError:
-            if self._settings.access_token.current == shown:
-                raise
-        # The token was replaced while there was no connection, and the server is still there.
-        return await self._open_once()
+        pause = 0.0
+        while True:
+            shown = self._settings.access_token.current
+            try:
+                return await self._open_once()
+            except ConnectionError:
+                if self._settings.access_token.current == shown:
+                    raise
+            # The token was replaced while there was no connection, and the server is still there.
+            await asyncio.sleep(pause)
+            pause = _RETRY_AT_ONCE_EVERY
 
     async def _open_once(self) -> Connection:
         connection = Connection(self._settings, self._view.on_ended)

@@ -30,7 +30,7 @@ class Links:
         self._settings, self._reactor = settings, reactor
         self._given: list[str] = []
         self._links: list[Link] = []
-        # The links to members that have no other. Each counts only while it is up.
+        # The links to members that have no other. Each counts only while it is in reach.
         self._learned: dict[str, Link] = {}
         self._turn = 0
 
@@ -53,7 +53,7 @@ class Links:
             self._given *= 2 if len(self._given) == 1 else 1
             self._links = [self._start(address) for address in self._given]
         own = [link for link in self._links if not link.is_of_other_cell] or self._links
-        return own + [link for link in self._learned.values() if link.health() is Health.UP]
+        return own + [link for link in self._learned.values() if link.is_in_reach()]
 
     def is_up(self) -> bool:
         return any(link.health() is Health.UP for link in self._all())
@@ -68,10 +68,12 @@ class Links:
             return
         for link in self._all():
             link.wake()
+        made_before = self.view.connections_made
         while trying := [link for link in trying if link.health() is Health.CONNECTING]:
             self.view.link_settled.clear()
             await self.view.link_settled.wait()
-            if self.is_up():
+            # A new connection may have ended already, for a token that was removed just then.
+            if self.is_up() or self.view.connections_made > made_before:
                 return
         raise unreachable("; ".join(sorted({link.why_down for link in self._links})))
 

@@ -42,7 +42,7 @@ class ClusterView:
         # The endpoints, or the addresses in the newest redirect to this cell.
         self.addresses: list[str] = []
         self.leader: str | None = None
-        self.links_up = 0
+        self.links_up = self.connections_made = 0
         # This is set whenever a link has come up or failed.
         self.link_settled = asyncio.Event()
         self.cluster = identity if isinstance(identity, str) else None

@@ -122,6 +122,9 @@ final class Conversation implements Connection.Listener {
     if (phase == Phase.PINGED) {
       phase = Phase.TALKING;
     }
+    if (line.answer().isUnauthenticated()) {
+      link.tokenRefused(this);
+    }
     if (line.tag().isPresent()) {
       answered(line.tag().getAsLong(), line.answer());
     } else if (line.answer() instanceof Answer.Ended ended) {

@@ -60,6 +60,15 @@ final class Link {
   /** The connection that is being made, or null. A silent one is used until this replaces it. */
   private Opening opening;
 
+  /**
+   * Whether the last try to connect succeeded. Calls then wait for the next one, because a working
+   * node also closes a connection, when its access token is removed.
+   */
+  private boolean wasUp;
+
+  /** Whether the node has refused the access token since that try. */
+  private boolean needsNewToken;
+
   private String lastFailure;
   private long notBefore;
 
@@ -79,6 +88,11 @@ final class Link {
 
   boolean isConnected() {
     return conversation != null;
+  }
+
+  /** Whether it is connected, or only has to connect again with a new access token. */
+  boolean isInReach() {
+    return isConnected() || needsNewToken;
   }
 
   boolean lacksSessions() {
@@ -146,6 +160,8 @@ final class Link {
     Conversation silent = conversation;
     opening = null;
     conversation = next;
+    wasUp = true;
+    needsNewToken = false;
     cell.links.view.up(this);
     changed(silent);
   }
@@ -153,16 +169,22 @@ final class Link {
   void notOpened(String why) {
     Conversation silent = conversation;
     opening = null;
+    wasUp = false;
+    needsNewToken = false;
     notBefore = Loop.now() + RETRY_AT_ONCE_EVERY;
     down("can't connect to " + endpoint + ": " + why);
     changed(silent);
     failQueued();
   }
 
+  void tokenRefused(Conversation refused) {
+    needsNewToken |= refused == conversation;
+  }
+
   void broke(Conversation broken, String why) {
     if (broken == conversation) {
       down(why);
-      if (isLearned) {
+      if (isLearned && !needsNewToken) {
         failQueued();
       }
       flushSoon();
@@ -216,6 +238,8 @@ final class Link {
     } else if (opening == null && !(keeps.isEmpty() && waiters.isEmpty() && others.isEmpty())) {
       if (Loop.now() >= notBefore) {
         connect();
+      } else if (wasUp) {
+        retry.ringBy(notBefore);
       } else {
         failQueued();
       }

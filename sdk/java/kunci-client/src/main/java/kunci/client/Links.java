@@ -201,7 +201,7 @@ final class Links {
   }
 
   private static boolean takesRequests(Link link) {
-    return (!link.isLearned && !link.isOfOtherCell) || link.isConnected();
+    return (!link.isLearned && !link.isOfOtherCell) || link.isInReach();
   }
 
   /** Lets requests wait for an address. It counts as routed, unless they did so already. */

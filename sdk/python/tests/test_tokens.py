@@ -1,0 +1,66 @@
+"""Access tokens that are replaced as soon as a connection has shown them."""
+
+import socket
+import time
+from contextlib import suppress
+from pathlib import Path
+
+import pytest
+
+from kunci_client import Client
+from support import until
+from test_broken_servers import USUAL, server
+
+REVOKED = "E ? code=unauthenticated applied=no\n"
+
+
+class Node:
+    """Takes over each connection at its hello."""
+
+    def __init__(self) -> None:
+        self.answers = dict(USUAL)
+        self.connections: list[socket.socket] = []
+
+    def __call__(self, connection: socket.socket) -> None:
+        self.connections.append(connection)
+        connection.sendall(self.answers["H"].replace("TAG", "#0").encode())
+        with connection.makefile() as lines:
+            for op, *_, tag in map(str.split, lines):
+                connection.sendall(self.answers[op].replace("TAG", tag).encode())
+
+    def revoke(self) -> None:
+        """Ends the connections as for a removed token, and waits until the client has too."""
+        connections = self.connections.copy()
+        for connection in connections:
+            with suppress(OSError):
+                connection.sendall(REVOKED.encode())
+                connection.shutdown(socket.SHUT_WR)
+        until(lambda: all(connection.fileno() < 0 for connection in connections))
+
+
+@pytest.mark.parametrize("origin", ["given", "learned"])
+def test_a_replaced_token_fails_no_call_and_reconnects_keep_their_pause(
+    origin: str, tmp_path: Path
+) -> None:
+    leader, follower, file = Node(), Node(), tmp_path / "token"
+    file.write_text("first")
+    with server(H=leader) as address, server(H=follower) as other:
+        follower.answers["H"] += f"U ? members={address}\n"
+        follower.answers["A"] = f"M A r leader={address} TAG\n"
+        began_at = time.monotonic()
+        with Client(address if origin == "given" else other, access_token_file=file) as client:
+            until(lambda: leader.connections)
+            client.acquire("r").release()
+            follower.answers["H"] = "no welcome\n"
+            for number in range(8):
+                file.write_text(f"token{number}")
+                follower.revoke()
+                leader.revoke()
+                client.acquire("r").release()
+            # One of at most two links has connected five times.
+            assert time.monotonic() - began_at > 0.3
+
+
+def test_connect_succeeds_if_the_token_is_removed_right_after_the_welcome() -> None:
+    with server(H=USUAL["H"] + REVOKED) as address, Client(address) as client:
+        client.connect()
