@@ -9,7 +9,7 @@ from typing import NoReturn, TypeAlias
 from ._clock import SECOND
 from ._engine.job import Job, ReleaseJob
 from ._engine.lease import GIVEN_BACK, PASSED_ON, End, Lease
-from ._errors import Invalid, KunciError, LockInDoubt, LockLost, LockUncertain
+from ._errors import Certainty, Invalid, KunciError, LockInDoubt, LockLost, LockUncertain
 from ._state import Loss, State
 
 
@@ -148,12 +148,15 @@ class Holding:
         self._end(GIVEN_BACK)
         return ReleaseJob(self._lease, close_for)
 
-    def _spoils_block(self, failure: KunciError) -> bool:
-        """Says whether the failure of a block's release is an error of the block."""
-        if isinstance(failure, Invalid) and self._block_closes_for:
-            return True
+    def _fail_block(self, failure: KunciError, own_error: BaseException | None) -> bool:
+        """Makes the failure of a block's release the block's error, or returns `False`."""
+        is_unclosed = isinstance(failure, Invalid) and self._block_closes_for
+        is_lost = isinstance(failure, LockLost) and self._lease.ending() is not PASSED_ON
         # Any other failure was logged, and doesn't undo the work.
-        return isinstance(failure, LockLost) and self._lease.ending() is not PASSED_ON
+        if own_error is not None or not (is_unclosed or is_lost):
+            return False
+        failure.certainty = Certainty.UNKNOWN
+        return True
 
     def _at_loss(self, tell: Callable[[Loss], object]) -> Callable[[], None]:
         """Calls `tell` once, on any thread, when the lease is lost. Returns how to undo that."""

@@ -4,20 +4,11 @@ from collections.abc import AsyncIterator, Iterable
 from contextlib import closing
 from typing import Self, Unpack
 
+from .._bases import _BaseClient
 from .._blocks import async_block
-from .._core import Core
 from .._engine.refusals import unless_taken
 from .._http import reads
-from .._options import (
-    ClientOptions,
-    Duration,
-    LockOptions,
-    Settings,
-    Wait,
-    want,
-    want_all,
-    want_to_lead,
-)
+from .._options import Duration, LockOptions, Wait, want, want_all, want_to_lead
 from .._status import Listing, Status
 from .._transferred import Transferred
 from .._watch import AsyncWatch, establish_async
@@ -25,34 +16,14 @@ from .election import AsyncElection
 from .held import AsyncHeldLock, take
 
 
-class AsyncClient:
+class AsyncClient(_BaseClient):
     """A client of one cluster. Any tasks and event loops may share it, and it survives a fork.
 
     As an asynchronous context manager it connects at the beginning and closes at the end.
     """
 
-    def __init__(
-        self, endpoints: str | Iterable[str] | None = None, **options: Unpack[ClientOptions]
-    ) -> None:
-        """Checks the options. Neither a thread nor a connection exists before the first use.
-
-        Args:
-            endpoints: The nodes, each as `host:port`, in a list or with commas between them. One is
-                enough to find the leader; with several, the client keeps working when a node fails.
-                Without them, the environment configures the client.
-            **options: See `ClientOptions`.
-
-        Raises:
-            Invalid: An address, an option or a file can't be used.
-        """
-        self._core = Core(Settings(endpoints, options))
-
     async def connect(self) -> Self:
-        """Waits until a node has answered, and returns the client. Other calls don't need this.
-
-        Raises:
-            Unreachable: No address answers.
-        """
+        """Waits until a node has answered, and returns the client. See `Client.connect`."""
         await self._core.connect().wait_async()
         return self
 
@@ -96,20 +67,7 @@ class AsyncClient:
         After an error or a cancellation, the client cancels the request in the background, and
         releases the lock if it was already granted.
 
-        Args:
-            resource: 1 to 256 bytes of UTF-8 in NFC, without control characters, and without
-                white space at its ends.
-            wait: The longest wait, at least 1 ms. `None` sets no limit.
-            request_id: 1 to 128 bytes. With the same id and owner, a restarted program gets the
-                same grant. So if this call fails after the grant, the lock isn't released: a
-                repeated request gets it, or it expires. Never use one id for two acquires, and keep
-                it as secret as a lease id. With it, a wait without limit ends at the policy's
-                longest wait. By default each acquire has 128 fresh random bits.
-            **options: See `LockOptions`.
-
-        Raises:
-            TimedOut: The wait is over.
-            KunciError: An argument is invalid, a server refused, or all were unavailable.
+        Arguments and errors are those of `Client.acquire`, without `stop`.
         """
         job = self._core.acquire(want(resource, wait, options, request_id))
         return await take(job)
@@ -151,12 +109,7 @@ class AsyncClient:
     ) -> AsyncHeldLock:
         """Waits for one exclusive lock on 1 to 16 different resources, which are granted at once.
 
-        The request has the same position relative to other requests in all their queues, so two
-        such requests never wait for each other. It blocks the queues where it is first, so it can
-        deadlock with a program that holds one lock and then waits for another. Such a program must
-        ask for all its locks at once too.
-
-        Arguments and errors are those of `acquire`. The names must fit a request of 4,096 bytes.
+        See `Client.acquire_all`, also for how to avoid a deadlock.
         """
         return await take(self._core.acquire(want_all(resources, wait, options, request_id)))
 
@@ -174,46 +127,22 @@ class AsyncClient:
         return None
 
     async def adopt(self, transferred: Transferred) -> AsyncHeldLock:
-        """Renews a lease that `AsyncHeldLock.transfer` returned, and then returns its lock.
-
-        Only one client may adopt it. An adoption that fails releases nothing, and may be repeated.
-
-        Raises:
-            LeaseEnded: The lease has ended.
-            KunciError: The value is malformed, a server refused, or all were unavailable.
-        """
+        """Takes over a lease that `AsyncHeldLock.transfer` returned. See `Client.adopt`."""
         return await take(self._core.adopt(transferred))
 
     async def status(self, resource: str) -> Status:
-        """Returns the holder of a resource, and the length of its queue.
-
-        Raises:
-            KunciError: A server refused, or none answered within 5 s.
-        """
+        """Returns the holder of a resource, and the length of its queue. See `Client.status`."""
         return await self._core.status(resource).wait_async()
 
     async def list(self, prefix: str = "") -> Listing:
-        """Returns the resources in use whose names begin with `prefix`. It uses the HTTP API.
-
-        Raises:
-            KunciError: A server refused, or none answered within the retry timeout.
-        """
+        """Returns the resources in use whose names begin with `prefix`. See `Client.list`."""
         read = reads.listing(prefix)
         await self.connect()
         with closing(self._core.read(read)) as feed:
             return await feed.next_async()
 
     async def watch(self, prefix: str = "", *, after: int | str | None = None) -> AsyncWatch:
-        """Follows events over the HTTP API. The watch misses none once this call has returned.
-
-        Args:
-            prefix: Only events of resources whose names begin with this.
-            after: A revision, such as `Listing.revision`. Default: the current one. A prefix that
-                spans several cells needs a cursor, such as `Listing.cursor`.
-
-        Raises:
-            KunciError: A server refused, or none answered within the retry timeout.
-        """
+        """Follows events, and misses none once this call has returned. See `Client.watch`."""
         read = reads.events(prefix, after)
         await self.connect()
         return await establish_async(self._core, self._core.read(read))
@@ -239,6 +168,3 @@ class AsyncClient:
 
     async def __aexit__(self, *_: object) -> None:
         await self.close()
-
-    def __repr__(self) -> str:
-        return f"<{type(self).__name__} {self._core}>"

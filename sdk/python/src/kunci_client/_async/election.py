@@ -5,21 +5,17 @@ from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from typing import TypeVar
 
+from .._bases import _BaseElection
 from .._blocks import finished_async, refuse_generator
-from .._core import Core
 from .._errors import LockInDoubt, Unavailable
-from .._options import Wanted
 from .._status import Holder
 from .held import AsyncHeldLock, take
 
 T = TypeVar("T")
 
 
-class AsyncElection:
+class AsyncElection(_BaseElection):
     """An election whose leader is the holder of one lock. `AsyncClient.election` makes it."""
-
-    def __init__(self, core: Core, wanted: Wanted) -> None:
-        self._core, self._wanted = core, wanted
 
     async def campaign(self) -> AsyncHeldLock:
         """Waits without limit until this candidate leads. To resign, release the lock.

@@ -7,14 +7,15 @@ from functools import partial
 from types import TracebackType
 from typing import Self
 
+from .._bases import _BaseLock
 from .._blocks import check_callback
 from .._engine.job import AcquireJob, TransferJob
 from .._engine.lease import PASSED_ON
 from .._engine.reactor import call_on
 from .._errors import Certainty, KunciError
-from .._held import BaseFlag, Holding
+from .._held import BaseFlag
 from .._options import Duration, nanoseconds, recipient
-from .._state import Loss, State
+from .._state import Loss
 from .._transferred import Transferred
 
 
@@ -60,34 +61,17 @@ class _Body:
             self._is_cancelled = self._task.cancel()
 
 
-class AsyncHeldLock(Holding):
+class AsyncHeldLock(_BaseLock[AsyncFlag]):
     """A lock that is renewed until it is released or lost, also while the event loop is blocked.
 
     As an asynchronous context manager it acts as `AsyncClient.lock` does. A lock that is dropped
     without a release is released in the background, with a `RuntimeWarning`.
+
+    Each of `held`, `uncertain`, `lost` and `final` is an `AsyncFlag`.
     """
 
     _body: _Body | None = None
-
-    @property
-    def held(self) -> AsyncFlag:
-        """Set while new work may start. `await lock.held.wait()` pauses while it is uncertain."""
-        return AsyncFlag(self, lambda state: state is State.HELD)
-
-    @property
-    def uncertain(self) -> AsyncFlag:
-        """Set while renewals are failing."""
-        return AsyncFlag(self, lambda state: state is State.UNCERTAIN)
-
-    @property
-    def lost(self) -> AsyncFlag:
-        """Set once the lock is lost or released. No server has to answer for that."""
-        return AsyncFlag(self, lambda state: state is State.LOST)
-
-    @property
-    def final(self) -> AsyncFlag:
-        """Set once `is_final` is true."""
-        return AsyncFlag(self, lambda _: self.is_final)
+    _flag = AsyncFlag
 
     def on_lost(self, callback: Callable[[Loss], object]) -> Callable[[], None]:
         """Schedules `callback` once on the running loop, with the reason, when the lock is lost.
@@ -106,16 +90,7 @@ class AsyncHeldLock(Holding):
 
         If the task is cancelled meanwhile, the release goes on in the background.
 
-        Args:
-            close_for: Blocks conflicting requests until this long after the lock was granted, so
-                that a job doesn't run again too soon. After a shared lock, other readers still get
-                in, and permits that this lock didn't take stay free.
-
-        Raises:
-            LockLost: The lock had been lost or transferred before.
-            Invalid: `close_for` isn't a valid `Duration`, and the lock stays held. Or the time
-                exceeds the policy's limit, and the lock was released without it.
-            KunciError: No server confirmed the release. The lease isn't renewed, and expires.
+        Arguments and errors are those of `HeldLock.release`.
         """
         await self._begin_release(nanoseconds("close_for", close_for)).wait_async()
 
@@ -127,15 +102,7 @@ class AsyncHeldLock(Holding):
         This lock is lost, as `transferred`, before anything is sent, and whatever the answer is.
         Its block ends without an error. After a cancellation the lease is released.
 
-        Args:
-            to_owner: The owner of the new lease: 1 to 128 bytes.
-            ttl: The TTL of the new lease. Default: that of this one.
-            caller: With access control, the caller who gets the lease. Default: this one.
-
-        Raises:
-            LockLost: The lock had ended before.
-            KunciError: An argument is malformed, and the lock stays held. Or a server refused, and
-                the lease was released. Or all were unavailable for 5 s, and the lease expires.
+        Arguments and errors are those of `HeldLock.transfer`.
         """
         job = TransferJob(self._lease, recipient(to_owner, caller, ttl))
         try:
@@ -167,8 +134,7 @@ class AsyncHeldLock(Holding):
         try:
             await self.release(close_for=self._block_closes_for)
         except KunciError as failure:
-            if self._spoils_block(failure) and error is None:
-                failure.certainty = Certainty.UNKNOWN
+            if self._fail_block(failure, error):
                 raise
         is_own = was_stopped and isinstance(error, asyncio.CancelledError)
         if is_own and (loss := self._lease.loss()):

@@ -5,20 +5,11 @@ from collections.abc import Iterable, Iterator
 from contextlib import closing
 from typing import Self, Unpack
 
+from .._bases import _BaseClient
 from .._blocks import block
-from .._core import Core
 from .._engine.refusals import unless_taken
 from .._http import reads
-from .._options import (
-    ClientOptions,
-    Duration,
-    LockOptions,
-    Settings,
-    Wait,
-    want,
-    want_all,
-    want_to_lead,
-)
+from .._options import Duration, LockOptions, Wait, want, want_all, want_to_lead
 from .._status import Listing, Status
 from .._transferred import Transferred
 from .._watch import Watch, establish
@@ -26,27 +17,11 @@ from .election import Election
 from .held import HeldLock, take
 
 
-class Client:
+class Client(_BaseClient):
     """A client of one cluster. Any number of threads may share it, and it survives a fork.
 
     As a context manager it connects at the beginning and closes at the end.
     """
-
-    def __init__(
-        self, endpoints: str | Iterable[str] | None = None, **options: Unpack[ClientOptions]
-    ) -> None:
-        """Checks the options. Neither a thread nor a connection exists before the first use.
-
-        Args:
-            endpoints: The nodes, each as `host:port`, in a list or with commas between them. One is
-                enough to find the leader; with several, the client keeps working when a node fails.
-                Without them, the environment configures the client.
-            **options: See `ClientOptions`.
-
-        Raises:
-            Invalid: An address, an option or a file can't be used.
-        """
-        self._core = Core(Settings(endpoints, options))
 
     def connect(self) -> Self:
         """Waits until a node has answered, and returns the client. Other calls don't need this.
@@ -244,6 +219,3 @@ class Client:
 
     def __exit__(self, *_: object) -> None:
         self.close()
-
-    def __repr__(self) -> str:
-        return f"<{type(self).__name__} {self._core}>"

@@ -5,21 +5,17 @@ from collections.abc import Callable
 from contextlib import suppress
 from typing import TypeVar
 
+from .._bases import _BaseElection
 from .._blocks import finished, refuse_deferred
-from .._core import Core
 from .._errors import Cancelled, LockInDoubt, Unavailable
-from .._options import Wanted
 from .._status import Holder
 from .held import HeldLock, take
 
 T = TypeVar("T")
 
 
-class Election:
+class Election(_BaseElection):
     """An election whose leader is the holder of one lock. `Client.election` makes it."""
-
-    def __init__(self, core: Core, wanted: Wanted) -> None:
-        self._core, self._wanted = core, wanted
 
     def campaign(self, *, stop: threading.Event | None = None) -> HeldLock:
         """Waits without limit until this candidate leads. To resign, release the lock.

@@ -8,15 +8,16 @@ from functools import partial
 from types import TracebackType
 from typing import Self
 
+from .._bases import _BaseLock
 from .._blocks import check_callback
 from .._engine.job import SIGNALS_EVERY, AcquireJob, TransferJob
 from .._engine.lease import GIVEN_BACK, PASSED_ON, Lease
-from .._errors import Certainty, KunciError
-from .._held import BaseFlag, Holding
+from .._errors import KunciError
+from .._held import BaseFlag
 from .._log import warn
 from .._names import wrong_type
 from .._options import Duration, nanoseconds, recipient, seconds
-from .._state import Loss, State
+from .._state import Loss
 from .._threads import Wakeup, threads_are_greenlets
 from .._transferred import Transferred
 
@@ -40,32 +41,16 @@ class Flag(BaseFlag):
         return bool(verdict)
 
 
-class HeldLock(Holding):
+class HeldLock(_BaseLock[Flag]):
     """A lock that is renewed until it is released or lost. Any thread may use it.
 
     As a context manager it ends as `Client.lock` does. A lock that is dropped without a release
     is released in the background, with a `RuntimeWarning`.
+
+    Each of `held`, `uncertain`, `lost` and `final` is a `Flag`.
     """
 
-    @property
-    def held(self) -> Flag:
-        """Set while new work may start. `while lock.held.wait():` pauses while it is uncertain."""
-        return Flag(self, lambda state: state is State.HELD)
-
-    @property
-    def uncertain(self) -> Flag:
-        """Set while renewals are failing."""
-        return Flag(self, lambda state: state is State.UNCERTAIN)
-
-    @property
-    def lost(self) -> Flag:
-        """Set once the lock is lost or released. No server has to answer for that."""
-        return Flag(self, lambda state: state is State.LOST)
-
-    @property
-    def final(self) -> Flag:
-        """Set once `is_final` is true."""
-        return Flag(self, lambda _: self.is_final)
+    _flag = Flag
 
     def on_lost(self, callback: Callable[[Loss], object]) -> Callable[[], None]:
         """Calls `callback` once with the reason when the lock is lost, or now if it is lost.
@@ -148,8 +133,7 @@ class HeldLock(Holding):
         try:
             self.release(close_for=self._block_closes_for)
         except KunciError as failure:
-            if error is None and self._spoils_block(failure):
-                failure.certainty = Certainty.UNKNOWN
+            if self._fail_block(failure, error):
                 raise
 
 
