@@ -11,7 +11,7 @@ import { PAUSE_MS } from "./wire/refusal.js";
 
 /** The candidate that leads. */
 export interface Leader {
-  /** Its owner. */
+  /** The name under which the leader has campaigned. */
   readonly owner: string;
   /** Its fencing token, which is larger than that of every leader before it. */
   readonly token: number;

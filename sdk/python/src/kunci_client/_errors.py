@@ -140,7 +140,6 @@ class LockInDoubt(KunciError):
     """No new work may start under a lock. This is the base of `LockUncertain` and `LockLost`."""
 
     resource: str
-    """The resource of the lock."""
     token: int
     """The fencing token of the lock."""
 

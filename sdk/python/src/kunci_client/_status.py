@@ -8,7 +8,6 @@ class Holder:
     """A current lease of a resource, as every client may see it."""
 
     owner: str
-    """The owner of the lease."""
     token: int
     """The token of this lease, as in `HeldLock.grant_token`."""
     remaining: float

@@ -15,7 +15,6 @@ class Transferred:
     """
 
     resources: Sequence[str]
-    """The locked resources."""
     lease_id: str = field(repr=False)
     """The new lease id. It is enough to renew and release the lock, so keep it secret."""
     grant_token: int

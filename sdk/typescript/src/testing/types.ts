@@ -32,7 +32,7 @@ export interface AnswerFilter {
 
 /** The lease of somebody else, which nobody renews. */
 export interface HoldOptions {
-  /** Its owner. The default is `other`. */
+  /** The default is `other`. */
   readonly owner?: string | undefined;
   /** Its TTL in milliseconds. The default is an hour. */
   readonly ttlMs?: number | undefined;
@@ -50,7 +50,7 @@ export interface Journal {
 export interface JournalEntry {
   /** The kind of the request. */
   readonly op: Operation;
-  /** Its resource. */
+  /** The resource that the request names. */
   readonly resource: string;
   /** Its line in the native protocol. */
   readonly request: string;

@@ -28,11 +28,9 @@ class JournalEntry:
     """A request that the server got. The `repr` leaves out the lines, which hold lease ids."""
 
     op: Operation
-    """The kind of the request."""
     resource: str
-    """Its resource."""
     request: str = field(repr=False)
-    """Its line."""
+    """The line that the client sent."""
     answer: str | None = field(repr=False)
     """The line of its answer, even if that was dropped; `None` while there is none."""
     fault: Literal["drop", "delay", "refuse"] | None

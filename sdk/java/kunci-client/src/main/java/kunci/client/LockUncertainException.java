@@ -22,7 +22,6 @@ public final class LockUncertainException extends KunciException {
     this.remaining = remaining;
   }
 
-  /** Returns the resource of the lock. */
   public String resource() {
     return resource;
   }

@@ -43,7 +43,6 @@ final class Session {
 
   /** An answered begin or keep, and the time from which it counts. */
   record Extension(Answer.Kept answer, long sentAt) {
-    /** The time of the session. */
     Renewal.Renewed time() {
       return new Renewal.Renewed(
           sentAt - Clock.RESOLUTION, Nanos.ofMillis(answer.ttlMs()), false, 0);
