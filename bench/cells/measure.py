@@ -170,7 +170,9 @@ class Testbed(ExitStack):
     def __init__(self, program: Path) -> None:
         super().__init__()
         self.program = program
-        self.directory = Path(self.enter_context(tempfile.TemporaryDirectory(prefix="kunci-cells-")))
+        self.directory = Path(
+            self.enter_context(tempfile.TemporaryDirectory(prefix="kunci-cells-"))
+        )
         self.after_processes = self.enter_context(ExitStack())
 
     def _spawn(self, region: Region, words: str, output: int) -> subprocess.Popen[str]:

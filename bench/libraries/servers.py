@@ -41,9 +41,9 @@ def output_of(*command: str | Path, seconds_max: float = START_SECONDS_MAX) -> s
 class Nodes:
     """The processes of one server, and the directory for their data."""
 
-    def __init__(self, folder: Path) -> None:
-        self.folder = folder
-        self._log = folder / "log"
+    def __init__(self, directory: Path) -> None:
+        self.directory = directory
+        self._log = directory / "log"
         self._processes: list[subprocess.Popen[bytes]] = []
         # Where kunci's and etcd's nodes serve clients, in the order of their start.
         self.client_addresses: list[str] = []
@@ -109,8 +109,8 @@ class Server:
     @contextmanager
     def nodes(self) -> Iterator[tuple[Nodes, list[str]]]:
         # The system's temporary directory may be in memory, where a sync costs nothing.
-        with tempfile.TemporaryDirectory(prefix="data-", dir=BUILT) as folder:
-            nodes = Nodes(Path(folder))
+        with tempfile.TemporaryDirectory(prefix="data-", dir=BUILT) as directory:
+            nodes = Nodes(Path(directory))
             try:
                 yield nodes, self.start(nodes)
                 nodes.check()
@@ -139,7 +139,7 @@ def start_kunci(nodes: Nodes) -> list[str]:
     clients, peers = addresses[:3], addresses[3:]
     nodes.client_addresses = clients
     for node in range(3):
-        places = ["--data", nodes.folder / f"node-{node}", "--listen", clients[node], "--peer", peers[node]]
+        places = ["--data", nodes.directory / f"node-{node}", "--listen", clients[node], "--peer", peers[node]]
         nodes.start(KUNCI_BIN, "server", "--wait-for-cluster", "--log-level", "warn", *places)
     for change in (["init", "--open"], ["add", peers[1]], ["add", peers[2]]):
         nodes.until(output_of, KUNCI_BIN, "cluster", *change, "--endpoints", clients[0])
@@ -157,7 +157,7 @@ def start_etcd(nodes: Nodes) -> list[str]:
             ETCD_BIN,
             "--log-level=error",
             f"--name=node-{node}",
-            f"--data-dir={nodes.folder}/node-{node}",
+            f"--data-dir={nodes.directory}/node-{node}",
             f"--listen-client-urls={clients[node]}",
             f"--advertise-client-urls={clients[node]}",
             f"--listen-peer-urls={peers[node]}",
@@ -179,7 +179,7 @@ def start_zookeeper(nodes: Nodes) -> list[str]:
     shared = ["tickTime=2000", "initLimit=10", "syncLimit=5", "clientPortAddress=127.0.0.1", "admin.enableServer=false"]
     shared += [f"server.{node + 1}={address(quorum[node])}:{election[node]}" for node in range(3)]
     for node in range(3):
-        data = nodes.folder / f"node-{node}"
+        data = nodes.directory / f"node-{node}"
         data.mkdir()
         (data / "myid").write_text(f"{node + 1}\n")
         (data / "zoo.cfg").write_text("\n".join([*shared, f"dataDir={data}", f"clientPort={clients[node]}"]))
@@ -205,7 +205,7 @@ def leader_among(ports: list[int], leads: Callable[[int], bool]) -> str:
 def start_redis(nodes: Nodes, count: int, settings: tuple[str, ...]) -> list[str]:
     ports = free_ports(count)
     for node, port in enumerate(ports):
-        data = nodes.folder / f"node-{node}"
+        data = nodes.directory / f"node-{node}"
         data.mkdir()
         nodes.start("redis-server", "--bind", "127.0.0.1", "--port", str(port), "--dir", data, *settings)
         nodes.until(ask, port, b"QUIT\r\n")

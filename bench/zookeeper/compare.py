@@ -55,7 +55,7 @@ class Bench:
     def ports(self) -> list[int]:
         if self.server is KUNCI:
             return [int(client.rpartition(":")[2]) for client in self.nodes.client_addresses]
-        return [int(file.read_text().partition("clientPort=")[2]) for file in sorted(self.nodes.folder.glob("*/zoo.cfg"))]
+        return [int(file.read_text().partition("clientPort=")[2]) for file in sorted(self.nodes.directory.glob("*/zoo.cfg"))]
 
     def connect(self, sessions: int, *, may_move: bool) -> int:
         """Opens sessions on the nodes in turn, the first on the leader. Returns the leader's index."""

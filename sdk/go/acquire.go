@@ -139,7 +139,7 @@ func (c *cell) requestHere(ctx context.Context, p plan, open openRequests) (lock
 		return nil, c.redirectOr(ctx, p.Key, err)
 	}
 	defer c.keeper.leave(p.session)
-	tries := newPatience(c.patience)
+	tries := newRetries(c.retryTimeout)
 	reply, err := c.decide(ctx, &p.Request, &tries)
 	if reply.Answer == links.BestEffortRefusal {
 		err = bestEffort(tries.certainty)
@@ -189,7 +189,7 @@ func (c *cell) handOut(ctx context.Context, p *plan, reply links.Reply) (_ *Lock
 
 // renewFirst renews a lease before the caller gets it. It retries until the lease or the retry timeout ends.
 func (c *cell) renewFirst(ctx context.Context, l *Lock) (renewer.Renewed, *Error) {
-	giveUpAt := time.Now().Add(min(l.timing.TTL, c.patience))
+	giveUpAt := time.Now().Add(min(l.timing.TTL, c.retryTimeout))
 	round := c.pool.Start(ctx, l.request(wire.Renew), l.timing.AnswerWithin)
 	defer round.Close()
 	for tries := 1; ctx.Err() == nil; tries++ {

@@ -91,9 +91,9 @@ func (f *federation) transfer(t *testing.T) {
 }
 
 func (f *federation) drain(t *testing.T) {
-	const patience = 300 * time.Millisecond
+	const retryTimeout = 300 * time.Millisecond
 	holder := acquireIn(t, 1, f.client(t, 0), "eu/1")
-	client := connect(t, kunci.Config{Endpoints: f.addresses[:1], Patience: patience})
+	client := connect(t, kunci.Config{Endpoints: f.addresses[:1]}, kunci.RetryTimeout(retryTimeout))
 	nothing := func(context.Context, *kunci.Lock) error { return nil }
 	waiter := async(func() error { return client.Do(background, "eu/1", nothing, long) })
 	awaitWaiters(t, client, "eu/1", 1)
@@ -102,8 +102,8 @@ func (f *federation) drain(t *testing.T) {
 
 	equal(t, is(t, errOf(client.RunOnce(background, "eu/job", 0, nothing)), kunci.ErrUnavailable).Code, "not_ready")
 	began := time.Now()
-	is(t, errOf(client.Acquire(background, "eu/2", kunci.Wait(3*patience))), kunci.ErrUnavailable)
-	equal(t, time.Since(began) >= 3*patience, true)
+	is(t, errOf(client.Acquire(background, "eu/2", kunci.Wait(3*retryTimeout))), kunci.ErrUnavailable)
+	equal(t, time.Since(began) >= 3*retryTimeout, true)
 
 	f.cells(t, "abort eu")
 	awaitWaiters(t, client, "eu/1", 1)

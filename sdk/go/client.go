@@ -3,6 +3,7 @@
 package kunci
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"time"
@@ -14,15 +15,15 @@ import (
 //
 // If the cluster is a cell of a federation, the client connects to the other cells when it needs them.
 type Client struct {
-	owner    string
-	patience time.Duration
-	clock    Clock
-	logger   *slog.Logger
-	sessions bool
-	hooks    Hooks
-	guard    *string // empty without a guardian; behind a pointer, which package fmt doesn't follow
-	cells    *cells
-	life     *lifetime
+	owner        string
+	retryTimeout time.Duration
+	clock        Clock
+	logger       *slog.Logger
+	sessions     bool
+	hooks        Hooks
+	guard        *string // empty without a guardian; behind a pointer, which package fmt doesn't follow
+	cells        *cells
+	life         *lifetime
 
 	silenceMax time.Duration // of an HTTP response
 }
@@ -34,21 +35,22 @@ type Client struct {
 // endpoint has failed. An access token that the cluster doesn't know fails each request, not Connect.
 func Connect(ctx context.Context, config Config) (*Client, error) { return ConnectWith(ctx, config) }
 
-// ConnectWith is like [Connect], and also takes [Sessions], [Discover] and [Observe].
+// ConnectWith is like [Connect], and also takes [RetryTimeout], [Sessions], [Discover] and [Observe].
 func ConnectWith(ctx context.Context, config Config, opts ...ClientOption) (*Client, error) {
+	guard := findGuard()
+	o := clientOptions{sessions: guard != "", discover: true}
+	for _, set := range append(config.deprecatedOptions(), opts...) {
+		set(&o)
+	}
 	connections, err := config.complete()
-	if err != nil {
+	if err := cmp.Or(err, checkTime("retry timeout", o.retryTimeout)); err != nil {
 		return nil, invalid(err)
 	}
 	if ctx.Err() != nil {
 		return nil, interrupted(ctx, NotApplied)
 	}
-	c := &Client{owner: config.Owner, patience: config.Patience, clock: config.Clock, logger: config.Logger}
-	guard := findGuard()
-	o := clientOptions{sessions: guard != "", discover: true}
-	for _, set := range opts {
-		set(&o)
-	}
+	c := &Client{owner: config.Owner, clock: config.Clock, logger: config.Logger}
+	c.retryTimeout = cmp.Or(o.retryTimeout, retryTimeoutDefault)
 	c.sessions, c.guard, connections.Discover = o.sessions, &guard, o.discover
 	c.hooks, c.silenceMax = o.hooks, silenceMax
 	c.cells = newCells(c, connections)

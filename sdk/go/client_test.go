@@ -24,7 +24,6 @@ func TestSettingsThatCannotWorkAreRefused(t *testing.T) {
 		"limit of 4 MiB":        {Endpoints: here, CAFile: "/dev/zero"},
 		"isn't an address":      {Endpoints: []string{"127.0.0.1"}},
 		"white space":           {Endpoints: here, Owner: "w "},
-		"patience of -1s":       {Endpoints: here, Patience: -time.Second},
 		"set both":              {Endpoints: here, CertFile: "a"},
 		"certificate needs TLS": {Endpoints: here, CertFile: "a", KeyFile: "b"},
 		"has no certificate":    {Endpoints: here, CAFile: "go.mod"},
@@ -34,6 +33,8 @@ func TestSettingsThatCannotWorkAreRefused(t *testing.T) {
 		says(t, is(t, errOf(kunci.Connect(background, config)), kunci.ErrInvalid), words)
 	}
 	is(t, errOf(kunci.Connect(background, kunci.Config{Endpoints: here, CAFile: "missing"})), fs.ErrNotExist)
+	_, err := kunci.ConnectWith(background, kunci.Config{Endpoints: here}, kunci.RetryTimeout(-time.Second))
+	says(t, is(t, err, kunci.ErrInvalid), "retry timeout of -1s")
 }
 
 func TestAnEndpointMayHaveAScheme(t *testing.T) {

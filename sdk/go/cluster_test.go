@@ -59,7 +59,7 @@ func startServer(t *testing.T, dir, flags string) (address string, kill func()) 
 func connect(t *testing.T, config kunci.Config, opts ...kunci.ClientOption) (client *kunci.Client) {
 	t.Helper()
 	var err error
-	config.Patience = cmp.Or(config.Patience, limit)
+	opts = append([]kunci.ClientOption{kunci.RetryTimeout(limit)}, opts...)
 	becomes(func() bool {
 		client, err = kunci.ConnectWith(background, config, opts...)
 		return err == nil

@@ -19,7 +19,7 @@ import (
 	"kunci.example/kunci-client/internal/wire"
 )
 
-const patienceDefault = 5 * time.Second
+const retryTimeoutDefault = 5 * time.Second
 
 var (
 	nodeURL     = regexp.MustCompile(`^(?i)http(s)?://([^/@?#]+)/?$`)
@@ -47,8 +47,7 @@ type Config struct {
 	// process id.
 	Owner string
 
-	// Patience is the retry timeout: how long an acquire is retried while nodes answer that they are unavailable, for
-	// example during a leader election. The default is 5 s.
+	// Deprecated: Use [RetryTimeout], which overrides this field.
 	Patience time.Duration
 
 	// BestEffort lets the client take locks on a cluster without a quorum, where a lock may get two
@@ -81,7 +80,12 @@ type ClientOption func(*clientOptions)
 type clientOptions struct {
 	sessions, discover bool
 	hooks              Hooks
+	retryTimeout       time.Duration
 }
+
+// RetryTimeout sets how long an acquire is retried while nodes answer that they are unavailable, for example during a
+// leader election. Zero means the default of 5 s.
+func RetryTimeout(d time.Duration) ClientOption { return func(o *clientOptions) { o.retryTimeout = d } }
 
 // Sessions sets whether locks belong to sessions. The client then begins one session for each [TTL] and [RenewEvery]
 // in use, and one request renews all its locks. They become uncertain together, and are lost together when the
@@ -120,8 +124,7 @@ func (c *Config) complete() (config links.Config, err error) {
 	if c.Clock == nil {
 		c.Clock = SystemClock()
 	}
-	c.Patience = cmp.Or(c.Patience, patienceDefault)
-	if err := cmp.Or(wire.CheckID("owner", c.Owner), checkTime("patience", c.Patience)); err != nil {
+	if err := cmp.Or(wire.CheckID("owner", c.Owner), c.checkDeprecated()); err != nil {
 		return config, err
 	}
 	from, err := c.readEnvironment()

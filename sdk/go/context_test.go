@@ -53,7 +53,7 @@ func TestACancelAtAnyPointOfAnAcquireReleasesItsGrant(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			node := startNode(t, script{"A": point.acquire, "N": point.renew, "C": lateGrant})
-			client := node.client(kunci.Config{Patience: time.Hour})
+			client := node.client(kunci.Config{}, kunci.RetryTimeout(time.Hour))
 			ctx, cancel := context.WithCancelCause(background)
 			result := async(func() error { return errOf(client.Acquire(ctx, "r", long)) })
 			node.await(point.lastOp, 1)

@@ -165,7 +165,7 @@ func TestSilentLinksCarryNothingUntilTheyAreRestored(t *testing.T) {
 
 func TestNothingIsDecidedWithoutALeader(t *testing.T) {
 	server, client := fixture(t)
-	hasty := server.ClientWith(kunci.Config{Patience: time.Millisecond})
+	hasty := server.Connect(kunci.Config{}, kunci.RetryTimeout(time.Millisecond))
 	server.NoLeader(time.Minute)
 	equal(t, is(t, errOf(hasty.Acquire(background, "r")), kunci.ErrUnavailable).Code, "no_leader")
 	server.RestoreLeader()

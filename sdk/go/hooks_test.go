@@ -92,7 +92,7 @@ func TestHooksGetTheTimesAndMayUseTheLock(t *testing.T) {
 	var lock *kunci.Lock
 	times := make(chan time.Duration, 2)
 	node := startNode(t, script{"A": "E A KEY code=no_leader applied=no TAG\n"})
-	client := node.client(kunci.Config{Patience: limit}, kunci.Observe(kunci.Hooks{
+	client := node.client(kunci.Config{}, kunci.RetryTimeout(limit), kunci.Observe(kunci.Hooks{
 		Acquire: func(_ context.Context, _ string, waited time.Duration, _ error) { times <- waited },
 		Release: func(_ context.Context, _ string, held time.Duration) {
 			lock.Release()

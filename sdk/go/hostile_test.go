@@ -82,9 +82,10 @@ func TestTheLargestRemainingTimeCountsAsTheTTL(t *testing.T) {
 	equal(t, acquire(t, client, "r").Remaining(), time.Hour-36020*time.Millisecond)
 }
 
-func TestACircleOfRedirectsEndsWithThePatience(t *testing.T) {
+func TestACircleOfRedirectsEndsWithTheRetryTimeout(t *testing.T) {
 	t.Parallel()
-	client := startNode(t, script{"A": "M A KEY leader=SELF TAG\n"}).client(kunci.Config{Patience: time.Millisecond})
+	node := startNode(t, script{"A": "M A KEY leader=SELF TAG\n"})
+	client := node.client(kunci.Config{}, kunci.RetryTimeout(time.Millisecond))
 	says(t, is(t, errOf(client.Acquire(background, "r")), kunci.ErrUnavailable), "circle")
 }
 

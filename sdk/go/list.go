@@ -15,7 +15,7 @@ import (
 // [Client.WatchAfter] then misses no change.
 //
 // List uses the HTTP API at the client's addresses. The error is [ErrUnreachable] or [ErrUnavailable] when no node
-// serves a page within Config.Patience.
+// serves a page within the [RetryTimeout].
 func (c *Client) List(ctx context.Context, prefix string) (found []ResourceStatus, revision uint64, _ error) {
 	found, first, err := c.list(ctx, prefix)
 	return found, first.Revision, err.orNil()

@@ -44,7 +44,7 @@ func (c *Client) newReading(path, prefix string) *reading {
 // fetch asks the nodes in turn until take accepts a body, a node refuses, or the retry timeout is over. take has to
 // close the body.
 func (r *reading) fetch(ctx context.Context, take func(io.ReadCloser) error) (failure *Error) {
-	for began := time.Now(); failure == nil || time.Since(began) < r.client.patience; sleep(ctx, wire.Pause) {
+	for began := time.Now(); failure == nil || time.Since(began) < r.client.retryTimeout; sleep(ctx, wire.Pause) {
 		r.pool = r.client.cells.best(nil).pool
 		addresses := r.pool.Addresses()
 		if len(addresses) == 0 {

@@ -65,7 +65,7 @@ func (r *routing) outage() time.Duration {
 // after takes an error of an acquire that began so long ago. It returns the pause before r.cell is asked, or the final
 // error.
 func (r *routing) after(err *Error, p *plan, elapsed time.Duration) (time.Duration, *Error) {
-	limit := r.cell.patience
+	limit := r.cell.retryTimeout
 	switch answer := err.detour; {
 	case answer == nil:
 		if err.Kind == ErrUnreachable && r.avoid() && r.outage() < limit {

@@ -48,7 +48,7 @@ func TestARedirectKeepsTheRequestIDAndSparesTheNextCallItsHop(t *testing.T) {
 func TestRedirectsInACirclePauseAndEndAsUnavailable(t *testing.T) {
 	home, other := twoCells(t, script{})
 	other.follow(script{"H": otherWelcome, "A": redirect("A", "c1", home.address)})
-	client := home.client(kunci.Config{Patience: 300 * time.Millisecond})
+	client := home.client(kunci.Config{}, kunci.RetryTimeout(300*time.Millisecond))
 	says(t, is(t, errOf(client.Acquire(background, "r")), kunci.ErrUnavailable), "elsewhere")
 	equal(t, len(home.got("A")) < 10, true)
 }
@@ -76,7 +76,7 @@ func TestACancelGoesToTheCellThatMayHaveTheRequest(t *testing.T) {
 
 func TestARequestThatComesBackToACellIsNotCancelledThere(t *testing.T) {
 	home, other := twoCells(t, script{"A": "E A KEY code=outcome_unknown applied=unknown TAG\n"})
-	client := home.client(kunci.Config{Patience: limit})
+	client := home.client(kunci.Config{}, kunci.RetryTimeout(limit))
 	result := async(func() error { return errOf(client.Acquire(background, "r", long)) })
 	other.await("A", 1)
 	other.follow(script{"H": otherWelcome, "A": redirect("A", "c1", home.address)})
@@ -104,7 +104,7 @@ func TestAHeldLockStaysWithItsCellAndARedirectIsNoLoss(t *testing.T) {
 func TestAHomeCellThatBeginsNoSessionStillRedirects(t *testing.T) {
 	home, other := twoCells(t, script{"B": "E B code=not_enabled applied=no TAG\n"})
 	home.follow(script{"H": homeWelcome, "B": "E B code=no_leader applied=no TAG\n", "Q": redirect("Q", "c2", other.address)})
-	acquire(t, home.client(kunci.Config{Patience: time.Millisecond}, kunci.Sessions(true)), "r")
+	acquire(t, home.client(kunci.Config{}, kunci.RetryTimeout(time.Millisecond), kunci.Sessions(true)), "r")
 }
 
 func TestAHomeCellThatIsRestoredAtItsAddressServesAgain(t *testing.T) {

@@ -168,7 +168,7 @@ func (c *cell) askForSession(ctx context.Context, ttl time.Duration) (*wire.Sess
 	begin := &wire.Request{
 		Op: wire.Begin, Session: &wire.Session{Secret: secret, Guard: *c.guard}, TTL: ttl, Owner: c.owner, Try: true,
 	}
-	tries := newPatience(c.patience)
+	tries := newRetries(c.retryTimeout)
 	reply, err := c.decide(ctx, begin, &tries)
 	switch {
 	case err != nil:

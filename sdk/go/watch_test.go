@@ -114,7 +114,7 @@ func TestAReadFailsWhenNoNodeServesIt(t *testing.T) {
 		"HTTP/1.1 503 No\r\n\r\n" + `{"status":503,"code":"no_leader"}`: kunci.ErrUnavailable,
 	} {
 		node := startNode(t, script{"GET": answer})
-		_, _, err := node.client(kunci.Config{Patience: time.Millisecond}).List(background, "")
+		_, _, err := node.client(kunci.Config{}, kunci.RetryTimeout(time.Millisecond)).List(background, "")
 		is(t, err, want)
 		equal(t, strings.Contains(fmt.Sprint(node.got("GET")), "moved"), false)
 	}

@@ -30,7 +30,7 @@
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
     <project.build.outputTimestamp>2026-01-01T00:00:00Z</project.build.outputTimestamp>
     <junit.version>5.14.2</junit.version>
-    <!-- The folder .mvn makes this the same for every module. -->
+    <!-- The directory .mvn makes this the same for every module. -->
     <kunci.root>${maven.multiModuleProjectDirectory}/../..</kunci.root>
   </properties>
 

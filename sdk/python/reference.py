@@ -8,7 +8,7 @@ import pdoc
 
 def main() -> None:
     """Writes a page for each public module."""
-    folder = Path(sys.argv[1])
+    directory = Path(sys.argv[1])
     pdoc.render.configure(docformat="google", search=False)
     names = ("kunci_client", "kunci_client.testing")
     modules = {name: pdoc.doc.Module.from_name(name) for name in names}
@@ -21,10 +21,10 @@ def main() -> None:
                 if member.taken_from[0].startswith("kunci_client")
             ]
             cls.inherited_members = {}
-        page = folder / f"{name.replace('.', '/')}.html"
+        page = directory / f"{name.replace('.', '/')}.html"
         page.parent.mkdir(parents=True, exist_ok=True)
         page.write_text(pdoc.render.html_module(module, modules), encoding="utf-8")
-    (folder / "index.html").write_text(pdoc.render.html_index(modules), encoding="utf-8")
+    (directory / "index.html").write_text(pdoc.render.html_index(modules), encoding="utf-8")
 
 
 if __name__ == "__main__":

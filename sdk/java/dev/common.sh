@@ -18,7 +18,7 @@ mvn() {
     return 1
 }
 
-# A failure leaves this folder, with the reports of the tests.
+# A failure leaves this directory, with the reports of the tests.
 scratch=$(mktemp -d)
 clone=$scratch/clone
 mapfile -t installs < <(sed -n '/^```sh$/{n;p;}' README.md)

@@ -26,9 +26,9 @@ def running(*command: str | Path, **options: Any) -> Iterator[subprocess.Popen[b
 
 @contextmanager
 def redis() -> Iterator[Path]:
-    with TemporaryDirectory() as folder:
-        sock = Path(folder, "socket")
-        with running("redis-server", "--port", "0", "--unixsocket", sock, cwd=folder):
+    with TemporaryDirectory() as directory:
+        sock = Path(directory, "socket")
+        with running("redis-server", "--port", "0", "--unixsocket", sock, cwd=directory):
             until(sock.exists)
             yield sock
 
@@ -42,19 +42,19 @@ def postgres() -> Iterator[dict[str, str]]:
     assert found, "found no pg_ctl: install PostgreSQL"
     # PostgreSQL doesn't run as root.
     user = "nobody" if os.geteuid() == 0 else None
-    with TemporaryDirectory() as folder:
+    with TemporaryDirectory() as directory:
 
         def control(*arguments: str) -> None:
             command = [found, "--pgdata", "data", *arguments]
-            subprocess.run(command, cwd=folder, user=user, check=True, timeout=2 * LONG)
+            subprocess.run(command, cwd=directory, user=user, check=True, timeout=2 * LONG)
 
         if user:
-            shutil.chown(folder, user)
+            shutil.chown(directory, user)
         control("init", "-o", "-A trust -U postgres -E UTF8 --locale C --no-sync")
-        control("start", "-l", "log", "-o", f"-F -p 5432 -k '{folder}' -c listen_addresses=")
+        control("start", "-l", "log", "-o", f"-F -p 5432 -k '{directory}' -c listen_addresses=")
         try:
             yield {
-                "PGHOST": folder,
+                "PGHOST": directory,
                 "PGPORT": "5432",
                 "PGUSER": "postgres",
                 "PGDATABASE": "postgres",
@@ -72,9 +72,9 @@ def mysql() -> Iterator[dict[str, str]]:
     else:
         server, setup = "/usr/sbin/mariadbd", "mariadb-install-db"
         setup_options = ["--auth-root-authentication-method=normal", "--skip-name-resolve"]
-    with TemporaryDirectory() as folder:
-        sock = Path(folder, "socket")
-        options = ["--no-defaults", f"--datadir={folder}/data", f"--tmpdir={folder}"]
+    with TemporaryDirectory() as directory:
+        sock = Path(directory, "socket")
+        options = ["--no-defaults", f"--datadir={directory}/data", f"--tmpdir={directory}"]
         options += ["--innodb-use-native-aio=0", "--innodb-flush-log-at-trx-commit=0"]
         subprocess.run([setup, *options, *setup_options], check=True, timeout=4 * LONG)
         options += ["--user=root", "--skip-networking", "--loose-mysqlx=0", f"--socket={sock}"]

@@ -40,24 +40,24 @@ def sent(monkeypatch: pytest.MonkeyPatch) -> list[str]:
 class TlsNode(NamedTuple):
     endpoint: str
     # It has ca.pem, worker.pem, worker.key and worker.token.
-    folder: Path
+    directory: Path
 
     def run(self, command: str) -> None:
         flags = f"--endpoints {self.endpoint} --ca ca.pem"
-        if (self.folder / "worker.token").exists():
+        if (self.directory / "worker.token").exists():
             flags += " --access-token-file worker.token"
-        run_kunci(self.folder, f"{command} {flags}")
+        run_kunci(self.directory, f"{command} {flags}")
 
 
 @pytest.fixture(scope="session")
 def tls_node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[TlsNode]:
-    folder = tmp_path_factory.mktemp("tls")
+    directory = tmp_path_factory.mktemp("tls")
     for command in ("cert ca", "cert node 1 --host 127.0.0.1", "cert client worker"):
-        run_kunci(folder, command)
-    for file in list(folder.glob("client-worker.*")):
+        run_kunci(directory, command)
+    for file in list(directory.glob("client-worker.*")):
         file.rename(file.with_stem("worker"))
-    with serve(folder, "--tls-cert node-1.pem --tls-key node-1.key --client-ca ca.pem") as node:
-        tls = TlsNode(node.endpoint, folder)
+    with serve(directory, "--tls-cert node-1.pem --tls-key node-1.key --client-ca ca.pem") as node:
+        tls = TlsNode(node.endpoint, directory)
         tls.run("access caller put worker --role admin --identity uri:urn:kunci:caller:worker")
         tls.run("access token new worker --file worker.token")
         tls.run("access mode required")

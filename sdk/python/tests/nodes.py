@@ -19,17 +19,17 @@ class Node(NamedTuple):
     process: subprocess.Popen[bytes]
 
 
-def run_kunci(folder: Path, command: str) -> None:
-    subprocess.run([PROGRAM, *command.split()], cwd=folder, check=True, timeout=LONG)
+def run_kunci(directory: Path, command: str) -> None:
+    subprocess.run([PROGRAM, *command.split()], cwd=directory, check=True, timeout=LONG)
 
 
 @contextmanager
-def serve(folder: Path, flags: str = "") -> Iterator[Node]:
-    folder.mkdir(exist_ok=True)
-    command, log = f"server --listen 127.0.0.1:0 --peer 127.0.0.1:0 {flags}", folder / "log"
+def serve(directory: Path, flags: str = "") -> Iterator[Node]:
+    directory.mkdir(exist_ok=True)
+    command, log = f"server --listen 127.0.0.1:0 --peer 127.0.0.1:0 {flags}", directory / "log"
     with (
         log.open("w") as stderr,
-        subprocess.Popen([PROGRAM, *command.split()], cwd=folder, stderr=stderr) as process,
+        subprocess.Popen([PROGRAM, *command.split()], cwd=directory, stderr=stderr) as process,
     ):
         try:
             until(lambda: re.search("serving clients on|it waits", log.read_text()))

@@ -206,7 +206,7 @@ async def test_a_cancellation_while_an_answer_is_missing_releases_the_grant(
 ) -> None:
     kunci.hold("r")
     kunci.drop_answers(op, count=100)
-    task = await begin(kunci.async_client(patience=HOUR).acquire("r", ttl=HOUR))
+    task = await begin(kunci.async_client(retry_timeout=HOUR).acquire("r", ttl=HOUR))
     until_waiters(kunci, 1)
     # After such a wait, the grant is renewed before it is handed out.
     kunci.advance(60)

@@ -98,7 +98,7 @@ def test_a_server_without_a_welcome_is_unreachable(hello: str, why: str) -> None
 def test_a_wrong_answer_is_no_lock_and_its_outcome_is_unknown(answer: str) -> None:
     with (
         server(A=answer) as address,
-        Client(address, patience=0) as client,
+        Client(address, retry_timeout=0) as client,
         pytest.raises((Refused, Unreachable)) as caught,
     ):
         client.try_acquire("r")
@@ -155,7 +155,7 @@ def test_a_watch_drops_half_an_event_and_passes_an_unknown_kind_on() -> None:
 def test_a_redirect_or_a_foreign_page_is_no_list(response: str, why: str) -> None:
     with (
         server(GET=http(response)) as address,
-        Client(address, patience=0) as client,
+        Client(address, retry_timeout=0) as client,
         pytest.raises(Unreachable, match=why),
     ):
         client.list()
@@ -167,7 +167,7 @@ def test_a_list_reads_the_token_file_again_when_only_http_refuses(tmp_path: Path
     responses = http("401 Unauthorized\r\n\r\n", '200 OK\r\n\r\n{"locks":[],"revision":7}')
     with (
         server(GET=responses) as address,
-        Client(address, access_token_file=file, patience=0) as client,
+        Client(address, access_token_file=file, retry_timeout=0) as client,
     ):
         file.write_text("new")
         assert client.list().revision == 7
@@ -185,7 +185,7 @@ def test_a_final_renewal_is_pushed() -> None:
 def test_a_redirect_to_no_address_is_a_missing_leader() -> None:
     with (
         server(A="M A r leader=nonsense TAG\n") as address,
-        Client(address, patience=0) as client,
+        Client(address, retry_timeout=0) as client,
         pytest.raises(Unavailable, match="no_leader"),
     ):
         client.try_acquire("r")
@@ -249,7 +249,7 @@ def test_a_token_that_was_replaced_before_the_first_use_costs_no_request(tmp_pat
 
 def test_a_certificate_for_another_name_is_refused(tls_node: TlsNode) -> None:
     client = Client(
-        tls_node.endpoint.replace("127.0.0.1", "localhost"), ca=tls_node.folder / "ca.pem"
+        tls_node.endpoint.replace("127.0.0.1", "localhost"), ca=tls_node.directory / "ca.pem"
     )
     with pytest.raises(Unreachable, match="an address that the certificate names"), client:
         pass

@@ -49,9 +49,11 @@ def place(root: Node, *placements: tuple[str, str, str]) -> None:
 
 
 @contextmanager
-def federation(folder: Path) -> Iterator[list[Node]]:
+def federation(directory: Path) -> Iterator[list[Node]]:
     with ExitStack() as stack:
-        root, eu, us = (stack.enter_context(serve(folder / name)) for name in ("root", "eu", "us"))
+        root, eu, us = (
+            stack.enter_context(serve(directory / name)) for name in ("root", "eu", "us")
+        )
         for name, node in (("eu", eu), ("us", us)):
             candidate = call(node, "/cells/candidate")
             call(node, "/cells/join", call(root, "/cells/add", {"name": name, **candidate}))
@@ -153,7 +155,7 @@ async def test_a_cancel_goes_only_to_the_cell_of_its_waiter(
 def test_a_waiter_lives_through_a_drain_and_a_job_is_not_skipped(
     cells: list[Node], sent: list[str]
 ) -> None:
-    with Client(cells[1].endpoint, patience=0.3) as client:
+    with Client(cells[1].endpoint, retry_timeout=0.3) as client:
         with client.lock("drained/1", ttl=HOUR):
             limited = on_thread(lambda: cell_of(client, "drained/1"))
             unlimited = on_thread(lambda: client.acquire("drained/1").release())

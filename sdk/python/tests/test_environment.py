@@ -14,7 +14,7 @@ from support import called, on_loop
 
 @pytest.fixture(autouse=True)
 def environment(tls_node: TlsNode, monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
-    monkeypatch.chdir(tls_node.folder)
+    monkeypatch.chdir(tls_node.directory)
     with mock.patch.dict(os.environ, KUNCI_ENDPOINTS=tls_node.endpoint, KUNCI_CA_FILE="ca.pem"):
         yield
 
@@ -25,7 +25,7 @@ def environment(tls_node: TlsNode, monkeypatch: pytest.MonkeyPatch) -> Iterator[
 async def test_each_proof_comes_from_its_variables(
     tls_node: TlsNode, kind: Any, proof: str
 ) -> None:
-    token = (tls_node.folder / "worker.token").read_text()
+    token = (tls_node.directory / "worker.token").read_text()
     os.environ |= {
         "certificate": {"KUNCI_CERT_FILE": "worker.pem", "KUNCI_KEY_FILE": "worker.key"},
         "file": {"KUNCI_ACCESS_TOKEN_FILE": "worker.token", "KUNCI_ACCESS_TOKEN": "wrong"},
@@ -48,7 +48,9 @@ def test_a_client_with_endpoints_sends_no_token_of_the_environment(tls_node: Tls
 
 def test_an_option_overrides_all_variables_of_its_group(tls_node: TlsNode) -> None:
     os.environ.update(KUNCI_CA_FILE="no", KUNCI_ACCESS_TOKEN_FILE="no")
-    with Client(ca="ca.pem", access_token=(tls_node.folder / "worker.token").read_text()) as client:
+    with Client(
+        ca="ca.pem", access_token=(tls_node.directory / "worker.token").read_text()
+    ) as client:
         assert client.status("unused").holder is None
     os.environ.update(KUNCI_KEY_FILE="worker.key", KUNCI_ACCESS_TOKEN_FILE="")
     with pytest.raises(Invalid, match="only one of certificate and key"):

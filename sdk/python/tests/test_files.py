@@ -17,10 +17,12 @@ FILES = {
 }
 
 
-def saved(node: TlsNode, folder: Path) -> dict[str, Any]:
+def saved(node: TlsNode, directory: Path) -> dict[str, Any]:
     for name in FILES.values():
-        (folder / name).write_text((node.folder / name).read_text(), "utf-8-sig", newline="\r\n")
-    return {option: folder / name for option, name in FILES.items()}
+        (directory / name).write_text(
+            (node.directory / name).read_text(), "utf-8-sig", newline="\r\n"
+        )
+    return {option: directory / name for option, name in FILES.items()}
 
 
 def test_files_from_windows_and_an_https_address_work(tls_node: TlsNode, tmp_path: Path) -> None:
@@ -49,7 +51,7 @@ def test_an_http_address_works_and_https_never_means_plain_text(kunci: TestServe
 def test_a_path_may_begin_with_a_tilde_and_an_address_end_in_a_slash(
     tls_node: TlsNode, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setenv("HOME", str(tls_node.folder))
+    monkeypatch.setenv("HOME", str(tls_node.directory))
     options: Any = {option: f"~/{name}" for option, name in FILES.items()}
     with Client([f" {tls_node.endpoint}/ , "], **options) as client:
         assert client.status("unused").holder is None

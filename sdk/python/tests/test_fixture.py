@@ -92,7 +92,7 @@ def test_somebody_else_holds_until_the_release(kunci: TestServer) -> None:
 def test_nothing_is_decided_without_a_leader(kunci: TestServer) -> None:
     kunci.no_leader(600)
     with pytest.raises(Unavailable, match="no_leader"):
-        kunci.client(patience=0).acquire("r")
+        kunci.client(retry_timeout=0).acquire("r")
     kunci.restore_leader()
     assert holder(kunci) is None
 

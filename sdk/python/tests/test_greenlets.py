@@ -19,7 +19,7 @@ def test_django_waits_renewals_callbacks_fork_and_tls_work_after_a_patch(
     program = [sys.executable, "-Wignore", str(SDK / "tests" / "green_programs.py")]
     ended = subprocess.run(
         [*program, kind, order, tls_node.endpoint, "ca.pem", "worker.token"],
-        cwd=tls_node.folder,
+        cwd=tls_node.directory,
         env={**os.environ, "KUNCI_ENDPOINTS": kunci.endpoint},
         capture_output=True,
         text=True,

@@ -52,7 +52,7 @@ def test_redirects_in_a_circle_pause_and_end_with_the_retry_timeout(sent: list[s
     with (
         cell("b", A=redirect("A", "a")) as other,
         cell("a", A=redirect("A", "b", other)) as home,
-        Client(home, patience=0.5) as client,
+        Client(home, retry_timeout=0.5) as client,
         pytest.raises(Unavailable, match="gone"),
     ):
         client.acquire("r")
@@ -91,7 +91,7 @@ def test_an_unanswered_acquire_stays_unknown_after_other_cells_have_answered(
     with (
         cell("b", A=lambda _: None) as other,
         cell("a", Q=redirect("Q", "b", other), A=moving) as home,
-        Client(home, patience=0) as client,
+        Client(home, retry_timeout=0) as client,
         pytest.raises(Unavailable) as caught,
     ):
         client.status("r")
@@ -135,7 +135,7 @@ def test_a_cell_without_a_leader_redirects_a_client_with_sessions() -> None:
     with (
         cell("b", B="E B code=not_enabled applied=no TAG\n") as other,
         cell("a", B="E B code=no_leader applied=no TAG\n", Q=redirect("Q", "b", other)) as home,
-        Client(home, sessions=True, patience=0) as client,
+        Client(home, sessions=True, retry_timeout=0) as client,
         client.lock("r") as lock,
     ):
         assert lock.token == 7

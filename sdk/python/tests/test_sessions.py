@@ -200,7 +200,7 @@ def test_a_try_goes_on_in_a_new_session_when_its_own_has_ended(
 
 
 def test_a_failed_begin_is_the_error_of_each_acquire_that_shares_it(kunci: TestServer) -> None:
-    client = kunci.client(sessions=True, patience=0.3)
+    client = kunci.client(sessions=True, retry_timeout=0.3)
     kunci.no_leader(LONG)
     for failed in [on_thread(lambda: client.acquire("r")) for _ in range(3)]:
         error = failed.exception(LONG)

@@ -264,7 +264,7 @@ def test_the_loss_of_another_lock_is_an_error_of_the_leader(kunci: TestServer) -
 
 
 def test_a_campaign_ends_only_with_an_error_that_cannot_be_retried(kunci: TestServer) -> None:
-    election = kunci.client(patience=0).election("r")
+    election = kunci.client(retry_timeout=0).election("r")
     kunci.refuse_answers("acquire", "no_quorum")
     election.campaign().release()
     kunci.refuse_answers("acquire", "forbidden", count=100)

@@ -98,7 +98,7 @@ async def test_a_cancelled_wait_loses_no_event(kunci: TestServer) -> None:
 
 
 def test_a_list_without_a_leader_is_unavailable(kunci: TestServer) -> None:
-    client = kunci.client(patience=0).connect()
+    client = kunci.client(retry_timeout=0).connect()
     kunci.no_leader(LONG)
     with pytest.raises(Unavailable):
         client.list()
@@ -112,13 +112,13 @@ async def test_a_watch_outlives_the_leader_without_a_gap_or_a_repeat(
     monkeypatch.setattr("kunci_client._http.nodes._SILENCE_MAX", 1)
     with ExitStack() as stack:
         leader, others = stack.enter_context(serve(tmp_path)), []
-        for folder in (tmp_path / "2", tmp_path / "3"):
-            node = stack.enter_context(serve(folder, "--wait-for-cluster"))
+        for directory in (tmp_path / "2", tmp_path / "3"):
+            node = stack.enter_context(serve(directory, "--wait-for-cluster"))
             others.append(node.endpoint)
-            run_kunci(folder, f"cluster add {node.peer} --endpoints {leader.endpoint}")
-        writer = stack.enter_context(Client(others, patience=LONG))
+            run_kunci(directory, f"cluster add {node.peer} --endpoints {leader.endpoint}")
+        writer = stack.enter_context(Client(others, retry_timeout=LONG))
         # This client knows the other nodes only as members.
-        async with AsyncClient(leader.endpoint, patience=LONG) as client:
+        async with AsyncClient(leader.endpoint, retry_timeout=LONG) as client:
             until(lambda: len(client._core._open_engine().cells.home.links.view.members) == 3)
             busy, quiet = await client.watch("r/"), await client.watch("r/2")
             stack.enter_context(writer.lock("r/1", ttl=HOUR))
@@ -146,7 +146,7 @@ def test_a_watch_does_not_go_on_in_another_cluster(tmp_path: Path) -> None:
 def test_over_tls_a_replaced_token_is_read_again_and_a_lost_right_ends_the_watch(
     tls_node: TlsNode,
 ) -> None:
-    file, ca = tls_node.folder / "reader.token", tls_node.folder / "ca.pem"
+    file, ca = tls_node.directory / "reader.token", tls_node.directory / "ca.pem"
     tls_node.run("access caller put reader --role admin")
     tls_node.run("access token new reader --file reader.token")
     old = file.read_text().split("_")[1]

@@ -17,12 +17,12 @@ const { config } = ts.readConfigFile(resolve(sdk, "tsconfig.package.json"), ts.s
 const { fileNames, options: common } = ts.parseJsonConfigFileContent(config, ts.sys, sdk);
 
 /**
- * @param {string} folder
+ * @param {string} directory
  * @param {"commonjs" | "module"} type
  * @param {import("typescript").CompilerOptions} options
  */
-function build(folder, type, options) {
-  const outDir = resolve(folder);
+function build(directory, type, options) {
+  const outDir = resolve(directory);
   const ownUrl = type === "module" ? "import.meta.url" : 'require("node:url").pathToFileURL(__filename)';
   rmSync(outDir, { recursive: true, force: true });
   const { diagnostics } = ts

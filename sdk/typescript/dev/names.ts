@@ -10,11 +10,11 @@ interface Manifest {
   exports: Record<string, { types: string }>;
 }
 
-const folder = resolve(process.argv[2] ?? ".");
-const manifest: Manifest = JSON.parse(readFileSync(resolve(folder, "package.json"), "utf8"));
+const directory = resolve(process.argv[2] ?? ".");
+const manifest: Manifest = JSON.parse(readFileSync(resolve(directory, "package.json"), "utf8"));
 const entries = Object.entries(manifest.exports).map(([path, { types }]) => ({
   module: manifest.name + path.slice(1),
-  file: resolve(folder, types),
+  file: resolve(directory, types),
 }));
 const program = ts.createProgram(
   entries.map(({ file }) => file),
@@ -36,7 +36,7 @@ const classes = new Set(exported.map(({ symbol }) => symbol).filter(({ flags }) 
 
 function isPublic(member: ts.Symbol): boolean {
   const declaration = member.declarations?.[0];
-  if (!declaration?.getSourceFile().fileName.startsWith(folder) || member.name.startsWith("#")) return false;
+  if (!declaration?.getSourceFile().fileName.startsWith(directory) || member.name.startsWith("#")) return false;
   return !(ts.getCombinedModifierFlags(declaration) & ts.ModifierFlags.Private);
 }
 

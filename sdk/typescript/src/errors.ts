@@ -15,7 +15,7 @@ import type { Loss } from "./lease/state.js";
  * - `lost`: the lock isn't held any more. The error is a {@link LockLostError}.
  * - `unreachable`: every connection has failed.
  * - `unavailable`: servers were reached, but stayed unavailable until the retry timeout
- *   ({@link ClientOptions.patienceMs}) ended.
+ *   ({@link ClientOptions.retryTimeoutMs}) ended.
  * - `refused`: a server refused for another reason, which {@link KunciError.code} names. The code `best_effort` is
  *   the client's own: see {@link ClientOptions.bestEffort}.
  * - `closed`: the client is closed.

@@ -2,6 +2,7 @@
 
 import { hostname } from "node:os";
 import { CLOCK_STEP_MS } from "./clock.js";
+import { DEPRECATED_CLIENT_NAMES, type DeprecatedClientOptions, deprecatedRetryTimeoutMs } from "./deprecated.js";
 import type { LockSpec, Settings } from "./engine/engine.js";
 import { invalid } from "./errors.js";
 import { guardOfAncestor } from "./guardian.js";
@@ -33,7 +34,7 @@ import type { Mode, Recipient } from "./wire/request.js";
  * | {@link certificate} and {@link key} | `KUNCI_CERT_FILE` and `KUNCI_KEY_FILE`, if neither option is set |
  * | {@link accessTokenFile} or {@link accessToken} | `KUNCI_ACCESS_TOKEN_FILE`, or else `KUNCI_ACCESS_TOKEN` |
  */
-export interface ClientOptions {
+export interface ClientOptions extends DeprecatedClientOptions {
   /**
    * The addresses of the cluster's nodes, each as `host:port`: an array, or one string with commas. One is enough to
    * find the leader; with several, the client keeps working when a node fails. The default is the environment variable
@@ -46,7 +47,7 @@ export interface ClientOptions {
    * The retry timeout, in milliseconds: how long an acquire is retried while servers answer that they are unavailable,
    * for example during a leader election. The default is 5,000.
    */
-  readonly patienceMs?: number | undefined;
+  readonly retryTimeoutMs?: number | undefined;
   /**
    * How long an acquire keeps its place while no server can be reached, as when a single node restarts, in
    * milliseconds. The default is 0: it fails once every connection was tried.
@@ -194,17 +195,17 @@ export interface WatchOptions extends Abortable {
 }
 
 const ENDPOINTS_DEFAULT = "127.0.0.1:7400";
-const PATIENCE_MS_DEFAULT = 5_000;
+const RETRY_TIMEOUT_MS_DEFAULT = 5_000;
 const TTL_MS_DEFAULT = 30_000;
 const PERMITS_MAX = 1_000_000;
 
 /** The compiler checks that such a table has every option. */
 type Names<Options> = Record<keyof Options, true>;
 
-const CLIENT_NAMES: Names<ClientOptions & Abortable> = {
+const CLIENT_NAMES: Names<Omit<ClientOptions, keyof DeprecatedClientOptions> & Abortable> = {
   endpoints: true,
   owner: true,
-  patienceMs: true,
+  retryTimeoutMs: true,
   throughOutagesMs: true,
   bestEffort: true,
   sessions: true,
@@ -244,7 +245,7 @@ export function settingsOf(options: ClientOptions): Settings {
   if (typeof options !== "object" || Array.isArray(options)) {
     throw invalid('the options of the client are no object: expected { endpoints: "host:port" }');
   }
-  checkObject("the client", options, CLIENT_NAMES);
+  checkObject("the client", options, { ...CLIENT_NAMES, ...DEPRECATED_CLIENT_NAMES }, CLIENT_NAMES);
   if (options.clock != null && typeof options.clock.now !== "function") throw invalid("clock is no TestClock");
   const { renewOn = "loop" } = options;
   const security = securityOf(options);
@@ -256,7 +257,10 @@ export function settingsOf(options: ClientOptions): Settings {
       security.tls !== undefined,
     ),
     owner: checkName("the owner", options.owner ?? defaultOwner(), LABEL_BYTES_MAX),
-    patienceMs: checkMs("patienceMs", options.patienceMs ?? PATIENCE_MS_DEFAULT),
+    retryTimeoutMs: checkMs(
+      "retryTimeoutMs",
+      options.retryTimeoutMs ?? deprecatedRetryTimeoutMs(options) ?? RETRY_TIMEOUT_MS_DEFAULT,
+    ),
     outageMs: checkMs("throughOutagesMs", options.throughOutagesMs ?? 0),
     allowsBestEffort: bestEffortOf(options),
     usesSessions: checkFlag("sessions", options.sessions) ?? guard !== undefined,
@@ -355,7 +359,7 @@ export function checkObject<Options extends object>(
   what: string,
   options: Options,
   names: Names<Options>,
-  shown = names,
+  shown: object = names,
 ): void {
   const known = () => Object.keys(shown).join(", ");
   if (typeof options !== "object" || options === null || options instanceof AbortSignal) {

@@ -81,7 +81,7 @@ async function checksAtLeast(t: TestContext, { cells }: Federation): Promise<voi
 }
 
 async function outlivesDrain(t: TestContext, { cells, kunci }: Federation): Promise<void> {
-  const client = await connectFor(t, cells[0].endpoint)({ patienceMs: 300 });
+  const client = await connectFor(t, cells[0].endpoint)({ retryTimeoutMs: 300 });
   const first = await client.acquire("eu/busy");
   const waiter = client.acquire("eu/busy", { waitMs: 60_000 });
   await untilQueue(client, "eu/busy", 1);

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { Client, type ClientOptions } from "../src/index.js";
 import { TestServer } from "../src/testing.js";
-import { ENGINES, setVariables, temporaryFolder } from "./support/helpers.js";
+import { ENGINES, setVariables, temporaryDirectory } from "./support/helpers.js";
 import { startSecuredNode } from "./support/nodes.js";
 
 async function askStatus(options: ClientOptions = {}): Promise<void> {
@@ -44,7 +44,7 @@ test("an option beats a token's file, which beats the token, and an empty variab
   setVariables(t, { ...empty, KUNCI_ENDPOINTS: endpoint, KUNCI_ACCESS_TOKEN: accessToken });
   await askStatus();
 
-  process.env.KUNCI_ACCESS_TOKEN_FILE = join(temporaryFolder(t), "token");
+  process.env.KUNCI_ACCESS_TOKEN_FILE = join(temporaryDirectory(t), "token");
   writeFileSync(process.env.KUNCI_ACCESS_TOKEN_FILE, "wrong");
   await assert.rejects(askStatus(), { code: "unauthenticated" });
   await askStatus({ accessToken });

@@ -6,7 +6,7 @@ import { createRequire } from "node:module";
 import { join } from "node:path";
 import { test } from "node:test";
 import { TestServer } from "../src/testing.js";
-import { OUT, PROJECT, runNode, temporaryFolder, until } from "./support/helpers.js";
+import { OUT, PROJECT, runNode, temporaryDirectory, until } from "./support/helpers.js";
 import { codeBlocks } from "./support/readme.js";
 
 // An import would first search the compiler's whole source for its exports.
@@ -81,14 +81,14 @@ for (const { source, line, stem } of examples) {
 }
 
 test("the careful worker finishes, and releases its lock", async (t) => {
-  const [server, ledger] = [await TestServer.forTest(t), join(temporaryFolder(t), "ledger")];
+  const [server, ledger] = [await TestServer.forTest(t), join(temporaryDirectory(t), "ledger")];
   assert.match((await runNode(["examples/careful-worker.js", "one", ledger, "2"], server)).stdout, /has finished/);
   assert.match(readFileSync(ledger, "utf8"), /^(\d+) one 1\n\1 one 2\n$/);
   assert.equal((await (await server.client()).status("orders/42")).held, false);
 });
 
 test("the careful worker stops when its lock is lost", async (t) => {
-  const [server, ledger] = [await TestServer.forTest(t), join(temporaryFolder(t), "ledger")];
+  const [server, ledger] = [await TestServer.forTest(t), join(temporaryDirectory(t), "ledger")];
   const running = runNode(["examples/careful-worker.js", "one", ledger], server);
   const stopped = assert.rejects(running, { code: 3, stdout: /one stops: .*an operator ended it/ });
   await until(() => existsSync(ledger));

@@ -54,7 +54,7 @@ describe("a broken server", { concurrency: true }, () => {
 
   test("a redirect to something that is no address is a missing leader", async (t) => {
     const node = await fakeNode(t, { A: ({ answer }) => answer("M", "leader=a:99999") });
-    await assert.rejects((await node.client({ patienceMs: 0 })).acquire("r"), {
+    await assert.rejects((await node.client({ retryTimeoutMs: 0 })).acquire("r"), {
       kind: "unavailable",
       code: "no_leader",
     });
@@ -63,7 +63,7 @@ describe("a broken server", { concurrency: true }, () => {
   test("an answer that comes after the next try counts", async (t) => {
     const tries: Heard[] = [];
     const node = await fakeNode(t, { A: (heard) => tries.push(heard) === 2 && tries[0]?.answer("A", GRANT) });
-    assert.equal((await (await node.client({ patienceMs: 30_000 })).tryAcquire("r"))?.token, 7);
+    assert.equal((await (await node.client({ retryTimeoutMs: 30_000 })).tryAcquire("r"))?.token, 7);
   });
 
   test("a wait goes on through an outage under its request id, if the program says so", async (t) => {
@@ -135,7 +135,7 @@ test("no number of waiting acquires keeps a renewal from being sent", () => {
 test("no number of waiting acquires keeps a try from being sent", async (t) => {
   const node = await fakeNode(t, { A: ({ line, answer }) => line.startsWith("A free ") && answer("A", GRANT) });
   // With a second address, the node has one connection to fill.
-  const options = { endpoints: [node.endpoint, "127.0.0.1:1"], patienceMs: 30_000, throughOutagesMs: 30_000 };
+  const options = { endpoints: [node.endpoint, "127.0.0.1:1"], retryTimeoutMs: 30_000, throughOutagesMs: 30_000 };
   const client = await node.client(options);
   for (let count = 0; count < 3_100; count++) client.acquire("busy").catch(() => {});
   await until(() => node.heard("A").length >= 3_071);

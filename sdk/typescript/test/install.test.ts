@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { promisify } from "node:util";
 import { TestServer } from "../src/testing.js";
-import { OUT, PROJECT, REPO, runNode, temporaryFolder } from "./support/helpers.js";
+import { OUT, PROJECT, REPO, runNode, temporaryDirectory } from "./support/helpers.js";
 import { codeBlocks } from "./support/readme.js";
 
 const BOTH_WAYS = `
@@ -30,20 +30,20 @@ const BOTH_WAYS = `
  */
 async function repository(t: TestContext): Promise<string> {
   if (process.env.REPO_UNDER_TEST) return process.env.REPO_UNDER_TEST;
-  const folder = temporaryFolder(t);
+  const directory = temporaryDirectory(t);
   const script = `
-    git init -q "$FOLDER" && export GIT_DIR="$FOLDER/.git" GIT_WORK_TREE=. &&
+    git init -q "$DIRECTORY" && export GIT_DIR="$DIRECTORY/.git" GIT_WORK_TREE=. &&
     git add .gitignore package.json README.md LICENSE-* sdk/typescript &&
     git -c user.name=test -c user.email=test@localhost commit -qm package`;
-  await promisify(exec)(script, { cwd: REPO, env: { PATH: process.env.PATH, FOLDER: folder } });
-  return folder;
+  await promisify(exec)(script, { cwd: REPO, env: { PATH: process.env.PATH, DIRECTORY: directory } });
+  return directory;
 }
 
 for (const origin of ["git+file:", ".tgz"]) {
   test(`the package from ${origin} runs the first example, and gives import and require the same classes`, async (t) => {
     const command = codeBlocks("sh").find(({ source }) => source.includes(origin));
     assert.ok(command);
-    const cwd = temporaryFolder(t);
+    const cwd = temporaryDirectory(t);
     writeFileSync(join(cwd, "package.json"), "{}");
     const quiet = { npm_config_prefer_offline: "true", npm_config_audit: "false", npm_config_update_notifier: "false" };
     const line = command.source.replace(/\/path\/to\/kunci$/m, '"$REPO"').replace("/path/to", '"$OUT"/dist');
@@ -61,7 +61,7 @@ for (const origin of ["git+file:", ".tgz"]) {
 }
 
 test("a program that is bundled as an ES module takes a lock", async (t) => {
-  const cwd = temporaryFolder(t);
+  const cwd = temporaryDirectory(t);
   writeFileSync(join(PROJECT, "first.mjs"), codeBlocks("js")[0]?.source ?? "");
   const esbuild = "../node_modules/.bin/esbuild first.mjs --bundle --platform=node --format=esm";
   writeFileSync(join(cwd, "bundle.mjs"), (await promisify(exec)(esbuild, { cwd: PROJECT })).stdout);
@@ -70,7 +70,7 @@ test("a program that is bundled as an ES module takes a lock", async (t) => {
 });
 
 test("the package.json at the repository's root describes the same package", () => {
-  const read = (folder: string) => JSON.parse(readFileSync(join(REPO, folder, "package.json"), "utf8"));
+  const read = (directory: string) => JSON.parse(readFileSync(join(REPO, directory, "package.json"), "utf8"));
   const [root, own] = [read("."), read("sdk/typescript")];
   const differing = Object.keys(own).filter((key) => JSON.stringify(own[key]) !== JSON.stringify(root[key]));
   assert.deepEqual(differing, ["description", "keywords", "type", "scripts", "devDependencies"]);

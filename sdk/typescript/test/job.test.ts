@@ -103,7 +103,7 @@ test("a job whose atLeastMs can't be checked doesn't run, and the hook gets the 
 
 test("the check of atLeastMs outlasts the outages that the acquire would", async (t) => {
   const server = await TestServer.forTest(t);
-  const client = await server.client({ patienceMs: 60_000 });
+  const client = await server.client({ retryTimeoutMs: 60_000 });
   await server.noLeader(5_500);
   assert.equal((await lockedJob("r", { client, atLeastMs: 600_000 }, () => {})()).ran, true);
 });

@@ -11,7 +11,7 @@ import { inspect } from "node:util";
 import { Client } from "../src/index.js";
 import { certificates } from "./support/certificates.js";
 import { fakeNode, LEASE_ID } from "./support/fake-node.js";
-import { ENGINES, temporaryFolder } from "./support/helpers.js";
+import { ENGINES, temporaryDirectory } from "./support/helpers.js";
 
 const INVALID = { name: "KunciError", kind: "invalid", certainty: "not_applied", retry: "never" };
 
@@ -23,7 +23,7 @@ test("options of a client that can't work are refused with the reason, and witho
     [{ endpoint: "127.0.0.1:1" }, /no option "endpoint": expected endpoints/],
     [{ endpoints: " , " }, /no address/],
     ...["a", "a:0", "a:65536", "::1:7400", "[a]:1"].map((endpoints): [unknown, RegExp] => [{ endpoints }, /host:port/]),
-    [{ patienceMs: NaN }, /patienceMs is NaN/],
+    [{ retryTimeoutMs: NaN }, /retryTimeoutMs is NaN/],
     [{ bestEffort: "false" }, /expected true or false/],
     [{ sessions: "false" }, /sessions is of type string: expected true or false/],
     [{ discover: 0 }, /discover is of type number: expected true or false/],
@@ -134,9 +134,9 @@ test("an option that would be ignored, and a body that would run too late, are r
 
 test("an address may have a scheme and a file a byte order mark, and UTF-16 is named", async (t) => {
   const node = await fakeNode(t);
-  const folder = mkdtempSync(`${tmpdir()}/kunci-`);
-  t.after(() => rmSync(folder, { recursive: true }));
-  const options = { endpoints: `HTTP://${node.endpoint}/`, accessTokenFile: `${folder}/token` };
+  const directory = mkdtempSync(`${tmpdir()}/kunci-`);
+  t.after(() => rmSync(directory, { recursive: true }));
+  const options = { endpoints: `HTTP://${node.endpoint}/`, accessTokenFile: `${directory}/token` };
   writeFileSync(options.accessTokenFile, "\ufeffsecret\r\n");
   await assert.doesNotReject(node.client(options));
   writeFileSync(options.accessTokenFile, "\ufeffsecret", "utf16le");
@@ -173,7 +173,7 @@ test("a path may begin with a tilde, and an address end in a slash", async (t) =
   const node = await fakeNode(t);
   const { HOME } = process.env;
   t.after(() => Object.assign(process.env, { HOME }));
-  process.env.HOME = temporaryFolder(t);
+  process.env.HOME = temporaryDirectory(t);
   writeFileSync(`${process.env.HOME}/token`, "secret");
   await assert.doesNotReject(node.client({ endpoints: ` ${node.endpoint}/ `, accessTokenFile: "~/token" }));
 });
@@ -190,8 +190,13 @@ test("a slow name lookup doesn't count against the limit of the connection", asy
 });
 
 test("an empty key file is refused", async (t) => {
-  const { folder, ca } = certificates(t, "127.0.0.1");
-  const options = { endpoints: "127.0.0.1:1", ca, certificate: `${folder}/client-report.pem`, key: `${folder}/empty` };
+  const { directory, ca } = certificates(t, "127.0.0.1");
+  const options = {
+    endpoints: "127.0.0.1:1",
+    ca,
+    certificate: `${directory}/client-report.pem`,
+    key: `${directory}/empty`,
+  };
   writeFileSync(options.key, "");
   await assert.rejects(Client.connect(options), { ...INVALID, message: /is empty/ });
 });

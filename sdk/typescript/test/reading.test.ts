@@ -69,8 +69,8 @@ test("a list has all pages of its prefix, and a watch continues from its revisio
 
 test("a watch outlives the leader, its only given node, without a gap or a repeat", async (t) => {
   const { leader, others } = await startCluster(t);
-  const client = await connectFor(t, leader.endpoint)({ patienceMs: 60_000 });
-  const writer = await connectFor(t, others.map(({ endpoint }) => endpoint).join())({ patienceMs: 60_000 });
+  const client = await connectFor(t, leader.endpoint)({ retryTimeoutMs: 60_000 });
+  const writer = await connectFor(t, others.map(({ endpoint }) => endpoint).join())({ retryTimeoutMs: 60_000 });
   await until(async () => (await Client.coreOf(client).engine.nodes()).addresses.length === 3);
   const [busy, idle] = [await client.watch("r/", { after: 0 }), await client.watch("r/after")];
   const unread = await client.watch("r/after", { after: 0 });

@@ -35,7 +35,7 @@ test("the newest route wins for its slots, and a full cache is emptied", () => {
 test("redirects in a circle repeat one request with pauses, until the retry timeout", async (t) => {
   const home = await cell(t, "c1", { A: (heard): void => redirect(heard, "c2", other) });
   const other = await cell(t, "c2", { A: (heard): void => redirect(heard, "c1", home) });
-  const client = await home.client({ patienceMs: 500 });
+  const client = await home.client({ retryTimeoutMs: 500 });
 
   await assert.rejects(client.acquire("r"), { kind: "unavailable", code: "other_cluster", certainty: "not_applied" });
 
@@ -61,7 +61,7 @@ test("a lost answer stays unknown through a move, and is cancelled in its own ce
     C: ({ answer }) => (cancels++ === 0 ? answer("E", MOVING) : answer("A", GRANT)),
   });
   const home = await cell(t, "c1", { A: (heard) => redirect(heard, "c2", other) });
-  const client = await home.client({ patienceMs: 200 });
+  const client = await home.client({ retryTimeoutMs: 200 });
 
   await assert.rejects(client.tryAcquire("r"), { kind: "unavailable", code: "not_ready", certainty: "unknown" });
 
@@ -96,7 +96,7 @@ test("a name without a route is asked at another cell when the home can't decide
     A: ({ answer }) => answer("E", "code=no_quorum applied=no"),
     Q: (heard) => redirect(heard, "c2", other),
   });
-  const client = await home.client({ patienceMs: 0 });
+  const client = await home.client({ retryTimeoutMs: 0 });
   await client.status("known");
   for (const _ of [1, 2]) await client.with("r", {}, () => {});
   assert.deepEqual([home.heard("A").length, other.heard("A").length], [1, 2]);

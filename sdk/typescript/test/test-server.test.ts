@@ -9,7 +9,7 @@ import { ENGINES, until, untilQueue } from "./support/helpers.js";
 
 async function start(t: TestContext, options: ClientOptions = {}) {
   const server = await TestServer.forTest(t);
-  return { server, client: await server.client({ patienceMs: 30_000, ...options }) };
+  return { server, client: await server.client({ retryTimeoutMs: 30_000, ...options }) };
 }
 
 for (const renewOn of ENGINES) {
@@ -104,7 +104,7 @@ test("silent links carry nothing until they are restored", async (t) => {
 });
 
 test("without a leader nothing is decided", async (t) => {
-  const { server, client } = await start(t, { patienceMs: 0 });
+  const { server, client } = await start(t, { retryTimeoutMs: 0 });
   await server.noLeader(60_000);
   await assert.rejects(client.acquire("r"), { kind: "unavailable", code: "no_leader", retry: "after" });
   await server.restoreLeader();

@@ -5,10 +5,10 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { fakeNode, type Script } from "./support/fake-node.js";
-import { temporaryFolder, until } from "./support/helpers.js";
+import { temporaryDirectory, until } from "./support/helpers.js";
 
 function tokenFile(t: TestContext): string {
-  const file = join(temporaryFolder(t), "token");
+  const file = join(temporaryDirectory(t), "token");
   writeFileSync(file, "first");
   return file;
 }

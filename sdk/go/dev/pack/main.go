@@ -22,10 +22,10 @@ func main() {
 		log.Fatal("expected DIST MODULE VERSION [LICENCE...]")
 	}
 	module, version := os.Args[2], os.Args[3]
-	folder := filepath.Join(os.Args[1], module, "@v")
+	directory := filepath.Join(os.Args[1], module, "@v")
 	zipped, zipErr := archive(module+"@"+version+"/", os.Args[4:])
 	mod, modErr := os.ReadFile("go.mod")
-	if err := errors.Join(zipErr, modErr, os.MkdirAll(folder, 0o777)); err != nil {
+	if err := errors.Join(zipErr, modErr, os.MkdirAll(directory, 0o777)); err != nil {
 		log.Fatal(err)
 	}
 	for name, content := range map[string][]byte{
@@ -34,7 +34,7 @@ func main() {
 		version + ".mod":  mod,
 		version + ".zip":  zipped,
 	} {
-		if err := os.WriteFile(filepath.Join(folder, name), content, 0o666); err != nil {
+		if err := os.WriteFile(filepath.Join(directory, name), content, 0o666); err != nil {
 			log.Fatal(err)
 		}
 	}

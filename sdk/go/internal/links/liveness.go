@@ -66,8 +66,8 @@ func (c *conn) look() {
 		}
 		c.lookBy(now.Add(retiredLookEvery))
 	case c.silent:
-	case now.Before(c.patientUntil()):
-		c.lookBy(c.patientUntil())
+	case now.Before(c.quietUntil()):
+		c.lookBy(c.quietUntil())
 	case c.goneAt.IsZero():
 		c.ping(goneAfter)
 	default:
@@ -94,7 +94,7 @@ func (c *conn) lookBy(at time.Time) {
 	}
 }
 
-func (c *conn) patientUntil() time.Time {
+func (c *conn) quietUntil() time.Time {
 	switch {
 	case !c.goneAt.IsZero():
 		return c.goneAt
@@ -108,7 +108,7 @@ func (c *conn) patientUntil() time.Time {
 func (c *conn) expectAnswer() {
 	if c.owedSince.IsZero() {
 		c.owedSince = time.Now()
-		c.lookBy(c.patientUntil())
+		c.lookBy(c.quietUntil())
 	}
 }
 
@@ -118,7 +118,7 @@ func (c *conn) heard() {
 		c.owedSince = c.heardAt
 	}
 	c.setHealth(up)
-	c.lookBy(c.patientUntil())
+	c.lookBy(c.quietUntil())
 }
 
 // doubt leaves the connection out and pings, if the node has sent nothing since a call began that

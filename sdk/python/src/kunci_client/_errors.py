@@ -84,7 +84,7 @@ class Unreachable(KunciError):
 
 
 class Unavailable(KunciError):
-    """Servers were reached, but stayed unavailable until the retry timeout (`patience`) ended.
+    """Servers were reached, but stayed unavailable until the `retry_timeout` ended.
 
     Without a `code`, it may also mean that the library's thread died during the call.
     """

@@ -11,6 +11,7 @@ from typing import Literal, NamedTuple, TypeAlias, TypedDict, cast
 from . import _environment as environment
 from ._clock import MS, SECOND, system_clock
 from ._credentials import AccessToken, File, Tls
+from ._deprecated import _DeprecatedClientOptions, retry_timeout_key
 from ._errors import Invalid
 from ._guardian import find_guard
 from ._hooks import Hooks
@@ -30,14 +31,14 @@ Duration: TypeAlias = float | timedelta
 """Seconds, or a `timedelta`: 0 to 366 days. It is rounded to whole milliseconds."""
 
 _TTL_DEFAULT = 30.0
-_PATIENCE_DEFAULT = 5.0
+_RETRY_TIMEOUT_DEFAULT = 5.0
 # No policy allows a longer time.
 _SECONDS_MAX = 366 * 24 * 3_600
 _PERMITS_MAX = 1_000_000
 _FILE_CONTENT = re.compile(r"-----BEGIN|^\s*kunci_[0-9a-f]{16}_")
 
 
-class ClientOptions(TypedDict, total=False):
+class ClientOptions(_DeprecatedClientOptions, total=False):
     """The keyword arguments of `Client` and `AsyncClient`.
 
     A client without endpoints takes each option that is missing or `None` from the environment. A
@@ -55,8 +56,8 @@ class ClientOptions(TypedDict, total=False):
 
     owner: str | None
     """The name under which others see the client's locks: 1 to 128 bytes. Default: `host-pid`."""
-    patience: Duration
-    """The retry timeout: how long an acquire is retried on unavailable servers. Default: 5 s."""
+    retry_timeout: Duration
+    """How long an acquire is retried on unavailable servers. Default: 5 s."""
     best_effort: bool
     """Whether to take locks on a cluster without a quorum, where a lock may get two holders when a
     node dies or the network splits. Default: acquires there raise `Refused`, code `best_effort`."""
@@ -117,7 +118,8 @@ class Settings:
         options = cast(ClientOptions, {**options, **environment.read(variables)})
         self.addresses = _addresses(endpoints, has_tls=options.get("ca") is not None)
         self.owner = _optional_id("the owner", options.get("owner"))
-        self.patience = nanoseconds("patience", options.get("patience", _PATIENCE_DEFAULT)) / SECOND
+        key = retry_timeout_key(options)
+        self.retry_timeout = nanoseconds(key, options.get(key, _RETRY_TIMEOUT_DEFAULT)) / SECOND
         self.best_effort = _switch("best_effort", options.get("best_effort", False))
         self.discover = _switch("discover", options.get("discover", True))
         self.guard = find_guard()

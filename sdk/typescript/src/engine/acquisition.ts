@@ -14,8 +14,8 @@ import type { Cells } from "./cells.js";
 import { answerWithinMs, decide } from "./decide.js";
 import type { KeptLease, LockSpec } from "./engine.js";
 import { renewalOf } from "./keeper.js";
-import { Patience } from "./patience.js";
 import { randomRequestId } from "./request-id.js";
+import { Retries } from "./retries.js";
 import { NotHere, Routing } from "./routing.js";
 import type { Session } from "./session.js";
 
@@ -116,12 +116,12 @@ export class Acquisition {
     const { links, settings } = cell;
     const { wait } = request;
     const round = new Round(links, request, answerWithinMs(wait));
-    const patience = new Patience(settings.patienceMs);
+    const retries = new Retries(settings.retryTimeoutMs);
     let isKeptOrReleased = false;
     try {
-      const { outcome, sentAt } = await decide({ round, patience, wait, cancellation: this.#cancellation }, settings);
-      if (outcome === BEST_EFFORT) return bestEffort(patience.certainty);
-      if (outcome.type !== "refused" || outcome.certainty === "unknown") patience.certainty = "unknown";
+      const { outcome, sentAt } = await decide({ round, retries, wait, cancellation: this.#cancellation }, settings);
+      if (outcome === BEST_EFFORT) return bestEffort(retries.certainty);
+      if (outcome.type !== "refused" || outcome.certainty === "unknown") retries.certainty = "unknown";
       if (outcome.type === "refused") {
         const how = sessionEndingOf(outcome);
         if (how) session?.lose(how);
@@ -135,7 +135,7 @@ export class Acquisition {
       round.end();
       if (isKeptOrReleased) this.#inDoubt.clear();
       // Even after a refusal, an earlier try without an answer may still reach a server.
-      else if (patience.certainty === "unknown") this.#inDoubt.set(cell, request);
+      else if (retries.certainty === "unknown") this.#inDoubt.set(cell, request);
     }
   }
 
@@ -166,7 +166,7 @@ export class Acquisition {
   async #renewAtOnce(cell: Cell, { leaseId }: GrantNames): Promise<Term | KunciError> {
     const { links, settings } = cell;
     const { resource, timing } = this.#spec;
-    const giveUpAt = steadyNow() + Math.min(timing.ttlMs, settings.patienceMs);
+    const giveUpAt = steadyNow() + Math.min(timing.ttlMs, settings.retryTimeoutMs);
     const round = new Round(links, { op: "N", resource, leaseId }, timing.answerWithinMs);
     try {
       for (let failures = 0; ; round.beginAnew()) {

@@ -22,8 +22,8 @@ import { type CleanUp, cleanUp, releaseOf, repeatAfter } from "./clean-up.js";
 import { type LeaseNames, type LockSpec, resourcesOf, type Settings } from "./engine.js";
 import { Keeper } from "./keeper.js";
 import { Leases } from "./leases.js";
-import { Patience } from "./patience.js";
 import { randomRequestId } from "./request-id.js";
+import { Retries } from "./retries.js";
 import { Sessions } from "./sessions.js";
 
 /** How long a release, a transfer, an adoption, a cancel or a status is repeated. */
@@ -170,9 +170,9 @@ export class Cell {
     const cancellation = caller?.child() ?? new Cancellation();
     const round = new Round(this.links, request, ANSWER_WITHIN_MS);
     // A probe comes before an acquire, so it must outlast the same outages.
-    const { patienceMs, outageMs } = this.settings;
-    const budgetMs = isCloseProbe(request) ? Math.max(BUDGET_MS, patienceMs, outageMs) : BUDGET_MS;
-    const patience = new Patience(budgetMs);
+    const { retryTimeoutMs, outageMs } = this.settings;
+    const budgetMs = isCloseProbe(request) ? Math.max(BUDGET_MS, retryTimeoutMs, outageMs) : BUDGET_MS;
+    const retries = new Retries(budgetMs);
     const giveUpAt = steadyNow() + budgetMs;
     let limit: TimeLimit | undefined;
     try {
@@ -185,15 +185,15 @@ export class Cell {
         }
         // The first try and its redirects end within the budget, so most requests need no timer for it.
         limit ??= new TimeLimit(giveUpAt - steadyNow(), () => {
-          if (round.isUnderWay) patience.certainty = "unknown";
-          cancellation.cancel(patience.error(request.op === "Q" ? "not_applied" : patience.certainty));
+          if (round.isUnderWay) retries.certainty = "unknown";
+          cancellation.cancel(retries.error(request.op === "Q" ? "not_applied" : retries.certainty));
         });
-        if (attempt.type !== "none_left") patience.note(attempt);
+        if (attempt.type !== "none_left") retries.note(attempt);
         if (attempt.type === "failed") continue;
         round.beginAnew();
         await cancellation.sleep(PAUSE_MS);
       }
-      throw closed(patience.certainty);
+      throw closed(retries.certainty);
     } finally {
       limit?.clear();
       round.end();

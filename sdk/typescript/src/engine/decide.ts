@@ -6,7 +6,7 @@ import { steadyNow } from "../timers.js";
 import { PAUSE_MS } from "../wire/refusal.js";
 import type { Wait } from "../wire/request.js";
 import type { Settings } from "./engine.js";
-import type { Patience } from "./patience.js";
+import type { Retries } from "./retries.js";
 
 /** How long the answer to a try may take. A server refuses one that it couldn't propose within 2 s. */
 const ANSWER_WITHIN_MS = 2_000;
@@ -17,7 +17,7 @@ const WAITED_LONG_MS = 1_000;
 
 interface Asking {
   readonly round: Round;
-  readonly patience: Patience;
+  readonly retries: Retries;
   readonly wait: Wait;
   readonly cancellation: Cancellation;
 }
@@ -27,33 +27,33 @@ export function answerWithinMs(wait: Wait): number {
 }
 
 /** Throws when the retry timeout is over, when no server can be reached, or at the cancellation. */
-export async function decide(asking: Asking, { patienceMs, outageMs }: Settings): Promise<Decided> {
-  const { round, patience, wait, cancellation } = asking;
+export async function decide(asking: Asking, { retryTimeoutMs, outageMs }: Settings): Promise<Decided> {
+  const { round, retries, wait, cancellation } = asking;
   // A single slow try may have been a wait in the queue, but all tries together have a limit.
-  const giveUpAt = steadyNow() + (wait === "try" ? 0 : wait) + patienceMs + outageMs;
+  const giveUpAt = steadyNow() + (wait === "try" ? 0 : wait) + retryTimeoutMs + outageMs;
   // All connections can break at one moment although the servers are there, so each is made once more.
   let mayBeCut = true;
   for (;;) {
     const triedAt = steadyNow();
     const attempt = await round.attempt(cancellation).catch((reason: unknown) => {
       // The caller has gone during a try.
-      patience.certainty = "unknown";
+      retries.certainty = "unknown";
       throw reason;
     });
     if (attempt.type === "decided") return attempt;
     const now = steadyNow();
     const mayHaveArrived = attempt.type === "passing" || (attempt.type === "failed" && attempt.mayBeSent);
     if (mayHaveArrived && now - triedAt >= WAITED_LONG_MS) {
-      patience.waited();
+      retries.waited();
       mayBeCut = true;
     }
-    if (attempt.type !== "none_left") patience.note(attempt);
+    if (attempt.type !== "none_left") retries.note(attempt);
     if (attempt.type === "failed") continue;
-    if (now >= giveUpAt) throw patience.error();
+    if (now >= giveUpAt) throw retries.error();
     if (attempt.type === "passing") mayBeCut = true;
-    else if (mayBeCut && patience.certainty === "unknown") mayBeCut = false;
-    else patience.outlast(outageMs, now);
+    else if (mayBeCut && retries.certainty === "unknown") mayBeCut = false;
+    else retries.outlast(outageMs, now);
     round.beginAnew();
-    await cancellation.sleep(attempt.type === "passing" ? patience.pauseAfter(attempt, now) : PAUSE_MS);
+    await cancellation.sleep(attempt.type === "passing" ? retries.pauseAfter(attempt, now) : PAUSE_MS);
   }
 }

@@ -13,7 +13,7 @@ import type { Mode, Recipient, SessionProof, Wait } from "../wire/request.js";
 /** The checked options of a client. */
 export interface Settings extends LinkSettings {
   readonly owner: string;
-  readonly patienceMs: number;
+  readonly retryTimeoutMs: number;
   readonly outageMs: number;
   readonly usesSessions: boolean;
   /** The secret with which this process's guardian ends its sessions. */

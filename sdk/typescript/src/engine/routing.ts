@@ -7,7 +7,7 @@ import type { Outcome } from "../wire/answer.js";
 import { errorOf, isMoving, PAUSE_MS, type Refusal } from "../wire/refusal.js";
 import type { Cell } from "./cell.js";
 import type { Cells } from "./cells.js";
-import { Patience, unavailable } from "./patience.js";
+import { Retries, unavailable } from "./retries.js";
 
 /** After this many redirects in a row the cells disagree, and each further one is followed after a pause. */
 const REDIRECTS_MAX = 3;
@@ -36,13 +36,13 @@ export class Routing {
   /** Whether nothing says so far that the cell owns the name. */
   #isGuess: boolean;
   #failures: Map<Cell, KunciError> | undefined;
-  #redirects: { count: number; readonly patience: Patience } | undefined;
+  #redirects: { count: number; readonly retries: Retries } | undefined;
 
   constructor(cells: Cells, resource: string, cancellation: Cancellation, waitMs = 0) {
     this.#cells = cells;
     this.#resource = resource;
     this.#cancellation = cancellation;
-    this.#movingMsMax = Math.max(waitMs, cells.home.settings.patienceMs);
+    this.#movingMsMax = Math.max(waitMs, cells.home.settings.retryTimeoutMs);
     const routed = cells.routed(resource);
     this.#cell = routed ?? cells.entry;
     this.#isGuess = !routed;
@@ -88,11 +88,11 @@ export class Routing {
       throw failure;
     }
     this.#cell = owner;
-    this.#redirects ??= { count: 0, patience: new Patience(owner.settings.patienceMs) };
+    this.#redirects ??= { count: 0, retries: new Retries(owner.settings.retryTimeoutMs) };
     if (++this.#redirects.count <= REDIRECTS_MAX) return;
     const passing = { type: "passing", refusal, afterMs: PAUSE_MS } as const;
-    this.#redirects.patience.note(passing);
-    await this.#cancellation.sleep(this.#redirects.patience.pauseAfter(passing, steadyNow()));
+    this.#redirects.retries.note(passing);
+    await this.#cancellation.sleep(this.#redirects.retries.pauseAfter(passing, steadyNow()));
   }
 
   async #waitForMove(refusal: Refusal): Promise<void> {

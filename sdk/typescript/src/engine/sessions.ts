@@ -9,8 +9,8 @@ import type { SessionProof } from "../wire/request.js";
 import { answerWithinMs, decide } from "./decide.js";
 import type { Settings } from "./engine.js";
 import type { Keeper } from "./keeper.js";
-import { Patience } from "./patience.js";
 import { randomRequestId } from "./request-id.js";
+import { Retries } from "./retries.js";
 import { Session } from "./session.js";
 
 /** The first version of the protocol that has sessions. */
@@ -78,12 +78,12 @@ export class Sessions {
   }
 
   async #begin(timing: Timing, cancellation: Cancellation): Promise<Result> {
-    const { owner, guard, patienceMs } = this.#settings;
+    const { owner, guard, retryTimeoutMs } = this.#settings;
     const request = { op: "B", secret: randomRequestId(), ttlMs: timing.ttlMs, owner, guard } as const;
     const round = new Round(this.#keeper.links, request, answerWithinMs("try"));
     try {
-      const patience = new Patience(patienceMs);
-      const decided = await decide({ round, patience, wait: "try", cancellation }, this.#settings);
+      const retries = new Retries(retryTimeoutMs);
+      const decided = await decide({ round, retries, wait: "try", cancellation }, this.#settings);
       cancellation.throwIfCancelled();
       return this.#begun(timing, request.secret, decided);
     } catch (error) {

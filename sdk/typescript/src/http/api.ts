@@ -2,7 +2,7 @@
 
 import { sleep } from "../cancellation.js";
 import type { Settings } from "../engine/engine.js";
-import { Patience } from "../engine/patience.js";
+import { Retries } from "../engine/retries.js";
 import { KunciError } from "../errors.js";
 import { AccessToken } from "../links/access-token.js";
 import type { Address } from "../links/endpoints.js";
@@ -43,7 +43,7 @@ export class HttpApi {
 
   /** Throws at a refusal, when no node can be reached, or when the retry timeout is over. */
   async get<T>(get: Get<T>): Promise<T> {
-    const patience = new Patience(this.#settings.patienceMs);
+    const retries = new Retries(this.#settings.retryTimeoutMs);
     const rank = ({ text }: Address) => Number(text === get.avoid?.text);
     for (;;) {
       get.signal.throwIfAborted();
@@ -53,10 +53,10 @@ export class HttpApi {
         const attempt = await this.#ask(address, { ...get, cluster: get.cluster ?? cluster });
         if (attempt.type === "read") return attempt.value;
         if (attempt.type === "passing") passing = attempt;
-        patience.note(attempt);
+        retries.note(attempt);
       }
-      if (!passing) patience.outlast(this.#settings.outageMs, steadyNow());
-      await sleep(passing ? patience.pauseAfter(passing, steadyNow()) : PAUSE_MS, get.signal);
+      if (!passing) retries.outlast(this.#settings.outageMs, steadyNow());
+      await sleep(passing ? retries.pauseAfter(passing, steadyNow()) : PAUSE_MS, get.signal);
     }
   }
 

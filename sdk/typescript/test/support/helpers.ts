@@ -80,10 +80,10 @@ export function setVariables(t: TestContext, variables: Record<string, string>):
   t.after(() => Object.assign(process, { env }));
 }
 
-export function temporaryFolder(t: TestContext): string {
-  const folder = mkdtempSync(join(tmpdir(), "kunci-typescript-"));
-  t.after(() => rmSync(folder, { recursive: true }));
-  return folder;
+export function temporaryDirectory(t: TestContext): string {
+  const directory = mkdtempSync(join(tmpdir(), "kunci-typescript-"));
+  t.after(() => rmSync(directory, { recursive: true }));
+  return directory;
 }
 
 /** Runs Node until it ends by itself. It rejects unless the exit code is 0. */

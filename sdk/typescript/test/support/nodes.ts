@@ -56,18 +56,18 @@ export async function startFederation(t: TestContext) {
 
 /** Starts a node that demands TLS, a client certificate and a token. `variables` are those of the caller `job`. */
 export async function startSecuredNode(t: TestContext) {
-  const { folder, ca } = certificates(t, "127.0.0.1");
-  writeFileSync(join(folder, "node.token"), randomBytes(32).toString("hex"), { mode: 0o600 });
+  const { directory, ca } = certificates(t, "127.0.0.1");
+  writeFileSync(join(directory, "node.token"), randomBytes(32).toString("hex"), { mode: 0o600 });
   const tls = "--tls-cert node-1.pem --tls-key node-1.key --client-ca ca.pem --client-cert-required";
-  const { endpoint } = await startNode(t, `${tls} --node-token-file node.token`.split(" "), folder);
+  const { endpoint } = await startNode(t, `${tls} --node-token-file node.token`.split(" "), directory);
   const variables = {
     KUNCI_ENDPOINTS: endpoint,
     KUNCI_CA_FILE: ca,
-    KUNCI_CERT_FILE: join(folder, "client-report.pem"),
-    KUNCI_KEY_FILE: join(folder, "client-report.key"),
-    KUNCI_ACCESS_TOKEN_FILE: join(folder, "job.token"),
+    KUNCI_CERT_FILE: join(directory, "client-report.pem"),
+    KUNCI_KEY_FILE: join(directory, "client-report.key"),
+    KUNCI_ACCESS_TOKEN_FILE: join(directory, "job.token"),
   };
-  const admin = commandLine({ ...variables, KUNCI_ACCESS_TOKEN_FILE: "admin.token" }, folder);
+  const admin = commandLine({ ...variables, KUNCI_ACCESS_TOKEN_FILE: "admin.token" }, directory);
   await admin("cluster init --access-token-file node.token --admin-token-file admin.token");
   await admin("access role put jobs --rule", "lock,read prefix jobs/");
   await admin("access caller put job --role jobs");

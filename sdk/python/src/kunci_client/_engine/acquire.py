@@ -26,7 +26,7 @@ from .._state import Loss
 from .._timing import Timing
 from .._transferred import Transferred
 from .cells import Cell
-from .decide import Patience, decide, insist, limits_of
+from .decide import Retries, decide, insist, limits_of
 from .engine import Engine
 from .keeper import renew_once
 from .lease import Lease
@@ -217,12 +217,12 @@ class _Request:
                 f"the names make a request of {size} bytes, and {wire.LINE_BYTES_MAX} fit: "
                 "use fewer or shorter names, or less metadata"
             )
-        patience = Patience(engine.patience)
+        retries = Retries(engine.retry_timeout)
         if session:
             session.acquires += 1
         try:
-            decision = await decide(cell.links, request, wait, patience)
-            grant = self._grant_in(decision.outcome, cell, patience.certainty)
+            decision = await decide(cell.links, request, wait, retries)
+            grant = self._grant_in(decision.outcome, cell, retries.certainty)
             if session:
                 return cell.keeper.keep_in(session, wanted, grant, decision.sent_at)
             return await _hand_out(wanted, grant, decision.sent_at, engine, cell)
@@ -231,7 +231,7 @@ class _Request:
                 isinstance(error, KunciError) and error.certainty is Certainty.NOT_APPLIED
             )
             # After a try without an answer even a refusal isn't certain: that try may still arrive.
-            if not is_refused or patience.certainty is Certainty.UNKNOWN:
+            if not is_refused or retries.certainty is Certainty.UNKNOWN:
                 self._to_cancel[cell] = session
             raise
         finally:
@@ -295,7 +295,7 @@ async def _renew_at_once(
     links: Links, request: wire.Request, timing: Timing, engine: Engine
 ) -> Term:
     """Retries a renewal until the retry timeout or the lease ends."""
-    give_up_at = links.loop.time() + min(timing.ttl / SECOND, engine.patience)
+    give_up_at = links.loop.time() + min(timing.ttl / SECOND, engine.retry_timeout)
     failed = 0
     with Tries(links, request) as tries:
         while True:

@@ -30,7 +30,7 @@ PAUSE_MAX = 1.0
 _WRONG_CELL_MAX = 20
 
 
-class Patience:
+class Retries:
     """The failed tries of one request."""
 
     def __init__(self, limit: float) -> None:
@@ -78,13 +78,13 @@ class Patience:
 
 
 async def decide(
-    links: Links, request: wire.Request, wait: Wait | int, patience: Patience
+    links: Links, request: wire.Request, wait: Wait | int, retries: Retries
 ) -> Decision:
     """Retries an acquire until it is decided, each link has failed, or the retry timeout ends."""
     now = links.loop.time
     waits_for, within = limits_of(wait)
     # One slow try may have been a wait in the queue, but all tries together have a limit.
-    give_up_at = now() + waits_for + patience.limit
+    give_up_at = now() + waits_for + retries.limit
     may_be_cut = True
     with Tries(links, request) as tries:
         while True:
@@ -95,25 +95,25 @@ async def decide(
             was_long = now() - tried_at >= _WAITED_LONG
             if result is None:
                 if tried_at >= give_up_at:
-                    raise patience.over()
-                if not may_be_cut or patience.certainty is Certainty.NOT_APPLIED:
-                    raise patience.unreachable()
+                    raise retries.over()
+                if not may_be_cut or retries.certainty is Certainty.NOT_APPLIED:
+                    raise retries.unreachable()
                 # All connections can break at one moment although the servers are there. So each
                 # is made again before the servers count as unreachable.
                 may_be_cut, pause = False, PAUSE
             elif isinstance(result, NoAnswer):
-                patience.note(result)
+                retries.note(result)
                 if was_long and result.fate is not Fate.NOT_SENT:
-                    patience.waited_long()
+                    retries.waited_long()
                     may_be_cut = True
                 continue
             else:
-                patience.note(result)
+                retries.note(result)
                 if was_long:
-                    patience.waited_long()
-                may_be_cut, pause = True, patience.pause_after(result, now())
+                    retries.waited_long()
+                may_be_cut, pause = True, retries.pause_after(result, now())
                 if now() >= give_up_at:
-                    raise patience.over()
+                    raise retries.over()
             tries.begin_round()
             await asyncio.sleep(pause)
 
@@ -143,12 +143,12 @@ async def insist(links: Links, request: wire.Request, *, stays: bool = False) ->
         # The first try and its redirects end before that time, so most requests need no timeout.
         if isinstance(result := await try_next(), Decision):
             return result.outcome
-        patience = Patience(_INSIST_FOR)
+        retries = Retries(_INSIST_FOR)
         try:
             async with asyncio.timeout_at(give_up_at):
                 while not isinstance(result, Decision):
                     if result is not None:
-                        patience.note(result)
+                        retries.note(result)
                     if not isinstance(result, NoAnswer):
                         tries.begin_round()
                         await asyncio.sleep(PAUSE)
@@ -156,8 +156,8 @@ async def insist(links: Links, request: wire.Request, *, stays: bool = False) ->
                 return result.outcome
         except TimeoutError:
             if tries.open_calls:
-                patience.certainty = Certainty.UNKNOWN
-            raise patience.over() from None
+                retries.certainty = Certainty.UNKNOWN
+            raise retries.over() from None
 
 
 async def persist(

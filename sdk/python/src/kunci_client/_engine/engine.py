@@ -36,7 +36,7 @@ class Engine:
     def __init__(self, settings: Settings) -> None:
         """Makes an engine without connections. Any thread that holds `reactor.running`."""
         self.owner = settings.owner or _default_owner()
-        self.clock, self.patience = settings.clock, settings.patience
+        self.clock, self.retry_timeout = settings.clock, settings.retry_timeout
         self.is_closed = False
         self.waits = asyncio.Semaphore(WAITS_MAX)
         self._requests: set[asyncio.Task[Any]] = set()

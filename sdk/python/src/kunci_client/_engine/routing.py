@@ -7,7 +7,7 @@ from typing import TypeVar
 from .. import _wire as wire
 from .._errors import Unavailable, Unreachable
 from .cells import Cell
-from .decide import Patience
+from .decide import Retries
 from .engine import Engine
 from .refusals import PAUSE, NotHere, Passing, describe
 
@@ -46,9 +46,9 @@ class _Search:
 
     def __init__(self, engine: Engine, resource: str, began_at: float, waits_for: float) -> None:
         self._cells, self._resource, self._now = engine.cells, resource, engine.reactor.loop.time
-        self._began_at, self._move_within = began_at, max(waits_for, engine.patience)
+        self._began_at, self._move_within = began_at, max(waits_for, engine.retry_timeout)
         self._unreachable: dict[Cell, Unreachable] = {}
-        self._redirects, self._patience = 0, Patience(engine.patience)
+        self._redirects, self._retries = 0, Retries(engine.retry_timeout)
 
     async def next(self, asked: Cell, error: NotHere | Unreachable) -> Cell:
         """Returns the cell to ask next, or raises the request's error."""
@@ -70,8 +70,8 @@ class _Search:
     async def _count_redirect(self, refusal: wire.Refusal) -> None:
         self._redirects += 1
         if self._redirects >= _REDIRECTS_MAX:
-            self._patience.note(passing := Passing(refusal))
-            await asyncio.sleep(self._patience.pause_after(passing, self._now()))
+            self._retries.note(passing := Passing(refusal))
+            await asyncio.sleep(self._retries.pause_after(passing, self._now()))
 
     def _follow(self, owner: wire.OwningCell) -> Cell:
         cell, has_new_address = self._cells.follow(owner)
@@ -87,5 +87,5 @@ class _Search:
             raise Unavailable(message, code=refusal.code, retry=pause)
         # A move takes long, so what failed before it says nothing about the time after it.
         self._unreachable.clear()
-        self._redirects, self._patience = 0, Patience(self._patience.limit)
+        self._redirects, self._retries = 0, Retries(self._retries.limit)
         await asyncio.sleep(min(pause, left))

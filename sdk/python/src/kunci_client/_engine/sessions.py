@@ -11,7 +11,7 @@ from .._errors import Certainty, KunciError, Unavailable
 from .._names import new_secret
 from .._options import Settings, Wait
 from .._timing import Timing
-from .decide import PAUSE_MAX, Patience, decide
+from .decide import PAUSE_MAX, Retries, decide
 from .keeper import term_of
 from .links import Links
 from .refusals import BEST_EFFORT, PAUSE, best_effort, ending, error_of, unreachable
@@ -37,7 +37,7 @@ class Sessions:
     async def find(self, timing: Timing) -> Session | None:
         """Returns the session for this timing, or `None` if the cluster has no sessions."""
         engine, now = self._engine, self._cell.links.loop.time
-        give_up_at = now() + engine.patience
+        give_up_at = now() + engine.retry_timeout
         error: KunciError | None = None
         while not self._cell.links.has_old_node():
             if session := self._cell.keeper.session_for(timing):
@@ -73,11 +73,11 @@ class Sessions:
     async def _begin(self, timing: Timing) -> None:
         engine, links = self._engine, self._cell.links
         await links.first_lookup()
-        give_up_at = links.loop.time() + engine.patience
+        give_up_at = links.loop.time() + engine.retry_timeout
         while True:
             secret = new_secret()
             request = wire.begin(secret, timing.ttl // MS, owner=engine.owner, guard=self._guard)
-            decision = await decide(links, request, Wait.TRY, Patience(engine.patience))
+            decision = await decide(links, request, Wait.TRY, Retries(engine.retry_timeout))
             match outcome := decision.outcome:
                 case wire.Kept():
                     term = term_of(outcome, decision.sent_at)

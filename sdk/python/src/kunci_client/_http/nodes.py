@@ -42,7 +42,7 @@ class Nodes:
     """The nodes of one list or watch, which stays with the cluster that it began in."""
 
     def __init__(self, settings: Settings, view: ClusterView, stop: Stop) -> None:
-        self.stop, self.patience = stop, settings.patience
+        self.stop, self.retry_timeout = stop, settings.retry_timeout
         self._settings, self._view, self._cluster = settings, view, view.cluster
         self._address = ""
 
@@ -53,7 +53,7 @@ class Nodes:
         """Yields what `read` makes of a response, whose connection lasts as long as the block."""
         given = {name: value for name, value in query.items() if value not in (None, "")}
         target = f"{path}?{urlencode(given, quote_via=quote)}".removesuffix("?")
-        give_up_at = time.monotonic() + self.patience
+        give_up_at = time.monotonic() + self.retry_timeout
         while True:
             failures: dict[str, Exception] = {}
             for address in self._addresses():

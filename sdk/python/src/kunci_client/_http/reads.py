@@ -99,7 +99,7 @@ def _events(
     while True:
         with nodes.get("/events", {"prefix": prefix, "after": after}, _begin) as (start, messages):
             if not has_begun:
-                has_begun, nodes.patience = True, math.inf
+                has_begun, nodes.retry_timeout = True, math.inf
                 yield (after := start if after is None else after)
             with suppress(OSError, HTTPException):
                 for message in messages:

@@ -50,7 +50,7 @@ class ProgramsTest {
 
   private final TestServer kunci;
   private Process program;
-  @TempDir Path folder;
+  @TempDir Path directory;
 
   ProgramsTest(TestServer kunci) {
     this.kunci = kunci;
@@ -89,7 +89,7 @@ class ProgramsTest {
 
   @Test
   void theCarefulWorkerFinishesAndReleases() throws Exception {
-    Path ledger = folder.resolve("ledger");
+    Path ledger = directory.resolve("ledger");
     start(JDK, "CarefulWorker", "one", ledger.toString(), "2");
     assertEnds(0);
     assertEquals(2, Files.readAllLines(ledger).size());
@@ -98,7 +98,7 @@ class ProgramsTest {
 
   @Test
   void theCarefulWorkerStopsWhenItsLockIsLost() throws Exception {
-    start(JDK, "CarefulWorker", "one", folder.resolve("ledger").toString(), "100000");
+    start(JDK, "CarefulWorker", "one", directory.resolve("ledger").toString(), "100000");
     assertTrue(program.inputReader().readLine().startsWith("one works under token"));
     kunci.lose("orders/42", Loss.FORCED);
     assertEnds(3);
@@ -158,12 +158,12 @@ class ProgramsTest {
             System.getProperty("java.class.path"));
     builder.command().addAll(List.of(arguments));
     builder.environment().put("KUNCI_ENDPOINTS", kunci.endpoint());
-    program = builder.redirectError(folder.resolve("errors").toFile()).start();
+    program = builder.redirectError(directory.resolve("errors").toFile()).start();
   }
 
   private void assertEnds(int code) throws Exception {
     assertTrue(program.waitFor(90, TimeUnit.SECONDS), "the program doesn't end");
-    assertEquals(code, program.exitValue(), Files.readString(folder.resolve("errors")));
+    assertEquals(code, program.exitValue(), Files.readString(directory.resolve("errors")));
   }
 
   private static Path newerJdk() throws IOException {

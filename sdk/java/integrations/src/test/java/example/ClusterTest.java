@@ -62,8 +62,8 @@ class ClusterTest extends WithProcesses {
     }
     try (Client client = connect("admin.token")) {
       client.list("");
-      Files.delete(folder.resolve("ca.pem"));
-      Files.delete(folder.resolve("ca.key"));
+      Files.delete(directory.resolve("ca.pem"));
+      Files.delete(directory.resolve("ca.key"));
       outputOf(kunci("cert ca"));
       assertEquals(
           ErrorKind.UNREACHABLE, assertThrows(KunciException.class, () -> client.list("")).kind());
@@ -101,7 +101,7 @@ class ClusterTest extends WithProcesses {
     try (Client client = connect("admin.token");
         Client other =
             trusting()
-                .accessTokenFile(folder.resolve("admin.token"))
+                .accessTokenFile(directory.resolve("admin.token"))
                 .connect(addresses.get(1), addresses.get(2));
         Watch watch = client.watch("r")) {
       assertSeesOneTurn(watch, other);
@@ -145,14 +145,14 @@ class ClusterTest extends WithProcesses {
   /** Replaces the token in own.token, and returns the new one's id. */
   private String newToken() throws Exception {
     outputOf(kunci("access token new admin --file own.token"));
-    return Files.readString(folder.resolve("own.token")).split("_")[1];
+    return Files.readString(directory.resolve("own.token")).split("_")[1];
   }
 
   private Client.Builder trusting() {
-    return Client.builder().ca(folder.resolve("ca.pem")).patience(Duration.ofMinutes(1));
+    return Client.builder().ca(directory.resolve("ca.pem")).retryTimeout(Duration.ofMinutes(1));
   }
 
   private Client connect(String tokenFile) {
-    return trusting().accessTokenFile(folder.resolve(tokenFile)).connect(addresses.get(0));
+    return trusting().accessTokenFile(directory.resolve(tokenFile)).connect(addresses.get(0));
   }
 }

@@ -159,7 +159,7 @@ class FenceTest extends WithProcesses {
   }
 
   private void startPostgres(int port) throws Exception {
-    Files.setPosixFilePermissions(folder, PosixFilePermissions.fromString("rwxrwxrwx"));
+    Files.setPosixFilePermissions(directory, PosixFilePermissions.fromString("rwxrwxrwx"));
     postgres(
         "initdb", "--no-sync", "--auth=trust", "--username=test", "--encoding=UTF8", "--locale=C");
     postgres("pg_ctl", "start", "--log=log", "-o", "-F -h 127.0.0.1 -k '' -p " + port);
@@ -172,7 +172,7 @@ class FenceTest extends WithProcesses {
   private void startMysql(int port) throws Exception {
     String programs = System.getenv("KUNCI_MYSQL_BIN");
     String mysqld = programs == null ? "/usr/sbin/mariadbd" : programs + "/mysqld";
-    String socket = "--socket=" + folder.resolve("socket");
+    String socket = "--socket=" + directory.resolve("socket");
     outputOf(
         programs == null
             ? start(withData("mariadb-install-db"), "--auth-root-authentication-method=normal")
@@ -188,8 +188,8 @@ class FenceTest extends WithProcesses {
     url =
         "jdbc:%s://127.0.0.1:%s/shop?user=root&createDatabaseIfNotExist=true"
             .formatted(driver, port);
-    while (!Files.exists(folder.resolve("socket"))) {
-      assertTrue(server.isAlive(), Files.readString(folder.resolve("errors")));
+    while (!Files.exists(directory.resolve("socket"))) {
+      assertTrue(server.isAlive(), Files.readString(directory.resolve("errors")));
       Thread.sleep(50);
     }
     variables.put("PATH", programs == null ? "/usr/bin" : programs);
@@ -205,8 +205,8 @@ class FenceTest extends WithProcesses {
     return List.of(
         program,
         "--no-defaults",
-        "--datadir=" + folder.resolve("data"),
-        "--tmpdir=" + folder,
+        "--datadir=" + directory.resolve("data"),
+        "--tmpdir=" + directory,
         "--innodb-buffer-pool-size=16M",
         "--loose-innodb-log-file-size=4M",
         "--innodb-use-native-aio=0",
@@ -216,7 +216,7 @@ class FenceTest extends WithProcesses {
   private void postgres(String program, String... arguments) throws Exception {
     // PostgreSQL refuses to run as root.
     boolean isRoot = System.getProperty("user.name").equals("root");
-    variables.put("PGDATA", folder.resolve("data").toString());
+    variables.put("PGDATA", directory.resolve("data").toString());
     outputOf(
         start(
             isRoot

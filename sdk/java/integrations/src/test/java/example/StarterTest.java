@@ -161,7 +161,7 @@ class StarterTest extends WithProcesses {
     outputOf(kunci("access caller put nobody"));
     outputOf(kunci("access token new nobody --file nobody.token"));
     try (var context =
-        run(Plain.class, "kunci.client.access-token-file=" + folder.resolve("nobody.token"))) {
+        run(Plain.class, "kunci.client.access-token-file=" + directory.resolve("nobody.token"))) {
       assertEquals("UNKNOWN", health(context));
     }
   }
@@ -181,9 +181,9 @@ class StarterTest extends WithProcesses {
       Thread.sleep(50);
     }
     String endpoints = "--kunci.client.endpoints=" + address;
-    String ca = "--kunci.client.ca-file=" + folder.resolve("ca.pem");
-    String cert = "--kunci.client.cert-file=" + folder.resolve("client-shop.pem");
-    String key = "--kunci.client.key-file=" + folder.resolve("client-shop.key");
+    String ca = "--kunci.client.ca-file=" + directory.resolve("ca.pem");
+    String cert = "--kunci.client.cert-file=" + directory.resolve("client-shop.pem");
+    String key = "--kunci.client.key-file=" + directory.resolve("client-shop.key");
     try (var with = SpringApplication.run(Plain.class, endpoints, ca, cert, key);
         var without = SpringApplication.run(Plain.class, endpoints, ca)) {
       assertEquals("UP", health(with));

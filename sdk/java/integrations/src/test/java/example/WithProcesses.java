@@ -18,11 +18,11 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.io.TempDir;
 
 /**
- * Starts programs in a folder of the test, and ends them after it. The time limit of the test ends
- * every wait.
+ * Starts programs in a directory of the test, and ends them after it. The time limit of the test
+ * ends every wait.
  */
 abstract class WithProcesses {
-  @TempDir Path folder;
+  @TempDir Path directory;
 
   /** The only KUNCI_* variables that the programs get. */
   final Map<String, String> variables = new HashMap<>();
@@ -41,8 +41,8 @@ abstract class WithProcesses {
     builder.environment().putAll(variables);
     Process process =
         builder
-            .directory(folder.toFile())
-            .redirectError(ProcessBuilder.Redirect.appendTo(folder.resolve("errors").toFile()))
+            .directory(directory.toFile())
+            .redirectError(ProcessBuilder.Redirect.appendTo(directory.resolve("errors").toFile()))
             .start();
     started.add(process);
     return process;
@@ -72,7 +72,7 @@ abstract class WithProcesses {
   /** Waits for a successful end. */
   String outputOf(Process process) throws Exception {
     String output = process.inputReader(UTF_8).lines().collect(Collectors.joining("\n"));
-    assertEquals(0, process.waitFor(), Files.readString(folder.resolve("errors")));
+    assertEquals(0, process.waitFor(), Files.readString(directory.resolve("errors")));
     return output;
   }
 

@@ -237,7 +237,7 @@ final class Acquisition {
     }
     // The client doesn't know when the lease began during the call. A renewal gives the lease its
     // full time and an exact deadline.
-    long giveUpAt = Loop.now() + Math.min(timing.ttl(), core.patience);
+    long giveUpAt = Loop.now() + Math.min(timing.ttl(), core.retryTimeout);
     Request renew = new Request.Renew(wanted.resource(), grant.leaseId(), OptionalLong.empty());
     round =
         new Round(

@@ -18,7 +18,7 @@ final class Asking {
   private static final long WAITED_LONG = Nanos.SECOND;
 
   final Round round;
-  private final Patience patience;
+  private final Retries retries;
   private final long decidedBy;
   private final BiConsumer<Outcome.Decided, Certainty> onDecided;
   private final Consumer<KunciException> onError;
@@ -35,8 +35,8 @@ final class Asking {
     this.onError = onError;
     boolean isTry = queue instanceof Wait.Try;
     long wait = queue instanceof Wait.UpTo upTo ? upTo.nanos() : Nanos.FOREVER;
-    patience = new Patience(cell.core.patience);
-    decidedBy = Loop.now() + (isTry ? 0 : wait) + cell.core.patience;
+    retries = new Retries(cell.core.retryTimeout);
+    decidedBy = Loop.now() + (isTry ? 0 : wait) + cell.core.retryTimeout;
     round =
         new Round(
             cell, request, isTry ? ANSWER_WITHIN : wait + ANSWER_AFTER_WAIT_WITHIN, this::tried);
@@ -47,17 +47,17 @@ final class Asking {
     boolean tookLong = now - round.triedAt() >= WAITED_LONG;
     if (outcome instanceof Outcome.Decided decided) {
       round.cancel();
-      onDecided.accept(decided, patience.certainty());
+      onDecided.accept(decided, retries.certainty());
     } else if (outcome instanceof Outcome.Failed failed) {
       if (tookLong && failed.certainty() == Certainty.UNKNOWN) {
-        patience.waitedLong();
+        retries.waitedLong();
         mayBeCut = true;
       }
-      patience.failed(failed);
+      retries.failed(failed);
       round.tryNext();
     } else if (outcome instanceof Outcome.Passing passing) {
       if (tookLong) {
-        patience.waitedLong();
+        retries.waitedLong();
       }
       refused(passing, now);
     } else {
@@ -67,9 +67,9 @@ final class Asking {
 
   private void refused(Outcome.Passing passing, long now) {
     mayBeCut = true;
-    OptionalLong pause = patience.pauseAfter(passing, now);
+    OptionalLong pause = retries.pauseAfter(passing, now);
     if (pause.isEmpty() || now >= decidedBy) {
-      fail(patience.over(patience.certainty()));
+      fail(retries.over(retries.certainty()));
     } else {
       round.beginAnewAfter(pause.getAsLong());
     }
@@ -77,13 +77,13 @@ final class Asking {
 
   private void noneLeft(long now) {
     if (now >= decidedBy) {
-      fail(patience.over(patience.certainty()));
-    } else if (mayBeCut && patience.certainty() == Certainty.UNKNOWN) {
+      fail(retries.over(retries.certainty()));
+    } else if (mayBeCut && retries.certainty() == Certainty.UNKNOWN) {
       // All connections can break at one moment although the servers are there.
       mayBeCut = false;
       round.beginAnewAfter(Round.PAUSE);
     } else {
-      fail(patience.unreachable());
+      fail(retries.unreachable());
     }
   }
 

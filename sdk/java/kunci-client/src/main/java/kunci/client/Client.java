@@ -229,7 +229,7 @@ public final class Client implements AutoCloseable {
   /** The options of a client. A builder belongs to one thread. */
   public static final class Builder {
     private String owner;
-    private Duration patience = Duration.ofSeconds(5);
+    private Duration retryTimeout = Duration.ofSeconds(5);
     private Optional<Boolean> bestEffort = Optional.empty();
     private Optional<Boolean> sessions = Optional.empty();
     private boolean discover = true;
@@ -252,12 +252,22 @@ public final class Client implements AutoCloseable {
     }
 
     /**
-     * Sets the retry timeout: how long an acquire is retried while servers answer that they are
-     * unavailable, for example during a leader election. The default is 5 s.
+     * Sets how long an acquire is retried while servers answer that they are unavailable, for
+     * example during a leader election. The default is 5 s.
      */
-    public Builder patience(Duration patience) {
-      this.patience = Objects.requireNonNull(patience, "patience");
+    public Builder retryTimeout(Duration retryTimeout) {
+      this.retryTimeout = Objects.requireNonNull(retryTimeout, "retryTimeout");
       return this;
+    }
+
+    /**
+     * Sets the retry timeout.
+     *
+     * @deprecated Use {@link #retryTimeout}.
+     */
+    @Deprecated
+    public Builder patience(Duration retryTimeout) {
+      return retryTimeout(retryTimeout);
     }
 
     /**
@@ -392,7 +402,7 @@ public final class Client implements AutoCloseable {
               ? environment.endpoints(tls != null)
               : Endpoint.parseAll(tls != null, endpoints),
           owner == null ? Names.defaultOwner() : Names.owner(owner),
-          Nanos.of("patience", patience),
+          Nanos.of("retryTimeout", retryTimeout),
           bestEffort.orElseGet(environment::bestEffort),
           tls,
           accessToken == null ? environment.accessToken() : accessToken.get(),

@@ -20,7 +20,7 @@ import java.util.function.Consumer;
  */
 final class Core {
   final String owner;
-  final long patience;
+  final long retryTimeout;
   final boolean allowsBestEffort;
 
   /** Null without TLS. */
@@ -56,7 +56,7 @@ final class Core {
   record Settings(
       List<Endpoint> endpoints,
       String owner,
-      long patience,
+      long retryTimeout,
       boolean allowsBestEffort,
       Tls tls,
       AccessToken accessToken,
@@ -68,7 +68,7 @@ final class Core {
 
   private Core(Settings settings) {
     owner = settings.owner;
-    patience = settings.patience;
+    retryTimeout = settings.retryTimeout;
     allowsBestEffort = settings.allowsBestEffort;
     tls = settings.tls;
     accessToken = settings.accessToken;

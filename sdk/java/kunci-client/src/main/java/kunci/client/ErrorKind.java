@@ -18,7 +18,7 @@ public enum ErrorKind {
   UNREACHABLE,
   /**
    * Servers were reached, but stayed unavailable until the retry timeout ended; see {@link
-   * Client.Builder#patience}.
+   * Client.Builder#retryTimeout}.
    */
   UNAVAILABLE,
   /**

@@ -11,7 +11,7 @@ final class Insisting {
   static final long BUDGET = 5 * Nanos.SECOND;
   static final long ANSWER_WITHIN = Nanos.SECOND;
 
-  private final Patience patience = new Patience(BUDGET);
+  private final Retries retries = new Retries(BUDGET);
   private final Consumer<Outcome.Decided> onDecided;
   private final Request request;
 
@@ -66,10 +66,10 @@ final class Insisting {
     // The first try and its redirects end within the budget, so most requests need no timer for it.
     budget.ringBy(endsAt);
     if (outcome instanceof Outcome.Failed failed) {
-      patience.failed(failed);
+      retries.failed(failed);
       round.tryNext();
     } else if (outcome instanceof Outcome.Passing passing) {
-      patience.refused(passing);
+      retries.refused(passing);
       round.beginAnewAfter(Round.PAUSE);
     } else if (routing == null) {
       round.beginAnewAfter(Round.PAUSE);
@@ -84,7 +84,7 @@ final class Insisting {
     if (outcome instanceof Outcome.Decided decided
         && decided.answer() instanceof Answer.Refused refusal) {
       if (routing.follow(refusal.redirect().orElseThrow())) {
-        patience.refused(Outcome.Passing.from(refusal));
+        retries.refused(Outcome.Passing.from(refusal));
         pause = Round.PAUSE;
       }
     } else if (!routing.avoid()) {
@@ -105,9 +105,9 @@ final class Insisting {
       routing.forgetRoute();
     }
     result.completeExceptionally(
-        patience.over(
+        retries.over(
             request instanceof Request.Query || request instanceof Request.CloseCheck
                 ? Certainty.NOT_APPLIED
-                : patience.certaintyWith(round)));
+                : retries.certaintyWith(round)));
   }
 }

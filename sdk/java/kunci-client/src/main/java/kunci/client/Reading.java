@@ -85,7 +85,7 @@ final class Reading {
   <T> T get(String path, Map<String, String> parameters, Parser<T> parser)
       throws InterruptedException {
     String target = path + query(parameters);
-    var patience = new Patience(core.patience);
+    var retries = new Retries(core.retryTimeout);
     while (true) {
       Outcome.Passing unavailable = null;
       for (Endpoint node : nodes()) {
@@ -93,7 +93,7 @@ final class Reading {
           return ask(node, target, parser);
         } catch (IOException e) {
           avoidLastNode();
-          patience.failed(
+          retries.failed(
               new Outcome.Failed(
                   Certainty.NOT_APPLIED, "HTTP to " + node + ": " + Errors.words(e)));
         } catch (Unavailable e) {
@@ -102,12 +102,12 @@ final class Reading {
         }
       }
       if (unavailable == null) {
-        throw patience.unreachable();
+        throw retries.unreachable();
       }
       TimeUnit.NANOSECONDS.sleep(
-          patience
+          retries
               .pauseAfter(unavailable, Loop.now())
-              .orElseThrow(() -> patience.over(Certainty.NOT_APPLIED)));
+              .orElseThrow(() -> retries.over(Certainty.NOT_APPLIED)));
     }
   }
 

@@ -59,7 +59,7 @@ final class Routing {
     }
     unreachable.add(cell);
     Optional<Cell> next =
-        core.cells.bestExcept(unreachable).filter(any -> outage() < core.patience);
+        core.cells.bestExcept(unreachable).filter(any -> outage() < core.retryTimeout);
     cell = next.orElse(cell);
     return next.isPresent();
   }
@@ -80,29 +80,31 @@ final class Routing {
           Nanos.clamp(
               detour.time("retry_ms").orElse(Round.PAUSE),
               Outcome.Passing.AFTER_MIN,
-              Patience.PAUSE_MAX);
+              Retries.PAUSE_MAX);
       return left > 0 ? OptionalLong.of(Math.min(pause, left)) : OptionalLong.empty();
     }
     if (!follow(detour.redirect().orElseThrow())) {
       return OptionalLong.of(0);
     }
-    return outage() < core.patience
-        ? OptionalLong.of(Nanos.clamp(outage() / 4, Round.PAUSE, Patience.PAUSE_MAX))
+    return outage() < core.retryTimeout
+        ? OptionalLong.of(Nanos.clamp(outage() / 4, Round.PAUSE, Retries.PAUSE_MAX))
         : OptionalLong.empty();
   }
 
   /** The error when {@link #pauseAfter} has said that the time is up. */
   KunciException over(Answer.Refused detour, Wait wait) {
-    var patience = new Patience(limitFor(detour, wait));
-    patience.refused(Outcome.Passing.from(detour));
-    return patience.over(Certainty.NOT_APPLIED);
+    var retries = new Retries(limitFor(detour, wait));
+    retries.refused(Outcome.Passing.from(detour));
+    return retries.over(Certainty.NOT_APPLIED);
   }
 
   private long limitFor(Answer.Refused detour, Wait wait) {
     if (!detour.isMoving() || wait instanceof Wait.Try) {
-      return core.patience;
+      return core.retryTimeout;
     }
-    return wait instanceof Wait.UpTo upTo ? Math.max(upTo.nanos(), core.patience) : Nanos.FOREVER;
+    return wait instanceof Wait.UpTo upTo
+        ? Math.max(upTo.nanos(), core.retryTimeout)
+        : Nanos.FOREVER;
   }
 
   private long outage() {

@@ -62,7 +62,7 @@ class BrokenServerTest {
   }
 
   @Test
-  void aRedirectToNonsenseEndsWithThePatience() throws IOException {
+  void aRedirectToNonsenseEndsWithTheRetryTimeout() throws IOException {
     try (FakeNode node = FakeNode.answering("A", "M A r leader=:99999")) {
       assertEquals(ErrorKind.UNAVAILABLE, tryError(node).kind());
     }
@@ -202,7 +202,7 @@ class BrokenServerTest {
 
   private static KunciException tryError(FakeNode node) {
     try (Client client =
-        Client.builder().patience(Duration.ofSeconds(1)).connect(node.endpoint())) {
+        Client.builder().retryTimeout(Duration.ofSeconds(1)).connect(node.endpoint())) {
       return assertThrows(KunciException.class, client.lock("r")::tryAcquire);
     }
   }

@@ -50,8 +50,8 @@ class EnvironmentTest {
   }
 
   @Test
-  void anOptionBeatsItsVariableAndATokenFileBeatsAToken(@TempDir Path folder) throws Exception {
-    Path file = Files.writeString(folder.resolve("token"), "\ufefffiled\r\n");
+  void anOptionBeatsItsVariableAndATokenFileBeatsAToken(@TempDir Path directory) throws Exception {
+    Path file = Files.writeString(directory.resolve("token"), "\ufefffiled\r\n");
     var variables =
         Map.of(
             "KUNCI_ACCESS_TOKEN_FILE",

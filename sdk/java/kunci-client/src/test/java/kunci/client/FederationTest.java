@@ -34,12 +34,12 @@ class FederationTest {
   private final List<Client> clients = new ArrayList<>();
 
   @BeforeAll
-  static void startCells(@TempDir Path folder) throws Exception {
+  static void startCells(@TempDir Path directory) throws Exception {
     for (int cell = 0; cell < 3; cell++) {
-      Path log = folder.resolve("log-" + cell);
+      Path log = directory.resolve("log-" + cell);
       nodes.add(
           kunci("server --listen 127.0.0.1:0 --peer 127.0.0.1:0 --data data-" + cell)
-              .directory(folder.toFile())
+              .directory(directory.toFile())
               .redirectOutput(log.toFile())
               .start());
       Matcher address = Pattern.compile("clients on ([\\d.:]+)[^\\d.:]").matcher("");
@@ -109,7 +109,8 @@ class FederationTest {
   @Test
   void aWaiterLivesThroughADrainAndNoJobIsSkipped() throws Exception {
     HeldLock holder = acquireIn(1, at(0), "eu/1");
-    Client client = connect(Client.builder().patience(Duration.ofMillis(300)), addresses.get(0));
+    Client client =
+        connect(Client.builder().retryTimeout(Duration.ofMillis(300)), addresses.get(0));
     var waiter = client.lock("eu/1").ttl(HOUR).acquireAsync();
     eventually(() -> client.status("eu/1").queueLength() == 1);
     cells("move eu us --no-wait");
@@ -188,11 +189,11 @@ class FederationTest {
   }
 
   private Client at(int home) {
-    return connect(Client.builder().patience(HOUR), addresses.get(home));
+    return connect(Client.builder().retryTimeout(HOUR), addresses.get(home));
   }
 
   private Client inSessionsAt(int home) {
-    return connect(Client.builder().patience(HOUR).sessions(true), addresses.get(home));
+    return connect(Client.builder().retryTimeout(HOUR).sessions(true), addresses.get(home));
   }
 
   private Client connect(Client.Builder builder, String... endpoints) {

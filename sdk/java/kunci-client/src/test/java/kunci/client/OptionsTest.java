@@ -37,8 +37,8 @@ class OptionsTest {
   }
 
   @Test
-  void aFileIsReadAsItWasSavedOrRefusedWithTheCause(@TempDir Path folder) throws Exception {
-    Path file = Files.writeString(folder.resolve("token"), "\ufeffsecret\r\n");
+  void aFileIsReadAsItWasSavedOrRefusedWithTheCause(@TempDir Path directory) throws Exception {
+    Path file = Files.writeString(directory.resolve("token"), "\ufeffsecret\r\n");
     assertEquals(new Secret("secret"), AccessToken.inFile(file).current());
     Files.writeString(file, "secret", StandardCharsets.UTF_16);
     assertTrue(invalid(() -> AccessToken.inFile(file)).contains("UTF-16"));

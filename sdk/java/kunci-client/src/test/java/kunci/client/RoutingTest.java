@@ -91,7 +91,7 @@ class RoutingTest {
   void redirectsInACirclePauseUseUpTheWaitAndEndAsUnavailable() {
     ofOther.put('A', redirect("one", home));
     try (Client client =
-        Client.builder().patience(Duration.ofMillis(300)).connect(home.endpoint())) {
+        Client.builder().retryTimeout(Duration.ofMillis(300)).connect(home.endpoint())) {
       var error = assertThrows(KunciException.class, client.lock("r").waitUpTo(HOUR)::acquire);
       assertEquals(ErrorKind.UNAVAILABLE, error.kind());
       assertTrue(home.count("A") < 10);
@@ -126,7 +126,7 @@ class RoutingTest {
   @Test
   void aRequestThatComesBackToACellIsNotCancelledThere() throws Exception {
     ofOther.put('A', "E A r code=outcome_unknown applied=unknown");
-    try (Client client = Client.builder().patience(HOUR).connect(home.endpoint())) {
+    try (Client client = Client.builder().retryTimeout(HOUR).connect(home.endpoint())) {
       var lock = client.lock("r").acquireAsync();
       eventually(() -> other.count("A") > 1);
       ofOther.put('A', redirect("one", home));
@@ -154,7 +154,10 @@ class RoutingTest {
     ofHome.putAll(Map.of('B', "E B code=no_leader applied=no", 'Q', redirect("two", other)));
     ofOther.put('B', "E B code=not_enabled applied=no");
     try (Client client =
-        Client.builder().sessions(true).patience(Duration.ofMillis(1)).connect(home.endpoint())) {
+        Client.builder()
+            .sessions(true)
+            .retryTimeout(Duration.ofMillis(1))
+            .connect(home.endpoint())) {
       client.lock("r").ttl(HOUR).acquire().release();
     }
   }

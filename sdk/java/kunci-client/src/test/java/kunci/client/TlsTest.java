@@ -23,7 +23,7 @@ import org.junit.jupiter.api.io.TempDir;
 
 /** Tests TLS with the files of {@code kunci cert}. The conformance scenario uses real nodes. */
 class TlsTest {
-  @TempDir static Path folder;
+  @TempDir static Path directory;
 
   @BeforeAll
   static void makeCertificates() throws Exception {
@@ -31,7 +31,7 @@ class TlsTest {
         List.of("ca", "node 1 --host 127.0.0.1", "node 2 --host other.example", "client me")) {
       var command = new ProcessBuilder(System.getenv().getOrDefault("KUNCI_BIN", "kunci"), "cert");
       command.command().addAll(List.of(arguments.split(" ")));
-      assertEquals(0, command.directory(folder.toFile()).start().waitFor());
+      assertEquals(0, command.directory(directory.toFile()).start().waitFor());
     }
   }
 
@@ -70,14 +70,14 @@ class TlsTest {
   @Test
   void theKeyOfAnotherCertificateIsRefused() {
     Client.Builder mixed =
-        trusting().certificate(folder.resolve("client-me.pem"), folder.resolve("node-1.key"));
+        trusting().certificate(directory.resolve("client-me.pem"), directory.resolve("node-1.key"));
     assertTrue(
         OptionsTest.invalid(() -> mixed.build("127.0.0.1:1")).contains("another certificate"));
   }
 
   @Test
   void aFileThatIsBeingReplacedLeavesTheLastGoodOneInUse() throws Exception {
-    Path ca = Files.copy(folder.resolve("ca.pem"), folder.resolve("copy.pem"));
+    Path ca = Files.copy(directory.resolve("ca.pem"), directory.resolve("copy.pem"));
     Tls tls = new Tls(ca, null, null);
     Files.writeString(ca, "-----BEGIN CERT");
     assertTrue(tls.engineFor(new Endpoint("localhost", 1)).getUseClientMode());
@@ -85,15 +85,15 @@ class TlsTest {
   }
 
   private static Client.Builder trusting() {
-    return Client.builder().ca(folder.resolve("ca.pem"));
+    return Client.builder().ca(directory.resolve("ca.pem"));
   }
 
   private static FakeNode node(String name, String protocol) throws Exception {
-    X509Certificate[] chain = Pem.certificates(folder.resolve(name + ".pem"));
+    X509Certificate[] chain = Pem.certificates(directory.resolve(name + ".pem"));
     char[] password = {'x'};
     KeyStore store = KeyStore.getInstance("JKS");
     store.load(null, null);
-    store.setKeyEntry(name, Pem.keyOf(chain[0], folder.resolve(name + ".key")), password, chain);
+    store.setKeyEntry(name, Pem.keyOf(chain[0], directory.resolve(name + ".key")), password, chain);
     KeyManagerFactory keys = KeyManagerFactory.getInstance("SunX509");
     keys.init(store, password);
     SSLContext context = SSLContext.getInstance("TLS");

@@ -49,7 +49,7 @@ class CancellationTest extends WithServer {
   @Test
   void aCancelDuringTheRenewalAfterAWaitReleasesTheGrant() throws Exception {
     kunci.hold("r");
-    var lock = kunci.client(it -> it.patience(HOUR)).lock("r").ttl(HOUR).acquireAsync();
+    var lock = kunci.client(it -> it.retryTimeout(HOUR)).lock("r").ttl(HOUR).acquireAsync();
     awaitWaiters(1);
     kunci.advance(Duration.ofMinutes(1));
     kunci.answers(Operation.RENEW).times(100).drop();

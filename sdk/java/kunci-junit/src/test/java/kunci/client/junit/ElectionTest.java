@@ -59,11 +59,11 @@ class ElectionTest extends WithServer {
 
   @Test
   void aCampaignOutlastsOnlyErrorsThatMayBeRetried() throws Exception {
-    Election impatient = kunci.client(it -> it.patience(Duration.ZERO)).election("r", HOUR);
+    Election hasty = kunci.client(it -> it.retryTimeout(Duration.ZERO)).election("r", HOUR);
     kunci.answers(Operation.ACQUIRE).refuse("no_quorum");
-    impatient.campaign().release();
+    hasty.campaign().release();
     kunci.answers(Operation.ACQUIRE).refuse("forbidden");
-    assertThrows(KunciException.class, impatient::campaign);
+    assertThrows(KunciException.class, hasty::campaign);
   }
 
   @Test

@@ -89,10 +89,10 @@ class ReadingTest extends WithServer {
 
   @Test
   void aListWaitsForALeaderUntilTheRetryTimeout() throws Exception {
-    Client hasty = kunci.client(options -> options.patience(Duration.ZERO));
-    Client patient = kunci.client(options -> options.patience(HOUR));
+    Client hasty = kunci.client(options -> options.retryTimeout(Duration.ZERO));
+    Client persistent = kunci.client(options -> options.retryTimeout(HOUR));
     kunci.noLeader(Duration.ofMinutes(1));
-    var waiting = Background.start(() -> patient.list(""));
+    var waiting = Background.start(() -> persistent.list(""));
     assertEquals(
         ErrorKind.UNAVAILABLE, assertThrows(KunciException.class, () -> hasty.list("")).kind());
     kunci.restoreLeader();

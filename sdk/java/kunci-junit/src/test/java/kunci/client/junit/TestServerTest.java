@@ -141,11 +141,10 @@ class TestServerTest extends WithServer {
 
   @Test
   void withoutALeaderTheServerIsUnavailable() throws Exception {
-    Client impatient = kunci.client(it -> it.patience(Duration.ZERO));
+    Client hasty = kunci.client(it -> it.retryTimeout(Duration.ZERO));
     kunci.noLeader(HOUR);
     assertEquals(
-        ErrorKind.UNAVAILABLE,
-        assertThrows(KunciException.class, impatient.lock("r")::acquire).kind());
+        ErrorKind.UNAVAILABLE, assertThrows(KunciException.class, hasty.lock("r")::acquire).kind());
     kunci.restoreLeader();
     request.acquire().release();
   }

@@ -23,7 +23,8 @@ import org.springframework.boot.context.properties.bind.DefaultValue;
  * @param bestEffort Whether to take locks on a cluster that may grant one twice.
  * @param sessions Whether one request renews many locks.
  * @param discover Whether to connect to the cluster's other members too.
- * @param patience How long an acquire is retried while the cluster is unavailable.
+ * @param retryTimeout How long an acquire is retried while the cluster is unavailable.
+ * @param patience Deprecated: use retry-timeout, which overrides it.
  */
 record ClientProperties(
     @DefaultValue List<String> endpoints,
@@ -36,6 +37,7 @@ record ClientProperties(
     Boolean bestEffort,
     Boolean sessions,
     Boolean discover,
+    Duration retryTimeout,
     Duration patience) {
   Client.Builder builder() {
     if (given(certFile).isPresent() != given(keyFile).isPresent()) {
@@ -51,7 +53,7 @@ record ClientProperties(
     given(bestEffort).ifPresent(builder::bestEffort);
     given(sessions).ifPresent(builder::sessions);
     given(discover).ifPresent(builder::discover);
-    given(patience).ifPresent(builder::patience);
+    given(retryTimeout).or(() -> given(patience)).ifPresent(builder::retryTimeout);
     return builder;
   }
 

@@ -6,7 +6,7 @@ import { detailOf, PAUSE_MS } from "../wire/refusal.js";
 
 const PAUSE_MS_MAX = 1_000;
 
-export class Patience {
+export class Retries {
   /** Whether the request may have taken effect so far. It never goes back to `not_applied`. */
   certainty: Certainty = "not_applied";
   readonly #limitMs: number;

@@ -29,8 +29,8 @@ const (
 	insistAnswerWithin = time.Second
 )
 
-// patience has what the failed tries of one request have shown.
-type patience struct {
+// retries has what the failed tries of one request have shown.
+type retries struct {
 	limit          time.Duration
 	certainty      Certainty
 	noAnswer       error                 // the last one
@@ -38,60 +38,60 @@ type patience struct {
 	undecidedSince time.Time
 }
 
-func newPatience(limit time.Duration) patience {
-	return patience{limit: limit, certainty: NotApplied, noAnswer: links.ErrNoneLeft}
+func newRetries(limit time.Duration) retries {
+	return retries{limit: limit, certainty: NotApplied, noAnswer: links.ErrNoneLeft}
 }
 
 // note takes the error of a try. A request that may have been applied stays so, whatever comes later.
-func (p *patience) note(err error) {
+func (tries *retries) note(err error) {
 	maybeApplied := false
 	switch err := err.(type) {
 	case *links.NoAnswerError:
-		if maybeApplied = err.MaybeSent; !err.Listed || p.noAnswer == links.ErrNoneLeft {
-			p.noAnswer = err
+		if maybeApplied = err.MaybeSent; !err.Listed || tries.noAnswer == links.ErrNoneLeft {
+			tries.noAnswer = err
 		}
 	case *links.UndecidedError:
-		p.undecided, maybeApplied = err, err.MaybeApplied
+		tries.undecided, maybeApplied = err, err.MaybeApplied
 	}
 	if maybeApplied {
-		p.certainty = Unknown
+		tries.certainty = Unknown
 	}
 }
 
 // waited notes that the request may have been in the queue, so that earlier refusals no longer count.
-func (p *patience) waited() { p.certainty, p.undecidedSince = Unknown, time.Time{} }
+func (tries *retries) waited() { tries.certainty, tries.undecidedSince = Unknown, time.Time{} }
 
 // pause returns how long to pause after the last error, or false when the retry timeout is over. The pause grows with
 // the outage, so that a thousand clients don't disturb the election of a leader.
-func (p *patience) pause(now time.Time) (time.Duration, bool) {
-	if p.undecidedSince.IsZero() {
-		p.undecidedSince = now
+func (tries *retries) pause(now time.Time) (time.Duration, bool) {
+	if tries.undecidedSince.IsZero() {
+		tries.undecidedSince = now
 	}
-	outage := now.Sub(p.undecidedSince)
-	pause := max(p.undecided.After, min(outage/4, pauseMax))
-	return pause, outage+pause < p.limit
+	outage := now.Sub(tries.undecidedSince)
+	pause := max(tries.undecided.After, min(outage/4, pauseMax))
+	return pause, outage+pause < tries.limit
 }
 
 // over returns the error for a request whose time is up.
-func (p *patience) over() *Error {
-	if p.undecided == nil {
-		return unreachable(p.noAnswer, p.certainty)
+func (tries *retries) over() *Error {
+	if tries.undecided == nil {
+		return unreachable(tries.noAnswer, tries.certainty)
 	}
 	return &Error{
-		Kind: ErrUnavailable, Code: p.undecided.Code, Certainty: p.certainty,
-		Retry: RetryAfter, After: p.undecided.After,
-		detail: fmt.Sprintf("no decision within %v: %v", p.limit, p.undecided),
+		Kind: ErrUnavailable, Code: tries.undecided.Code, Certainty: tries.certainty,
+		Retry: RetryAfter, After: tries.undecided.After,
+		detail: fmt.Sprintf("no decision within %v: %v", tries.limit, tries.undecided),
 	}
 }
 
-// decide repeats an acquire or a begin until a node decides it, every connection has failed, or p is over.
-func (c *cell) decide(ctx context.Context, request *wire.Request, p *patience) (links.Reply, *Error) {
+// decide repeats an acquire or a begin until a node decides it, every connection has failed, or time is up.
+func (c *cell) decide(ctx context.Context, request *wire.Request, tries *retries) (links.Reply, *Error) {
 	// A wait without limit has neither bound: its connection notices when the node is gone.
 	var each, all time.Duration
 	if request.Try {
-		each, all = tryAnswerWithin, p.limit
+		each, all = tryAnswerWithin, tries.limit
 	} else if request.Wait > 0 {
-		each, all = request.Wait+waitedAnswerWithin, request.Wait+p.limit
+		each, all = request.Wait+waitedAnswerWithin, request.Wait+tries.limit
 	}
 	began := time.Now()
 	round := c.pool.Start(ctx, request, each)
@@ -104,32 +104,32 @@ func (c *cell) decide(ctx context.Context, request *wire.Request, p *patience) (
 		if err == nil {
 			return reply, nil
 		}
-		if p.note(err); ctx.Err() != nil {
-			return links.Reply{}, interrupted(ctx, p.certainty)
+		if tries.note(err); ctx.Err() != nil {
+			return links.Reply{}, interrupted(ctx, tries.certainty)
 		}
 		long, late := time.Since(triedAt) >= waitedLong, all > 0 && time.Since(began) >= all
-		pause, patient := wire.Pause, true
+		pause, mayRetry := wire.Pause, true
 		switch err := err.(type) {
 		case *links.NoAnswerError:
 			if long && err.MaybeSent {
-				p.waited()
+				tries.waited()
 				mayBeCut = true
 			}
 			continue
 		case *links.UndecidedError:
 			if long {
-				p.waited()
+				tries.waited()
 			}
 			mayBeCut = true
-			pause, patient = p.pause(time.Now())
+			pause, mayRetry = tries.pause(time.Now())
 		default:
-			if !late && (!mayBeCut || p.certainty == NotApplied) {
-				return links.Reply{}, unreachable(p.noAnswer, p.certainty)
+			if !late && (!mayBeCut || tries.certainty == NotApplied) {
+				return links.Reply{}, unreachable(tries.noAnswer, tries.certainty)
 			}
 			mayBeCut = false
 		}
-		if late || !patient {
-			return links.Reply{}, p.over()
+		if late || !mayRetry {
+			return links.Reply{}, tries.over()
 		}
 		round.Again()
 		sleep(ctx, pause)
@@ -157,7 +157,7 @@ func (c *cell) insistEvery(
 	limited, cancel := context.WithDeadline(ctx, giveUpAt)
 	defer cancel()
 	round.Restrict(limited)
-	for p := newPatience(insistFor); ; reply, err = round.Try() {
+	for tries := newRetries(insistFor); ; reply, err = round.Try() {
 		hurry := false
 		if r != nil {
 			hurry, err = r.afterTry(reply, err)
@@ -165,7 +165,7 @@ func (c *cell) insistEvery(
 		if err == nil {
 			return reply, nil
 		}
-		p.note(err)
+		tries.note(err)
 		if _, tryNext := err.(*links.NoAnswerError); !tryNext {
 			if round.Again(); !hurry {
 				sleep(limited, pause)
@@ -173,9 +173,9 @@ func (c *cell) insistEvery(
 		}
 		switch {
 		case ctx.Err() != nil:
-			return links.Reply{}, interrupted(ctx, p.certainty)
+			return links.Reply{}, interrupted(ctx, tries.certainty)
 		case limited.Err() != nil:
-			return links.Reply{}, p.over()
+			return links.Reply{}, tries.over()
 		case r != nil && r.cell != c:
 			round.Close()
 			c, round = r.cell, r.cell.pool.Start(limited, request, insistAnswerWithin)

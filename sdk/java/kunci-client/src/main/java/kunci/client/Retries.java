@@ -6,7 +6,7 @@ import java.util.OptionalLong;
  * Collects the failed attempts of one request, and builds the final error from them. It reads no
  * clock.
  */
-final class Patience {
+final class Retries {
   static final long PAUSE_MAX = Nanos.SECOND;
 
   private final long limit;
@@ -15,7 +15,7 @@ final class Patience {
   private Outcome.Passing lastRefusal;
   private String lastFailure = "no answer came";
 
-  Patience(long limit) {
+  Retries(long limit) {
     this.limit = limit;
   }
 
