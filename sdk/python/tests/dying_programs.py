@@ -68,6 +68,9 @@ def the_timer_of_renewals_fails() -> None:
 def the_numbers_go_to_sockets_of_the_program() -> None:
     with Client() as client, client.watch("b") as watch:
         lock = client.acquire("a", ttl=HOUR)
+        # No check protects a read that has begun, so the watch's thread has to be in its wait.
+        (reader,) = threads("kunci-http")
+        until(lambda: sys._current_frames()[reader.ident or 0].f_code.co_name == "_wait")
         os.closerange(3, 64)
         own = [sock for _ in range(30) for sock in socket.socketpair()]
         for sock in own:
