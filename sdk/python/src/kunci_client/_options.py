@@ -38,7 +38,8 @@ _PERMITS_MAX = 1_000_000
 _FILE_CONTENT = re.compile(r"-----BEGIN|^\s*kunci_[0-9a-f]{16}_")
 
 
-class ClientOptions(_DeprecatedClientOptions, total=False):
+# Before Python 3.12, pdoc finds inherited keys only if the last base is `TypedDict`.
+class ClientOptions(_DeprecatedClientOptions, TypedDict, total=False):
     """The keyword arguments of `Client` and `AsyncClient`.
 
     A client without endpoints takes each option that is missing or `None` from the environment. A
