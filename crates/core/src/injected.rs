@@ -2,20 +2,20 @@
 //!
 //! Compiled only with `--cfg kunci_inject`. Until a bug is selected, the table behaves as in the product.
 
-use crate::command::Command;
-use crate::countdown::Countdown;
-use crate::effects::Effects;
-use crate::holding::{Grace, Holding};
-use crate::key::change::KeyEnding;
-use crate::key::record::{KeyEnd, KeyRecord};
-use crate::outcome::RequestEnd;
-use crate::reply::{Grant, Repeated};
-use crate::request::{LeaseTerms, RequestRecord, Waiter};
-use crate::request_key::RequestKey;
-use crate::session::SessionEnding;
-use crate::session_record::SessionRecord;
-use crate::store::RequestState;
-use crate::table::LockTable;
+use crate::records::command::Command;
+use crate::records::countdown::Countdown;
+use crate::records::holding::{Grace, Holding};
+use crate::records::key::record::{KeyEnd, KeyRecord};
+use crate::records::outcome::RequestEnd;
+use crate::records::reply::{Grant, Repeated};
+use crate::records::request::{LeaseTerms, RequestRecord, Waiter};
+use crate::records::request_key::RequestKey;
+use crate::records::session::SessionEnding;
+use crate::records::session_record::SessionRecord;
+use crate::rules::effects::Effects;
+use crate::rules::key::change::KeyEnding;
+use crate::state::store::RequestState;
+use crate::state::table::LockTable;
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 use core::sync::atomic::{AtomicU8, Ordering};

@@ -2,64 +2,52 @@
 //!
 //! This crate defines what every command does, and the encoding of entries and snapshots. It knows nothing of Raft, client
 //! protocols or a node's settings. Equal entries in equal order give equal states, answers and bytes on every node.
+//!
+//! It has four parts, and each uses only those before it: `records`, `state`, `rules` and `interface`.
 #![no_std]
 #![forbid(unsafe_code)]
 #![deny(clippy::wildcard_enum_match_arm, clippy::match_wildcard_for_single_variants)]
 
 extern crate alloc;
 
-pub mod access;
-pub mod cell;
-pub mod command;
-pub mod event;
-pub mod key;
-pub mod reply;
-pub mod session;
-pub mod view;
-
-mod apply;
-mod backup;
 mod broken;
-mod budget;
-mod closure;
-mod codec;
-mod countdown;
-mod due;
-mod effects;
-mod entry;
-mod federation;
-mod fingerprint;
-mod grace;
-mod grant;
-mod hand_off;
-mod head;
-mod holding;
 #[cfg(kunci_inject)]
 pub mod injected;
-mod invariants;
-mod limits;
+mod interface;
 mod maps;
-mod merge;
-mod obstacle;
-mod outcome;
-mod proof;
-mod repeated;
-mod request;
-mod request_key;
-mod session_record;
-mod snapshot;
-mod state_bytes;
-mod store;
-mod table;
-mod time_of_day;
-mod turn;
-mod unchanged;
-mod wait;
-mod znode;
+mod records;
+mod rules;
+mod state;
 
-pub use budget::DUE_PER_ENTRY_MAX;
-pub use closure::CLOSURES_MAX;
-pub use codec::{DecodeError, ENTRY_FORMAT, SNAPSHOT_FORMAT};
-pub use request_key::RequestKey;
-pub use snapshot::{Restore, Snapshot};
-pub use table::{FEATURE_LEVEL, FEATURE_LEVEL_FIRST, LockTable};
+pub use interface::codec::{DecodeError, ENTRY_FORMAT, SNAPSHOT_FORMAT};
+pub use interface::snapshot::{Restore, Snapshot};
+pub use records::closure::CLOSURES_MAX;
+pub use records::feature_level::{FEATURE_LEVEL, FEATURE_LEVEL_FIRST};
+pub use records::request_key::RequestKey;
+pub use records::{access, cell, command, event, reply};
+pub use state::budget::DUE_PER_ENTRY_MAX;
+pub use state::table::LockTable;
+
+/// Keys, sessions and transactions: the locks as clients of Redis and etcd know them.
+pub mod key {
+    pub use crate::records::key::*;
+
+    /// The tree of znodes: the locks as ZooKeeper's clients know them.
+    pub mod tree {
+        pub use crate::records::key::tree::*;
+        pub use crate::rules::tree::read::ChildListing;
+    }
+}
+
+/// Native sessions: one keep extends all leases of a client.
+pub mod session {
+    pub use crate::records::session::*;
+    pub use crate::rules::session::read::{NativeSessionView, SessionLease};
+}
+
+/// Read-only views of the lock table.
+pub mod view {
+    pub use crate::records::closure::ClosureView;
+    pub use crate::rules::status::{HeldView, ListedResource, ResourceStatus, WITHOUT_END_MS, WaiterView};
+    pub use crate::state::view::View;
+}

@@ -1,0 +1,160 @@
+//! Acquire: take a resource, queue for it, or get the earlier answer to the same request again.
+
+use crate::records::command::{Acquire, RequestIdFrom};
+use crate::records::event::ResourceChange;
+use crate::records::fingerprint::RetryFingerprint;
+use crate::records::outcome::OutcomeRecord;
+use crate::records::reply::{AcquireRefusal, AcquireReply, Repeated};
+use crate::records::request::{Attachment, LeaseTerms, RequestRecord, Returnable, Waiter};
+use crate::records::request_key::RequestKey;
+use crate::rules::effects::Effects;
+use crate::rules::grant::LeaseBeginning;
+use crate::state::table::LockTable;
+use kunci_types::{Attempt, ClientAddress, ClientNetwork, OutOfPolicy, Ttl, Wait};
+use triomphe::Arc;
+
+impl LockTable {
+    pub(super) fn acquire(
+        &mut self,
+        effects: &mut Effects,
+        acquire: &Acquire,
+        address: Option<ClientAddress>,
+    ) -> AcquireReply {
+        if let Some(Err(fault)) = acquire.session.map(|claim| self.check_session(&claim)) {
+            return AcquireReply::Refused(AcquireRefusal::Session(fault));
+        }
+        let request = RequestKey::new(&acquire.caller, &acquire.request_id);
+        let is_repeated = |terms: &LeaseTerms| {
+            terms.locks == acquire.locks && terms.arguments == RetryFingerprint::of_acquire(acquire)
+        };
+        match self.store.request(&request) {
+            Some(record) if !is_repeated(record.terms()) => {
+                AcquireReply::Refused(AcquireRefusal::RequestIdReused)
+            }
+            Some(RequestRecord::Waiting(waiter)) => {
+                self.reattach(effects, (**waiter).clone(), acquire.attempt, address)
+            }
+            Some(RequestRecord::Granted { .. }) => AcquireReply::Granted(self.grant_again(&request)),
+            None => match self.store.outcome(&request) {
+                Some(outcome) => AcquireReply::Refused(refuse_again(&outcome, acquire)),
+                None => self
+                    .acquire_first(effects, request, acquire, address)
+                    .unwrap_or_else(AcquireReply::Refused),
+            },
+        }
+    }
+
+    /// Handles a retry of a waiting request: the retry becomes the waiter's open call, and an older call is answered as
+    /// superseded.
+    fn reattach(
+        &mut self,
+        effects: &mut Effects,
+        mut waiter: Waiter,
+        attempt: Attempt,
+        address: Option<ClientAddress>,
+    ) -> AcquireReply {
+        if let Some(older) = waiter.attempt().filter(|older| *older != attempt) {
+            effects.answer(older, AcquireReply::Refused(AcquireRefusal::Superseded), self.head.revision);
+        }
+        Arc::make_mut(&mut waiter.terms).address = address;
+        waiter.attachment = Attachment::Attached { attempt, term: self.head.term };
+        let (locks, earlier) = (waiter.terms.locks.clone(), effects.answers.len());
+        self.put_waiter(waiter);
+        // The waiter's turn may have come while it had no open call. Then the grant is the immediate reply to this call.
+        self.hand_off(effects, &locks);
+        let granted = effects.answers.extract_if(earlier.., |answer| answer.attempt == attempt).next();
+        granted.map_or(AcquireReply::Queued, |answer| answer.reply.value)
+    }
+
+    fn acquire_first(
+        &mut self,
+        effects: &mut Effects,
+        request: RequestKey,
+        acquire: &Acquire,
+        address: Option<ClientAddress>,
+    ) -> Result<AcquireReply, AcquireRefusal> {
+        let ttl = self.check_policy(acquire).map_err(AcquireRefusal::OutOfPolicy)?;
+        if let Some(in_force) = self.other_mode(&acquire.locks) {
+            return Err(AcquireRefusal::OtherMode { in_force });
+        }
+        let wait_ms = match (self.first_blocked(&request, &acquire.locks), acquire.wait) {
+            (None, _) => None,
+            (Some(_), Wait::UpToMs(wait_ms)) => Some(wait_ms),
+            (Some(resource), Wait::Try) => {
+                return Err(AcquireRefusal::Blocked {
+                    resource: resource.clone(),
+                    by: self.view().obstacle(resource),
+                });
+            }
+        };
+        let terms = Arc::new(LeaseTerms {
+            request,
+            arguments: RetryFingerprint::of_acquire(acquire),
+            locks: acquire.locks.clone(),
+            owner: acquire.owner.clone(),
+            ttl,
+            session: acquire.session.map(|claim| claim.id),
+            lock_delay: acquire.lock_delay,
+            metadata: acquire.metadata.clone(),
+            lease_id: acquire.lease_id,
+            source: address.map(ClientNetwork::of),
+            address,
+        });
+        let reply = if let Some(wait_ms) = wait_ms {
+            self.check_room_for_waiter(&acquire.caller, &terms).map_err(AcquireRefusal::OverLimit)?;
+            self.join_queues(effects, acquire, terms, wait_ms);
+            AcquireReply::Queued
+        } else {
+            self.check_room_for_lease(&acquire.caller, &terms).map_err(AcquireRefusal::OverLimit)?;
+            let beginning = LeaseBeginning::Acquired { attempt: acquire.attempt, waited_since: None };
+            AcquireReply::Granted(self.begin_lease(effects, terms, beginning))
+        };
+        acquire.locks.resources().iter().for_each(|resource| self.check_resource(resource));
+        Ok(reply)
+    }
+
+    /// The TTL of an acquire whose arguments the policy allows.
+    pub(crate) fn check_policy(&self, acquire: &Acquire) -> Result<Ttl, OutOfPolicy> {
+        let policy = &self.head.policy;
+        let of_session = acquire.session.and_then(|claim| self.store.session(claim.id));
+        let ttl = if let Some(session) = of_session {
+            session.countdown.ttl
+        } else {
+            let ttl = acquire.ttl.unwrap_or(Ttl::from_ms(policy.ttl_ms_default));
+            policy.check_ttl(ttl).map(|()| ttl)?
+        };
+        policy.check_wait(acquire.wait)?;
+        policy.check_lock_delay(acquire.lock_delay)?;
+        Ok(ttl)
+    }
+
+    fn join_queues(
+        &mut self,
+        effects: &mut Effects,
+        acquire: &Acquire,
+        terms: Arc<LeaseTerms>,
+        wait_ms: u64,
+    ) {
+        let (now, place) = (self.now(), self.next_revision());
+        self.add_events(effects, &terms, &ResourceChange::Queued, None);
+        self.put_waiter(Waiter {
+            terms,
+            place,
+            since: now,
+            until: now.plus_ms(wait_ms),
+            attachment: Attachment::Attached { attempt: acquire.attempt, term: self.head.term },
+            returnable: match acquire.request_id_from {
+                RequestIdFrom::Client => Returnable::Yes,
+                RequestIdFrom::Server => Returnable::No,
+            },
+        });
+    }
+}
+
+/// The refusal for a retry of an acquire that has already ended.
+fn refuse_again(outcome: &OutcomeRecord, acquire: &Acquire) -> AcquireRefusal {
+    let is_repeated =
+        outcome.arguments.is_none_or(|arguments| arguments == RetryFingerprint::of_acquire(acquire))
+            && acquire.locks.resources().iter().any(|resource| outcome.is_for(resource));
+    if is_repeated { outcome.end.refusal(Repeated::Yes) } else { AcquireRefusal::RequestIdReused }
+}

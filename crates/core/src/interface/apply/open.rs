@@ -1,0 +1,44 @@
+//! Open: an operator ends a closure, or the time for which a release has kept a resource closed.
+
+use crate::records::command::OpenResources;
+use crate::records::event::EventKind;
+use crate::records::holding::{HoldingKind, Holdings};
+use crate::records::reply::OpenReply;
+use crate::rules::effects::Effects;
+use crate::state::table::LockTable;
+use alloc::vec::Vec;
+use kunci_types::{ResourceName, ResourceScope};
+
+impl LockTable {
+    pub(super) fn open(&mut self, effects: &mut Effects, open: &OpenResources) -> OpenReply {
+        match open {
+            OpenResources::Closure { id, scope } => {
+                if self.head.closures.get(id).is_none_or(|closure| closure.scope != *scope) {
+                    return OpenReply::NotClosed;
+                }
+                self.end_closure(effects, id);
+                OpenReply::Opened
+            }
+            OpenResources::Resource(resource) => self.open_resource(effects, resource),
+        }
+    }
+
+    fn open_resource(&mut self, effects: &mut Effects, resource: &ResourceName) -> OpenReply {
+        let holdings = self.store.holdings(resource).into_iter().flat_map(Holdings::iter);
+        let delays: Vec<_> =
+            holdings.filter(|holding| holding.kind == HoldingKind::StaysClosed).cloned().collect();
+        // All these holdings cover the same resources, because a holding of several resources is exclusive.
+        let Some(locks) = delays.first().map(|delay| &delay.terms.locks) else { return OpenReply::NotClosed };
+        for delay in &delays {
+            self.store.set_holding(locks, delay.token, None);
+        }
+        for resource in locks.resources() {
+            self.add_event(
+                effects,
+                EventKind::Opened { scope: ResourceScope::Resource(resource.clone()), id: None },
+            );
+        }
+        self.hand_off(effects, locks);
+        OpenReply::Opened
+    }
+}

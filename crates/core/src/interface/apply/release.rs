@@ -1,0 +1,31 @@
+//! Release: the holder ends its lease, and the next waiter gets the resource in the same step.
+
+use crate::records::command::Release;
+use crate::records::reply::{LeaseEnd, NotHolder, ReleaseReply, Repeated};
+use crate::rules::effects::Effects;
+use crate::rules::grant::LeaseEnding;
+use crate::state::table::LockTable;
+
+impl LockTable {
+    pub(super) fn release(&mut self, effects: &mut Effects, release: &Release) -> ReleaseReply {
+        let lease = match self.prove(&release.resource, &release.proof) {
+            Ok(lease) => lease.clone(),
+            Err(NotHolder::Ended(LeaseEnd::Released)) => return ReleaseReply::Released(Repeated::Yes),
+            Err(not_holder) => return ReleaseReply::NotHolder(not_holder),
+        };
+        if let Some(Err(out_of_policy)) =
+            release.close_for.map(|close_for| self.head.policy.check_close(close_for))
+        {
+            return ReleaseReply::OutOfPolicy(out_of_policy);
+        }
+        let ending = LeaseEnding::Released(release.close_for);
+        match release.session.filter(|claim| lease.session() == Some(claim.id)) {
+            #[cfg(kunci_inject)]
+            Some(_) if crate::injected::skips_release(&lease) => {}
+            Some(claim) if self.check_session(&claim).is_ok() => self.end_own_lease(effects, &lease, ending),
+            Some(_) | None => self.end_lease(effects, &lease, ending),
+        }
+        self.hand_off(effects, &lease.terms.locks);
+        ReleaseReply::Released(Repeated::No)
+    }
+}

@@ -1,0 +1,90 @@
+//! Renew: extend leases to their full TTL from now. A renewal never shortens a lease, and never extends it past the total-hold
+//! limit, which is the longest time that the policy lets one lease last.
+
+use crate::records::command::{Renew, Renewal};
+use crate::records::holding::{Grace, GrantDelivery, Holding, HoldingKind, Lease};
+use crate::records::reply::{HoldLimit, LeaseEnd, NotHolder, RenewReply};
+use crate::rules::effects::Effects;
+use crate::state::table::LockTable;
+use alloc::vec::Vec;
+use kunci_types::{SessionId, Ttl};
+
+impl LockTable {
+    pub(super) fn renew(&mut self, effects: &mut Effects, renew: &Renew) -> Vec<RenewReply> {
+        renew.leases.iter().map(|renewal| self.renew_one(effects, renewal)).collect()
+    }
+
+    fn renew_one(&mut self, effects: &mut Effects, renewal: &Renewal) -> RenewReply {
+        if let Some(why) = self.misplaced(&renewal.resource) {
+            return RenewReply::Misplaced(why);
+        }
+        if self.head.pending_grace.is_some()
+            && let Ok(token) = self.proven(&renewal.resource, &renewal.proof)
+        {
+            self.give_grace_to(&renewal.resource, token);
+        }
+        let holding = match self.prove(&renewal.resource, &renewal.proof) {
+            Ok(holding) => holding,
+            Err(not_holder) => return RenewReply::NotHolder(not_holder),
+        };
+        if let Some(Err(out_of_policy)) = renewal.ttl.map(|ttl| self.head.policy.check_ttl(ttl)) {
+            return RenewReply::OutOfPolicy(out_of_policy);
+        }
+        if let Some(id) = holding.session() {
+            return self.renew_in_session(&holding.clone(), id, renewal.ttl);
+        }
+        let (now, before, lease) = (self.now(), holding.until, holding.current());
+        let ttl = renewal.ttl.unwrap_or(lease.ttl);
+        let wanted = now.plus_ms(ttl.as_ms());
+        let hold_limit = if wanted > lease.hold_until { HoldLimit::Reached } else { HoldLimit::NotReached };
+        let until = wanted.min(lease.hold_until).max(before);
+        if until <= now {
+            // The total-hold limit was reached: the lease expires later in this same entry.
+            return RenewReply::NotHolder(NotHolder::Ended(LeaseEnd::Expired));
+        }
+        // A lease at its total-hold limit has little time left however early it is renewed, so that doesn't count as late.
+        let is_late = before.ms_since(now) < lease.ttl.as_ms() / 3 && before < lease.hold_until;
+        effects.late_renewals = effects.late_renewals.saturating_add(u32::from(is_late));
+        // Only a renewal that extended the lease makes it eligible for another failover grace. Otherwise repeated leader changes
+        // could keep a lease alive past its total-hold limit.
+        let grace =
+            if hold_limit == HoldLimit::NotReached || until > before { Grace::Unused } else { lease.grace };
+        let renewed = holding.with(
+            until,
+            HoldingKind::Lease(Lease { ttl, delivery: GrantDelivery::Confirmed, grace, ..lease }),
+        );
+        self.put_holding(&renewed);
+        // Of all that the invariants check, a renewal changes only the end of the lease.
+        if until != before {
+            self.check_deadline(&renewed);
+        }
+        self.renewed(&renewed, hold_limit)
+    }
+
+    /// Keeps the lease's whole session, for a script that knows only the lease id.
+    fn renew_in_session(&mut self, holding: &Holding, id: SessionId, ttl: Option<Ttl>) -> RenewReply {
+        if let Some(ending) = &self.session_in_use(id).1.ending {
+            return RenewReply::NotHolder(NotHolder::Ended(ending.name().of_leases()));
+        }
+        if holding.until <= self.now() {
+            return RenewReply::NotHolder(NotHolder::Ended(LeaseEnd::Expired));
+        }
+        let lease = Lease { delivery: GrantDelivery::Confirmed, ..holding.current() };
+        self.put_holding(&holding.with(holding.until, HoldingKind::Lease(lease)));
+        let kept_until = self.now().plus_ms(self.keep_session(id, ttl).remaining_ms);
+        self.renewed(
+            holding,
+            if kept_until > lease.hold_until { HoldLimit::Reached } else { HoldLimit::NotReached },
+        )
+    }
+
+    fn renewed(&self, lease: &Holding, hold_limit: HoldLimit) -> RenewReply {
+        let queue_lengths =
+            lease.terms.locks.resources().iter().map(|resource| self.store.queue_length(resource));
+        RenewReply::Renewed {
+            remaining_ms: self.end_of_holding(lease).ms_since(self.now()),
+            hold_limit,
+            queue_length: queue_lengths.max().unwrap_or(0),
+        }
+    }
+}

@@ -1,0 +1,83 @@
+//! Encodes and decodes entries and snapshots in a fixed-width, big-endian, canonical format.
+//!
+//! Decoding doesn't validate a value again that was validated when it entered the log: a later release may have other rules,
+//! and every replica must read the same value.
+
+pub(crate) mod access;
+mod bytes;
+pub(crate) mod cell;
+mod command;
+pub(crate) mod head;
+pub(crate) mod key_record;
+mod key_reply;
+mod key_request;
+mod merge;
+mod policy;
+mod provenance;
+pub(crate) mod record;
+pub(crate) mod session;
+mod tree;
+mod words;
+pub(crate) mod znode;
+
+use crate::records::command::{Entry, Provenance};
+use alloc::vec::Vec;
+use kunci_types::ClusterTime;
+
+pub use bytes::DecodeError;
+pub(crate) use bytes::{ByteReader, ByteWriter};
+
+/// The format of entries that record where their commands came from. These origins are encoded after the commands.
+pub const ENTRY_FORMAT: u8 = 8;
+/// The format of entries without known origins. Such an entry always uses it, so that equal entries have equal bytes.
+const ENTRY_FORMAT_WITHOUT_ORIGINS: u8 = 7;
+/// The format of snapshots with a time of day. That comes first, and then a snapshot of one of the other formats.
+pub const SNAPSHOT_FORMAT: u8 = 10;
+/// The format of a cell's snapshots.
+pub(crate) const SNAPSHOT_FORMAT_OF_CELL: u8 = 9;
+/// The format of other snapshots with znodes or their sessions.
+pub(crate) const SNAPSHOT_FORMAT_WITH_ZNODES: u8 = 8;
+/// The format of other snapshots with a limit on keys without an end, or with a tagged or large value.
+pub(crate) const SNAPSHOT_FORMAT_WITH_LASTING_KEYS: u8 = 7;
+/// The format of other snapshots, once the table has had a native session.
+pub(crate) const SNAPSHOT_FORMAT_WITH_SESSIONS: u8 = 6;
+/// The format of all other snapshots, so that earlier releases read them.
+pub(crate) const SNAPSHOT_FORMAT_WITHOUT_SESSIONS: u8 = 5;
+
+impl Entry {
+    /// The entry's bytes; the first is its format, at most [`ENTRY_FORMAT`].
+    pub fn encode(&self) -> Vec<u8> {
+        let mut writer = ByteWriter::with_capacity(32 + self.commands.len() * 168);
+        let is_known = self.provenance != Provenance::default();
+        writer.u8(if is_known { ENTRY_FORMAT } else { ENTRY_FORMAT_WITHOUT_ORIGINS });
+        writer.u64(self.now.as_ms());
+        writer.count(self.commands.len());
+        for command in &self.commands {
+            command::write(&mut writer, command);
+        }
+        if is_known {
+            provenance::write(&mut writer, &self.provenance);
+        }
+        writer.bytes
+    }
+
+    /// Reads the bytes that [`Entry::encode`] made.
+    ///
+    /// # Errors
+    /// Fails when another release wrote them, or when they are damaged.
+    pub fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
+        let mut reader = ByteReader { bytes };
+        let found = reader.u8("entry format")?;
+        if !(ENTRY_FORMAT_WITHOUT_ORIGINS..=ENTRY_FORMAT).contains(&found) {
+            return Err(DecodeError::UnknownFormat { what: "a log entry", found, known: ENTRY_FORMAT });
+        }
+        let now = ClusterTime::from_ms(reader.u64("entry time")?);
+        let commands = reader.list("commands", command::read)?;
+        let provenance = match found {
+            ENTRY_FORMAT_WITHOUT_ORIGINS => Provenance::default(),
+            _ => provenance::read(&mut reader, commands.len())?,
+        };
+        reader.end("a log entry")?;
+        Ok(Self { now, commands, provenance })
+    }
+}

@@ -1,0 +1,315 @@
+//! Encodes and decodes a cell's view, its commands, and the messages between cells.
+
+use super::access::{read_change, write_change};
+use super::bytes::{ByteReader, ByteWriter, DecodeError};
+use super::head::{read_closure, write_closure};
+use super::policy;
+use crate::records::cell::{
+    CELLS_MAX, Candidate, CellCommand, CellMember, CellNumber, CellRecord, CellReport, CellSet, Federation,
+    Move, MovePhase, PendingRestore, Placement, Placements, RootSettings, Shard,
+};
+use alloc::boxed::Box;
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+use kunci_types::{NodeId, SlotRange};
+
+/// The first byte of a message between cells.
+const MESSAGE_FORMAT: u8 = 1;
+
+const ADD: u8 = 1;
+const REPLACE: u8 = 2;
+const JOIN: u8 = 3;
+const SET_MEMBERS: u8 = 4;
+const LEARN: u8 = 5;
+const ADOPT: u8 = 6;
+const DRAIN: u8 = 7;
+const ADVANCE: u8 = 8;
+const ABORT: u8 = 9;
+
+type Decoded<T> = Result<T, DecodeError>;
+
+macro_rules! message {
+    ($($name:ident: $write:ident, $read:ident;)*) => {$(
+        impl $name {
+            /// Its bytes as a message to another cluster.
+            pub fn encode(&self) -> Vec<u8> {
+                let mut writer = ByteWriter { bytes: [MESSAGE_FORMAT].into() };
+                $write(&mut writer, self);
+                writer.bytes
+            }
+
+            /// Reads what `encode` has made.
+            ///
+            /// # Errors
+            /// When a later release wrote the bytes, or they are damaged.
+            pub fn decode(bytes: &[u8]) -> Decoded<Self> {
+                let (mut reader, what) = (ByteReader { bytes }, "a message of another cell");
+                match reader.u8(what)? {
+                    MESSAGE_FORMAT => $read(&mut reader).and_then(|message| reader.end(what).map(|()| message)),
+                    found => Err(DecodeError::UnknownFormat { what, found, known: MESSAGE_FORMAT }),
+                }
+            }
+        }
+    )*};
+}
+
+message! {
+    Candidate: write_candidate, read_candidate;
+    CellReport: write_report, read_report;
+    RootSettings: write_settings, read_settings;
+}
+
+pub(super) fn write(writer: &mut ByteWriter, tag: u8, command: &CellCommand) {
+    writer.u8(tag);
+    match command {
+        CellCommand::Add { name, candidate, root } => {
+            writer.u8(ADD);
+            writer.text(name);
+            write_candidate(writer, candidate);
+            write_cell(writer, root);
+        }
+        CellCommand::Replace(name, candidate) => {
+            writer.u8(REPLACE);
+            writer.text(name);
+            write_candidate(writer, candidate);
+        }
+        CellCommand::Join(cluster, report) => {
+            writer.u8(JOIN);
+            write_id(writer, *cluster);
+            write_report(writer, report);
+        }
+        CellCommand::SetMembers(members) => {
+            writer.u8(SET_MEMBERS);
+            writer.list(members, write_member);
+        }
+        CellCommand::Learn(report) => {
+            writer.u8(LEARN);
+            write_report(writer, report);
+        }
+        CellCommand::Adopt(replaces, settings) => {
+            writer.tagged(ADOPT, replaces.get());
+            write_settings(writer, settings);
+        }
+        CellCommand::Drain { shard, to, only_if_free } => {
+            writer.u8(DRAIN);
+            write_shard(writer, &shard.namespace, shard.slots);
+            writer.u8(to.get());
+            writer.u8((*only_if_free).into());
+        }
+        CellCommand::Advance(shard) | CellCommand::Abort(shard) => {
+            writer.u8(if matches!(command, CellCommand::Advance(_)) { ADVANCE } else { ABORT });
+            write_shard(writer, &shard.namespace, shard.slots);
+        }
+    }
+}
+
+pub(super) fn read(reader: &mut ByteReader<'_>) -> Decoded<CellCommand> {
+    Ok(match reader.u8("command of a cell")? {
+        ADD => CellCommand::Add {
+            name: reader.text("cell")?.into(),
+            candidate: read_candidate(reader)?,
+            root: read_cell(reader)?,
+        },
+        REPLACE => CellCommand::Replace(reader.text("cell")?.into(), read_candidate(reader)?),
+        JOIN => CellCommand::Join(read_id(reader)?, read_report(reader)?),
+        SET_MEMBERS => CellCommand::SetMembers(reader.list("members", read_member)?),
+        LEARN => CellCommand::Learn(read_report(reader)?),
+        ADOPT => CellCommand::Adopt(reader.revision()?, Box::new(read_settings(reader)?)),
+        DRAIN => CellCommand::Drain {
+            shard: read_shard(reader)?,
+            to: read_number(reader)?,
+            only_if_free: reader.one_of("condition of a move", &[false, true])?,
+        },
+        ADVANCE => CellCommand::Advance(read_shard(reader)?),
+        ABORT => CellCommand::Abort(read_shard(reader)?),
+        found => return Err(DecodeError::Meaningless { what: "command of a cell", found: found.into() }),
+    })
+}
+
+pub(crate) fn write_federation(writer: &mut ByteWriter, view: &Federation) {
+    write_id(writer, view.id);
+    writer.u8(view.me.get());
+    write_id(writer, view.cluster);
+    writer.u64(view.version);
+    writer.list(&view.cells, write_cell);
+    writer.count(view.placements.iter().count());
+    for (namespace, Placement { slots, cell, epoch }) in view.placements.iter() {
+        write_shard(writer, namespace, slots);
+        writer.tagged(cell.get(), epoch.get());
+    }
+    writer.list(&view.moves, write_move);
+    writer.u64(view.settings.get());
+    writer.option(view.restore, |writer, restore| {
+        writer.u64(restore.skipped);
+        writer.u64(restore.confirmed.0);
+    });
+}
+
+pub(crate) fn read_federation(reader: &mut ByteReader<'_>) -> Decoded<Arc<Federation>> {
+    let view = Federation {
+        id: read_id(reader)?,
+        me: read_number(reader)?,
+        cluster: read_id(reader)?,
+        version: reader.u64("version of a federation")?,
+        cells: reader.list("cells", read_cell)?,
+        placements: read_placements(reader)?,
+        moves: reader.list("moves", read_move)?,
+        settings: reader.revision()?,
+        restore: reader.option("restore", |reader| {
+            Ok(PendingRestore { skipped: reader.u64("restore")?, confirmed: CellSet(reader.u64("restore")?) })
+        })?,
+    };
+    let found = view.cells.len() as u64;
+    if found > CELLS_MAX || view.cell(view.me).is_none() {
+        return Err(DecodeError::Meaningless { what: "number of cells", found });
+    }
+    Ok(Arc::new(view))
+}
+
+/// Takes them only as they are written, so that a map has one encoding.
+fn read_placements(reader: &mut ByteReader<'_>) -> Decoded<Placements> {
+    let listed = reader.list("placements", |reader| {
+        let Shard { namespace, slots } = read_shard(reader)?;
+        Ok((namespace, Placement { slots, cell: read_number(reader)?, epoch: reader.revision()? }))
+    })?;
+    let mut placements = Placements::default();
+    listed.iter().for_each(|(namespace, one)| placements.merge(namespace, *one));
+    if !placements.iter().eq(listed.iter().map(|(namespace, one)| (namespace.as_str(), *one))) {
+        return Err(DecodeError::Meaningless { what: "number of placements", found: listed.len() as u64 });
+    }
+    Ok(placements)
+}
+
+fn write_report(writer: &mut ByteWriter, report: &CellReport) {
+    write_federation(writer, &report.view);
+    writer.u64(report.revision.get());
+}
+
+fn read_report(reader: &mut ByteReader<'_>) -> Decoded<CellReport> {
+    Ok(CellReport { view: read_federation(reader)?, revision: reader.revision()? })
+}
+
+fn write_candidate(writer: &mut ByteWriter, candidate: &Candidate) {
+    write_id(writer, candidate.cluster);
+    writer.u64(candidate.revision.get());
+    writer.list(&candidate.members, write_member);
+    writer.option(candidate.cell, |writer, (federation, number)| {
+        write_id(writer, federation);
+        writer.u8(number.get());
+    });
+}
+
+fn read_candidate(reader: &mut ByteReader<'_>) -> Decoded<Candidate> {
+    Ok(Candidate {
+        cluster: read_id(reader)?,
+        revision: reader.revision()?,
+        members: reader.list("members", read_member)?,
+        cell: reader.option("cell", |reader| Ok((read_id(reader)?, read_number(reader)?)))?,
+    })
+}
+
+fn write_settings(writer: &mut ByteWriter, settings: &RootSettings) {
+    writer.u64(settings.revision.get());
+    writer.time(settings.now);
+    policy::write(writer, &settings.policy);
+    writer.u64(settings.keys_without_end_max);
+    writer.u64(settings.policy_revision.get());
+    writer.list(&settings.closures, write_closure);
+    writer.list(&settings.access, write_change);
+}
+
+fn read_settings(reader: &mut ByteReader<'_>) -> Decoded<RootSettings> {
+    Ok(RootSettings {
+        revision: reader.revision()?,
+        now: reader.time()?,
+        policy: policy::read(reader)?,
+        keys_without_end_max: reader.u64("policy")?,
+        policy_revision: reader.revision()?,
+        closures: reader.list("closures", read_closure)?,
+        access: reader.list("changes of access", read_change)?,
+    })
+}
+
+fn write_cell(writer: &mut ByteWriter, cell: &CellRecord) {
+    writer.text(&cell.name);
+    write_id(writer, cell.cluster);
+    writer.u64(cell.since.get());
+    writer.u64(cell.version);
+    writer.list(&cell.members, write_member);
+}
+
+fn read_cell(reader: &mut ByteReader<'_>) -> Decoded<CellRecord> {
+    Ok(CellRecord {
+        name: reader.text("cell")?.into(),
+        cluster: read_id(reader)?,
+        since: reader.revision()?,
+        version: reader.u64("version of a cell")?,
+        members: reader.list("members", read_member)?,
+    })
+}
+
+fn write_member(writer: &mut ByteWriter, member: &CellMember) {
+    writer.u64(member.id.get());
+    writer.u64(member.id_in_certificate.get());
+    writer.text(&member.peer);
+    writer.text(&member.address);
+}
+
+fn read_member(reader: &mut ByteReader<'_>) -> Decoded<CellMember> {
+    Ok(CellMember {
+        id: NodeId::new(reader.u64("node")?),
+        id_in_certificate: NodeId::new(reader.u64("node")?),
+        peer: reader.text("address")?.into(),
+        address: reader.text("address")?.into(),
+    })
+}
+
+fn write_move(writer: &mut ByteWriter, one: &Move) {
+    write_shard(writer, &one.shard.namespace, one.shard.slots);
+    writer.u8(one.to.get());
+    match one.phase {
+        MovePhase::Draining => writer.u8(0),
+        MovePhase::Empty(since) => writer.tagged(1, since.as_ms()),
+        MovePhase::Sealed(seal) => writer.tagged(2, seal.get()),
+        MovePhase::Aborting(seal) => writer.tagged(3, seal.get()),
+    }
+}
+
+fn read_move(reader: &mut ByteReader<'_>) -> Decoded<Move> {
+    let (shard, to) = (read_shard(reader)?, read_number(reader)?);
+    let phase = match reader.u8("phase of a move")? {
+        0 => MovePhase::Draining,
+        1 => MovePhase::Empty(reader.time()?),
+        2 => MovePhase::Sealed(reader.revision()?),
+        3 => MovePhase::Aborting(reader.revision()?),
+        found => return Err(DecodeError::Meaningless { what: "phase of a move", found: found.into() }),
+    };
+    Ok(Move { shard, to, phase })
+}
+
+fn write_shard(writer: &mut ByteWriter, namespace: &str, slots: SlotRange) {
+    writer.text(namespace);
+    writer.bytes.extend([slots.first(), slots.last()].into_iter().flat_map(u16::to_be_bytes));
+}
+
+fn read_shard(reader: &mut ByteReader<'_>) -> Decoded<Shard> {
+    let namespace = reader.text("namespace")?.into();
+    let (first, last) =
+        (u16::from_be_bytes(reader.array("slot")?), u16::from_be_bytes(reader.array("slot")?));
+    let slots =
+        SlotRange::new(first, last).ok_or(DecodeError::Meaningless { what: "slot", found: last.into() })?;
+    Ok(Shard { namespace, slots })
+}
+
+fn write_id(writer: &mut ByteWriter, id: u128) {
+    writer.bytes.extend_from_slice(&id.to_be_bytes());
+}
+
+fn read_id(reader: &mut ByteReader<'_>) -> Decoded<u128> {
+    reader.array("cluster id").map(u128::from_be_bytes)
+}
+
+fn read_number(reader: &mut ByteReader<'_>) -> Decoded<CellNumber> {
+    let found = reader.u8("cell")?;
+    CellNumber::new(found.into()).ok_or(DecodeError::Meaningless { what: "cell", found: found.into() })
+}

@@ -1,0 +1,381 @@
+//! Takes snapshots of the table, encodes them in chunks, and restores a table from the chunks.
+//!
+//! Equal states have equal bytes. Files and checksums are the replica's job.
+
+use crate::interface::codec::access::{read_change, write_change};
+use crate::interface::codec::cell::{read_federation, write_federation};
+use crate::interface::codec::head::{read_head, write_head};
+use crate::interface::codec::key_record::{read_key, read_session, write_key, write_session};
+use crate::interface::codec::record::{
+    read_holding, read_outcome, read_waiter, write_holding, write_outcome, write_waiter,
+};
+use crate::interface::codec::session::{read_native_session, write_native_session};
+use crate::interface::codec::znode::{read_tree_session, read_znode, write_tree_session, write_znode};
+use crate::interface::codec::{
+    ByteReader, ByteWriter, DecodeError, SNAPSHOT_FORMAT, SNAPSHOT_FORMAT_OF_CELL,
+    SNAPSHOT_FORMAT_WITH_LASTING_KEYS, SNAPSHOT_FORMAT_WITH_SESSIONS, SNAPSHOT_FORMAT_WITH_ZNODES,
+    SNAPSHOT_FORMAT_WITHOUT_SESSIONS,
+};
+use crate::records::access::{AccessState, changes_of};
+use crate::records::head::Head;
+use crate::records::holding::Holding;
+use crate::records::key::record::KeyRecord;
+use crate::records::key::{KeyView, LEVEL_OF_LASTING_KEYS};
+use crate::records::outcome::OutcomeQueue;
+use crate::records::request::Waiter;
+use crate::records::session_record::SessionRecord;
+use crate::records::time_of_day::TimeOfDay;
+use crate::state::store::{RecordStore, StoredRecords};
+use crate::state::table::LockTable;
+use alloc::boxed::Box;
+use alloc::vec::Vec;
+use core::iter::{from_fn, once};
+use kunci_types::{ClusterTime, Revision};
+use triomphe::Arc;
+use twox_hash::XxHash3_128;
+
+/// A chunk is closed once it has this many bytes, so that a reader needs little memory.
+const CHUNK_BYTES: usize = 64 * 1024;
+
+const HEAD: u8 = 1;
+const HOLDINGS: u8 = 2;
+const WAITERS: u8 = 3;
+const END: u8 = 4;
+const ACCESS: u8 = 5;
+const OUTCOMES: u8 = 6;
+const SESSIONS: u8 = 7;
+const KEYS: u8 = 8;
+const NATIVE_SESSIONS: u8 = 9;
+const TREE_SESSIONS: u8 = 10;
+const ZNODES: u8 = 11;
+
+/// The state at one instant. A snapshot shares the table's structure, so taking one is O(1); later changes copy only
+/// the pieces that they touch.
+#[derive(Clone, Debug)]
+pub struct Snapshot {
+    pub(crate) head: Head,
+    pub(crate) access: AccessState,
+    pub(crate) records: StoredRecords,
+    counts: RecordCounts,
+    /// The oldest format that can hold this state, so that earlier releases read it.
+    format: u8,
+}
+
+/// How many records of access, deadlines, waiters, outcomes, sessions, and keys and znodes together there are. A restore uses
+/// them to check that no chunk is missing.
+type RecordCounts = [u64; 6];
+
+impl LockTable {
+    /// Freezes the state as it is now.
+    pub fn snapshot(&self) -> Snapshot {
+        Snapshot {
+            head: self.head.clone(),
+            access: self.access.clone(),
+            records: self.store.records().clone(),
+            counts: self.record_counts(),
+            format: self.snapshot_format(),
+        }
+    }
+
+    fn snapshot_format(&self) -> u8 {
+        let (usage, tree) = (&self.store.index().usage, &self.store.index().tree);
+        if self.head.federation.is_some() {
+            return SNAPSHOT_FORMAT_OF_CELL;
+        }
+        if tree.written_count > 0 || tree.session_count > 0 {
+            return SNAPSHOT_FORMAT_WITH_ZNODES;
+        }
+        if self.head.keys_without_end_max > 0 || usage.tagged_values > 0 || usage.large_values > 0 {
+            return SNAPSHOT_FORMAT_WITH_LASTING_KEYS;
+        }
+        if self.head.has_had_sessions {
+            SNAPSHOT_FORMAT_WITH_SESSIONS
+        } else {
+            SNAPSHOT_FORMAT_WITHOUT_SESSIONS
+        }
+    }
+
+    fn record_counts(&self) -> RecordCounts {
+        let (index, outcomes) = (self.store.index(), self.store.records().outcomes.len());
+        let [deadlines, waits, outcomes] =
+            [index.deadlines.len(), index.waits.len(), outcomes].map(|count| count as u64);
+        [
+            self.access.len(),
+            deadlines,
+            waits,
+            outcomes,
+            self.session_count(),
+            self.key_count() + index.tree.written_count,
+        ]
+    }
+
+    /// A fingerprint of the state: equal for equal states, on every replica.
+    pub fn digest(&self) -> u128 {
+        self.snapshot().digest()
+    }
+}
+
+impl Snapshot {
+    /// One item for each name under a prefix, in their order: its key if that is an etcd client's, without the remaining time.
+    pub fn etcd_keys<'a>(&'a self, prefix: &'a str) -> impl Iterator<Item = Option<KeyView>> + 'a {
+        let has_endless = self.head.feature_level >= LEVEL_OF_LASTING_KEYS;
+        let names =
+            self.records.occupied_from(prefix).take_while(move |(name, _)| name.as_str().starts_with(prefix));
+        names.map(move |(_, occupants)| {
+            let key =
+                occupants.key().filter(|key| key.is_of_etcd() && (has_endless || key.session().is_some()))?;
+            Some(key.view(None))
+        })
+    }
+
+    /// The state's bytes in chunks. Equal states have equal chunks, and each chunk can be read on its own.
+    pub fn chunks(&self) -> impl Iterator<Item = Vec<u8>> + '_ {
+        let mut head = chunk(HEAD);
+        if let Some(time) = self.head.time_of_day {
+            head.tagged(SNAPSHOT_FORMAT, time.us);
+            head.time(time.read_at);
+        }
+        head.u8(self.format);
+        write_head(&mut head, &self.head);
+        if self.format >= SNAPSHOT_FORMAT_WITH_LASTING_KEYS {
+            head.u8(self.head.has_had_sessions.into());
+            head.u64(self.head.keys_without_end_max);
+        }
+        self.head.federation.iter().for_each(|view| write_federation(&mut head, view));
+        head.mode(self.access.mode);
+        head.u64(self.access.revision.get());
+        self.counts.into_iter().for_each(|count| head.u64(count));
+        // This iterator is tens of kilobytes large, so it is boxed: otherwise every task that holds it would grow by as much.
+        let mut access = Box::new(changes_of(&self.access));
+        let mut holdings = self.records.all_holdings();
+        // Only waiters are encoded: a restore rebuilds the record of a granted request from its lease.
+        let mut waiters = once(&self.records).flat_map(StoredRecords::all_waiters);
+        let mut outcomes = self.records.outcomes.iter();
+        let (mut sessions, mut native_sessions) =
+            (self.records.etcd_sessions(), self.records.native_sessions());
+        let mut keys = self.records.all_keys();
+        let (mut tree_sessions, mut znodes) = (self.records.tree_sessions(), self.records.znodes.written());
+        once(head.bytes)
+            .chain(from_fn(move || fill(ACCESS, &mut access, |writer, change| write_change(writer, &change))))
+            .chain(from_fn(move || fill(HOLDINGS, &mut holdings, write_holding)))
+            .chain(from_fn(move || fill(WAITERS, &mut waiters, write_waiter)))
+            .chain(from_fn(move || {
+                fill(OUTCOMES, &mut outcomes, |writer, outcome| write_outcome(writer, &outcome))
+            }))
+            .chain(from_fn(move || fill(SESSIONS, &mut sessions, write_session)))
+            .chain(from_fn(move || fill(NATIVE_SESSIONS, &mut native_sessions, write_native_session)))
+            .chain(from_fn(move || fill(KEYS, &mut keys, write_key)))
+            .chain(from_fn(move || fill(TREE_SESSIONS, &mut tree_sessions, write_tree_session)))
+            .chain(from_fn(move || fill(ZNODES, &mut znodes, write_znode)))
+            .chain(once([END].to_vec()))
+    }
+
+    /// This snapshot without the ended requests, which are most of a busy cluster's bytes. For a backup, since its restore drops
+    /// them.
+    #[must_use]
+    pub fn without_outcomes(mut self) -> Self {
+        self.records.outcomes = OutcomeQueue::default();
+        let [_, _, _, outcomes, _, _] = &mut self.counts;
+        *outcomes = 0;
+        self
+    }
+
+    /// See [`LockTable::digest`].
+    pub fn digest(&self) -> u128 {
+        let mut hash = XxHash3_128::new();
+        for chunk in self.chunks() {
+            hash.write(&chunk);
+        }
+        hash.finish_128()
+    }
+
+    /// Checks every invariant of the frozen state. Reads all of it, and needs memory for the indexes of leases and
+    /// waiters, but not for those of ended requests, which no invariant concerns.
+    ///
+    /// # Panics
+    /// When one is broken.
+    pub fn check(&self) {
+        let table = LockTable::of(
+            self.head.clone(),
+            self.access.clone(),
+            RecordStore::without_outcomes(&self.records),
+        );
+        table.check_resources();
+    }
+
+    /// The revision of the state.
+    pub fn revision(&self) -> Revision {
+        self.head.revision
+    }
+
+    /// The cluster time of the state.
+    pub fn now(&self) -> ClusterTime {
+        self.head.now
+    }
+}
+
+fn chunk(kind: u8) -> ByteWriter {
+    let mut writer = ByteWriter::with_capacity(256);
+    writer.u8(kind);
+    writer
+}
+
+fn fill<T>(
+    kind: u8,
+    items: &mut impl Iterator<Item = T>,
+    write: impl Fn(&mut ByteWriter, T),
+) -> Option<Vec<u8>> {
+    let first = items.next()?;
+    let mut writer = ByteWriter::with_capacity(CHUNK_BYTES + 4 * 1024);
+    writer.u8(kind);
+    write(&mut writer, first);
+    while writer.bytes.len() < CHUNK_BYTES {
+        let Some(item) = items.next() else { break };
+        write(&mut writer, item);
+    }
+    Some(writer.bytes)
+}
+
+/// Builds a table from the chunks of a snapshot, fed in order.
+#[derive(Debug, Default)]
+pub struct Restore {
+    begun: Option<(LockTable, RecordCounts)>,
+    ended: bool,
+}
+
+impl Restore {
+    /// Reads the next chunk.
+    ///
+    /// # Errors
+    /// Fails when another release wrote it, or when it is damaged or out of place.
+    pub fn chunk(&mut self, bytes: &[u8]) -> Result<(), DecodeError> {
+        let mut reader = ByteReader { bytes };
+        let kind = reader.u8("snapshot chunk")?;
+        match (kind, &mut self.begun) {
+            (HEAD, None) => self.begun = Some(read_beginning(&mut reader)?),
+            (
+                ACCESS | HOLDINGS | WAITERS | OUTCOMES | SESSIONS | NATIVE_SESSIONS | KEYS | TREE_SESSIONS
+                | ZNODES,
+                Some((table, _)),
+            ) => {
+                while !reader.bytes.is_empty() {
+                    match kind {
+                        ACCESS => table.access.restore(read_change(&mut reader)?),
+                        HOLDINGS => table.restore_holding(&read_holding(&mut reader)?)?,
+                        WAITERS => table.restore_waiter(read_waiter(&mut reader)?)?,
+                        SESSIONS => table.restore_session(read_session(&mut reader)?)?,
+                        NATIVE_SESSIONS => table.restore_session(read_native_session(&mut reader)?)?,
+                        KEYS => table.restore_key(read_key(&mut reader)?)?,
+                        TREE_SESSIONS => table.restore_session(read_tree_session(&mut reader)?)?,
+                        ZNODES => table.store.restore_znode(read_znode(&mut reader)?),
+                        _ => table.store.push_outcome(read_outcome(&mut reader)?),
+                    }
+                }
+            }
+            (END, Some(_)) => self.ended = true,
+            (found, _) => {
+                return Err(DecodeError::Meaningless { what: "snapshot chunk", found: found.into() });
+            }
+        }
+        reader.end("a snapshot chunk")
+    }
+
+    /// The table, once every chunk was read.
+    ///
+    /// # Errors
+    /// When chunks are missing.
+    ///
+    /// # Panics
+    /// When the snapshot breaks an invariant: it was made by a replica whose state can't be trusted.
+    pub fn finish(self) -> Result<LockTable, DecodeError> {
+        let Some((table, _)) =
+            self.begun.filter(|(table, counts)| self.ended && table.record_counts() == *counts)
+        else {
+            return Err(DecodeError::Ends { what: "a snapshot" });
+        };
+        table.check_resources();
+        Ok(table)
+    }
+}
+
+/// The store treats a second record with the same token or request as an update of the first, so a snapshot must not contain
+/// duplicates.
+impl LockTable {
+    fn restore_holding(&mut self, holding: &Holding) -> Result<(), DecodeError> {
+        let others =
+            holding.terms.locks.resources().iter().filter_map(|resource| self.store.occupants(resource));
+        if others
+            .map(|occupants| occupants.holdings()?.iter().next_back())
+            .any(|newest| newest.is_none_or(|newest| newest.token >= holding.token))
+        {
+            return Err(DecodeError::Meaningless {
+                what: "a token out of order",
+                found: holding.token.get(),
+            });
+        }
+        match holding.lease() {
+            Some(_) => self.enter_lease(holding),
+            None => self.put_holding(holding),
+        }
+        Ok(())
+    }
+
+    fn restore_session(&mut self, session: SessionRecord) -> Result<(), DecodeError> {
+        if self.store.session(session.id).is_some() {
+            return Err(DecodeError::Meaningless {
+                what: "a second session of one id",
+                found: session.id.get(),
+            });
+        }
+        self.store.set_session(session.id, Some(session));
+        Ok(())
+    }
+
+    fn restore_key(&mut self, key: KeyRecord) -> Result<(), DecodeError> {
+        if self.store.occupants(&key.name).is_some() {
+            return Err(DecodeError::Meaningless {
+                what: "a key whose name is taken",
+                found: key.token.get(),
+            });
+        }
+        self.store.set_key(&key.name.clone(), Some(&Arc::new(key)));
+        Ok(())
+    }
+
+    fn restore_waiter(&mut self, waiter: Waiter) -> Result<(), DecodeError> {
+        if self.store.request(&waiter.terms.request).is_some() {
+            return Err(DecodeError::Meaningless {
+                what: "a second place of one request",
+                found: waiter.place.get(),
+            });
+        }
+        self.put_waiter(waiter);
+        Ok(())
+    }
+}
+
+fn read_beginning(reader: &mut ByteReader<'_>) -> Result<(LockTable, RecordCounts), DecodeError> {
+    let (mut found, mut time_of_day) = (reader.u8("snapshot format")?, None);
+    if found == SNAPSHOT_FORMAT {
+        time_of_day = Some(TimeOfDay { us: reader.u64("time of day")?, read_at: reader.time()? });
+        found = reader.u8("snapshot format")?;
+    }
+    if !(SNAPSHOT_FORMAT_WITHOUT_SESSIONS..=SNAPSHOT_FORMAT_OF_CELL).contains(&found) {
+        return Err(DecodeError::UnknownFormat { what: "a snapshot", found, known: SNAPSHOT_FORMAT });
+    }
+    let mut head =
+        Head { has_had_sessions: found == SNAPSHOT_FORMAT_WITH_SESSIONS, time_of_day, ..read_head(reader)? };
+    if found >= SNAPSHOT_FORMAT_WITH_LASTING_KEYS {
+        head.has_had_sessions = reader.one_of("use of sessions", &[false, true])?;
+        head.keys_without_end_max = reader.u64("policy")?;
+    }
+    if found == SNAPSHOT_FORMAT_OF_CELL {
+        head.federation = Some(read_federation(reader)?);
+    }
+    let access = AccessState::begin(reader.mode()?, reader.revision()?);
+    let mut counts = RecordCounts::default();
+    for count in &mut counts {
+        *count = reader.u64("number of records")?;
+    }
+    Ok((LockTable::of(head, access, RecordStore::default()), counts))
+}

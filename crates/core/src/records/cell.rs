@@ -1,0 +1,133 @@
+//! The commands of a cell in a federation.
+//!
+//! No cell commands another. Each reads the others' reports, and commits what is new to it, so a report may come late or twice.
+//! The source of a move drains and seals. The target then decides once who owns the shard, and the source learns that.
+
+use crate::records::command::AccessChange;
+use alloc::boxed::Box;
+use alloc::string::String;
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+use kunci_types::{ClusterTime, Policy, Revision};
+
+pub use crate::records::closure::RESTORE_CLOSURE;
+pub use crate::records::federation::{
+    CELLS_MAX, CellMember, CellNumber, CellRecord, CellRefusal, CellSet, Federation, Misplaced, Move,
+    MovePhase, PendingRestore, Placement, Placements, Shard,
+};
+
+/// The feature level from which a cluster can be a cell.
+pub const LEVEL_OF_CELLS: u32 = 6;
+/// The most moves out of one cell at a time. Every request looks at all of them.
+pub const MOVES_MAX: usize = 128;
+/// With this many placements, no move may add another.
+pub const PLACEMENTS_MAX: usize = 16_384;
+
+/// A command about the federation. Each can be repeated.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum CellCommand {
+    /// Add a new cell. A cluster without a federation becomes the root of one.
+    Add {
+        /// The new cell's name.
+        name: String,
+        /// Its cluster.
+        candidate: Candidate,
+        /// This cluster's own record, in case it becomes the root.
+        root: CellRecord,
+    },
+    /// Take a restored cluster in place of the cell with this name.
+    Replace(String, Candidate),
+    /// Become the cell that the report has with this cluster id.
+    Join(u128, CellReport),
+    /// Record this cell's members.
+    SetMembers(Vec<CellMember>),
+    /// Take what another cell knows, and decide about its sealed moves to this one.
+    Learn(CellReport),
+    /// Change the settings of this revision to the root's.
+    Adopt(Revision, Box<RootSettings>),
+    /// Begin to move the part of a shard that this cell owns.
+    Drain {
+        /// What is to move.
+        shard: Shard,
+        /// The target.
+        to: CellNumber,
+        /// Whether to refuse if something in it is held.
+        only_if_free: bool,
+    },
+    /// Take a move to its next phase, if that is due.
+    Advance(Shard),
+    /// Abort the moves that overlap a shard.
+    Abort(Shard),
+}
+
+/// A cluster that is to become a cell.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Candidate {
+    /// Its id.
+    pub cluster: u128,
+    /// Its revision.
+    pub revision: Revision,
+    /// Its members.
+    pub members: Vec<CellMember>,
+    /// The federation and the cell that its state is of, if any.
+    pub cell: Option<(u128, CellNumber)>,
+}
+
+/// What a cell tells the others.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct CellReport {
+    /// Its view.
+    pub view: Arc<Federation>,
+    /// Its revision.
+    pub revision: Revision,
+}
+
+/// The policy, access rules and closures of the root.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RootSettings {
+    pub(crate) revision: Revision,
+    /// The root's time, from which the ends of closures and access tokens count.
+    pub(crate) now: ClusterTime,
+    pub(crate) policy: Policy,
+    pub(crate) keys_without_end_max: u64,
+    pub(crate) policy_revision: Revision,
+    pub(crate) closures: Vec<crate::records::closure::ClosureRecord>,
+    /// From the root: all rules. In a cell's log: what differs from its own.
+    pub(crate) access: Vec<AccessChange>,
+}
+
+/// A step of this cell in its federation.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct CellEvent {
+    /// What happened.
+    pub step: CellStep,
+    /// The name of the other cell.
+    pub cell: String,
+    /// What moves.
+    pub shard: Option<Shard>,
+}
+
+/// What a cell has done.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum CellStep {
+    /// It has added the other cell.
+    Added,
+    /// It has replaced the other cell by a restored cluster.
+    Replaced,
+    /// It has joined, as the other cell invited it to.
+    Joined,
+    /// The other cell has confirmed its restore.
+    Confirmed,
+    /// It has begun a move to the other cell.
+    Drained,
+    /// It has sealed that move.
+    Sealed,
+    /// It has learned that the other cell took over.
+    Dropped,
+    /// It serves the shard again.
+    Aborted,
+    /// It has taken the shard over from the other cell.
+    TookOver,
+    /// It has left the shard to the other cell, which had sealed it and then asked for that.
+    Declined,
+}

@@ -1,0 +1,46 @@
+//! Keys, sessions and transactions: the locks as clients of Redis and etcd know them.
+//!
+//! A key holds a name as a lease does, and has a fencing token. It has no lease id: a client shows ownership with the compares
+//! of a transaction. The requests and replies here are independent of the wire protocol.
+
+mod queue;
+pub(crate) mod record;
+mod reply;
+mod request;
+mod tag;
+pub(crate) mod tree;
+
+pub use queue::queue_of_key;
+pub use reply::{
+    KeyEvent, KeyRefusal, KeyReply, KeyView, OperationResult, SessionView, TransactionOutcome, ViewOf,
+};
+pub use request::{
+    Compare, Compared, KeyLife, KeyOperation, KeyOrder, KeyRange, KeyRequest, KeySelection, Put, Relation,
+    Transaction,
+};
+pub use tag::ValueTag;
+
+/// The feature level that adds tagged values, the larger values and transactions below, and the limit on keys without an end.
+pub const LEVEL_OF_LASTING_KEYS: u32 = 4;
+/// The feature level that adds the time of day, [`ValueTag::EXEMPT`] and [`COLLECTION_BYTES_MAX`].
+pub const LEVEL_OF_TIME_OF_DAY: u32 = 7;
+/// The most compares and operations of one transaction, all together. Redisson, a Redis client for Java, renews 100 read locks
+/// in one script, with a compare and a put for each lock and for each of its readers.
+pub const TRANSACTION_SIZE_MAX: usize = 2_048;
+/// The same below [`LEVEL_OF_LASTING_KEYS`].
+pub const SMALL_TRANSACTION_SIZE_MAX: usize = 256;
+/// The most bytes of a value: room for the configuration of Patroni.
+pub const VALUE_BYTES_MAX: usize = 16 << 10;
+/// The most bytes of a Redis hash, list or set: room for 1,024 readers or waiters of Redisson with the longest ids.
+pub const COLLECTION_BYTES_MAX: usize = 72 << 10;
+/// The most bytes of all values in one transaction.
+pub const TRANSACTION_BYTES_MAX: usize = 512 << 10;
+/// The most keys without an end in a new cluster, until its policy is changed.
+pub const KEYS_WITHOUT_END_DEFAULT: u64 = 10_000;
+/// The most keys of one session: they all end in one step.
+pub const SESSION_KEYS_MAX: usize = 1_024;
+/// The most names that the ranges of one transaction look at. No other command is applied meanwhile. A key counts
+/// once for each KiB of its value.
+pub const RANGE_NAMES_MAX: usize = 16_384;
+/// Marks the name of a Redis channel. It is a suffix, so that an access right on a prefix also covers the channels under that prefix.
+pub const CHANNEL_SUFFIX: &str = "#channel";

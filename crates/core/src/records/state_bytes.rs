@@ -1,0 +1,73 @@
+//! How many bytes each record counts for the policy's `state_bytes_max`.
+//!
+//! The figures follow from the lengths of texts alone, so they are equal on every replica. They are a little above what the
+//! record and its indexes take in memory when it shares nothing with others; `tests/model/snapshot_cost.rs` measures that.
+//!
+//! From its creation, a record counts for the largest form that it can take: a waiter for its lease, a lease for its delay and
+//! its outcome, and a key for a value of 1 KiB. So no renewal, release, hand-off or expiry needs room, and a change of a key
+//! only if its value grows beyond that.
+
+use crate::records::request::LeaseTerms;
+use crate::records::znode::{Znode, ZnodeClaim};
+use kunci_types::{CallerName, KeyValue, Owner, ResourceName};
+
+/// The record of an ended request, or of a cancel whose request hasn't arrived, plus the usage counter of its network.
+pub(crate) const OUTCOME_BYTES: u64 = 128;
+/// The terms of a request, its record, its deadline and the usage counters of its network, without strings.
+const TERMS_BYTES: u64 = 352;
+/// One resource of a lease or delay, plus the usage counter of its namespace, without strings.
+const RESOURCE_BYTES: u64 = 416;
+/// The B-tree of a resource's additional holders. Its first node has room for eleven, and may remain with only one holder left.
+const JOINT_BYTES: u64 = 1_152;
+/// The extra bytes of a waiter over its lease, for each resource. It is charged for a whole queue, since it may be alone in it.
+const QUEUE_BYTES: u64 = 832;
+/// The place of a lease or a waiter in the index of its session.
+const IN_SESSION_BYTES: u64 = 96;
+/// A key and its places in the indexes, without texts.
+const KEY_BYTES: u64 = 896;
+/// A znode and its places in the indexes, without texts. An ephemeral one counts as a key too.
+const ZNODE_BYTES: u64 = 512;
+/// How often a name may be stored: in the record, in its namespace's usage counter, and in an index key left by an earlier
+/// record.
+const NAME_COPIES: u64 = 3;
+
+/// A lock-delay, or resources that stay closed after a release.
+pub(crate) fn of_delay(terms: &LeaseTerms) -> u64 {
+    let metadata = terms.metadata.as_ref().map_or(0, |metadata| metadata.as_str().len());
+    let texts = terms.request.byte_count() + terms.owner.as_str().len() + metadata;
+    let resources: u64 = terms.locks.resources().iter().map(|name| RESOURCE_BYTES + of_name(name)).sum();
+    let joint = if terms.locks.mode().is_exclusive() { 0 } else { JOINT_BYTES };
+    TERMS_BYTES + texts as u64 + resources + joint
+}
+
+/// A current lease with its request.
+pub(crate) fn of_lease(terms: &LeaseTerms) -> u64 {
+    of_delay(terms) + OUTCOME_BYTES + terms.session.map_or(0, |_| IN_SESSION_BYTES)
+}
+
+/// A request that waits.
+pub(crate) fn of_waiter(terms: &LeaseTerms) -> u64 {
+    of_lease(terms) + QUEUE_BYTES * terms.locks.resources().len() as u64
+}
+
+/// A key. One transaction can replace it by a key of another owner and caller, so the longest possible names are counted for
+/// both.
+pub(crate) fn of_key(name: &ResourceName) -> u64 {
+    KEY_BYTES + (KeyValue::BYTES_MAX + Owner::BYTES_MAX + CallerName::BYTES_MAX) as u64 + of_name(name)
+}
+
+/// What a value adds to [`of_key`].
+pub(crate) fn of_value(value: &KeyValue) -> u64 {
+    value.as_bytes().len().saturating_sub(KeyValue::BYTES_MAX) as u64
+}
+
+/// A znode with its data.
+pub(crate) fn of_znode(znode: &Znode) -> u64 {
+    // Any other claim has further places in the indexes.
+    let copies = if znode.claim == ZnodeClaim::Parent { 1 } else { 2 };
+    copies * (ZNODE_BYTES + of_name(&znode.name)) + u64::from(znode.stat.data_bytes) + znode.acl.bytes()
+}
+
+fn of_name(name: &ResourceName) -> u64 {
+    NAME_COPIES * name.as_str().len() as u64
+}

@@ -1,0 +1,18 @@
+//! Part 3, the rules: who is granted what, when it ends, and what clients see of it.
+
+pub(crate) mod cell;
+pub(crate) mod due;
+pub(crate) mod effects;
+pub(crate) mod grace;
+pub(crate) mod grant;
+pub(crate) mod hand_off;
+pub(crate) mod invariants;
+pub(crate) mod key;
+pub(crate) mod limits;
+pub(crate) mod policy;
+pub(crate) mod proof;
+pub(crate) mod session;
+pub(crate) mod status;
+pub(crate) mod tree;
+pub(crate) mod turn;
+pub(crate) mod wait;

@@ -1,0 +1,162 @@
+//! How a cluster becomes a cell: new, or restored from a cell's backup.
+
+use crate::records::cell::{
+    CELLS_MAX, Candidate, CellMember, CellNumber, CellRecord, CellRefusal, CellReport, CellSet, CellStep,
+    Federation, PendingRestore, Placements,
+};
+use crate::rules::effects::Effects;
+use crate::state::table::LockTable;
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+use kunci_types::Revision;
+
+impl LockTable {
+    /// This cluster as a candidate.
+    ///
+    /// # Errors
+    /// When it isn't a cell yet, and has locks: other cells own their names.
+    pub fn candidate(&self, cluster: u128, members: Vec<CellMember>) -> Result<Candidate, CellRefusal> {
+        let cell = self.federation().map(|view| (view.id, view.me));
+        if cell.is_none() && (self.znode_count() > 0 || !self.view().list("", None, 1).is_empty()) {
+            return Err(CellRefusal::NotEmpty);
+        }
+        Ok(Candidate { cluster, revision: self.head.revision, members, cell })
+    }
+
+    pub(super) fn add_cell(
+        &mut self,
+        effects: &mut Effects,
+        name: &str,
+        candidate: &Candidate,
+        root: &CellRecord,
+    ) -> Result<(), CellRefusal> {
+        let view = self.federation().cloned().unwrap_or_else(|| Arc::new(Federation::of_root(root)));
+        match view.cells.iter().find(|cell| cell.cluster == candidate.cluster) {
+            _ if view.me != CellNumber::ROOT => return Err(CellRefusal::NotRoot),
+            _ if !view.is_confirmed() => return Err(CellRefusal::Unconfirmed),
+            Some(cell) if cell.name == name && cell.cluster != view.cluster => return Ok(()),
+            None if view.named(name).is_some() => return Err(CellRefusal::NameTaken),
+            None if candidate.cell.is_none() => {}
+            Some(_) | None => return Err(CellRefusal::OtherCell),
+        }
+        let too_many = CellRefusal::TooMany { what: "cells", max: CELLS_MAX };
+        let number = CellNumber::new(view.cells.len()).ok_or(too_many)?;
+        check_revision(candidate.revision)?;
+        self.head.federation = Some(view);
+        let record = CellRecord::of(name, candidate, self.head.revision);
+        self.change_federation(|view| view.cells.push(record));
+        let revision = self.add_cell_event(effects, candidate.revision, (CellStep::Added, number), None);
+        if number.get() == 1 {
+            self.change_federation(|view| view.settings = revision);
+        }
+        Ok(())
+    }
+
+    /// Any other cell may do this, since the lost one may be the root.
+    pub(super) fn replace_cell(
+        &mut self,
+        effects: &mut Effects,
+        name: &str,
+        candidate: &Candidate,
+    ) -> Result<(), CellRefusal> {
+        let view = self.federation().ok_or(CellRefusal::NoFederation)?;
+        let number = view.named(name).ok_or(CellRefusal::UnknownCell)?;
+        let at = usize::from(number.get());
+        if view.cells[at].cluster == candidate.cluster {
+            return Ok(());
+        }
+        if candidate.cell != Some((view.id, number)) || number == view.me {
+            return Err(CellRefusal::NotItsBackup);
+        }
+        check_revision(candidate.revision)?;
+        let floor = candidate.revision.max(view.cells[at].since);
+        let since = self.add_cell_event(effects, floor, (CellStep::Replaced, number), None);
+        self.change_federation(|view| view.set_cell(at, CellRecord::of(name, candidate, since)));
+        Ok(())
+    }
+
+    pub(super) fn join(
+        &mut self,
+        effects: &mut Effects,
+        cluster: u128,
+        report: &CellReport,
+    ) -> Result<(), CellRefusal> {
+        let theirs = &*report.view;
+        let me = theirs.cells.iter().position(|cell| cell.cluster == cluster).and_then(CellNumber::new);
+        let me = me.ok_or(CellRefusal::NotInvited)?;
+        match self.candidate(cluster, Vec::new())?.cell {
+            Some(cell) if cell == (theirs.id, me) => self.change_federation(|view| view.merge_cells(theirs)),
+            Some(_) => return Err(CellRefusal::OtherCell),
+            None if me == CellNumber::ROOT => return Err(CellRefusal::NotInvited),
+            None => {
+                check_revision(report.revision)?;
+                let (id, cells) = (theirs.id, theirs.cells.clone());
+                let view = Federation { id, me, cluster, cells, ..Federation::of_root(&theirs.cells[0]) };
+                self.head.federation = Some(Arc::new(view));
+                // The root's tokens from before the federation have any remainder, so this cell's begin above them.
+                self.add_cell_event(effects, report.revision, (CellStep::Joined, theirs.me), None);
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) fn set_members(&mut self, members: &[CellMember]) {
+        if self.federation().is_some_and(|view| view.lacks_members(members)) {
+            self.change_federation(|view| {
+                let own = &mut view.cells[usize::from(view.me.get())];
+                (own.version, own.members) = (own.version + 1, members.to_vec());
+            });
+        }
+    }
+
+    /// Gives a table that was made by [`Self::after_restore`] the id of its new cluster. With none, it leaves its federation, and
+    /// so owns every name.
+    pub fn set_restored_cell(&mut self, cluster: Option<u128>) {
+        match cluster {
+            Some(cluster) => self.change_federation(|view| view.cluster = cluster),
+            None => self.head.federation = None,
+        }
+    }
+}
+
+/// An operator passes these revisions on, so they have the limit of a token floor.
+fn check_revision(revision: Revision) -> Result<(), CellRefusal> {
+    let too_many = CellRefusal::TooMany { what: "revisions", max: Revision::FLOOR_MAX.get() };
+    if revision > Revision::FLOOR_MAX { Err(too_many) } else { Ok(()) }
+}
+
+impl CellRecord {
+    /// The record of a cluster that becomes a cell at revision `since`.
+    pub fn of(name: &str, candidate: &Candidate, since: Revision) -> Self {
+        let Candidate { cluster, members, .. } = candidate.clone();
+        Self { name: name.into(), cluster, since, version: 0, members }
+    }
+}
+
+impl Federation {
+    fn of_root(root: &CellRecord) -> Self {
+        Self {
+            id: root.cluster,
+            me: CellNumber::ROOT,
+            cluster: root.cluster,
+            version: 0,
+            cells: [root.clone()].into(),
+            placements: Placements::default(),
+            moves: Vec::new(),
+            settings: Revision::ZERO,
+            restore: None,
+        }
+    }
+
+    /// Whether this cell's record has to be changed to these members.
+    pub fn lacks_members(&self, members: &[CellMember]) -> bool {
+        self.is_listed() && self.cell(self.me).is_some_and(|own| own.members != members)
+    }
+
+    /// The view after a restore that has skipped some revisions. A sealed move stays, since its target may have taken over.
+    pub(crate) fn after_restore(&self, skipped: u64) -> Self {
+        let moves = self.moves.iter().filter(|one| one.phase.seal().is_some()).cloned().collect();
+        let restore = Some(PendingRestore { skipped, confirmed: CellSet::default() });
+        Self { cluster: 0, moves, restore, ..self.clone() }
+    }
+}

@@ -1,0 +1,112 @@
+//! Refuses the requests that this cell must not serve. Outside a federation it refuses nothing.
+
+use crate::records::cell::{CellNumber, CellRefusal, Federation, Misplaced, RESTORE_CLOSURE};
+use crate::records::command::{CloseResources, Command, OpenResources};
+use crate::records::key::{CHANNEL_SUFFIX, KeyRefusal, Transaction};
+use crate::records::reply::Reply;
+use crate::records::request_key::RequestKey;
+use crate::records::znode::is_reserved;
+use crate::state::table::LockTable;
+use core::slice;
+use kunci_types::{ResourceName, ResourceScope};
+
+impl Federation {
+    /// One of these resources that this cell doesn't serve, and why.
+    pub fn first_misplaced<'a>(&self, names: &'a [ResourceName]) -> Option<(&'a ResourceName, Misplaced)> {
+        let (name, why) = names.iter().find_map(|name| Some((name, self.misplaced(name)?)))?;
+        let owns_another = || names.iter().any(|other| self.placements.of_name(other).cell == self.me);
+        if let Misplaced::Elsewhere(cell) = why
+            && owns_another()
+        {
+            return Some((name, Misplaced::CrossCell(cell)));
+        }
+        Some((name, why))
+    }
+}
+
+impl LockTable {
+    /// Why this cell serves no request about a resource. Every read of one resource must ask this.
+    pub fn misplaced(&self, name: &ResourceName) -> Option<Misplaced> {
+        self.federation()?.misplaced(name)
+    }
+
+    /// The reply to a command that this cell must not execute. Renewals and requests about keys are checked name by name.
+    pub fn refusal_as_cell(&self, command: &Command) -> Option<Reply> {
+        let view = self.federation()?;
+        let (names, request) = match command {
+            Command::Acquire(acquire) => {
+                (acquire.locks.resources(), Some((&acquire.caller, &acquire.request_id)))
+            }
+            Command::Cancel(cancel) => {
+                (slice::from_ref(&cancel.resource), Some((&cancel.caller, &cancel.request_id)))
+            }
+            Command::Release(release) => (slice::from_ref(&release.resource), None),
+            Command::ForceRelease(force) => (slice::from_ref(&force.resource), None),
+            Command::Transfer(transfer) => (slice::from_ref(&transfer.resource), None),
+            Command::Open(OpenResources::Resource(resource)) => (slice::from_ref(resource), None),
+            Command::Close(CloseResources { id, .. }) | Command::Open(OpenResources::Closure { id, .. })
+                if id.as_str() == RESTORE_CLOSURE =>
+            {
+                return None;
+            }
+            Command::ChangeAccess(change) if change.changes.iter().all(|one| self.access.is_made(one)) => {
+                return None;
+            }
+            Command::Close(_) | Command::Open(_) | Command::SetPolicy(_) | Command::ChangeAccess(_) => {
+                return (view.me != CellNumber::ROOT).then_some(Reply::Cell(Err(CellRefusal::NotRoot)));
+            }
+            Command::Renew(_)
+            | Command::Keys(_)
+            | Command::Detach(_)
+            | Command::Abandon(_)
+            | Command::Session(_)
+            | Command::TakeOver
+            | Command::RaiseRevision(_)
+            | Command::RaiseFeatureLevel(_)
+            | Command::Merge(_)
+            | Command::Cell(_) => return None,
+        };
+        let (name, why) = view.first_misplaced(names).or_else(|| {
+            // A drain answers retries, and remembers no new request.
+            let name = names.iter().find(|name| view.moves.iter().any(|one| one.shard.contains(name)))?;
+            let (caller, id) = request?;
+            (!self.remembers(&RequestKey::new(caller, id))).then_some((name, Misplaced::Moving))
+        })?;
+        Some(Reply::Misplaced(name.clone(), why))
+    }
+
+    /// Checks the names of a transaction. A prefix that ends within the namespace selects among this cell's own keys.
+    /// Each cell has all Redis channels, for its own clients.
+    pub(crate) fn check_cell_of_keys(&self, transaction: &Transaction) -> Result<(), KeyRefusal> {
+        if self.federation().is_none() {
+            return Ok(());
+        }
+        transaction.selections().try_for_each(|keys| match keys.scope() {
+            ResourceScope::Prefix(prefix) if !prefix.contains('/') => Ok(()),
+            ResourceScope::Resource(name) if name.as_str().ends_with(CHANNEL_SUFFIX) => Ok(()),
+            scope @ (ResourceScope::Prefix(_) | ResourceScope::Resource(_)) => {
+                self.check_cell_of_key(&ResourceName::from_log(scope.as_str()))
+            }
+        })
+    }
+
+    /// Every cell has the znodes `/` and `/zookeeper`.
+    pub(crate) fn check_cell_of_znode(&self, name: &ResourceName) -> Result<(), KeyRefusal> {
+        let is_everywhere = self.federation().is_none() || name.as_str().is_empty() || is_reserved(name);
+        if is_everywhere { Ok(()) } else { self.check_cell_of_key(name) }
+    }
+
+    /// Checks that a key or znode with this name may be created.
+    pub(crate) fn check_cell_of_new_key(&self, name: &ResourceName) -> Result<(), KeyRefusal> {
+        let mut moves = self.federation().into_iter().flat_map(|view| &view.moves);
+        if moves.any(|one| one.shard.namespace == name.namespace_str()) {
+            return Err(KeyRefusal::Misplaced(name.clone(), Misplaced::Moving));
+        }
+        self.check_cell_of_key(name)
+    }
+
+    fn check_cell_of_key(&self, name: &ResourceName) -> Result<(), KeyRefusal> {
+        let why = self.federation().and_then(|view| view.misplaced_keys(name.namespace_str()));
+        why.map_or(Ok(()), |why| Err(KeyRefusal::Misplaced(name.clone(), why)))
+    }
+}

@@ -1,0 +1,49 @@
+//! The failover grace: when a new leader takes over, leases are extended so that their holders have time to find it and renew.
+
+use crate::records::head::PendingGrace;
+use crate::records::holding::{Grace, HoldingKind, Lease};
+use crate::state::budget::DueBudget;
+use crate::state::table::LockTable;
+use alloc::vec::Vec;
+use core::ops::Bound;
+use kunci_types::{FencingToken, ResourceName};
+
+impl LockTable {
+    /// Extends the leases that were held at the takeover, as many as `budget` allows. No lease expires until all have been
+    /// extended.
+    pub(crate) fn give_grace(&mut self, budget: &mut DueBudget) {
+        let Some(pending) = self.head.pending_grace else { return };
+        // Only leases that end within the grace can need it.
+        let horizon = pending.since.plus_ms(self.head.policy.failover_grace_ms);
+        let from = pending.seen.map_or(Bound::Unbounded, Bound::Excluded);
+        let unseen = self.store.index().deadlines.range((from, Bound::Unbounded));
+        let ending = unseen.take_while(|((at, _), _)| *at < horizon).take(budget.count());
+        let ending: Vec<_> = ending.map(|(place, resource)| (*place, resource.clone())).collect();
+        for ((_, token), resource) in &ending {
+            budget.take();
+            self.give_grace_to(resource, *token);
+        }
+        let seen = ending.last().map(|(place, _)| *place).or(pending.seen);
+        self.head.pending_grace = (budget.count() == 0).then_some(PendingGrace { seen, ..pending });
+    }
+
+    /// Extends one lease to the end of the pending grace, unless an earlier takeover has extended it already. A command calls
+    /// this before it decides about a lease that `give_grace` may not have reached yet.
+    pub(crate) fn give_grace_to(&mut self, resource: &ResourceName, token: FencingToken) {
+        let Some(PendingGrace { since, .. }) = self.head.pending_grace else { return };
+        let Some(holding) = self.store.lease(resource, token) else { return };
+        let lease = holding.current();
+        let graced = since.plus_ms(self.head.policy.failover_grace_ms.min(lease.ttl.as_ms()));
+        #[cfg(kunci_inject)]
+        let graced = if crate::injected::is(crate::injected::Bug::GraceWithoutBound) {
+            since.plus_ms(3_600_000)
+        } else {
+            graced
+        };
+        if lease.grace == Grace::Unused && graced > holding.until {
+            self.put_holding(
+                &holding.with(graced, HoldingKind::Lease(Lease { grace: Grace::Used, ..lease })),
+            );
+        }
+    }
+}

@@ -1,0 +1,187 @@
+//! Begins and ends leases. This is the only place where a lease gets a new token.
+
+use crate::broken::broken;
+use crate::records::event::{ResourceChange, Span, SpanOf};
+use crate::records::holding::{Grace, GrantDelivery, Holding, HoldingKind, Lease};
+use crate::records::outcome::{OutcomeRecord, RequestEnd, hash_of_lease};
+use crate::records::reply::{Grant, LeaseEnd, Repeated, WaitEnd};
+use crate::records::request::{LeaseTerms, RequestRecord};
+use crate::records::request_key::RequestKey;
+use crate::records::session::GrantInSession;
+use crate::rules::effects::Effects;
+use crate::state::store::RequestState;
+use crate::state::table::LockTable;
+use kunci_types::{Attempt, CloseFor, ClusterTime, FencingToken, LockSet, Owner, Reason};
+use triomphe::Arc;
+
+/// How a lease begins.
+#[derive(Clone, Copy)]
+pub(crate) enum LeaseBeginning<'a> {
+    /// Acquired by this call, at once or after a wait that began at the given time.
+    Acquired { attempt: Attempt, waited_since: Option<ClusterTime> },
+    /// Transferred: it replaces this lease.
+    Transferred(&'a Holding),
+}
+
+/// How a lease is to end.
+#[derive(Clone, Copy)]
+pub(crate) enum LeaseEnding<'a> {
+    Released(Option<CloseFor>),
+    Expired,
+    Forced(&'a Reason),
+    Abandoned,
+    Transferred(&'a Owner),
+}
+
+impl LockTable {
+    /// A current lease as it is reported to its holder.
+    pub(crate) fn grant_of(&self, holding: &Holding, repeated: Repeated) -> Grant {
+        let grant = holding.grant(self.now(), repeated);
+        let Some(id) = holding.session() else { return grant };
+        let (session, native) = self.session_in_use(id);
+        let remaining_ms = self.end_of_holding(holding).ms_since(self.now());
+        // Invariant I10: a session that is over gets no grant.
+        assert!(
+            remaining_ms > 0,
+            "I10: the lease with token {} is granted to an ended session",
+            holding.token
+        );
+        let end_age_ms = holding.current().hold_until.ms_since(session.began_at);
+        let in_session = GrantInSession { id, end_age_ms, losses: self.losses(native) };
+        Grant { remaining_ms, ttl_ms: session.countdown.ttl.as_ms(), session: Some(in_session), ..grant }
+    }
+
+    /// Grants a lease. The caller has checked that its resources have room. A request that waited leaves its queues.
+    pub(crate) fn begin_lease(
+        &mut self,
+        effects: &mut Effects,
+        terms: Arc<LeaseTerms>,
+        beginning: LeaseBeginning<'_>,
+    ) -> Grant {
+        let (now, token) = (self.now(), self.next_revision().token());
+        let mut lease = Lease {
+            fence_epoch: self.running_epoch(&terms.locks).unwrap_or(token),
+            ttl: terms.ttl,
+            granted_at: now,
+            hold_until: now.plus_ms(self.head.policy.total_hold_ms_max),
+            delivery: GrantDelivery::Confirmed,
+            grace: Grace::Unused,
+        };
+        let wanted = if terms.session.is_some() { lease.hold_until } else { now.plus_ms(terms.ttl.as_ms()) };
+        let (until, waited_since) = match beginning {
+            LeaseBeginning::Acquired { attempt, waited_since } => {
+                lease.delivery = GrantDelivery::Pending { attempt, term: self.head.term };
+                // A policy that changed while the request waited may allow less than its TTL.
+                (wanted.min(lease.hold_until), waited_since)
+            }
+            LeaseBeginning::Transferred(old) => {
+                lease.hold_until = old.current().hold_until;
+                if wanted > lease.hold_until {
+                    // Otherwise alternating transfers and leader changes could keep a lease past its total-hold limit for ever.
+                    lease.grace = old.current().grace;
+                }
+                (wanted.min(lease.hold_until.max(old.until)), None)
+            }
+        };
+        let change =
+            ResourceChange::Granted { token, fence_epoch: lease.fence_epoch, ttl_ms: terms.ttl.as_ms() };
+        let wait =
+            waited_since.map(|since| Span { ms: now.ms_since(since), of: SpanOf::Wait(WaitEnd::Granted) });
+        self.add_events(effects, &terms, &change, wait);
+        let holding = Holding { terms, token, until, kind: HoldingKind::Lease(lease) };
+        self.enter_lease(&holding);
+        self.grant_of(&holding, Repeated::No)
+    }
+
+    /// Adds a new lease to the store, with the record of its request.
+    pub(crate) fn enter_lease(&mut self, holding: &Holding) {
+        self.put_holding(holding);
+        let record = RequestRecord::Granted { terms: holding.terms.clone(), token: holding.token };
+        self.store.set_request(&holding.terms.request, RequestState::Current(record));
+    }
+
+    pub(crate) fn put_holding(&mut self, holding: &Holding) {
+        self.store.set_holding(&holding.terms.locks, holding.token, Some(holding));
+    }
+
+    /// The fence epoch of the holders that a new lease joins.
+    fn running_epoch(&self, locks: &LockSet) -> Option<FencingToken> {
+        #[cfg(kunci_inject)]
+        if crate::injected::is(crate::injected::Bug::EpochIsToken) {
+            return None;
+        }
+        if locks.mode().is_exclusive() { None } else { self.store.holdings(locks.first())?.fence_epoch() }
+    }
+
+    /// Repeats the grant of a request whose lease is current.
+    pub(crate) fn grant_again(&mut self, request: &RequestKey) -> Grant {
+        let Some(holding) = self.store.lease_of(request) else {
+            broken("I5: a request is granted and its resource isn't held");
+        };
+        // This reply delivers the grant, and an earlier one may have too. So the lease must never be abandoned as undelivered.
+        let lease = Lease { delivery: GrantDelivery::Confirmed, ..holding.current() };
+        let holding = holding.with(holding.until, HoldingKind::Lease(lease));
+        self.put_holding(&holding);
+        self.grant_of(&holding, Repeated::Yes)
+    }
+
+    /// Ends a current lease, and replaces it by its delay, if it has one. The caller must then serve the waiters or grant a new
+    /// lease.
+    pub(crate) fn end_lease(&mut self, effects: &mut Effects, holding: &Holding, ending: LeaseEnding<'_>) {
+        self.end_own_lease(effects, holding, ending);
+        if let Some(id) = holding.session() {
+            self.count_lost_lease(id);
+        }
+    }
+
+    /// As [`Self::end_lease`], for an end that the holder of the lease's session knows of: its own release, or the session's end.
+    pub(crate) fn end_own_lease(
+        &mut self,
+        effects: &mut Effects,
+        holding: &Holding,
+        ending: LeaseEnding<'_>,
+    ) {
+        let (now, token, terms) = (self.now(), holding.token, &holding.terms);
+        let delay = delay_after(holding, ending, now);
+        let (how, change) = match ending {
+            LeaseEnding::Released(_) => {
+                let closed_ms = delay.as_ref().map(|delay| delay.until.ms_since(now));
+                (LeaseEnd::Released, ResourceChange::Released { token, closed_ms })
+            }
+            LeaseEnding::Expired => (LeaseEnd::Expired, ResourceChange::Expired { token }),
+            LeaseEnding::Forced(reason) => {
+                (LeaseEnd::Forced, ResourceChange::Forced { token, reason: reason.clone() })
+            }
+            LeaseEnding::Abandoned => (LeaseEnd::Abandoned, ResourceChange::Abandoned { token }),
+            LeaseEnding::Transferred(to) => {
+                (LeaseEnd::Transferred, ResourceChange::Transferred { token, to: to.clone() })
+            }
+        };
+        let held = Span { ms: now.ms_since(holding.current().granted_at), of: SpanOf::Lease(how) };
+        self.add_events(effects, terms, &change, Some(held));
+        self.store.set_holding(&terms.locks, token, delay.as_ref());
+        let end = RequestEnd::Lease { how, token, lease: hash_of_lease(terms.lease_id) };
+        self.store.set_request(&terms.request, RequestState::Ended(OutcomeRecord::of(terms, now, end)));
+        #[cfg(kunci_inject)]
+        if crate::injected::is(crate::injected::Bug::ExpiredLeasesCount) && how == LeaseEnd::Expired {
+            self.store.count_again(&terms.request);
+        }
+    }
+}
+
+/// The delay that keeps a lease's resources closed after its end: its lock-delay if the holder may still be working, or the time
+/// that its release asks for.
+fn delay_after(holding: &Holding, ending: LeaseEnding<'_>, now: ClusterTime) -> Option<Holding> {
+    let (until, kind) = match ending {
+        LeaseEnding::Expired | LeaseEnding::Forced(_) => {
+            (now.plus_ms(holding.terms.lock_delay.as_ms()), HoldingKind::LockDelay)
+        }
+        LeaseEnding::Released(close_for) => {
+            (holding.current().granted_at.plus_ms(close_for?.as_ms()), HoldingKind::StaysClosed)
+        }
+        LeaseEnding::Abandoned | LeaseEnding::Transferred(_) => return None,
+    };
+    #[cfg(kunci_inject)]
+    let until = crate::injected::end_of_delay(holding, now, until);
+    (until > now).then(|| holding.with(until, kind))
+}

@@ -1,0 +1,112 @@
+//! The hand-off: after every change that may free a resource, its waiters are granted in queue order until one can't be.
+
+use crate::broken::broken;
+use crate::records::key::tree::LEVEL_OF_RECIPES;
+use crate::records::reply::AcquireReply;
+use crate::records::session::SessionEnding;
+use crate::records::znode::parent_of;
+use crate::records::znode::recipe::semaphore_of;
+use crate::rules::effects::Effects;
+use crate::rules::grant::LeaseBeginning;
+use crate::rules::wait::WaitFailure;
+use crate::state::table::LockTable;
+use alloc::collections::VecDeque;
+use core::ops::Bound;
+use kunci_types::{LockSet, ResourceName};
+
+impl LockTable {
+    /// Serves the queues of these resources, and checks their invariants. Returns how many waiters it has answered.
+    pub(crate) fn hand_off(&mut self, effects: &mut Effects, locks: &LockSet) -> usize {
+        // A queue instead of recursion: waits for several resources can form a chain of any length.
+        let mut further = VecDeque::new();
+        let mut answers = 0;
+        for resource in locks.resources() {
+            answers += self.serve_queue(effects, resource, &mut further);
+        }
+        while let Some(resource) = further.pop_front() {
+            answers += self.serve_queue(effects, &resource, &mut further);
+        }
+        locks.resources().iter().for_each(|resource| self.check_resource(resource));
+        answers
+    }
+
+    /// As [`Self::hand_off`], for the name of a deleted ephemeral znode, its parent's and its semaphore's.
+    pub(crate) fn hand_off_znode(&mut self, effects: &mut Effects, name: ResourceName) -> usize {
+        let parent = ResourceName::from_log(parent_of(name.as_str()));
+        let semaphore = semaphore_of(name.as_str())
+            .filter(|_| self.feature_level() >= LEVEL_OF_RECIPES)
+            .map(ResourceName::from_log);
+        [name, parent].into_iter().chain(semaphore).map(|name| self.hand_off(effects, &name.into())).sum()
+    }
+
+    /// Serves one queue, and adds to `further` the other resources whose queues have changed by that.
+    fn serve_queue(
+        &mut self,
+        effects: &mut Effects,
+        resource: &ResourceName,
+        further: &mut VecDeque<ResourceName>,
+    ) -> usize {
+        let mut answers = 0;
+        while let Some(waiter) =
+            self.store.queue(resource).and_then(|queue| self.next_in_turn(queue)).cloned()
+        {
+            #[cfg(kunci_inject)]
+            if crate::injected::loses_wake_up(self.head.revision, answers) {
+                break;
+            }
+            // The waiter's deadline may have passed before any entry ended its wait.
+            if let Some(failure) = WaitFailure::by_time(&waiter, self.now()) {
+                effects.step();
+                self.end_wait(effects, &waiter, failure);
+                further.extend(
+                    waiter.terms.locks.resources().iter().filter(|other| *other != resource).cloned(),
+                );
+                answers += 1;
+                continue;
+            }
+            // So may its session's.
+            if let Some(id) = waiter.terms.session.filter(|id| self.is_session_over(*id)) {
+                effects.step();
+                let cancelled = self.mark_ended(effects, id, SessionEnding::Expired);
+                further.extend(cancelled.iter().flat_map(LockSet::resources).cloned());
+                answers += cancelled.len();
+                continue;
+            }
+            let Some(attempt) = waiter.attempt() else { broken("I6: the head of a queue is detached") };
+            let beginning = LeaseBeginning::Acquired { attempt, waited_since: Some(waiter.since) };
+            let grant = self.begin_lease(effects, waiter.terms, beginning);
+            effects.answer(attempt, AcquireReply::Granted(grant), self.head.revision);
+            answers += 1;
+            if grant.mode.is_exclusive() {
+                break;
+            }
+        }
+        answers + self.open_gates(effects, resource, further)
+    }
+
+    /// Serves the queues of all resources whose names are `from` or later. If they are too many for one entry, the next entries
+    /// continue. New requests can't overtake the waiters meanwhile, since the waiters are first in their queues.
+    pub(crate) fn hand_off_from(&mut self, effects: &mut Effects, from: &str) {
+        if self.head.pending_hand_off.as_ref().is_none_or(|pending| from < pending.as_str()) {
+            self.head.pending_hand_off = Some(ResourceName::from_log(from));
+        }
+        self.continue_hand_offs(effects);
+    }
+
+    pub(crate) fn continue_hand_offs(&mut self, effects: &mut Effects) {
+        let Some(mut from) = self.head.pending_hand_off.clone().map(Bound::Included) else { return };
+        loop {
+            let (index, rest) = (self.store.index(), (from, Bound::Unbounded));
+            let queued = index.queues.range(rest.clone()).next().map(|(resource, _)| resource);
+            let gated = index.tree.gated.range(rest).next().map(|(resource, _)| resource);
+            self.head.pending_hand_off = queued.into_iter().chain(gated).min().cloned();
+            let Some(resource) = self.head.pending_hand_off.clone().filter(|_| effects.hand_offs.take())
+            else {
+                return;
+            };
+            let answers = self.hand_off(effects, &resource.clone().into());
+            effects.hand_offs.count_answers(answers);
+            from = Bound::Excluded(resource);
+        }
+    }
+}

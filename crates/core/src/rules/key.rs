@@ -1,0 +1,6 @@
+//! The rules for the keys, sessions and transactions of Redis and etcd clients.
+
+pub(crate) mod change;
+pub(crate) mod decide;
+mod end;
+mod read;

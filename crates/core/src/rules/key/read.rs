@@ -1,0 +1,157 @@
+//! Reads of keys and sessions, for views and for transactions alike.
+
+use crate::broken::broken;
+use crate::records::countdown::Countdown;
+use crate::records::holding::Occupants;
+use crate::records::key::record::{KeyEnd, KeyRecord, is_of_other};
+use crate::records::key::{
+    Compare, Compared, KeyOrder, KeyRange, KeySelection, KeyView, LEVEL_OF_LASTING_KEYS, OperationResult,
+    Relation, SessionView, ViewOf,
+};
+use crate::records::session_record::SessionRecord;
+use crate::rules::status::{HeldView, WITHOUT_END_MS};
+use crate::state::view::View;
+use alloc::boxed::Box;
+use alloc::vec::Vec;
+use core::cmp::{Ordering, Reverse};
+use core::ops::Bound;
+use kunci_types::{CallerName, FencingToken, LockMode, ResourceName, SessionId};
+
+/// A name that a selection looks at, and the token of its key if that is selected.
+pub(crate) type Candidate<'a> = (&'a ResourceName, Option<FencingToken>);
+
+impl<'a> View<'a> {
+    /// The key or the lease that has this name.
+    pub fn key(&self, name: &ResourceName) -> Option<KeyView> {
+        match self.store.occupants(name)? {
+            Occupants::Key(key) => Some(self.key_view(key)),
+            Occupants::Leases(holdings) => {
+                let lease = holdings.oldest_lease()?;
+                Some(KeyView::of_holding(name, lease, self.end_of_holding(lease).ms_since(self.now())))
+            }
+        }
+    }
+
+    pub(crate) fn key_view(&self, key: &KeyRecord) -> KeyView {
+        key.view(self.countdown_of(key).map(|countdown| self.remaining_ms(countdown)))
+    }
+
+    /// A key as shown to readers of locks.
+    pub(crate) fn held_key(&self, key: &KeyRecord) -> HeldView {
+        let countdown = self.countdown_of(key);
+        HeldView {
+            owner: key.owner.clone(),
+            token: key.token,
+            fence_epoch: key.token,
+            mode: LockMode::Exclusive,
+            remaining_ms: countdown.map_or(WITHOUT_END_MS, |countdown| self.remaining_ms(countdown)),
+            held_ms: self.now().ms_since(key.created_at),
+            ttl_ms: countdown.map_or(WITHOUT_END_MS, |countdown| countdown.ttl.as_ms()),
+            metadata: None,
+            of: ViewOf::Key,
+        }
+    }
+
+    /// The key's own countdown, or its session's.
+    pub(crate) fn countdown_of(&self, key: &KeyRecord) -> Option<Countdown> {
+        match key.end {
+            KeyEnd::Time(countdown) => Some(countdown),
+            KeyEnd::Session(id) => Some(self.store.session(id)?.countdown),
+            KeyEnd::Never => None,
+        }
+    }
+
+    fn remaining_ms(&self, countdown: Countdown) -> u64 {
+        countdown.end(&self.head).ms_since(self.now())
+    }
+
+    /// The etcd session with this id, unless it is another caller's.
+    pub(crate) fn session_of(&self, id: SessionId, caller: Option<&CallerName>) -> Option<&'a SessionRecord> {
+        self.table().store.etcd_session(id).filter(|session| !is_of_other(&session.origin, caller))
+    }
+
+    pub(crate) fn session_view(&self, session: &SessionRecord, keys: Vec<ResourceName>) -> SessionView {
+        SessionView { ttl: session.countdown.ttl, remaining_ms: self.remaining_ms(session.countdown), keys }
+    }
+
+    /// Whether a compare holds.
+    pub(crate) fn holds(&self, compare: &Compare) -> bool {
+        compare.holds_for(self.key(&compare.name).as_ref())
+    }
+
+    /// The names that a selection has to look at, in their order.
+    pub(crate) fn candidates(&self, keys: &'a KeySelection) -> impl Iterator<Item = Candidate<'a>> + use<'a> {
+        let store = &self.table().store;
+        let (mut one, mut many) = (None, None::<Box<dyn Iterator<Item = Candidate<'a>> + 'a>>);
+        match keys {
+            KeySelection::One(name) => one = Some((name, store.occupants(name).and_then(Occupants::token))),
+            KeySelection::OfEtcd(prefix) => {
+                let from = (Bound::Included(&**prefix), Bound::Unbounded);
+                let keys = store.index().keys.of_etcd.range::<str, _>(from);
+                let keys = keys.take_while(|(name, _)| name.as_str().starts_with(&**prefix));
+                let needs_session = self.feature_level() < LEVEL_OF_LASTING_KEYS;
+                let has_session = |name| store.key(name).is_some_and(|key| key.session().is_some());
+                let keys = keys.filter(move |(name, _)| !needs_session || has_session(*name));
+                many = Some(Box::new(keys.map(|(name, token)| (name, Some(*token)))));
+            }
+            KeySelection::WithoutSession(prefix) => {
+                let names = store.records().occupied_from(prefix);
+                let names = names.take_while(|(name, _)| name.as_str().starts_with(&**prefix));
+                many = Some(Box::new(names.map(|(name, occupants)| {
+                    (name, occupants.key().filter(|key| key.session().is_none()).map(|key| key.token))
+                })));
+            }
+        }
+        one.into_iter().chain(many.into_iter().flatten())
+    }
+
+    /// The names and tokens of the selected keys, in order of name.
+    pub(crate) fn selected(
+        &self,
+        keys: &'a KeySelection,
+    ) -> impl Iterator<Item = (&'a ResourceName, FencingToken)> + use<'a> {
+        self.candidates(keys).filter_map(|(name, token)| Some((name, token?)))
+    }
+
+    /// Reads a range.
+    pub(crate) fn range(&self, range: &'a KeyRange) -> OperationResult {
+        if let (KeySelection::One(name), None) = (&range.keys, range.limit) {
+            let keys = Vec::from_iter(self.key(name).filter(|key| range.created.contains(&key.token.get())));
+            return OperationResult { count: keys.len() as u64, keys };
+        }
+        let mut found: Vec<_> =
+            self.selected(&range.keys).filter(|(_, token)| range.created.contains(&token.get())).collect();
+        let count = found.len() as u64;
+        match range.order {
+            KeyOrder::Name => {}
+            KeyOrder::NameDescending => found.reverse(),
+            KeyOrder::OldestFirst => found.sort_unstable_by_key(|(_, token)| *token),
+            KeyOrder::NewestFirst => found.sort_unstable_by_key(|(_, token)| Reverse(*token)),
+        }
+        let limit = range.limit.and_then(|limit| usize::try_from(limit).ok()).unwrap_or(usize::MAX);
+        let view =
+            |name| self.key(name).unwrap_or_else(|| broken("I8: the index has a key that isn't there"));
+        OperationResult { keys: found.into_iter().take(limit).map(|(name, _)| view(name)).collect(), count }
+    }
+}
+
+impl Compare {
+    /// Whether it holds when its name has this key.
+    pub fn holds_for(&self, key: Option<&KeyView>) -> bool {
+        let number = |of: fn(&KeyView) -> u64| key.map_or(0, of);
+        let order = match (&self.with, key) {
+            (Compared::Created(given), _) => number(|key| key.token.get()).cmp(given),
+            (Compared::Changed(given), _) => number(|key| key.changed.get()).cmp(given),
+            (Compared::Version(given), _) => number(|key| key.version).cmp(given),
+            (Compared::Session(given), _) => key.and_then(|key| key.session).cmp(given),
+            (Compared::Value(given), Some(key)) => key.value.clone().with_tag(given.tag()).cmp(given),
+            (Compared::Value(_), None) => return false,
+        };
+        match self.relation {
+            Relation::Equal => order == Ordering::Equal,
+            Relation::NotEqual => order != Ordering::Equal,
+            Relation::Less => order == Ordering::Less,
+            Relation::Greater => order == Ordering::Greater,
+        }
+    }
+}

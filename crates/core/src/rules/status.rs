@@ -1,0 +1,251 @@
+//! The status of resources and queues, as clients see it. It shows no lease id or request id.
+
+use crate::records::closure::ClosureView;
+use crate::records::holding::{Holding, Holdings, Occupants};
+use crate::records::key::ViewOf;
+use crate::state::view::View;
+use alloc::collections::{BTreeSet, BinaryHeap};
+use alloc::vec::Vec;
+use core::cmp::{Ordering, Reverse};
+use core::iter::Peekable;
+use core::slice;
+use kunci_types::{FencingToken, LockMode, Metadata, Owner, ResourceName};
+
+/// The TTL and remaining time that are reported for a key that never expires, in ms: 366 days.
+pub const WITHOUT_END_MS: u64 = 366 * 24 * 3_600_000;
+
+/// The state of a resource; the default is a free one.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ResourceStatus {
+    /// The key, or the oldest current lease.
+    pub holder: Option<HeldView>,
+    /// How many leases are current.
+    pub holder_count: u64,
+    /// How many permits leases and delays take; 0 in the other modes.
+    pub permits_used: u64,
+    /// While nobody holds the resource: the time in ms until it reopens, if an ended lease keeps it closed.
+    pub lock_delay_ms: Option<u64>,
+    /// The first closure that covers it.
+    pub closure: Option<ClosureView>,
+    /// How many requests wait.
+    pub queue_length: u64,
+}
+
+/// A lease or a key as shown to readers. Never has the value of a key.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct HeldView {
+    /// Who holds it.
+    pub owner: Owner,
+    /// The lease's token.
+    pub token: FencingToken,
+    /// What its holder shows to a fence.
+    pub fence_epoch: FencingToken,
+    /// The mode in which it is held.
+    pub mode: LockMode,
+    /// How long the lease lasts, in ms; 0 when it is due and not yet ended.
+    pub remaining_ms: u64,
+    /// How long it has been held, in ms.
+    pub held_ms: u64,
+    /// The lease's TTL, in ms.
+    pub ttl_ms: u64,
+    /// The holder's metadata.
+    pub metadata: Option<Metadata>,
+    /// Whether it is a lease or a key.
+    pub of: ViewOf,
+}
+
+/// A waiter as shown to readers.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct WaiterView {
+    /// Who waits.
+    pub owner: Owner,
+    /// The mode that it asks for.
+    pub mode: LockMode,
+    /// How many resources it waits for, this one included.
+    pub resource_count: u64,
+    /// The place in the queue, from 1.
+    pub position: u64,
+    /// How long it has waited, in ms.
+    pub waited_ms: u64,
+    /// How long it will wait at most from now, in ms.
+    pub wait_remaining_ms: u64,
+    /// Whether its call is open; a waiter without an open call is passed over.
+    pub attached: bool,
+}
+
+/// A resource in a list.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ListedResource {
+    /// The resource.
+    pub resource: ResourceName,
+    /// Its state.
+    pub status: ResourceStatus,
+}
+
+impl View<'_> {
+    /// The state of `resource`; a free one is an answer too.
+    pub fn status(&self, resource: &ResourceName) -> ResourceStatus {
+        self.status_of(resource, self.store.shown_occupants(resource), self.store.queue_length(resource))
+    }
+
+    /// The key or the current leases of `resource`, the oldest first; at most `limit`.
+    pub fn holders(&self, resource: &ResourceName, limit: usize) -> Vec<HeldView> {
+        let key = self.store.holding_key(resource).map(|key| self.held_key(key));
+        let holdings = self.store.holdings(resource).into_iter().flat_map(Holdings::iter);
+        holdings.filter_map(|holding| self.held_view(holding)).chain(key).take(limit).collect()
+    }
+
+    /// The waiters of `resource`, in order of place.
+    pub fn queue(&self, resource: &ResourceName) -> Vec<WaiterView> {
+        let requests = self.store.queue(resource).into_iter().flat_map(|queue| queue.all.values());
+        (1..)
+            .zip(requests.filter_map(|terms| self.store.waiter(&terms.request)))
+            .map(|(position, waiter)| WaiterView {
+                owner: waiter.terms.owner.clone(),
+                mode: waiter.terms.locks.mode(),
+                resource_count: waiter.terms.locks.resources().len() as u64,
+                position,
+                waited_ms: self.now().ms_since(waiter.since),
+                wait_remaining_ms: waiter.until.ms_since(self.now()),
+                attached: waiter.attempt().is_some(),
+            })
+            .collect()
+    }
+
+    /// The resources that are held, in a delay or waited for, whose names begin with `prefix` and come after
+    /// `after`, in order of name; at most `limit`.
+    pub fn list(&self, prefix: &str, after: Option<&str>, limit: usize) -> Vec<ListedResource> {
+        // `after` need not name an existing resource, so it is used as a range bound and not looked up.
+        let from = after.filter(|after| *after >= prefix).unwrap_or(prefix);
+        let held = self.store.records().occupied_from(from);
+        let queues = self.store.index().queues.range(ResourceName::from_log(from)..);
+        merge(held.peekable(), queues.map(|(name, queue)| (name, queue.all.len() as u64)).peekable())
+            .skip_while(|(name, ..)| after == Some(name.as_str()))
+            .take_while(|(name, ..)| name.as_str().starts_with(prefix))
+            // A restored cell may have records of names that it no longer owns.
+            .filter(|(name, ..)| self.misplaced(name).is_none())
+            .take(limit)
+            .map(|(name, holdings, queue_length)| ListedResource {
+                resource: name.clone(),
+                status: self.status_of(
+                    name,
+                    holdings.or_else(|| self.store.shown_occupants(name)),
+                    queue_length.unwrap_or(0),
+                ),
+            })
+            .collect()
+    }
+
+    /// The resources with the longest queues, longest first; at most `limit`.
+    pub fn hot(&self, limit: usize) -> Vec<ListedResource> {
+        // Entries can't be applied while this runs, so it keeps and compares only `limit` resources. The shortest queue is on top
+        // of the heap.
+        let mut hottest: BinaryHeap<(Reverse<usize>, &ResourceName)> = BinaryHeap::new();
+        for (name, queue) in &self.store.index().queues {
+            let next = (Reverse(queue.all.len()), name);
+            if hottest.len() < limit {
+                hottest.push(next);
+            } else if let Some(mut coldest) = hottest.peek_mut()
+                && next < *coldest
+            {
+                *coldest = next;
+            }
+        }
+        hottest.into_sorted_vec().into_iter().map(|(_, name)| self.listed(name)).collect()
+    }
+
+    /// The resources of the `limit` leases and delays that end next, each once, the next one first; at most `limit`. The
+    /// holder that is shown is the one that ends first.
+    pub fn expiring(&self, limit: usize) -> Vec<ListedResource> {
+        let mut seen = BTreeSet::new();
+        let deadlines = self.store.index().deadlines.iter().take(limit);
+        deadlines
+            .flat_map(|((_, token), resource)| {
+                let holding = self.store.holding(resource, *token);
+                let names =
+                    holding.map_or(slice::from_ref(resource), |holding| holding.terms.locks.resources());
+                names.iter().map(move |name| (name, holding))
+            })
+            .filter(|(name, _)| seen.insert(*name))
+            .take(limit)
+            .map(|(name, holding)| {
+                let mut listed = self.listed(name);
+                listed.status.holder =
+                    holding.and_then(|holding| self.held_view(holding)).or(listed.status.holder);
+                listed
+            })
+            .collect()
+    }
+
+    /// The closures in force, in order of id.
+    pub fn closures(&self) -> Vec<ClosureView> {
+        self.head.closures.iter().map(|closure| closure.seen_at(self.now())).collect()
+    }
+
+    pub(crate) fn listed(&self, resource: &ResourceName) -> ListedResource {
+        ListedResource { resource: resource.clone(), status: self.status(resource) }
+    }
+
+    fn status_of(
+        &self,
+        resource: &ResourceName,
+        occupants: Option<&Occupants>,
+        queue_length: u64,
+    ) -> ResourceStatus {
+        let closure = self.head.closures.over(resource).map(|closure| closure.seen_at(self.now()));
+        let Some(holdings) = occupants.and_then(Occupants::holdings) else {
+            let holder = occupants.and_then(Occupants::key).map(|key| self.held_key(key));
+            let holder_count = holder.is_some().into();
+            return ResourceStatus {
+                holder,
+                holder_count,
+                closure,
+                queue_length,
+                ..ResourceStatus::default()
+            };
+        };
+        let holder = holdings.iter().find_map(|holding| self.held_view(holding));
+        ResourceStatus {
+            lock_delay_ms: holder.is_none().then(|| holdings.last_end().ms_since(self.now())),
+            holder,
+            holder_count: holdings.lease_count(),
+            permits_used: holdings.permits_used(),
+            closure,
+            queue_length,
+        }
+    }
+
+    fn held_view(&self, holding: &Holding) -> Option<HeldView> {
+        let lease = holding.lease()?;
+        Some(HeldView {
+            owner: holding.terms.owner.clone(),
+            token: holding.token,
+            fence_epoch: lease.fence_epoch,
+            mode: holding.terms.locks.mode(),
+            remaining_ms: self.end_of_holding(holding).ms_since(self.now()),
+            held_ms: self.now().ms_since(lease.granted_at),
+            ttl_ms: self.ttl_of_lease(holding).as_ms(),
+            metadata: holding.terms.metadata.clone(),
+            of: ViewOf::Lease,
+        })
+    }
+}
+
+/// Merges two iterators that are sorted by name. A name that is in both is returned once, with both values.
+fn merge<'a, A, B>(
+    mut left: Peekable<impl Iterator<Item = (&'a ResourceName, A)>>,
+    mut right: Peekable<impl Iterator<Item = (&'a ResourceName, B)>>,
+) -> impl Iterator<Item = (&'a ResourceName, Option<A>, Option<B>)> {
+    core::iter::from_fn(move || {
+        let order = match (left.peek(), right.peek()) {
+            (Some((a, _)), Some((b, _))) => a.cmp(b),
+            (Some(_), None) => Ordering::Less,
+            (None, Some(_)) => Ordering::Greater,
+            (None, None) => return None,
+        };
+        let of_left = if order.is_le() { left.next() } else { None };
+        let of_right = if order.is_ge() { right.next() } else { None };
+        let name = of_left.as_ref().map(|(name, _)| *name).or(of_right.as_ref().map(|(name, _)| *name))?;
+        Some((name, of_left.map(|(_, a)| a), of_right.map(|(_, b)| b)))
+    })
+}

@@ -1,0 +1,388 @@
+//! The store of all holdings, keys, sessions and requests, with their indexes.
+//!
+//! Only this module changes them. Each kind of record has one `set_…` function, which removes the old record from the indexes and
+//! adds the new one, so the indexes always match the records.
+//!
+//! A holding is a lease, or the delay that keeps its resources closed afterwards. An outcome is the record of an ended request;
+//! outcomes are removed only by age.
+
+mod index;
+mod key_index;
+mod outcome_index;
+mod session_index;
+mod slots;
+mod tree_index;
+pub(crate) mod usage;
+
+use crate::broken::broken;
+use crate::maps::{NameTrie, SharedVec};
+use crate::records::holding::{Holding, Holdings, Occupants};
+use crate::records::key::record::KeyRecord;
+use crate::records::outcome::{OutcomeQueue, OutcomeRecord};
+use crate::records::request::{RequestRecord, Waiter};
+use crate::records::request_key::RequestKey;
+use crate::records::session_record::{SessionKind, SessionRecord};
+use crate::records::znode::{Znode, ZnodeChange, Znodes};
+use alloc::boxed::Box;
+use alloc::collections::btree_set;
+use alloc::vec::Vec;
+use immutable_chunkmap::map::MapS;
+use index::Index;
+use kunci_types::{
+    Caller, ClusterTime, FencingToken, LeaseId, LockSet, RequestId, ResourceName, Revision, SessionId,
+};
+use outcome_index::OutcomeIndex;
+use slots::Slots;
+use triomphe::Arc;
+use usage::Delta;
+
+pub(crate) use index::Queue;
+pub(crate) use outcome_index::OutcomeKey;
+
+/// Up to this number of outcomes, their index fits in the CPU caches.
+const OUTCOMES_CACHED_MAX: usize = 8_192;
+
+/// Records and indexes. Other modules can only read them.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct RecordStore {
+    records: StoredRecords,
+    slots: Slots,
+    index: Index,
+    outcome_index: OutcomeIndex,
+}
+
+/// The part of the store that is in a snapshot. A clone shares all parts that aren't changed later.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct StoredRecords {
+    resources: SharedVec<(ResourceName, Occupants)>,
+    /// The slots of `resources` in order of name, for lists and snapshots.
+    names: NameTrie<ResourceName, u32>,
+    pub(crate) sessions: MapS<SessionId, SessionRecord>,
+    pub(crate) requests: SharedVec<RequestRecord>,
+    pub(crate) outcomes: OutcomeQueue,
+    pub(crate) znodes: Znodes,
+}
+
+/// What is to be remembered of a request.
+pub(crate) enum RequestState {
+    /// It waits or holds.
+    Current(RequestRecord),
+    /// It has ended, and its retries get the same answer during the retry window.
+    Ended(OutcomeRecord),
+    /// It has ended, and nobody can ask for it again.
+    Forgotten,
+}
+
+impl RecordStore {
+    /// Adds, replaces or removes the holding with `token`, on all resources of `locks`.
+    pub(crate) fn set_holding(&mut self, locks: &LockSet, token: FencingToken, new: Option<&Holding>) {
+        let mut old = None;
+        for resource in locks.resources() {
+            if let Some(slot) = self.slot_of_resource(resource) {
+                let (_, Occupants::Leases(holdings)) = self.records.resources.at_mut(slot) else {
+                    broken("I1: a lease is set where a key is")
+                };
+                if !holdings.set(token, new, &mut old) {
+                    self.remove_resource(slot);
+                }
+            } else if let Some(new) = new {
+                self.add_resource(resource, Occupants::Leases(Holdings::of(new.clone())));
+            }
+            #[cfg(kunci_inject)]
+            if crate::injected::is(crate::injected::Bug::SeveralInPart) {
+                break;
+            }
+        }
+        self.index.replace_holding(old.as_ref(), new);
+    }
+
+    /// Adds, replaces or removes the key with this name.
+    pub(crate) fn set_key(&mut self, name: &ResourceName, new: Option<&Arc<KeyRecord>>) {
+        if let Some(slot) = self.slot_of_resource(name) {
+            let (_, Occupants::Key(old)) = self.records.resources.at_mut(slot) else {
+                broken("I1: a key is set where a lease is")
+            };
+            self.index.replace_key(Some(old), new.map(|new| &**new));
+            match new {
+                Some(new) => old.clone_from(new),
+                None => self.remove_resource(slot),
+            }
+        } else if let Some(new) = new {
+            self.add_resource(name, Occupants::Key(new.clone()));
+            self.index.replace_key(None, Some(new));
+        }
+    }
+
+    /// Creates, replaces or deletes a znode at a revision and a time, and updates its parent.
+    pub(crate) fn edit_znode(&mut self, change: ZnodeChange, znode: Znode, at: (Revision, ClusterTime)) {
+        self.records.znodes.edit(change, znode, at, |old, new| self.index.replace_znode(old, new));
+    }
+
+    pub(crate) fn delete_znode(&mut self, name: &ResourceName, at: (Revision, ClusterTime)) {
+        let znode = self.records.znodes.get(name.as_str()).cloned();
+        self.edit_znode(
+            ZnodeChange::Deleted,
+            znode.unwrap_or_else(|| broken("I11: a znode ends that isn't there")),
+            at,
+        );
+    }
+
+    /// Adds a znode as it was stored, and leaves its parent as it is.
+    pub(crate) fn restore_znode(&mut self, znode: Znode) {
+        let name = znode.name.clone();
+        self.index.replace_znode(self.records.znodes.get(name.as_str()), Some(&znode));
+        self.records.znodes.set(name.as_str(), Some(znode));
+    }
+
+    /// Adds, replaces or removes a session.
+    pub(crate) fn set_session(&mut self, id: SessionId, new: Option<SessionRecord>) {
+        self.index.replace_session(self.records.sessions.get(&id), new.as_ref());
+        match new {
+            Some(new) => {
+                self.records.sessions.insert_cow(id, new);
+            }
+            None => {
+                // Invariant I10: a key's session must exist, or nothing would ever end the key.
+                assert!(self.keys_of(id).len() == 0, "I10: session {id} ends before its keys");
+                assert!(
+                    self.index.sessions.counts_of(id) == (0, 0),
+                    "I10: session {id} ends before its requests"
+                );
+                self.records.sessions.remove_cow(&id);
+            }
+        }
+    }
+
+    /// Sets what is remembered of a request that hasn't ended before.
+    pub(crate) fn set_request(&mut self, request: &RequestKey, state: RequestState) {
+        let (old, slot) = match state {
+            RequestState::Current(record) => {
+                let (slot, old) = self.put_request(request, record);
+                (old, Some(slot))
+            }
+            RequestState::Ended(outcome) => {
+                self.push_outcome(outcome);
+                (self.remove_request(request), None)
+            }
+            RequestState::Forgotten => (self.remove_request(request), None),
+        };
+        if let Some(old) = old {
+            self.index.request(&old, Delta::Out);
+        }
+        if let Some(slot) = slot {
+            self.index.request(self.records.requests.at(slot), Delta::In);
+        }
+    }
+
+    /// Adds an outcome without removing a current request, as a restore or a merge needs.
+    pub(crate) fn push_outcome(&mut self, outcome: OutcomeRecord) {
+        let number = self.records.outcomes.push(outcome);
+        self.outcome_index.add_newest(&outcome, number);
+        self.index.usage.outcome(&outcome, Delta::In);
+    }
+
+    /// For an injected bug: counts one lease too many against the request's caller.
+    #[cfg(kunci_inject)]
+    pub(crate) fn count_again(&mut self, request: &RequestKey) {
+        let (callers, Some(name)) = (&mut self.index.usage.leases.callers, request.proven_caller()) else {
+            return;
+        };
+        callers.insert(kunci_types::CallerName::from_log(name), callers.get(name).unwrap_or(&0) + 1);
+    }
+
+    /// Forgets the oldest outcome.
+    pub(crate) fn pop_outcome(&mut self) {
+        if let Some((number, outcome)) = self.records.outcomes.pop() {
+            self.outcome_index.remove_oldest(&outcome, number, &self.records.outcomes);
+            self.index.usage.outcome(&outcome, Delta::Out);
+        }
+    }
+}
+
+impl RecordStore {
+    /// Builds a store from a snapshot's records, without their outcomes.
+    pub(crate) fn without_outcomes(records: &StoredRecords) -> Self {
+        let records = StoredRecords { outcomes: OutcomeQueue::default(), ..records.clone() };
+        let (slots, index) = (Slots::of(&records), records.derive_index());
+        Self { records, slots, index, outcome_index: OutcomeIndex::default() }
+    }
+
+    /// Whether the indexes are those that the records derive; O(n log n).
+    pub(crate) fn is_consistent(&self) -> bool {
+        self.are_slots_consistent()
+            && self.index == self.records.derive_index()
+            && self.outcome_index.is_of(&self.records.outcomes)
+    }
+
+    pub(crate) fn records(&self) -> &StoredRecords {
+        &self.records
+    }
+
+    pub(crate) fn index(&self) -> &Index {
+        &self.index
+    }
+
+    pub(crate) fn occupants(&self, resource: &ResourceName) -> Option<&Occupants> {
+        Some(&self.records.resources.at(self.slot_of_resource(resource)?).1)
+    }
+
+    pub(crate) fn key(&self, name: &ResourceName) -> Option<&Arc<KeyRecord>> {
+        self.occupants(name)?.key()
+    }
+
+    /// What keeps a new lease from a resource, and is shown as its holder: its occupants, or else its oldest ephemeral child.
+    pub(crate) fn shown_occupants(&self, resource: &ResourceName) -> Option<&Occupants> {
+        self.occupants(resource).or_else(|| self.occupants(&self.oldest_ephemeral_child(resource)?.name))
+    }
+
+    /// The key among [`Self::shown_occupants`].
+    pub(crate) fn holding_key(&self, resource: &ResourceName) -> Option<&Arc<KeyRecord>> {
+        self.shown_occupants(resource)?.key()
+    }
+
+    pub(crate) fn oldest_ephemeral_child(&self, name: &ResourceName) -> Option<&Arc<KeyRecord>> {
+        self.key(self.index.tree.ephemeral_children.get(name)?.values().next()?)
+    }
+
+    pub(crate) fn session(&self, id: SessionId) -> Option<&SessionRecord> {
+        self.records.sessions.get(&id)
+    }
+
+    pub(crate) fn etcd_session(&self, id: SessionId) -> Option<&SessionRecord> {
+        self.session(id).filter(|session| session.kind == SessionKind::Etcd)
+    }
+
+    /// The names of a session's keys, in their order.
+    pub(crate) fn keys_of(&self, id: SessionId) -> btree_set::Iter<'_, ResourceName> {
+        self.index.keys.of_session.get(&id).map(|names| names.iter()).unwrap_or_default()
+    }
+
+    pub(crate) fn holdings(&self, resource: &ResourceName) -> Option<&Holdings> {
+        self.occupants(resource)?.holdings()
+    }
+
+    pub(crate) fn holding(&self, resource: &ResourceName, token: FencingToken) -> Option<&Holding> {
+        self.holdings(resource)?.get(token)
+    }
+
+    /// The current lease of `resource` that has this token.
+    pub(crate) fn lease(&self, resource: &ResourceName, token: FencingToken) -> Option<&Holding> {
+        self.holding(resource, token).filter(|holding| holding.lease().is_some())
+    }
+
+    /// The current lease of `resource` that has this id.
+    pub(crate) fn lease_by_id(&self, resource: &ResourceName, id: LeaseId) -> Option<&Holding> {
+        let holdings = self.holdings(resource)?;
+        let oldest =
+            Some(holdings.oldest()).filter(|oldest| oldest.terms.lease_id == id && oldest.lease().is_some());
+        oldest.or_else(|| {
+            let with_id = (id, Revision::ZERO.token())..=(id, Revision::MAX.token());
+            self.index.joint_leases.range(with_id).find_map(|(_, token)| holdings.get(*token))
+        })
+    }
+
+    /// The current lease of a request.
+    pub(crate) fn lease_of(&self, request: &RequestKey) -> Option<&Holding> {
+        match self.request(request)? {
+            RequestRecord::Granted { terms, token } => self.lease(terms.locks.first(), *token),
+            RequestRecord::Waiting(_) => None,
+        }
+    }
+
+    pub(crate) fn request(&self, request: &RequestKey) -> Option<&RequestRecord> {
+        Some(self.records.requests.at(self.slot_of_request(request)?))
+    }
+
+    pub(crate) fn waiter(&self, request: &RequestKey) -> Option<&Waiter> {
+        self.request(request)?.waiter()
+    }
+
+    pub(crate) fn outcome(&self, request: &RequestKey) -> Option<OutcomeRecord> {
+        self.outcomes(OutcomeKey::Request(request.digest())).max_by_key(OutcomeRecord::recency)
+    }
+
+    /// Prefetches the memory that [`RecordStore::outcome`] will search for up to [`READ_AHEAD`](crate::maps::READ_AHEAD)
+    /// requests, so that the cache misses overlap. It changes no answer.
+    pub(crate) fn read_ahead<'a>(&self, requests: impl Iterator<Item = (&'a Caller, &'a RequestId)>) {
+        if self.records.outcomes.len() > OUTCOMES_CACHED_MAX {
+            self.outcome_index.touch_requests(requests.map(|(caller, id)| RequestKey::tag_of(caller, id)));
+        }
+    }
+
+    pub(crate) fn outcomes(&self, key: OutcomeKey) -> impl Iterator<Item = OutcomeRecord> {
+        self.outcome_index.find(&self.records.outcomes, key)
+    }
+
+    pub(crate) fn queue(&self, resource: &ResourceName) -> Option<&Queue> {
+        self.index.queues.get(resource)
+    }
+
+    pub(crate) fn queue_length(&self, resource: &ResourceName) -> u64 {
+        self.queue(resource).map_or(0, |queue| queue.all.len() as u64)
+    }
+}
+
+impl StoredRecords {
+    /// The resources whose names are `from` or later, in order, with what occupies them.
+    pub(crate) fn occupied_from(
+        &self,
+        from: &str,
+    ) -> impl Iterator<Item = (&ResourceName, &Occupants)> + use<'_> {
+        self.names.iter_from(from).map(|(name, slot)| (name, &self.resources.at(*slot).1))
+    }
+
+    /// Every waiter, in the order of their requests.
+    pub(crate) fn all_waiters(&self) -> Vec<&Waiter> {
+        let mut waiters: Vec<_> = self.requests.iter().filter_map(|(_, record)| record.waiter()).collect();
+        waiters.sort_by_cached_key(|waiter| waiter.terms.request.clone());
+        waiters
+    }
+
+    /// Every holding once, in order of its first resource and its token.
+    pub(crate) fn all_holdings(&self) -> impl Iterator<Item = &Holding> {
+        self.leased().flat_map(|(resource, holdings)| {
+            holdings.iter().filter(move |holding| holding.terms.locks.first() == resource)
+        })
+    }
+
+    /// Every resource that has a lease or a delay, in order of name.
+    pub(crate) fn leased(&self) -> impl Iterator<Item = (&ResourceName, &Holdings)> {
+        self.occupied_from("").filter_map(|(resource, occupants)| Some((resource, occupants.holdings()?)))
+    }
+
+    /// The sessions of the etcd protocol, in order of id.
+    pub(crate) fn etcd_sessions(&self) -> impl Iterator<Item = &SessionRecord> {
+        self.all_sessions().filter(|session| session.kind == SessionKind::Etcd)
+    }
+
+    /// The native sessions, in order of id.
+    pub(crate) fn native_sessions(&self) -> impl Iterator<Item = &SessionRecord> {
+        self.all_sessions().filter(|session| session.native().is_some())
+    }
+
+    /// The sessions of ZooKeeper clients, in order of id.
+    pub(crate) fn tree_sessions(&self) -> impl Iterator<Item = &SessionRecord> {
+        self.all_sessions().filter(|session| session.of_tree().is_some())
+    }
+
+    /// The map's iterator is large, so it is boxed.
+    fn all_sessions(&self) -> impl Iterator<Item = &SessionRecord> {
+        Box::new(self.sessions.into_iter().map(|(_, session)| session))
+    }
+
+    /// Every key, in order of name.
+    pub(crate) fn all_keys(&self) -> impl Iterator<Item = &KeyRecord> {
+        self.occupied_from("").filter_map(|(_, occupants)| occupants.key().map(|key| &**key))
+    }
+
+    fn derive_index(&self) -> Index {
+        let mut index = Index::default();
+        self.all_holdings().for_each(|holding| index.replace_holding(None, Some(holding)));
+        self.all_keys().for_each(|key| index.replace_key(None, Some(key)));
+        self.all_sessions().for_each(|session| index.replace_session(None, Some(session)));
+        self.znodes.written().for_each(|znode| index.replace_znode(None, Some(znode)));
+        self.requests.iter().for_each(|(_, record)| index.request(record, Delta::In));
+        self.outcomes.iter().for_each(|outcome| index.usage.outcome(&outcome, Delta::In));
+        index
+    }
+}

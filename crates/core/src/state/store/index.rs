@@ -1,0 +1,145 @@
+//! The indexes of holdings and waiters, so that no command has to search. Never in a snapshot.
+//!
+//! One function for each kind of record says what it has in the indexes, both to put that in and to take it out.
+
+use super::key_index::KeyIndex;
+use super::session_index::SessionIndex;
+use super::tree_index::TreeIndex;
+use super::usage::{Delta, KeyUsage, Usage};
+use crate::records::holding::Holding;
+use crate::records::key::record::{KeyEnd, KeyRecord};
+use crate::records::request::{LeaseTerms, RequestRecord, Waiter};
+use crate::records::request_key::RequestKey;
+use crate::records::session_record::{SessionKind, SessionRecord};
+use crate::records::znode::Znode;
+use alloc::collections::btree_map::Entry;
+use alloc::collections::{BTreeMap, BTreeSet};
+use core::mem::discriminant;
+use kunci_types::{ClusterTime, FencingToken, LeaseId, LockMode, ResourceName, Revision};
+use triomphe::Arc;
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Index {
+    /// Resources with waiters; no empty queue is kept.
+    pub(crate) queues: BTreeMap<ResourceName, Queue>,
+    /// When each waiter must be checked, in order of place.
+    pub(crate) waits: BTreeMap<(ClusterTime, Revision), Arc<LeaseTerms>>,
+    /// When each holding ends, and each key that has a time of its own, with its first resource.
+    pub(crate) deadlines: BTreeMap<(ClusterTime, FencingToken), ResourceName>,
+    /// The current leases that aren't exclusive, by lease id. Their resource can have many holders, so it doesn't identify them.
+    pub(crate) joint_leases: BTreeSet<(LeaseId, FencingToken)>,
+    pub(crate) keys: KeyIndex,
+    pub(crate) sessions: SessionIndex,
+    pub(crate) tree: TreeIndex,
+    pub(crate) usage: Usage,
+}
+
+/// The waiters of one resource by place.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Queue {
+    pub(crate) all: BTreeMap<Revision, Arc<LeaseTerms>>,
+    /// Waiters with an open call. Only these are granted the resource.
+    pub(crate) attached: BTreeMap<Revision, Arc<LeaseTerms>>,
+    /// The modes of the waiters that aren't exclusive. They all are compatible with each other.
+    pub(crate) joint_modes: BTreeMap<Revision, LockMode>,
+}
+
+impl Queue {
+    /// The waiter that is served next.
+    pub(crate) fn head(&self) -> Option<&RequestKey> {
+        #[cfg(kunci_inject)]
+        if crate::injected::is(crate::injected::Bug::LastFirst) {
+            return self.attached.values().next_back().map(|terms| &terms.request);
+        }
+        self.attached.values().next().map(|terms| &terms.request)
+    }
+}
+
+impl Index {
+    /// Updates the indexes for a changed holding. `old` and `new` have the same token and terms, and only entries that differ are
+    /// touched.
+    pub(super) fn replace_holding(&mut self, old: Option<&Holding>, new: Option<&Holding>) {
+        let same_end = old.zip(new).is_some_and(|(old, new)| old.until == new.until);
+        let same_kind =
+            old.zip(new).is_some_and(|(old, new)| discriminant(&old.kind) == discriminant(&new.kind));
+        for (holding, delta) in [(old, Delta::Out), (new, Delta::In)] {
+            let Some(holding @ Holding { terms, token, until, .. }) = holding else { continue };
+            if !same_end {
+                delta.set(&mut self.deadlines, (*until, *token), terms.locks.first());
+            }
+            if same_kind {
+                continue;
+            }
+            self.usage.holding(holding, delta);
+            self.sessions.holding(holding, delta);
+            if holding.lease().is_some() && !terms.locks.mode().is_exclusive() {
+                delta.add(&mut self.joint_leases, (terms.lease_id, *token));
+            }
+        }
+    }
+
+    /// Updates the indexes for a changed key. Most changes leave its usage as it is.
+    pub(super) fn replace_key(&mut self, old: Option<&KeyRecord>, new: Option<&KeyRecord>) {
+        let same_usage = old.map(KeyUsage::of) == new.map(KeyUsage::of);
+        for (key, delta) in [(old, Delta::Out), (new, Delta::In)] {
+            let Some(key) = key else { continue };
+            if let KeyEnd::Time(countdown) = key.end {
+                delta.set(&mut self.deadlines, (countdown.until, key.token), &key.name);
+            }
+            self.keys.key(key, delta);
+            if !same_usage {
+                self.usage.key(&KeyUsage::of(key), delta);
+            }
+        }
+    }
+
+    pub(super) fn replace_znode(&mut self, old: Option<&Znode>, new: Option<&Znode>) {
+        for (znode, delta) in [(old, Delta::Out), (new, Delta::In)] {
+            let Some(znode) = znode.filter(|znode| znode.is_written()) else { continue };
+            self.tree.znode(znode, delta);
+            self.usage.znode(znode, delta);
+        }
+    }
+
+    /// Updates the indexes for a changed session. A keep changes only its deadline.
+    pub(super) fn replace_session(&mut self, old: Option<&SessionRecord>, new: Option<&SessionRecord>) {
+        let is_kept = old.zip(new).is_some_and(|(old, new)| old.kind == new.kind && old.origin == new.origin);
+        for (session, delta) in [(old, Delta::Out), (new, Delta::In)] {
+            let Some(session) = session else { continue };
+            self.keys.session(session, delta);
+            if is_kept {
+                continue;
+            }
+            self.usage.sessions.count_origin(&session.origin, delta);
+            match &session.kind {
+                SessionKind::Etcd => {}
+                SessionKind::Native(native) => self.sessions.session(session.id, native, delta),
+                SessionKind::Tree(_) => drop(delta.count(&mut self.tree.session_count)),
+            }
+        }
+    }
+
+    pub(super) fn request(&mut self, record: &RequestRecord, delta: Delta) {
+        self.usage.request(record, delta);
+        let Some(waiter @ Waiter { terms, place, .. }) = record.waiter() else { return };
+        self.sessions.waiter(waiter, delta);
+        delta.set(&mut self.waits, (waiter.due(), *place), terms);
+        for resource in terms.locks.resources() {
+            let mut entry = match self.queues.entry(resource.clone()) {
+                Entry::Occupied(entry) => entry,
+                Entry::Vacant(entry) => entry.insert_entry(Queue::default()),
+            };
+            let queue = entry.get_mut();
+            delta.set(&mut queue.all, *place, terms);
+            if waiter.attempt().is_some() {
+                delta.set(&mut queue.attached, *place, terms);
+            }
+            if !terms.locks.mode().is_exclusive() {
+                delta.set(&mut queue.joint_modes, *place, &terms.locks.mode());
+            }
+            if queue.all.is_empty() {
+                entry.remove();
+            }
+        }
+    }
+}

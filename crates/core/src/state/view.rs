@@ -1,0 +1,138 @@
+//! The table as it is seen at one instant, and its settings and counts.
+
+use crate::records::access::AccessState;
+use crate::records::request_key::RequestKey;
+use crate::state::table::LockTable;
+use alloc::vec::Vec;
+use core::ops::Deref;
+use kunci_types::{CallerName, ClusterTime, FencingToken, ModeName, Policy, ResourceName, Revision};
+
+/// A read-only view of the state after the last applied entry, at that entry's time or a later one. It has the reads whose
+/// answers depend on the time.
+#[derive(Clone, Copy)]
+pub struct View<'a> {
+    table: &'a LockTable,
+    now: ClusterTime,
+}
+
+impl Deref for View<'_> {
+    type Target = LockTable;
+
+    fn deref(&self) -> &LockTable {
+        self.table
+    }
+}
+
+impl<'a> View<'a> {
+    /// The table, for as long as it is borrowed.
+    pub(crate) fn table(&self) -> &'a LockTable {
+        self.table
+    }
+
+    /// The cluster time of this view.
+    pub fn now(&self) -> ClusterTime {
+        self.now
+    }
+}
+
+impl LockTable {
+    /// The locks at the time of the last applied entry.
+    pub fn view(&self) -> View<'_> {
+        self.seen_at(self.now())
+    }
+
+    /// A view of the locks at `now`, assuming that no other entry is applied before then.
+    pub fn seen_at(&self, now: ClusterTime) -> View<'_> {
+        View { table: self, now: now.max(self.now()) }
+    }
+
+    /// The leases and keys of `caller`, each by its first resource and its token; at most `limit`. Looks at all there are.
+    pub fn held_by(&self, caller: &CallerName, limit: usize) -> Vec<(ResourceName, FencingToken)> {
+        let leases = self.store.records().all_holdings().filter(|holding| holding.lease().is_some());
+        let own = leases.filter(|holding| holding.terms.request.proven_caller() == Some(caller.as_str()));
+        let keys = self.store.records().all_keys().filter(|key| key.origin.caller.as_ref() == Some(caller));
+        let own = own.map(|holding| (holding.terms.locks.first().clone(), holding.token));
+        own.chain(keys.map(|key| (key.name.clone(), key.token))).take(limit).collect()
+    }
+
+    /// Whether a request is remembered: it waits, was granted, or ended within the retry window.
+    pub fn remembers(&self, request: &RequestKey) -> bool {
+        self.store.request(request).is_some() || self.store.outcome(request).is_some()
+    }
+
+    /// The access rules.
+    pub fn access(&self) -> &AccessState {
+        &self.access
+    }
+
+    /// The level that decides which commands may be proposed.
+    pub fn feature_level(&self) -> u32 {
+        self.head.feature_level
+    }
+
+    /// The limits in force.
+    pub fn policy(&self) -> &Policy {
+        &self.head.policy
+    }
+
+    /// The policy's limit on keys without an end. [`Policy::keys_without_end`] lifts it.
+    pub fn keys_without_end_max(&self) -> u64 {
+        self.head.keys_without_end_max
+    }
+
+    /// How many keys have no end.
+    pub fn keys_without_end(&self) -> u64 {
+        self.store.index().usage.keys_without_end
+    }
+
+    /// The revision at which the limits in force were set; 0 for the defaults.
+    pub fn policy_revision(&self) -> Revision {
+        self.head.policy_revision
+    }
+
+    /// How many ownership and queue events there have been.
+    pub fn revision(&self) -> Revision {
+        self.head.revision
+    }
+
+    /// How many leases are current. A lease on several resources counts once for each.
+    pub fn held_count(&self) -> u64 {
+        self.store.index().usage.held.iter().sum()
+    }
+
+    /// How many of them have this mode.
+    pub fn held_count_of(&self, mode: ModeName) -> u64 {
+        self.store.index().usage.held[mode as usize]
+    }
+
+    /// How many keys there are.
+    pub fn key_count(&self) -> u64 {
+        self.store.index().usage.keys
+    }
+
+    /// How many sessions there are, of all protocols.
+    pub fn session_count(&self) -> u64 {
+        self.store.index().usage.sessions.total
+    }
+
+    /// How many requests wait. A request for several resources counts once for each.
+    pub fn waiter_count(&self) -> u64 {
+        self.store.index().usage.waiters.total
+    }
+
+    /// How many resources are waited for.
+    pub fn contended_count(&self) -> u64 {
+        self.store.index().queues.len() as u64
+    }
+
+    /// How many requests are remembered, ended or not.
+    pub fn request_count(&self) -> u64 {
+        let records = self.store.records();
+        (records.requests.len() + records.outcomes.len()) as u64
+    }
+
+    /// How much of the policy's `state_bytes_max` is in use.
+    pub fn state_bytes(&self) -> u64 {
+        self.store.index().usage.state.total
+    }
+}
