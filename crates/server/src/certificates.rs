@@ -1,7 +1,9 @@
 //! Reloads a node's certificates, for clients and for the other members, when their files change, and logs files that can't be
 //! used.
 
-use crate::clients::ClientTls;
+pub(crate) mod client_tls;
+
+use client_tls::ClientTls;
 use kunci_process::{blocking, sleep};
 use kunci_replica::{PeerSecurity, TlsError};
 use std::sync::atomic::{AtomicU64, Ordering};

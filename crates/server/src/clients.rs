@@ -2,15 +2,14 @@
 
 mod recognized;
 mod secured;
-mod tls;
 
 use crate::foreign::ForeignServers;
 use crate::http::HttpServer;
 use crate::native::NativeServer;
+use crate::net::streams::{ClientStream, refuse};
+use crate::net::tcp::Accepting;
+use crate::net::unserved::{self, Unserved};
 use crate::protocols::{ClientProtocol, EnabledProtocols, ProtocolSettings};
-use crate::streams::{ClientStream, end};
-use crate::tcp::Accepting;
-use crate::unserved::{self, Unserved};
 use futures::future::BoxFuture;
 use kunci_api::Protocol;
 use kunci_process::{Listener, LogThrottle, SharedSlots, Stream, sleep, timeout};
@@ -25,12 +24,10 @@ use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-pub use tls::{ClientTls, ClientTlsFiles};
+pub use crate::certificates::client_tls::{ClientTls, ClientTlsFiles};
 
 /// How long a connection that is open when the node stops may take to send its first bytes.
 const LAST_BYTES_WITHIN: Duration = Duration::from_millis(100);
-/// How long a peer with an unsupported protocol has to read the error.
-const REFUSAL_WITHIN: Duration = Duration::from_secs(1);
 /// The most connections that wait for their protocol's server to take them. The server normally takes them at once.
 const HANDED_MAX: usize = 64;
 
@@ -52,7 +49,8 @@ pub fn serve(
         let (to_redis, from_redis) = mpsc::channel(HANDED_MAX);
         let (to_etcd, from_etcd) = mpsc::channel(HANDED_MAX);
         let (to_zookeeper, from_zookeeper) = mpsc::channel(HANDED_MAX);
-        let foreign = ForeignServers::new(&protocols, http.key_route());
+        let (routing, routes) = (http.routing(), http.routes());
+        let foreign = ForeignServers::new(&protocols, routing.key_route());
         let connections_max = [http.connections_max(), native.connections_max(), foreign.connections_max()];
         let dispatcher = Dispatcher {
             http: to_http,
@@ -67,13 +65,14 @@ pub fn serve(
             tls,
             failed_handshakes: LogThrottle::default(),
         };
-        let stopping = http.stopping();
         tokio::join!(
-            accept(listener, dispatcher, stopping),
-            http.serve(from_http, protocols.open, (foreign.gateway(), foreign.measures()), stop.clone()),
+            accept(listener, dispatcher, routing.stop.clone()),
+            routing.serve(routes.clone(), stop.clone()),
+            http.serve(from_http, routes, protocols.open, (foreign.gateway(), foreign.measures())),
             native.serve(from_native, stop.clone()),
             foreign.serve([from_redis, from_etcd, from_zookeeper], stop),
         );
+        routing.close_links().await;
     })
 }
 
@@ -213,13 +212,5 @@ impl<S: ClientStream> Dispatcher<S> {
         }
         // A server that has ended takes no connection; this one is then closed.
         drop(server.send(stream).await);
-    }
-}
-
-/// Sends a connection the reason why it isn't served, and closes it.
-async fn refuse(words: &[u8], stream: &impl ClientStream) {
-    // An empty socket buffer accepts this much without blocking.
-    if stream.try_write(words).is_ok() {
-        drop(timeout(REFUSAL_WITHIN, end(stream)).await);
     }
 }

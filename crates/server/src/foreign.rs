@@ -1,5 +1,6 @@
 //! Connects the protocols of `kunci_compat` to a node.
 
+mod events;
 mod keys;
 mod scan;
 mod sentinel;
@@ -7,7 +8,6 @@ mod servers;
 mod stream;
 #[cfg(test)]
 mod tests;
-mod tree_events;
 mod watch;
 mod watchers;
 

@@ -1,6 +1,6 @@
 //! The HTTP server: JSON over HTTP/1.1, as `docs/http.md` describes.
 //!
-//! It turns each request into a call of [`Service`], or forwards it to the leader. A slow client must not delay another one.
+//! It turns each request into a call of [`Service`], or lets `routing` forward it. A slow client must not delay another one.
 
 mod accept;
 mod access;
@@ -8,7 +8,6 @@ mod acquire;
 mod answer;
 mod audit;
 mod backup;
-mod calls;
 mod cells;
 mod closures;
 mod cluster;
@@ -17,49 +16,46 @@ mod connections;
 mod context;
 mod credentials;
 mod dashboard;
-mod denied;
 mod events;
-mod forward;
 mod health;
 mod history;
 mod host;
 mod init;
 mod input;
-mod keys;
 mod leases;
-mod link;
 mod locks;
 mod measured;
 mod metrics;
 mod openapi;
 mod policy;
 mod protocols;
-mod query;
 mod replication;
 mod routes;
 mod sessions;
 mod socket;
 mod terraform;
 
-pub(crate) use accept::unread_refusal;
 pub use init::FormRequest;
-pub(crate) use keys::KeyRoute;
 pub use openapi::openapi_json;
 
 use crate::certificates::Certificates;
 use crate::credentials::ProofSettings;
+use crate::metrics::ForeignMeasures;
 use crate::native::NativeServer;
+use crate::net::streams::ClientStream;
 use crate::protocols::EnabledProtocols;
+use crate::routing::{Routing, RoutingLimits};
 use crate::service::Service;
-use crate::streams::ClientStream;
+use axum::Router;
+use axum::middleware::from_fn_with_state;
 use connections::HttpConnections;
+use kunci_compat::etcd::EtcdServer;
 use kunci_replica::Member;
 use kunci_types::ReplicationMode;
-use protocols::HttpProtocols;
+use protocols::{HttpProtocols, by_protocol};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{Mutex, mpsc};
-use tokio_util::sync::CancellationToken;
 
 /// The server's limits for a peer. They aren't policy: they protect one node.
 #[derive(Clone, Debug)]
@@ -122,6 +118,21 @@ impl Default for HttpLimits {
     }
 }
 
+impl HttpLimits {
+    pub(crate) fn of_routing(&self) -> RoutingLimits {
+        RoutingLimits {
+            proof: self.proof.clone(),
+            body_within: self.body_within,
+            drain_within: self.drain_within,
+            head_bytes_max: self.head_bytes_max,
+            body_bytes_max: self.body_bytes_max,
+            renew_many_bytes_max: self.renew_many_bytes_max,
+            calls_max: self.connections_max,
+            trace_one_in: self.trace_one_in,
+        }
+    }
+}
+
 /// One node's HTTP server, for as long as its process lives. Clones share their state.
 ///
 /// It needs no cluster to open: until [`HttpServer::enter`] it answers for a node that belongs to none.
@@ -178,32 +189,28 @@ impl HttpServer {
         self.shared.limits.head_within
     }
 
-    /// Cancelled once the server stops, a moment after it was asked to.
-    pub(crate) fn stopping(&self) -> CancellationToken {
-        self.shared.stop.clone()
+    /// The node's routing, which the other protocols use too.
+    pub(crate) fn routing(&self) -> Routing {
+        self.shared.routing.clone()
     }
 
-    /// The route to the leader for requests about keys, which the Redis and etcd protocols use.
-    pub(crate) fn key_route(&self) -> KeyRoute {
-        KeyRoute(self.shared.clone())
+    /// All that clients can reach, directly or through another node.
+    pub(crate) fn routes(&self) -> Router {
+        routes::router(self.shared.clone())
     }
 
-    /// Serves the connections from `streams` until it ends, which `stop` announces. Then it sends the responses that are in
-    /// progress. See [`crate::clients::serve`].
+    /// Serves the connections from `streams` until it ends. Then it sends the responses that are in progress. See
+    /// [`crate::clients::serve`].
     pub(crate) async fn serve(
         self,
         streams: mpsc::Receiver<impl ClientStream>,
+        routes: Router,
         open: EnabledProtocols,
-        (gateway, measures): (Option<Arc<kunci_compat::etcd::EtcdServer>>, crate::metrics::ForeignMeasures),
-        stop: CancellationToken,
+        (gateway, measures): (Option<Arc<EtcdServer>>, ForeignMeasures),
     ) {
         // Clones of this server share the cell, which keeps its first value.
         self.shared.foreign.set(measures).ok();
         let protocols = HttpProtocols { shared: self.shared.clone(), open, gateway };
-        let stopped = async {
-            stop.cancelled().await;
-            self.shared.end().await;
-        };
-        tokio::join!(accept::run(streams, protocols), stopped);
+        accept::run(streams, &self.shared, routes.layer(from_fn_with_state(protocols, by_protocol))).await;
     }
 }

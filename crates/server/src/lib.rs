@@ -10,22 +10,19 @@ mod certificates;
 pub mod clients;
 pub mod config;
 mod credentials;
-pub mod protocols;
-
 mod foreign;
 pub mod http;
+mod http_format;
 pub mod metrics;
 pub mod native;
+mod net;
 pub mod node;
-#[cfg(feature = "otlp")]
-mod otlp;
+pub mod protocols;
+mod routing;
 pub mod service;
 pub mod signals;
 pub mod stderr;
-mod streams;
-mod tcp;
 mod trace;
-mod unserved;
 mod wall_clock;
 
 pub use certificates::Certificates;

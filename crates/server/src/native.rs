@@ -16,12 +16,11 @@ mod members;
 mod order;
 mod output;
 mod proof;
-mod route;
 
 use crate::credentials::ProofSettings;
 use crate::metrics::ProtocolMeasures;
+use crate::net::streams::ClientStream;
 use crate::service::Service;
-use crate::streams::ClientStream;
 use connections::NativeConnections;
 use kunci_replica::Member;
 use kunci_types::ReplicationMode;
@@ -111,6 +110,6 @@ impl NativeServer {
             stop.cancelled().await;
             shared.stop.cancel();
         };
-        tokio::join!(accept::run(streams, self.shared.clone()), stopped);
+        tokio::join!(accept::run(streams, &self.shared), stopped);
     }
 }

@@ -3,6 +3,9 @@
 //! Trace ids are those of W3C's `traceparent`. A trace never contains a request id or a lease id, which are secret. A request
 //! that isn't traced costs only a few additions.
 
+#[cfg(feature = "otlp")]
+pub(crate) mod otlp;
+
 use http::{HeaderMap, HeaderName, HeaderValue, Method};
 use kunci_process::now;
 use kunci_types::NodeId;
@@ -89,11 +92,8 @@ impl Traces {
         }
         let span = span(context);
         #[cfg(feature = "otlp")]
-        let own = crate::otlp::adopt(&span, context).map_or(own, |(id, span_id)| TraceContext {
-            id,
-            span_id,
-            ..own
-        });
+        let own =
+            otlp::adopt(&span, context).map_or(own, |(id, span_id)| TraceContext { id, span_id, ..own });
         span.record("request", field::display(format_args!("{:032x}", own.id)));
         Trace { context: own, span }
     }

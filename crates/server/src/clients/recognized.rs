@@ -1,8 +1,8 @@
 //! A connection whose first bytes were read to recognize its protocol. The protocol's server reads these bytes again.
 
 use super::secured::Secured;
-use super::tls::ClientTls;
-use crate::streams::ClientStream;
+use crate::certificates::client_tls::ClientTls;
+use crate::net::streams::ClientStream;
 use kunci_api::{FIRST_BYTES_MAX, Protocol};
 use std::future::poll_fn;
 use std::io::{self, ErrorKind, IoSlice};

@@ -1,11 +1,11 @@
 //! A client's stream, with or without TLS. Its non-blocking reads and writes deal in plain text either way.
 
-use super::tls::{ClientTls, TlsChanges, asked_for};
-use super::{Protocol, REFUSAL_WITHIN};
-use crate::streams::{ClientStream, end};
+use super::Protocol;
+use crate::certificates::client_tls::{ClientTls, TlsChanges, asked_for};
+use crate::net::streams::{ClientStream, close};
 use futures::FutureExt as _;
 use futures::future::{BoxFuture, MaybeDone, maybe_done};
-use kunci_process::{sleep, timeout};
+use kunci_process::sleep;
 use kunci_tls::{ends_at, identities};
 use rustls::ServerConnection;
 use rustls::pki_types::CertificateDer;
@@ -61,7 +61,7 @@ impl<S: ClientStream> Secured<S> {
         state.session.read_tls(&mut first)?;
         if let Err(error) = state.agree(&self.stream).await {
             // Closing with unread input would reset the connection, and the client would lose the alert.
-            drop(timeout(REFUSAL_WITHIN, end(&self.stream)).await);
+            close(&self.stream).await;
             return Err(error);
         }
         let protocol = asked_for(state.session.alpn_protocol());
@@ -265,6 +265,7 @@ impl<S: ClientStream> ClientStream for Secured<S> {
 mod tests {
     use super::*;
     use crate::clients::ClientTlsFiles;
+    use kunci_process::timeout;
     use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair, SanType};
     use rustls::pki_types::pem::PemObject as _;
     use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};

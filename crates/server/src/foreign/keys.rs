@@ -3,8 +3,8 @@
 
 use super::watchers::KeyWatchers;
 use super::{scan, watch};
-use crate::http::KeyRoute;
 use crate::metrics::{ProtocolMeasures, RequestOperation, RequestOutcome};
+use crate::routing::KeyRoute;
 use crate::service::{CallSource, KeyIntent, Service};
 use futures::future::BoxFuture;
 use futures::stream::{BoxStream, unfold};

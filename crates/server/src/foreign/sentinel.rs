@@ -1,6 +1,6 @@
 //! Tells the Redis protocol who leads and who the members are, for its answers as a sentinel.
 
-use crate::http::KeyRoute;
+use crate::routing::KeyRoute;
 use kunci_compat::redis::{RedisMaster, RedisServer, SentinelView};
 use kunci_replica::{Lead, NoLead};
 

@@ -1,33 +1,29 @@
 //! Runs the connections of Redis, etcd and ZooKeeper clients, limits their number, and waits a limited time for them when the
 //! node stops.
 
+use super::events::dispatch;
 use super::keys::RoutedNode;
 use super::sentinel::report_leaders;
 use super::stream::ForeignStream;
-use super::tree_events;
 use super::watchers::KeyWatchers;
-use crate::http::KeyRoute;
 use crate::metrics::{ForeignMeasures, ProtocolMeasures};
+use crate::net::accept::AcceptLoop;
+use crate::net::streams::{ClientStream, close};
+use crate::net::unserved::{self, Unserved};
 use crate::protocols::{ClientProtocol, ProtocolSettings};
-use crate::streams::{ClientStream, end};
-use crate::unserved::{self, Unserved};
+use crate::routing::KeyRoute;
 use futures::future::BoxFuture;
 use kunci_compat::ProtocolClient;
 use kunci_compat::etcd::EtcdServer;
 use kunci_compat::redis::{RedisServer, RedisSettings};
 use kunci_compat::zookeeper::{TreeWatchers, ZooKeeperServer};
-use kunci_process::{BoxedStream, LogThrottle, SharedSlots, timeout};
+use kunci_process::{BoxedStream, LogThrottle, SharedSlots};
 use kunci_types::ClientAddress;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::{Semaphore, mpsc};
+use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
-use tokio_util::task::TaskTracker;
 
-/// How many connections over the limit get an error response at a time. Further ones are just closed.
-const REFUSALS_AT_A_TIME: usize = 64;
-/// How long a peer has to read the final message.
-const LAST_WORD_WITHIN: Duration = Duration::from_secs(1);
 /// How long a stop waits for answers that are in progress.
 const DRAIN_WITHIN: Duration = Duration::from_secs(5);
 
@@ -129,7 +125,7 @@ impl ForeignServers {
             let Some(server) = &self.zookeeper else { return };
             // The responses that are in progress at a stop still need events.
             let (route, watchers) = (self.route.clone(), Arc::clone(&self.tree_watchers));
-            let events = kunci_process::spawn(async move { tree_events::dispatch(&route, &watchers).await });
+            let events = kunci_process::spawn(async move { dispatch(&route, &*watchers).await });
             let log = LogThrottle::default();
             server
                 .accept(zookeeper, ZooKeeperServer::serve, &stop, &|_, text| {
@@ -140,7 +136,9 @@ impl ForeignServers {
         };
         // A task of its own, so that a flood of events doesn't delay new connections.
         let (route, watchers) = (self.route.clone(), Arc::clone(&self.watchers));
-        kunci_process::spawn(async move { watchers.dispatch(&route).await });
+        kunci_process::spawn(async move {
+            route.stopping().run_until_cancelled(dispatch(&route, &*watchers)).await;
+        });
         tokio::join!(redis, etcd, zookeeper);
     }
 }
@@ -159,57 +157,28 @@ impl<D> ForeignServer<D> {
     /// Accepts connections until their source ends, then waits for those that are open, for a bounded time.
     async fn accept<S: ClientStream>(
         &self,
-        mut streams: mpsc::Receiver<S>,
+        streams: mpsc::Receiver<S>,
         serve: fn(&D, BoxedStream, ProtocolClient, CancellationToken) -> BoxFuture<'static, ()>,
         stop: &CancellationToken,
         words: &(dyn Fn(Unserved, &str) -> Vec<u8> + Sync),
     ) {
-        let (tasks, cut, name) = (TaskTracker::new(), CancellationToken::new(), self.name.as_str());
-        let refusals = Arc::new(Semaphore::new(REFUSALS_AT_A_TIME));
-        while let Some(stream) = streams.recv().await {
+        let accepting = AcceptLoop {
+            name: self.name.as_str(),
+            connections: &self.connections,
+            measures: &self.measures,
+            drain_within: DRAIN_WITHIN,
+        };
+        let serve = |stream: S, cut: CancellationToken| {
             let address = stream.peer_address().map(ClientAddress::from);
-            match self.connections.take(address) {
-                Ok(_) if stream.prepare().is_err() => {}
-                Ok(place) => {
-                    self.measures.opened.count();
-                    let client = ProtocolClient { address, identities: stream.identities().to_vec() };
-                    let (stream, cut) = (Arc::new(stream), cut.clone());
-                    let bytes = ForeignStream::new(Arc::clone(&stream), Arc::clone(&self.measures));
-                    let served = serve(&self.handler, Box::new(bytes), client, stop.clone());
-                    kunci_process::spawn(tasks.track_future(async move {
-                        let _place = place;
-                        cut.run_until_cancelled(served).await;
-                        last_word(&*stream).await;
-                    }));
-                }
-                Err(no_place) => {
-                    self.measures.too_many.count();
-                    let Ok(permit) = Arc::clone(&refusals).try_acquire_owned() else { continue };
-                    let why = no_place.detail(format_args!("{name} connections"));
-                    let text = words(
-                        Unserved::TooMany,
-                        &format!("{why}; close some, or raise {name}_connections_max"),
-                    );
-                    kunci_process::spawn(tasks.track_future(async move {
-                        let _permit = permit;
-                        // An empty socket buffer accepts this much without blocking.
-                        if stream.try_write(&text).is_ok() {
-                            last_word(&stream).await;
-                        }
-                    }));
-                }
+            let client = ProtocolClient { address, identities: stream.identities().to_vec() };
+            let stream = Arc::new(stream);
+            let bytes = ForeignStream::new(Arc::clone(&stream), Arc::clone(&self.measures));
+            let served = serve(&self.handler, Box::new(bytes), client, stop.clone());
+            async move {
+                cut.run_until_cancelled(served).await;
+                close(&*stream).await;
             }
-        }
-        tasks.close();
-        if timeout(DRAIN_WITHIN, tasks.wait()).await.is_err() {
-            tracing::info!(open = tasks.len(), "the stop doesn't wait longer for open {name} connections");
-            cut.cancel();
-            tasks.wait().await;
-        }
+        };
+        accepting.run(streams, serve, |detail| words(Unserved::TooMany, detail)).await;
     }
-}
-
-/// Ends a connection from this side, once its peer has read the final message or has had time to.
-async fn last_word(stream: &impl ClientStream) {
-    drop(timeout(LAST_WORD_WITHIN, end(stream)).await);
 }

@@ -1,7 +1,7 @@
 //! The stream of a Redis or etcd client. It counts bytes, and fails when the client reads nothing for too long.
 
 use crate::metrics::ProtocolMeasures;
-use crate::streams::ClientStream;
+use crate::net::streams::ClientStream;
 use kunci_process::{Sleep, sleep};
 use std::io::{self, ErrorKind};
 use std::pin::Pin;

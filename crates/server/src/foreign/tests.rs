@@ -1,5 +1,6 @@
 //! Tests of the protocols' names, and of watches on a real replica.
 
+use super::events;
 use super::keys::RoutedNode;
 use super::watchers::KeyWatchers;
 use crate::http::{HttpLimits, HttpServer};
@@ -39,13 +40,13 @@ impl WatchedNode {
         assert!(replica.serving(SOON).await);
         let http = HttpServer::new(HttpLimits::default(), Member::default(), ReplicationMode::Quorum);
         http.enter(Service::new(replica.clone()));
-        let (route, watchers) = (http.key_route(), KeyWatchers::new(watches_max));
+        let (route, watchers) = (http.routing().key_route(), KeyWatchers::new(watches_max));
         let node = RoutedNode::new(
             route.clone(),
             Arc::clone(&watchers),
             ProtocolMeasures::new(&SharedSlots::new(1)),
         );
-        tokio::spawn(async move { watchers.dispatch(&route).await });
+        tokio::spawn(async move { events::dispatch(&route, &*watchers).await });
         Self { keys: node.keys_for(&ProtocolClient::default(), None), replica, _data: data }
     }
 
@@ -144,8 +145,11 @@ async fn a_client_without_the_right_gets_no_guess() {
         ReplicationMode::Quorum,
     );
     http.enter(Service::new(node.replica.clone()));
-    let closed =
-        RoutedNode::new(http.key_route(), KeyWatchers::new(1), ProtocolMeasures::new(&SharedSlots::new(1)));
+    let closed = RoutedNode::new(
+        http.routing().key_route(),
+        KeyWatchers::new(1),
+        ProtocolMeasures::new(&SharedSlots::new(1)),
+    );
 
     assert!(closed.keys_for(&ProtocolClient::default(), None).guess(&name).is_none());
     node.replica.stop().await;

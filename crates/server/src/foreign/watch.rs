@@ -4,7 +4,7 @@
 //! waits.
 
 use super::watchers::{KeyWatchers, WaitingWatch, is_progress_due};
-use crate::http::KeyRoute;
+use crate::routing::KeyRoute;
 use crate::service::{CallSource, Service};
 use futures::stream::unfold;
 use kunci_compat::{KeyWatch, ProtocolResult};

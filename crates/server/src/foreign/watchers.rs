@@ -3,7 +3,7 @@
 //! All watches share one reader of this node's events. A watch that is woken reads the ring buffer of events itself, so it costs
 //! the same memory however slow its client is.
 
-use crate::http::KeyRoute;
+use super::events::EventSink;
 use crate::service::Service;
 use kunci_api::{Code, Problem};
 use kunci_compat::ProtocolResult;
@@ -109,34 +109,31 @@ impl KeyWatchers {
         Ok(WaitingWatch { watchers: Arc::clone(self), keys: keys.clone(), number, woken })
     }
 
-    /// Wakes watches until the node stops. While no watch is open, it reads no events.
-    pub(super) async fn dispatch(&self, route: &KeyRoute) {
-        let dispatching = async {
-            let service = route.entered().await;
-            loop {
-                while self.places.taken() == 0 {
-                    self.opened.notified().await;
-                }
-                // This runs when the first watch opens, and after events were missed: a snapshot has replaced the state, or this
-                // task was too slow.
-                let revision = service.local_revision();
-                let Ok(mut events) = service.watch_here(revision) else { continue };
-                self.waiting().begin_at(revision);
-                while self.places.taken() > 0 {
-                    match events.next().await {
-                        Some(Ok(event)) => self.waiting().wake(service, &event),
-                        Some(Err(_)) => break,
-                        None => return,
-                    }
-                    tokio::task::consume_budget().await;
-                }
-            }
-        };
-        route.stopping().run_until_cancelled(dispatching).await;
-    }
-
     fn waiting(&self) -> MutexGuard<'_, WaitingWatches> {
         self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl EventSink for KeyWatchers {
+    /// An event wakes only its own watches, so batches would save nothing.
+    const EVENTS_AT_ONCE: usize = 1;
+
+    fn wants_events(&self) -> bool {
+        self.places.taken() > 0
+    }
+
+    async fn until_wanted(&self) {
+        while !self.wants_events() {
+            self.opened.notified().await;
+        }
+    }
+
+    fn restart_at(&self, revision: Revision) {
+        self.waiting().begin_at(revision);
+    }
+
+    fn deliver(&self, service: &Service, events: &[Event]) {
+        events.iter().for_each(|event| self.waiting().wake(service, event));
     }
 }
 

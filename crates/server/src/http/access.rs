@@ -3,7 +3,7 @@
 use super::answer::{Answer, ok};
 use super::context::HandlerContext;
 use super::credentials::SESSION_COOKIE;
-use super::query::{decode, parameters};
+use crate::http_format::query::{decode, parameters};
 use crate::service::{CallSource, LeasesOfRemoved, Stamped};
 use axum::extract::{RawQuery, Request};
 use axum::response::IntoResponse as _;

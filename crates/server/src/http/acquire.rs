@@ -1,9 +1,10 @@
 //! The endpoints that acquire locks. A request is held open while it waits.
 
 use super::answer::{Answer, changed};
-use super::calls::PassedOn;
-use super::context::{HandlerContext, PeerClosed};
+use super::context::HandlerContext;
 use super::input::Resource;
+use crate::http_format::request::PeerClosed;
+use crate::routing::incoming::PassedOn;
 use crate::service::{CallSource, Change, Changed};
 use axum::extract::Request;
 use kunci_api::{AcquireRequest, AcquireSeveralRequest, Code, Problem};

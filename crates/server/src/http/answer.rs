@@ -1,57 +1,20 @@
 //! Builds HTTP responses from the outcomes of calls, and marks a grant as delivered when its bytes are taken for sending.
 
-use super::connection::POSITION;
-use crate::service::{Changed, GrantedLease, Outcome, Refused, Service, Stamped};
+use crate::http_format::response::{HttpRefusal, json};
+use crate::service::{Changed, GrantedLease, Outcome, Service, Stamped};
 use axum::body::{Body, Bytes};
-use axum::response::{IntoResponse, Response};
-use http::header::{CONTENT_TYPE, RETRY_AFTER};
-use http::{HeaderMap, HeaderValue, StatusCode};
+use axum::response::IntoResponse as _;
+use axum::response::Response;
+use http::StatusCode;
 use http_body::{Body as HttpBody, Frame, SizeHint};
-use kunci_replica::{Position, UndeliveredGrant};
+use kunci_replica::UndeliveredGrant;
 use serde::Serialize;
 use std::convert::Infallible;
 use std::pin::Pin;
 use std::task::{Context, Poll};
 
-const JSON: HeaderValue = HeaderValue::from_static("application/json");
-const PROBLEM: HeaderValue = HeaderValue::from_static("application/problem+json");
-
 /// The result of a handler.
 pub(super) type Answer = Result<Response, HttpRefusal>;
-
-/// An error as a response.
-#[derive(Debug)]
-pub(super) struct HttpRefusal(Box<Refused>);
-
-impl HttpRefusal {
-    pub(super) fn code(&self) -> kunci_api::Code {
-        self.0.problem.code
-    }
-
-    pub(super) fn into_refused(self) -> Refused {
-        *self.0
-    }
-}
-
-impl From<Box<Refused>> for HttpRefusal {
-    fn from(refused: Box<Refused>) -> Self {
-        Self(refused)
-    }
-}
-
-impl IntoResponse for HttpRefusal {
-    fn into_response(self) -> Response {
-        let Refused { problem, position } = *self.0;
-        let status = StatusCode::from_u16(problem.status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
-        let mut response = json(status, position, &problem).into_response();
-        response.headers_mut().insert(CONTENT_TYPE, PROBLEM);
-        response.extensions_mut().insert(problem.code);
-        if let Some(ms) = problem.retry_after_ms {
-            response.headers_mut().insert(RETRY_AFTER, HeaderValue::from(ms.div_ceil(1_000)));
-        }
-        response
-    }
-}
 
 /// A call's outcome as a response with this status when it went well.
 pub(super) fn answer<T: Serialize>(status: StatusCode, outcome: Outcome<T>) -> Answer {
@@ -82,19 +45,6 @@ pub(super) fn changed(service: &Service, changed: Changed) -> Answer {
 fn grant(lease: GrantedLease) -> Response {
     let (status, headers, bytes) = json(StatusCode::OK, lease.answer.position, &lease.body());
     (status, headers, Body::new(GrantDeliveryBody(Some((bytes, lease.delivery))))).into_response()
-}
-
-fn json<T: Serialize>(status: StatusCode, position: Position, body: &T) -> (StatusCode, HeaderMap, Bytes) {
-    let mut headers = HeaderMap::from_iter([(CONTENT_TYPE, JSON)]);
-    headers.extend(HeaderValue::try_from(position.to_string()).ok().map(|at| (POSITION, at)));
-    match serde_json::to_vec(body) {
-        Ok(bytes) => (status, headers, bytes.into()),
-        Err(error) => {
-            // The bodies contain only strings, numbers and booleans, so serializing them can't fail.
-            tracing::error!(%error, "an answer can't be written as JSON");
-            (StatusCode::INTERNAL_SERVER_ERROR, headers, Bytes::new())
-        }
-    }
 }
 
 struct GrantDeliveryBody(Option<(Bytes, Option<UndeliveredGrant>)>);

@@ -4,8 +4,8 @@
 
 use super::answer::{Answer, ok};
 use super::context::HandlerContext;
-use super::query::{number, parameters};
 use crate::audit::{Search, SearchFilter, time_ms};
+use crate::http_format::query::{number, parameters};
 use crate::service::{CallKind, CallSource, Stamped};
 use axum::extract::RawQuery;
 use kunci_api::{AnyAuditBody, Code, Invalid, Problem, audit_kinds, parse_session_id};

@@ -1,8 +1,8 @@
 //! `/backup`: the state of the cluster, as a file.
 
 use super::answer::Answer;
-use super::connection::POSITION;
 use super::context::HandlerContext;
+use crate::http_format::headers::POSITION;
 use crate::service::{CallSource, Stamped};
 use axum::body::Body;
 use axum::response::IntoResponse as _;

@@ -1,16 +1,4 @@
-//! The endpoints of a federation. Each answers for this cell; `route` sends a client's call to the cells that it is about.
-
-mod call;
-mod events;
-mod links;
-mod merge;
-mod plan;
-mod reports;
-mod route;
-
-pub(super) use links::CellLinks;
-pub(super) use reports::{exchange_reports, link_routes};
-pub(super) use route::across_cells;
+//! The endpoints of a federation. Each answers for this cell; `routing::cells` sends a client's call to the cells that it is about.
 
 use super::answer::{Answer, ok};
 use super::context::HandlerContext;

@@ -3,7 +3,7 @@
 use super::answer::{Answer, ok};
 use super::context::HandlerContext;
 use super::input::Resource;
-use super::query::decode;
+use crate::http_format::query::decode;
 use crate::service::CallSource;
 use axum::extract::Request;
 use http::Uri;

@@ -1,22 +1,21 @@
 //! Serves one HTTP connection within the protocol limits, and adds the headers that every response has.
 
 use super::connections::HttpConnections;
-use super::context::PeerClosed;
-use super::replication::REPLICATION;
 use super::socket::{ConnectionPhase, Socket};
-use crate::streams::ClientStream;
+use crate::http_format::request::PeerClosed;
+use crate::net::streams::ClientStream;
+use crate::routing::messages::complete;
 use crate::trace::TRACEPARENT;
 use axum::Router;
 use axum::body::{Body, Bytes};
 use axum::response::{IntoResponse as _, Response};
-use http::{HeaderMap, HeaderName, HeaderValue, Request};
+use http::{HeaderValue, Request};
 use http_body::{Body as HttpBody, Frame, SizeHint};
 use hyper::body::Incoming;
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::TokioIo;
 use kunci_process::sleep;
-use kunci_replica::Lead;
 use kunci_types::ClientAddress;
 use std::convert::Infallible;
 use std::pin::{Pin, pin};
@@ -25,22 +24,11 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 use tower::ServiceExt as _;
 
-/// `Kunci-Position`: the response's place in the order of all effects, by which a recorded history of calls can be checked.
-pub(super) const POSITION: HeaderName = HeaderName::from_static("kunci-position");
-/// `Kunci-Cluster`: the cluster that answered.
-pub(super) const CLUSTER: HeaderName = HeaderName::from_static("kunci-cluster");
-/// `Kunci-Leader`: `host:port` where clients reach the member that leads, when one is known.
-pub(super) const LEADER: HeaderName = HeaderName::from_static("kunci-leader");
-
 /// How long a connection that has no request may still send one when the node stops.
 const LINGER: Duration = Duration::from_millis(100);
 
 /// Serves a connection to its end.
 pub(super) async fn serve(stream: impl ClientStream, shared: HttpConnections, routes: Router) {
-    if let Err(error) = stream.prepare() {
-        tracing::debug!(%error, "a connection was gone before it was served");
-        return;
-    }
     let stream = Arc::new(stream);
     let phase = ConnectionPhase::new();
     let from = stream.peer_address().map(ClientAddress::from);
@@ -116,35 +104,6 @@ async fn answer(
         response.headers_mut().insert(http::header::CONNECTION, HeaderValue::from_static("close"));
     }
     Ok(response.map(|body| Served { body, _guard: guard }))
-}
-
-/// Adds the headers that every response has, unless a forwarded response has them already.
-pub(super) fn complete(shared: &HttpConnections, response: &mut Response) {
-    let headers = response.headers_mut();
-    if !headers.contains_key(POSITION) {
-        add(headers, POSITION, shared.position().to_string());
-    }
-    if let Some(service) = shared.service.get() {
-        if !headers.contains_key(CLUSTER) {
-            add(headers, CLUSTER, service.cluster_id().to_string());
-        }
-        if !headers.contains_key(LEADER) {
-            match service.lead() {
-                Lead::Here => add(headers, LEADER, shared.me.address.clone()),
-                Lead::At { address, .. } => add(headers, LEADER, address),
-                Lead::Nobody { .. } => {}
-            }
-        }
-    }
-    if let Some(word) = shared.best_effort_mode() {
-        headers.insert(REPLICATION, HeaderValue::from_static(word));
-    }
-    headers.entry(http::header::CACHE_CONTROL).or_insert(HeaderValue::from_static("no-store"));
-    headers.insert(http::header::X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
-}
-
-fn add(headers: &mut HeaderMap, name: HeaderName, value: String) {
-    headers.extend(HeaderValue::try_from(value).ok().map(|value| (name, value)));
 }
 
 /// Marks the connection as serving a request until it is dropped.

@@ -1,12 +1,11 @@
 //! The context of every handler: the connections of this node and its service.
 
-use super::answer::HttpRefusal;
 use super::connections::HttpConnections;
+use crate::http_format::response::HttpRefusal;
 use crate::service::Service;
 use axum::extract::FromRequestParts;
 use http::request::Parts;
 use std::ops::Deref;
-use tokio_util::sync::CancellationToken;
 
 /// The service and the shared state of a node that belongs to a cluster. Clones share their state.
 #[derive(Clone)]
@@ -37,7 +36,3 @@ impl FromRequestParts<HttpConnections> for HandlerContext {
         Self::of(shared).ok_or_else(|| shared.refuse_without_cluster())
     }
 }
-
-/// The client has closed its side of the connection, so it doesn't wait for the answer.
-#[derive(Clone, Debug, Default)]
-pub(super) struct PeerClosed(pub(super) CancellationToken);

@@ -4,9 +4,11 @@
 //! doesn't read is disconnected by the socket's time limit.
 
 use super::answer::Answer;
-use super::connection::POSITION;
-use super::context::{HandlerContext, PeerClosed};
-use super::query::{number, parameters};
+use super::context::HandlerContext;
+use crate::http_format::headers::{LAST_EVENT_ID, POSITION};
+use crate::http_format::query::{number, parameters};
+use crate::http_format::request::PeerClosed;
+use crate::routing::cells::events::moved;
 use crate::service::{AdmittedCall, CallSource, Refused, Stamped, event_body};
 use axum::body::{Body, Bytes};
 use axum::extract::RawQuery;
@@ -19,8 +21,7 @@ use kunci_api::{Code, EventBody, Invalid, Problem};
 use kunci_core::cell::CellStep;
 use kunci_core::event::{Event, EventKind};
 use kunci_core::view::ClosureView;
-use kunci_process::Slot;
-use kunci_process::sleep;
+use kunci_process::{Slot, sleep};
 use kunci_replica::{Compacted, Lead, Watch};
 use kunci_types::{ResourceScope, Revision};
 use std::convert::Infallible;
@@ -29,8 +30,6 @@ use tokio::sync::watch;
 
 /// The most events in one chunk. A reader that reconnects gets many events in few writes.
 const EVENTS_PER_CHUNK: usize = 256;
-
-pub(super) const LAST_EVENT_ID: HeaderName = HeaderName::from_static("last-event-id");
 
 /// Stream the events of the locks, from a given revision, as Server-Sent Events.
 ///
@@ -112,14 +111,6 @@ fn wanted(query: Option<&str>, headers: &HeaderMap) -> Result<EventsQuery, Inval
         None => after,
     };
     Ok(EventsQuery { prefix: prefix.unwrap_or_default(), after, cluster })
-}
-
-/// The error for a reader whose names have moved between cells.
-pub(super) fn moved() -> Problem {
-    Problem::new(
-        Code::Compacted,
-        "names under the prefix have moved to another cell: list the locks and watch from that list",
-    )
 }
 
 /// The message that ends a stream with an error.

@@ -3,9 +3,9 @@
 //! Revisions, tokens and list cursors have a meaning in only one cluster's history, so a call may name the cluster that it got
 //! them from.
 
-use super::answer::HttpRefusal;
-use super::connection::CLUSTER;
 use super::connections::HttpConnections;
+use crate::http_format::headers::CLUSTER;
+use crate::http_format::response::HttpRefusal;
 use axum::extract::{Request, State};
 use axum::middleware::Next;
 use axum::response::{IntoResponse as _, Response};

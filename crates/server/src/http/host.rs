@@ -3,8 +3,8 @@
 //! A page of another site must not be able to use this node through its visitor's browser, even when the site's name resolves to
 //! this node.
 
-use super::answer::HttpRefusal;
 use super::connections::HttpConnections;
+use crate::http_format::response::HttpRefusal;
 use crate::service::CallSource;
 use http::header::{HOST, ORIGIN};
 use http::request::Parts;

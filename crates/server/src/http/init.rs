@@ -1,7 +1,8 @@
 //! `/cluster/init`: asks a node that belongs to no cluster to form one. No other call changes such a node.
 
-use super::answer::{Answer, HttpRefusal, ok};
+use super::answer::{Answer, ok};
 use super::connections::HttpConnections;
+use crate::http_format::response::HttpRefusal;
 use crate::service::{CallSource, Service, Stamped};
 use axum::extract::{Request, State};
 use kunci_api::{Code, InitBody, InitRequest, Invalid, Problem};

@@ -1,20 +1,14 @@
 //! Reads the resource name from a request's path, and reads its body within the limits on type, size and time.
 
-use super::answer::HttpRefusal;
 use super::connections::HttpConnections;
-use super::context::PeerClosed;
-use super::query::decode;
-use crate::service::CallSource;
-use axum::body::{Body, Bytes};
+use crate::http_format::query::decode;
+use crate::http_format::response::HttpRefusal;
 use axum::extract::{FromRequestParts, Request};
-use http::header::{CONTENT_LENGTH, CONTENT_TYPE};
+use http::header::CONTENT_TYPE;
 use http::request::Parts;
-use http_body_util::{BodyExt as _, LengthLimitError, Limited};
 use kunci_api::{Code, Invalid, Problem, parse, resource};
-use kunci_process::timeout;
 use kunci_types::ResourceName;
 use serde::de::DeserializeOwned;
-use std::convert::Infallible;
 
 /// The resource that the path names: its second segment, percent-encoded.
 pub(super) struct Resource(pub(super) ResourceName);
@@ -26,23 +20,6 @@ impl FromRequestParts<HttpConnections> for Resource {
         let segment = parts.uri.path().split('/').nth(2).unwrap_or_default();
         let name = decode("resource", segment).and_then(|text| resource(&text));
         Ok(Self(name.map_err(|invalid| shared.refuse(invalid))?))
-    }
-}
-
-impl<S: Sync> FromRequestParts<S> for PeerClosed {
-    type Rejection = Infallible;
-
-    async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, Infallible> {
-        Ok(parts.extensions.get().cloned().unwrap_or_default())
-    }
-}
-
-/// The address and credentials of the request's client. For a forwarded request, the other member supplies them.
-impl<S: Sync> FromRequestParts<S> for CallSource {
-    type Rejection = Infallible;
-
-    async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, Infallible> {
-        Ok(parts.extensions.get().cloned().unwrap_or_default())
     }
 }
 
@@ -64,36 +41,6 @@ impl HttpConnections {
             undeclared(&parts).map_or(Ok(()), |problem| Err(self.refuse(problem)))?;
         }
         parse(&bytes).map_err(|invalid: Invalid| self.refuse(invalid))
-    }
-
-    /// Reads a body of at most `bytes_max`, within the time limit for bodies.
-    pub(super) async fn read(
-        &self,
-        parts: &Parts,
-        body: Body,
-        bytes_max: usize,
-    ) -> Result<Bytes, HttpRefusal> {
-        let too_large = || {
-            let detail = format!("the body is too large: expected at most {bytes_max} bytes");
-            self.refuse(Problem::new(Code::TooLarge, detail))
-        };
-        let declared = parts.headers.get(CONTENT_LENGTH).and_then(|length| length.to_str().ok());
-        if declared
-            .and_then(|length| length.parse().ok())
-            .is_some_and(|length: u64| length > bytes_max as u64)
-        {
-            return Err(too_large());
-        }
-        let within = self.limits.body_within;
-        match timeout(within, Limited::new(body, bytes_max).collect()).await {
-            Ok(Ok(read)) => Ok(read.to_bytes()),
-            Ok(Err(error)) if error.is::<LengthLimitError>() => Err(too_large()),
-            Ok(Err(_)) => Err(self.refuse(Problem::new(Code::Invalid, "the body broke off"))),
-            Err(_) => {
-                let detail = format!("the body didn't arrive within {} ms", within.as_millis());
-                Err(self.refuse(Problem::new(Code::TooSlow, detail)))
-            }
-        }
     }
 }
 

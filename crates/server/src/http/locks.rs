@@ -1,10 +1,11 @@
 //! The calls about one lock, and lists of locks.
 
 use super::answer::{Answer, changed, ok};
-use super::calls::PassedOn;
-use super::context::{HandlerContext, PeerClosed};
+use super::context::HandlerContext;
 use super::input::Resource;
-use super::query::{number, parameters};
+use crate::http_format::query::{page, parameters};
+use crate::http_format::request::PeerClosed;
+use crate::routing::incoming::PassedOn;
 use crate::service::{CallSource, Change};
 use axum::extract::{RawQuery, Request};
 #[cfg(test)]
@@ -13,14 +14,9 @@ use kunci_api::{
     StatusBody,
 };
 use kunci_api::{
-    CancelRequest, Code, EndedRequest, ForceReleaseRequest, Invalid, LeaseTransferRequest, Problem,
-    ReleaseRequest, RenewRequest,
+    CancelRequest, Code, EndedRequest, ForceReleaseRequest, LeaseTransferRequest, Problem, ReleaseRequest,
+    RenewRequest,
 };
-
-/// The default page size.
-const PAGE_DEFAULT: u64 = 100;
-/// The largest page size.
-const PAGE_MAX: u64 = 1_000;
 
 /// Renew a lease, so that it lasts its full duration again.
 #[cfg_attr(test, utoipa::path(
@@ -279,9 +275,4 @@ pub(super) async fn expiring(context: HandlerContext, from: CallSource, RawQuery
     let [limit] = read.map_err(|invalid| context.service.refuse(invalid))?;
     let limit = page(limit.as_deref()).map_err(|invalid| context.service.refuse(invalid))?;
     ok(context.service.expiring(limit, &from).await)
-}
-
-pub(super) fn page(limit: Option<&str>) -> Result<usize, Invalid> {
-    let limit = limit.map_or(Ok(PAGE_DEFAULT), |text| number("limit", text, 1, PAGE_MAX))?;
-    Ok(usize::try_from(limit).unwrap_or(usize::MAX))
 }

@@ -1,37 +1,39 @@
 //! The operation and outcome of a request, as the metrics name them.
 
-use super::calls::PassedOn;
-use super::terraform::{self, TerraformCall};
+use crate::http_format::request::PeerClosed;
+use crate::http_format::terraform::{self, TerraformCall};
 use crate::metrics::{ProtocolMeasures, RequestOperation, RequestOutcome};
-use axum::extract::{MatchedPath, Request};
+use crate::routing::forward::{LeaderRoute, to_leader};
+use crate::routing::incoming::PassedOn;
+use axum::extract::{MatchedPath, Request, State};
+use axum::middleware::Next;
 use axum::response::Response;
 use http::{Method, StatusCode};
 use kunci_api::Code;
-use tokio::time::Instant;
+use std::sync::Arc;
 
-/// A request that is being served. A forwarded request is counted at the member that forwarded it.
-pub(super) struct Measured {
-    op: Option<RequestOperation>,
-    began: Instant,
-}
-
-impl Measured {
-    pub(super) fn begin(request: &Request) -> Self {
-        let path = request.extensions().get().map_or("", MatchedPath::as_str);
-        let is_own = request.extensions().get::<PassedOn>().is_none();
-        let op = op(request.method(), path).filter(|_| is_own);
-        Self { op, began: kunci_process::now() }
-    }
-
-    /// Records the request's duration and outcome. `is_gone` says that the client no longer waits for the response.
-    pub(super) fn end(self, measures: &ProtocolMeasures, response: &Response, is_gone: bool) {
-        let Some(op) = self.op else { return };
-        let outcome = match outcome(op, response) {
-            RequestOutcome::Unknown if op == RequestOperation::Acquire && is_gone => RequestOutcome::Gone,
+/// Middleware that routes a call to the leader, and records its duration and outcome. A forwarded call is counted at the member
+/// that forwarded it.
+pub(super) async fn measured_to_leader(
+    State((way, measures)): State<(LeaderRoute, Arc<ProtocolMeasures>)>,
+    gone: PeerClosed,
+    request: Request,
+    next: Next,
+) -> Response {
+    let path = request.extensions().get().map_or("", MatchedPath::as_str);
+    let is_own = request.extensions().get::<PassedOn>().is_none();
+    let (op, began) = (op(request.method(), path).filter(|_| is_own), kunci_process::now());
+    let response = to_leader(State(way), gone.clone(), request, next).await;
+    if let Some(op) = op {
+        let outcome = match outcome(op, &response) {
+            RequestOutcome::Unknown if op == RequestOperation::Acquire && gone.0.is_cancelled() => {
+                RequestOutcome::Gone
+            }
             outcome => outcome,
         };
-        measures.requests.record(op, outcome, kunci_process::now().saturating_duration_since(self.began));
+        measures.requests.record(op, outcome, kunci_process::now().saturating_duration_since(began));
     }
+    response
 }
 
 fn op(method: &Method, path: &str) -> Option<RequestOperation> {

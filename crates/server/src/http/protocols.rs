@@ -3,10 +3,10 @@
 //! Forwarded calls aren't checked: the member that the client connected to has done that.
 
 use super::connections::HttpConnections;
-use super::context::PeerClosed;
-use super::forward::PassedBody;
 use super::input::undeclared;
+use crate::http_format::request::PeerClosed;
 use crate::protocols::{ClientProtocol, EnabledProtocols};
+use crate::routing::forward::PassedBody;
 use crate::service::CallSource;
 use axum::body::Body;
 use axum::extract::{Request, State};

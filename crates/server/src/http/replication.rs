@@ -5,14 +5,11 @@
 //! weaker guarantees than its client expects. A request without the header is always served.
 
 use super::connections::HttpConnections;
+use crate::http_format::headers::REPLICATION;
 use axum::extract::{Request, State};
 use axum::middleware::Next;
 use axum::response::{IntoResponse as _, Response};
-use http::HeaderName;
-use kunci_api::{Problem, is_best_effort};
-
-/// `Kunci-Agreement`.
-pub(super) const REPLICATION: HeaderName = HeaderName::from_static("kunci-agreement");
+use kunci_api::Problem;
 
 /// In a best-effort cluster, refuses a call whose header names another replication mode.
 pub(super) async fn of_this_mode(
@@ -23,12 +20,5 @@ pub(super) async fn of_this_mode(
     match (shared.best_effort_mode(), request.headers().get(REPLICATION)) {
         (Some(ours), Some(named)) if named != ours => shared.refuse(Problem::best_effort()).into_response(),
         _ => next.run(request).await,
-    }
-}
-
-impl HttpConnections {
-    /// The value of the header in this node's answers; a node with a quorum leaves it out.
-    pub(super) fn best_effort_mode(&self) -> Option<&'static str> {
-        Some(self.replication.as_str()).filter(|word| is_best_effort(word))
     }
 }

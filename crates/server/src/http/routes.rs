@@ -1,15 +1,18 @@
 //! The table of HTTP routes, and the response for an unknown path.
 
-use super::answer::HttpRefusal;
 use super::connections::HttpConnections;
-use super::forward::{AnswerTime, LeaderRoute, to_leader};
 use super::history::of_this_cluster;
-use super::query::parameters;
+use super::measured::measured_to_leader;
 use super::replication::of_this_mode;
 use super::{
     access, acquire, audit, backup, cells, closures, cluster, dashboard, events, health, init, leases, locks,
     metrics, openapi, policy, sessions, terraform,
 };
+use crate::http_format::query::parameters;
+use crate::http_format::response::HttpRefusal;
+use crate::http_format::terraform::ROUTE as TERRAFORM_ROUTE;
+use crate::routing::cells::across_cells;
+use crate::routing::forward::{AnswerTime, LeaderRoute};
 use axum::Router;
 use axum::extract::{Request, State};
 use axum::middleware::{Next, from_fn_with_state};
@@ -24,7 +27,7 @@ pub(super) fn router(shared: HttpConnections) -> Router {
         .merge(dashboard::routes())
         .fallback(no_such_path)
         .method_not_allowed_fallback(no_such_method)
-        .layer(from_fn_with_state(shared.clone(), cells::across_cells))
+        .layer(from_fn_with_state(shared.routing.clone(), across_cells))
         .layer(from_fn_with_state(shared.clone(), of_this_cluster))
         .layer(from_fn_with_state(shared.clone(), of_this_mode))
         .with_state(shared)
@@ -33,7 +36,8 @@ pub(super) fn router(shared: HttpConnections) -> Router {
 /// The node answers the routes about itself, and the leader answers all others.
 fn api_routes(shared: &HttpConnections) -> Router<HttpConnections> {
     let way = |answer, bytes_max| {
-        from_fn_with_state(LeaderRoute { shared: shared.clone(), answer, bytes_max }, to_leader)
+        let route = LeaderRoute { routing: shared.routing.clone(), answer, bytes_max };
+        from_fn_with_state((route, shared.measures.clone()), measured_to_leader)
     };
     let leader = way(AnswerTime::AtOnce, shared.limits.body_bytes_max);
     let waiting = way(AnswerTime::WhileClientWaits, shared.limits.body_bytes_max);
@@ -100,7 +104,7 @@ fn api_routes(shared: &HttpConnections) -> Router<HttpConnections> {
         .route("/events", get(events::events).route_layer(waiting))
         .route("/audit", get(audit::audit))
         // axum has no routing for the methods LOCK and UNLOCK, and `route_layer` would skip them. So this uses `any` and `layer`.
-        .route(terraform::ROUTE, any(terraform::terraform).layer(leader.clone()))
+        .route(TERRAFORM_ROUTE, any(terraform::terraform).layer(leader.clone()))
 }
 
 async fn without_parameters(State(shared): State<HttpConnections>, request: Request, next: Next) -> Response {

@@ -2,8 +2,8 @@
 
 use super::answer::{Answer, ok};
 use super::context::HandlerContext;
-use super::locks::page;
-use super::query::{decode, number, parameters};
+use crate::http_format::query::page;
+use crate::http_format::query::{decode, number, parameters};
 use crate::service::CallSource;
 use axum::extract::{RawQuery, Request};
 use http::Uri;

@@ -4,7 +4,7 @@
 
 use super::connections::HttpConnections;
 use crate::metrics::ProtocolMeasures;
-use crate::streams::ClientStream;
+use crate::net::streams::ClientStream;
 use futures::task::AtomicWaker;
 use kunci_process::{Sleep, sleep};
 use std::io::{self, IoSlice};

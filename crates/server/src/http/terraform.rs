@@ -5,14 +5,16 @@
 
 use super::acquire::serve;
 use super::answer::{Answer, answer, ok};
-use super::context::{HandlerContext, PeerClosed};
+use super::context::HandlerContext;
 use super::input::{Resource, undeclared};
-use super::query::parameters;
+use crate::http_format::query::parameters;
+use crate::http_format::request::PeerClosed;
+use crate::http_format::terraform::TerraformCall;
 use crate::service::{CallSource, Change, Refused, Stamped};
 use axum::extract::Request;
 use axum::response::IntoResponse as _;
 use http::header::ALLOW;
-use http::{HeaderValue, Method, StatusCode};
+use http::{HeaderValue, StatusCode};
 use jiff::SignedDuration;
 use kunci_api::{
     BEST_EFFORT, BEST_EFFORT_FIX, Code, Forced, Invalid, Problem, ReleaseBody, TerraformLock,
@@ -20,37 +22,16 @@ use kunci_api::{
 };
 use kunci_types::{FencingToken, Reason, ResourceName, Ttl};
 
-/// The path, as the router knows it.
-pub(super) const ROUTE: &str = "/terraform/{resource}";
-
 /// Nothing renews the lease, so it is the longest that the default policy allows.
 const TTL_MS_DEFAULT: u64 = 3_600_000;
 
 /// What events and the audit log say about a forced unlock.
 const FORCE_REASON: &str = "terraform force-unlock";
 
-/// What a method asks for.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum TerraformCall {
-    Lock,
-    Unlock,
-}
-
 /// The query parameters of the lock's URL. An unlock accepts them too, so that one URL serves for both.
 struct LockParameters {
     ttl: Ttl,
     accepts_best_effort: bool,
-}
-
-impl TerraformCall {
-    /// The call for a method: Terraform's default methods, or common ones for proxies that forward no others.
-    pub(super) fn of(method: &Method) -> Option<Self> {
-        match method.as_str() {
-            "LOCK" | "POST" => Some(Self::Lock),
-            "UNLOCK" | "DELETE" => Some(Self::Unlock),
-            _ => None,
-        }
-    }
 }
 
 /// Serves every method of the path.

@@ -5,7 +5,7 @@
 
 use super::calls::{Call, CallEnd, CallProgress, WaitEnds, alone, until_end};
 use super::order::AnswerSlot;
-use super::route::refused;
+use crate::routing::redirect::refused;
 use crate::service::{CallSource, Change, Refused, Service};
 use kunci_api::Renewed;
 use kunci_api::native::Outcome;

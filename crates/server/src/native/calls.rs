@@ -2,7 +2,7 @@
 
 use super::connections::NativeConnections;
 use super::order::AnswerSlot;
-use super::route::refused;
+use crate::routing::redirect::refused;
 use crate::service::{CallSource, Changed, GrantedLease, Refused, Service, Stamped};
 use futures::future::BoxFuture;
 use kunci_api::native::{Hello, LineFault, Outcome, Request, VERSION_WITH_SESSIONS, Welcome};
@@ -89,14 +89,6 @@ pub(super) fn own_name() -> std::io::Result<Owner> {
     // 48 bits print as at most 15 digits, and make a collision between open connections very unlikely.
     let number = kunci_process::random_u64()? >> 16;
     Ok(Owner::from_log(&format!("conn-{number}")))
-}
-
-/// The client of a connection.
-pub(super) struct Peer {
-    /// The owner for requests that name none.
-    pub(super) name: Owner,
-    /// Its address, and the credentials that it presented last.
-    pub(super) source: CallSource,
 }
 
 /// The answers of a node without a cluster.

@@ -2,9 +2,8 @@
 
 mod requests;
 
-use super::accept::last_word;
 use super::batch::RequestBatch;
-use super::calls::{Call, CallEnd, CallProgress, Peer, WaitEnds, own_name};
+use super::calls::{Call, CallEnd, CallProgress, WaitEnds, own_name};
 use super::connections::{NativeConnections, at};
 use super::ends::Ends;
 use super::lines::{LineBuffer, READ_BYTES};
@@ -13,12 +12,11 @@ use super::members::MemberWatch;
 use super::order::{AnswerOrder, AnswerSlot, DueAnswer, Echo};
 use super::output::NativeOutput;
 use super::proof::ProofWatch;
-use super::route::{cell_fields, changed};
+use crate::net::streams::{ClientStream, close};
+use crate::routing::redirect::{Peer, cell_fields, changed};
 use crate::service::{CallSource, Refused};
-use crate::streams::ClientStream;
-use futures::FutureExt as _;
-use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
+use futures::{FutureExt as _, StreamExt as _};
 use kunci_api::native::{Answer, ClientLine, Outcome, ServerLine, SessionAnswer, SessionOp, Subject, Tag};
 use kunci_api::{Code, Problem, SessionBody};
 use kunci_process::sleep_until;
@@ -39,10 +37,6 @@ const NOT_SOON: Duration = Duration::from_secs(60 * 60);
 
 /// Serves a connection to its end.
 pub(super) async fn serve(stream: impl ClientStream, shared: &NativeConnections) {
-    if let Err(error) = stream.prepare() {
-        tracing::debug!(%error, "a connection was gone before it was served");
-        return;
-    }
     let name = match own_name() {
         Ok(name) => name,
         Err(error) => {
@@ -59,7 +53,7 @@ pub(super) async fn serve(stream: impl ClientStream, shared: &NativeConnections)
     drop(connection);
     match (ended, reading) {
         (Ok(()), Reading::ToTheEnd) => {}
-        (Ok(()), Reading::On | Reading::Stopped) => last_word(stream).await,
+        (Ok(()), Reading::On | Reading::Stopped) => close(&stream).await,
         (Err(error), _) => tracing::debug!(%error, "a native connection broke"),
     }
 }

@@ -2,7 +2,7 @@
 //!
 //! A line's length is checked before the line is buffered, and an idle connection keeps no buffer.
 
-use crate::streams::ClientStream;
+use crate::net::streams::ClientStream;
 use kunci_api::native::{BadLine, ClientLine, LINE_BYTES_MAX, LineFault};
 use std::io;
 

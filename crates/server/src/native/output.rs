@@ -1,8 +1,8 @@
 //! Buffers a connection's responses without blocking, and marks a grant as delivered once its line is in the socket.
 
 use super::connections::at;
+use crate::net::streams::ClientStream;
 use crate::service::GrantedLease;
-use crate::streams::ClientStream;
 use kunci_api::native::{Answer, Outcome, ServerLine, Subject, Tag};
 use kunci_replica::UndeliveredGrant;
 use std::collections::VecDeque;

@@ -41,7 +41,7 @@ pub(super) struct Logs {
     /// Which lines are written.
     pub(super) levels: Levels,
     #[cfg(feature = "otlp")]
-    exporting: Option<crate::otlp::Exporting>,
+    exporting: Option<crate::trace::otlp::Exporting>,
 }
 
 /// Why spans can't be sent.
@@ -112,7 +112,7 @@ fn filter(levels: &str) -> EnvFilter {
 
 #[cfg(feature = "otlp")]
 fn collected(collector: &str, node: &str, logs: Logs) -> Result<(Vec<AnyLayer>, Logs), LogError> {
-    let (layer, exporting) = crate::otlp::layer(collector, node).map_err(LogError::Unusable)?;
+    let (layer, exporting) = crate::trace::otlp::layer(collector, node).map_err(LogError::Unusable)?;
     // Export only the spans of traced requests, whatever the log level is.
     let requests = Targets::new().with_target("kunci::request", LevelFilter::DEBUG);
     Ok((vec![layer.with_filter(requests).boxed()], Logs { exporting: Some(exporting), ..logs }))

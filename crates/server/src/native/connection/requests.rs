@@ -7,9 +7,9 @@ use crate::native::calls::{
 use crate::native::lines::ReceivedLine;
 use crate::native::order::{AnswerSlot, Echo};
 use crate::native::proof::ProofWatch;
-use crate::native::route::{RequestRoute, route_of};
+use crate::net::streams::ClientStream;
+use crate::routing::redirect::{RequestRoute, route_of};
 use crate::service::{Change, Refused, Service};
-use crate::streams::ClientStream;
 use crate::trace::Trace;
 use kunci_api::native::{Acquire, BadLine, ClientLine, Hello, Line, Request, SessionOp, Tag, WaitFor};
 use kunci_api::{

@@ -1,0 +1,79 @@
+//! The accept loop of every protocol: it serves connections up to a limit, and refuses the others.
+
+use super::streams::{ClientStream, refuse};
+use crate::metrics::ProtocolMeasures;
+use futures::FutureExt as _;
+use futures::future::select;
+use kunci_process::{SharedSlots, timeout};
+use kunci_types::ClientAddress;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::{Semaphore, mpsc};
+use tokio_util::sync::CancellationToken;
+use tokio_util::task::TaskTracker;
+
+/// How many connections over the limit get an error response at a time. Further ones are just closed.
+const REFUSALS_AT_A_TIME: usize = 64;
+
+pub(crate) struct AcceptLoop<'a> {
+    /// The protocol's name in messages. In lower case, it begins the name of the setting for the limit.
+    pub(crate) name: &'static str,
+    /// One slot for each open connection.
+    pub(crate) connections: &'a Arc<SharedSlots>,
+    pub(crate) measures: &'a ProtocolMeasures,
+    /// How long a stop waits for open connections.
+    pub(crate) drain_within: Duration,
+}
+
+impl AcceptLoop<'_> {
+    /// Accepts connections until their source ends, then waits for those that are open.
+    ///
+    /// The future from `serve` must end soon after its token is cancelled. `too_many` encodes the error for a connection over the
+    /// limit.
+    pub(crate) async fn run<S: ClientStream, F: Future + Send + 'static>(
+        self,
+        mut streams: mpsc::Receiver<S>,
+        serve: impl Fn(S, CancellationToken) -> F,
+        too_many: impl Fn(&str) -> Vec<u8>,
+    ) {
+        let (tasks, cut, name) = (TaskTracker::new(), CancellationToken::new(), self.name);
+        let refusals = Arc::new(Semaphore::new(REFUSALS_AT_A_TIME));
+        while let Some(stream) = streams.recv().await {
+            match self.connections.take(stream.peer_address().map(ClientAddress::from)) {
+                Ok(slot) => {
+                    if let Err(error) = stream.prepare() {
+                        tracing::debug!(%error, "a connection was gone before it was served");
+                        continue;
+                    }
+                    self.measures.opened.count();
+                    kunci_process::spawn(tasks.track_future(serve(stream, cut.clone()).map(|_| drop(slot))));
+                }
+                Err(no_slot) => {
+                    self.measures.too_many.count();
+                    let Ok(permit) = Arc::clone(&refusals).try_acquire_owned() else { continue };
+                    let why = no_slot.detail(format_args!("{name} connections"));
+                    let setting = format!("{}_connections_max", name.to_lowercase());
+                    let error = too_many(&format!("{why}; close some, or raise {setting}"));
+                    kunci_process::spawn(tasks.track_future(async move {
+                        let _permit = permit;
+                        refuse(&error, &stream).await;
+                    }));
+                }
+            }
+        }
+        tasks.close();
+        if timeout(self.drain_within, tasks.wait()).await.is_err() {
+            tracing::info!(open = tasks.len(), "the stop doesn't wait longer for open {name} connections");
+            cut.cancel();
+            tasks.wait().await;
+        }
+    }
+}
+
+/// Runs a connection until it ends or `cut` is cancelled. Unlike `run_until_cancelled`, this stores its future only once.
+pub(crate) fn until_cut(
+    served: impl Future<Output = ()> + Send,
+    cut: CancellationToken,
+) -> impl Future<Output = ()> + Send {
+    select(Box::pin(served), Box::pin(cut.cancelled_owned())).map(drop)
+}

@@ -1,0 +1,150 @@
+//! Sends a client's call to the cells that it is about. A call that another node has forwarded stays in this cell.
+
+use super::call::{CELL, CELLS, CellCall, cells_in};
+use super::plan::CellPlan;
+use super::{events, merge, reports};
+use crate::http_format::headers::CLUSTER;
+use crate::http_format::query::parameter;
+use crate::routing::Routing;
+use crate::routing::context::RoutingContext;
+use crate::routing::forward::is_acquire;
+use crate::routing::incoming::{FromCell, PassedOn};
+use crate::service::{Service, wrong_cell};
+use axum::extract::{MatchedPath, Request, State};
+use axum::middleware::Next;
+use axum::response::{IntoResponse as _, Response};
+use futures::future::join_all;
+use http::{HeaderValue, Method};
+use kunci_api::{Code, Problem};
+use kunci_core::cell::{CellNumber, Federation};
+use kunci_types::{Quoted, SessionFault};
+use std::sync::Arc;
+
+/// How many cells a call about one resource tries. Each has a newer owner than the one before.
+const HOPS_MAX: usize = 4;
+
+/// Middleware for all public routes. Outside a federation it does nothing.
+pub(crate) async fn across_cells(State(routing): State<Routing>, request: Request, next: Next) -> Response {
+    if let Some(view) = routing.service.get().and_then(Service::federation)
+        && let Some(route) = request.extensions().get::<MatchedPath>().cloned()
+        && !request.uri().path().starts_with(reports::PATHS)
+        && let Some(context) = RoutingContext::of(&routing)
+    {
+        return Box::pin(in_federation(context, view, route, request, next)).await;
+    }
+    next.run(request).await
+}
+
+async fn in_federation(
+    context: RoutingContext,
+    view: Arc<Federation>,
+    route: MatchedPath,
+    request: Request,
+    next: Next,
+) -> Response {
+    let (parts, body) = request.into_parts();
+    let is_large = matches!(route.as_str(), "/leases/renew" | "/cells/join");
+    let bytes_max =
+        if is_large { context.limits.renew_many_bytes_max } else { context.limits.body_bytes_max };
+    let body = match context.read(&parts, body, bytes_max).await {
+        Ok(body) => body,
+        Err(refusal) => return refusal.into_response(),
+    };
+    let call =
+        CellCall { plan: CellPlan::of(route.as_str(), &parts, &body), context, view, parts, body, next };
+    let CellCall { view, parts, .. } = &call;
+    if parts.extensions.get::<PassedOn>().is_some() || parts.extensions.get::<FromCell>().is_some() {
+        return call.at(view.me).await;
+    }
+    let named = parts.headers.get(CELL).map(|name| String::from_utf8_lossy(name.as_bytes()).into_owned());
+    let mut response = match named
+        .or_else(|| parameter(parts.uri.query(), "cell").filter(|_| route.as_str() == "/events"))
+    {
+        Some(name) => match view.named(&name) {
+            Some(cell) => call.at(cell).await,
+            None => call.refuse(Problem::new(
+                Code::UnknownNode,
+                format!("no cell has the name {}: `kunci cells` lists them", Quoted(&name)),
+            )),
+        },
+        None => by_plan(&call).await,
+    };
+    let headers = response.headers_mut();
+    headers.remove(CELLS);
+    if let Ok(own) = HeaderValue::try_from(view.name_of(view.me)) {
+        headers.entry(CELL).or_insert(own);
+    }
+    // A client that knows one cell's id may reach any cell, and must not take that for another cluster.
+    headers.extend(parts.headers.get(CLUSTER).map(|named| (CLUSTER, named.clone())));
+    response
+}
+
+async fn by_plan(call: &CellCall) -> Response {
+    match &call.plan {
+        CellPlan::Here => call.at(call.view.me).await,
+        CellPlan::Root => call.at(CellNumber::ROOT).await,
+        CellPlan::Owner(name) => at_owner(call, call.view.placements.of_name(name).cell).await,
+        CellPlan::Settings => change_settings(call).await,
+        CellPlan::Session => find_session(call).await,
+        CellPlan::Renewals => merge::renewals(call).await,
+        CellPlan::Events(prefix) => events::stream(call, prefix).await,
+        CellPlan::Page(..) | CellPlan::Moves(_) | CellPlan::Guards => merge::of_all(call).await,
+        CellPlan::Cells => merge::cells(call).await,
+    }
+}
+
+async fn at_owner(call: &CellCall, mut cell: CellNumber) -> Response {
+    for _ in 1..HOPS_MAX {
+        let response = call.at(cell).await;
+        match response.extensions().get() {
+            // It may name itself: it has just taken the resource over, or the request's other resources are elsewhere.
+            Some(Code::OtherCluster) => cell = cells_in(&response).only().unwrap_or(cell),
+            Some(Code::NotHolder) if is_acquire(&call.parts) => {
+                return without_session(call, cell, response).await;
+            }
+            _ => return response,
+        }
+    }
+    call.at(cell).await
+}
+
+/// A session that the owner doesn't know may be in another cell, so its holder must not take it for lost.
+async fn without_session(call: &CellCall, cell: CellNumber, response: Response) -> Response {
+    let answer = call.read(cell, response).await;
+    if answer.json["reason"] != SessionFault::Unknown.as_str() {
+        return answer.into_response();
+    }
+    let name = call.view.name_of(cell);
+    let detail = format!(
+        "the resource is in cell {name}, which doesn't have this session: begin one with the header `Kunci-Cell: {name}`"
+    );
+    call.refuse(Problem { acquired: Some(false), ..wrong_cell(detail) })
+}
+
+async fn change_settings(call: &CellCall) -> Response {
+    let response = call.at(CellNumber::ROOT).await;
+    // Only the removal of a caller has a parameter. It asks to end the caller's leases, which may be in any cell.
+    if response.status().is_success()
+        && call.parts.method == Method::DELETE
+        && call.parts.uri.query().is_some()
+    {
+        let others = call.view.all().without(CellNumber::ROOT.into());
+        let answers = join_all(others.iter().map(|cell| call.at(cell))).await;
+        return answers.into_iter().find(|answer| answer.status().is_server_error()).unwrap_or(response);
+    }
+    response
+}
+
+/// A session's id doesn't say where it is, so the other cells are asked if this one doesn't know it.
+async fn find_session(call: &CellCall) -> Response {
+    let ask = async |cell| call.read(cell, call.at(cell).await).await;
+    let own = ask(call.view.me).await;
+    let unknown = SessionFault::Unknown.as_str();
+    if own.json["reason"] != unknown {
+        return own.into_response();
+    }
+    let others = join_all(call.view.others().iter().map(ask)).await.into_iter();
+    let found =
+        others.filter(|answer| answer.json["reason"] != unknown).min_by_key(|answer| answer.parts.status);
+    found.unwrap_or(own).into_response()
+}

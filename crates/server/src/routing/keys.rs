@@ -1,0 +1,156 @@
+//! Forwards requests about keys (the locks of Redis, etcd and ZooKeeper clients) to the leader, and serves them there. They use
+//! the link, the connection between members that also carries forwarded HTTP calls.
+//!
+//! The paths exist only on links between members, so no client can reach them.
+
+mod batch;
+mod clocks;
+mod single;
+mod subscribers;
+
+pub(super) use batch::KeyBatches;
+pub(super) use clocks::MemberClocks;
+
+use super::tries::{ForwardOutcome, LeaderCall, deposed, unreached, until_answered};
+use crate::credentials::ProofSettings;
+use crate::routing::Routing;
+use crate::service::{CallSource, KeyIntent, Service};
+use axum::Router;
+use axum::routing::post;
+use kunci_api::{Code, Problem};
+use kunci_compat::{KeyAnswer, ProtocolResult};
+use kunci_core::key::KeyRequest;
+use kunci_process::{timeout, timeout_at};
+use kunci_replica::Lead;
+use kunci_types::NodeId;
+use single::Forwarded;
+use std::time::Duration;
+use tokio::sync::watch;
+use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
+
+/// How long a request waits for a leader. Clients of Redis and etcd try no other node after an error, so this is longer than for
+/// HTTP. It is shorter than 2 s, the shortest timeout among those clients.
+const LEADER_WITHIN: Duration = Duration::from_millis(1_500);
+
+/// Routes requests about keys to the leader. Clones share their state.
+#[derive(Clone)]
+pub(crate) struct KeyRoute(pub(super) Routing);
+
+impl KeyRoute {
+    /// Lets the leader carry out a request.
+    pub(crate) async fn ask(&self, request: &KeyRequest, from: &CallSource) -> ProtocolResult<KeyAnswer> {
+        let service = self.service()?;
+        until_answered(KeyCall { routing: &self.0, service, request, from }, service.lead_changes()).await
+    }
+
+    /// This node's service, once it belongs to a cluster.
+    pub(crate) fn service(&self) -> ProtocolResult<&Service> {
+        self.0.service.get().ok_or_else(|| Box::new(self.0.refuse_without_cluster().into_refused().problem))
+    }
+
+    /// Waits until this node belongs to a cluster.
+    pub(crate) async fn entered(&self) -> &Service {
+        self.0.service.wait().await
+    }
+
+    /// How the node authenticates its clients.
+    pub(crate) fn proof(&self) -> &ProofSettings {
+        &self.0.limits.proof
+    }
+
+    /// Cancelled when the node stops.
+    pub(crate) fn stopping(&self) -> &CancellationToken {
+        &self.0.stop
+    }
+
+    /// Waits until this node has known no leader for as long as a request would wait for one.
+    pub(crate) async fn leaderless(&self) {
+        let Ok(service) = timeout(LEADER_WITHIN, self.entered()).await else { return };
+        let mut changes = service.lead_changes();
+        loop {
+            let lead = changes.borrow_and_update().clone();
+            let changed = match lead {
+                Lead::Nobody { since, .. } => timeout_at(since + LEADER_WITHIN, changes.changed()).await.ok(),
+                Lead::Here | Lead::At { .. } => Some(changes.changed().await),
+            };
+            if !matches!(changed, Some(Ok(()))) {
+                return;
+            }
+        }
+    }
+}
+
+/// One request that is being sent to the leader.
+struct KeyCall<'a> {
+    routing: &'a Routing,
+    service: &'a Service,
+    request: &'a KeyRequest,
+    from: &'a CallSource,
+}
+
+impl LeaderCall for KeyCall<'_> {
+    type Answer = ProtocolResult<KeyAnswer>;
+
+    const LEADERLESS_MAX: Duration = LEADER_WITHIN;
+    const TRIES_WITHIN: Duration = LEADER_WITHIN;
+
+    async fn here(&mut self) -> ForwardOutcome<Self::Answer> {
+        let answered = self.service.ask_keys(self.request.clone(), self.from).await;
+        tried(answered.map(|stamped| stamped.body).map_err(|refused| Box::new(refused.problem)))
+    }
+
+    async fn there(
+        &mut self,
+        node_id: NodeId,
+        changes: &mut watch::Receiver<Lead>,
+        end: Instant,
+    ) -> ForwardOutcome<Self::Answer> {
+        self.routing.count_passed_on();
+        let is_read = KeyIntent::only_reads(self.request);
+        let asked = batch::forward(self.routing, node_id, self.request, self.from, end);
+        let forwarded = tokio::select! {
+            biased;
+            forwarded = asked => forwarded,
+            // The link to an unresponsive leader may still be open. A read is retried as soon as that node no longer leads.
+            () = deposed(changes, node_id), if is_read => Forwarded::Lost,
+        };
+        let problem = match forwarded {
+            Forwarded::Answered(answer) => return tried(answer),
+            Forwarded::NotSent => unreached(),
+            Forwarded::Lost if is_read => unreached(),
+            Forwarded::Lost => Problem::new(
+                Code::OutcomeUnknown,
+                "the way to the leader broke before the answer came: read the key to find out what happened",
+            ),
+        };
+        tried(Err(Box::new(self.service.refuse(problem).problem)))
+    }
+
+    fn refuse(&mut self, problem: Problem) -> Self::Answer {
+        self.service.record_undecided_keys(self.request, self.from, problem.code);
+        Err(Box::new(self.service.refuse(problem).problem))
+    }
+
+    fn give_up(&self) {
+        self.service.record_undecided_keys(self.request, self.from, Code::NoLeader);
+    }
+}
+
+/// Decides whether a request may be retried. Only the error `no_leader` says that nothing was proposed, so that this is safe.
+fn tried(answer: ProtocolResult<KeyAnswer>) -> ForwardOutcome<ProtocolResult<KeyAnswer>> {
+    match &answer {
+        Err(problem) if problem.code == Code::NoLeader => ForwardOutcome::InVain(answer),
+        Ok(_) | Err(_) => ForwardOutcome::Over(answer),
+    }
+}
+
+/// The paths to which other members forward requests. They are served whichever protocols this node has enabled.
+pub(super) fn link_routes(routing: Routing) -> Router {
+    Router::new()
+        .route(single::PATH, post(single::answer))
+        .route(batch::PATH, post(batch::answer))
+        .route(subscribers::PATH, post(subscribers::hear))
+        .route(clocks::PATH, post(clocks::answer))
+        .with_state(routing)
+}
