@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 const FILES: [&str; 25] = [
     "replica/src/state_machine/access_in_force.rs",
     "replica/src/requests/batcher.rs",
-    "replica/src/requests/call.rs",
+    "replica/src/replica/call.rs",
     "replica/src/leadership/clock.rs",
     "replica/src/state_machine/events.rs",
     "replica/src/requests/fair_queue.rs",
@@ -28,7 +28,7 @@ const FILES: [&str; 25] = [
     "replica/src/state_machine/own_entries.rs",
     "replica/src/state_machine/pending_calls.rs",
     "replica/src/requests/proposal.rs",
-    "replica/src/requests/submit.rs",
+    "replica/src/replica/submit.rs",
     "replica/src/requests/read.rs",
     "replica/src/state_machine.rs",
     "replica/src/state_machine/frozen_states.rs",
@@ -39,11 +39,11 @@ const FILES: [&str; 25] = [
 ];
 
 /// The directories that those files import from.
-const DIRECTORIES: [&str; 4] = ["leadership", "requests", "state_machine", "storage"];
+const DIRECTORIES: [&str; 5] = ["leadership", "replica", "requests", "state_machine", "storage"];
 
 /// Of this file only [`REPLICA_METHODS`] are taken: the others need a disk and peers.
 const REPLICA: &str = "replica/src/replica.rs";
-const REPLICA_METHODS: [&str; 4] = ["read", "watch", "tell_end", "waiting_calls"];
+const REPLICA_METHODS: [&str; 3] = ["watch", "tell_end", "waiting_calls"];
 
 fn main() -> io::Result<()> {
     let out = PathBuf::from(std::env::var_os("OUT_DIR").ok_or_else(|| io::Error::other("no OUT_DIR"))?);
@@ -64,7 +64,7 @@ fn main() -> io::Result<()> {
 fn includable(text: &str) -> String {
     let lines = text.lines().take_while(|line| *line != "#[cfg(test)]");
     let changed = lines.map(|line| match line.trim_start_matches("pub(crate) ").strip_prefix("mod ") {
-        Some("clock_check;" | "log_length;") => "\n".to_owned(),
+        Some("clock_check;") => "\n".to_owned(),
         Some(child) if child.ends_with(';') => format!("use crate::{child}\n"),
         _ if line.starts_with("//!") => "\n".to_owned(),
         _ => format!(

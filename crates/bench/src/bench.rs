@@ -1,8 +1,9 @@
 //! Runs one benchmark, from connecting to the cluster to the report.
 
 use crate::caller::{BenchContext, Caller, Failed, hex};
+use crate::error::BenchError;
 use crate::phases::{FinishedRun, OnProgress, Phases};
-use crate::plan::{InvalidPlan, Pace, Plan, Workload};
+use crate::plan::{Pace, Plan, Workload};
 use crate::progress::Progress;
 use crate::report::{EndedBy, Report};
 use crate::worker::{AcquireRelease, HandOff, Hot, Mix, Reads, Worker};
@@ -33,24 +34,6 @@ pub struct BenchedCluster {
     pub endpoints: Endpoints,
     /// The builder of its clients.
     pub builder: ClientBuilder,
-}
-
-/// Why a bench has no report.
-#[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
-pub enum BenchError {
-    /// The plan can't work.
-    #[error(transparent)]
-    Plan(#[from] InvalidPlan),
-    /// No server answers.
-    #[error("connect: {0}")]
-    Connect(String),
-    /// The workload can't get the locks that it needs.
-    #[error("prepare: {0}")]
-    Prepare(String),
-    /// The system gives no random bits, or the benchmark has an internal error.
-    #[error("begin: {0}")]
-    Begin(String),
 }
 
 impl Bench {

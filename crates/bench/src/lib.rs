@@ -10,6 +10,7 @@
 
 mod bench;
 mod caller;
+mod error;
 mod phases;
 mod plan;
 mod progress;
@@ -19,7 +20,8 @@ mod schedule;
 mod timeline;
 mod worker;
 
-pub use bench::{Bench, BenchError, BenchedCluster};
+pub use bench::{Bench, BenchedCluster};
+pub use error::BenchError;
 pub use plan::{InvalidPlan, Pace, Plan, Workload};
 pub use progress::{Phase, Progress};
 pub use report::{EndedBy, KindReport, Latency, Report};

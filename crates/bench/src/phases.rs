@@ -1,7 +1,7 @@
 //! Takes all workers of a run through its phases, and reports the progress once a second.
 
-use crate::bench::BenchError;
 use crate::caller::BenchContext;
+use crate::error::BenchError;
 use crate::plan::Plan;
 use crate::progress::{Phase, Progress};
 use crate::recorder::Recorder;

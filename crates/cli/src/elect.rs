@@ -13,12 +13,12 @@ mod standing;
 
 pub(crate) use args::ElectArgs;
 
+use crate::cluster_target::Target;
 use crate::environment::Environment;
 use crate::exit::{Exit, Failure};
 use crate::grace::GraceSettings;
 use crate::names;
 use crate::output::{Output, quoted};
-use crate::target::Target;
 use campaign::Campaign;
 use hooks::Hooks;
 use interrupts::Interrupts;

@@ -2,8 +2,8 @@
 //!
 //! The command inherits no variable that names another cluster, and gets an access token only if the user asks for that.
 
-use crate::flags::{TOKEN, TOKEN_FILE};
-use crate::target::Target;
+use crate::cluster_target::Target;
+use crate::cluster_target::{TOKEN, TOKEN_FILE};
 use kunci_api::lease_id_text;
 use kunci_client::HeldLock;
 use std::process::Command;

@@ -1,6 +1,7 @@
 //! Defines the exit codes, and the failures that lead to them.
 
-use crate::refusal;
+pub(crate) mod refusal;
+
 use kunci_api::{Applied, Code, Problem};
 use kunci_client::{Certainty, Error, ErrorKind, unstable};
 use serde::Serialize;

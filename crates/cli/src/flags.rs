@@ -1,6 +1,5 @@
 //! The flags that several commands share. Nothing here imports a command.
 
-mod best_effort;
 mod dashed;
 mod endpoints;
 mod lock;
@@ -8,9 +7,7 @@ mod proof;
 mod replication;
 mod retry;
 mod scope;
-mod security;
 
-pub(crate) use best_effort::{BEST_EFFORT_VARIABLE, BestEffortArgs};
 pub(crate) use dashed::with_plain_lease_ids;
 pub(crate) use endpoints::{AskArgs, EndpointsArgs};
 pub(crate) use lock::{LeaseArgs, LockArgs, ModeArgs, WaitArguments, Waiting};
@@ -18,4 +15,3 @@ pub(crate) use proof::{LeaseIdArgs, ProofArgs};
 pub(crate) use replication::replication;
 pub(crate) use retry::RetryArgs;
 pub(crate) use scope::ClosureScopeArgs;
-pub(crate) use security::{SecurityArgs, TOKEN, TOKEN_FILE, VARIABLES};

@@ -2,6 +2,7 @@
 //!
 //! The lock rules are in the server. Whatever a command prints for people is also in its `--json` output.
 
+mod cluster_target;
 mod command_line;
 mod commands;
 mod core_dump;
@@ -24,12 +25,10 @@ mod output;
 mod overview;
 mod parent;
 mod proc;
-mod refusal;
 mod scrape;
 mod server;
 mod serving;
 mod signals;
-mod target;
 mod test_server;
 mod tree;
 mod trouble;

@@ -1,8 +1,9 @@
 //! Finds misspelt `KUNCI_` variables in the environment. It reads only their names.
 
+use crate::cluster_target::ENDPOINTS;
+use crate::cluster_target::VARIABLES;
 use crate::environment::OF_A_LOCK;
-use crate::flags::{BEST_EFFORT_VARIABLE, VARIABLES};
-use crate::target::ENDPOINTS;
+use crate::exit::refusal::BEST_EFFORT_VARIABLE;
 use kunci_client::unstable::guard;
 use kunci_server::config::{FILE_VARIABLE, Setting, nearest};
 

@@ -3,10 +3,10 @@
 use crate::duration::{as_ms, human};
 use crate::environment::epoch_around;
 use crate::exit::Failure;
+use crate::exit::refusal::with_fix;
 use crate::flags::WaitArguments;
 use crate::kinds;
 use crate::output::{Output, quoted};
-use crate::refusal::with_fix;
 use crate::trouble::explain_delay;
 use kunci_api::{Code, ListedBody};
 use kunci_client::unstable::Calls;

@@ -1,6 +1,6 @@
 //! Identifies the running process and its ancestors through `/proc`. A simulated process has neither an id nor ancestors.
 
-use crate::current;
+use crate::process::current;
 use std::io;
 use std::iter::successors;
 

@@ -2,11 +2,11 @@
 //!
 //! It is the machine's clock or that of a simulated process, and it never goes back.
 
-pub(crate) mod system;
+mod system;
 
-use crate::current;
 use crate::moment::Moment;
 use crate::process::Process;
+use crate::process::current;
 use crate::time::Sleep;
 use system::SystemAlarm;
 

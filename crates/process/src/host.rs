@@ -1,9 +1,10 @@
 //! The machine that a simulated process runs on: its files, its network and its randomness.
 
-use crate::files::Files;
-use crate::network::{Network, SimulatedNetwork};
-use crate::process::Process;
-use crate::random::Randomness;
+pub(crate) mod files;
+pub(crate) mod network;
+
+use crate::host::files::Files;
+use crate::host::network::SimulatedNetwork;
 use std::fmt;
 use std::sync::Arc;
 
@@ -12,7 +13,7 @@ use std::sync::Arc;
 #[must_use = "nothing happens before `start`"]
 pub struct Host {
     pub(crate) files: Option<Arc<dyn Files>>,
-    pub(crate) network: Option<Network>,
+    pub(crate) network: Option<Arc<dyn SimulatedNetwork>>,
     pub(crate) randomness: Option<Arc<dyn Randomness>>,
 }
 
@@ -25,7 +26,7 @@ impl Host {
 
     /// Its processes listen and connect on `network`.
     pub fn with_network(mut self, network: impl SimulatedNetwork) -> Self {
-        self.network = Some(Network::simulated(network));
+        self.network = Some(Arc::new(network));
         self
     }
 
@@ -34,15 +35,16 @@ impl Host {
         self.randomness = Some(Arc::new(randomness));
         self
     }
-
-    /// Makes a running process without tasks. Its clocks start at the current time of the runtime.
-    pub fn start(self, name: impl Into<String>) -> Process {
-        Process::on(self, name.into())
-    }
 }
 
 impl fmt::Debug for Host {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Host").finish_non_exhaustive()
     }
+}
+
+/// The random source of a simulated host.
+pub trait Randomness: Send + Sync + 'static {
+    /// Fills all of `bytes`.
+    fn fill(&self, bytes: &mut [u8]);
 }

@@ -12,7 +12,6 @@ pub mod text_file;
 mod ancestors;
 mod boot;
 mod clock;
-mod current;
 mod host;
 mod inline;
 mod log_throttle;
@@ -21,23 +20,24 @@ mod network;
 mod process;
 mod random;
 mod slots;
-mod task;
+mod stream;
+mod system_clocks;
 mod time;
 
 pub use ancestors::ProcessIdentity;
 pub use boot::{Alarm, BootClock, boot_now};
 pub use host::Host;
+pub use host::Randomness;
+pub use host::network::{Arrivals, SimulatedNetwork};
 pub use inline::{poll_tasks_inline, wake_inline};
 pub use log_throttle::LogThrottle;
 pub use moment::Moment;
-pub use network::{
-    Arrivals, BoxedStream, ByteStream, Keepalive, LOOKUP_WITHIN, Listener, Network, Readiness,
-    SimulatedNetwork, SimulatedStream, Stream, listen, timeout_after_lookup,
-};
+pub use network::{LOOKUP_WITHIN, Listener, Network, listen, timeout_after_lookup};
+pub use process::task::{blocking, spawn, spawn_into};
 pub use process::{Killed, Process};
-pub use random::{Randomness, fill_random, random_u64};
+pub use random::{fill_random, random_u64};
 pub use slots::{NoSlot, SharedSlots, Slot};
-pub use task::{blocking, spawn, spawn_into};
+pub use stream::{BoxedStream, ByteStream, Keepalive, Readiness, SimulatedStream, Stream};
 pub use time::{
     Elapsed, Interval, Sleep, Timeout, interval, now, raw_now, since, since_1970, sleep, sleep_until,
     timeout, timeout_at, wall_now, wall_time,

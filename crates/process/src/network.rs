@@ -4,19 +4,18 @@ mod dial;
 mod host_names;
 mod listener;
 mod lookup;
-mod stream;
 
-use crate::current;
-use futures::future::BoxFuture;
+use crate::host::network::SimulatedNetwork;
+use crate::process::current;
+use crate::stream::Stream;
 use host_names::HostNames;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::{fmt, io};
 use tokio::net::lookup_host;
 
-pub use listener::{Arrivals, Listener};
+pub use listener::Listener;
 pub use lookup::{LOOKUP_WITHIN, timeout_after_lookup};
-pub use stream::{BoxedStream, ByteStream, Keepalive, Readiness, SimulatedStream, Stream};
 
 /// Listens at `address` on the network of the caller's process. Call it inside a runtime.
 ///
@@ -37,29 +36,11 @@ enum NetworkKind {
     Simulated(Arc<dyn SimulatedNetwork>),
 }
 
-/// One host's access to a network that a simulator or a test provides.
-pub trait SimulatedNetwork: Send + Sync + 'static {
-    /// Takes connections at `address` until the result is dropped.
-    ///
-    /// # Errors
-    /// An I/O error if the host can't listen at the address. The default implementation always returns
-    /// `AddrNotAvailable`.
-    fn listen(&self, address: SocketAddr) -> io::Result<Arrivals> {
-        Err(io::Error::new(io::ErrorKind::AddrNotAvailable, format!("this host can't listen at {address}")))
-    }
-
-    /// Connects to `address`, a `host:port`.
-    ///
-    /// # Errors
-    ///
-    /// An I/O error if the connection can't be made.
-    fn connect<'a>(&'a self, address: &'a str) -> BoxFuture<'a, io::Result<Stream>>;
-}
-
 impl Network {
     /// The network of the caller's process.
     pub fn current() -> Self {
-        current::look(|process| process.host().network.clone()).flatten().unwrap_or(Self::system())
+        let simulated = current::look(|process| process.host().network.clone()).flatten();
+        simulated.map_or(Self::system(), |network| Self(NetworkKind::Simulated(network)))
     }
 
     /// Real TCP, even in a simulated process. A simulated network that wraps real connections uses this.

@@ -3,11 +3,14 @@
 //! The simulator cuts off disk and network before it kills a process, so that destructors of its tasks have no
 //! effect outside.
 
+pub(crate) mod current;
+pub(crate) mod task;
+
 use crate::clock::{ClockKind, ClockState, Clocks};
-use crate::current::{self, Scope};
 use crate::host::Host;
 use crate::moment::Moment;
-use crate::{task, time};
+use crate::system_clocks::system_wall_now;
+use current::Scope;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::atomic::{AtomicU8, Ordering};
@@ -86,7 +89,7 @@ impl Process {
             made,
             life: AtomicU8::new(RUNS),
             tasks: Mutex::default(),
-            clocks: Mutex::new(Clocks::start(made, time::system_wall_now())),
+            clocks: Mutex::new(Clocks::start(made, system_wall_now())),
             all_ended: Notify::new(),
         };
         Self { inner: Arc::new(inner) }
@@ -353,5 +356,12 @@ struct AbortOnDrop<T>(JoinHandle<T>);
 impl<T> Drop for AbortOnDrop<T> {
     fn drop(&mut self) {
         self.0.abort();
+    }
+}
+
+impl Host {
+    /// Makes a running process without tasks. Its clocks start at the current time of the runtime.
+    pub fn start(self, name: impl Into<String>) -> Process {
+        Process::on(self, name.into())
     }
 }

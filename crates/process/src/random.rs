@@ -2,14 +2,8 @@
 //!
 //! Outside a simulation no generator state is kept, because a fork or a cloned machine would repeat its numbers.
 
-use crate::current;
+use crate::process::current;
 use std::io;
-
-/// The random source of a simulated host.
-pub trait Randomness: Send + Sync + 'static {
-    /// Fills all of `bytes`.
-    fn fill(&self, bytes: &mut [u8]);
-}
 
 /// Fills `bytes` with random bits. Outside a simulation they are fit for secrets.
 ///

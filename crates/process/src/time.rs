@@ -2,10 +2,10 @@
 //!
 //! The clocks of two processes are independent, so their instants must not be compared.
 
-use crate::boot::system;
 use crate::clock::ClockKind;
-use crate::current;
-use crate::process::Process;
+use crate::process::{Process, current};
+use crate::system_clocks;
+use crate::system_clocks::system_wall_now;
 use kunci_types::WallTime;
 use pin_project_lite::pin_project;
 use rustix::time::ClockId;
@@ -28,7 +28,7 @@ pub fn now() -> Instant {
 
 /// The time since a fixed instant, by the clock that no time daemon slews. It stands still during suspend.
 pub fn raw_now() -> Duration {
-    current::look(Process::raw_now).unwrap_or_else(|| system::read(ClockId::MonotonicRaw))
+    current::look(Process::raw_now).unwrap_or_else(|| system_clocks::read(ClockId::MonotonicRaw))
 }
 
 /// The process's wall clock. It may jump in both directions, so nothing about a lock is decided by it.
@@ -45,11 +45,6 @@ pub fn wall_time() -> Option<WallTime> {
 /// The wall clock as the time since 1970; zero before 1970.
 pub fn since_1970() -> Duration {
     wall_now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default()
-}
-
-#[expect(clippy::disallowed_methods, reason = "the one place that reads the system's wall clock")]
-pub(crate) fn system_wall_now() -> SystemTime {
-    SystemTime::now()
 }
 
 /// The time since `earlier`; zero when that is in the future. Outside a simulation this is `Instant::elapsed`.

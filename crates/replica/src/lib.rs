@@ -21,7 +21,6 @@ pub mod fuzzing {
     pub use kunci_transport::fuzz::sealed_handshake;
 }
 
-mod cells;
 mod config;
 #[cfg(kunci_inject)]
 pub mod injected;
@@ -29,16 +28,14 @@ mod lead;
 mod leadership;
 mod log_answer;
 mod members;
-mod open;
+mod mode;
 mod priority;
 mod quorum;
-mod readings;
 mod replica;
 mod replica_parts;
 mod replication;
 mod requests;
 mod state_machine;
-mod status;
 mod storage;
 mod tasks;
 mod test_replica;
@@ -51,17 +48,17 @@ pub use kunci_transport::{
 pub use kunci_types::NodeRole;
 pub use lead::{Lead, NoLead};
 pub use log_answer::{LogAnswer, Position, Refusal};
+pub use members::membership::PendingChange;
 pub use members::{Added, ChangeRefused, Removal, Removed};
+pub use priority::BLOCKS_A_DAY_MAX;
 pub use replica::Replica;
-pub use requests::call::{Decision, QueuedCall, UndeliveredGrant};
-pub use requests::submit::Submitted;
+pub use replica::call::{Decision, QueuedCall, UndeliveredGrant};
+pub use replica::status::{DISK_RESERVE_BYTES, DiskState, MemberStatus, NodeStatus, Readings};
+pub use replica::submit::Submitted;
 pub use state_machine::StateMachine;
 pub use state_machine::access_in_force::AccessInForce;
 pub use state_machine::events::{Compacted, Watch};
 pub use state_machine::holders::LeaseEndSender;
 pub use state_machine::observer::{ObservedContent, ObservedEntry, Observer};
-pub use status::{
-    BLOCKS_A_DAY_MAX, DISK_RESERVE_BYTES, DiskState, MemberStatus, NodeStatus, PendingChange, Readings,
-};
 pub use storage::{backup, data_directory, log_store, repair, snapshot_store};
 pub use test_replica::TestReplica;

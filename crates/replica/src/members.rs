@@ -1,7 +1,5 @@
 //! The answers to a change of the members, the leader or the feature level.
 
-pub(crate) mod feature_level;
-pub(crate) mod hand_over;
 pub(crate) mod member_health;
 pub(crate) mod member_report;
 pub(crate) mod membership;
@@ -166,3 +164,6 @@ pub enum ChangeRefused {
     #[error("no other voter can take over now")]
     NobodyReady,
 }
+
+/// The node that founds a quorum. Those that join get larger ids.
+pub(crate) const FOUNDER: NodeId = NodeId::new(1);

@@ -22,12 +22,11 @@ mod stream;
 
 use crate::config::PrioritySettings;
 use crate::log_answer::Refusal;
-use crate::members::hand_over::Preference;
 use crate::members::membership::Membership;
+use crate::mode::hand_over::Preference;
+use crate::mode::{Founded, ReplicationInputs, ReplicationStatus, WrittenEntry};
 use crate::raft_types::EntryBytes;
 use crate::replica_parts::ReplicaParts;
-use crate::replication::{Founded, ReplicationInputs, ReplicationStatus, WrittenEntry};
-use crate::status::BLOCKS_A_DAY_MAX;
 use crate::storage::log_store::LogStore;
 use block::Block;
 use history::NodeHistory;
@@ -347,3 +346,6 @@ impl Priority {
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
+
+/// A priority cluster that begins so many blocks of tokens a day has a fault, and would use them up within decades.
+pub const BLOCKS_A_DAY_MAX: usize = 100;

@@ -16,12 +16,12 @@ mod succession;
 mod timeouts;
 
 use crate::lead::Lead;
+use crate::members::FOUNDER;
 use crate::members::member_report::StateDigest;
 use crate::members::membership::Membership;
-use crate::open::FOUNDER;
+use crate::mode::{ReplicationInputs, ReplicationStatus};
 use crate::raft_types::{LogId, TypeConfig};
 use crate::replica_parts::ReplicaParts;
-use crate::replication::{ReplicationInputs, ReplicationStatus};
 use crate::state_machine::{MachineState, StateMachine};
 use abstention::Abstention;
 use kunci_types::{LogIndex, NodeId, NodeRole, RaftTerm};
@@ -36,7 +36,7 @@ use tokio::sync::{Mutex, watch};
 /// A snapshot as the library passes it around: what it covers, and a handle to its file.
 type Snapshot = openraft::alias::SnapshotOf<TypeConfig, crate::storage::snapshot_store::SnapshotFile>;
 
-pub(crate) use proposing::ProposedEntry;
+pub(crate) use proposing::AppendedEntry;
 
 pub(crate) type Raft = openraft::Raft<TypeConfig, StateMachine>;
 

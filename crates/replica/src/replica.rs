@@ -1,5 +1,15 @@
 //! One node's replica, as the rest of kunci uses it: propose, read, watch, leader, members, status.
 
+pub(crate) mod call;
+mod cells;
+mod feature_level;
+mod keys;
+mod open;
+mod readings;
+mod slow;
+pub(crate) mod status;
+pub(crate) mod submit;
+
 use crate::lead::Lead;
 use crate::leadership::term::LeaderPhase;
 use crate::log_answer::{LogAnswer, Refusal};

@@ -1,19 +1,22 @@
 //! The parts of a replica that both replication modes use.
 
+pub(crate) mod log_length;
+
 use crate::leadership::Leadership;
 use crate::leadership::clock_check::ClockCheck;
 use crate::members::member_health::MemberHealth;
 use crate::members::member_report::MemberReport;
-use crate::requests::slow::SlowRequests;
-use crate::state_machine::log_length::LogLength;
+use crate::replica_parts::log_length::LogLength;
 use crate::state_machine::{Machine, MachineState};
 use crate::storage::disk::DiskHealth;
 use crate::storage::snapshot_store::SnapshotStore;
 use crate::tasks::BackgroundTasks;
+use kunci_process::LogThrottle;
 use kunci_transport::{Dialer, LocalNode, Member, PeerConnection, Purpose, Roster};
 use kunci_types::NodeId;
 use std::io;
 use std::sync::Arc;
+use std::time::Duration;
 
 /// What the replication mode and the callers of one replica share.
 pub(crate) struct ReplicaParts {
@@ -55,5 +58,17 @@ impl ReplicaParts {
         let member = self.roster.member(node_id);
         let member = member.ok_or_else(|| io::Error::other(format!("node {node_id} is no member")))?;
         self.dialer.connect(node_id, &member.peer, purpose).await.map_err(io::Error::other)
+    }
+}
+
+/// Which requests are logged as slow.
+pub(crate) struct SlowRequests {
+    pub(crate) threshold: Duration,
+    pub(crate) throttle: LogThrottle,
+}
+
+impl SlowRequests {
+    pub(crate) fn new(threshold: Duration) -> Self {
+        Self { threshold, throttle: LogThrottle::default() }
     }
 }

@@ -1,23 +1,17 @@
 //! The interface between a replica and its replication mode. Each call is dispatched to the quorum or the priority
 //! implementation.
 
-use crate::config::{ReplicaConfig, ReplicationSettings};
+use crate::config::ReplicationSettings;
 use crate::leadership::term::InFlight;
 use crate::log_answer::Refusal;
 use crate::members::ChangeRefused;
-use crate::members::hand_over::HandsOver as _;
-use crate::members::member_report::MemberReport;
-use crate::members::membership::Membership;
+use crate::mode::hand_over::HandsOver as _;
+use crate::mode::{ReplicationInputs, ReplicationStatus};
 use crate::priority::Priority;
-use crate::quorum::{ProposedEntry, Quorum};
-use crate::raft_types::{EntryBytes, EntryReplies};
-use crate::replica_parts::ReplicaParts;
-use crate::state_machine::StateMachine;
-use crate::storage::log_store::LogStore;
+use crate::quorum::{AppendedEntry, Quorum};
+use crate::raft_types::EntryBytes;
 use futures::future::BoxFuture;
-use kunci_transport::IncomingConnections;
-use kunci_types::{LogIndex, NodeId, NodeRole, RaftTerm};
-use std::collections::BTreeMap;
+use kunci_types::{NodeId, RaftTerm};
 use std::sync::Arc;
 
 /// The running replication mode. Clones share the same state.
@@ -25,59 +19,6 @@ use std::sync::Arc;
 pub(crate) enum Replication {
     Quorum(Arc<Quorum>),
     Priority(Arc<Priority>),
-}
-
-/// What a replication mode needs to start.
-pub(crate) struct ReplicationInputs<'a> {
-    pub(crate) parts: Arc<ReplicaParts>,
-    pub(crate) config: &'a ReplicaConfig,
-    pub(crate) log: LogStore,
-    pub(crate) state_machine: StateMachine,
-    pub(crate) incoming: IncomingConnections,
-    pub(crate) founded: Founded,
-}
-
-/// Whether this start formed the cluster, or an earlier one.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Founded {
-    /// This start formed it.
-    Now,
-    Earlier,
-}
-
-/// What the replication mode knows at one moment, without asking another node.
-pub(crate) struct ReplicationStatus {
-    pub(crate) role: NodeRole,
-    pub(crate) term: RaftTerm,
-    pub(crate) membership: Membership,
-    /// The reports of the members that were heard from recently.
-    pub(crate) reports: BTreeMap<NodeId, MemberReport>,
-    pub(crate) ids_used: NodeId,
-    /// This field and the next may lag behind the state machine. They are `None` where only the state machine has the value.
-    pub(crate) last_index: Option<LogIndex>,
-    pub(crate) committed_index: Option<LogIndex>,
-    pub(crate) blocks_today: usize,
-}
-
-/// The result of appending an entry: it is in the log and awaits its commit, or its outcome is already known.
-pub(crate) enum AppendedEntry {
-    Proposed(ProposedEntry),
-    Decided(Result<WrittenEntry, Refusal>),
-}
-
-/// An entry that is committed, and applied on this node.
-pub(crate) struct WrittenEntry {
-    pub(crate) index: LogIndex,
-    pub(crate) replies: EntryReplies,
-}
-
-impl AppendedEntry {
-    pub(crate) async fn outcome(self) -> Result<WrittenEntry, Refusal> {
-        match self {
-            Self::Proposed(proposed) => proposed.outcome().await,
-            Self::Decided(outcome) => outcome,
-        }
-    }
 }
 
 impl Replication {

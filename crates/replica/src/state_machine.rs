@@ -4,7 +4,6 @@ pub(crate) mod access_in_force;
 pub(crate) mod events;
 mod frozen_states;
 pub(crate) mod holders;
-pub(crate) mod log_length;
 pub(crate) mod observer;
 pub(crate) mod own_entries;
 pub(crate) mod pending_calls;

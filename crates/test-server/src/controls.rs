@@ -4,7 +4,7 @@ mod bodies;
 
 use crate::answers::AnswerRules;
 use crate::locked;
-use crate::node::TestNode;
+use crate::node::{Controlled, TestNode};
 use crate::proxy::FaultProxy;
 use axum::body::Bytes;
 use bodies::{ClockControl, HoldControl, LeaderControl, LinksControl};
@@ -17,9 +17,6 @@ use tokio::time::sleep;
 
 /// The prefix of every control's path; the control's name follows.
 pub(crate) const PATH: &str = "/test/";
-
-/// The result of a control, or of a step of one.
-pub(crate) type Controlled<T> = Result<T, Box<Problem>>;
 
 /// Carries out one control, and returns the body of its answer.
 pub(crate) async fn run(

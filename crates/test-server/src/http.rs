@@ -18,9 +18,7 @@ use http::{Method, Request, StatusCode};
 use hyper::body::Incoming;
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
-use hyper_util::client::legacy::Client;
-use hyper_util::client::legacy::connect::HttpConnector;
-use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
+use hyper_util::rt::{TokioIo, TokioTimer};
 use kunci_api::{Code, Problem};
 use kunci_server::service::Refused;
 use std::io;
@@ -36,18 +34,6 @@ const BODY_BYTES_MAX: usize = 2 << 20;
 const BODY_WITHIN: Duration = Duration::from_secs(10);
 /// How long the head of the next request may take to arrive: as long as a node keeps an idle connection.
 const HEAD_WITHIN: Duration = Duration::from_secs(90);
-/// How long an idle connection to the node is kept. It is less than a node waits for a connection's first bytes, so no request
-/// is sent on a connection that the node is closing.
-const NODE_IDLE_MAX: Duration = Duration::from_secs(5);
-
-/// The proxy's connections to the node.
-pub(crate) type NodeHttpClient = Client<HttpConnector, Body>;
-
-pub(crate) fn node_client() -> NodeHttpClient {
-    let mut connector = HttpConnector::new();
-    connector.set_nodelay(true);
-    Client::builder(TokioExecutor::new()).pool_idle_timeout(NODE_IDLE_MAX).set_host(false).build(connector)
-}
 
 /// Serves a connection to its end. When a test cuts the connections, this one breaks only if its last request was for the node.
 pub(crate) async fn serve(

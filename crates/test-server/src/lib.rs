@@ -5,6 +5,7 @@
 //! loopback addresses.
 #![forbid(unsafe_code)]
 
+mod accept;
 mod answers;
 mod controls;
 mod http;
@@ -69,7 +70,7 @@ impl RunningTestServer {
             .await
             .map_err(TestServerError::Node)?;
         let replica = node.replica().clone();
-        tokio::spawn(proxy::serve(for_clients, Arc::new(FaultProxy::new(node, node_address))));
+        tokio::spawn(accept::serve(for_clients, Arc::new(FaultProxy::new(node, node_address))));
         Ok(Self { endpoint, access_token, replica })
     }
 

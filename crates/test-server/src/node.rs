@@ -2,7 +2,6 @@
 //!
 //! Every change of a lock goes through the log, so holders, waiters and watchers learn of it as they do in production.
 
-use crate::controls::Controlled;
 use crate::random;
 use kunci_api::{AccessToken, Code, Problem};
 use kunci_core::LockTable;
@@ -289,3 +288,6 @@ fn undecided(refusal: Refusal) -> Box<Problem> {
         _ => Problem::new(Code::OutcomeUnknown, refusal.to_string()),
     })
 }
+
+/// The result of a control, or of a step of one.
+pub(crate) type Controlled<T> = Result<T, Box<Problem>>;

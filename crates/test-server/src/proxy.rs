@@ -1,28 +1,25 @@
-//! The proxy between clients and the node. It accepts connections, and serves each in the protocol that its first bytes show.
+//! The state of the proxy between clients and the node.
 
 use crate::answers::{AnswerRules, LockOp};
 use crate::journal::{NotedRequest, RequestJournal};
 use crate::links::ClientLinks;
+use crate::locked;
 use crate::node::TestNode;
-use crate::{http, locked, native};
-use kunci_api::Protocol;
+use axum::body::Body;
+use hyper_util::client::legacy::Client;
+use hyper_util::client::legacy::connect::HttpConnector;
+use hyper_util::rt::TokioExecutor;
 use kunci_server::service::Service;
 use kunci_types::ResourceName;
-use std::io::{self, Cursor};
+use std::io;
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex};
+use std::sync::Mutex;
 use std::time::Duration;
-use tokio::io::{AsyncRead, AsyncReadExt as _, copy_bidirectional, join};
-use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::{Semaphore, watch};
-use tokio::time::{sleep, timeout};
+use tokio::net::TcpStream;
 
-/// The most open connections; a further one is closed.
-const CONNECTIONS_MAX: usize = 10_000;
-/// How long a connection may take to send the bytes that identify its protocol, as at a node.
-const FIRST_BYTES_WITHIN: Duration = Duration::from_secs(10);
-/// The pause after a failed accept, in which connections may end and free their file descriptors.
-const AGAIN_AFTER: Duration = Duration::from_millis(100);
+/// How long an idle connection to the node is kept. It is less than a node waits for a connection's first bytes, so no request
+/// is sent on a connection that the node is closing.
+const NODE_IDLE_MAX: Duration = Duration::from_secs(5);
 
 /// What all connections and the controls share.
 pub(crate) struct FaultProxy {
@@ -30,7 +27,7 @@ pub(crate) struct FaultProxy {
     pub(crate) node: tokio::sync::Mutex<TestNode>,
     /// Where the node listens. Clients never learn this address.
     pub(crate) node_address: SocketAddr,
-    pub(crate) node_http: http::NodeHttpClient,
+    pub(crate) node_http: NodeHttpClient,
     /// Supplies the node's log position and revision for the error responses that the proxy makes itself.
     pub(crate) service: Service,
     pub(crate) links: ClientLinks,
@@ -44,7 +41,7 @@ impl FaultProxy {
             service: Service::new(node.replica().clone()),
             node: node.into(),
             node_address,
-            node_http: http::node_client(),
+            node_http: node_client(),
             links: ClientLinks::default(),
             rules: Mutex::default(),
             journal: Mutex::default(),
@@ -65,52 +62,11 @@ impl FaultProxy {
     }
 }
 
-/// Serves clients for as long as the runtime lives.
-pub(crate) async fn serve(listener: TcpListener, proxy: Arc<FaultProxy>) {
-    let places = Arc::new(Semaphore::new(CONNECTIONS_MAX));
-    loop {
-        let Ok((client, _)) = listener.accept().await else {
-            sleep(AGAIN_AFTER).await;
-            continue;
-        };
-        let Ok(place) = Arc::clone(&places).try_acquire_owned() else { continue };
-        let served = connection(client, Arc::clone(&proxy), proxy.links.cuts());
-        // A connection that breaks concerns only its client, which sees it end.
-        tokio::spawn(async move { drop((served.await, place)) });
-    }
-}
+/// The proxy's connections to the node.
+pub(crate) type NodeHttpClient = Client<HttpConnector, Body>;
 
-async fn connection(
-    client: TcpStream,
-    proxy: Arc<FaultProxy>,
-    mut cuts: watch::Receiver<()>,
-) -> io::Result<()> {
-    client.set_nodelay(true)?;
-    let (mut from_client, to_client) = client.into_split();
-    let (protocol, first) = timeout(FIRST_BYTES_WITHIN, recognize(&mut from_client)).await??;
-    let from_client = Cursor::new(first).chain(from_client);
-    match protocol {
-        Protocol::Http => http::serve(join(from_client, to_client), &proxy).await,
-        Protocol::Native => tokio::select! {
-            biased;
-            _ = cuts.changed() => Ok(()),
-            served = native::serve(from_client, to_client, &proxy) => served,
-        },
-        // These protocols go to the node unchanged, which tells the client why it doesn't serve them.
-        Protocol::Http2 | Protocol::Tls | Protocol::Redis | Protocol::Unknown => {
-            let (mut client, mut node) = (join(from_client, to_client), proxy.connect().await?);
-            timeout(FIRST_BYTES_WITHIN, copy_bidirectional(&mut client, &mut node)).await?.map(drop)
-        }
-    }
-}
-
-/// Reads as many bytes as it takes to know the protocol.
-async fn recognize(client: &mut (impl AsyncRead + Unpin)) -> io::Result<(Protocol, Vec<u8>)> {
-    let mut first = Vec::new();
-    loop {
-        first.push(client.read_u8().await?);
-        if let Some(protocol) = Protocol::of(&first) {
-            return Ok((protocol, first));
-        }
-    }
+pub(crate) fn node_client() -> NodeHttpClient {
+    let mut connector = HttpConnector::new();
+    connector.set_nodelay(true);
+    Client::builder(TokioExecutor::new()).pool_idle_timeout(NODE_IDLE_MAX).set_host(false).build(connector)
 }

@@ -4,10 +4,10 @@ mod args;
 
 pub(crate) use args::BenchArgs;
 
+use crate::cluster_target::{ENDPOINTS, NamedBy, Target};
 use crate::exit::{CHECK, Exit, Failure};
 use crate::output::{Form, Output};
 use crate::signals::Signals;
-use crate::target::{ENDPOINTS, NamedBy, Target};
 use kunci_api::Problem;
 use kunci_bench::{Bench, BenchError, BenchedCluster, Plan, Report};
 use kunci_client::Endpoints;

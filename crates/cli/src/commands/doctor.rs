@@ -5,12 +5,12 @@ mod cluster;
 mod finding;
 mod nodes;
 
+use crate::cluster_target::Target;
 use crate::exit::{CODES, Exit, Failure};
 use crate::federation;
 use crate::flags::AskArgs;
 use crate::output::Output;
 use crate::scrape::Scrape;
-use crate::target::Target;
 use clap::Args;
 use finding::DoctorFinding;
 use futures::future::join_all;

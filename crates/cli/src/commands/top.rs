@@ -15,9 +15,9 @@ mod words;
 
 pub(crate) use args::TopArgs;
 
+use crate::cluster_target::{ENDPOINTS, Target};
 use crate::exit::{CHECK, Exit, Failure};
 use crate::output::{Form, Output};
-use crate::target::{ENDPOINTS, Target};
 use ask::{Clients, LockQuery};
 use kunci_process::boot_now;
 use model::Model;

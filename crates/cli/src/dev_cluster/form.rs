@@ -1,11 +1,11 @@
 //! Waits for the started nodes, forms a cluster or a federation of them, and waits until all of them serve.
 
 use super::layout::{Layout, NodeLayout, addresses, cell_name};
+use crate::cluster_target::Target;
 use crate::commands::cells::{JoiningCell, until_serving};
 use crate::commands::cluster::WantedCluster;
 use crate::exit::{Exit, Failure};
 use crate::output::Output;
-use crate::target::Target;
 use futures::future::try_join_all;
 use kunci_api::ClusterBody;
 use kunci_client::unstable::Calls;

@@ -1,7 +1,8 @@
 //! The command line of `kunci elect`.
 
+use crate::cluster_target::BestEffortArgs;
 use crate::duration::parse_positive;
-use crate::flags::{BestEffortArgs, EndpointsArgs, LeaseArgs};
+use crate::flags::{EndpointsArgs, LeaseArgs};
 use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
 use std::ffi::OsString;

@@ -2,9 +2,9 @@
 
 use super::RELEASE_MAX;
 use super::keeper::LockFacts;
+use crate::exit::refusal;
 use crate::names;
 use crate::output::Output;
-use crate::refusal;
 use kunci_client::unstable::problem;
 use kunci_client::{Client, Error, ErrorKind, HeldLock, InDoubt, Loss, State, States};
 use kunci_process::{Moment, boot_now};

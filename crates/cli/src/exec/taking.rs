@@ -3,13 +3,13 @@
 use super::args::ExecArgs;
 use super::lock::ExecLock;
 use super::{RELEASE_MAX, checks};
+use crate::cluster_target::Target;
 use crate::exit::{Exit, Failure};
 use crate::flags::WaitArguments;
 use crate::grace::GraceSettings;
 use crate::names;
 use crate::output::Output;
 use crate::signals::AllSignals;
-use crate::target::Target;
 use crate::waiting::Queueing;
 use kunci_client::unstable::Calls;
 use kunci_client::{Error, HeldLock, LockRequest};

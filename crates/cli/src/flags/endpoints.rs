@@ -1,9 +1,9 @@
 //! The option that names the cluster: the same for every command.
 
-use super::SecurityArgs;
+use crate::cluster_target::SecurityArgs;
+use crate::cluster_target::{ENDPOINTS, Target};
 use crate::exit::Failure;
 use crate::output::Form;
-use crate::target::{ENDPOINTS, Target};
 use clap::Args;
 use kunci_client::unstable::Calls;
 use std::time::Duration;

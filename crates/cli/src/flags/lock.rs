@@ -1,6 +1,6 @@
 //! The options of the commands that ask for a lock.
 
-use super::BestEffortArgs;
+use crate::cluster_target::BestEffortArgs;
 use crate::duration::{parse, parse_wait};
 use crate::exit::Failure;
 use crate::names;

@@ -25,7 +25,7 @@ pub(crate) fn builder() -> TestServerBuilder {
 
 async fn start() -> (TestServer, Client) {
     let server = builder().start().await.unwrap();
-    let options = |client: kunci_client::ClientBuilder| client.patience(WITHIN).through_outages(WITHIN);
+    let options = |client: kunci_client::ClientBuilder| client.retry_timeout(WITHIN).through_outages(WITHIN);
     let client = server.client_with(options).await.unwrap();
     (server, client)
 }

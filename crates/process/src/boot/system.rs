@@ -4,9 +4,10 @@
 //! If the system gives no timer, an alarm reads the clock at intervals instead, so it never fails.
 
 use crate::moment::Moment;
+use crate::system_clocks::read;
 use rustix::time::{
-    ClockId, Itimerspec, TimerfdClockId, TimerfdFlags, TimerfdTimerFlags, Timespec, clock_gettime,
-    timerfd_create, timerfd_settime,
+    ClockId, Itimerspec, TimerfdClockId, TimerfdFlags, TimerfdTimerFlags, Timespec, timerfd_create,
+    timerfd_settime,
 };
 use std::io;
 use std::os::fd::OwnedFd;
@@ -53,12 +54,6 @@ pub(super) fn now() -> Moment {
     // Read under the lock, so that no thread sees time go back.
     let (boot, raw) = (read(ClockId::Boottime), read(ClockId::MonotonicRaw));
     Moment::at(clocks.get_or_insert(EqualReadings { boot, raw, shown: boot }).show(boot, raw))
-}
-
-pub(crate) fn read(id: ClockId) -> Duration {
-    let now = clock_gettime(id);
-    // Neither is negative: the clock began at boot, and nanoseconds are a remainder.
-    Duration::new(now.tv_sec.unsigned_abs(), u32::try_from(now.tv_nsec).unwrap_or(0))
 }
 
 fn timer() -> io::Result<AsyncFd<OwnedFd>> {

@@ -2,7 +2,7 @@
 //!
 //! No other account may read new files, whatever the umask. A sync blocks its thread, and is done when it returns.
 
-use super::{Access, FileLock, FileLockGuard, Files, OpenFile, Synced};
+use crate::host::files::{Access, FileLock, FileLockGuard, Files, OpenFile, Synced};
 use std::collections::BTreeSet;
 use std::fs::{self, DirBuilder, File, OpenOptions, Permissions, TryLockError};
 use std::future::ready;

@@ -1,7 +1,8 @@
 //! Accepts connections at an address. After a failed accept, the caller has to pause.
 
 use super::Network;
-use super::stream::Stream;
+use crate::host::network::Arrivals;
+use crate::stream::Stream;
 use futures::stream::BoxStream;
 use futures::{FutureExt as _, StreamExt as _};
 use std::net::SocketAddr;
@@ -12,14 +13,6 @@ use tokio::net::{TcpListener, TcpSocket};
 const BACKLOG: u32 = 128;
 /// The most connections that `left_over` accepts. Without a limit, new arrivals could keep it from returning.
 const LEFT_OVER_MAX: usize = 1_024;
-
-/// The connections that come to an address of a simulated network.
-pub struct Arrivals {
-    /// The address, with its port.
-    pub address: SocketAddr,
-    /// The incoming connections, and the errors of accepting one. After the last item, `accept` waits for ever.
-    pub streams: BoxStream<'static, io::Result<Stream>>,
-}
 
 /// For a simulated network that carries its streams over another one.
 impl From<Listener> for Arrivals {

@@ -1,6 +1,5 @@
 //! The members of a cluster, and the progress of the latest membership change.
 
-use crate::status::PendingChange;
 use kunci_transport::Member;
 use kunci_types::NodeId;
 use std::collections::{BTreeMap, BTreeSet};
@@ -65,6 +64,18 @@ impl Membership {
     pub(crate) fn learners(&self) -> impl Iterator<Item = (NodeId, &Member)> {
         self.members.iter().filter(|(id, _)| !self.voters.contains(id)).map(|(id, member)| (*id, member))
     }
+}
+
+/// The effect of an uncommitted change on a member. Until it is committed, all members count as before, and the change
+/// may fail.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum PendingChange {
+    /// It is being added, and is no member yet.
+    Joins,
+    /// It is a learner that is getting a vote.
+    BecomesVoter,
+    /// It is being removed, and its vote still counts.
+    Leaves,
 }
 
 #[cfg(test)]

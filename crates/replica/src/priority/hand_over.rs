@@ -7,7 +7,7 @@
 use super::Priority;
 use super::standing::{NodeStanding, PriorityRole};
 use crate::lead::Lead;
-use crate::members::hand_over::HandsOver;
+use crate::mode::hand_over::HandsOver;
 use crate::replica_parts::ReplicaParts;
 use kunci_process::timeout;
 use kunci_types::NodeId;

@@ -7,9 +7,9 @@
 
 use super::block::{Block, BlockUse};
 use crate::log_answer::Refusal;
+use crate::mode::WrittenEntry;
 use crate::raft_types::{EntryBytes, EntryReplies, LogId};
 use crate::replica_parts::ReplicaParts;
-use crate::replication::WrittenEntry;
 use crate::state_machine::{SnapshotMaker, StateMachine};
 use kunci_core::{LockTable, Snapshot};
 use kunci_process::Moment;

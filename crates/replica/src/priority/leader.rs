@@ -12,7 +12,7 @@ use crate::lead::{Lead, NoLead};
 use crate::leadership::clock::SAMPLE_EVERY;
 use crate::leadership::own_entry;
 use crate::leadership::term::LeaderPhase;
-use crate::status::BLOCKS_A_DAY_MAX;
+use crate::priority::BLOCKS_A_DAY_MAX;
 use kunci_core::command::{Command, RaiseRevision};
 use kunci_process::Moment;
 use kunci_types::{LogIndex, NodeId, RaftTerm};

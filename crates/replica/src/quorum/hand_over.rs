@@ -6,8 +6,8 @@
 
 use super::Quorum;
 use super::metrics::matched;
-use crate::members::hand_over::HandsOver;
 use crate::members::membership::Membership;
+use crate::mode::hand_over::HandsOver;
 use crate::raft_types::LogId;
 use crate::replica_parts::ReplicaParts;
 use kunci_process::timeout;

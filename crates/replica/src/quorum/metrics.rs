@@ -49,8 +49,8 @@ impl Quorum {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::members::membership::PendingChange;
     use crate::raft_types::{self, LogId, StoredMembership};
-    use crate::status::PendingChange;
     use std::collections::BTreeSet;
     use std::sync::Arc;
 

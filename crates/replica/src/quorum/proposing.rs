@@ -6,8 +6,8 @@
 use super::Quorum;
 use crate::leadership::term::InFlight;
 use crate::log_answer::Refusal;
+use crate::mode::WrittenEntry;
 use crate::raft_types::{EntryBytes, LogId, TypeConfig};
-use crate::replication::{AppendedEntry, WrittenEntry};
 use futures::future::BoxFuture;
 use kunci_process::timeout;
 use kunci_types::{LogIndex, RaftTerm};
@@ -19,7 +19,8 @@ use openraft::raft::{ClientWriteResult, ReadPolicy};
 use openraft::vote::leader_id_std::CommittedLeaderId;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::oneshot::{self, error::TryRecvError};
+use tokio::sync::oneshot;
+use tokio::sync::oneshot::error::TryRecvError;
 
 /// How long a proposed entry may take before its commands' outcomes count as unknown.
 const OUTCOME_WITHIN: Duration = Duration::from_secs(10);
@@ -168,4 +169,19 @@ fn written(outcome: Option<WriteOutcome>) -> Result<WrittenEntry, Refusal> {
 /// Whether the error means that the library has deferred the write, and may accept it later.
 pub(super) fn puts_off(error: &ClientWriteError<TypeConfig>) -> bool {
     matches!(error, ClientWriteError::ForwardToLeader(to) if to.reason == ForwardReason::LeaseExpired)
+}
+
+/// The result of appending an entry: it is in the log and awaits its commit, or its outcome is already known.
+pub(crate) enum AppendedEntry {
+    Proposed(ProposedEntry),
+    Decided(Result<WrittenEntry, Refusal>),
+}
+
+impl AppendedEntry {
+    pub(crate) async fn outcome(self) -> Result<WrittenEntry, Refusal> {
+        match self {
+            Self::Proposed(proposed) => proposed.outcome().await,
+            Self::Decided(outcome) => outcome,
+        }
+    }
 }

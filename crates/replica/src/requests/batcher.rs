@@ -8,8 +8,9 @@
 use crate::config::{BatchLimits, ReplicaConfig};
 use crate::leadership::Leadership;
 use crate::log_answer::{LogAnswer, Refusal};
+use crate::mode::WrittenEntry;
 use crate::raft_types::EntryReplies;
-use crate::replication::{Replication, WrittenEntry};
+use crate::replication::Replication;
 use crate::requests::fair_queue::{FairQueue, NotQueued, Weighted};
 use crate::requests::keep_window::KeepWindow;
 use crate::requests::late::LateAcquires;

@@ -1,7 +1,7 @@
 //! Parses the JSON bodies of a test's commands. An unknown field is an error, or a test with a misspelt fault would pass.
 
-use super::Controlled;
 use crate::answers::{AnswerFault, AnswerFaultName, AnswerRule, LockOp};
+use crate::node::Controlled;
 use crate::node::INTERVAL_MS_MAX;
 use kunci_api::{Code, Invalid, Problem};
 use kunci_types::{FencingToken, LeaseEnd, Owner, Quoted, ResourceName, Ttl};

@@ -16,6 +16,7 @@ mod stalls;
 mod stand_ins;
 
 use ::kunci_replica::raft_types;
+use stand_ins::replication as mode;
 use stand_ins::*;
 
 /// Declares each file of the product as a module, in which `std`, `tokio` and `kunci_process` mean the versions in `scheduled`.

@@ -79,13 +79,12 @@ pub(crate) mod replica {
     use crate::batcher::Batcher;
     use crate::events::{Compacted, Watch};
     use crate::holders::LeaseEndSender;
-    use crate::log_answer::{LogAnswer, Refusal};
+    use crate::log_answer::Refusal;
     use crate::proposal::ProposalAnswers;
     use crate::replica_parts::ReplicaParts;
     use crate::replication::Replication;
     use kunci_core::command::{Command, Proof};
     use kunci_core::reply::NotHolder;
-    use kunci_core::view::View;
     use kunci_types::{ResourceName, Revision};
     use std::sync::Arc;
     use tokio::time::Instant;

@@ -4,10 +4,10 @@
 //! example from the lost one that this cluster replaces. The fence then refuses the new cluster's holders and admits the old
 //! one's.
 
+use crate::cluster_target::SecurityArgs;
+use crate::cluster_target::Target;
 use crate::exit::Failure;
 use crate::federation;
-use crate::flags::SecurityArgs;
-use crate::target::Target;
 use clap::Args;
 use std::time::Duration;
 

@@ -2,8 +2,8 @@
 //! records members' new addresses.
 
 use crate::leadership::term::LeaderPhase;
-use crate::members::hand_over::{HandsOver as _, Preference};
 use crate::members::membership::Membership;
+use crate::mode::hand_over::{HandsOver as _, Preference};
 use crate::quorum::Quorum;
 use crate::quorum::metrics::matched;
 use kunci_transport::Member;

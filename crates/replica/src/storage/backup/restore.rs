@@ -2,7 +2,7 @@
 //! continues.
 
 use super::Backup;
-use crate::open::FOUNDER;
+use crate::members::FOUNDER;
 use crate::raft_types::{LogId, Membership, SnapshotMeta, StoredMembership, Vote};
 use crate::storage::data_directory::{
     DataDirectory, DirectoryError, Identity, Stores, doing, draw_cluster_id,

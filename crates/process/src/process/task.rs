@@ -1,6 +1,6 @@
 //! Starts tasks that belong to a process. A task of a killed or paused process isn't polled.
 
-use crate::current::{self, Scope};
+use crate::process::current::{self, Scope};
 use crate::process::{Parked, Process};
 use futures::future::BoxFuture;
 use std::pin::Pin;

@@ -1,7 +1,6 @@
 //! Turns an error from the server into an exit code and a message with advice.
 
 use crate::exit::Exit;
-use crate::flags::BEST_EFFORT_VARIABLE;
 use kunci_api::{
     Applied, BEST_EFFORT_FIX, Code, Problem, REASON_CROSS_CELL, REASON_MOVING, REASON_WRONG_CELL,
     TOKEN_NOT_IN_FORCE,
@@ -78,6 +77,9 @@ fn fix(code: Code) -> Option<&'static str> {
         _ => return None,
     })
 }
+
+/// The variable that stands for `--best-effort`.
+pub(crate) const BEST_EFFORT_VARIABLE: &str = "KUNCI_BEST_EFFORT";
 
 #[cfg(test)]
 mod tests {

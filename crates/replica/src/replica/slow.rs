@@ -2,16 +2,9 @@
 
 use crate::replica::Replica;
 use crate::requests::proposal::{EntryTimes, ProposalAnswers};
-use kunci_process::LogThrottle;
 use std::ops::Range;
 use std::time::Duration;
 use tokio::time::Instant;
-
-/// Which requests are logged.
-pub(crate) struct SlowRequests {
-    threshold: Duration,
-    throttle: LogThrottle,
-}
 
 /// The stages of a request, which add up to its whole time.
 #[derive(Debug, PartialEq, Eq)]
@@ -26,12 +19,6 @@ struct Stages {
     apply: Duration,
     /// Waiting for the connection's task to take the answer.
     answer: Duration,
-}
-
-impl SlowRequests {
-    pub(crate) fn new(threshold: Duration) -> Self {
-        Self { threshold, throttle: LogThrottle::default() }
-    }
 }
 
 impl Replica {

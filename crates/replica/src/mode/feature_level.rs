@@ -1,36 +1,13 @@
-//! Raises the cluster's feature level: the second step of an upgrade, which can't be undone.
+//! Checks whether the members know a feature level.
 //!
 //! Every member must know a level before it takes effect. A cluster that has served requests raises its level only when asked
 //! to.
 
 use crate::members::ChangeRefused;
-use crate::replica::Replica;
 use crate::replica_parts::ReplicaParts;
 use kunci_core::command::{Command, RaiseFeatureLevel};
-use kunci_core::reply::Repeated;
 use kunci_transport::{Member, NodeAtAddress};
-use kunci_types::{NodeId, Origin};
-
-impl Replica {
-    /// Raises the feature level to `level`, for a caller at `origin`. A level that is in force already is `Repeated::Yes`.
-    ///
-    /// # Errors
-    /// When a member doesn't answer or doesn't know the level, or this node doesn't lead.
-    pub async fn raise_feature_level(&self, level: u32, origin: Origin) -> Result<Repeated, ChangeRefused> {
-        let parts = &self.parts;
-        parts.leadership.term.check_served()?;
-        if level <= parts.feature_level() {
-            return Ok(Repeated::Yes);
-        }
-        let members = parts.roster.members();
-        let checks =
-            members.iter().map(|(node_id, member)| parts.check_member_knows(*node_id, member, level));
-        futures::future::join_all(checks).await.into_iter().collect::<Result<(), _>>()?;
-        self.propose_from(Command::RaiseFeatureLevel(RaiseFeatureLevel { level }), origin).await?;
-        tracing::info!(level, "raised the feature level");
-        Ok(Repeated::No)
-    }
-}
+use kunci_types::NodeId;
 
 impl ReplicaParts {
     /// The feature level in force.
@@ -46,7 +23,7 @@ impl ReplicaParts {
     }
 
     /// Asks the member whether it supports the level. Its last report isn't enough: it may have been downgraded since.
-    async fn check_member_knows(
+    pub(crate) async fn check_member_knows(
         &self,
         node_id: NodeId,
         member: &Member,

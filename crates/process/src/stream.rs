@@ -94,7 +94,7 @@ enum StreamKind {
 }
 
 impl Stream {
-    pub(super) fn tcp(stream: TcpStream, peer: Option<SocketAddr>) -> io::Result<Self> {
+    pub(crate) fn tcp(stream: TcpStream, peer: Option<SocketAddr>) -> io::Result<Self> {
         // Messages are written whole, so Nagle's algorithm would only delay them.
         stream.set_nodelay(true)?;
         Ok(Self { peer, kind: StreamKind::Tcp(stream) })

@@ -1,9 +1,7 @@
 //! The option `--best-effort`, by which a command accepts locks from a priority cluster, where a lock may get two holders.
 
+use crate::exit::refusal::BEST_EFFORT_VARIABLE;
 use clap::Args;
-
-/// The variable that stands for the option.
-pub(crate) const BEST_EFFORT_VARIABLE: &str = "KUNCI_BEST_EFFORT";
 
 /// Whether best effort is accepted.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Args)]

@@ -3,25 +3,24 @@
 use crate::config::{OpenError, ReplicaConfig};
 use crate::leadership::Leadership;
 use crate::leadership::clock_check::ClockCheck;
+use crate::members::FOUNDER;
+use crate::mode::{Founded, ReplicationInputs};
 use crate::replica::{Replica, ReplicaResources};
-use crate::replica_parts::ReplicaParts;
-use crate::replication::{Founded, Replication, ReplicationInputs};
+use crate::replica_parts::log_length::LogLength;
+use crate::replica_parts::{ReplicaParts, SlowRequests};
+use crate::replication::Replication;
 use crate::requests::batcher::Batcher;
-use crate::requests::slow::SlowRequests;
-use crate::state_machine::log_length::LogLength;
 use crate::state_machine::{MachineState, StateMachine};
 use crate::storage::data_directory::{DataDirectory, Expected, Identity, Stores, identity_file};
 use crate::storage::disk::DiskHealth;
 use futures::future::BoxFuture;
 use kunci_process::files;
 use kunci_transport::{IncomingConnections, Invited, LocalNode, PeerEndpoint, Roster};
-use kunci_types::{NodeId, Revision};
+use kunci_types::Revision;
 use std::path::Path;
 use std::sync::{Arc, Mutex};
 use tokio::sync::mpsc;
 
-/// The node that founds a quorum. Those that join get larger ids.
-pub(crate) const FOUNDER: NodeId = NodeId::new(1);
 /// The most incoming connections of other members that wait to be served. The same limit applies to connections for forwarded
 /// calls.
 const INCOMING_MAX: usize = 64;

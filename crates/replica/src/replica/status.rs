@@ -2,8 +2,9 @@
 
 use crate::lead::Lead;
 use crate::members::member_report::MemberReport;
+use crate::members::membership::PendingChange;
+use crate::mode::ReplicationStatus;
 use crate::replica::Replica;
-use crate::replication::ReplicationStatus;
 use kunci_transport::{ClusterId, Member, NodeVersion};
 use kunci_types::{ClusterTime, LogIndex, ModeName, NodeId, NodeRole, RaftTerm, ReplicationMode, Revision};
 use std::time::Duration;
@@ -94,8 +95,6 @@ pub struct Readings {
     pub without_leader: Duration,
 }
 
-/// A priority cluster that begins so many blocks of tokens a day has a fault, and would use them up within decades.
-pub const BLOCKS_A_DAY_MAX: usize = 100;
 /// With less than this many free bytes, new acquires are refused.
 pub const DISK_RESERVE_BYTES: u64 = crate::storage::disk::RESERVE_BYTES;
 
@@ -128,18 +127,6 @@ pub struct MemberStatus {
     pub disk: Option<DiskState>,
     /// The last entry that it is known to have.
     pub applied_index: LogIndex,
-}
-
-/// The effect of an uncommitted change on a member. Until it is committed, all members count as before, and the change
-/// may fail.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum PendingChange {
-    /// It is being added, and is no member yet.
-    Joins,
-    /// It is a learner that is getting a vote.
-    BecomesVoter,
-    /// It is being removed, and its vote still counts.
-    Leaves,
 }
 
 /// The state of a member's disk.

@@ -2,7 +2,7 @@
 
 use crate::log_answer::{LogAnswer, Refusal};
 use crate::replica::Replica;
-use crate::requests::call::{CallId, Decision};
+use crate::replica::call::{CallId, Decision};
 use crate::requests::proposal::{Proposal, ProposalAnswers};
 use futures::FutureExt as _;
 use kunci_core::RequestKey;

@@ -3,7 +3,7 @@
 use crate::lead::Lead;
 use crate::measures::{Histogram, Measures};
 use crate::replica::Replica;
-use crate::status::Readings;
+use crate::replica::status::Readings;
 use crate::storage::snapshot_store::SnapshotFile;
 use kunci_types::ModeName;
 use std::time::Duration;

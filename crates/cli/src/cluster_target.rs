@@ -1,11 +1,16 @@
 //! Finds the cluster that a command talks to: from the flag, else from the environment, else the default.
 
+mod best_effort;
+mod security;
+
 use crate::exit::Failure;
-use crate::flags::{BestEffortArgs, SecurityArgs};
 use kunci_client::unstable::Calls;
 use kunci_client::{Client, ClientBuilder, ENDPOINTS_DEFAULT, Endpoints};
 use std::path::Path;
 use std::time::Duration;
+
+pub(crate) use best_effort::BestEffortArgs;
+pub(crate) use security::{SecurityArgs, TOKEN, TOKEN_FILE, VARIABLES};
 
 /// The variable that names the cluster where no option does.
 pub(crate) const ENDPOINTS: &str = "KUNCI_ENDPOINTS";
@@ -94,7 +99,7 @@ impl Target {
     /// A client that repeats a call for up to `retry_timeout` while no node or no quorum answers. It connects at its first
     /// call.
     pub(crate) fn client(&self, retry_timeout: Duration) -> Result<Client, Failure> {
-        let builder = self.builder()?.patience(retry_timeout).through_outages(retry_timeout);
+        let builder = self.builder()?.retry_timeout(retry_timeout).through_outages(retry_timeout);
         builder.build(self.endpoints.addresses()).map_err(Failure::from)
     }
 
