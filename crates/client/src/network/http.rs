@@ -29,7 +29,7 @@ use hyper_util::rt::TokioTimer;
 use kunci_api::native::{Secret, WaitFor};
 use kunci_api::{CELL_HEADER, Code, Problem};
 use kunci_process::{sleep, timeout, timeout_after_lookup};
-use kunci_types::AgreementName;
+use kunci_types::ReplicationMode;
 use std::error::Error as StdError;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -208,7 +208,7 @@ impl HttpServer {
             request = request.header(CONTENT_TYPE, "application/json");
         }
         if call.needs_quorum {
-            request = request.header("kunci-agreement", AgreementName::Quorum.as_str());
+            request = request.header("kunci-agreement", ReplicationMode::Quorum.as_str());
         }
         if let Some(cell) = &call.cell {
             // A valid name stays as it is, and the server says what is wrong with any other.

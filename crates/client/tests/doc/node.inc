@@ -33,8 +33,8 @@ mod node {
         let address = listener.address().to_string();
         let peers = kunci_process::listen(([127, 0, 0, 1], 0).into()).unwrap();
         let me = Member { address: address.clone(), peer: peers.address().to_string(), ..Member::default() };
-        let http = HttpServer::new(HttpLimits::default(), me.clone(), kunci_types::AgreementName::Quorum);
-        let native = NativeServer::new(NativeLimits::default(), me.clone(), kunci_types::AgreementName::Quorum);
+        let http = HttpServer::new(HttpLimits::default(), me.clone(), kunci_types::ReplicationMode::Quorum);
+        let native = NativeServer::new(NativeLimits::default(), me.clone(), kunci_types::ReplicationMode::Quorum);
         let stop = tokio_util::sync::CancellationToken::new();
         tokio::spawn(kunci_server::clients::serve(listener, None, Default::default(), http.clone(), native.clone(), stop));
         let peers = PeerEndpoint::new(peers, PeerSecurity::Plain);
