@@ -17,7 +17,7 @@ pub(crate) use network::CutDirection;
 pub(crate) use node::Node;
 pub(crate) use slow_disk::{DiskFault, SlowDisk};
 
-use crate::client::Caller;
+use crate::client::ask_node;
 use crate::clock::wait_for;
 use crate::run::Run;
 use disk::SmallDisk;
@@ -126,7 +126,7 @@ impl Testbed {
         body: Option<Value>,
     ) -> Option<(u16, Value)> {
         let (address, path) = (self.nodes[number - 1].address(), path.to_owned());
-        self.inside(move || async move { Caller::ask(address, method, &path, body.as_ref()).await })
+        self.inside(move || async move { ask_node(address, method, &path, body.as_ref()).await })
     }
 
     /// The number of the node that leads, once a node says that it does.

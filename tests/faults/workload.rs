@@ -10,7 +10,7 @@ pub(crate) use jobs::Tally;
 pub(crate) use kinds::{Happened, Kinds};
 pub(crate) use prober::Prober;
 
-use crate::client::Caller;
+use crate::client::{Caller, new_caller};
 use crate::clock::now_us;
 use crate::testbed::Testbed;
 use jobs::Worker;
@@ -114,13 +114,13 @@ impl Names {
 async fn work(plan: Plan, history: History, addresses: Vec<SocketAddr>, stop: Arc<AtomicBool>) -> Tally {
     let names = Names { family: "", began_us: now_us(), count: plan.resources };
     let onlooker = tokio::spawn(look_on(
-        Caller::new(ONLOOKER, &addresses, &history),
+        new_caller(ONLOOKER, &addresses, &history),
         names,
         plan.seed,
         Arc::clone(&stop),
     ));
     let operator = (plan.kinds == Kinds::All).then(|| {
-        let caller = Caller::new(operator::NAME, &addresses, &history);
+        let caller = new_caller(operator::NAME, &addresses, &history);
         tokio::spawn(operator::close_and_open(caller, names, plan.seed, Arc::clone(&stop)))
     });
     let clients: Vec<_> = (1..=plan.clients)

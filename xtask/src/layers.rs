@@ -34,7 +34,7 @@ const LAYERS: [(&str, &[&str]); 23] = [
     ),
     ("kunci-client", &["kunci-types", "kunci-process", "kunci-api", "kunci-tls"]),
     ("kunci-bench", &["kunci-types", "kunci-process", "kunci-client"]),
-    ("kunci-oracle", &[]),
+    ("kunci-oracle", &["kunci-process"]),
     ("kunci-fence", &["kunci-types", "kunci-process", "kunci-client"]),
     (
         "kunci-sim",

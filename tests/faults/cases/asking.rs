@@ -1,6 +1,6 @@
 //! Short helpers with which a test acquires, renews, releases and reads locks.
 
-use crate::client::Caller;
+use crate::client::{Caller, new_caller};
 use kunci_oracle::{
     AskedMode, History, HolderInfo, Operation, ParsedAnswer, RecordedAnswer, RecordedOutcome,
 };
@@ -12,7 +12,7 @@ const FIRST_NAME: u64 = 100;
 
 /// A client that a test creates itself.
 pub(super) fn client(number: u64, addresses: &[SocketAddr], history: &History) -> Caller {
-    Caller::new(FIRST_NAME + number, addresses, history)
+    new_caller(FIRST_NAME + number, addresses, history)
 }
 
 /// The parameters of an acquire.

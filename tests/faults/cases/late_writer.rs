@@ -2,7 +2,7 @@
 
 use super::asking::{Ask, acquire, client, release};
 use super::scene::Scene;
-use crate::client::Caller;
+use crate::client::new_caller;
 use crate::clock::{now_us, pause, since, wait_in_time};
 use crate::store::{Store, Writer};
 use kunci_harness::assert_latency;
@@ -137,7 +137,7 @@ fn the_worker_process() {
     let (store, resource, words) = (parts[1].parse().unwrap(), parts[2], Path::new(parts[3]));
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     runtime.block_on(async {
-        let mut caller = Caller::new(1, &addresses, &History::default());
+        let mut caller = new_caller(1, &addresses, &History::default());
         let ask = Ask { resource, owner: "a", ttl_ms: TTL_MS, wait_ms: 0 };
         let Some((ParsedAnswer::Granted { token, .. }, _)) = caller.settle(&ask.op(), 100).await else {
             return;

@@ -104,13 +104,8 @@ fn a_hundred_hand_overs_lose_nothing() {
         let (mut taken, mut refused) = (0, Vec::new());
         for turn in 0..100 {
             let address = addresses[turn % addresses.len()];
-            match crate::client::Caller::ask(
-                address,
-                "POST",
-                "/cluster/transfer",
-                Some(&serde_json::json!({})),
-            )
-            .await
+            match crate::client::ask_node(address, "POST", "/cluster/transfer", Some(&serde_json::json!({})))
+                .await
             {
                 Some((200, _)) => taken += 1,
                 other => refused.push(other),

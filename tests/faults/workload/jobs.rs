@@ -2,7 +2,7 @@
 
 use super::Plan;
 use super::kinds::{Kinds, Wanted};
-use crate::client::Caller;
+use crate::client::{Caller, new_caller};
 use kunci_harness::assert_latency;
 use kunci_oracle::Random;
 use kunci_oracle::{AskedMode, History, Operation, ParsedAnswer};
@@ -59,7 +59,7 @@ impl Worker {
     pub(super) fn new(name: u64, plan: &Plan, addresses: &[SocketAddr], history: &History) -> Self {
         Self {
             name,
-            caller: Caller::new(name, addresses, history),
+            caller: new_caller(name, addresses, history),
             random: Random::new(plan.seed, name),
             lost_answers: plan.lost_answers,
             kinds: plan.kinds,

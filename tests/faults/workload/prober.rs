@@ -1,6 +1,6 @@
 //! One client that acquires and releases names of its own without pause, to see when the cluster serves.
 
-use crate::client::Caller;
+use crate::client::{Caller, new_caller};
 use crate::testbed::Testbed;
 use kunci_oracle::{AskedMode, History, Operation, ParsedAnswer, RecordedOutcome};
 use std::sync::Arc;
@@ -24,7 +24,7 @@ impl Prober {
         let stop = Arc::new(AtomicBool::new(false));
         let (addresses, history, stopping) = (testbed.addresses(), history.clone(), Arc::clone(&stop));
         let thread = testbed.begin_inside(move || async move {
-            let mut caller = Caller::new(NAME, &addresses, &history).with_timeout(TIMEOUT);
+            let mut caller = new_caller(NAME, &addresses, &history).with_timeout(TIMEOUT);
             for turn in 0_u64.. {
                 if stopping.load(Ordering::Relaxed) {
                     return;

@@ -1,10 +1,12 @@
 //! Checks histories of calls: whether a lock service that keeps its guarantees could have given these answers.
 //!
-//! The simulator and the tests of real processes share this crate. It looks only at calls and answers, and never at a server.
+//! The simulator and the tests of real processes share this crate, and its client that records the calls.
+//! The checks look only at calls and answers, and never at a server.
 
 mod history;
 mod invariants;
 mod random;
+mod recorder;
 
 pub use history::{
     AccessCall, AskedMode, AskedScope, History, HolderInfo, Operation, ParsedAnswer, ParsedRefusal, Position,
@@ -15,3 +17,4 @@ pub use invariants::{
     hand_overs,
 };
 pub use random::Random;
+pub use recorder::{ANSWER_WITHIN, RecordingClient, TestedCluster, call_unrecorded};

@@ -2,7 +2,6 @@
 
 mod access;
 mod beliefs;
-mod connection;
 mod finish;
 mod holders;
 mod jobs;

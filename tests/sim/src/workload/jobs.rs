@@ -6,7 +6,7 @@
 mod mixed;
 
 use super::kinds::{CLOSED_MS_MAX, WantedLocks};
-use super::recording_client::RecordingClient;
+use super::recording_client::{RecordingClient, new_client};
 use super::{LOCK_DELAY_MS_MAX, policy};
 use crate::randomness::Seeded;
 use crate::report::{KindUse, SentOver};
@@ -76,7 +76,7 @@ impl Worker {
     ) -> Self {
         let random = sim.random(&format!("client {number}.{life}"));
         let changes_policy = sim.random("policies").below(3) > 0;
-        let caller = RecordingClient::new(sim, number, host, history);
+        let caller = new_client(sim, number, host, history);
         Self { sim: sim.clone(), number, life, requests: 0, caller, random, changes_policy, is_mixed: false }
     }
 

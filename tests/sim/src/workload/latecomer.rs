@@ -1,7 +1,7 @@
 //! An HTTP client that sets the run's first policy, and then repeats its requests around the end of the retry window.
 
 use super::finish::Finish;
-use super::recording_client::RecordingClient;
+use super::recording_client::{RecordingClient, new_client};
 use crate::plan::Constants;
 use crate::randomness::Seeded;
 use crate::simulation::Simulation;
@@ -19,7 +19,7 @@ const WAITING_MAX: usize = 4;
 /// Works until the load finishes, unless the run is too short for its retry window.
 pub(super) async fn work(sim: Simulation, number: u64, history: History, finish: Finish) {
     let host = sim.network().attach_host(&format!("c{number}"));
-    let mut caller = RecordingClient::new(&sim, number, host, &history);
+    let mut caller = new_client(&sim, number, host, &history);
     let (plan, mut random) = (sim.plan(), sim.random("latecomer"));
     while !finish.is_finished() && !set_policy(&mut caller, &plan.constants).await {
         sleep(Duration::from_millis(100)).await;

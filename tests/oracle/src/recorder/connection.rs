@@ -1,33 +1,28 @@
-//! One kept HTTP connection over the simulated network.
+//! One kept HTTP connection.
 //!
 //! Dropping it closes the stream at once, so an answer that is still to come is lost.
 
-use crate::http::{CallFrom, with_token};
-use crate::network::CLIENTS;
+use super::TestedCluster;
+use crate::history::{Position, RecordedAnswer};
 use bytes::Bytes;
 use http::header::CONTENT_TYPE;
 use http::{HeaderMap, Request};
 use http_body_util::{BodyExt as _, Full};
 use hyper::client::conn::http1::{SendRequest, handshake};
 use hyper_util::rt::TokioIo;
-use kunci_oracle::{Position, RecordedAnswer};
 use serde_json::Value;
 use std::io;
 use std::time::Duration;
 use tokio::task::JoinHandle;
 
-/// How long a client waits for a connection.
 const CONNECT_WITHIN: Duration = Duration::from_millis(500);
 
-/// An open connection.
 pub(super) struct HttpConnection {
     sender: SendRequest<Full<Bytes>>,
     driver: JoinHandle<()>,
     host: String,
-    token: Option<String>,
 }
 
-/// An HTTP request.
 pub(super) struct HttpRequest {
     pub(super) method: &'static str,
     pub(super) path: String,
@@ -35,14 +30,14 @@ pub(super) struct HttpRequest {
 }
 
 impl HttpConnection {
-    pub(super) async fn open(from: CallFrom<'_>, node: &str) -> io::Result<Self> {
-        let host = format!("{node}:{CLIENTS}");
-        let stream = kunci_process::timeout(CONNECT_WITHIN, from.host.connect(&host)).await;
+    pub(super) async fn open<C: TestedCluster>(cluster: &C, node: &C::Node) -> io::Result<Self> {
+        let host = cluster.address(node);
+        let stream = kunci_process::timeout(CONNECT_WITHIN, cluster.connect(&host)).await;
         let stream = stream.map_err(|_| io::Error::from(io::ErrorKind::TimedOut))??;
         let (sender, connection) = handshake(TokioIo::new(stream)).await.map_err(io::Error::other)?;
         // The connection's errors are ignored here, because its calls fail with them too.
         let driver = kunci_process::spawn(async move { drop(connection.await) });
-        Ok(Self { sender, driver, host, token: from.token.map(str::to_owned) })
+        Ok(Self { sender, driver, host })
     }
 
     /// Whether the node hasn't closed it, as far as it is known.
@@ -51,10 +46,14 @@ impl HttpConnection {
     }
 
     /// Makes one call. After an error it is unknown whether the call took effect.
-    pub(super) async fn ask(&mut self, asked: &HttpRequest) -> Result<RecordedAnswer, String> {
+    pub(super) async fn ask(
+        &mut self,
+        cluster: &impl TestedCluster,
+        asked: &HttpRequest,
+    ) -> Result<RecordedAnswer, String> {
         let bytes = asked.body.as_ref().map(|body| Bytes::from(body.to_string())).unwrap_or_default();
         let request = Request::builder().method(asked.method).uri(&asked.path).header("host", &self.host);
-        let request = with_token(request, self.token.as_deref()).header(CONTENT_TYPE, "application/json");
+        let request = cluster.add_credentials(request).header(CONTENT_TYPE, "application/json");
         let request = request.body(Full::new(bytes)).map_err(|error| error.to_string())?;
         let response = self.sender.send_request(request).await.map_err(|error| error.to_string())?;
         let (head, body) = response.into_parts();
