@@ -12,7 +12,6 @@ pub(crate) struct Repo {
     root: PathBuf,
 }
 
-/// One text file.
 pub(crate) struct TextFile {
     /// Its path from the root, with `/` between directories.
     pub(crate) path: String,

@@ -319,7 +319,7 @@ impl From<AccessMode> for ModeBody {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ModeRequest {
-    /// The mode.
+    /// The access mode to put in force.
     pub mode: ModeBody,
 }
 

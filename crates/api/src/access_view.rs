@@ -22,12 +22,12 @@ pub struct AccessBody {
     pub revision: u64,
 }
 
-/// A caller.
+/// A named client of the cluster, with what it may do.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct CallerBody {
     /// Its name.
     pub caller: String,
-    /// Its roles.
+    /// The names of the roles that give it its rights.
     pub roles: Vec<String>,
     /// The certificate names that authenticate it.
     pub identities: Vec<String>,
@@ -39,12 +39,12 @@ pub struct CallerBody {
     pub note: Option<String>,
 }
 
-/// A role.
+/// A named set of access rules, which callers share.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct RoleBody {
     /// Its name.
     pub role: String,
-    /// Its rules.
+    /// Each gives rights on some resources.
     pub rules: Vec<RuleBody>,
 }
 
@@ -100,7 +100,7 @@ pub struct WhoAmIBody {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub ends_in_ms: Option<u64>,
-    /// Its roles.
+    /// The names of the roles that give the caller its rights.
     pub roles: Vec<String>,
     /// The rules of its roles.
     pub rules: Vec<RuleBody>,

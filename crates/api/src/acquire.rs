@@ -80,7 +80,7 @@ macro_rules! acquire_request {
             #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "if_there")]
             #[schema(nullable = false)]
             session_id: Option<String>,
-            /// The secret of that session.
+            /// Proves that the client holds that session.
             #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "if_there")]
             #[schema(nullable = false)]
             session_secret: Option<String>,

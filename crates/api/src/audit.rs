@@ -112,9 +112,9 @@ record! {
     to_index: u64;
     /// How many records are missing at most, as far as that is known.
     missing: u64;
-    /// The cluster.
+    /// The cluster's id, as 32 hex digits.
     cluster_id: String;
-    /// The node.
+    /// The id that the node has in its cluster.
     node_id: u64;
 }
 

@@ -29,15 +29,15 @@ pub struct CellsBody {
     pub moves: Vec<MoveBody>,
 }
 
-/// One cell.
+/// A cluster that owns a part of the names of a federation.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct CellBody {
-    /// Its name.
+    /// Unique in the federation; it never changes.
     pub name: String,
     /// 0 to 63: the remainder of its tokens when they are divided by 64.
     pub number: u8,
-    /// The id of its cluster.
+    /// 32 hex digits. A restore of the cell changes them.
     pub cluster_id: String,
     /// Where its members serve clients.
     pub addresses: Vec<String>,
@@ -65,7 +65,7 @@ pub struct CellBody {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct PlacementBody {
-    /// The namespace.
+    /// The part of the names before their first slash.
     pub namespace: String,
     /// The slots, such as `0-511`. The whole namespace is `0-1023`.
     pub slots: String,
@@ -79,7 +79,7 @@ pub struct PlacementBody {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct MoveBody {
-    /// The namespace.
+    /// The part of the names before their first slash.
     pub namespace: String,
     /// The slots, such as `0-511`.
     pub slots: String,
@@ -121,14 +121,14 @@ pub struct MoveRequest {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct AbortMoveRequest {
-    /// The namespace.
+    /// The part of the names before their first slash.
     pub namespace: String,
 }
 
 /// The moves of a namespace that are under way.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct MovesBody {
-    /// The moves.
+    /// Each with its source, its target and its phase.
     pub moves: Vec<MoveBody>,
 }
 
@@ -182,7 +182,7 @@ pub struct AnyListBody {
 /// A resource in a list.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AnyListedBody {
-    /// Its status.
+    /// Who holds the resource, and how many wait.
     #[serde(flatten)]
     pub status: ListedBody,
     /// In a federation: the name of its cell.

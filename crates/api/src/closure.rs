@@ -23,7 +23,7 @@ pub fn closure_id(text: &str) -> Result<ClosureId, Invalid> {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
 pub struct CloseRequest {
-    /// The one resource to close.
+    /// An exact name to close, instead of a prefix.
     #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "if_there")]
     #[schema(nullable = false)]
     resource: Option<String>,
@@ -43,7 +43,7 @@ pub struct CloseRequest {
 /// A request to create a closure, in kunci's types.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CloseArguments {
-    /// What to close.
+    /// The name or prefix that gets no new grants.
     pub scope: ResourceScope,
     /// The operator's reason.
     pub reason: Reason,
@@ -82,7 +82,7 @@ impl From<&CloseArguments> for CloseRequest {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ClosureBody {
-    /// Its id.
+    /// The name by which an operator ends the closure.
     pub id: String,
     /// The one resource that it closes.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -114,7 +114,7 @@ pub struct ClosuresBody {
 pub struct ClosedBody {
     /// `true`.
     pub closed: bool,
-    /// The closure.
+    /// The closure as it is now in force.
     pub closure: ClosureBody,
     /// The cluster's revision after the request took effect.
     pub revision: u64,

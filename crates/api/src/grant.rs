@@ -112,7 +112,7 @@ pub struct RenewManyBody {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct RenewResult {
-    /// The resource.
+    /// The name that the request gave for this lease.
     pub resource: String,
     /// Whether the lease was renewed.
     pub renewed: bool,

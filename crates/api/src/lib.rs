@@ -3,6 +3,7 @@
 //!
 //! This crate checks only the form of a request. A well-formed value may still be outside the cluster's policy,
 //! which is checked when the request is applied.
+#![warn(missing_docs)]
 #![forbid(unsafe_code)]
 
 mod access;

@@ -99,7 +99,7 @@ pub struct InitBody {
     #[serde(default = "crate::replication::unnamed")]
     #[schema(value_type = String, required = true)]
     pub agreement: Cow<'static, str>,
-    /// This node's id in it.
+    /// The id that this node has got in the new cluster.
     pub node_id: u64,
     /// The cluster's revision.
     pub revision: u64,
@@ -133,7 +133,7 @@ impl AddRequest {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct AddBody {
-    /// Its id.
+    /// The id that the cluster has given to the new member.
     pub node_id: u64,
     /// `true` when it was a member before.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]

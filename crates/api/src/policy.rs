@@ -92,9 +92,9 @@ policy! {
     state_bytes_max;
     /// Holders of one resource, shared or with permits: 1 to 16,384.
     holders_per_resource_max;
-    /// Waiters of one resource.
+    /// The most requests that may wait for one resource.
     waiters_per_resource_max;
-    /// Waiters of one namespace.
+    /// The most requests that may wait in one namespace.
     waiters_per_namespace_max;
     /// Waiters in the whole cluster.
     waiters_max;

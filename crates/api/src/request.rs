@@ -39,7 +39,7 @@ pub(crate) fn token(field: &str, number: u64) -> Result<FencingToken, Invalid> {
 /// The proof that a caller holds a lease.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Proof {
-    /// The lease id.
+    /// The secret id that came with the grant.
     LeaseId(LeaseId),
     /// Owner and token, where the policy allows it.
     OwnerToken {
@@ -134,7 +134,7 @@ pub struct RenewManyRequest {
     leases: Vec<LeaseToRenew>,
 }
 
-/// One lease of many.
+/// An item of a request that renews many leases.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
 pub struct LeaseToRenew {
@@ -282,7 +282,7 @@ pub struct FencingRejectionRequest {
 /// A reported rejection in kunci's types.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FencingRejection {
-    /// The resource.
+    /// The lock under which the late write was made.
     pub resource: ResourceName,
     /// The token that was refused.
     pub token: FencingToken,

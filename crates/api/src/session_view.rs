@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-/// One session.
+/// A session as lists show it, without its secret.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ListedSessionBody {
@@ -36,7 +36,7 @@ pub struct ListedSessionBody {
 /// One page of sessions, in order of id.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct SessionsBody {
-    /// The sessions.
+    /// One page of the list.
     pub sessions: Vec<ListedSessionBody>,
     /// Pass this as `after` for the next page; left out on the last one.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -49,7 +49,7 @@ pub struct SessionsBody {
 /// A session, with one page of its leases.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct SessionStatusBody {
-    /// The session.
+    /// What a list shows of this session.
     #[serde(flatten)]
     pub session: ListedSessionBody,
     /// Its leases, the oldest first.
@@ -62,12 +62,12 @@ pub struct SessionStatusBody {
     pub revision: u64,
 }
 
-/// A lease of a session.
+/// A lease that its session keeps alive.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct SessionLeaseBody {
     /// Its resource; of several, the first in order of name.
     pub resource: String,
-    /// Its token.
+    /// The token that the lease got with its grant.
     pub fencing_token: u64,
 }

@@ -87,7 +87,7 @@ pub struct ListedBody {
 /// The status of one resource.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct StatusBody {
-    /// Its status.
+    /// Who holds the resource, and how many wait.
     #[serde(flatten)]
     pub status: ListedBody,
     /// With `mode`: the current leases, oldest first, 100 at most.
@@ -111,7 +111,7 @@ pub struct HolderBody {
     pub remaining_ms: u64,
     /// How long it has been held, in ms.
     pub held_ms: u64,
-    /// Its TTL, in ms.
+    /// How long the lease lasts after a renewal, in ms.
     pub ttl_ms: u64,
     /// How many permits it takes.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -147,7 +147,7 @@ pub struct QueueBody {
     pub revision: u64,
 }
 
-/// One waiter.
+/// A request in the queue of a resource.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct WaiterBody {

@@ -32,7 +32,6 @@ pub struct Bench {
 pub struct BenchedCluster {
     /// Its addresses.
     pub endpoints: Endpoints,
-    /// The builder of its clients.
     pub builder: ClientBuilder,
 }
 

@@ -20,7 +20,6 @@ pub(crate) const ENDPOINTS: &str = "KUNCI_ENDPOINTS";
 pub(crate) enum NamedBy {
     /// On the command line, or nowhere, so that the default applies.
     Hand,
-    /// The environment.
     Environment,
 }
 

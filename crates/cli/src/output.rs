@@ -37,7 +37,6 @@ impl Output {
         Self { form }
     }
 
-    /// The form.
     pub(crate) fn form(&self) -> Form {
         self.form
     }

@@ -5,16 +5,12 @@ use std::ffi::{CStr, OsString};
 use std::io;
 use std::path::Path;
 
-/// A process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct ProcessInfo {
-    /// Its id.
     pub(crate) id: Pid,
     /// Its parent: the process that started it, or got it as an orphan. `None` for the first ones.
     pub(crate) parent: Option<Pid>,
-    /// Its process group.
     pub(crate) group: Option<Pid>,
-    /// Its session.
     pub(crate) session: Option<Pid>,
     /// Whether it has a terminal.
     pub(crate) has_terminal: bool,

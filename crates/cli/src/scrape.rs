@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 /// The most series that are read: more than a node has.
 const SERIES_MAX: usize = 20_000;
 
-/// One series.
 #[derive(Clone, Debug, PartialEq)]
 struct Series {
     labels: Vec<(String, String)>,

@@ -24,6 +24,7 @@
 //!
 //! Programs without async code use [`blocking`], and tests use [`testing`].
 //! `docs/clients.md` explains what a client must do, and why.
+#![warn(missing_docs)]
 
 // Each module imports only those above it in this list:
 //

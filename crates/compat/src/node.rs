@@ -30,7 +30,6 @@ pub trait ProtocolNode: Send + Sync + 'static {
 /// The peer of one connection.
 #[derive(Clone, Debug, Default)]
 pub struct ProtocolClient {
-    /// Its address.
     pub address: Option<ClientAddress>,
     /// The names in its certificate.
     pub identities: Vec<String>,

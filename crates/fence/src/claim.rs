@@ -170,7 +170,7 @@ impl Problem {
         self
     }
 
-    /// The status.
+    /// The HTTP status that [`Self::response`] has.
     pub fn status(&self) -> StatusCode {
         self.status
     }
@@ -180,7 +180,7 @@ impl Problem {
         self.body.code
     }
 
-    /// The response.
+    /// Builds the HTTP response, with this problem as its JSON body.
     pub fn response(&self) -> Response<Full<Bytes>> {
         // Serializing strings and integers can't fail.
         let body = serde_json::to_string(&self.body).unwrap_or_default();

@@ -38,6 +38,7 @@
 //!
 //! With the feature `report`, `report::reporter` reports rejected tokens to a kunci cluster, which counts and logs
 //! them.
+#![warn(missing_docs)]
 
 #[cfg(feature = "tower")]
 pub mod claim;

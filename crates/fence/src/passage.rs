@@ -214,7 +214,7 @@ impl Passages {
         }
     }
 
-    /// The gate.
+    /// The gate that keeps the tokens, for metrics and health checks.
     pub fn gate(&self) -> &AnyGate {
         &self.0.gate
     }

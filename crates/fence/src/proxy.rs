@@ -52,7 +52,7 @@ pub enum StartError {
     /// An address can't be listened at.
     #[error("listen at {address}: {source}; is something else there?")]
     Listen {
-        /// The address.
+        /// Where the proxy tried to listen.
         address: SocketAddr,
         /// The system's error.
         source: io::Error,

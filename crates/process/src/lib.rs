@@ -5,6 +5,7 @@
 //! or killed. The tasks that a task starts belong to its process.
 //!
 //! The crate also limits the share of a process's resources that one client may take: see [`SharedSlots`].
+#![warn(missing_docs)]
 
 pub mod files;
 pub mod text_file;

@@ -55,7 +55,7 @@ impl SharedSlots {
         self.max
     }
 
-    /// How many are taken.
+    /// How many slots all clients hold together.
     pub fn taken(&self) -> usize {
         self.lock().total
     }

@@ -154,11 +154,9 @@ pub enum OpenError {
          an empty directory", directory.display()
     )]
     Occupied {
-        /// The directory.
         directory: PathBuf,
         /// The node that the directory belongs to.
         node_id: NodeId,
-        /// Its cluster.
         cluster_id: ClusterId,
     },
     /// The data directory belongs to a cluster with the other replication mode.
@@ -167,7 +165,6 @@ pub enum OpenError {
          correct --replication, or restore a backup into a new cluster", directory.display(), found.as_str(), expected.as_str()
     )]
     OtherReplicationMode {
-        /// The directory.
         directory: PathBuf,
         /// The directory's replication mode.
         found: ReplicationMode,
@@ -180,7 +177,6 @@ pub enum OpenError {
          with - for a node that has left", directory.display()
     )]
     OtherPlace {
-        /// The directory.
         directory: PathBuf,
         /// The node that the directory belongs to.
         found: NodeId,

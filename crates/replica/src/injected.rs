@@ -109,7 +109,6 @@ pub struct EntryToApply<'a> {
     pub index: LogIndex,
     /// The place of the entry before it.
     pub after: LogIndex,
-    /// Its commands.
     pub commands: &'a [Command],
     /// The state before it.
     pub table: &'a LockTable,

@@ -17,7 +17,6 @@ pub enum Lead {
     },
     /// Nobody, as far as this node can tell.
     Nobody {
-        /// Why.
         why: NoLead,
         /// Since when.
         since: Instant,

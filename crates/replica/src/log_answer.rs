@@ -22,7 +22,6 @@ impl fmt::Display for Position {
 /// An answer with its place in the log's order.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LogAnswer<T> {
-    /// The answer.
     pub value: T,
     /// The place at which it took effect.
     pub position: Position,

@@ -137,7 +137,6 @@ pub struct Measures {
     pub apply: Histogram,
     /// Entries with commands that were applied.
     pub applied_entries: Counter,
-    /// Their bytes.
     pub applied_bytes: Counter,
     /// Applied events of each kind, in the order of [`EventName::ALL`].
     events: [Counter; EventName::ALL.len()],

@@ -12,7 +12,6 @@ use kunci_types::NodeId;
 /// A node was added.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Added {
-    /// Its id.
     pub node_id: NodeId,
     /// Whether it had been added before.
     pub repeated: Repeated,
@@ -65,7 +64,6 @@ pub enum ChangeRefused {
     OtherCluster {
         /// The peer address.
         address: String,
-        /// Its cluster.
         found: ClusterId,
     },
     /// The node at the address was removed from this cluster.
@@ -76,7 +74,6 @@ pub enum ChangeRefused {
     WasRemoved {
         /// The peer address.
         address: String,
-        /// The node.
         node_id: NodeId,
     },
     /// A member's data is gone.
@@ -106,7 +103,6 @@ pub enum ChangeRefused {
     /// No such member.
     #[error("node {node_id} is no voter of this cluster; `kunci cluster status` lists the members")]
     NotAMember {
-        /// The id.
         node_id: NodeId,
     },
     /// The change would leave too few live voters for a quorum.
@@ -146,7 +142,6 @@ pub enum ChangeRefused {
         address: String,
         /// The release that the node runs.
         version: NodeVersion,
-        /// The level.
         level: u32,
     },
     /// A member doesn't say which feature level it knows.

@@ -177,12 +177,10 @@ impl Replica {
         self.parts.machine.events.history(resource, limit)
     }
 
-    /// The node.
     pub fn node_id(&self) -> NodeId {
         self.parts.me.node_id
     }
 
-    /// The cluster.
     pub fn cluster_id(&self) -> ClusterId {
         self.parts.me.cluster_id
     }

@@ -28,7 +28,6 @@ pub const FILE_VARIABLE: &str = "KUNCI_CONFIG";
 /// A value as it was written, and where.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GivenValue {
-    /// The value.
     pub text: OsString,
     /// Where it was written.
     pub origin: Origin,

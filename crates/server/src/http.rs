@@ -83,7 +83,6 @@ pub struct HttpLimits {
     pub head_bytes_max: usize,
     /// Headers of a request.
     pub headers_max: usize,
-    /// Bytes of a body.
     pub body_bytes_max: usize,
     /// Bytes of a body that renews many leases.
     pub renew_many_bytes_max: usize,

@@ -91,7 +91,6 @@ impl fmt::Display for EnabledProtocols {
 /// Which protocols a node serves, and its limits for Redis, etcd and ZooKeeper.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ProtocolSettings {
-    /// The enabled protocols.
     pub open: EnabledProtocols,
     /// Whether the Redis protocol accepts `FLUSHDB` and `FLUSHALL`.
     pub redis_flush: bool,

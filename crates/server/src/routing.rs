@@ -65,7 +65,6 @@ pub(crate) struct RoutingParts {
     limits: RoutingLimits,
     /// How this node is reached.
     pub(crate) me: Member,
-    /// The replication mode.
     pub(crate) replication: ReplicationMode,
     /// Set once this node belongs to a cluster.
     pub(crate) service: SetOnce<Service>,

@@ -1,6 +1,7 @@
 //! Reads TLS certificates and keys from PEM files for kunci, and explains what is wrong with them.
 //!
 //! No error message contains any part of a key.
+#![warn(missing_docs)]
 #![forbid(unsafe_code)]
 
 use rustls::pki_types::pem::{self, PemObject as _};
@@ -18,7 +19,7 @@ pub enum TlsError {
     Read {
         /// The purpose of the file, such as "peer certificate".
         what: &'static str,
-        /// The path of the file.
+        /// The path, as messages show it.
         file: PathBuf,
         /// The system's error.
         error: io::Error,
@@ -28,7 +29,7 @@ pub enum TlsError {
     Unfit {
         /// The purpose of the file, such as "peer certificate".
         what: &'static str,
-        /// The path of the file.
+        /// The path, as messages show it.
         file: PathBuf,
         /// What is wrong with it, what is expected, and what to do.
         found: String,
@@ -40,7 +41,7 @@ pub enum TlsError {
 pub struct PemFile<'a> {
     /// The purpose of the file, such as "peer certificate".
     pub what: &'static str,
-    /// The path of the file.
+    /// The path, as messages show it.
     pub file: &'a Path,
 }
 

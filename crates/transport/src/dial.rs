@@ -41,7 +41,6 @@ impl fmt::Debug for Dialer {
     }
 }
 
-/// The node at an address.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum NodeAtAddress {
     /// A node of no cluster.
@@ -51,7 +50,6 @@ pub enum NodeAtAddress {
     },
     /// A node of a cluster, this one or another.
     Node {
-        /// Its cluster.
         cluster_id: ClusterId,
         /// Its id there.
         node_id: NodeId,

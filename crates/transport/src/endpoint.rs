@@ -45,14 +45,12 @@ pub struct Incoming {
     pub from: NodeId,
     /// What the connection is for.
     pub purpose: Purpose,
-    /// The connection.
     pub connection: PeerConnection,
 }
 
 /// An invitation that this node has received: the cluster that it is to join, and its id there.
 #[derive(Debug)]
 pub struct Invited {
-    /// The cluster.
     pub cluster_id: ClusterId,
     /// The id that this node gets in it.
     pub node_id: NodeId,

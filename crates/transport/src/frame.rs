@@ -26,7 +26,6 @@ const STEP_BYTES: usize = 64 << 10;
 /// What is read and written at once.
 const BUFFER_BYTES: usize = 64 << 10;
 
-/// One frame.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Frame {
     /// What the body is; its meaning belongs to the connection's purpose.

@@ -24,7 +24,6 @@ pub enum InvalidPeers {
         "it names {addresses} nodes in {places} places, expected at least 2 nodes in at most {PEERS_MAX} places"
     )]
     Count {
-        /// The addresses.
         addresses: usize,
         /// The length of the list, counting the `-` placeholders.
         places: usize,

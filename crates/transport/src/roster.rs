@@ -16,9 +16,7 @@ const CLIENTS_STAY: Duration = Duration::from_secs(1);
 /// Which node of which cluster this is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LocalNode {
-    /// The cluster.
     pub cluster_id: ClusterId,
-    /// The node in it.
     pub node_id: NodeId,
 }
 

@@ -307,7 +307,7 @@ impl fmt::Debug for AccessRights {
 pub struct AccessRule {
     /// What it allows.
     pub rights: AccessRights,
-    /// For which resources.
+    /// The name or prefix on which the rights are given.
     pub scope: ResourceScope,
 }
 
@@ -335,7 +335,7 @@ pub struct Credentials {
 pub enum ShownToken {
     /// A token in the form of the cluster's access tokens.
     Cluster {
-        /// Its id.
+        /// The public part of the token, by which the cluster finds its record.
         id: AccessTokenId,
         /// The hash of its text.
         hash: AccessTokenHash,

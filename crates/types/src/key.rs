@@ -59,12 +59,12 @@ impl KeyValue {
         Self { bytes: bytes.into(), form, tag: 0 }
     }
 
-    /// Its bytes.
+    /// The stored bytes, which [`Self::form`] says how to read.
     pub fn as_bytes(&self) -> &[u8] {
         &self.bytes
     }
 
-    /// Its form.
+    /// Says how the bytes are to be read.
     pub fn form(&self) -> ValueForm {
         self.form
     }

@@ -2,6 +2,7 @@
 //!
 //! Each type has functions that check a raw value and wrap it. The crate is `no_std`, and has no protocol, storage
 //! format, clock or randomness.
+#![warn(missing_docs)]
 #![no_std]
 #![forbid(unsafe_code)]
 

@@ -36,7 +36,7 @@ pub enum InvalidLockSet {
     /// The same resource twice.
     #[error("the request names {} twice: name each resource once", Quoted(resource.as_str()))]
     Twice {
-        /// That resource.
+        /// The name that made the set invalid.
         resource: ResourceName,
     },
     /// Several resources in another mode than exclusive.

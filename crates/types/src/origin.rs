@@ -18,12 +18,12 @@ impl ClientAddress {
         Self { ip: ip.to_canonical(), port }
     }
 
-    /// The address.
+    /// The client's host, without its port.
     pub const fn ip(self) -> IpAddr {
         self.ip
     }
 
-    /// The port.
+    /// The port at the client's end of the connection.
     pub const fn port(self) -> u16 {
         self.port
     }
@@ -79,7 +79,7 @@ impl ClientNetwork {
 pub struct Origin {
     /// The name of the authenticated caller.
     pub caller: Option<CallerName>,
-    /// The address of the client.
+    /// Where the request came from, if that is known.
     pub address: Option<ClientAddress>,
 }
 

@@ -25,9 +25,9 @@ pub struct Policy {
     pub state_bytes_max: u64,
     /// The most holders of one resource, shared or with permits. An ended lease still counts while its lock-delay lasts.
     pub holders_per_resource_max: u64,
-    /// Waiters of one resource.
+    /// The most requests that may wait for one resource.
     pub waiters_per_resource_max: u64,
-    /// Waiters of one namespace.
+    /// The most requests that may wait in one namespace.
     pub waiters_per_namespace_max: u64,
     /// Waiters in the whole cluster.
     pub waiters_max: u64,

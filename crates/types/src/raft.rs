@@ -25,7 +25,7 @@ macro_rules! raft_number {
                 self.0
             }
 
-            /// The next one.
+            /// The number that is larger by one.
             #[must_use]
             pub const fn next(self) -> Self {
                 Self(self.0.saturating_add(1))

@@ -9,12 +9,12 @@ use core::fmt;
 pub enum ResourceScope {
     /// All whose names begin with this text; with an empty one, everything.
     Prefix(Arc<str>),
-    /// One resource.
+    /// Exactly this name, and none below it.
     Resource(ResourceName),
 }
 
 impl ResourceScope {
-    /// Everything.
+    /// The empty prefix, which covers every name.
     pub fn everything() -> Self {
         Self::Prefix("".into())
     }

@@ -202,7 +202,7 @@ words! {
         AccessChanged = EventName::AccessChanged.as_str(),
         /// The revision was raised to a given minimum, so that later fencing tokens are above it.
         RevisionRaised = EventName::RevisionRaised.as_str(),
-        /// The members changed.
+        /// A change of the cluster's membership was committed.
         MembersChanged = "members_changed",
         /// The feature level was raised.
         LevelRaised = "level_raised",
@@ -232,11 +232,11 @@ words! {
 words! {
     /// A limit that can refuse a request. The limits of the policy have the names that they have in its JSON.
     LimitName {
-        /// Waiters of one resource.
+        /// The length of one resource's queue.
         WaitersPerResource = "waitersPerResourceMax",
-        /// Waiters of one namespace.
+        /// The length of all queues in one namespace.
         WaitersPerNamespace = "waitersPerNamespaceMax",
-        /// Waiters in all.
+        /// The length of all queues in the cluster.
         Waiters = "waitersMax",
         /// Held leases of one namespace.
         LeasesPerNamespace = "leasesPerNamespaceMax",
@@ -244,13 +244,13 @@ words! {
         Leases = "leasesMax",
         /// Held leases of one caller.
         LeasesPerCaller = "leasesPerCallerMax",
-        /// Waiters of one caller.
+        /// The requests that one caller has in queues.
         WaitersPerCaller = "waitersPerCallerMax",
         /// Acquires and reads of one caller in a second.
         RequestsPerSecondPerCaller = "requestsPerSecondPerCallerMax",
-        /// Sessions in all.
+        /// The open sessions of the whole cluster.
         Sessions = "sessionsMax",
-        /// Keys of one session.
+        /// The keys that end with one session.
         KeysPerSession = "keysPerSession",
         /// The size of the cluster's replicated state, in bytes.
         StateBytes = "stateBytesMax",

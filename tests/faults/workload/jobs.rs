@@ -100,7 +100,6 @@ impl Worker {
         other.unwrap_or(&wanted.resource).clone()
     }
 
-    /// One job.
     pub(super) async fn job(&mut self, wanted: &Wanted) {
         self.tally.jobs += 1;
         if self.random.percent(30) {

@@ -6,7 +6,6 @@
     reason = "a fixture fails its test by a panic"
 )]
 #![expect(clippy::print_stdout, clippy::print_stderr, reason = "it is the output of a test")]
-#![expect(missing_docs, reason = "only tests use these items")]
 
 pub mod cluster;
 #[cfg(feature = "replica")]

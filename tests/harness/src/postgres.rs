@@ -82,7 +82,6 @@ impl Server {
         self.directory.path()
     }
 
-    /// The server's log.
     pub fn log(&self) -> String {
         fs::read_to_string(self.directory.path().join("log")).unwrap_or_default()
     }

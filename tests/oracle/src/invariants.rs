@@ -59,7 +59,6 @@ impl fmt::Display for Breach {
 /// The figures of a history.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Summary {
-    /// All calls.
     pub calls: usize,
     /// Calls that were answered.
     pub answered: usize,

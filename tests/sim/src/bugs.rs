@@ -38,7 +38,6 @@ use tokio::time::sleep;
 
 /// A bug, and what must find it.
 pub struct InjectedBug {
-    /// Its name.
     pub name: &'static str,
     /// A description of the bug.
     pub what: &'static str,
@@ -162,7 +161,6 @@ pub fn all() -> impl Iterator<Item = &'static InjectedBug> {
 pub struct Caught {
     /// The seed of the run.
     pub seed: u64,
-    /// The broken property.
     pub broken: BrokenProperty,
 }
 

@@ -12,7 +12,6 @@ const WALL_AT_FIRST: Duration = Duration::from_secs(1_767_225_600);
 /// The monotonic clock at that time, as if the machine had started a day ago.
 const MONOTONIC_AT_FIRST: Duration = Duration::from_secs(86_400);
 
-/// The clocks of one thread.
 #[derive(Clone, Copy)]
 struct ThreadClocks {
     /// Time since the run began.

@@ -74,7 +74,6 @@ pub struct DiskCounts {
     /// Failed syncs, without those of snapshots: a snapshot that can't be synced is thrown away, and the log still has
     /// all its data.
     pub failed_syncs: u64,
-    /// Reads that failed.
     pub failed_reads: u64,
     /// Those of the log.
     pub failed_log_reads: u64,

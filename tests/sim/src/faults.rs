@@ -30,7 +30,6 @@ const AT_ONCE_MAX: usize = 7;
 /// How long faults may take to end after the last one has begun, including the cluster's part in that.
 const UNDONE_WITHIN: Duration = Duration::from_secs(60);
 
-/// A kind of fault.
 pub struct FaultKind {
     /// The name in counts and traces.
     pub name: &'static str,

@@ -13,7 +13,6 @@ use std::io;
 /// The sender of a call.
 #[derive(Clone, Copy, Debug)]
 pub struct CallFrom<'a> {
-    /// Its host.
     pub host: &'a HostNetwork,
     /// Its access token; `None` sends none.
     pub token: Option<&'a str>,
@@ -22,7 +21,6 @@ pub struct CallFrom<'a> {
 /// A node's answer.
 #[derive(Clone, Debug)]
 pub struct HttpAnswer {
-    /// The status.
     pub status: u16,
     /// `Kunci-Position`: the place of the answer in the order of the log.
     pub position: String,

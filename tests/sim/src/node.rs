@@ -28,7 +28,6 @@ const TERM: i32 = 15;
 pub struct Machine {
     /// Its name on the network.
     pub name: String,
-    /// Its disk.
     pub disk: Disk,
     /// The rate error of its clock, in millionths.
     pub rate_ppm: i32,
@@ -50,10 +49,8 @@ pub struct Machine {
     pub may_go_back: bool,
 }
 
-/// One process of a node.
 #[derive(Clone)]
 pub struct NodeProcess {
-    /// The process.
     pub process: Process,
     /// Its number on its machine.
     pub number: u64,

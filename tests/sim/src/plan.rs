@@ -32,7 +32,6 @@ const SMALL_STATE_ONE_OF: u64 = 13;
 /// The parameters of a run.
 #[derive(Clone, Debug)]
 pub struct Plan {
-    /// The seed.
     pub seed: u64,
     /// Members at the beginning.
     pub nodes: usize,

@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use std::fmt::{self, Write as _};
 use std::time::Duration;
 
-/// A broken property.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BrokenProperty {
     /// The property, by the name of its file.
@@ -281,7 +280,6 @@ pub struct SimulationCounts {
 }
 
 impl SimulationCounts {
-    /// All faults.
     pub fn fault_count(&self) -> u64 {
         self.faults.values().sum()
     }
@@ -418,11 +416,9 @@ impl fmt::Display for SimulationCounts {
 /// The result of one run.
 #[derive(Clone, Debug)]
 pub struct SimulationReport {
-    /// Its seed.
     pub seed: u64,
     /// The hash of its trace.
     pub hash: u64,
-    /// The counts.
     pub counts: SimulationCounts,
     /// The broken properties, in the order in which they were found.
     pub broken: Vec<BrokenProperty>,

@@ -187,12 +187,10 @@ impl Simulation {
         &self.inner.plan
     }
 
-    /// Its network.
     pub fn network(&self) -> &Network {
         &self.inner.network
     }
 
-    /// Its trace.
     pub fn trace(&self) -> &Trace {
         &self.inner.trace
     }
@@ -254,12 +252,10 @@ impl Simulation {
         lock(&self.inner.broken).push(BrokenProperty { property, what });
     }
 
-    /// The counts.
     pub fn counts(&self) -> MutexGuard<'_, SimulationCounts> {
         lock(&self.inner.counts)
     }
 
-    /// Counts a fault.
     pub fn count_fault(&self, kind: &'static str) {
         *self.counts().faults.entry(kind).or_default() += 1;
     }

@@ -21,7 +21,6 @@ enum SummaryLine {
 }
 
 impl Summary {
-    /// Reads the summary.
     pub(super) fn read(texts: &Texts) -> anyhow::Result<Self> {
         let text = texts.get(SUMMARY).with_context(|| format!("no {SUMMARY}"))?;
         Ok(Self(text.lines().map(|line| SummaryLine::parse(SUMMARY, line)).collect()))

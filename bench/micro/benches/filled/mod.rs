@@ -23,7 +23,6 @@ const FAR: u64 = 7_919;
 
 /// A table of `count` resources.
 pub(crate) struct Filled {
-    /// The table.
     pub(crate) table: LockTable,
     count: u64,
 }

@@ -5,7 +5,7 @@ use crate::grant::{CancelBody, GrantBody, ReleaseBody, RenewBody};
 use crate::problem::Problem;
 use crate::view::StatusBody;
 
-/// One answer.
+/// A line that a server sends.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Answer {
     /// The request that it answers; `None` if the operation and key of that line couldn't be read.
@@ -38,7 +38,7 @@ pub enum Outcome {
     Renewed(RenewBody),
     /// `C`, to a cancel: no grant follows.
     Cancelled {
-        /// The request.
+        /// The id with which to repeat the request.
         request_id: Option<String>,
         /// The answer.
         body: CancelBody,

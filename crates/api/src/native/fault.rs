@@ -58,7 +58,7 @@ pub enum LineFault {
     /// A field isn't percent-encoded as it should be.
     #[error("{field}: {cause}")]
     Coding {
-        /// The field.
+        /// The name of the field, as messages show it.
         field: &'static str,
         /// What is wrong.
         cause: CodingFault,
@@ -68,19 +68,19 @@ pub enum LineFault {
         "{field} isn't a number of seconds: expected digits with at most three decimals, such as 30 or 0.5"
     )]
     Seconds {
-        /// The field.
+        /// The name of the field, as messages show it.
         field: &'static str,
     },
     /// The field isn't a whole number.
     #[error("{field} isn't a whole number: expected digits without leading zeros")]
     Number {
-        /// The field.
+        /// The name of the field, as messages show it.
         field: &'static str,
     },
     /// A text, such as a name or an id, has a wrong length or a character that isn't allowed.
     #[error("{field}: {cause}")]
     Text {
-        /// The field.
+        /// The name of the field, as messages show it.
         field: &'static str,
         /// What is wrong with it, and at which byte.
         cause: InvalidText,
@@ -88,7 +88,7 @@ pub enum LineFault {
     /// A value that isn't possible, or not together with the others.
     #[error("{field}: {text}")]
     Value {
-        /// The field.
+        /// The name of the field, as messages show it.
         field: &'static str,
         /// What was found and what was expected.
         text: String,
@@ -96,7 +96,7 @@ pub enum LineFault {
     /// A number outside the range of fencing tokens.
     #[error("{field}: {cause}")]
     Token {
-        /// The field.
+        /// The name of the field, as messages show it.
         field: &'static str,
         /// What is wrong with it.
         cause: InvalidToken,

@@ -14,21 +14,21 @@ use std::fmt;
 /// The operation of a request line.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Op {
-    /// Acquire.
+    /// Takes a lock, or queues for it.
     Acquire,
-    /// Renew.
+    /// Extends a lease to its full TTL.
     Renew,
-    /// Release.
+    /// Ends a lease.
     Release,
-    /// Cancel.
+    /// Withdraws an acquire.
     Cancel,
-    /// Transfer.
+    /// Passes a lock to another owner.
     Transfer,
-    /// Status.
+    /// Reads who holds a resource.
     Status,
-    /// Hello.
+    /// Names the protocol's version and the client.
     Hello,
-    /// Ping.
+    /// Checks that the connection is alive.
     Ping,
 }
 
@@ -45,7 +45,7 @@ impl Op {
         Self::Ping,
     ];
 
-    /// Its letter.
+    /// The letter with which its line begins.
     pub const fn letter(self) -> &'static str {
         match self {
             Self::Acquire => "A",
@@ -129,16 +129,16 @@ pub enum Request {
     Acquire(Acquire),
     /// Restart a lease's TTL.
     Renew {
-        /// The resource.
+        /// A resource that the lease holds.
         key: ResourceName,
-        /// The lease.
+        /// The proof of ownership, from the grant.
         lease_id: LeaseId,
         /// Its TTL from now on; `None` keeps the current one.
         ttl: Option<Ttl>,
     },
     /// End a lease.
     Release {
-        /// The resource.
+        /// A resource that the lease holds.
         key: ResourceName,
         /// The proof that the caller holds the lease.
         proof: Proof,
@@ -147,7 +147,7 @@ pub enum Request {
     },
     /// Leave the queue, or never enter it.
     Cancel {
-        /// The resource.
+        /// A resource that the acquire asked for.
         key: ResourceName,
         /// The id of the acquire to cancel.
         request_id: RequestId,
@@ -158,7 +158,7 @@ pub enum Request {
     Transfer(TransferArguments),
     /// Read the status of a resource.
     Status {
-        /// The resource.
+        /// The name to look up.
         key: ResourceName,
     },
     /// A hello: agrees on the protocol version, and authenticates the client.

@@ -29,7 +29,6 @@ pub(super) struct Layout {
     nodes_per_cell: usize,
 }
 
-/// One node.
 #[derive(Debug)]
 pub(super) struct NodeLayout {
     /// Its number, from 0.
@@ -67,7 +66,6 @@ impl NodeLayout {
         self.directory.join("pid")
     }
 
-    /// Its log.
     pub(super) fn log(&self) -> PathBuf {
         self.directory.join("log")
     }
@@ -141,7 +139,6 @@ impl Layout {
         [format!("--replication={}", self.replication.as_str())].into_iter().chain(peers).collect()
     }
 
-    /// One node.
     pub(super) fn node(&self, index: usize) -> Option<&NodeLayout> {
         self.nodes.get(index)
     }

@@ -51,7 +51,6 @@ impl LeaderJson {
     }
 }
 
-/// A candidate's role.
 pub(super) enum CandidateRole {
     /// It leads for as long as enough of this lease is left.
     Leader(Arc<HeldLock>),

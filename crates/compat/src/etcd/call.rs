@@ -25,7 +25,6 @@ const REPEAT_FOR: Duration = Duration::from_secs(7);
 /// The messages of one direction of a call. Nothing follows an error.
 pub(crate) type Messages<T> = BoxStream<'static, Result<T, Status>>;
 
-/// One call.
 #[derive(Clone)]
 pub(crate) struct EtcdCall {
     pub(crate) node: Arc<dyn ProtocolNode>,

@@ -21,7 +21,6 @@ const URL_SAFE: GeneralPurpose = GeneralPurpose::new(&base64::alphabet::URL_SAFE
 pub(crate) trait GatewayJson: Default + PartialEq {
     /// Reads it, or says what was expected.
     fn read(json: &Value, words: EnumWords) -> Result<Self, String>;
-    /// Writes it.
     fn write(&self, words: EnumWords) -> Value;
 }
 

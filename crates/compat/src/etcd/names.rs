@@ -51,7 +51,6 @@ pub(crate) fn selection(key: &[u8], end: &[u8]) -> Result<KeySelection, Status> 
     prefix(start)
 }
 
-/// A value.
 pub(crate) fn value(bytes: &[u8]) -> Result<KeyValue, Status> {
     if bytes.len() > VALUE_BYTES_MAX {
         return Err(refusal::invalid(format_args!(

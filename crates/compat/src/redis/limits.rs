@@ -3,7 +3,6 @@
 use kunci_core::key::{TRANSACTION_SIZE_MAX, VALUE_BYTES_MAX};
 use std::time::Duration;
 
-/// The size of one command.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct CommandSize {
     pub(crate) words_max: usize,

@@ -113,7 +113,6 @@ pub enum AccessRefusal {
 /// An authenticated caller, and the credential that identified it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ProvenCaller {
-    /// The caller.
     pub name: CallerName,
     /// The credential that identified the caller.
     pub by: CallerProof,
@@ -126,7 +125,6 @@ pub enum CallerProof {
     Token(AccessTokenId),
     /// The session of a browser.
     Session(AccessTokenId),
-    /// A certificate.
     Certificate,
     /// The node token of the node that the client connected to.
     NodeToken,
@@ -173,7 +171,6 @@ impl AccessState {
         self.callers.into_iter().map(|(name, record)| (name, &**record))
     }
 
-    /// One caller.
     pub fn caller(&self, name: &CallerName) -> Option<&CallerRecord> {
         self.callers.get(name).map(|record| &**record)
     }
@@ -188,7 +185,6 @@ impl AccessState {
         self.tokens.into_iter().map(|(id, record)| (*id, &**record))
     }
 
-    /// One access token.
     pub fn token(&self, id: AccessTokenId) -> Option<&AccessTokenRecord> {
         self.tokens.get(&id).map(|record| &**record)
     }

@@ -49,7 +49,7 @@ pub enum CellCommand {
     Drain {
         /// What is to move.
         shard: Shard,
-        /// The target.
+        /// The cell that alone can end the move after the seal.
         to: CellNumber,
         /// Whether to refuse if something in it is held.
         only_if_free: bool,
@@ -65,9 +65,7 @@ pub enum CellCommand {
 pub struct Candidate {
     /// Its id.
     pub cluster: u128,
-    /// Its revision.
     pub revision: Revision,
-    /// Its members.
     pub members: Vec<CellMember>,
     /// The federation and the cell that its state is of, if any.
     pub cell: Option<(u128, CellNumber)>,
@@ -76,9 +74,7 @@ pub struct Candidate {
 /// What a cell tells the others.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CellReport {
-    /// Its view.
     pub view: Arc<Federation>,
-    /// Its revision.
     pub revision: Revision,
 }
 

@@ -15,7 +15,6 @@ use kunci_types::{
     RequestId, ResourceName, ResourceScope, Revision, RoleName, Ttl, Wait,
 };
 
-/// One command.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Command {
     /// Take a resource or queue for it.
@@ -161,11 +160,9 @@ pub enum RequestIdFrom {
 /// The proof that a lease belongs to the caller.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Proof {
-    /// The lease id.
     LeaseId(LeaseId),
     /// Owner and token, where the policy allows it, and only by the caller that acquired.
     OwnerToken {
-        /// The caller.
         caller: Caller,
         /// The owner of the lease.
         owner: Owner,
@@ -231,7 +228,6 @@ pub struct Transfer {
 pub struct CloseResources {
     /// The closure's name.
     pub id: ClosureId,
-    /// What to close.
     pub scope: ResourceScope,
     /// The reason, which is reported to refused clients.
     pub reason: Reason,
@@ -260,7 +256,6 @@ pub struct Cancel {
     pub resource: ResourceName,
     /// The caller that the request id belongs to.
     pub caller: Caller,
-    /// The request.
     pub request_id: RequestId,
 }
 
@@ -311,7 +306,6 @@ pub struct ForceRelease {
 pub struct AskKeys {
     /// The caller that authentication proved.
     pub caller: Option<CallerName>,
-    /// What it asks.
     pub request: KeyRequest,
 }
 
@@ -336,7 +330,6 @@ impl SetPolicy {
 /// Make every later revision, and so every later token, larger than a floor.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RaiseRevision {
-    /// The floor.
     pub floor: Revision,
 }
 
@@ -363,26 +356,21 @@ pub enum AccessChange {
     SetMode(AccessMode),
     /// Create a caller, or replace its record.
     PutCaller {
-        /// Its name.
         caller: CallerName,
         /// The new record.
         record: CallerRecord,
     },
     /// Remove a caller and its access tokens. Its leases go on.
     RemoveCaller {
-        /// Its name.
         caller: CallerName,
     },
     /// Make a role, or replace its rules.
     PutRole {
-        /// Its name.
         role: RoleName,
-        /// Its rules.
         rules: Vec<AccessRule>,
     },
     /// Remove a role that no caller has.
     RemoveRole {
-        /// Its name.
         role: RoleName,
     },
     /// Make an access token, or change its end and its note.
@@ -392,7 +380,6 @@ pub enum AccessChange {
         /// The new record.
         record: AccessTokenRecord,
     },
-    /// Remove an access token.
     RemoveToken {
         /// Its number.
         id: AccessTokenId,

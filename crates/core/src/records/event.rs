@@ -33,7 +33,6 @@ pub struct Event {
 pub enum EventKind {
     /// Something happened to one resource. A request for several makes one such event for each, in order of name.
     Resource {
-        /// The resource.
         resource: ResourceName,
         /// Whose request or lease it is about.
         owner: Owner,
@@ -76,7 +75,6 @@ pub enum EventKind {
 }
 
 impl EventKind {
-    /// Its name.
     pub fn name(&self) -> EventName {
         match self {
             Self::Resource { change, .. } => match change {
@@ -192,7 +190,6 @@ pub struct Span {
 pub enum SpanOf {
     /// A wait in a queue.
     Wait(WaitEnd),
-    /// A lease.
     Lease(LeaseEnd),
 }
 
@@ -210,7 +207,6 @@ pub enum Requester {
         /// The native session that it belongs to.
         session: Option<SessionId>,
     },
-    /// A key.
     Key(KeyStates),
 }
 

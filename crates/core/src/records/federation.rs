@@ -44,7 +44,6 @@ pub struct CellRecord {
     pub since: Revision,
     /// Counts the changes of its members. Only the cell itself makes them.
     pub version: u64,
-    /// Its members.
     pub members: Vec<CellMember>,
 }
 
@@ -64,18 +63,15 @@ pub struct CellMember {
 /// A namespace, or some of its slots.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Shard {
-    /// The namespace.
     pub namespace: String,
-    /// The slots.
     pub slots: SlotRange,
 }
 
 /// A move, as its source records it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Move {
-    /// What moves.
     pub shard: Shard,
-    /// The target.
+    /// The cell that alone can end the move after the seal.
     pub to: CellNumber,
     /// How far it has come.
     pub phase: MovePhase,
@@ -147,7 +143,6 @@ pub enum CellRefusal {
     Moving,
     /// A limit is reached.
     TooMany {
-        /// Of what.
         what: &'static str,
         /// The limit.
         max: u64,

@@ -44,17 +44,14 @@ pub struct HeldBy {
 /// A limit of the policy that is reached.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum OverLimit {
-    /// Waiters of the resource.
     WaitersOfResource {
         /// The policy's limit.
         max: u64,
     },
-    /// Waiters of the namespace.
     WaitersOfNamespace {
         /// The policy's limit.
         max: u64,
     },
-    /// Waiters in all.
     Waiters {
         /// The policy's limit.
         max: u64,
@@ -79,17 +76,14 @@ pub enum OverLimit {
         /// The caller's limit, or else the policy's.
         max: u64,
     },
-    /// Waiters of the caller.
     WaitersOfCaller {
         /// The caller's limit, or else the policy's.
         max: u64,
     },
-    /// Sessions in all.
     Sessions {
         /// The policy's limit.
         max: u64,
     },
-    /// Keys of one session.
     KeysOfSession {
         /// The fixed limit, which isn't part of the policy.
         max: u64,

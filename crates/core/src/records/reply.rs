@@ -59,25 +59,17 @@ pub struct WaiterAnswer {
 /// One answer for each kind of command.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Reply {
-    /// To an acquire.
     Acquire(AcquireReply),
     /// To a renew, in the order of its leases.
     Renew(Vec<RenewReply>),
-    /// To a release.
     Release(ReleaseReply),
-    /// To a cancel.
     Cancel(CancelReply),
-    /// To a detach.
     Detach(DetachReply),
-    /// To an abandon.
     Abandon(AbandonReply),
     /// To a forced release.
     ForceRelease(ForceReleaseReply),
-    /// To a transfer.
     Transfer(TransferReply),
-    /// To a close.
     Close(CloseReply),
-    /// To an open.
     Open(OpenReply),
     /// To a request about keys.
     Keys(Result<KeyReply, KeyRefusal>),
@@ -87,13 +79,10 @@ pub enum Reply {
     TakeOver,
     /// To a policy change.
     SetPolicy(SetPolicyReply),
-    /// To a raise of the revision.
     RaiseRevision(RaiseRevisionReply),
     /// To a raise of the feature level: the level in force.
     RaiseFeatureLevel(u32),
-    /// To a change of access.
     ChangeAccess(ChangeAccessReply),
-    /// To a merge.
     Merge(MergeReply),
     /// To a command about the federation, or to a change of settings outside the root.
     Cell(Result<(), CellRefusal>),
@@ -265,7 +254,6 @@ pub enum SetPolicyReply {
         /// The revision of the policy in force.
         current: Revision,
     },
-    /// The policy is invalid.
     Invalid(InvalidPolicy),
 }
 

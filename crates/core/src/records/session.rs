@@ -21,7 +21,6 @@ pub(crate) const TTL_MS_DEFAULT: u64 = 10_000;
 /// A command about native sessions.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum SessionCommand {
-    /// Begin a session.
     Begin(BeginSession),
     /// Extend a session to its full TTL from now.
     Keep(SessionClaim),
@@ -31,7 +30,6 @@ pub enum SessionCommand {
     EndGuarded(SecretHash),
     /// End a session for an operator.
     Force {
-        /// The session.
         id: SessionId,
         /// Why; kept with the events of its leases.
         reason: Reason,
@@ -58,7 +56,6 @@ pub struct BeginSession {
 /// A session, and the proof that it is the caller's.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SessionClaim {
-    /// The session.
     pub id: SessionId,
     /// The hash of the secret that was sent.
     pub secret: SecretHash,
@@ -84,7 +81,6 @@ pub enum SessionReply {
 /// A session right after its beginning or a keep.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct KeptSession {
-    /// Its id.
     pub id: SessionId,
     /// How long it lasts now, in ms.
     pub remaining_ms: u64,
@@ -99,7 +95,6 @@ pub struct KeptSession {
 /// What a grant in a session tells its holder.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct GrantInSession {
-    /// The session.
     pub id: SessionId,
     /// The session's age at which the lease reaches its hold limit, in ms.
     pub end_age_ms: u64,
@@ -121,13 +116,10 @@ pub struct Losses {
 pub struct SessionChange {
     /// The step of its entry, as in [`Placed`](crate::records::reply::Placed).
     pub place: u32,
-    /// The session.
     pub id: SessionId,
-    /// Its owner.
     pub owner: Owner,
     /// Who began it.
     pub origin: Origin,
-    /// Its TTL.
     pub ttl: Ttl,
     /// How it ended; `None` when it began.
     pub ending: Option<SessionEnding>,

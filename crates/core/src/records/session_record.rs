@@ -80,7 +80,6 @@ pub enum SessionEnding {
 }
 
 impl SessionEnding {
-    /// Its name.
     pub const fn name(&self) -> SessionEnd {
         match self {
             Self::Released => SessionEnd::Released,

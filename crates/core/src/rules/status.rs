@@ -40,7 +40,6 @@ pub struct HeldView {
     pub token: FencingToken,
     /// What its holder shows to a fence.
     pub fence_epoch: FencingToken,
-    /// The mode in which it is held.
     pub mode: LockMode,
     /// How long the lease lasts, in ms; 0 when it is due and not yet ended.
     pub remaining_ms: u64,
@@ -76,7 +75,6 @@ pub struct WaiterView {
 /// A resource in a list.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ListedResource {
-    /// The resource.
     pub resource: ResourceName,
     /// Its state.
     pub status: ResourceStatus,

@@ -19,7 +19,6 @@ pub(super) struct OpenRequests {
     pub(super) seen: HashSet<ResourceName>,
 }
 
-/// The requests of one resource.
 #[derive(Debug, Default)]
 pub(super) struct ResourceRequests {
     /// How many requests of each token are running.

@@ -55,7 +55,7 @@ pub enum LogFormat {
     Json,
 }
 
-/// The settings of a proxy.
+/// Where a proxy listens, what it protects, and its limits.
 #[derive(Clone, Debug)]
 pub struct ProxySettings {
     pub(super) listen: SocketAddr,

@@ -17,7 +17,6 @@ const DIRECTORY_MODE: u32 = 0o700;
 /// The permission bits of the group and of other users.
 const OF_OTHERS: u32 = 0o077;
 
-/// The files of the system.
 #[derive(Debug)]
 pub(super) struct SystemFiles;
 

@@ -30,7 +30,6 @@ const ENTRY_OVERHEAD_BYTES: i64 = 64;
 /// An entry with its index.
 pub(super) type IndexedEntry = (LogIndex, EntryBytes);
 
-/// The history of one node.
 pub(super) struct NodeHistory {
     parts: Arc<ReplicaParts>,
     state_machine: StateMachine,

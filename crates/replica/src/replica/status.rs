@@ -9,12 +9,10 @@ use kunci_transport::{ClusterId, Member, NodeVersion};
 use kunci_types::{ClusterTime, LogIndex, ModeName, NodeId, NodeRole, RaftTerm, ReplicationMode, Revision};
 use std::time::Duration;
 
-/// The status of a node.
 #[derive(Clone, Debug)]
 pub struct NodeStatus {
     /// This node.
     pub node_id: NodeId,
-    /// Its cluster.
     pub cluster_id: ClusterId,
     /// The cluster's replication mode.
     pub replication: ReplicationMode,
@@ -101,7 +99,6 @@ pub const DISK_RESERVE_BYTES: u64 = crate::storage::disk::RESERVE_BYTES;
 /// The status of a member, as this node knows it.
 #[derive(Clone, Debug)]
 pub struct MemberStatus {
-    /// The member.
     pub id: NodeId,
     /// What it does, by the membership that is committed.
     pub role: NodeRole,

@@ -47,7 +47,6 @@ pub trait Observer: fmt::Debug + Send + Sync {
 /// One applied entry.
 #[derive(Clone, Debug)]
 pub struct ObservedEntry {
-    /// Its index in the log.
     pub index: LogIndex,
     /// The cluster time at which it took effect.
     pub cluster_time: ClusterTime,
@@ -60,7 +59,6 @@ pub struct ObservedEntry {
 pub enum ObservedContent {
     /// Commands, or only the time.
     Commands {
-        /// The entry.
         entry: Entry,
         /// One for each command.
         replies: Vec<Placed<Reply>>,

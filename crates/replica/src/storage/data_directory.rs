@@ -31,9 +31,7 @@ use std::sync::Arc;
 /// cluster.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Expected {
-    /// The node.
     pub node_id: Option<NodeId>,
-    /// The cluster.
     pub cluster_id: Option<ClusterId>,
     /// For a new directory: the earlier member whose certificate the node keeps.
     pub certificate_of: Option<NodeId>,
@@ -56,7 +54,6 @@ pub struct DataDirectory {
 pub struct Stores {
     /// The log and the vote.
     pub log: LogStore,
-    /// The snapshots.
     pub snapshots: SnapshotStore,
 }
 

@@ -39,7 +39,6 @@ pub enum Doubt {
 /// The records of one lease.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AuditedLease {
-    /// Its grant.
     pub grant: AnyAuditRecord,
     /// Its end, if that is recorded.
     pub end: Option<AnyAuditRecord>,

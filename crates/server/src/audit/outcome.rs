@@ -47,7 +47,6 @@ impl Action {
     }
 }
 
-/// The reason of a denial.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct DenialReason {
     pub(super) code: Code,

@@ -96,7 +96,6 @@ pub(super) fn contains(line: &[u8], sought: &[u8]) -> bool {
 /// A search from the newest record to the oldest.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Search {
-    /// The filter.
     pub sought: SearchFilter,
     /// Records of places before this one, as [`FoundRecords::next`] says.
     pub before: Option<String>,

@@ -11,7 +11,6 @@ use std::path::Path;
 /// The most bytes that are searched for the last record with a position in the replicated log.
 const LOOK_BYTES_MAX: u64 = 64 << 20;
 
-/// The end of an audit log.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct AuditLogEnd {
     /// The position in the replicated log up to which each entry has its records, or is covered by a gap record.

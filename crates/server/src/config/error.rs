@@ -37,7 +37,6 @@ pub enum ConfigError {
         path: PathBuf,
         /// The line, from 1.
         line: usize,
-        /// The key.
         key: String,
         /// The setting that was probably meant.
         nearest: Option<&'static str>,
@@ -50,7 +49,6 @@ pub enum ConfigError {
         setting.alias().unwrap_or_default()
     )]
     Conflict {
-        /// The setting.
         setting: Setting,
         /// Where one value was given.
         first: Origin,
@@ -61,7 +59,6 @@ pub enum ConfigError {
     /// A value of the wrong kind or out of bounds.
     #[error("{}: found {found}, expected {expected}", SettingPlace(*setting, origin))]
     BadValue {
-        /// The setting.
         setting: Setting,
         /// Where the value was given.
         origin: Origin,
@@ -74,11 +71,9 @@ pub enum ConfigError {
     /// An address that other machines can reach.
     #[error("{}: {address} can be reached from other machines, and {}", SettingPlace(*setting, origin), Unguarded(*setting))]
     NotLoopback {
-        /// The setting.
         setting: Setting,
         /// Where the address was given.
         origin: Origin,
-        /// The address.
         address: String,
     },
 
@@ -98,7 +93,6 @@ pub enum ConfigError {
         needs.as_str()
     )]
     OfOtherReplicationMode {
-        /// The setting.
         setting: Setting,
         /// Where the setting was given.
         origin: Origin,
@@ -135,7 +129,6 @@ pub enum ConfigError {
     HalfOfTls {
         /// The settings that were given.
         given: Vec<Setting>,
-        /// The settings that are missing.
         missing: Vec<Setting>,
     },
 }

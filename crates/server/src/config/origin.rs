@@ -10,7 +10,6 @@ pub enum Origin {
     Flag(String),
     /// This environment variable.
     Environment(String),
-    /// A file.
     File {
         /// The file.
         path: PathBuf,

@@ -8,7 +8,6 @@ use std::time::Duration;
 /// The requested operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum RequestOperation {
-    /// An acquire.
     Acquire,
     /// A renewal.
     Renew,
@@ -16,11 +15,8 @@ pub(crate) enum RequestOperation {
     RenewMany,
     /// A keep of a session.
     Keep,
-    /// A release.
     Release,
-    /// A cancel.
     Cancel,
-    /// A transfer.
     Transfer,
     /// A forced release.
     ForceRelease,
@@ -28,7 +24,6 @@ pub(crate) enum RequestOperation {
     Read,
 }
 
-/// The outcome of a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum RequestOutcome {
     /// The caller holds the resource.

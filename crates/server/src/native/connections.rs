@@ -23,7 +23,6 @@ pub(super) struct NativeParts {
     pub(super) limits: NativeLimits,
     /// How this node is reached.
     pub(super) me: Member,
-    /// The replication mode.
     pub(super) replication: ReplicationMode,
     /// Set once this node belongs to a cluster.
     pub(super) service: SetOnce<Service>,

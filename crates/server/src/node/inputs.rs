@@ -13,7 +13,6 @@ use kunci_replica::{PeerEndpoint, Replica, ReplicaConfig};
 pub struct NodeInputs {
     /// The listener for clients.
     pub listener: Listener,
-    /// The node's certificates.
     pub certificates: Certificates,
     /// Accepts connections from other nodes, and connects to them.
     pub peers: PeerEndpoint,

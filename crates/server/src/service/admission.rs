@@ -23,7 +23,6 @@ pub(super) const REFUSALS_AT_ONCE: usize = 64;
 /// The address and the credentials of a call's client.
 #[derive(Clone, Debug, Default)]
 pub struct CallSource {
-    /// The address of the client.
     pub address: Option<ClientAddress>,
     /// The credentials that it presented.
     pub credentials: Credentials,

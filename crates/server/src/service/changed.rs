@@ -31,7 +31,6 @@ pub enum Changed {
 
 /// A grant whose answer hasn't been sent yet.
 pub struct GrantedLease {
-    /// The grant.
     pub answer: LogAnswer<Grant>,
     /// The request that was granted.
     pub request_id: RequestId,

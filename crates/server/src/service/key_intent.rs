@@ -16,7 +16,6 @@ pub(crate) enum KeyIntent {
     Extend,
     /// To end keys or a session.
     End,
-    /// To read.
     Read,
     /// The request names no key, and only needs an authenticated client.
     Nothing,

@@ -10,7 +10,6 @@ pub type TokenRights = BTreeMap<String, Vec<PrefixRight>>;
 pub struct PrefixRight {
     /// The name of the right: `lock`, `read` and so on.
     pub right: &'static str,
-    /// The prefix.
     pub prefix: String,
 }
 

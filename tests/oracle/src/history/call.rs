@@ -65,7 +65,6 @@ pub enum RecordedOutcome {
     Unknown(String),
 }
 
-/// A recorded call.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct RecordedCall {
     /// Its place in the history.

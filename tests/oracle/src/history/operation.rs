@@ -49,7 +49,6 @@ impl AskedMode {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub enum AskedScope {
-    /// One resource.
     Resource(String),
     /// All resources whose names begin with this prefix.
     Prefix(String),
@@ -68,7 +67,6 @@ impl AskedScope {
 /// The operation of a call.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[serde(tag = "op", rename_all = "camelCase", rename_all_fields = "camelCase")]
-#[expect(missing_docs, reason = "the fields are named after those of the HTTP API")]
 pub enum Operation {
     /// Acquire a resource, and in the same lease those in `also`. `wait_ms` of 0 tries once. `delay_ms` is the lock-delay.
     Acquire {

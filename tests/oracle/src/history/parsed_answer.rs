@@ -34,9 +34,7 @@ pub struct ParsedRefusal {
     pub remaining_ms: Option<u64>,
 }
 
-/// A parsed answer.
 #[derive(Clone, Debug, PartialEq)]
-#[expect(missing_docs, reason = "the fields are named after those of the HTTP API")]
 pub enum ParsedAnswer {
     /// The caller, or the recipient of a transfer, holds the lock. `epoch` is the number that the holder shows to a fence.
     Granted { token: u64, epoch: u64, lease: String, remaining_ms: u64, repeated: bool },

@@ -126,7 +126,6 @@ enum Holder {
     Token(u64),
 }
 
-/// The model of one lock.
 #[derive(Clone, Debug)]
 struct LockModel {
     holder: Holder,

@@ -21,7 +21,6 @@ const MENDED_MS: u64 = 3_000;
 /// The time for a commit and the next tick of the clock.
 const SLACK_MS: u64 = 1_500;
 
-/// A stay in a queue.
 struct QueueStay<'a> {
     owner: &'a str,
     resource: &'a str,

@@ -49,7 +49,6 @@ struct OpenSession {
     guard: Option<SecretHash>,
 }
 
-/// The end of a lease.
 #[derive(Clone, Copy)]
 pub(super) struct LeaseEnd {
     /// When it was first applied.

@@ -29,7 +29,6 @@ impl Side {
     }
 }
 
-/// The phase of a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum ConnectionPhase {
     /// The request to connect is in flight.
@@ -55,7 +54,6 @@ pub(super) struct SegmentInFlight {
     pub(super) carried: Segment,
 }
 
-/// One end.
 pub(super) struct ConnectionEnd {
     pub(super) host: Host,
     /// Which of the host's successive processes owns this end.

@@ -27,7 +27,6 @@ impl HostNetwork {
         Self { shared, name, incarnation }
     }
 
-    /// The host's name.
     pub fn name(&self) -> &str {
         &self.name
     }

@@ -15,7 +15,6 @@ const AGAIN_AFTER: Duration = Duration::from_millis(200);
 /// The longest time between two retransmissions.
 const AGAIN_AFTER_MAX: Duration = Duration::from_secs(3);
 
-/// The quality of a route.
 #[derive(Clone, Copy, Debug)]
 pub struct RouteQuality {
     /// The shortest delay.

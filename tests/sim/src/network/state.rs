@@ -52,7 +52,6 @@ pub(super) struct ListenerState {
     pub(super) waiting: Option<Waker>,
 }
 
-/// The state of a network.
 pub(super) struct NetworkState {
     pub(super) random: Seeded,
     pub(super) routes: Routes,
@@ -300,7 +299,6 @@ impl NetworkState {
         Ok(())
     }
 
-    /// Drops an end.
     pub(super) fn drop_end(&mut self, key: Key, side: Side) {
         let Some(connection) = self.connections.get_mut(&key) else { return };
         let end = connection.end_mut(side);

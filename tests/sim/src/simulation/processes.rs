@@ -24,7 +24,6 @@ pub enum Death {
 /// A machine claimed by one fault: no other fault uses it until this is dropped.
 pub struct ClaimedMachine {
     sim: Simulation,
-    /// The machine.
     pub name: String,
 }
 

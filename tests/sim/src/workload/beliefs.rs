@@ -14,11 +14,9 @@ pub(crate) struct Beliefs(Arc<Mutex<Vec<Believer>>>);
 /// The belief of a holder about one resource at one moment.
 #[derive(Clone, Debug)]
 pub(crate) struct Belief {
-    /// The resource.
     pub(crate) resource: String,
     /// The holder.
     pub(crate) who: String,
-    /// The mode that it asked for.
     pub(crate) mode: AskedMode,
     /// The fencing token, which is the fence epoch.
     pub(crate) token: u64,

@@ -23,7 +23,6 @@ pub(crate) struct SentWrite {
 /// One write that has arrived.
 #[derive(Clone, Debug)]
 pub(crate) struct Write {
-    /// The write.
     pub(crate) sent: SentWrite,
     /// When it arrived.
     pub(crate) at_us: u64,

@@ -19,7 +19,6 @@ use std::path::Path;
 use std::time::Duration;
 use tokio::time::sleep;
 
-/// The cluster that is wanted.
 pub(crate) struct WantedCluster<'a> {
     /// All its nodes. They get their ids in this order.
     pub(crate) nodes: Target,

@@ -18,7 +18,6 @@ const SAY_EVERY: Duration = Duration::from_secs(3);
 /// A member that is to become a voter.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Joined {
-    /// Its id.
     pub(super) node_id: u64,
     /// How long to wait for it.
     pub(super) within: Duration,

@@ -22,7 +22,6 @@ pub(super) struct ComparedCluster {
     security: SecurityArgs,
 }
 
-/// The revision of a cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct ClusterRevision(u64);
 

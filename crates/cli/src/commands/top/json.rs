@@ -78,7 +78,6 @@ struct OperationJson {
     per_second: Option<f64>,
 }
 
-/// One node.
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
 struct NodeJson {

@@ -15,7 +15,6 @@ pub(super) enum Tab {
     Hot,
     /// Leases that end soon.
     Expiring,
-    /// Events.
     Events,
 }
 
@@ -48,7 +47,6 @@ pub(super) enum KeyAction {
     Search(String),
     /// Show the details of this lock, or of none.
     Open(Option<String>),
-    /// Quit.
     Quit,
     /// Stop the process, as Ctrl-Z asks.
     Stop,

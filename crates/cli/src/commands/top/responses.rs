@@ -18,7 +18,6 @@ const WAITERS_MAX: usize = 1_024;
 /// A cluster as one of its nodes sees it.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(super) struct Cluster {
-    /// The cluster's id.
     pub(super) id: Option<String>,
     /// Its replication mode.
     pub(super) replication: String,
@@ -26,7 +25,6 @@ pub(super) struct Cluster {
     pub(super) node_id: Option<u64>,
     /// The leader, if the node knows it.
     pub(super) leader: Option<u64>,
-    /// The members.
     pub(super) members: Vec<Member>,
     /// The warnings for operators.
     pub(super) warnings: Vec<String>,
@@ -34,10 +32,8 @@ pub(super) struct Cluster {
     pub(super) revision: u64,
 }
 
-/// One member.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(super) struct Member {
-    /// Its id.
     pub(super) id: u64,
     /// `leader` and so on.
     pub(super) role: String,
@@ -90,7 +86,6 @@ pub(super) struct Lock {
     pub(super) waiting: u64,
 }
 
-/// One waiter.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(super) struct Waiter {
     /// The place in the queue, from 1.
@@ -107,10 +102,8 @@ pub(super) struct Waiter {
     pub(super) wants: String,
 }
 
-/// An event.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(super) struct Event {
-    /// Its revision.
     pub(super) revision: u64,
     /// What happened, with its details.
     pub(super) kind: String,

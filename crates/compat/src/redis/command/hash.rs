@@ -12,7 +12,6 @@ use crate::redis::value::{RedisType, paired_with};
 use bytes::Bytes;
 use std::collections::BTreeSet;
 
-/// One hash.
 struct Hash(Collection);
 
 impl Hash {

@@ -19,7 +19,6 @@ use std::collections::BTreeSet;
 /// A member and its score, which is never NaN.
 pub(super) type Scored = (Bytes, f64);
 
-/// One sorted set.
 struct SortedSet {
     name: ResourceName,
     members: Vec<Scored>,

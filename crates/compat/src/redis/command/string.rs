@@ -55,7 +55,6 @@ impl<'a> Condition<'a> {
     }
 }
 
-/// The options of `SET`.
 #[derive(Default)]
 struct SetOptions<'a> {
     condition: Option<Condition<'a>>,

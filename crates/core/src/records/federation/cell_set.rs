@@ -22,7 +22,6 @@ impl CellNumber {
         if number < CELLS_MAX as usize { Some(Self(number as u8)) } else { None }
     }
 
-    /// The number.
     pub const fn get(self) -> u8 {
         self.0
     }

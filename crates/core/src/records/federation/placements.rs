@@ -15,7 +15,6 @@ const AT_ROOT: Placement = Placement { slots: SlotRange::ALL, cell: CellNumber::
 /// The owner of some slots.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Placement {
-    /// The slots.
     pub slots: SlotRange,
     /// Their owner.
     pub cell: CellNumber,

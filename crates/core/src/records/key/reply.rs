@@ -49,9 +49,7 @@ pub struct OperationResult {
 /// A key as shown to clients of keys.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct KeyView {
-    /// Its name.
     pub name: ResourceName,
-    /// Its value.
     pub value: KeyValue,
     /// The revision of its creation.
     pub token: FencingToken,
@@ -70,7 +68,6 @@ pub struct KeyView {
 /// What a [`KeyView`] shows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ViewOf {
-    /// A key.
     Key,
     /// The oldest lease or the ephemeral znode of the name, as a key that was put once and whose value is `kunci:<owner>`.
     Lease,
@@ -103,7 +100,6 @@ pub struct KeyEvent {
 pub enum KeyRefusal {
     /// A put or a delete names a lease, or a put would create a key where no lease could be granted.
     Blocked {
-        /// The name.
         resource: ResourceName,
         /// What blocks the request.
         by: Obstacle,

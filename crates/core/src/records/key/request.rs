@@ -18,7 +18,6 @@ use kunci_types::{KeyValue, Owner, ResourceName, ResourceScope, SessionId, Ttl};
 pub enum KeyRequest {
     /// Compare, read and write keys in one step.
     Transact(Transaction),
-    /// Begin a session.
     BeginSession {
         /// Its name.
         id: SessionId,
@@ -250,11 +249,9 @@ impl KeySelection {
 /// A read of keys.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct KeyRange {
-    /// Which keys.
     pub keys: KeySelection,
     /// Only those that were created at these revisions.
     pub created: RangeInclusive<u64>,
-    /// In which order.
     pub order: KeyOrder,
     /// The maximum number of keys; all if not given.
     pub limit: Option<u64>,

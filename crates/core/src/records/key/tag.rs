@@ -32,10 +32,8 @@ impl ValueTag {
     /// The put takes no lock, so closures and limits let it through. It wakes the waiters at a release, or extends a key with
     /// another value.
     pub const EXEMPT: Self = Self(1 << 7);
-    /// All nodes.
     pub const NODES: Self = Self(((1 << NODE_BITS) - 1) << FLAG_BITS);
 
-    /// The tag of a value.
     pub fn of(value: &KeyValue) -> Self {
         Self(value.tag())
     }

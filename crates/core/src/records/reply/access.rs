@@ -26,29 +26,24 @@ pub enum ChangeAccessRefusal {
     LastAdmin,
     /// A caller is to have a role that doesn't exist.
     UnknownRole {
-        /// The role.
         role: RoleName,
     },
     /// An access token is for a caller that doesn't exist.
     UnknownCaller {
-        /// The caller.
         caller: CallerName,
     },
     /// The role is built in, and can't be changed.
     BuiltInRole {
-        /// The role.
         role: RoleName,
     },
     /// Some caller has the role that is to be removed.
     RoleInUse {
-        /// The role.
         role: RoleName,
         /// The first caller that has it.
         caller: CallerName,
     },
     /// The identity proves another caller.
     IdentityTaken {
-        /// The identity.
         identity: Identity,
         /// Whom it proves.
         caller: CallerName,
@@ -72,16 +67,11 @@ pub enum ChangeAccessRefusal {
 /// What there can be too many of.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AccessLimit {
-    /// Callers.
     Callers,
-    /// Roles.
     Roles,
-    /// Rules of one role.
     RulesOfRole,
     /// Roles or identities of one caller.
     PerCaller,
-    /// Access tokens.
     Tokens,
-    /// Access tokens of one caller.
     TokensOfCaller,
 }

@@ -64,7 +64,6 @@ impl ZnodeAcl {
         self.0.is_none()
     }
 
-    /// Its entries.
     pub fn entries(&self) -> &[AclEntry] {
         self.0.as_deref().map_or(&[], Vec::as_slice)
     }

@@ -11,7 +11,6 @@ use kunci_types::{ClusterTime, FencingToken, Origin, Owner, ResourceName, Sessio
 /// A native session as shown to operators.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NativeSessionView {
-    /// Its id.
     pub id: SessionId,
     /// The name that its client gave.
     pub owner: Owner,
@@ -31,10 +30,8 @@ pub struct NativeSessionView {
     pub is_guarded: bool,
 }
 
-/// A lease of a session.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SessionLease {
-    /// Its token.
     pub token: FencingToken,
     /// Its resource; of several, the first in order of name.
     pub resource: ResourceName,

@@ -19,7 +19,6 @@ const GATE_DATA: &[u8] = b"kunci";
 pub struct ChildListing {
     /// The table's revision.
     pub revision: Revision,
-    /// The stat of the znode.
     pub stat: ZnodeStat,
     name: ResourceName,
     znodes: Znodes,

@@ -52,7 +52,6 @@ pub(super) fn frames(reader: FrameReader, body_bytes_max: usize) -> FrameStream 
     .boxed()
 }
 
-/// Sends an answer.
 pub(super) async fn send_answer(writer: &mut FrameWriter, frame: &Frame) -> io::Result<()> {
     in_time(writer.send(frame)).await
 }

@@ -30,7 +30,6 @@ use serde::{Deserialize, Serialize};
 use std::io;
 use std::time::Duration;
 
-/// Bytes of one piece.
 pub(super) const PIECE_BYTES: usize = 1 << 20;
 /// The most bytes in flight.
 pub(super) const WINDOW_BYTES: u64 = 4 << 20;

@@ -19,7 +19,6 @@ pub enum DirectoryError {
         directory.display(), process.as_deref().map_or("another process".to_owned(), |id| format!("process {id}"))
     )]
     InUse {
-        /// The directory.
         directory: PathBuf,
         /// The id that the other process left in the lock file, if it can be read.
         process: Option<String>,
@@ -43,7 +42,6 @@ pub enum DirectoryError {
         data; put the identity file back, or {REBUILD}", directory.display()
     )]
     IdentityMissing {
-        /// The directory.
         directory: PathBuf,
         /// What is there.
         found: String,
@@ -55,7 +53,6 @@ pub enum DirectoryError {
         back, or {REBUILD}", file.display()
     )]
     IdentityDamaged {
-        /// The file.
         file: PathBuf,
         /// What is wrong with it.
         what: String,
@@ -67,7 +64,6 @@ pub enum DirectoryError {
         a later one", file.display()
     )]
     NewerFormat {
-        /// The file.
         file: PathBuf,
         /// The format it says it has.
         found: u32,
@@ -81,7 +77,6 @@ pub enum DirectoryError {
         or the data directory", directory.display()
     )]
     OtherNode {
-        /// The directory.
         directory: PathBuf,
         /// The node in the identity.
         found: NodeId,
@@ -94,9 +89,7 @@ pub enum DirectoryError {
     OtherCluster {
         /// The file or directory.
         file: PathBuf,
-        /// Its cluster.
         found: ClusterId,
-        /// The expected cluster.
         expected: ClusterId,
     },
 
@@ -107,7 +100,6 @@ pub enum DirectoryError {
         directory.display()
     )]
     VoteMissing {
-        /// The directory.
         directory: PathBuf,
         /// What the log holds instead.
         found: String,
@@ -119,7 +111,6 @@ pub enum DirectoryError {
         cut; check the disk, then {REBUILD}", file.display()
     )]
     LogDamaged {
-        /// The file.
         file: PathBuf,
         /// Where the damaged record begins.
         at: u64,
@@ -133,7 +124,6 @@ pub enum DirectoryError {
         directory.display()
     )]
     Diverged {
-        /// The directory.
         directory: PathBuf,
         /// At which log index the state differed, and from which members.
         what: String,

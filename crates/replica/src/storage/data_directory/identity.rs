@@ -22,9 +22,7 @@ pub(crate) fn draw_cluster_id(directory: &Path) -> Result<ClusterId, DirectoryEr
 /// Which node of which cluster this is, and whether the node has ever voted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Identity {
-    /// The cluster.
     pub cluster_id: ClusterId,
-    /// The node in it.
     pub node_id: NodeId,
     /// The id that its certificate for peers must name: its own, or that of the earlier member whose certificate it has kept.
     pub id_in_certificate: NodeId,

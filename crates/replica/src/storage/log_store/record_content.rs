@@ -5,7 +5,6 @@ use crate::raft_types::Payload;
 use kunci_types::{LogIndex, NodeId, RaftTerm};
 use std::collections::BTreeSet;
 
-/// The content of a record.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum RecordContent {
     /// An entry of the log.

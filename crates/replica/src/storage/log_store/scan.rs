@@ -38,7 +38,6 @@ const SHORT_RECORD_BYTES_MAX: usize = 256;
 pub(crate) struct LogScan {
     /// Whole records in all files.
     pub(crate) records: u64,
-    /// Files of the log.
     pub(crate) files: usize,
     /// Unfinished ends, last file first. Usually none or one; a second one when a crash also left a newly
     /// begun file without its first record.
@@ -62,7 +61,6 @@ pub struct UnfinishedEnd {
     pub cut_bytes: u64,
 }
 
-/// A file of the log.
 pub(super) struct LogFile {
     pub(super) path: PathBuf,
     /// How many bytes of the log came before it.
@@ -82,7 +80,6 @@ impl LogFile {
     }
 }
 
-/// What is in one file.
 pub(super) struct FileScan {
     pub(super) records: u64,
     pub(super) whole_bytes: u64,
@@ -90,7 +87,6 @@ pub(super) struct FileScan {
     pub(super) end: FileEnd,
 }
 
-/// How a file ends.
 pub(super) enum FileEnd {
     Whole,
     Padded,

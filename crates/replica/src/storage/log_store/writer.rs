@@ -21,7 +21,6 @@ use std::thread::JoinHandle;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::sync::watch;
 
-/// A command to the writer.
 pub(super) enum WriterCommand {
     /// Append these bytes, and sync. The `SyncedEnd` is the log's end afterwards.
     Write(Vec<u8>, SyncedEnd, Option<OnSynced>),

@@ -45,7 +45,6 @@ impl SnapshotFile {
         &self.files
     }
 
-    /// Bytes of the file.
     pub fn bytes(&self) -> u64 {
         self.bytes
     }

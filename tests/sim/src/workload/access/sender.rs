@@ -29,7 +29,6 @@ pub(super) struct Sender {
     pub(super) host: HostNetwork,
 }
 
-/// One call.
 pub(super) struct SentCall {
     /// The caller whose access token it shows; `None` shows none.
     pub(super) shown: Option<&'static str>,
@@ -38,7 +37,6 @@ pub(super) struct SentCall {
     pub(super) content: CallContent,
 }
 
-/// The content of a call.
 pub(super) enum CallContent {
     /// Acquire the resource.
     Acquire { owner: &'static str, request: String, ttl_ms: u64, wait_ms: u64 },

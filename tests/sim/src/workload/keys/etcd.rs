@@ -17,7 +17,6 @@ const NOT_NOW: [&str; 2] = ["8", "14"];
 /// Why a call didn't succeed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum EtcdFailure {
-    /// Its session is over.
     SessionOver,
     /// It may take effect at any later time, or never.
     Unknown,

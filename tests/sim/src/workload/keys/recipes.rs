@@ -21,7 +21,6 @@ enum SessionEnd {
     Lapses(SeenKey),
 }
 
-/// The jobs of one session.
 struct SessionJobs<'a> {
     client: &'a mut KeyClient,
     calls: &'a EtcdCalls,

@@ -137,7 +137,6 @@ pub(crate) struct Sighting {
     pub(crate) revision: Option<u64>,
 }
 
-/// One watch.
 #[derive(Clone, Debug)]
 pub(crate) struct WatchRecord {
     pub(crate) who: String,

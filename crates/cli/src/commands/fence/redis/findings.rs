@@ -43,7 +43,6 @@ pub(super) enum Level {
     Warning,
 }
 
-/// One finding.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 struct Finding {
     /// The code for programs. It doesn't change between versions.

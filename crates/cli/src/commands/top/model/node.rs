@@ -10,7 +10,6 @@ use std::time::Duration;
 /// A node that is asked.
 #[derive(Clone, Debug, Default)]
 pub(in crate::commands::top) struct Node {
-    /// Its URL.
     pub(super) url: String,
     /// Whether the user named it; the others were named by nodes.
     pub(super) is_named: bool,

@@ -32,14 +32,11 @@ pub enum TreeReply {
 pub struct CallOutcome {
     /// The cluster's revision after it.
     pub revision: Revision,
-    /// Its result.
     pub result: CallResult,
 }
 
-/// The result of a call.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum CallResult {
-    /// Of a read.
     Read(ZnodeStat, ZnodeRead),
     /// The name and the last stat of each write's znode.
     Written(Vec<(ResourceName, ZnodeStat)>),
@@ -52,11 +49,9 @@ pub enum CallResult {
 pub enum ZnodeRead {
     /// Only the stat was asked for.
     Nothing,
-    /// The data.
     Data(ZnodeData),
     /// The names of the children, each followed by a slash. One text, since each waiter of a lock lists all others.
     Children(String),
-    /// The ACL.
     Acl(ZnodeAcl),
 }
 

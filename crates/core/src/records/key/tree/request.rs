@@ -10,7 +10,6 @@ use kunci_types::{Owner, ResourceName, SecretHash, SessionId, Ttl};
 /// One request of a session. It is part of a [`KeyRequest`](crate::records::key::KeyRequest), and travels as one.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TreeRequest {
-    /// The session.
     pub session: SessionId,
     /// What it asks.
     pub action: TreeAction,
@@ -73,22 +72,17 @@ pub enum TreeCall {
 pub enum ReadOf {
     /// Nothing.
     Stat,
-    /// The data.
     Data,
     /// The names of the children.
     Children,
-    /// The ACL.
     Acl,
 }
 
 /// A write of one znode. With a version, it fails unless the znode has that version.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ZnodeWrite {
-    /// Create it.
     Create(ZnodeData, ZnodeMode, ZnodeAcl),
-    /// Set its data.
     SetData(ZnodeData, Option<u32>),
-    /// Delete it.
     Delete(Option<u32>),
     /// Only check that it exists.
     Check(Option<u32>),
