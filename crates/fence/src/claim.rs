@@ -17,6 +17,13 @@ pub const RESOURCE: HeaderName = HeaderName::from_static("x-kunci-resource");
 pub const TOKEN: HeaderName = HeaderName::from_static("x-kunci-token");
 
 /// Whether a request by this method changes nothing, and so needs no token.
+///
+/// # Example
+/// ```
+/// use kunci_fence::claim::is_safe;
+///
+/// assert!(is_safe(&http::Method::GET) && !is_safe(&http::Method::PUT));
+/// ```
 pub fn is_safe(method: &Method) -> bool {
     matches!(*method, Method::GET | Method::HEAD | Method::OPTIONS | Method::TRACE)
 }
@@ -35,6 +42,17 @@ impl Claim {
     ///
     /// # Errors
     /// A [`Problem`]: 428 when one is missing, 400 when one can't be read.
+    ///
+    /// # Example
+    /// ```
+    /// use kunci_fence::claim::Claim;
+    ///
+    /// let mut headers = http::HeaderMap::new();
+    /// headers.insert("x-kunci-resource", "orders/42".parse()?);
+    /// headers.insert("x-kunci-token", "7".parse()?);
+    /// assert_eq!(Claim::of(&headers).unwrap().token.get(), 7);
+    /// # Ok::<(), Box<dyn std::error::Error>>(())
+    /// ```
     pub fn of(headers: &HeaderMap) -> Result<Self, Problem> {
         let resource =
             only(headers, &RESOURCE, "the name of the resource that was locked, such as orders/42")?;
@@ -181,6 +199,13 @@ impl Problem {
     }
 
     /// Builds the HTTP response, with this problem as its JSON body.
+    ///
+    /// # Example
+    /// ```
+    /// let problem = kunci_fence::claim::Claim::of(&http::HeaderMap::new()).unwrap_err();
+    /// assert_eq!((problem.status().as_u16(), problem.code()), (428, "token_required"));
+    /// assert_eq!(problem.response().status(), problem.status());
+    /// ```
     pub fn response(&self) -> Response<Full<Bytes>> {
         // Serializing strings and integers can't fail.
         let body = serde_json::to_string(&self.body).unwrap_or_default();

@@ -107,6 +107,16 @@ impl Default for Gate {
 
 impl Gate {
     /// A gate that keeps at most this many resources.
+    ///
+    /// # Example
+    /// ```
+    /// # use kunci_fence::{FencingToken, Gate, ResourceName};
+    /// # let (orders, token) = (ResourceName::parse("orders/42")?, FencingToken::presented(7)?);
+    /// let gate = Gate::keeping(1);
+    /// gate.admit(&orders, token)?;
+    /// assert!(gate.admit(&ResourceName::parse("billing")?, token).is_err());
+    /// # Ok::<(), Box<dyn std::error::Error>>(())
+    /// ```
     pub fn keeping(resources_max: usize) -> Self {
         Self { kept: Mutex::new(KeptTokens::new(resources_max)) }
     }
@@ -116,6 +126,16 @@ impl Gate {
     /// # Errors
     /// [`AdmitError::Rejected`] if the token is smaller than the kept one, and [`AdmitError::Full`] if the resource
     /// is new and the gate is full.
+    ///
+    /// # Example
+    /// ```
+    /// # use kunci_fence::{Admitted, FencingToken, Gate, ResourceName};
+    /// # let (orders, token) = (ResourceName::parse("orders/42")?, FencingToken::presented(7)?);
+    /// let gate = Gate::default();
+    /// assert_eq!(gate.admit(&orders, token)?, Admitted::Newer);
+    /// assert_eq!(gate.kept_of(&orders), Some(token));
+    /// # Ok::<(), Box<dyn std::error::Error>>(())
+    /// ```
     pub fn admit(&self, resource: &ResourceName, token: FencingToken) -> Result<Admitted, AdmitError> {
         let mut kept = self.kept();
         match kept.weigh(resource, token) {
@@ -141,6 +161,18 @@ impl Gate {
     /// keys of other protocols or the epoch of overlapping readers, so stay below those that are still held.
     ///
     /// Returns how many resources were forgotten. A floor below the present one changes nothing.
+    ///
+    /// # Example
+    /// ```
+    /// # use kunci_fence::{FencingToken, Gate, ResourceName};
+    /// # let (orders, token) = (ResourceName::parse("orders/42")?, FencingToken::presented(7)?);
+    /// let gate = Gate::default();
+    /// gate.admit(&orders, token)?;
+    /// gate.raise_floor(FencingToken::presented(100)?);
+    /// assert_eq!(gate.resources(), 0);
+    /// assert!(gate.admit(&orders, token).is_err());
+    /// # Ok::<(), Box<dyn std::error::Error>>(())
+    /// ```
     pub fn raise_floor(&self, floor: FencingToken) -> usize {
         self.kept().raise_floor(floor)
     }

@@ -66,6 +66,14 @@ impl FenceLayer {
     }
 
     /// As [`FenceLayer::new`]; a newer request waits at most this long for older ones, then it is refused with 503.
+    ///
+    /// # Example
+    /// ```
+    /// # use kunci_fence::Gate;
+    /// # use kunci_fence::layer::FenceLayer;
+    /// let fence = FenceLayer::draining_within(Gate::default(), std::time::Duration::from_secs(5));
+    /// assert_eq!(fence.passages().waiting(), 0);
+    /// ```
     pub fn draining_within(gate: impl Into<AnyGate>, drain: Duration) -> Self {
         // A dropped handler has no further effect, so newer requests needn't wait any longer after the drop.
         let times = PassageTimes { drain, settle: Duration::ZERO };
@@ -74,6 +82,13 @@ impl FenceLayer {
 
     /// Calls this for each late request that is refused, besides writing a log line: to count it, or to report it with
     /// `kunci_fence::report`. It must not block.
+    ///
+    /// # Example
+    /// ```
+    /// # use kunci_fence::Gate;
+    /// # use kunci_fence::layer::FenceLayer;
+    /// let fence = FenceLayer::new(Gate::default()).on_rejected(|late| eprintln!("{late}"));
+    /// ```
     #[must_use]
     pub fn on_rejected(mut self, callback: impl Fn(&Rejected) + Send + Sync + 'static) -> Self {
         self.on_rejected = Some(Arc::new(callback));

@@ -151,6 +151,20 @@ impl FencedObject {
     /// # Errors
     /// [`ReadError::Store`] if the store refuses or doesn't answer, and [`ReadError::NotFenced`] if the object
     /// wasn't written through a fence.
+    ///
+    /// # Example
+    /// ```
+    /// # use kunci_fence::{FencingToken, ResourceName};
+    /// # #[tokio::main(flavor = "current_thread")]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let (orders, token) = (ResourceName::parse("orders/42")?, FencingToken::presented(7)?);
+    /// # let store = std::sync::Arc::new(object_store::memory::InMemory::new());
+    /// # let object = kunci_fence::object::FencedObject::new(store, "order.txt".into(), orders);
+    /// assert!(object.get().await?.is_none());
+    /// object.put(token, "paid").await?;
+    /// assert_eq!(object.get().await?.and_then(|current| current.value), Some("paid".into()));
+    /// # Ok(()) }
+    /// ```
     pub async fn get(&self) -> Result<Option<Current>, ReadError> {
         Ok(match self.find().await? {
             Before::Nothing => None,
@@ -170,6 +184,19 @@ impl FencedObject {
     /// - [`WriteError::Contended`] if other writers came first at every attempt.
     /// - [`WriteError::Store`] if the store refuses or doesn't answer. The write may have happened.
     /// - [`WriteError::Random`] if the system's random source fails.
+    ///
+    /// # Example
+    /// ```
+    /// # use kunci_fence::{Admitted, FencingToken, ResourceName};
+    /// # #[tokio::main(flavor = "current_thread")]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let (orders, token) = (ResourceName::parse("orders/42")?, FencingToken::presented(7)?);
+    /// # let store = std::sync::Arc::new(object_store::memory::InMemory::new());
+    /// # let object = kunci_fence::object::FencedObject::new(store, "order.txt".into(), orders);
+    /// assert_eq!(object.put(token, "paid").await?, Admitted::Newer);
+    /// assert_eq!(object.put(token, "shipped").await?, Admitted::Equal);
+    /// # Ok(()) }
+    /// ```
     pub async fn put(&self, token: FencingToken, value: impl Into<Bytes>) -> Result<Admitted, WriteError> {
         let value = value.into();
         self.write(token, |_| Some(value.clone()), Repeat::IsHarmless).await
@@ -179,6 +206,20 @@ impl FencedObject {
     ///
     /// # Errors
     /// As [`FencedObject::put`].
+    ///
+    /// # Example
+    /// ```
+    /// # use kunci_fence::{FencingToken, ResourceName};
+    /// # #[tokio::main(flavor = "current_thread")]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let (orders, token) = (ResourceName::parse("orders/42")?, FencingToken::presented(7)?);
+    /// # let store = std::sync::Arc::new(object_store::memory::InMemory::new());
+    /// # let object = kunci_fence::object::FencedObject::new(store, "order.txt".into(), orders);
+    /// object.delete(token).await?;
+    /// let older = FencingToken::presented(token.get() - 1)?;
+    /// assert!(object.put(older, "late").await.is_err());
+    /// # Ok(()) }
+    /// ```
     pub async fn delete(&self, token: FencingToken) -> Result<Admitted, WriteError> {
         self.write(token, |_| None, Repeat::IsHarmless).await
     }
@@ -188,6 +229,20 @@ impl FencedObject {
     ///
     /// # Errors
     /// As [`FencedObject::put`]. After [`WriteError::Store`] the change may have been made.
+    ///
+    /// # Example
+    /// ```
+    /// # use kunci_fence::{FencingToken, ResourceName};
+    /// # #[tokio::main(flavor = "current_thread")]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let (orders, token) = (ResourceName::parse("orders/42")?, FencingToken::presented(7)?);
+    /// # let store = std::sync::Arc::new(object_store::memory::InMemory::new());
+    /// # let object = kunci_fence::object::FencedObject::new(store, "order.txt".into(), orders);
+    /// object.put(token, "paid").await?;
+    /// object.update(token, |old| old.map(|text| text.to_ascii_uppercase().into())).await?;
+    /// assert_eq!(object.get().await?.and_then(|current| current.value), Some("PAID".into()));
+    /// # Ok(()) }
+    /// ```
     pub async fn update(
         &self,
         token: FencingToken,

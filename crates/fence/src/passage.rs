@@ -89,6 +89,19 @@ impl Passages {
     /// As [`Passages::new`], for a start after a process that may have left requests running. During the settle time,
     /// requests for the resources that the gate knows wait. So do those under the kept token: it may have been waiting
     /// for an older one when that process ended.
+    ///
+    /// # Example
+    /// ```
+    /// # use kunci_fence::FileGate;
+    /// # #[tokio::main(flavor = "current_thread")]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # use kunci_fence::passage::{PassageTimes, Passages};
+    /// # use std::time::Duration;
+    /// # let directory = tempfile::tempdir()?;
+    /// let times = PassageTimes { drain: Duration::from_secs(30), settle: Duration::from_secs(5) };
+    /// let passages = Passages::in_doubt(FileGate::open(directory.path())?, times);
+    /// # Ok(()) }
+    /// ```
     pub fn in_doubt(gate: impl Into<AnyGate>, times: PassageTimes) -> Self {
         Self::beginning(gate.into(), times, Some(Instant::now() + times.settle))
     }
@@ -104,6 +117,25 @@ impl Passages {
     /// [`PassError::Gate`] if the gate doesn't admit the token. [`PassError::Undrained`] if an older request may
     /// still have an effect after the drain time, or too many requests wait for the resource. After an error the
     /// request must not run.
+    ///
+    /// # Example
+    /// ```
+    /// # use kunci_fence::{FencingToken, Gate, ResourceName};
+    /// # #[tokio::main(flavor = "current_thread")]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # use kunci_fence::passage::{PassageTimes, Passages};
+    /// # use std::time::Duration;
+    /// # let (orders, token) = (ResourceName::parse("orders/42")?, FencingToken::presented(7)?);
+    /// let times = PassageTimes { drain: Duration::from_secs(30), settle: Duration::from_secs(5) };
+    /// let passages = Passages::new(Gate::default(), times);
+    ///
+    /// let pass = passages.enter(&orders, token).await?;
+    /// assert_eq!(passages.in_flight(), 1);
+    /// // Write here. No request with a newer token runs meanwhile.
+    /// pass.settle();
+    /// assert!(passages.is_quiet());
+    /// # Ok(()) }
+    /// ```
     pub async fn enter(&self, resource: &ResourceName, token: FencingToken) -> Result<Pass, PassError> {
         self.doubt(resource);
         if let Err(error) = self.0.gate.admit(resource, token).await {
@@ -304,6 +336,26 @@ impl Pass {
     }
 
     /// Returns once a newer token waits for this request to end.
+    ///
+    /// # Example
+    /// ```
+    /// # use kunci_fence::{FencingToken, Gate, ResourceName};
+    /// # #[tokio::main(flavor = "current_thread")]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # use kunci_fence::passage::{PassageTimes, Passages};
+    /// # use std::time::Duration;
+    /// # let (orders, token) = (ResourceName::parse("orders/42")?, FencingToken::presented(7)?);
+    /// # let times = PassageTimes { drain: Duration::from_secs(30), settle: Duration::from_secs(5) };
+    /// # let passages = Passages::new(Gate::default(), times);
+    /// # async fn write() {}
+    /// let pass = passages.enter(&orders, token).await?;
+    /// tokio::select! {
+    ///     () = write() => pass.settle(),
+    ///     // The write may still have an effect, so the pass is dropped without being settled.
+    ///     () = pass.superseded() => {}
+    /// }
+    /// # Ok(()) }
+    /// ```
     pub fn superseded(&self) -> impl Future<Output = ()> + Send + 'static {
         let (mut newest, token) = (self.newest.clone(), self.token);
         async move {

@@ -91,6 +91,18 @@ impl Proxy {
     /// - [`StartError::Listen`] if an address can't be bound.
     /// - [`StartError::Note`] if the file that marks a running proxy can't be written.
     /// - [`StartError::Report`] if the settings of `report_to` are invalid.
+    ///
+    /// # Example
+    /// ```no_run
+    /// # #[tokio::main(flavor = "current_thread")]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// use kunci_fence::proxy::{Proxy, ProxySettings};
+    ///
+    /// let proxy = Proxy::start(ProxySettings::read("fence.toml".as_ref())?).await?;
+    /// println!("listening at {}", proxy.address()?);
+    /// let end = proxy.run(async { drop(tokio::signal::ctrl_c().await) }).await;
+    /// # Ok(()) }
+    /// ```
     pub async fn start(settings: ProxySettings) -> Result<Self, StartError> {
         let was_open = std::fs::metadata(&settings.gate).is_ok_and(|directory| directory.mode() & 0o077 != 0);
         let gate = FileGate::open_keeping(&settings.gate, settings.limits.resources_max)?;

@@ -51,6 +51,23 @@ pub struct Counts {
 /// # Errors
 /// A client error of the kind `Invalid` if there is no address, one is malformed, or the client's certificates or
 /// access token can't be used.
+///
+/// # Example
+/// ```no_run
+/// # use kunci_fence::{AdmitError, Client, FencingToken, Gate, ResourceName};
+/// # #[tokio::main(flavor = "current_thread")]
+/// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+/// # let (orders, token) = (ResourceName::parse("orders/42")?, FencingToken::presented(7)?);
+/// # let gate = Gate::default();
+/// let (reporter, sending) = kunci_fence::report::reporter(Client::builder(), &["127.0.0.1:7400"])?;
+/// tokio::spawn(sending);
+///
+/// if let Err(AdmitError::Rejected(late)) = gate.admit(&orders, token) {
+///     reporter.report(late);
+/// }
+/// println!("{} reports were dropped", reporter.counts().dropped);
+/// # Ok(()) }
+/// ```
 pub fn reporter<A: AsRef<str>>(
     client: ClientBuilder,
     addresses: &[A],

@@ -8,6 +8,15 @@ use core::fmt;
 use smol_str::SmolStr;
 
 /// The client id that a caller chose (`worker-7`): for people to read, never proof. 1 to 128 bytes.
+///
+/// # Example
+/// ```
+/// use kunci_types::Owner;
+///
+/// assert_eq!(Owner::parse("worker-7")?.as_str(), "worker-7");
+/// assert!(Owner::parse("").is_err());
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Owner(SmolStr);
 

@@ -55,6 +55,16 @@ impl FencingToken {
     /// # Errors
     ///
     /// [`InvalidToken`] unless it is 1 to 2^53 − 1.
+    ///
+    /// # Example
+    /// ```
+    /// use kunci_types::FencingToken;
+    ///
+    /// assert!(FencingToken::presented(33)? < FencingToken::presented(34)?);
+    /// assert_eq!(FencingToken::presented(33)?.get(), 33);
+    /// assert!(FencingToken::presented(0).is_err());
+    /// # Ok::<(), Box<dyn std::error::Error>>(())
+    /// ```
     pub const fn presented(number: u64) -> Result<Self, InvalidToken> {
         if number == 0 || number > Revision::MAX.0 {
             return Err(InvalidToken { number });

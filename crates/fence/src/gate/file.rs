@@ -109,6 +109,16 @@ impl FileGate {
     /// - [`OpenError::Damaged`] if synced data has changed. Damage is never repaired silently.
     /// - [`OpenError::Later`] if a later version of kunci wrote the file.
     /// - [`OpenError::Io`] if a file operation fails.
+    ///
+    /// # Example
+    /// ```
+    /// # use kunci_fence::FileGate;
+    /// # let directory = tempfile::tempdir()?;
+    /// let gate = FileGate::open(directory.path())?;
+    /// gate.check()?;
+    /// assert!(FileGate::open(directory.path()).is_err(), "only one gate can have the directory");
+    /// # Ok::<(), Box<dyn std::error::Error>>(())
+    /// ```
     pub fn open(directory: &Path) -> Result<Self, OpenError> {
         Self::open_keeping(directory, RESOURCES_MAX)
     }
@@ -117,6 +127,15 @@ impl FileGate {
     ///
     /// # Errors
     /// As [`FileGate::open`].
+    ///
+    /// # Example
+    /// ```
+    /// # use kunci_fence::FileGate;
+    /// # let directory = tempfile::tempdir()?;
+    /// let gate = FileGate::open_keeping(directory.path(), 10_000)?;
+    /// assert_eq!(gate.resources(), 0);
+    /// # Ok::<(), Box<dyn std::error::Error>>(())
+    /// ```
     pub fn open_keeping(directory: &Path, resources_max: usize) -> Result<Self, OpenError> {
         let mut kept = KeptTokens::new(resources_max);
         let log = Log::open(Directory::take(directory)?, &mut kept)?;
@@ -142,6 +161,19 @@ impl FileGate {
     /// - [`AdmitError::Busy`] if too many tokens wait for the disk.
     /// - [`AdmitError::NotKept`] if the disk is full.
     /// - [`AdmitError::Stopped`] after any other disk failure.
+    ///
+    /// # Example
+    /// ```
+    /// # use kunci_fence::{FencingToken, FileGate, ResourceName};
+    /// # #[tokio::main(flavor = "current_thread")]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let (orders, token) = (ResourceName::parse("orders/42")?, FencingToken::presented(7)?);
+    /// # let directory = tempfile::tempdir()?;
+    /// # let gate = FileGate::open(directory.path())?;
+    /// gate.admit(&orders, token).await?;
+    /// assert_eq!(gate.kept_of(&orders), Some(token));
+    /// # Ok(()) }
+    /// ```
     pub async fn admit(&self, resource: &ResourceName, token: FencingToken) -> Result<Admitted, AdmitError> {
         match self.begin(resource, token) {
             Begun::Now(answer) => answer,
@@ -153,6 +185,16 @@ impl FileGate {
     ///
     /// # Errors
     /// As [`FileGate::admit`].
+    ///
+    /// # Example
+    /// ```
+    /// # use kunci_fence::{Admitted, FencingToken, FileGate, ResourceName};
+    /// # let (orders, token) = (ResourceName::parse("orders/42")?, FencingToken::presented(7)?);
+    /// # let directory = tempfile::tempdir()?;
+    /// # let gate = FileGate::open(directory.path())?;
+    /// assert_eq!(gate.admit_blocking(&orders, token)?, Admitted::Newer);
+    /// # Ok::<(), Box<dyn std::error::Error>>(())
+    /// ```
     pub fn admit_blocking(
         &self,
         resource: &ResourceName,
@@ -173,6 +215,17 @@ impl FileGate {
     ///
     /// # Errors
     /// [`AdmitError::Busy`], [`AdmitError::NotKept`] or [`AdmitError::Stopped`], as for [`FileGate::admit`].
+    ///
+    /// # Example
+    /// ```
+    /// # use kunci_fence::{FencingToken, FileGate, ResourceName};
+    /// # let (orders, token) = (ResourceName::parse("orders/42")?, FencingToken::presented(7)?);
+    /// # let directory = tempfile::tempdir()?;
+    /// # let gate = FileGate::open(directory.path())?;
+    /// gate.raise_floor(token)?;
+    /// assert_eq!(gate.kept_of(&orders), Some(token));
+    /// # Ok::<(), Box<dyn std::error::Error>>(())
+    /// ```
     pub fn raise_floor(&self, floor: FencingToken) -> Result<usize, AdmitError> {
         let (answer, answered) = oneshot::channel();
         let mut state = self.shared.state();

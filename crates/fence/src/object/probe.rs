@@ -35,6 +35,15 @@ pub enum Unfit {
 /// - [`Unfit::NotSupported`] if the store has no conditional writes.
 /// - [`Unfit::Ignores`] if it accepts a condition and ignores it.
 /// - [`Unfit::Store`] if the test itself fails.
+///
+/// # Example
+/// ```
+/// # #[tokio::main(flavor = "current_thread")]
+/// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+/// let store = object_store::memory::InMemory::new();
+/// kunci_fence::object::probe(&store, &"scratch/worker-7".into()).await?;
+/// # Ok(()) }
+/// ```
 pub async fn probe(store: &dyn ObjectStore, scratch: &Path) -> Result<(), Unfit> {
     remove(store, scratch).await?;
     let tried = try_conditions(store, scratch).await;
