@@ -75,7 +75,7 @@ test("what is hidden in a name is shown, and a shell gets it as one word", () =>
 
 test("the first line says what the nodes that are up mean for locks", () => {
   const nodes = (healthy: string, role = "follower") => [...healthy].map((up, at) => ({ id: at + 1, role, healthy: up === "+" }) as ClusterNode);
-  const said = (healthy: string, agreement = "quorum") => service({ agreement, nodes: nodes(healthy) });
+  const said = (healthy: string, mode = "quorum") => service({ agreement: mode, nodes: nodes(healthy) });
   expect(said("+++")).toEqual({ level: "good", text: "Locks are served: all 3 nodes are up, and 1 may fail." });
   expect(said("+-+").text).toBe("Locks are served, but node 2 is down: if one more fails, nobody gets or renews a lock.");
   expect(said("++-++").text).toBe("Locks are served: node 3 is down, and 1 more may fail.");

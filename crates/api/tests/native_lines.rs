@@ -473,15 +473,9 @@ fn an_outcome() -> impl Strategy<Value = Outcome> {
             Outcome::Status(Box::new(StatusBody { status, holders: Vec::new(), revision: None }))
         }),
         (name(60), some_text()).prop_map(|(leader, request_id)| Outcome::Moved { leader, request_id }),
-        (any::<u32>(), some_text(), some_text(), some_text()).prop_map(
-            |(version, cluster, leader, agreement)| Outcome::Welcome(Welcome {
-                version,
-                cluster,
-                leader,
-                caller: None,
-                agreement
-            })
-        ),
+        (any::<u32>(), some_text(), some_text(), some_text()).prop_map(|(version, cluster, leader, mode)| {
+            Outcome::Welcome(Welcome { version, cluster, leader, caller: None, agreement: mode })
+        }),
         Just(Outcome::Pong),
         (name(60), any::<u64>(), name(10)).prop_map(|(key, token, reason)| Outcome::Ended(Ended {
             key,

@@ -27,8 +27,8 @@ fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../..")
 }
 
-fn files_below(folder: &Path, extension: &str) -> Vec<PathBuf> {
-    let items = std::fs::read_dir(folder).unwrap().map(|item| item.unwrap().path());
+fn files_below(directory: &Path, extension: &str) -> Vec<PathBuf> {
+    let items = std::fs::read_dir(directory).unwrap().map(|item| item.unwrap().path());
     items
         .flat_map(|path| match path.is_dir() {
             true => files_below(&path, extension),
@@ -49,10 +49,10 @@ fn pages() -> Vec<(String, String)> {
 
 /// The text of all manual pages.
 fn manual() -> String {
-    let folder = tempfile::tempdir().unwrap();
-    let made = Command::new(env!("CARGO_BIN_EXE_kunci")).arg("man").arg(folder.path()).output().unwrap();
+    let directory = tempfile::tempdir().unwrap();
+    let made = Command::new(env!("CARGO_BIN_EXE_kunci")).arg("man").arg(directory.path()).output().unwrap();
     assert!(made.status.success(), "{made:?}");
-    let pages = std::fs::read_dir(folder.path()).unwrap().map(|item| item.unwrap().path());
+    let pages = std::fs::read_dir(directory.path()).unwrap().map(|item| item.unwrap().path());
     let text: String = pages.map(|path| std::fs::read_to_string(path).unwrap()).collect();
     // The markup of manual pages for a change of font, and for a hyphen.
     ["\\fR", "\\fB", "\\fI"].iter().fold(text, |text, font| text.replace(font, " ")).replace('\\', "")

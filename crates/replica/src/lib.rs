@@ -43,7 +43,7 @@ mod test_replica;
 pub use config::{BatchLimits, OpenError, PrioritySettings, ReplicaConfig, ReplicationSettings};
 pub use kunci_transport::{
     CallsFrom, ClusterId, InvalidPeers, Invited, Member, NodeVersion, PEERS_MAX, PeerEndpoint, PeerSecurity,
-    PeerTls, Peers, TlsError,
+    PeerTls, Peers, TlsError, random_cluster_id,
 };
 pub use kunci_types::NodeRole;
 pub use lead::{Lead, NoLead};

@@ -102,9 +102,7 @@ pub enum ChangeRefused {
     },
     /// No such member.
     #[error("node {node_id} is no voter of this cluster; `kunci cluster status` lists the members")]
-    NotAMember {
-        node_id: NodeId,
-    },
+    NotAMember { node_id: NodeId },
     /// The change would leave too few live voters for a quorum.
     #[error(
         "without node {node_id} only {healthy} of {voters} voters are known to be up, which is no quorum; bring one back \

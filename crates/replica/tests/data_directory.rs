@@ -4,7 +4,6 @@
 #![expect(clippy::unwrap_used, reason = "a test that can't set up its files should fail on the spot")]
 
 use kunci_harness::log_store::{append, at_once, entry, log_files, membership, vote};
-use kunci_replica::ClusterId;
 use kunci_replica::data_directory::{DataDirectory, DirectoryError, Expected, Stores};
 use kunci_replica::log_store::LogOptions;
 use kunci_replica::raft_types::{LogId, SnapshotMeta, StoredMembership};
@@ -52,7 +51,8 @@ async fn a_directory_keeps_its_cluster_and_node_over_restarts() {
         other_node,
         DirectoryError::OtherNode { found, expected, .. } if (found.get(), expected.get()) == (7, 8)
     ));
-    let other = Expected { cluster_id: Some(ClusterId::random().unwrap()), ..Expected::default() };
+    let other =
+        Expected { cluster_id: Some(kunci_replica::random_cluster_id().unwrap()), ..Expected::default() };
     assert!(matches!(DataDirectory::open(&nested, other).await, Err(DirectoryError::OtherCluster { .. })));
 }
 

@@ -26,7 +26,7 @@ impl StoreBuilder<TypeConfig, LogStore, StateMachine, (TempDir, TempDir)> for In
 #[test]
 fn the_storage_contract_of_the_consensus_library_holds() {
     let runtime = tokio::runtime::Runtime::new().unwrap();
-    let builder = InTemporaryDirectory(ClusterId::random().unwrap());
+    let builder = InTemporaryDirectory(kunci_replica::random_cluster_id().unwrap());
     runtime.block_on(Suite::test_all(builder)).unwrap();
 }
 

@@ -144,7 +144,8 @@ fn a_snapshot_of_another_cluster_is_refused() {
     let (directory, _) = one_snapshot();
 
     let refused =
-        at_once(SnapshotStore::open(directory.path(), ClusterId::random().unwrap(), None)).unwrap_err();
+        at_once(SnapshotStore::open(directory.path(), kunci_replica::random_cluster_id().unwrap(), None))
+            .unwrap_err();
 
     assert!(refused.to_string().contains("belongs to cluster 00112233445566778899aabbccddeeff"), "{refused}");
 }

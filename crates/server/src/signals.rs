@@ -69,7 +69,7 @@ impl Signals {
         })
         .await;
         let stops = [SignalKind::terminate(), SignalKind::interrupt(), SignalKind::quit()];
-        if stops.contains(&kind) || kind == SignalKind::hangup() && self.has_lost_terminal() {
+        if stops.contains(&kind) || kind == SignalKind::hangup() && self.take_terminal_loss() {
             SignalAction::Stop(kind.as_raw_value())
         } else if kind == SignalKind::hangup() {
             SignalAction::Reload
@@ -80,7 +80,7 @@ impl Signals {
 
     /// Whether the terminal was closed since the last call. It is true only once, because the shell and the system may both send
     /// HUP.
-    fn has_lost_terminal(&mut self) -> bool {
+    fn take_terminal_loss(&mut self) -> bool {
         let is_lost = self.has_terminal && !is_terminal_there();
         self.has_terminal &= !is_lost;
         is_lost

@@ -27,7 +27,7 @@ mod tls;
 mod version;
 
 pub use calls::{CallsFrom, IncomingConnections};
-pub use cluster_id::ClusterId;
+pub use cluster_id::{ClusterId, random_cluster_id};
 pub use dial::{DialError, DialStep, Dialer, NodeAtAddress};
 pub use endpoint::{EndpointGuard, Incoming, Invited, PeerEndpoint};
 pub use frame::{BODY_BYTES_MAX, Frame, FrameReader, FrameWriter, Frames, PeerConnection};

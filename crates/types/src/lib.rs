@@ -33,7 +33,7 @@ pub use access::{
     CallerName, Credentials, Identity, RoleName, ShownToken,
 };
 pub use caller::{AccessTokenKind, AccessTokenRecord, CallerLimits, CallerRecord};
-pub use deprecated::*;
+pub use deprecated::AgreementName;
 pub use host::{host_of, is_this_machine};
 pub use ids::{Attempt, Caller, ClosureId, LeaseId, Owner, Reason, RequestId};
 pub use key::{KeyValue, SessionId, ValueForm};

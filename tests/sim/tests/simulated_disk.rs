@@ -69,7 +69,8 @@ impl StoreBuilder<TypeConfig, LogStore, StateMachine, (Disk, DataDirectory)> for
 #[test]
 fn the_storage_contract_of_the_consensus_library_holds_on_a_simulated_disk() {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().start_paused(true).build();
-    let builder = OnSimulatedDisk { cluster_id: ClusterId::random().unwrap(), built: AtomicU64::new(0) };
+    let builder =
+        OnSimulatedDisk { cluster_id: kunci_replica::random_cluster_id().unwrap(), built: AtomicU64::new(0) };
     runtime.unwrap().block_on(Suite::test_all(builder)).unwrap();
 }
 

@@ -40,7 +40,7 @@ fn what_is_printed_is_what_is_installed() {
 }
 
 #[test]
-fn check_says_what_is_guarded_and_what_is_missing_and_its_exit_code_does_too() {
+fn check_exits_with_1_until_the_fence_is_installed() {
     let database = empty("checked");
     let (code, answer) = checked(&database);
     assert_eq!((code, &answer["version"]), (Some(1), &Value::Null));
@@ -55,15 +55,28 @@ fn check_says_what_is_guarded_and_what_is_missing_and_its_exit_code_does_too() {
         (code, &answer["tables"]),
         (Some(0), &json!([{"table": "public.t", "resource": "it's", "fault": null}]))
     );
+}
 
+#[test]
+fn check_exits_with_1_when_a_trigger_is_disabled() {
+    let database = empty("checked_trigger");
+    assert_eq!(ended(&mut kunci(&database, &["install"])).0, Some(0));
+    let mut session = database.session();
+    session.run("CREATE TABLE t (id int); SELECT kunci.protect('t', 'r')");
     session.run("ALTER TABLE t DISABLE TRIGGER kunci_fence");
     let (code, answer) = checked(&database);
     assert_eq!(
         (code, &answer["tables"][0]["fault"]),
         (Some(1), &json!("TRUNCATE needs no token: protect t again"))
     );
+}
 
-    session.run("SELECT kunci.protect('t', 'it''s'); GRANT UPDATE ON kunci.fence TO PUBLIC");
+#[test]
+fn check_exits_with_1_when_a_role_may_change_the_tokens() {
+    let database = empty("checked_role");
+    assert_eq!(ended(&mut kunci(&database, &["install"])).0, Some(0));
+    let mut session = database.session();
+    session.run("GRANT UPDATE ON kunci.fence TO PUBLIC");
     let (code, answer) = checked(&database);
     assert_eq!(code, Some(1));
     assert_eq!(

@@ -231,12 +231,12 @@ async fn a_full_disk_loses_nothing_acknowledged_and_a_restart_with_room_goes_on(
 /// A snapshot that doesn't fit on the disk leaves the old snapshot in place, and no partial file.
 #[test]
 fn a_snapshot_that_finds_no_room_leaves_the_old_one_and_no_file() {
-    use kunci_replica::ClusterId;
     use kunci_replica::snapshot_store::SnapshotStore;
 
     let parent = tempfile::tempdir().unwrap();
     let disk = SmallDisk::mount(parent.path(), 1_024);
-    let store = at_once(SnapshotStore::open(&disk.path, ClusterId::random().unwrap(), None)).unwrap();
+    let store =
+        at_once(SnapshotStore::open(&disk.path, kunci_replica::random_cluster_id().unwrap(), None)).unwrap();
     let covering = |index| {
         let last = Some(LogId::new_term_index(1, index));
         SnapshotMeta { last_log_id: last, last_membership: StoredMembership::new(last, membership()) }

@@ -81,7 +81,7 @@ impl Supervisor<'_> {
             self.warn_of_other_rights(&mut progress);
             let now = boot_now();
             let facts = self.lock.facts();
-            if self.is_over(&mut progress, &facts, now) {
+            if self.note_end(&mut progress, &facts, now) {
                 break;
             }
             self.tree.kill_at(reaper_kills_at(facts.deadline));
@@ -119,8 +119,8 @@ impl Supervisor<'_> {
         ExecOutcome { ended: self.tree.ended(), lost: progress.lost, processes_left, lock: self.lock }
     }
 
-    /// Whether nothing is left to supervise.
-    fn is_over(&self, progress: &mut ExecProgress, facts: &LockFacts, now: Moment) -> bool {
+    /// Records how the command has ended, if it has. Returns whether nothing is left to supervise.
+    fn note_end(&self, progress: &mut ExecProgress, facts: &LockFacts, now: Moment) -> bool {
         if self.tree.killed() == Some(KillCause::Overdue) && progress.killed_at.is_none() {
             progress.killed_at = Some(now);
             let why = progress.lost.get_or_insert(StopReason::Paused);

@@ -188,7 +188,7 @@ impl RedisConnection {
     /// Answers every command that has arrived.
     async fn turn(&mut self) -> Result<(), Hangup> {
         loop {
-            let limits = if self.is_admitted() { COMMAND } else { STRANGERS_COMMAND };
+            let limits = if self.update_admission() { COMMAND } else { STRANGERS_COMMAND };
             match self.wire.next_command(limits) {
                 Ok(Some(words)) => self.take(words).await?,
                 Ok(None) => break,
@@ -215,7 +215,7 @@ impl RedisConnection {
     }
 
     /// Whether the client may send more than connection setup commands. The node checks each request on keys again.
-    fn is_admitted(&mut self) -> bool {
+    fn update_admission(&mut self) -> bool {
         self.stranger_until.take_if(|_| self.user.keys.is_admitted());
         self.stranger_until.is_none()
     }
@@ -223,7 +223,7 @@ impl RedisConnection {
     /// Refuses a command of a client that isn't admitted. The node records the denial, unless it has recorded a wrong token
     /// already: clients send their first commands right after `AUTH`.
     fn admit(&mut self) -> CommandResult<()> {
-        if self.is_admitted() {
+        if self.update_admission() {
             return Ok(());
         }
         let refusal = (self.wrong_tokens == 0).then(|| self.user.keys.cluster().err()).flatten();

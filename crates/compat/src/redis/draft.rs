@@ -337,7 +337,7 @@ impl<'a> KeyDraft<'a> {
             life = if must_last { KeyLife::Endless } else { life };
         }
         let value = tag.on(value);
-        if self.is_new_holder(name, &value)? {
+        if self.read_holder_change(name, &value)? {
             self.footprint.replaced.insert(name.clone());
             if life == KeyLife::Kept {
                 life = self
@@ -374,7 +374,7 @@ impl<'a> KeyDraft<'a> {
     }
 
     /// Whether a put takes a lock from its holder: it has another string and doesn't count, or the run has deleted the key before.
-    fn is_new_holder(&mut self, name: &ResourceName, value: &KeyValue) -> CommandResult<bool> {
+    fn read_holder_change(&mut self, name: &ResourceName, value: &KeyValue) -> CommandResult<bool> {
         if value.form().is_signal() {
             return Ok(false);
         }

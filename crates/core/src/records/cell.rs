@@ -12,8 +12,8 @@ use kunci_types::{ClusterTime, Policy, Revision};
 
 pub use crate::records::closure::RESTORE_CLOSURE;
 pub use crate::records::federation::{
-    CELLS_MAX, CellMember, CellNumber, CellRecord, CellRefusal, CellSet, Federation, Misplaced, Move,
-    MovePhase, PendingRestore, Placement, Placements, Shard,
+    CELLS_MAX, CellMember, CellNumber, CellRecord, CellRefusal, CellSet, ClusterId, Federation, FederationId,
+    Misplaced, Move, MovePhase, PendingRestore, Placement, Placements, Shard,
 };
 
 /// The feature level from which a cluster can be a cell.
@@ -38,7 +38,7 @@ pub enum CellCommand {
     /// Take a restored cluster in place of the cell with this name.
     Replace(String, Candidate),
     /// Become the cell that the report has with this cluster id.
-    Join(u128, CellReport),
+    Join(ClusterId, CellReport),
     /// Record this cell's members.
     SetMembers(Vec<CellMember>),
     /// Take what another cell knows, and decide about its sealed moves to this one.
@@ -64,11 +64,11 @@ pub enum CellCommand {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Candidate {
     /// Its id.
-    pub cluster: u128,
+    pub cluster: ClusterId,
     pub revision: Revision,
     pub members: Vec<CellMember>,
     /// The federation and the cell that its state is of, if any.
-    pub cell: Option<(u128, CellNumber)>,
+    pub cell: Option<(FederationId, CellNumber)>,
 }
 
 /// What a cell tells the others.

@@ -1,6 +1,7 @@
 //! What a cell knows of its federation: the cells, who owns which names, and its own moves.
 
 mod cell_set;
+mod ids;
 mod placements;
 
 use alloc::string::String;
@@ -8,17 +9,18 @@ use alloc::vec::Vec;
 use kunci_types::{ClusterTime, NodeId, ResourceName, Revision, SlotRange};
 
 pub use cell_set::{CELLS_MAX, CellNumber, CellSet};
+pub use ids::{ClusterId, FederationId};
 pub use placements::{Placement, Placements};
 
 /// A cell's replicated view of its federation. It decides what this cell owns. About other cells it may be out of date.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Federation {
     /// The id that the root's cluster had when the first cell was added.
-    pub id: u128,
+    pub id: FederationId,
     /// This cell.
     pub me: CellNumber,
     /// The id of this cell's cluster. It differs from that in [`Self::cells`] if a restored cluster replaces this one, or is to.
-    pub cluster: u128,
+    pub cluster: ClusterId,
     /// Counts the changes of this view.
     pub version: u64,
     /// All cells, each at its number.
@@ -39,7 +41,7 @@ pub struct CellRecord {
     /// Its name, which never changes.
     pub name: String,
     /// The id of its cluster.
-    pub cluster: u128,
+    pub cluster: ClusterId,
     /// The revision at which that cluster was added.
     pub since: Revision,
     /// Counts the changes of its members. Only the cell itself makes them.

@@ -5,7 +5,7 @@
 use super::harness::names::Names;
 use super::harness::{parse, reading};
 use kunci_core::LockTable;
-use kunci_core::cell::{CellCommand, CellMember, CellRecord, CellReport, RootSettings, Shard};
+use kunci_core::cell::{CellCommand, CellMember, CellRecord, CellReport, ClusterId, RootSettings, Shard};
 use kunci_core::command::{Command, Entry};
 use kunci_types::{ClusterTime, NodeId, Revision, SlotRange};
 use std::collections::BTreeMap;
@@ -101,8 +101,8 @@ impl Clusters {
     }
 }
 
-fn id_of(cluster: &str) -> u128 {
-    cluster.bytes().fold(0, |id, byte| id << 8 | u128::from(byte))
+fn id_of(cluster: &str) -> ClusterId {
+    ClusterId::from(cluster.bytes().fold(0, |id, byte| id << 8 | u128::from(byte)))
 }
 
 fn members_at(host: &str) -> Vec<CellMember> {

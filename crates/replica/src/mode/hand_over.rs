@@ -108,7 +108,7 @@ impl Preference {
         let serving_since = *self.serving_since.get_or_insert(now);
         // A leader with a stuck or nearly full disk can't take new acquires, so any ready member is better.
         if parts.disk.is_stuck() || parts.disk.is_low() {
-            return self.may_try(now).then(|| replication.targets().first().copied()).flatten();
+            return self.claim_attempt(now).then(|| replication.targets().first().copied()).flatten();
         }
         let preferred_for = replication.preferred_for()?;
         let mut better = replication.targets();
@@ -119,10 +119,10 @@ impl Preference {
         }
         let is_due = |since: &Instant| now.saturating_duration_since(*since) >= preferred_for;
         let best = better.into_iter().find(|id| self.better_since.get(id).is_some_and(is_due))?;
-        (is_due(&serving_since) && self.may_try(now)).then_some(best)
+        (is_due(&serving_since) && self.claim_attempt(now)).then_some(best)
     }
 
-    fn may_try(&mut self, now: Instant) -> bool {
+    fn claim_attempt(&mut self, now: Instant) -> bool {
         let may = self.not_before.is_none_or(|not_before| now >= not_before);
         if may {
             self.not_before = Some(now + AGAIN_AFTER);

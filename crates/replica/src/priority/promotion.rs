@@ -117,7 +117,7 @@ struct BlockClaim {
 impl BlockClaim {
     /// Whether the block may be used: it is on this node's disk, and the others have recorded it or `ACKNOWLEDGED_WITHIN` is
     /// over.
-    fn is_ready(&mut self, facts: &NodeFacts) -> bool {
+    fn poll_ready(&mut self, facts: &NodeFacts) -> bool {
         #[cfg(kunci_inject)]
         if crate::injected::is(crate::injected::Bug::BlockNotOnDisk) {
             return true;
@@ -281,7 +281,7 @@ impl Promotion {
             self.resign();
             return None;
         }
-        if !claim.is_ready(facts) {
+        if !claim.poll_ready(facts) {
             self.stage = PromotionStage::Promoting(claim);
             return None;
         }
@@ -318,7 +318,7 @@ impl Promotion {
     fn raise(&mut self, facts: &NodeFacts, leading: &mut LeadingStage) -> Option<LeadChange> {
         leading.next = leading.next.filter(|claim| claim.block == self.heard);
         if let Some(claim) = &mut leading.next {
-            let block = claim.is_ready(facts).then_some(claim.block)?;
+            let block = claim.poll_ready(facts).then_some(claim.block)?;
             (leading.block, leading.next) = (block, None);
             return Some(LeadChange::Raise(block));
         }

@@ -21,7 +21,7 @@ impl Replica {
 
     /// Lets the nodes of these cells forward calls to this one.
     pub fn admit_cells(&self, view: &Federation) {
-        self.parts.roster.set_cells(view.cells.iter().map(|cell| cell.cluster.into()).collect());
+        self.parts.roster.set_cells(view.cells.iter().map(|cell| cell.cluster).collect());
     }
 
     /// This cluster's members whose addresses are known, as other cells need them.

@@ -31,7 +31,9 @@ impl HttpConnections {
         let ours = service.cluster_id().to_string();
         let is_cell =
             |id| service.federation().is_some_and(|view| view.cells.iter().any(|cell| cell.cluster == id));
-        if named.eq_ignore_ascii_case(&ours) || u128::from_str_radix(named, 16).is_ok_and(is_cell) {
+        if named.eq_ignore_ascii_case(&ours)
+            || u128::from_str_radix(named, 16).map(Into::into).is_ok_and(is_cell)
+        {
             return Ok(());
         }
         let detail =

@@ -134,7 +134,7 @@ impl Samples {
     }
 
     /// Adds the only sample: 1 for true, 0 for false.
-    pub(super) fn is_so(&mut self, is_so: bool) {
+    pub(super) fn add_flag(&mut self, is_so: bool) {
         self.one(is_so.into());
     }
 

@@ -5,7 +5,7 @@ use crate::service::{CallSource, Refused, Service, draw_request_id};
 use kunci_api::native::{Answer, CellFields, ClientLine, Line, Outcome, Request};
 use kunci_api::{Applied, Code, Problem, REASON_WRONG_CELL, SessionRequest};
 use kunci_process::timeout;
-use kunci_replica::{ClusterId, Lead, NoLead, Position};
+use kunci_replica::{Lead, NoLead, Position};
 use kunci_types::{Origin, Owner, ReplicationMode, ResourceName};
 use std::slice;
 use std::time::Duration;
@@ -76,9 +76,7 @@ fn resources_of(line: &ClientLine) -> &[ResourceName] {
 /// The fields that a cell adds to a response: its federation to a welcome, and the owner to a redirect.
 pub(crate) fn cell_fields(service: &Service, answer: &Answer) -> Option<CellFields> {
     match &answer.outcome {
-        Outcome::Welcome(_) => {
-            Some(CellFields::Federation(ClusterId::from(service.federation()?.id).to_string()))
-        }
+        Outcome::Welcome(_) => Some(CellFields::Federation(service.federation()?.id.to_string())),
         Outcome::Refused(problem)
             if problem.code == Code::OtherCluster && problem.reason.as_deref() == Some(REASON_WRONG_CELL) =>
         {

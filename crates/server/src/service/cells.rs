@@ -39,8 +39,8 @@ impl Service {
     }
 
     /// Opens a connection for calls to a member of another cell.
-    pub(crate) async fn open_cell(&self, cluster: u128, member: &CellMember) -> io::Result<BoxedStream> {
-        self.replica.open_cell(cluster.into(), member).await
+    pub(crate) async fn open_cell(&self, cluster: ClusterId, member: &CellMember) -> io::Result<BoxedStream> {
+        self.replica.open_cell(cluster, member).await
     }
 
     /// What this node has heard from the other cells while it leads.
@@ -53,7 +53,7 @@ impl Service {
         let view = self.federation()?;
         let placement = view.placements.of_name(name);
         let cell = view.cell(placement.cell)?;
-        let cluster = ClusterId::from(cell.cluster).to_string();
+        let cluster = cell.cluster.to_string();
         Some(OwningCell {
             cell: cell.name.clone(),
             cluster,

@@ -151,7 +151,7 @@ impl LockModel {
         }
     }
 
-    fn is_current(&mut self, token: u64) -> bool {
+    fn try_make_current(&mut self, token: u64) -> bool {
         let is_new = token > self.newest;
         let fits = match self.holder {
             Holder::Token(holder) => holder == token || (is_new && self.may_lapse.contains(&holder)),
@@ -183,10 +183,10 @@ impl SequentialSpec for LockModel {
         self.step();
         match (op, parsed) {
             // Only a grant makes a token current. Other calls may show one whose grant was never answered.
-            (LockCall::Acquire, LockAnswer::Current(token)) => self.is_current(*token),
-            (_, LockAnswer::Current(token)) => self.holder != Holder::Nobody && self.is_current(*token),
+            (LockCall::Acquire, LockAnswer::Current(token)) => self.try_make_current(*token),
+            (_, LockAnswer::Current(token)) => self.holder != Holder::Nobody && self.try_make_current(*token),
             (_, LockAnswer::Ended(token)) => {
-                let was = self.is_current(*token);
+                let was = self.try_make_current(*token);
                 self.holder = Holder::Nobody;
                 was
             }

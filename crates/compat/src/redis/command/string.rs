@@ -69,9 +69,9 @@ impl<'a> SetOptions<'a> {
         while let Some(word) = words.next() {
             let mut operand = || words.next().ok_or_else(CommandFault::syntax);
             let conflicts = if is(word, "nx") {
-                options.is_other_than(Condition::Free)
+                options.replace_condition(Condition::Free)
             } else if is(word, "xx") {
-                options.is_other_than(Condition::Held)
+                options.replace_condition(Condition::Held)
             } else if is(word, "get") {
                 options.answers_old = true;
                 false
@@ -82,7 +82,7 @@ impl<'a> SetOptions<'a> {
                 options.expiry.replace((expiry, operand()?)).is_some_and(|(earlier, _)| earlier != expiry)
             } else {
                 Condition::comparing(word, operand()?)
-                    .is_none_or(|condition| options.is_other_than(condition))
+                    .is_none_or(|condition| options.replace_condition(condition))
             };
             if conflicts || (options.keeps_life && options.expiry.is_some()) {
                 return Err(CommandFault::syntax());
@@ -92,7 +92,7 @@ impl<'a> SetOptions<'a> {
     }
 
     /// Sets the condition, and says whether another one was given before.
-    fn is_other_than(&mut self, condition: Condition<'a>) -> bool {
+    fn replace_condition(&mut self, condition: Condition<'a>) -> bool {
         self.condition.replace(condition).is_some_and(|earlier| earlier != condition)
     }
 }

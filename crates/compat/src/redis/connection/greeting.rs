@@ -65,7 +65,7 @@ impl RedisConnection {
         }
         // Some clients try `HELLO` without a token first, and then send `AUTH`. So this refusal isn't recorded as a denial.
         // `HELLO 3` needs no token, because clients greet a sentinel with it.
-        if version == RespVersion::Two && !self.is_admitted() {
+        if version == RespVersion::Two && !self.update_admission() {
             return Err(CommandFault::unauthenticated().into());
         }
         if let Some(name) = name {

@@ -36,8 +36,8 @@ impl AwaitedLists {
         Ok(())
     }
 
-    /// Whether a list may have a signal, by the changes that have arrived.
-    fn may_have_signal(&mut self) -> Result<bool, Hangup> {
+    /// Takes the changes that have arrived, and returns whether a list may have a signal by them.
+    fn take_signal_hint(&mut self) -> Result<bool, Hangup> {
         for _ in 0..EVENTS_AT_ONCE_MAX {
             let Some(noted) = unconstrained(self.note_change()).now_or_never() else { break };
             noted?;
@@ -73,7 +73,7 @@ impl RedisConnection {
                 let Some(_turn) = self.wait_for(server.pop_turns.of(keys).lock(), deadline).await? else {
                     break;
                 };
-                if lists.may_have_signal()? {
+                if lists.take_signal_hint()? {
                     answer = self.try_to_pop(&job).await?;
                 }
             }

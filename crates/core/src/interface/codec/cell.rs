@@ -5,8 +5,8 @@ use super::bytes::{ByteReader, ByteWriter, DecodeError};
 use super::head::{read_closure, write_closure};
 use super::policy;
 use crate::records::cell::{
-    CELLS_MAX, Candidate, CellCommand, CellMember, CellNumber, CellRecord, CellReport, CellSet, Federation,
-    Move, MovePhase, PendingRestore, Placement, Placements, RootSettings, Shard,
+    CELLS_MAX, Candidate, CellCommand, CellMember, CellNumber, CellRecord, CellReport, CellSet, ClusterId,
+    Federation, FederationId, Move, MovePhase, PendingRestore, Placement, Placements, RootSettings, Shard,
 };
 use alloc::boxed::Box;
 use alloc::sync::Arc;
@@ -127,7 +127,7 @@ pub(super) fn read(reader: &mut ByteReader<'_>) -> Decoded<CellCommand> {
 }
 
 pub(crate) fn write_federation(writer: &mut ByteWriter, view: &Federation) {
-    write_id(writer, view.id);
+    write_id(writer, view.id.0);
     writer.u8(view.me.get());
     write_id(writer, view.cluster);
     writer.u64(view.version);
@@ -147,7 +147,7 @@ pub(crate) fn write_federation(writer: &mut ByteWriter, view: &Federation) {
 
 pub(crate) fn read_federation(reader: &mut ByteReader<'_>) -> Decoded<Arc<Federation>> {
     let view = Federation {
-        id: read_id(reader)?,
+        id: FederationId(read_id(reader)?),
         me: read_number(reader)?,
         cluster: read_id(reader)?,
         version: reader.u64("version of a federation")?,
@@ -194,7 +194,7 @@ fn write_candidate(writer: &mut ByteWriter, candidate: &Candidate) {
     writer.u64(candidate.revision.get());
     writer.list(&candidate.members, write_member);
     writer.option(candidate.cell, |writer, (federation, number)| {
-        write_id(writer, federation);
+        write_id(writer, federation.0);
         writer.u8(number.get());
     });
 }
@@ -204,7 +204,7 @@ fn read_candidate(reader: &mut ByteReader<'_>) -> Decoded<Candidate> {
         cluster: read_id(reader)?,
         revision: reader.revision()?,
         members: reader.list("members", read_member)?,
-        cell: reader.option("cell", |reader| Ok((read_id(reader)?, read_number(reader)?)))?,
+        cell: reader.option("cell", |reader| Ok((FederationId(read_id(reader)?), read_number(reader)?)))?,
     })
 }
 
@@ -301,12 +301,12 @@ fn read_shard(reader: &mut ByteReader<'_>) -> Decoded<Shard> {
     Ok(Shard { namespace, slots })
 }
 
-fn write_id(writer: &mut ByteWriter, id: u128) {
-    writer.bytes.extend_from_slice(&id.to_be_bytes());
+fn write_id(writer: &mut ByteWriter, id: ClusterId) {
+    writer.bytes.extend_from_slice(&u128::from(id).to_be_bytes());
 }
 
-fn read_id(reader: &mut ByteReader<'_>) -> Decoded<u128> {
-    reader.array("cluster id").map(u128::from_be_bytes)
+fn read_id(reader: &mut ByteReader<'_>) -> Decoded<ClusterId> {
+    reader.array("cluster id").map(|bytes| u128::from_be_bytes(bytes).into())
 }
 
 fn read_number(reader: &mut ByteReader<'_>) -> Decoded<CellNumber> {

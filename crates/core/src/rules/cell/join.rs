@@ -2,7 +2,7 @@
 
 use crate::records::cell::{
     CELLS_MAX, Candidate, CellMember, CellNumber, CellRecord, CellRefusal, CellReport, CellSet, CellStep,
-    Federation, PendingRestore, Placements,
+    ClusterId, Federation, FederationId, PendingRestore, Placements,
 };
 use crate::rules::effects::Effects;
 use crate::state::table::LockTable;
@@ -15,7 +15,7 @@ impl LockTable {
     ///
     /// # Errors
     /// When it isn't a cell yet, and has locks: other cells own their names.
-    pub fn candidate(&self, cluster: u128, members: Vec<CellMember>) -> Result<Candidate, CellRefusal> {
+    pub fn candidate(&self, cluster: ClusterId, members: Vec<CellMember>) -> Result<Candidate, CellRefusal> {
         let cell = self.federation().map(|view| (view.id, view.me));
         if cell.is_none() && (self.znode_count() > 0 || !self.view().list("", None, 1).is_empty()) {
             return Err(CellRefusal::NotEmpty);
@@ -78,7 +78,7 @@ impl LockTable {
     pub(super) fn join(
         &mut self,
         effects: &mut Effects,
-        cluster: u128,
+        cluster: ClusterId,
         report: &CellReport,
     ) -> Result<(), CellRefusal> {
         let theirs = &*report.view;
@@ -111,7 +111,7 @@ impl LockTable {
 
     /// Gives a table that was made by [`Self::after_restore`] the id of its new cluster. With none, it leaves its federation, and
     /// so owns every name.
-    pub fn set_restored_cell(&mut self, cluster: Option<u128>) {
+    pub fn set_restored_cell(&mut self, cluster: Option<ClusterId>) {
         match cluster {
             Some(cluster) => self.change_federation(|view| view.cluster = cluster),
             None => self.head.federation = None,
@@ -136,7 +136,7 @@ impl CellRecord {
 impl Federation {
     fn of_root(root: &CellRecord) -> Self {
         Self {
-            id: root.cluster,
+            id: FederationId(root.cluster),
             me: CellNumber::ROOT,
             cluster: root.cluster,
             version: 0,
@@ -157,6 +157,6 @@ impl Federation {
     pub(crate) fn after_restore(&self, skipped: u64) -> Self {
         let moves = self.moves.iter().filter(|one| one.phase.seal().is_some()).cloned().collect();
         let restore = Some(PendingRestore { skipped, confirmed: CellSet::default() });
-        Self { cluster: 0, moves, restore, ..self.clone() }
+        Self { cluster: ClusterId::from(0), moves, restore, ..self.clone() }
     }
 }

@@ -95,7 +95,7 @@ impl Backup {
         let close_for = options.close_for.unwrap_or_else(|| self.table.close_after_restore());
         let mut table = self.table.after_restore(revision, close_for);
         let cluster_id = draw_cluster_id(data)?;
-        table.set_restored_cell((!options.leaves_federation).then(|| cluster_id.into()));
+        table.set_restored_cell((!options.leaves_federation).then_some(cluster_id));
         let is_cell = table.federation().is_some();
         if is_cell && options.replication == ReplicationMode::Priority {
             return Err(RestoreError::PriorityCell);

@@ -33,7 +33,7 @@ fn refusal(file: &[u8]) -> String {
 
 #[tokio::test]
 async fn what_is_sent_reads_back_the_same() {
-    let (table, cluster_id) = (table_at(7), ClusterId::random().unwrap());
+    let (table, cluster_id) = (table_at(7), kunci_transport::random_cluster_id().unwrap());
     let (revision, cluster_time) = (table.revision(), table.now());
     let frozen = LogAnswer { value: table.snapshot(), position: Position::default(), revision, cluster_time };
     let (to, mut pieces) = mpsc::channel(1);
@@ -63,7 +63,7 @@ fn every_cut_and_every_flipped_bit_is_told_as_damage() {
 #[test]
 fn a_snapshot_file_is_no_backup() {
     let meta = SnapshotMeta { last_log_id: None, last_membership: Default::default() };
-    let header = Header::new(ClusterId::random().unwrap(), meta, NodeId::new(1));
+    let header = Header::new(kunci_transport::random_cluster_id().unwrap(), meta, NodeId::new(1));
 
     let found = refusal(&sealed(&header, table_at(7).snapshot().chunks()));
 

@@ -16,7 +16,7 @@ const FIRST_LINE: &str = "kunci data folder";
 
 /// Generates the cluster id for a new data directory. The path is only used in the error.
 pub(crate) fn draw_cluster_id(directory: &Path) -> Result<ClusterId, DirectoryError> {
-    ClusterId::random().map_err(doing("draw a cluster id for", directory))
+    kunci_transport::random_cluster_id().map_err(doing("draw a cluster id for", directory))
 }
 
 /// Which node of which cluster this is, and whether the node has ever voted.

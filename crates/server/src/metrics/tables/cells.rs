@@ -3,7 +3,7 @@
 use crate::metrics::row::{Row, Section, label};
 use crate::metrics::sources::Sources;
 use kunci_core::cell::Federation;
-use kunci_replica::{ClusterId, Lead};
+use kunci_replica::Lead;
 use std::sync::Arc;
 
 pub(super) const SECTION: Section = Section {
@@ -19,17 +19,14 @@ const ROWS: &[Row] = &[
         "Always 1. Join other metrics with it to group them by cell.",
         |from, out| {
             let Some(view) = view_of(from) else { return };
-            out.under(
-                &[("cell", view.name_of(view.me)), ("federation", &ClusterId::from(view.id).to_string())],
-                1,
-            );
+            out.under(&[("cell", view.name_of(view.me)), ("federation", &view.id.to_string())], 1);
         },
     ),
     Row::gauge(
         "kunci_cell_confirmed",
         &[],
         "0 while this cell serves nothing, because it was restored or replaced.",
-        |from, out| view_of(from).iter().for_each(|view| out.is_so(view.is_confirmed())),
+        |from, out| view_of(from).iter().for_each(|view| out.add_flag(view.is_confirmed())),
     ),
     Row::gauge(
         "kunci_cell_reachable",

@@ -81,7 +81,7 @@ const ROWS: &[Row] = &[
         &[],
         "1 while a sync to the disk takes longer than a second.",
         |from, out| {
-            from.member.iter().for_each(|member| out.is_so(member.readings.disk_stuck));
+            from.member.iter().for_each(|member| out.add_flag(member.readings.disk_stuck));
         },
     ),
 ];

@@ -24,13 +24,13 @@ const ROWS: &[Row] = &[
     ),
     Row::gauge("kunci_leads", &[], "1 while this node leads and serves.", |from, out| {
         let leads = from.member.iter().map(|member| member.status.leader == Some(member.status.node_id));
-        leads.for_each(|leads| out.is_so(leads));
+        leads.for_each(|leads| out.add_flag(leads));
     }),
     Row::gauge(
         "kunci_serving",
         &[],
         "1 while requests about locks are answered, by this node or by a leader that it knows.",
-        |from, out| out.is_so(from.member.as_ref().is_some_and(|member| member.status.serving)),
+        |from, out| out.add_flag(from.member.as_ref().is_some_and(|member| member.status.serving)),
     ),
     Row::gauge(
         "kunci_role",

@@ -6,7 +6,7 @@ use crate::routing::link::{Call, ForwardFailure, LeaderLink, REFUSAL};
 use http::Response;
 use hyper::body::Incoming;
 use kunci_api::Code;
-use kunci_core::cell::{CellMember, CellRecord};
+use kunci_core::cell::{CellMember, CellRecord, ClusterId};
 use kunci_process::{now, since};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -25,7 +25,7 @@ const KEEP_AFTER_FAILURE: Duration = Duration::from_secs(10);
 pub(in crate::routing) struct CellLinks(Mutex<BTreeMap<String, Arc<CellLink>>>);
 
 struct CellLink {
-    cluster: u128,
+    cluster: ClusterId,
     member: CellMember,
     link: LeaderLink,
     /// When the link before this one failed, if it did.

@@ -12,7 +12,7 @@ use axum::middleware::from_fn_with_state;
 use axum::routing::post;
 use futures::future::{join, join_all};
 use http_body_util::{BodyExt as _, Full, Limited};
-use kunci_core::cell::{CellNumber, CellReport, Federation, RootSettings};
+use kunci_core::cell::{CellNumber, CellReport, ClusterId, Federation, RootSettings};
 use kunci_process::{sleep, timeout};
 use kunci_replica::Lead;
 use std::sync::Arc;
@@ -51,7 +51,7 @@ async fn settings(context: RoutingContext) -> Result<Vec<u8>, HttpRefusal> {
 pub(in crate::routing) async fn exchange_reports(routing: Routing) {
     routing.service.wait().await;
     let Some(context) = RoutingContext::of(&routing) else { return };
-    let clusters = |view: &Option<Arc<Federation>>| -> Vec<u128> {
+    let clusters = |view: &Option<Arc<Federation>>| -> Vec<ClusterId> {
         view.iter().flat_map(|view| &view.cells).map(|cell| cell.cluster).collect()
     };
     let mut views = context.service.federation_changes();

@@ -1,6 +1,6 @@
 //! When a leader last heard from each other cell, and what. This only decides when a step is tried, never whether it is safe.
 
-use kunci_core::cell::{CellNumber, CellSet, Federation};
+use kunci_core::cell::{CellNumber, CellSet, ClusterId, Federation};
 use kunci_process::{since, timeout};
 use kunci_types::Revision;
 use std::collections::BTreeMap;
@@ -20,7 +20,7 @@ pub(crate) struct CellContacts(watch::Sender<BTreeMap<CellNumber, CellContact>>)
 #[derive(Clone, Copy)]
 struct CellContact {
     at: Instant,
-    cluster: u128,
+    cluster: ClusterId,
     settings: Revision,
     is_confirmed: bool,
 }

@@ -21,7 +21,7 @@ impl Service {
     /// Describes this cluster to the federation that it is to join.
     pub(crate) async fn candidate(&self, from: &CallSource) -> Outcome<CandidateBody> {
         let admitted = self.admit_joining(from).await?;
-        let (cluster, members) = (self.cluster_id().into(), self.replica.cell_members());
+        let (cluster, members) = (self.cluster_id(), self.replica.cell_members());
         let answered = self.read(&admitted, |table| table.candidate(cluster, members)).await?;
         let candidate = answered.value.as_ref().map_err(|why| self.refuse(refusal::cell_unchanged(why)))?;
         Ok(stamped(&answered, |_| CandidateBody { candidate: URL_SAFE_NO_PAD.encode(candidate.encode()) }))
@@ -41,7 +41,7 @@ impl Service {
             self.check_is_silent(&name, &candidate)?;
             CellCommand::Replace(name, candidate)
         } else {
-            let (cluster, members) = (self.cluster_id().into(), self.replica.cell_members());
+            let (cluster, members) = (self.cluster_id(), self.replica.cell_members());
             let root = CellRecord { name: root_name, cluster, since: Revision::ZERO, version: 0, members };
             CellCommand::Add { name, candidate, root }
         };
@@ -62,7 +62,7 @@ impl Service {
         let admitted = self.admit_joining(from).await?;
         let report = decoded("invitation", &asked.invitation, CellReport::decode)
             .map_err(|invalid| self.refuse(invalid))?;
-        self.change_cell(CellCommand::Join(self.cluster_id().into(), report), &admitted).await?;
+        self.change_cell(CellCommand::Join(self.cluster_id(), report), &admitted).await?;
         self.read_cells(&admitted, from).await
     }
 
@@ -94,8 +94,7 @@ impl Service {
     async fn check_reaches(&self, candidate: &Candidate) -> Result<(), Box<Refused>> {
         let members = candidate.members.iter().take(MEMBERS_MAX);
         let checks =
-            join_all(members.map(|member| self.replica.check_reaches(candidate.cluster.into(), member)))
-                .await;
+            join_all(members.map(|member| self.replica.check_reaches(candidate.cluster, member))).await;
         if checks.iter().any(Result::is_ok) {
             return Ok(());
         }

@@ -8,7 +8,6 @@ use kunci_api::{
 };
 use kunci_core::cell::{CellCommand, CellRefusal, Federation, Move, MovePhase, Placements, Shard};
 use kunci_core::view::View;
-use kunci_replica::ClusterId;
 use kunci_types::{Quoted, ResourceName, ResourceScope, SlotRange};
 
 /// How many holders of a draining shard are counted, and how many are shown.
@@ -82,7 +81,7 @@ impl Service {
             let body = CellBody {
                 name: cell.name.clone(),
                 number,
-                cluster_id: ClusterId::from(cell.cluster).to_string(),
+                cluster_id: cell.cluster.to_string(),
                 addresses: addresses_of(cell),
                 state: "unreachable".to_owned(),
                 ..CellBody::default()
@@ -95,7 +94,7 @@ impl Service {
             let settings_revision = Some(view.settings.get());
             CellBody { state, detail, settings_revision, held: Some(held), waiters: Some(waiters), ..body }
         });
-        let federation = Some(ClusterId::from(view.id).to_string());
+        let federation = Some(view.id.to_string());
         let cells: Vec<_> = cells.collect();
         let placements = placement_bodies(&view.placements, &cells);
         Ok(Stamped { body: CellsBody { federation, cells, placements, moves }, position })

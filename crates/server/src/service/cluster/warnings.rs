@@ -74,8 +74,10 @@ fn of_quorum(status: &NodeStatus) -> Vec<String> {
     let mut warnings = Vec::new();
     let count = voters.len();
     if count < VOTERS_MIN {
-        let voters = if count == 1 { "1 voter".to_owned() } else { format!("{count} voters") };
-        warnings.push(format!("{voters}: when one is down nothing is served; 3 go on without one"));
+        warnings.push(match count {
+            1 => "the cluster has 1 voter, so it stops if that node fails; add two more".to_owned(),
+            _ => format!("the cluster has {count} voters, so it stops if one fails; 3 voters survive that"),
+        });
     } else if count.is_multiple_of(2) {
         let (spare, fewer) = ((count - 1) / 2, count - 1);
         warnings
@@ -135,7 +137,7 @@ fn differing(members: &[MemberStatus]) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use kunci_replica::{ClusterId, DiskState, NodeVersion};
+    use kunci_replica::{DiskState, NodeVersion};
     use kunci_types::{ClusterTime, LogIndex, NodeId, Revision};
 
     fn member(id: NodeId, role: NodeRole, zone: Option<&str>) -> MemberStatus {
@@ -165,7 +167,7 @@ mod tests {
             replication: ReplicationMode::Quorum,
             blocks_today: 0,
             node_id: NodeId::new(1),
-            cluster_id: ClusterId::random().unwrap(),
+            cluster_id: kunci_replica::random_cluster_id().unwrap(),
             role: NodeRole::Leader,
             leader: Some(NodeId::new(1)),
             serving: true,
@@ -231,7 +233,7 @@ mod tests {
         );
 
         let alone = of(vec![member(NodeId::new(1), NodeRole::Leader, None)]);
-        assert_eq!(alone, ["1 voter: when one is down nothing is served; 3 go on without one"]);
+        assert_eq!(alone, ["the cluster has 1 voter, so it stops if that node fails; add two more"]);
     }
 
     #[test]
