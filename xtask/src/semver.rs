@@ -1,6 +1,6 @@
-//! Checks with cargo-semver-checks that the published crates still have the interface of the first release.
+//! Checks with cargo-semver-checks that the published crates still have the interface of the last release.
 
-use crate::release::{BASELINE, CRATES};
+use crate::release::CRATES;
 use crate::repo::Repo;
 use crate::run;
 use anyhow::{Context, ensure};
@@ -10,6 +10,9 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
+
+/// The last release. It passed this check against the one before, so it has the interfaces of all earlier ones.
+const BASELINE: &str = "1f8f2c38d56617a3194d2096aae4f7924800c55d";
 
 /// The `links` key of aws-lc-sys in the lock file of [`BASELINE`].
 const BASELINE_C_LIBRARY: &str = "aws_lc_0_47_0";
@@ -25,7 +28,7 @@ const RUSTDOC_FLAGS: &str = "-Z unstable-options --output-format=json --document
 pub(crate) fn run(repo: &Repo) -> anyhow::Result<()> {
     let sources = repo.target().join("semver/sources");
     run::check_out(repo, BASELINE, &sources)
-        .context("a shallow clone lacks the first release: run `git fetch --unshallow`")?;
+        .context("a shallow clone lacks the last release: run `git fetch --unshallow`")?;
     let (features_before, features_now) = (features(repo, &sources)?, features(repo, repo.root())?);
     let now = document_working_tree(repo, &features_now)?;
     let before = document_baseline(repo, &sources)?;
@@ -108,7 +111,7 @@ fn document_working_tree(repo: &Repo, features: &BTreeSet<String>) -> anyhow::Re
     Ok(repo.target().join("doc"))
 }
 
-/// Writes the JSON of the first release unless this toolchain has done so before, and returns its directory.
+/// Writes the JSON of the last release unless this toolchain has done so before, and returns its directory.
 fn document_baseline(repo: &Repo, sources: &Path) -> anyhow::Result<PathBuf> {
     // In the working tree's target directory, cargo would take the crates of one checkout for those of the other.
     let target = repo.target().join("semver/baseline");
