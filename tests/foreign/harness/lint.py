@@ -1,4 +1,4 @@
-"""Lints the suites and programs in PATHS: ruff, javac's warnings, gofmt, and the syntax of the scripts."""
+"""Lints the suites and programs in PATHS: ruff, mypy, javac's warnings, gofmt, and the syntax of the scripts."""
 
 import sys
 
@@ -7,7 +7,7 @@ sys.dont_write_bytecode = True
 from room import FOREIGN, Failed, Room  # noqa: E402
 
 PATHS = ["zookeeper", "redis/own", "redis/own_suites.py", "redis/go/actor", "etcd/python/test_edges.py", "harness/cluster.py"]
-PATHS += ["../holders", "../../bench/zookeeper"]
+PATHS += ["../fairness", "../holders", "../../bench/zookeeper"]
 RUFF = ["-m", "ruff", "check", "--isolated", "--no-cache", "--target-version=py311", "--output-format=concise"]
 RUFF += ["--select=B,C4,E,F,PIE,RET,RUF,SIM,UP,W", "--line-length=140"]
 # The two that are left out warn about other people's jars.
@@ -23,6 +23,8 @@ def files(pattern: str) -> list:
 def main() -> None:
     room = Room()
     room.call([str(room.venv(FOREIGN / "requirements/ruff.txt")), *RUFF, *map(str, files("*.py"))])
+    fairness = FOREIGN.parent / "fairness"
+    room.call([str(room.venv(fairness / "requirements-mypy.txt")), "-m", "mypy", "--config-file", str(fairness / "mypy.ini")])
     for project in {file.parent for file in files("*.java")}:
         own = project / "pom.xml"
         room.maven(project, *JAVAC, pom=own if own.exists() else FOREIGN / "zookeeper/java/pom.xml")

@@ -1,0 +1,63 @@
+#!/usr/bin/env python3
+"""Checks, for every call of every protocol, that a caller who repeats it doesn't stall another caller."""
+
+import argparse
+import os
+import re
+import shutil
+import sys
+from pathlib import Path
+
+sys.dont_write_bytecode = True
+sys.path.append(str(Path(__file__).resolve().parents[1] / "foreign/harness"))
+
+from room import Failed, Room  # noqa: E402
+from served import mismatches  # noqa: E402
+from table import ROWS  # noqa: E402
+
+
+def parser() -> argparse.ArgumentParser:
+    options = argparse.ArgumentParser(description=__doc__, epilog="KUNCI_BIN names the program.")
+    options.add_argument("--check", action="store_true", help="only compare the table with the server's calls")
+    options.add_argument("--only", metavar="REGEX", default="", help="only the rows whose names match")
+    options.add_argument("--costly", action="store_true", help="only the rows that stand for each kind of large work")
+    options.add_argument("--seconds", type=float, default=1, help="the least time for each row (default: 1)")
+    options.add_argument("--connections", metavar="N", type=int, default=200, help="the load's connections (default: 200)")
+    options.add_argument("--open", action="store_true", help="no access control, so that both callers are the same source")
+    return options
+
+
+def main() -> None:
+    options = parser().parse_args()
+    if faults := mismatches(ROWS):
+        raise Failed("\n".join(faults))
+    if options.check:
+        print(f"every call is in one of the {len(ROWS)} rows")
+        return
+    rows = [row for row in ROWS if re.search(options.only, row.name) and (row.costly or not options.costly)]
+    program = shutil.which(os.environ.get("KUNCI_BIN", ""))
+    if not program:
+        parser().error("KUNCI_BIN must name the program kunci")
+    if not rows:
+        parser().error("no row matches")
+    if options.connections < 1 or not options.seconds > 0:
+        parser().error("--connections and --seconds must be positive")
+    room = Room()
+    python = room.venv(Path(__file__).resolve().with_name("requirements.txt"))
+    if Path(sys.prefix) != python.parents[1]:
+        os.execve(python, [str(python), *sys.argv], {**os.environ, "GRPC_ENABLE_FORK_SUPPORT": "0", "GRPC_VERBOSITY": "NONE"})
+
+    # Only the virtual environment has the runner's libraries.
+    from runner import failures
+
+    logs = room.new_run()
+    failed = failures(rows, logs, Path(program), "open" if options.open else "required", options.connections, options.seconds)
+    print(f"{len(rows) - failed} of {len(rows)} rows pass; the nodes' logs are in {logs}")
+    sys.exit(1 if failed else 0)
+
+
+if __name__ == "__main__":
+    try:
+        main()
+    except (Failed, re.error) as failure:
+        sys.exit(f"fairness: {failure}")

@@ -1,0 +1,98 @@
+"""Runs rows and judges them. While a row runs, this process only renews the other caller's locks."""
+
+import asyncio
+import gc
+import multiprocessing
+import time
+from collections import deque
+from collections.abc import Sequence
+from contextlib import ExitStack
+from pathlib import Path
+
+import load
+import uvloop
+from client import FAILURES, reason
+from holder import STAND_INS, TTL_SECONDS, Holder
+from load import Report
+from nodes import AccessMode, Nodes, memory_share
+from rows import Row
+from table import ROWS
+
+P99_MS_MAX = 100
+MEMORY_SHARE_MAX = 0.6
+
+
+class Runner:
+    """Runs rows on one cluster, until one of them leaves it unfit for the next."""
+
+    def __init__(self, stack: ExitStack, nodes: Nodes, connections: int, seconds: float) -> None:
+        stack.enter_context(nodes)
+        self.nodes, self.is_fit = nodes, True
+        self.pipe, theirs = multiprocessing.Pipe()
+        arguments = (theirs, nodes.target_of("load"), connections, seconds)
+        self.load = multiprocessing.get_context("spawn").Process(target=load.serve, args=arguments)
+        self.load.start()
+        theirs.close()
+        stack.callback(self.load.join)
+        stack.callback(self.load.kill)
+
+    async def ask_load(self, row: Row) -> Report:
+        self.pipe.send(ROWS.index(row))
+        while not await asyncio.to_thread(self.pipe.poll, 0.1):
+            if memory_share([*self.nodes.process_ids, self.load.pid or 0]) > MEMORY_SHARE_MAX:
+                share = memory_share(self.nodes.process_ids)
+                self.load.kill()
+                self.nodes.kill()
+                raise OSError(f"memory runs out, and the nodes have {share:.0%} of the machine's")
+        report: Report = self.pipe.recv()
+        return report
+
+    async def measure(self, row: Row, holders: Sequence[Holder]) -> Report:
+        try:
+            began = time.monotonic()
+            report = await self.ask_load(row)
+            if not report.faults:
+                # After a filling, followers and snapshots may still be at work.
+                if time.monotonic() - began > 0.2:
+                    self.nodes.become_quiet()
+                await asyncio.wait_for(asyncio.gather(*(holder.acquire() for holder in holders)), TTL_SECONDS)
+                for holder in holders:
+                    holder.start()
+                return await self.ask_load(row)
+        except FAILURES as failure:
+            report = Report([f"the row was given up: {reason(failure)}"])
+        finally:
+            await asyncio.gather(*(holder.stop() for holder in holders))
+        self.is_fit = False
+        return report
+
+    async def passes(self, row: Row) -> bool:
+        began, target = time.monotonic(), self.nodes.target_of("holder")
+        wire = STAND_INS.get(row.wire, row.wire)
+        holders = [Holder("native", target.ports[0], target.token), Holder(wire, target.ports[1], target.token)]
+        report = await self.measure(row, holders)
+        is_quiet = self.nodes.become_quiet()
+        faults = self.nodes.leadership_faults() if self.nodes.process_ids else []
+        self.is_fit = self.is_fit and is_quiet and not faults
+        faults += report.faults + [fault for holder in holders for fault in holder.faults]
+        leader, follower = (holder.percentile_ms(99) for holder in holders)
+        if not (leader < P99_MS_MAX and follower < P99_MS_MAX):
+            faults.append(f"p99 isn't under {P99_MS_MAX} ms")
+        slowest = max(holder.percentile_ms(100) for holder in holders)
+        figures = f"{report.calls_per_second:9.1f} {report.overloaded:8} {leader:8.1f} {follower:8.1f} {slowest:8.1f}"
+        verdict = f"FAIL {row.name} -- {'; '.join(faults)}" if faults else f"ok   {row.name}"
+        print(f"{figures} {time.monotonic() - began:7.1f}  {verdict}", flush=True)
+        return not faults
+
+
+def failures(rows: Sequence[Row], logs: Path, program: Path, mode: AccessMode, connections: int, seconds: float) -> int:
+    gc.freeze()
+    print("                    renewals' p99, ms  slowest\n  calls/s  refused   leader follower       ms seconds", flush=True)
+    waiting, failed = deque(rows), 0
+    with asyncio.Runner(loop_factory=uvloop.new_event_loop) as loop:
+        while waiting:
+            with ExitStack() as stack:
+                runner = Runner(stack, Nodes(logs, program, mode), connections, seconds)
+                while waiting and runner.is_fit:
+                    failed += not loop.run(runner.passes(waiting.popleft()))
+    return failed
