@@ -4,6 +4,7 @@ mod circles;
 mod clippy_files;
 mod consensus;
 mod names;
+mod old_words;
 mod pure;
 mod size;
 mod source;
@@ -55,6 +56,7 @@ fn findings(files: &[TextFile]) -> Vec<Finding> {
     findings.extend(test_modules::findings(files));
     for file in files {
         findings.extend(text::findings(file));
+        findings.extend(old_words::findings(file));
         findings.extend(size::of_readme(file));
         if is_rust(file) {
             let source = RustSource::of(&file.text);

@@ -44,7 +44,7 @@ fn better_than(word: &str) -> Option<&'static str> {
 }
 
 /// The words of `snake_case`, `CamelCase` and `SCREAMING_CASE`, in lower case.
-fn parts(identifier: &str) -> Vec<String> {
+pub(super) fn parts(identifier: &str) -> Vec<String> {
     let chars: Vec<char> = identifier.chars().collect();
     let mut parts = vec![String::new()];
     for (at, c) in chars.iter().enumerate() {
