@@ -230,7 +230,7 @@ async fn members_are_added_replaced_removed_and_moved_by_any_node() {
     assert_eq!(removed.body["already"], true, "{}", removed.text);
     assert_eq!(fourth.acquire("r", "a").await.status, 200);
     let warned = fourth.get("/cluster").await.body["warnings"].clone();
-    assert!(warned[0].as_str().unwrap().starts_with("2 voters"), "{warned}");
+    assert!(warned[0].as_str().unwrap().starts_with("the cluster has 2 voters"), "{warned}");
 }
 
 #[tokio::test]

@@ -1,6 +1,6 @@
 //! Names of earlier releases.
 
-/// The deprecated name of [`ReplicationMode`](crate::ReplicationMode).
+/// The deprecated name of [`crate::ReplicationMode`].
 // A type alias could warn its users, but would break their imports of variants.
 pub use crate::words::ReplicationMode as AgreementName;
 

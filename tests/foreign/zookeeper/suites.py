@@ -61,7 +61,8 @@ def discovery(room: Room, _target: Target) -> Run:
 
     def make(directory: Path) -> None:
         with zipfile.ZipFile(next(file for file in path.split(":") if file.endswith(".zip"))) as release:
-            sources = [release.extract(f"apache-curator-5.9.0/curator-x-discovery/src/test/java/{name}.java", directory) for name in classes]
+            tests = "apache-curator-5.9.0/curator-x-discovery/src/test/java"
+            sources = [release.extract(f"{tests}/{name}.java", directory) for name in classes]
         room.call(["javac", "-proc:none", "-cp", path, "-d", str(directory), *sources])
 
     tests = room.once(f"java/curator-discovery-{digest(HERE / 'java', also=' '.join(classes))}", make)

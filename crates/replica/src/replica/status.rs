@@ -35,7 +35,7 @@ pub struct NodeStatus {
     /// Held leases, waiters and remembered requests of its state.
     pub counts: LockCounts,
     /// How many blocks (ranges of tokens that a priority leader takes) the node saw begin in the last 24 hours, counted up to
-    /// [`BLOCKS_A_DAY_MAX`]; 0 in a quorum.
+    /// [`crate::BLOCKS_A_DAY_MAX`]; 0 in a quorum.
     pub blocks_today: usize,
     /// The members, itself included.
     pub members: Vec<MemberStatus>,

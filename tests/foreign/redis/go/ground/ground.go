@@ -93,12 +93,12 @@ func Start(body func()) <-chan error {
 	return ended
 }
 
-func finish(ended <-chan error, time_limit time.Duration) error {
+func finish(ended <-chan error, timeout time.Duration) error {
 	select {
 	case err := <-ended:
 		return err
-	case <-time.After(time_limit):
-		return errors.New("no end within " + time_limit.String())
+	case <-time.After(timeout):
+		return errors.New("no end within " + timeout.String())
 	}
 }
 
