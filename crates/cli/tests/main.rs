@@ -6,3 +6,4 @@ mod fence_report;
 mod guarantees;
 mod pages;
 mod protocols;
+mod reference;

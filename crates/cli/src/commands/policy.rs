@@ -1,5 +1,7 @@
 //! `kunci policy`.
 
+mod fields;
+
 use crate::duration::{as_ms, human, parse};
 use crate::exit::{CODES, Exit, Failure};
 use crate::federation::warn_unconfirmed;
@@ -7,16 +9,22 @@ use crate::flags::AskArgs;
 use crate::names;
 use crate::output::{Output, table};
 use clap::Args;
+use fields::{is_interval, is_size};
 use kunci_api::{PolicyChangeRequest, WholePolicyAnswer};
 use serde_json::Value;
 
-/// `kunci policy`.
-#[derive(Debug, Args)]
-#[command(after_help = CODES, after_long_help = "\
+/// What `kunci policy --help` says between its options and the table of fields.
+const AFTER_HELP: &str = "\
+Examples:
   kunci policy                                     the limits in force
   kunci policy ttlMsMax=10m ownerTokenProof=false  change two of them
 
-A change is replicated like a lock, and holds on every node at once. What is held or waits already stays.")]
+A change is replicated like a lock, and holds on every node at once. What is held or waits already stays. \
+These are the limits of a new cluster:";
+
+/// `kunci policy`.
+#[derive(Debug, Args)]
+#[command(after_help = CODES, after_long_help = format!("{AFTER_HELP}\n\n{}", fields::help_table()))]
 pub(crate) struct PolicyArgs {
     /// Limits to change; without any the policy is shown. Names are those of `kunci policy`, intervals such as 30s or 1h, bytes
     /// such as 512MiB or 2GiB.
@@ -48,7 +56,7 @@ fn change(argument: &str) -> Result<(String, Value), String> {
     let Some((name, value)) = argument.split_once('=') else {
         return Err("expected LIMIT=VALUE, such as ttlMsMax=10m".to_owned());
     };
-    if let Some(bytes) = with_unit(value).filter(|_| name.contains("Bytes")) {
+    if let Some(bytes) = with_unit(value).filter(|_| is_size(name)) {
         return Ok((name.to_owned(), bytes.into()));
     }
     let value = match (value.parse::<u64>(), value.parse::<bool>(), parse(value)) {
@@ -84,10 +92,6 @@ fn with_unit(value: &str) -> Option<u64> {
     let (whole, fraction) = number.trim().split_once('.').unwrap_or((number.trim(), ""));
     let digits: u64 = format!("{whole}{fraction}").parse().ok()?;
     Some(digits.checked_mul(factor)? / 10_u64.checked_pow(fraction.len().try_into().ok()?)?)
-}
-
-fn is_interval(name: &str) -> bool {
-    name.contains("Ms")
 }
 
 fn human_form(answer: &WholePolicyAnswer) -> String {

@@ -1,0 +1,73 @@
+//! The table of the policy's fields in `kunci policy --help`, from which docs/policy.md is generated.
+
+use crate::output::table;
+use kunci_api::WholePolicy;
+use kunci_types::Policy;
+use serde_json::Value;
+
+/// A new cluster's `keysWithoutEndMax`, for which [`Policy`] has no field. A test compares it with a real node's.
+const KEYS_WITHOUT_END_MAX: u64 = 10_000;
+
+/// Each field and its meaning, which must fit into one line of the help.
+const FIELDS: [(&str, &str); 26] = [
+    ("ttlMsMin", "shortest TTL of a lease"),
+    ("ttlMsMax", "longest TTL of a lease"),
+    ("ttlMsDefault", "TTL of a request that names none"),
+    ("totalHoldMsMax", "how long after its grant a lease can last"),
+    ("waitMsMax", "longest wait in a queue"),
+    ("lockDelayMsMax", "longest lock-delay"),
+    ("closeMsMax", "how long after the grant a released lock can stay closed"),
+    ("retryWindowMs", "how long an ended request is remembered for retries"),
+    ("waiterGraceMs", "how long a disconnected waiter or undelivered grant lasts"),
+    ("failoverGraceMs", "least time for a lease after a failover, up to its TTL"),
+    ("stateBytesMax", "size of all locks, waiters and remembered requests"),
+    ("leasesMax", "leases and keys in the cluster"),
+    ("leasesPerNamespaceMax", "leases and keys in one namespace"),
+    ("leasesPerCallerMax", "leases and keys of one authenticated caller"),
+    ("holdersPerResourceMax", "holders of one shared lock or semaphore"),
+    ("waitersMax", "waiters in the cluster"),
+    ("waitersPerNamespaceMax", "waiters in one namespace"),
+    ("waitersPerCallerMax", "waiters of one authenticated caller"),
+    ("waitersPerResourceMax", "waiters for one resource"),
+    ("requestsPerSecondPerCallerMax", "one caller's acquires and reads a second; 0 is no limit"),
+    ("sessionsMax", "native, etcd and ZooKeeper sessions"),
+    ("keyLifeMsMax", "longest TTL of a Redis key or an etcd lease"),
+    ("keyHoldMsMax", "how long a key or etcd lease can last; 0 is no limit"),
+    ("keysWithoutEndMax", "keys without an expiry"),
+    ("keysWithoutEnd", "whether any number of keys may have no expiry"),
+    ("ownerTokenProof", "whether owner and token can stand for the lease id"),
+];
+
+const TIME_UNITS: [(u64, &str); 4] = [(86_400_000, "d"), (3_600_000, "h"), (60_000, "m"), (1_000, "s")];
+const BYTE_UNITS: [(u64, &str); 3] = [(1 << 30, "GiB"), (1 << 20, "MiB"), (1 << 10, "KiB")];
+
+/// Each field with its meaning, and its default in a new cluster.
+pub(super) fn help_table() -> String {
+    let policy = WholePolicy::new(&Policy::of_new_cluster(), Some(KEYS_WITHOUT_END_MAX));
+    let defaults = serde_json::to_value(policy).unwrap_or_default();
+    let row = |(name, meaning): (&str, &str)| {
+        vec![name.to_owned(), as_argument(name, &defaults[name]), meaning.to_owned()]
+    };
+    table(&["LIMIT", "DEFAULT", "MEANING"], &FIELDS.map(row))
+}
+
+pub(super) fn is_interval(name: &str) -> bool {
+    name.contains("Ms")
+}
+
+pub(super) fn is_size(name: &str) -> bool {
+    name.contains("Bytes")
+}
+
+/// A value as a user would type it, in the largest unit that divides it.
+fn as_argument(name: &str, value: &Value) -> String {
+    let (number, units) = match value.as_u64() {
+        Some(ms @ 1..) if is_interval(name) => (ms, TIME_UNITS.as_slice()),
+        Some(bytes @ 1..) if is_size(name) => (bytes, BYTE_UNITS.as_slice()),
+        _ => return value.to_string(),
+    };
+    match units.iter().find(|(factor, _)| number.is_multiple_of(*factor)) {
+        Some((factor, unit)) => format!("{}{unit}", number / factor),
+        None => number.to_string(),
+    }
+}
