@@ -19,7 +19,7 @@ func TestSettingsThatCannotWorkAreRefused(t *testing.T) {
 	here := []string{"127.0.0.1:1"}
 	for words, config := range map[string]kunci.Config{
 		"found no address":      {Endpoints: []string{" "}},
-		"native protocol only":  {Endpoints: []string{"http://127.0.0.1:1/a"}},
+		"an endpoint is a URL":  {Endpoints: []string{"http://127.0.0.1:1/a"}},
 		"needs TLS":             {Endpoints: []string{"https://127.0.0.1:1"}},
 		"limit of 4 MiB":        {Endpoints: here, CAFile: "/dev/zero"},
 		"isn't an address":      {Endpoints: []string{"127.0.0.1"}},

@@ -161,7 +161,7 @@ func (c *Config) addresses(from variables) (addresses []string, err error) {
 			// A list that a script made often ends in a comma.
 		case strings.Contains(endpoint, "://") || strings.Contains(endpoint, "@"):
 			// A URL may have a password in it, so it isn't repeated.
-			return nil, errors.New("an endpoint is a URL, and this client speaks the native protocol only: " + expected)
+			return nil, errors.New("an endpoint is a URL, and this client locks over the native protocol: " + expected)
 		case !wire.IsAddress(endpoint):
 			return nil, fmt.Errorf("endpoint %q isn't an address: %s", endpoint, expected)
 		default:

@@ -34,7 +34,7 @@ def test_what_is_no_address_is_refused(endpoints: str) -> None:
 
 
 def test_a_url_is_refused_without_being_repeated() -> None:
-    with pytest.raises(Invalid, match="only the native protocol") as caught:
+    with pytest.raises(Invalid, match="over the native protocol") as caught:
         Client("http://me:secret@host:7400")
     assert "secret" not in str(caught.value)
 

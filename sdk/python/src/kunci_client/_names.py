@@ -105,7 +105,7 @@ def split_address(address: str) -> tuple[str, int]:
     if "://" in address or "@" in address:
         # A URL may hold a password, so it isn't repeated.
         raise Invalid(
-            f"an endpoint is a URL, and this library speaks only the native protocol: {_EXPECTED}"
+            f"an endpoint is a URL, and this library locks over the native protocol: {_EXPECTED}"
         )
     found = _ADDRESS.fullmatch(address)
     if found is None or not 0 < int(found[3]) < 1 << 16:

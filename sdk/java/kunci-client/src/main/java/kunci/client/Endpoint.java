@@ -38,7 +38,7 @@ record Endpoint(String host, int port) {
         text = url.group(2);
       } else if (text.contains("://") || text.contains("@")) {
         throw Errors.invalid(
-            "an endpoint is a URL, and this library speaks only the native protocol: " + EXPECTED);
+            "an endpoint is a URL, and this library locks over the native protocol: " + EXPECTED);
       }
       // A list that a script made often ends in a comma.
       if (!text.isBlank()) {
