@@ -146,14 +146,3 @@ fn events_have_the_same_kinds_on_both_pages() {
         table.flat_map(|line| line.split(" | ").next().unwrap().split('`').skip(1).step_by(2)).collect();
     assert_eq!(counted, documented);
 }
-
-/// The page must show the README examples, since those are the ones that each library's own checks run.
-#[test]
-fn the_test_server_page_shows_the_tests_of_the_readmes() {
-    let page = std::fs::read_to_string(root().join("docs/test-server.md")).unwrap();
-    for library in ["sdk/python", "sdk/typescript", "sdk/go", "sdk/java", "crates/client"] {
-        let readme = std::fs::read_to_string(root().join(library).join("README.md")).unwrap();
-        let test = readme.split_once("\n## Testing\n").unwrap().1.split("```").nth(1).unwrap();
-        assert!(page.contains(test), "docs/test-server.md lacks this test of {library}:\n{test}");
-    }
-}

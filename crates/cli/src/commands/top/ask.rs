@@ -42,7 +42,7 @@ pub(super) struct LockQuery {
     pub(super) ways: Vec<String>,
     /// The nodes among them that don't answer now.
     pub(super) dead: Vec<String>,
-    /// The cluster's revision (its count of events); 0 while it is unknown.
+    /// The cluster's revision; 0 while it is unknown.
     pub(super) revision: u64,
 }
 
