@@ -361,18 +361,11 @@ pub enum AccessChange {
         record: CallerRecord,
     },
     /// Remove a caller and its access tokens. Its leases go on.
-    RemoveCaller {
-        caller: CallerName,
-    },
+    RemoveCaller { caller: CallerName },
     /// Make a role, or replace its rules.
-    PutRole {
-        role: RoleName,
-        rules: Vec<AccessRule>,
-    },
+    PutRole { role: RoleName, rules: Vec<AccessRule> },
     /// Remove a role that no caller has.
-    RemoveRole {
-        role: RoleName,
-    },
+    RemoveRole { role: RoleName },
     /// Make an access token, or change its end and its note.
     PutToken {
         /// Its number.

@@ -25,17 +25,11 @@ pub enum ChangeAccessRefusal {
     /// No caller could change the access rules afterwards.
     LastAdmin,
     /// A caller is to have a role that doesn't exist.
-    UnknownRole {
-        role: RoleName,
-    },
+    UnknownRole { role: RoleName },
     /// An access token is for a caller that doesn't exist.
-    UnknownCaller {
-        caller: CallerName,
-    },
+    UnknownCaller { caller: CallerName },
     /// The role is built in, and can't be changed.
-    BuiltInRole {
-        role: RoleName,
-    },
+    BuiltInRole { role: RoleName },
     /// Some caller has the role that is to be removed.
     RoleInUse {
         role: RoleName,
