@@ -1,4 +1,17 @@
 //! The soak test: many clients of all libraries compete for a few locks during a minute of faults.
+//!
+//! For `soak` the driver makes `clients` clients, with the owners `<owner>-0` and so on. Each has its own random generator,
+//! derived from `seed`, a number below 2^31. Each repeats these steps until `time` is over:
+//!
+//! 1. It acquires `soak/<n>`, with `n` drawn below `keys`, a TTL of 2 s and a wait of 5 s. After an error, also one of connecting, it
+//!    pauses for 200 ms and begins again.
+//! 2. It works for a time drawn below 500 ms, and in one of five rounds below 6 s. At once and then every 50 ms it reads
+//!    `CLOCK_MONOTONIC`, and *then* asks for the lock's state. It stops when the state is `lost`.
+//! 3. It writes `belief <n> <token> <from> <until>`: the first and the last reading, in nanoseconds, after which the state wasn't `lost`.
+//!    Without such a reading it writes nothing.
+//! 4. It releases the lock, and ignores errors.
+//!
+//! Then the driver closes its clients and writes `done`.
 
 use crate::belief::{self, HolderBelief};
 use crate::driver::Driver;

@@ -1,4 +1,13 @@
-"""Lock clients of ZooKeeper, most of them with the tests that their authors publish."""
+"""Lock clients of ZooKeeper, most of them with the tests that their authors publish.
+
+The tests of kazoo, Curator and go-zookeeper would start their own servers. A plugin gives kazoo the address
+under test, and the other two start a relay to it. When a test of Curator stops a server, the relay cuts its
+connections and kunci keeps running.
+
+Three of Curator's classes aren't run: `TestLockACLs` needs the scheme `ip`, `TestLeaderAcls` leaves znodes
+that the relay may not delete, and `TestLeaderSelectorEdges` injects faults into ZooKeeper's server classes.
+The tests of `FOREIGN_RACY_TESTS` get three attempts, as every test does in Curator's build.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,12 @@
 //! What one program has reported. Its times are those of `CLOCK_MONOTONIC`, which all processes share.
+//!
+//! A report is a line on standard output: a word, the time `T` in nanoseconds, and a detail.
+//!
+//! - `asking` comes before the program acquires.
+//! - `started T TOKEN`, and `stopped T finished` or `stopped T cancelled`, come at both ends of the work.
+//! - `working` comes every 50 ms. The program reads the clock, and then checks its lock.
+//! - `told T REASON` comes when it is notified of a loss.
+//! - `ended T ok`, `ended T done` (a skip) or `ended T error KIND` comes when the call returns. Otherwise the exit code counts.
 
 use rustix::time::{ClockId, clock_gettime};
 use std::time::Duration;

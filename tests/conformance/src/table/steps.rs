@@ -1,4 +1,17 @@
-//! The steps that disturbances are written in. `tests/holders/README.md` lists them.
+//! The steps that disturbances are written in.
+//!
+//! A disturbance begins with `== NAME`. Each step is a line of percent-encoded words, and `A` is any name for a program.
+//!
+//! - `for WORD…` limits it to holders with these ways and traits, and `quick WORD…` chooses those for CI. `!` negates.
+//! - `each VALUE…` makes one disturbance for each value of `{each}`.
+//! - `cluster` with `three`, `cells`, `access` or `false-time` replaces the one plain node.
+//! - `set FIELD=VALUE…` applies to all later programs. `holder=NAME` starts another holder's program.
+//! - `holds A` and `waits A` start a program, and wait for its work or its request.
+//! - `finishes A` completes its work. `turn A` first waits for the lock, and accepts `done`.
+//! - `kill`, `pause` and `resume` reach all of a program's processes, and `signal` only the first. `signals` sends each
+//!   signal to whichever program works.
+//!
+//! `step` and `cluster_step` list the others. A node is an index or `leader`.
 
 use super::judge::{BrokenPromise, HolderPromise};
 use super::reports::{ProgramEnd, monotonic_now};
@@ -69,7 +82,7 @@ impl HolderTrial<'_> {
                 self.nodes.set_wall_clock(self.node_index(node).await?, seconds.parse()?)
             }
             ["restore", node, close_for] => self.nodes.restore(node.parse()?, close_for).await,
-            _ => bail!("expected a step that tests/holders/README.md lists"),
+            _ => bail!("expected a step that table/steps.rs lists"),
         }
     }
 
