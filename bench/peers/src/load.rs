@@ -1,10 +1,10 @@
 //! The workloads that every system gets, and what is measured of them.
 //!
-//! A failed operation fails the run, except in the workload that kills the leader.
+//! A failed operation fails the run, except in the workloads of a failover.
 
 mod cycles;
+mod failover;
 mod hand_off;
-mod leader_killed;
 mod leader_stopped;
 mod mix;
 pub(crate) mod steady;
@@ -14,6 +14,7 @@ use crate::usage::{Usage, Used};
 use crate::zones::RelayFigures;
 use anyhow::Context;
 use hdrhistogram::Histogram;
+use rustix::process::Signal;
 use std::fmt;
 use std::time::Duration;
 use tokio::task::JoinSet;
@@ -33,6 +34,8 @@ pub(crate) enum Workload {
     Mix { held: usize, rate: u32 },
     /// The leader is killed under this many acquires a second. Measures the time until a later acquire is granted.
     LeaderKilled { rate: u32 },
+    /// The same, but the leader is paused, so its connections stay open and silent.
+    LeaderSilent { rate: u32 },
     /// The leader is asked to stop while this many callers acquire and release. Measures their slowest request.
     LeaderStopped { callers: usize },
 }
@@ -48,6 +51,7 @@ impl Workload {
             Self::HandOff { callers: 10_000 },
             Self::Mix { held: 2_000, rate: 500 },
             Self::LeaderKilled { rate: 200 },
+            Self::LeaderSilent { rate: 200 },
             Self::LeaderStopped { callers: 8 },
         ]
     }
@@ -58,6 +62,7 @@ impl Workload {
             Self::HandOff { callers } => format!("hand-off-{callers}"),
             Self::Mix { rate, .. } => format!("mix-{rate}"),
             Self::LeaderKilled { rate } => format!("leader-killed-{rate}"),
+            Self::LeaderSilent { rate } => format!("leader-silent-{rate}"),
             Self::LeaderStopped { callers } => format!("leader-stopped-{callers}"),
         }
     }
@@ -74,6 +79,7 @@ impl Workload {
                 )
             }
             Self::LeaderKilled { rate } => format!("leader killed under {rate} acquires a second"),
+            Self::LeaderSilent { rate } => format!("leader silent under {rate} acquires a second"),
             Self::LeaderStopped { callers } => {
                 format!("leader stopped in good order under {callers} callers: the slowest request")
             }
@@ -85,7 +91,7 @@ impl Workload {
         if matches!(self, Self::Mix { .. }) { 3.0 } else { 2.0 }
     }
 
-    /// Whether the workload commits one entry after another, so that its latency is comparable with the time of a disk sync.
+    /// Whether the workload commits one entry after another, so that its latency is comparable with the floor.
     pub(crate) fn is_serial(&self) -> bool {
         matches!(self, Self::Cycles { callers: 1 } | Self::HandOff { .. })
     }
@@ -96,7 +102,8 @@ impl Workload {
             Self::Cycles { callers } => cycles::run(system, *callers, lasts).await,
             Self::HandOff { callers } => hand_off::run(system, *callers, lasts).await,
             Self::Mix { held, rate } => mix::run(system, *held, *rate, lasts).await,
-            Self::LeaderKilled { rate } => leader_killed::run(system, *rate).await,
+            Self::LeaderKilled { rate } => failover::run(system, *rate, Signal::KILL).await,
+            Self::LeaderSilent { rate } => failover::run(system, *rate, Signal::STOP).await,
             Self::LeaderStopped { callers } => leader_stopped::run(system, *callers).await,
         }
     }
@@ -117,8 +124,8 @@ pub(crate) struct Measured {
     pub(crate) callers_processors: Option<f64>,
     /// Commands in one entry of the log, on average.
     pub(crate) commands_an_entry: Option<f64>,
-    /// What a sync took just before, in milliseconds.
-    pub(crate) sync_ms: Option<f64>,
+    /// What [`crate::floor`] measured just before, in milliseconds.
+    pub(crate) floor_ms: Option<f64>,
     /// What the network between zones did meanwhile.
     pub(crate) relay: Option<RelayFigures>,
 }

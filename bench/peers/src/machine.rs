@@ -11,8 +11,8 @@ const SYNCS: usize = 500;
 const BYTES: [u8; 512] = [7; 512];
 
 /// The median time of an appended record with its `fdatasync`.
-pub(crate) fn sync_time(folder: &Path) -> anyhow::Result<Duration> {
-    let mut file = tempfile::tempfile_in(folder).context("create a file")?;
+pub(crate) fn sync_time(directory: &Path) -> anyhow::Result<Duration> {
+    let mut file = tempfile::tempfile_in(directory).context("create a file")?;
     let mut times = Vec::with_capacity(SYNCS);
     for _ in 0..SYNCS {
         let begun = Instant::now();

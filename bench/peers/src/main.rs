@@ -8,6 +8,7 @@
 
 mod contender;
 mod driver;
+mod floor;
 mod load;
 mod machine;
 mod model;
@@ -72,6 +73,9 @@ struct Args {
     /// row for each period.
     #[arg(long, value_name = "PARTS", conflicts_with_all = ["zones", "workloads", "rounds"])]
     steady: Option<u32>,
+    /// With `--steady`: begin this many cycles a second at fixed times. A latency then counts from the planned time.
+    #[arg(long, value_name = "CYCLES", requires = "steady", value_parser = clap::value_parser!(u32).range(1..))]
+    rate: Option<u32>,
     /// Where to create the data directories. It must be on a disk, not in memory.
     #[arg(long, default_value = ".", value_name = "DIR")]
     disk: PathBuf,
@@ -178,7 +182,7 @@ fn chosen_workloads(args: &Args) -> anyhow::Result<Vec<Workload>> {
 async fn steady(args: &Args, found: &[(Contender, String)], parts: u32) -> anyhow::Result<String> {
     let (part, mut report) = (Duration::from_secs(args.seconds), String::new());
     for (contender, version) in found {
-        let load = async |system: &mut dyn System| load::steady::run(system, parts, part).await;
+        let load = async |system: &mut dyn System| load::steady::run(system, parts, part, args.rate).await;
         let table =
             with_system(args, *contender, None, part * parts, load).await.context(contender.name(args))?;
         report += &format!("**{}** ({version})\n\n{table}\n", contender.name(args));
@@ -194,12 +198,12 @@ async fn measure(
     zones: Option<&Zones>,
 ) -> anyhow::Result<Measured> {
     let lasts = Duration::from_secs(args.seconds);
-    let sync = workload.is_serial().then(|| machine::sync_time(&args.disk)).transpose()?;
+    let floor = workload.is_serial().then(|| floor::request_time(&args.disk)).transpose()?;
     let load = async |system: &mut dyn System| {
         let watch = zones.map(Zones::watch).transpose()?;
         let measured = workload.run(system, lasts).await?;
         let relay = watch.map(zones::Watch::end).transpose()?;
-        Ok(Measured { sync_ms: sync.map(|sync| sync.as_secs_f64() * 1_000.0), relay, ..measured })
+        Ok(Measured { floor_ms: floor.map(|floor| floor.as_secs_f64() * 1_000.0), relay, ..measured })
     };
     with_system(args, contender, zones, lasts, load).await
 }
@@ -212,16 +216,16 @@ async fn with_system<T>(
     lasts: Duration,
     load: impl AsyncFnOnce(&mut dyn System) -> anyhow::Result<T>,
 ) -> anyhow::Result<T> {
-    let folder = tempfile::Builder::new()
+    let directory = tempfile::Builder::new()
         .prefix("bench-peers-")
         .tempdir_in(&args.disk)
         .with_context(|| format!("make a data directory in {}", args.disk.display()))?;
     let run = async {
         let mut system =
-            contender.start(args, Site { folder: folder.path(), zones }).await.context("start it")?;
+            contender.start(args, Site { directory: directory.path(), zones }).await.context("start it")?;
         load(&mut *system).await
     };
     let ended =
         tokio::time::timeout(lasts + OVERTIME_MAX, run).await.context("the run doesn't end").flatten();
-    ended.inspect_err(|_| servers::show_last_words(folder.path()))
+    ended.inspect_err(|_| servers::show_last_words(directory.path()))
 }

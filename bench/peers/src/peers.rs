@@ -1,7 +1,7 @@
 //! The systems that are compared: what each can do, and what it guarantees in the measured mode.
 
-mod door;
 mod etcd;
+mod foreign;
 mod kunci;
 mod raw;
 mod redis;
@@ -13,7 +13,7 @@ use crate::load::Workload;
 use crate::servers::Site;
 use anyhow::{Context, ensure};
 use clap::ValueEnum;
-use kunci::Agreement;
+use kunci::Replication;
 use std::path::Path;
 use std::process::Command;
 
@@ -23,8 +23,8 @@ pub(crate) enum Peer {
     Kunci,
     KunciRaw,
     Priority,
-    RedisDoor,
-    EtcdDoor,
+    RedisProtocol,
+    EtcdProtocol,
     Etcd,
     #[value(name = "zookeeper")]
     ZooKeeper,
@@ -36,9 +36,9 @@ impl Peer {
         Self::Kunci,
         Self::KunciRaw,
         Self::Priority,
-        Self::RedisDoor,
+        Self::RedisProtocol,
         Self::Redis,
-        Self::EtcdDoor,
+        Self::EtcdProtocol,
         Self::Etcd,
         Self::ZooKeeper,
     ];
@@ -48,8 +48,8 @@ impl Peer {
             Self::Kunci => "kunci",
             Self::KunciRaw => "kunci's raw protocol",
             Self::Priority => "kunci by priority",
-            Self::RedisDoor => "kunci's Redis door",
-            Self::EtcdDoor => "kunci's etcd door",
+            Self::RedisProtocol => "kunci's Redis protocol",
+            Self::EtcdProtocol => "kunci's etcd protocol",
             Self::Etcd => "etcd",
             Self::ZooKeeper => "ZooKeeper",
             Self::Redis => "Redis",
@@ -71,11 +71,11 @@ impl Peer {
                 "three nodes with `--replication priority`; **no quorum**: a grant is answered from the leader's memory, and reaches \
                  its disk and the other nodes afterwards; a lease per lock, a fencing token, waiters in order"
             }
-            Self::RedisDoor => {
+            Self::RedisProtocol => {
                 "kunci's three nodes under the client and commands of Redis, its connections spread over the nodes; a grant is \
                  on the disks of two; no queue"
             }
-            Self::EtcdDoor => {
+            Self::EtcdProtocol => {
                 "kunci's three nodes under the client and calls of etcd; a grant is on the disks of two; waiters in order; the \
                  key's revision is the fencing token"
             }
@@ -99,16 +99,20 @@ impl Peer {
         match workload {
             Workload::Cycles { .. } => true,
             // The minimal client knows only the leader's address.
-            Workload::LeaderKilled { .. } if self == Self::KunciRaw => false,
+            Workload::LeaderKilled { .. } | Workload::LeaderSilent { .. } if self == Self::KunciRaw => false,
             // Redis callers know one address each, so they can't fail over. They wait by polling, so a hand-off would measure the
             // polling interval.
-            Workload::HandOff { .. } | Workload::LeaderKilled { .. } if self == Self::RedisDoor => false,
+            Workload::HandOff { .. } | Workload::LeaderKilled { .. } | Workload::LeaderSilent { .. }
+                if self == Self::RedisProtocol =>
+            {
+                false
+            }
             // Redis has no queue, so a hand-off would measure the polling interval. The longest queue runs only on kunci, to be
             // compared with its short one.
             Workload::HandOff { callers } => self == Self::Kunci || (self != Self::Redis && *callers <= 100),
             // A session is renewed as a whole in ZooKeeper, whatever it holds.
             Workload::Mix { .. } => self != Self::ZooKeeper,
-            Workload::LeaderKilled { .. } => self != Self::Redis,
+            Workload::LeaderKilled { .. } | Workload::LeaderSilent { .. } => self != Self::Redis,
             // This workload needs a client that retries a request by itself.
             Workload::LeaderStopped { .. } => matches!(self, Self::Kunci | Self::Priority),
         }
@@ -127,7 +131,7 @@ impl Peer {
     /// The installed version of the system.
     pub(crate) fn version(self, kunci: &Path, args: &Args) -> anyhow::Result<String> {
         match self {
-            Self::Kunci | Self::KunciRaw | Self::Priority | Self::RedisDoor | Self::EtcdDoor => {
+            Self::Kunci | Self::KunciRaw | Self::Priority | Self::RedisProtocol | Self::EtcdProtocol => {
                 first_line(Command::new(kunci).arg("--version"))
             }
             Self::Etcd => first_line(Command::new(&args.etcd).arg("--version")),
@@ -144,14 +148,18 @@ impl Peer {
         site: Site<'_>,
     ) -> anyhow::Result<Box<dyn System>> {
         Ok(match self {
-            Self::Kunci => Box::new(kunci::Kunci::start(kunci, site, Agreement::Quorum).await?),
+            Self::Kunci => Box::new(kunci::Kunci::start(kunci, site, Replication::Quorum).await?),
             Self::KunciRaw => Box::new(raw::Raw::start(kunci, site).await?),
-            Self::Priority => Box::new(kunci::Kunci::start(kunci, site, Agreement::Priority).await?),
-            Self::RedisDoor => Box::new(door::Door::start(kunci, site, door::Protocol::Redis).await?),
-            Self::EtcdDoor => Box::new(door::Door::start(kunci, site, door::Protocol::Etcd).await?),
+            Self::Priority => Box::new(kunci::Kunci::start(kunci, site, Replication::Priority).await?),
+            Self::RedisProtocol => {
+                Box::new(foreign::ForeignClient::start(kunci, site, foreign::Protocol::Redis).await?)
+            }
+            Self::EtcdProtocol => {
+                Box::new(foreign::ForeignClient::start(kunci, site, foreign::Protocol::Etcd).await?)
+            }
             Self::Etcd => Box::new(etcd::Etcd::start(&args.etcd, site).await?),
-            Self::ZooKeeper => Box::new(zookeeper::ZooKeeper::start(site.folder).await?),
-            Self::Redis => Box::new(redis::Redis::start(&args.redis, site.folder).await?),
+            Self::ZooKeeper => Box::new(zookeeper::ZooKeeper::start(site.directory).await?),
+            Self::Redis => Box::new(redis::Redis::start(&args.redis, site.directory).await?),
         })
     }
 }

@@ -5,7 +5,7 @@
 use crate::usage::Usage;
 use crate::zones::Zones;
 use anyhow::{Context, bail};
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process, waitid};
 use std::fs::File;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::path::Path;
@@ -16,7 +16,7 @@ use std::time::Duration;
 #[derive(Clone, Copy)]
 pub(crate) struct Site<'a> {
     /// For their data and logs.
-    pub(crate) folder: &'a Path,
+    pub(crate) directory: &'a Path,
     /// Without zones they run on loopback, and on any processor.
     pub(crate) zones: Option<&'a Zones>,
 }
@@ -60,12 +60,12 @@ impl Servers {
         Usage::of(self.children.iter().map(Child::id))
     }
 
-    /// Kills one, as a machine that loses its power would.
-    pub(crate) fn kill(&mut self, place: usize) -> anyhow::Result<()> {
-        let child = self.children.get_mut(place).context("there is no such process")?;
-        child.kill().context("kill it")?;
-        child.wait().context("wait for its end")?;
-        Ok(())
+    /// Sends KILL or STOP to one, and returns when it runs no more.
+    pub(crate) fn halt(&self, place: usize, signal: Signal) -> anyhow::Result<()> {
+        let process = Pid::from_child(self.children.get(place).context("there is no such process")?);
+        kill_process(process, signal).context("signal it")?;
+        let halted = WaitIdOptions::EXITED | WaitIdOptions::STOPPED | WaitIdOptions::NOWAIT;
+        waitid(WaitId::Pid(process), halted).context("wait for it").map(drop)
     }
 
     /// Asks one to stop, as a supervisor does.
@@ -91,8 +91,8 @@ impl Drop for Servers {
 }
 
 /// Shows the end of each log in a directory that is about to be removed.
-pub(crate) fn show_last_words(folder: &Path) {
-    let files = std::fs::read_dir(folder).into_iter().flatten().flatten().map(|file| file.path());
+pub(crate) fn show_last_words(directory: &Path) {
+    let files = std::fs::read_dir(directory).into_iter().flatten().flatten().map(|file| file.path());
     for log in files.filter(|file| file.extension().is_some_and(|extension| extension == "log")) {
         let said = std::fs::read_to_string(&log).unwrap_or_default();
         for line in said.lines().skip(said.lines().count().saturating_sub(5)) {

@@ -39,8 +39,8 @@ const COLUMNS: [Column; 15] = [
     ("per second", |run, _| run.per_second, true),
     ("p50 ms", |run, _| Some(run.p50_ms), true),
     ("p99 ms", |run, _| run.p99_ms, true),
-    ("fdatasync ms", |run, _| run.sync_ms, false),
-    ("p50 in fdatasyncs", |run, _| Some(run.p50_ms / run.sync_ms?), false),
+    ("floor ms", |run, _| run.floor_ms, false),
+    ("p50 in floors", |run, _| Some(run.p50_ms / run.floor_ms?), false),
     (
         "CPU-µs of all servers an operation",
         |run, load| Some(run.each(|used| used.processors)? * 1e6 / load.operations_each()),

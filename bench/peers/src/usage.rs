@@ -39,12 +39,12 @@ impl Usage {
     pub(crate) fn of(pids: impl Iterator<Item = u32>) -> anyhow::Result<Self> {
         let (mut cpu, mut switches, mut memory_mib, mut memory_peak_mib) =
             (vec![], HashMap::new(), vec![], vec![]);
-        for folder in pids.map(|pid| PathBuf::from(format!("/proc/{pid}"))) {
-            cpu.push(cpu_seconds(&folder)?);
-            let status = read(&folder.join("status"))?;
+        for directory in pids.map(|pid| PathBuf::from(format!("/proc/{pid}"))) {
+            cpu.push(cpu_seconds(&directory)?);
+            let status = read(&directory.join("status"))?;
             memory_mib.push(field(&status, "VmRSS:").context("a server has ended")? / 1_024.0);
             memory_peak_mib.push(field(&status, "VmHWM:")? / 1_024.0);
-            for thread in fs::read_dir(folder.join("task")).context("list the threads")?.flatten() {
+            for thread in fs::read_dir(directory.join("task")).context("list the threads")?.flatten() {
                 // It may have ended just now.
                 let Ok(status) = read(&thread.path().join("status")) else { continue };
                 let both = [
@@ -83,8 +83,8 @@ impl Usage {
 }
 
 /// User and system time of the process or thread that has this directory in `/proc`.
-pub(crate) fn cpu_seconds(folder: &Path) -> anyhow::Result<f64> {
-    let stat = read(&folder.join("stat"))?;
+pub(crate) fn cpu_seconds(directory: &Path) -> anyhow::Result<f64> {
+    let stat = read(&directory.join("stat"))?;
     // The name in parentheses may hold spaces; utime and stime are the 12th and 13th field after it.
     let fields = stat.rsplit_once(')').context("find the name's end in stat")?.1;
     let ticks = fields.split_whitespace().skip(11).take(2).map(str::parse::<f64>).sum::<Result<f64, _>>();

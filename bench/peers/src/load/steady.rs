@@ -1,4 +1,4 @@
-//! A long closed-loop workload of acquire and release, which shows whether the system slows down over time.
+//! A long workload of acquire and release, which shows whether the system slows down over time.
 
 use super::{Measured, WARM_UP, latencies, note};
 use crate::driver::System;
@@ -16,26 +16,36 @@ const HEAD: &str = "| until s | cycles a second | acquire p50 ms | p99 ms | slow
                     of the callers | MiB of each server | the most so far |\n| ---: | ---: | ---: | ---: | ---: | ---: | ---: | ---: | ---: |\n";
 
 /// Runs for `parts` periods of length `part`. Returns a table with a row for each part, and shows each row when it is known. A
-/// cycle counts in the part in which it ends.
+/// cycle counts in the part in which it ends. With a `rate`, cycles begin at fixed times.
 ///
 /// The callers' work is the same in each part, so their processor time tells how the machine's own speed has changed.
-pub(crate) async fn run(system: &mut dyn System, parts: u32, part: Duration) -> anyhow::Result<String> {
+pub(crate) async fn run(
+    system: &mut dyn System,
+    parts: u32,
+    part: Duration,
+    rate: Option<u32>,
+) -> anyhow::Result<String> {
     let mut running = JoinSet::<anyhow::Result<()>>::new();
     let mut noted = Vec::new();
-    for (number, mut caller) in
-        system.callers(CALLERS).await.context("connect the callers")?.into_iter().enumerate()
-    {
+    let callers = system.callers(CALLERS).await.context("connect the callers")?;
+    let first = Instant::now();
+    for (number, mut caller) in callers.into_iter().enumerate() {
         let acquires = Arc::new(Mutex::new(latencies()?));
         noted.push(Arc::clone(&acquires));
         running.spawn(async move {
             let resource = format!("cycles/{number}");
-            loop {
-                let start = Instant::now();
+            for cycle in (number as u64..).step_by(CALLERS) {
+                let planned = rate.map(|rate| first + Duration::from_secs(cycle) / rate);
+                if let Some(planned) = planned {
+                    sleep_until(planned).await;
+                }
+                let start = planned.unwrap_or_else(Instant::now);
                 caller.acquire(&resource).await.context("acquire")?;
                 let acquired = start.elapsed();
                 caller.release(&resource).await.context("release")?;
                 note(&mut acquires.lock().unwrap_or_else(PoisonError::into_inner), acquired);
             }
+            Ok(())
         });
     }
     let begin = Instant::now() + WARM_UP;

@@ -21,7 +21,7 @@ pub(crate) struct Etcd {
 
 impl Etcd {
     pub(crate) async fn start(program: &Path, site: Site<'_>) -> anyhow::Result<Self> {
-        let ([clients, peers], folder) = (site.addresses()?, site.folder);
+        let ([clients, peers], directory) = (site.addresses()?, site.directory);
         let members: Vec<String> = (0..3).map(|node| format!("n{node}=http://{}", peers[node])).collect();
         let mut servers = Servers::default();
         for node in 0..3 {
@@ -29,11 +29,11 @@ impl Etcd {
             let peer = format!("http://{}", peers[node]);
             let mut command = site.command(node, program);
             command.args(["--name", &format!("n{node}"), "--logger", "zap", "--log-level", "error"]);
-            command.arg("--data-dir").arg(folder.join(format!("node-{node}")));
+            command.arg("--data-dir").arg(directory.join(format!("node-{node}")));
             command.args(["--listen-client-urls", &client, "--advertise-client-urls", &client]);
             command.args(["--listen-peer-urls", &peer, "--initial-advertise-peer-urls", &peer]);
             command.args(["--initial-cluster", &members.join(","), "--initial-cluster-state", "new"]);
-            servers.start(&mut command, &folder.join(format!("node-{node}.log")))?;
+            servers.start(&mut command, &directory.join(format!("node-{node}.log")))?;
         }
         until("wait for etcd", || async {
             connect(clients).await?.put("ready", "yes", None).await?;

@@ -20,7 +20,7 @@ const STATE_BYTES_MAX: u64 = 4 << 30;
 
 /// The replication mode.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Agreement {
+pub(crate) enum Replication {
     Quorum,
     Priority,
 }
@@ -33,28 +33,32 @@ pub(crate) struct Kunci {
 }
 
 impl Kunci {
-    pub(crate) async fn start(program: &Path, site: Site<'_>, agreement: Agreement) -> anyhow::Result<Self> {
-        let ([listen, peer], folder) = (site.addresses()?, site.folder);
+    pub(crate) async fn start(
+        program: &Path,
+        site: Site<'_>,
+        replication: Replication,
+    ) -> anyhow::Result<Self> {
+        let ([listen, peer], directory) = (site.addresses()?, site.directory);
         let mut servers = Servers::default();
         for node in 0..3 {
             let mut command = site.command(node, program);
             command.args(["server", "--wait-for-cluster", "--log-level", "warn"]);
             // A node in a network namespace has no loopback address, so it needs these flags. Only this program can reach it.
             command.args(["--without-tls", "--without-access"]);
-            command.args(["--doors", "http,native,redis,etcd"]);
-            if agreement == Agreement::Priority {
+            command.args(["--protocols", "http,native,redis,etcd"]);
+            if replication == Replication::Priority {
                 let peers = peer.map(|address| address.to_string()).join(",");
-                command.args(["--agreement", "priority", "--peers", &peers]);
+                command.args(["--replication", "priority", "--peers", &peers]);
             }
-            command.arg("--data").arg(folder.join(format!("node-{node}")));
+            command.arg("--data").arg(directory.join(format!("node-{node}")));
             for (setting, address) in [("--listen", listen[node]), ("--peer", peer[node])] {
                 command.arg(setting).arg(address.to_string());
             }
-            servers.start(&mut command, &folder.join(format!("node-{node}.log")))?;
+            servers.start(&mut command, &directory.join(format!("node-{node}.log")))?;
         }
         let kunci = Self { servers, program: program.to_owned(), listen };
         kunci.retried("form a cluster", &["cluster", "init", "--open"]).await?;
-        for address in peer[1..].iter().filter(|_| agreement == Agreement::Quorum) {
+        for address in peer[1..].iter().filter(|_| replication == Replication::Quorum) {
             kunci.retried("add a member", &["cluster", "add", &address.to_string()]).await?;
         }
         // The nodes of a priority cluster join by themselves.

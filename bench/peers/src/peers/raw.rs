@@ -2,7 +2,7 @@
 //!
 //! The client doesn't retry, fail over or renew, so its rate is the mark for kunci's libraries.
 
-use super::kunci::{Agreement, Kunci};
+use super::kunci::{Kunci, Replication};
 use crate::driver::{CONNECTIONS, Caller, System, TTL};
 use crate::servers::{Servers, Site};
 use anyhow::{Context, ensure};
@@ -21,7 +21,7 @@ pub(crate) struct Raw(Kunci);
 
 impl Raw {
     pub(crate) async fn start(program: &Path, site: Site<'_>) -> anyhow::Result<Self> {
-        Ok(Self(Kunci::start(program, site, Agreement::Quorum).await?))
+        Ok(Self(Kunci::start(program, site, Replication::Quorum).await?))
     }
 }
 

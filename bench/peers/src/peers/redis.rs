@@ -33,14 +33,14 @@ struct Scripts {
 }
 
 impl Redis {
-    pub(crate) async fn start(program: &Path, folder: &Path) -> anyhow::Result<Self> {
+    pub(crate) async fn start(program: &Path, directory: &Path) -> anyhow::Result<Self> {
         let [port] = free_ports()?;
         let address = (Ipv4Addr::LOCALHOST, port).into();
         let mut servers = Servers::default();
         let mut command = Command::new(program);
         command.args(["--port", &port.to_string(), "--bind", "127.0.0.1", "--save", ""]);
-        command.args(["--appendonly", "yes", "--appendfsync", "always"]).arg("--dir").arg(folder);
-        servers.start(&mut command, &folder.join("redis.log"))?;
+        command.args(["--appendonly", "yes", "--appendfsync", "always"]).arg("--dir").arg(directory);
+        servers.start(&mut command, &directory.join("redis.log"))?;
         until("wait for Redis", || async {
             redis::cmd("PING").query_async::<String>(&mut connect(address).await?).await.context("ping")
         })

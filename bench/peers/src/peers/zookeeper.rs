@@ -35,12 +35,12 @@ pub(crate) fn version() -> anyhow::Result<String> {
 }
 
 impl ZooKeeper {
-    pub(crate) async fn start(folder: &Path) -> anyhow::Result<Self> {
+    pub(crate) async fn start(directory: &Path) -> anyhow::Result<Self> {
         let [a, b, c, d, e, f, g, h, i] = free_ports()?;
         let (clients, quorum, election) = ([a, b, c], [d, e, f], [g, h, i]);
         let mut servers = Servers::default();
         for node in 0..3 {
-            let data = folder.join(format!("node-{node}"));
+            let data = directory.join(format!("node-{node}"));
             std::fs::create_dir(&data).context("make a data directory")?;
             std::fs::write(data.join("myid"), format!("{}\n", node + 1)).context("write myid")?;
             let mut config = format!(
@@ -52,12 +52,12 @@ impl ZooKeeper {
             for other in 0..3 {
                 config += &format!("server.{}=127.0.0.1:{}:{}\n", other + 1, quorum[other], election[other]);
             }
-            let file = folder.join(format!("node-{node}.cfg"));
+            let file = directory.join(format!("node-{node}.cfg"));
             std::fs::write(&file, config).context("write the configuration")?;
             let mut command = Command::new("java");
             command.args(["-Xmx512m", "-cp", CLASSES, "org.apache.zookeeper.server.quorum.QuorumPeerMain"]);
             command.arg(&file);
-            servers.start(&mut command, &folder.join(format!("node-{node}.log")))?;
+            servers.start(&mut command, &directory.join(format!("node-{node}.log")))?;
         }
         let zookeeper = Self { servers, clients };
         until("wait for ZooKeeper", || async {
@@ -120,8 +120,8 @@ struct OneCaller {
 #[async_trait]
 impl Caller for OneCaller {
     async fn acquire(&mut self, resource: &str) -> anyhow::Result<()> {
-        let folder = format!("{ROOT}/{}", resource.replace('/', "-"));
-        let prefix = LockPrefix::new_curator(&folder, "lock-")?;
+        let directory = format!("{ROOT}/{}", resource.replace('/', "-"));
+        let prefix = LockPrefix::new_curator(&directory, "lock-")?;
         let parents = CreateMode::Container.with_acls(Acls::anyone_all());
         let options = LockOptions::new(Acls::anyone_all()).with_ancestor_options(parents)?;
         let lock = self.session.lock(prefix, b"", options).await?;

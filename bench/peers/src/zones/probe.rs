@@ -33,7 +33,7 @@ pub(crate) struct RelayFigures {
 pub(crate) struct Watch {
     goes_on: mpsc::Sender<()>,
     thread: JoinHandle<anyhow::Result<Vec<Duration>>>,
-    relay_folder: PathBuf,
+    relay_directory: PathBuf,
     began: Instant,
     cpu_seconds_before: f64,
 }
@@ -83,11 +83,11 @@ impl Probe {
             }
             Ok(trips)
         });
-        let cpu_seconds_before = cpu_seconds(&relay.folder)?;
+        let cpu_seconds_before = cpu_seconds(&relay.directory)?;
         Ok(Watch {
             goes_on,
             thread,
-            relay_folder: relay.folder.clone(),
+            relay_directory: relay.directory.clone(),
             began: Instant::now(),
             cpu_seconds_before,
         })
@@ -101,8 +101,8 @@ impl Watch {
         let mut trips = joined(self.thread)?;
         trips.sort_unstable();
         let ms = |percent: usize| trips[trips.len() * percent / 100].as_secs_f64() * 1_000.0;
-        let processors =
-            (cpu_seconds(&self.relay_folder)? - self.cpu_seconds_before) / self.began.elapsed().as_secs_f64();
+        let processors = (cpu_seconds(&self.relay_directory)? - self.cpu_seconds_before)
+            / self.began.elapsed().as_secs_f64();
         Ok(RelayFigures { round_trip_p50_ms: ms(50), round_trip_p99_ms: ms(99), processors })
     }
 }

@@ -27,7 +27,7 @@ pub(super) struct Relay {
     orders: Arc<Orders>,
     thread: Option<JoinHandle<()>>,
     /// The thread's directory in `/proc`.
-    pub(super) folder: PathBuf,
+    pub(super) directory: PathBuf,
 }
 
 #[derive(Default)]
@@ -49,8 +49,8 @@ impl Relay {
                 eprintln!("the relay has ended: {error}");
             }
         });
-        let mut relay = Self { orders, thread: Some(thread), folder: PathBuf::new() };
-        relay.folder = format!("/proc/self/task/{}", beginning.recv()??).into();
+        let mut relay = Self { orders, thread: Some(thread), directory: PathBuf::new() };
+        relay.directory = format!("/proc/self/task/{}", beginning.recv()??).into();
         Ok(relay)
     }
 

@@ -1,6 +1,6 @@
 //! Measures kunci's Redis and etcd protocols on three nodes, with the same callers that load Redis and etcd.
 
-use super::kunci::{Agreement, Kunci};
+use super::kunci::{Kunci, Replication};
 use super::{etcd, redis};
 use crate::driver::{Caller, System};
 use crate::servers::{Servers, Site};
@@ -15,19 +15,19 @@ pub(crate) enum Protocol {
 }
 
 /// Three nodes, and the protocol under test.
-pub(crate) struct Door {
+pub(crate) struct ForeignClient {
     kunci: Kunci,
     protocol: Protocol,
 }
 
-impl Door {
+impl ForeignClient {
     pub(crate) async fn start(program: &Path, site: Site<'_>, protocol: Protocol) -> anyhow::Result<Self> {
-        Ok(Self { kunci: Kunci::start(program, site, Agreement::Quorum).await?, protocol })
+        Ok(Self { kunci: Kunci::start(program, site, Replication::Quorum).await?, protocol })
     }
 }
 
 #[async_trait]
-impl System for Door {
+impl System for ForeignClient {
     fn servers(&mut self) -> &mut Servers {
         self.kunci.servers()
     }

@@ -1,8 +1,9 @@
-//! A workload in which the leader is killed. It measures how long nothing is granted.
+//! A workload in which the leader is killed or paused. It measures how long nothing is granted.
 
 use super::{Measured, WARM_UP};
 use crate::driver::System;
 use anyhow::{Context, bail};
+use rustix::process::Signal;
 use std::time::Duration;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
@@ -15,8 +16,8 @@ const STUCK_MAX: Duration = Duration::from_secs(2);
 /// How long a system may take to grant a lock again.
 const WITHIN: Duration = Duration::from_secs(30);
 
-/// Measures the time from the kill to the first grant of an acquire that began after it.
-pub(crate) async fn run(system: &mut dyn System, rate: u32) -> anyhow::Result<Measured> {
+/// Measures the time from the signal to the first grant of an acquire that began after it.
+pub(crate) async fn run(system: &mut dyn System, rate: u32, signal: Signal) -> anyhow::Result<Measured> {
     let callers = system.callers(CALLERS).await.context("connect the callers")?;
     let first = Instant::now();
     let every = Duration::from_secs(1) * u32::try_from(CALLERS)? / rate;
@@ -44,12 +45,12 @@ pub(crate) async fn run(system: &mut dyn System, rate: u32) -> anyhow::Result<Me
     }
     sleep(WARM_UP).await;
     let leader = system.leader().await.context("find the leader")?;
-    system.servers().kill(leader)?;
-    let killed = Instant::now();
+    system.servers().halt(leader, signal)?;
+    let halted = Instant::now();
     loop {
         match timeout(WITHIN, grants.recv()).await {
-            Ok(Some((start, at))) if start > killed => {
-                let p50_ms = (at - killed).as_secs_f64() * 1_000.0;
+            Ok(Some((start, at))) if start > halted => {
+                let p50_ms = (at - halted).as_secs_f64() * 1_000.0;
                 return Ok(Measured { p50_ms, ..Measured::default() });
             }
             Ok(Some(_)) => {}
