@@ -55,7 +55,7 @@ macro_rules! acquire_request {
             #[schema(nullable = false, example = 60_000)]
             wait_timeout_ms: Option<u64>,
             /// How long the resource stays closed when this lease expires or is forced, in ms, within the policy (up to
-            /// 60,000). Default 0.
+            /// 600,000). Default 0.
             #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "whole_if_there")]
             #[schema(nullable = false)]
             lock_delay_ms: Option<u64>,

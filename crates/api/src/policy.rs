@@ -117,7 +117,7 @@ policy! {
     key_life_ms_max;
     /// How long one key or session may be extended, counted from its beginning, in ms; 0 is no limit.
     key_hold_ms_max;
-    /// Sessions of the etcd protocol in the whole cluster.
+    /// Native, etcd and ZooKeeper sessions in the whole cluster.
     sessions_max;
 }
 

@@ -27,7 +27,7 @@ pub struct Problem {
     pub detail: String,
     /// Whether the request took effect: `no` or `unknown`.
     pub applied: Applied,
-    /// The cluster's revision when this was decided (count of ownership and queue events, up to 2^53 − 1).
+    /// The cluster's revision when this was decided (it grows with each event, up to 2^53 − 1).
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(required, nullable = false)]
     pub revision: Option<u64>,

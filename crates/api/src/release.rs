@@ -25,7 +25,7 @@ pub struct ReleaseRequest {
     #[schema(nullable = false)]
     fencing_token: Option<u64>,
     /// Keeps the resource closed to new grants for this time, counted from the grant, in ms, within the policy (up
-    /// to 86,400,000). Default: it is free at once.
+    /// to 35 days). Default: it is free at once.
     #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "whole_if_there")]
     #[schema(nullable = false)]
     close_ms: Option<u64>,
