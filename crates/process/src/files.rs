@@ -6,6 +6,7 @@
 //! Only syncs take time. The system's files block their thread for it, so such work runs on other threads (`work`); on
 //! a simulated disk the task waits, and simulated time passes.
 
+mod removal;
 mod system;
 
 use std::io;

@@ -7,6 +7,7 @@
 //! The crate also limits the share of a process's resources that one client may take: see [`SharedSlots`].
 #![warn(missing_docs)]
 
+pub mod fair;
 pub mod files;
 pub mod text_file;
 
@@ -23,6 +24,7 @@ mod random;
 mod slots;
 mod stream;
 mod system_clocks;
+mod task_thread;
 mod time;
 
 pub use ancestors::ProcessIdentity;
@@ -39,6 +41,7 @@ pub use process::{Killed, Process};
 pub use random::{fill_random, random_u64};
 pub use slots::{NoSlot, SharedSlots, Slot};
 pub use stream::{BoxedStream, ByteStream, Keepalive, Readiness, SimulatedStream, Stream};
+pub use task_thread::TaskThread;
 pub use time::{
     Elapsed, Interval, Sleep, Timeout, interval, now, raw_now, since, since_1970, sleep, sleep_until,
     timeout, timeout_at, wall_now, wall_time,

@@ -5,6 +5,7 @@ use std::fmt;
 use std::future::poll_fn;
 use std::io::{self, IoSlice};
 use std::net::SocketAddr;
+use std::os::fd::AsFd as _;
 use std::pin::Pin;
 use std::task::{Context, Poll};
 use std::time::Duration;
@@ -103,6 +104,17 @@ impl Stream {
     /// A stream of a simulated network, whose other end is at `peer`.
     pub fn simulated(stream: impl SimulatedStream, peer: Option<SocketAddr>) -> Self {
         Self { peer, kind: StreamKind::Simulated(Box::new(stream)) }
+    }
+
+    /// Lets the caller's runtime watch the socket from now on, so that its events wake no thread of another.
+    ///
+    /// # Errors
+    /// The runtime's I/O error. The stream is then as before.
+    pub fn move_to_current_runtime(&mut self) -> io::Result<()> {
+        if let StreamKind::Tcp(stream) = &mut self.kind {
+            *stream = TcpStream::from_std(stream.as_fd().try_clone_to_owned()?.into())?;
+        }
+        Ok(())
     }
 
     /// Where the peer is, if that is known.

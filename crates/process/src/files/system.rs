@@ -83,7 +83,7 @@ impl Files for SystemFiles {
     }
 
     fn remove(&self, path: &Path) -> io::Result<()> {
-        fs::remove_file(path)
+        super::removal::remove(path)
     }
 
     fn sync_folder(&self, directory: &Path) -> Synced {

@@ -4,9 +4,12 @@
 
 use super::ordinary::{OrdinaryRuns, RunsByFile};
 use super::reduce;
+use kunci_process::files;
 use kunci_replica::ClusterId;
+use rustix::fs::{Advice, fadvise};
 use std::fs::{self, DirBuilder, File, OpenOptions, Permissions};
 use std::io::{self, Write as _};
+use std::num::NonZeroU64;
 use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 
@@ -16,6 +19,8 @@ const PREFIX: &str = "audit-";
 /// The most bytes written between two syncs. Syncing tens of megabytes at once can stall the replicated log on the same disk for
 /// over 100 ms.
 pub(super) const UNSYNCED_BYTES_MAX: u64 = 1 << 20;
+/// Only the end of a file stays in the page cache. Reusing pages is much cheaper than getting new ones in a virtual machine.
+const CACHED_BYTES: u64 = 4 << 20;
 const SUFFIX: &str = ".jsonl";
 /// The prefix, before the cluster id, of a directory with the files of another cluster.
 const APART: &str = "audit-of-";
@@ -53,7 +58,7 @@ fn put_aside(directory: &Path) -> io::Result<Vec<AuditFile>> {
 
 /// Removes the files that a reduced file has replaced.
 pub(super) fn remove_replaced(directory: &Path) -> io::Result<()> {
-    replaced_and_others(directory)?.0.iter().try_for_each(|place| fs::remove_file(&place.path))
+    replaced_and_others(directory)?.0.iter().try_for_each(|place| files::current().remove(&place.path))
 }
 
 pub(super) fn reduced_path(directory: &Path, number: u64) -> PathBuf {
@@ -142,7 +147,11 @@ impl Current {
 
     pub(super) fn sync(&mut self) -> io::Result<()> {
         self.unsynced = 0;
-        self.file.sync_data()
+        self.file.sync_data()?;
+        if let Some(older) = NonZeroU64::new(self.bytes.saturating_sub(CACHED_BYTES)) {
+            fadvise(&self.file, 0, Some(older), Advice::DontNeed).ok();
+        }
+        Ok(())
     }
 
     /// Syncs once enough bytes are unsynced, so that no single sync is large.
