@@ -3,6 +3,7 @@
 pub(crate) mod apply;
 pub(crate) mod backup;
 pub(crate) mod codec;
+pub(crate) mod frozen;
 pub(crate) mod merge;
 pub(crate) mod snapshot;
 pub(crate) mod unchanged;

@@ -311,9 +311,21 @@ fn apply(table: &mut LockTable, entry: &Entry, names: &Names) -> String {
         _ => None,
     };
 
+    let frozen_read = match &entry.commands[..] {
+        [Command::Keys(asked)] => {
+            table.seen_at(entry.now).freeze_for(&asked.request).zip(Some(&asked.caller))
+        }
+        _ => None,
+    };
+
     let applied = table.apply(entry);
 
     if let Some(read) = read {
+        if let Some((frozen, caller)) = frozen_read {
+            let origin = kunci_types::Origin { caller: caller.clone(), ..entry.provenance.origin(0).clone() };
+            let answer = frozen.answer(&origin).map(kunci_core::reply::Reply::Keys);
+            assert_eq!(answer.as_ref(), Some(&read), "a frozen state answers as the table does");
+        }
         assert_eq!(read, applied.replies[0].value, "a read answers as the entry does");
         assert_eq!(applied.events, [], "what is answered by a read changes nothing");
     }

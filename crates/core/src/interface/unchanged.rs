@@ -58,7 +58,8 @@ impl View<'_> {
         Some(AcquireRefusal::Blocked { resource: resource.clone(), by: self.obstacle(resource) })
     }
 
-    pub(crate) fn is_anything_due(&self) -> bool {
+    /// Whether an entry at this instant would change something without a command.
+    pub fn is_anything_due(&self) -> bool {
         self.next_change().is_some_and(|at| at <= self.now())
     }
 }

@@ -6,7 +6,7 @@
 /// delays and access tokens that end, and requests that are forgotten. After the end of a closure or of a session, one entry
 /// also serves at most this many queues.
 ///
-/// The value is twice the number of commands in the largest entry, so that expiries keep up with new leases. It must be equal on
+/// The value is at least twice the number of commands in the largest entry, so that expiries keep up with new leases. It must be equal on
 /// every replica.
 pub const DUE_PER_ENTRY_MAX: usize = 4_096;
 

@@ -22,10 +22,11 @@ use crate::records::outcome::{OutcomeQueue, OutcomeRecord};
 use crate::records::request::{RequestRecord, Waiter};
 use crate::records::request_key::RequestKey;
 use crate::records::session_record::{SessionKind, SessionRecord};
-use crate::records::znode::{Znode, ZnodeChange, Znodes};
+use crate::records::znode::{Znode, ZnodeChange, Znodes, parent_of};
 use alloc::boxed::Box;
 use alloc::collections::btree_set;
 use alloc::vec::Vec;
+use core::ops::Bound;
 use immutable_chunkmap::map::MapS;
 use index::Index;
 use kunci_types::{
@@ -49,6 +50,8 @@ pub(crate) struct RecordStore {
     slots: Slots,
     index: Index,
     outcome_index: OutcomeIndex,
+    /// See [`Self::frozen`].
+    is_frozen: bool,
 }
 
 /// The part of the store that is in a snapshot. A clone shares all parts that aren't changed later.
@@ -204,7 +207,33 @@ impl RecordStore {
     pub(crate) fn without_outcomes(records: &StoredRecords) -> Self {
         let records = StoredRecords { outcomes: OutcomeQueue::default(), ..records.clone() };
         let (slots, index) = (Slots::of(&records), records.derive_index());
-        Self { records, slots, index, outcome_index: OutcomeIndex::default() }
+        Self { records, slots, index, ..Self::default() }
+    }
+
+    /// A copy for reading keys and these znodes. Indexes can't be shared, so it finds keys in the trie of names.
+    pub(crate) fn frozen<'a>(&self, znodes: impl Iterator<Item = &'a ResourceName>) -> Self {
+        let mut frozen = Self { records: self.records.clone(), is_frozen: true, ..Self::default() };
+        frozen.index.usage.large_values = self.index.usage.large_values;
+        let parents = znodes.flat_map(|name| [name.as_str(), parent_of(name.as_str())]);
+        for (parent, gates) in parents.filter_map(|parent| self.index.tree.gates.get_key_value(parent)) {
+            frozen.index.tree.gates.entry(parent.clone()).or_insert_with(|| gates.clone());
+        }
+        frozen
+    }
+
+    /// The keys of etcd clients under a prefix, in order of name.
+    pub(crate) fn etcd_keys<'a>(
+        &'a self,
+        prefix: &'a str,
+    ) -> Box<dyn Iterator<Item = (&'a ResourceName, FencingToken)> + 'a> {
+        let is_under = move |name: &ResourceName| name.as_str().starts_with(prefix);
+        if self.is_frozen {
+            let names = self.records.occupied_from(prefix).take_while(move |(name, _)| is_under(name));
+            let keys = names.filter_map(|(_, occupants)| occupants.key()).filter(|key| key.is_of_etcd());
+            return Box::new(keys.map(|key| (&key.name, key.token)));
+        }
+        let keys = self.index.keys.of_etcd.range::<str, _>((Bound::Included(prefix), Bound::Unbounded));
+        Box::new(keys.take_while(move |(name, _)| is_under(name)).map(|(name, token)| (name, *token)))
     }
 
     /// Whether the indexes are those that the records derive; O(n log n).

@@ -3,9 +3,8 @@
 use crate::records::access::AccessState;
 use crate::records::request_key::RequestKey;
 use crate::state::table::LockTable;
-use alloc::vec::Vec;
 use core::ops::Deref;
-use kunci_types::{CallerName, ClusterTime, FencingToken, ModeName, Policy, ResourceName, Revision};
+use kunci_types::{ClusterTime, ModeName, Policy, Revision};
 
 /// A read-only view of the state after the last applied entry, at that entry's time or a later one. It has the reads whose
 /// answers depend on the time.
@@ -44,15 +43,6 @@ impl LockTable {
     /// A view of the locks at `now`, assuming that no other entry is applied before then.
     pub fn seen_at(&self, now: ClusterTime) -> View<'_> {
         View { table: self, now: now.max(self.now()) }
-    }
-
-    /// The leases and keys of `caller`, each by its first resource and its token; at most `limit`. Looks at all there are.
-    pub fn held_by(&self, caller: &CallerName, limit: usize) -> Vec<(ResourceName, FencingToken)> {
-        let leases = self.store.records().all_holdings().filter(|holding| holding.lease().is_some());
-        let own = leases.filter(|holding| holding.terms.request.proven_caller() == Some(caller.as_str()));
-        let keys = self.store.records().all_keys().filter(|key| key.origin.caller.as_ref() == Some(caller));
-        let own = own.map(|holding| (holding.terms.locks.first().clone(), holding.token));
-        own.chain(keys.map(|key| (key.name.clone(), key.token))).take(limit).collect()
     }
 
     /// Whether a request is remembered: it waits, was granted, or ended within the retry window.

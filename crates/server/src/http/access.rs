@@ -16,6 +16,7 @@ use kunci_api::{
     access_right, access_scope, access_token_id, caller_name, role_name,
 };
 use kunci_core::command::AccessChange;
+use kunci_process::fair;
 
 /// How long a browser keeps the cookie, in seconds: as long as the session is valid.
 const COOKIE_SECONDS: u32 = 12 * 60 * 60;
@@ -28,7 +29,9 @@ const COOKIE_SECONDS: u32 = 12 * 60 * 60;
     )
 ))]
 pub(super) async fn access(context: HandlerContext, from: CallSource) -> Answer {
-    ok(context.service.access(&from).await)
+    let turn = fair::turn().await;
+    let access = context.service.access(&from, &turn).await;
+    turn.run(|| ok(access)).await
 }
 
 /// Set the access mode, which says whether clients have to authenticate.

@@ -8,6 +8,7 @@ use kunci_api::{
 use kunci_core::access::{AccessState, CallerProof, ProvenCaller};
 use kunci_core::command::{AccessChange, ChangeAccess, Command, ForceRelease};
 use kunci_core::reply::{ChangeAccessReply, Reply};
+use kunci_process::fair;
 use kunci_types::{
     AccessRight, AccessTokenHash, AccessTokenId, AccessTokenKind, AccessTokenRecord, CallerLimits,
     CallerName, CallerRecord, ClusterTime, Reason, ResourceScope, Revision, RoleName,
@@ -32,11 +33,12 @@ impl Service {
     ///
     /// # Errors
     /// See [`Self::status`].
-    pub(crate) async fn access(&self, from: &CallSource) -> Outcome<AccessBody> {
+    pub(crate) async fn access(&self, from: &CallSource, turn: &fair::Turn) -> Outcome<AccessBody> {
         let admitted = self.admit(from, CallKind::ReadAccess, ResourceScope::everything()).await?;
         let answered = self.read(&admitted, |view| (view.access().clone(), view.now())).await?;
         let (access, now) = &answered.value;
-        Ok(Stamped { body: access_body(access, *now, answered.revision), position: answered.position })
+        let body = turn.run(|| access_body(access, *now, answered.revision)).await;
+        Ok(Stamped { body, position: answered.position })
     }
 
     /// Changes who may do what: all of these changes, or none.
@@ -88,7 +90,10 @@ impl Service {
         if leases == LeasesOfRemoved::End {
             let admitted = self.admit(from, CallKind::ChangeAccess, ResourceScope::everything()).await?;
             loop {
-                let held = self.read(&admitted, |view| view.held_by(&caller, ENDED_AT_ONCE)).await?.value;
+                let turn = fair::turn().await;
+                let (frozen, caller) = (self.read(&admitted, |view| view.snapshot()).await?.value, &caller);
+                let held = turn.run(move || frozen.held_by(caller, ENDED_AT_ONCE)).await;
+                drop(turn);
                 if held.is_empty() {
                     break;
                 }

@@ -117,6 +117,15 @@ impl KeyReferences {
         if read.is_none() && !matches!(command, Command::Keys(_)) {
             return;
         }
+        if let Command::Keys(asked) = command
+            && let Some(frozen) = self.table.seen_at(now).freeze_for(&asked.request)
+        {
+            let answer = frozen.answer(&origin(command)).map(Reply::Keys);
+            assert!(
+                answer.is_some() && (read.is_none() || answer == read),
+                "{command:?}: {answer:?}, expected {read:?}"
+            );
+        }
         let (mut asked, mut left_alone) = (self.table.clone(), self.table.clone());
         let provenance = Provenance::new(None, vec![origin(command)]);
         let applied = asked.apply(&Entry { provenance, ..Entry::new(now, vec![command.clone()]) });

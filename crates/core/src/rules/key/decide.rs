@@ -16,9 +16,7 @@ use crate::records::time_of_day::TimeOfDay;
 use crate::state::view::View;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
-use kunci_types::{
-    AccessMode, AccessRight, CallerName, KeyValue, Origin, ResourceName, ResourceScope, SessionId, Ttl,
-};
+use kunci_types::{AccessMode, AccessRight, CallerName, Origin, ResourceName, ResourceScope, SessionId, Ttl};
 
 /// How far keys that only wake waiters may take the state beyond the policy's `state_bytes_max`.
 const EXEMPT_BYTES_MAX: u64 = 16 << 20;
@@ -175,18 +173,10 @@ impl View<'_> {
     }
 
     fn check_ranges(&self, operations: &[KeyOperation]) -> Result<(), KeyRefusal> {
-        let prefixes = operations.iter().filter_map(KeyOperation::selection);
-        let names = prefixes
-            .filter(|keys| !matches!(keys, KeySelection::One(_)))
-            .flat_map(|keys| self.candidates(keys));
-        let has_large_values = self.store.index().usage.large_values > 0;
-        let mut count = 0;
-        for (name, token) in names {
-            let key = token.filter(|_| has_large_values).and_then(|_| self.store.key(name));
-            count += key.map_or(1, |key| key.value.as_bytes().len().div_ceil(KeyValue::BYTES_MAX).max(1));
-            if count > RANGE_NAMES_MAX {
-                return Err(KeyRefusal::RangeTooLarge);
-            }
+        let selections = operations.iter().filter_map(KeyOperation::selection);
+        let prefixes = selections.filter(|keys| !matches!(keys, KeySelection::One(_)));
+        if self.count_names(prefixes, RANGE_NAMES_MAX) > RANGE_NAMES_MAX {
+            return Err(KeyRefusal::RangeTooLarge);
         }
         Ok(())
     }

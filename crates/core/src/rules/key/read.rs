@@ -14,8 +14,7 @@ use crate::state::view::View;
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 use core::cmp::{Ordering, Reverse};
-use core::ops::Bound;
-use kunci_types::{CallerName, FencingToken, LockMode, ResourceName, SessionId};
+use kunci_types::{CallerName, FencingToken, KeyValue, LockMode, ResourceName, SessionId};
 
 /// A name that a selection looks at, and the token of its key if that is selected.
 pub(crate) type Candidate<'a> = (&'a ResourceName, Option<FencingToken>);
@@ -86,13 +85,11 @@ impl<'a> View<'a> {
         match keys {
             KeySelection::One(name) => one = Some((name, store.occupants(name).and_then(Occupants::token))),
             KeySelection::OfEtcd(prefix) => {
-                let from = (Bound::Included(&**prefix), Bound::Unbounded);
-                let keys = store.index().keys.of_etcd.range::<str, _>(from);
-                let keys = keys.take_while(|(name, _)| name.as_str().starts_with(&**prefix));
                 let needs_session = self.feature_level() < LEVEL_OF_LASTING_KEYS;
                 let has_session = |name| store.key(name).is_some_and(|key| key.session().is_some());
-                let keys = keys.filter(move |(name, _)| !needs_session || has_session(*name));
-                many = Some(Box::new(keys.map(|(name, token)| (name, Some(*token)))));
+                let keys =
+                    store.etcd_keys(prefix).filter(move |(name, _)| !needs_session || has_session(*name));
+                many = Some(Box::new(keys.map(|(name, token)| (name, Some(token)))));
             }
             KeySelection::WithoutSession(prefix) => {
                 let names = store.records().occupied_from(prefix);
@@ -103,6 +100,24 @@ impl<'a> View<'a> {
             }
         }
         one.into_iter().chain(many.into_iter().flatten())
+    }
+
+    /// How many names these selections look at, where a key counts once for each KiB of its value. Stops above `max`.
+    pub(crate) fn count_names(
+        &self,
+        selections: impl Iterator<Item = &'a KeySelection>,
+        max: usize,
+    ) -> usize {
+        let has_large_values = self.store.index().usage.large_values > 0;
+        let mut count = 0;
+        for (name, token) in selections.flat_map(|keys| self.candidates(keys)) {
+            let key = token.filter(|_| has_large_values).and_then(|_| self.store.key(name));
+            count += key.map_or(1, |key| key.value.as_bytes().len().div_ceil(KeyValue::BYTES_MAX).max(1));
+            if count > max {
+                break;
+            }
+        }
+        count
     }
 
     /// The names and tokens of the selected keys, in order of name.
@@ -122,17 +137,26 @@ impl<'a> View<'a> {
         let mut found: Vec<_> =
             self.selected(&range.keys).filter(|(_, token)| range.created.contains(&token.get())).collect();
         let count = found.len() as u64;
+        let limit = range.limit.and_then(|limit| usize::try_from(limit).ok()).unwrap_or(usize::MAX);
         match range.order {
             KeyOrder::Name => {}
             KeyOrder::NameDescending => found.reverse(),
-            KeyOrder::OldestFirst => found.sort_unstable_by_key(|(_, token)| *token),
-            KeyOrder::NewestFirst => found.sort_unstable_by_key(|(_, token)| Reverse(*token)),
+            KeyOrder::OldestFirst => keep_first(&mut found, limit, |(_, token)| *token),
+            KeyOrder::NewestFirst => keep_first(&mut found, limit, |(_, token)| Reverse(*token)),
         }
-        let limit = range.limit.and_then(|limit| usize::try_from(limit).ok()).unwrap_or(usize::MAX);
         let view =
             |name| self.key(name).unwrap_or_else(|| broken("I8: the index has a key that isn't there"));
         OperationResult { keys: found.into_iter().take(limit).map(|(name, _)| view(name)).collect(), count }
     }
+}
+
+/// Keeps and sorts the `limit` items of the lowest rank. A lock recipe asks for one of thousands.
+fn keep_first<T, R: Ord>(items: &mut Vec<T>, limit: usize, rank: impl Fn(&T) -> R) {
+    if limit < items.len() {
+        items.select_nth_unstable_by_key(limit, &rank);
+        items.truncate(limit);
+    }
+    items.sort_unstable_by_key(rank);
 }
 
 impl Compare {

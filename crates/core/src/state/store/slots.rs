@@ -38,6 +38,9 @@ impl Slots {
 
 impl RecordStore {
     pub(super) fn slot_of_resource(&self, name: &ResourceName) -> Option<u32> {
+        if self.is_frozen {
+            return self.records.names.get(name.as_str()).copied();
+        }
         self.slots.resources.find(name, |slot| self.records.resources.at(*slot).0 == *name)
     }
 
