@@ -3,6 +3,8 @@
 use crate::state_machine::observer::Observer;
 use crate::storage::data_directory::DirectoryError;
 use crate::storage::log_store::LogOptions;
+use kunci_core::LARGE_REQUEST_NAMES;
+use kunci_process::TaskThread;
 use kunci_transport::{ClusterId, Member, Peers, TlsError};
 use kunci_types::{NodeId, ReplicationMode};
 use std::path::PathBuf;
@@ -33,6 +35,8 @@ pub struct ReplicaConfig {
     pub queued_commands_max: usize,
     /// A request that takes this long to be decided is logged, with the time of each stage.
     pub slow_request: Duration,
+    /// A request about keys is large if it looks at this many names; at most [`LARGE_REQUEST_NAMES`].
+    pub large_request_names: usize,
     /// How commands are gathered into entries.
     pub batch: BatchLimits,
     /// The members of a quorum compare digests of their states at this interval of cluster time. It must be the same on all
@@ -42,6 +46,8 @@ pub struct ReplicaConfig {
     pub log: LogOptions,
     /// The observer of applied entries.
     pub observer: Option<Arc<dyn Observer>>,
+    /// Where the batcher, the replication and the state machine run.
+    pub thread: TaskThread,
 }
 
 impl ReplicaConfig {
@@ -58,17 +64,26 @@ impl ReplicaConfig {
             entries_purged_min: 1_024,
             queued_commands_max: 65_536,
             slow_request: Duration::from_millis(250),
+            large_request_names: LARGE_REQUEST_NAMES,
             batch: BatchLimits::default(),
             digest_every: Duration::from_secs(60),
             log: LogOptions::default(),
             observer: None,
+            thread: TaskThread::default(),
         }
     }
 
-    /// Sets the election timeout, and the heartbeat to a quarter of it.
+    /// Sets the election timeout, and the heartbeat to a quarter of it. A longer timeout means longer round trips, so it also lets
+    /// more commands be in flight.
     #[must_use]
     pub fn with_election_timeout(self, election: Duration) -> Self {
-        Self { election, heartbeat: election / 4, ..self }
+        let times = (election.div_duration_f64(self.election) as usize).clamp(1, 4);
+        let batch = BatchLimits {
+            entry_weight_max: self.batch.entry_weight_max * times,
+            weight_in_flight: self.batch.weight_in_flight * times,
+            ..self.batch
+        };
+        Self { election, heartbeat: election / 4, batch, ..self }
     }
 
     /// This node's id in a priority cluster; `None` in a quorum, whose leader gives the ids.
@@ -86,6 +101,9 @@ pub struct BatchLimits {
     pub entry_weight_max: usize,
     /// The most entries in flight: enough to keep disk and network busy, and few enough that waiting commands form batches.
     pub entries_in_flight: usize,
+    /// No entry is formed while those in flight weigh this much. A renewal can overtake a backlog in the batcher, but not in the
+    /// log.
+    pub weight_in_flight: usize,
     /// The most leases whose renewals wait to be proposed. They have a bound of their own, so that a flood of acquires can't
     /// cost a live holder its lease.
     pub renewals_waiting_max: usize,
@@ -93,7 +111,12 @@ pub struct BatchLimits {
 
 impl Default for BatchLimits {
     fn default() -> Self {
-        Self { entry_weight_max: 2_048, entries_in_flight: 4, renewals_waiting_max: 262_144 }
+        Self {
+            entry_weight_max: 512,
+            entries_in_flight: 4,
+            weight_in_flight: 1_024,
+            renewals_waiting_max: 262_144,
+        }
     }
 }
 

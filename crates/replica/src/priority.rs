@@ -269,7 +269,7 @@ impl Priority {
         let (mut every, mut preference) = (kunci_process::interval(TEND_EVERY), Preference::default());
         loop {
             every.tick().await;
-            self.parts.disk.look();
+            self.parts.disk.look().await;
             self.parts.clocks.look();
             if self.parts.log_length.is_snapshot_due() {
                 self.trigger_snapshot();

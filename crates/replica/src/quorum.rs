@@ -9,6 +9,7 @@ mod members;
 mod metrics;
 pub(crate) mod network;
 mod proposing;
+mod reads;
 mod reports;
 mod settings;
 mod state_machine;
@@ -31,7 +32,7 @@ use openraft::{RaftMetrics, ServerState};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use timeouts::QuorumTimeouts;
-use tokio::sync::{Mutex, watch};
+use tokio::sync::{Mutex, mpsc, watch};
 
 /// A snapshot as the library passes it around: what it covers, and a handle to its file.
 type Snapshot = openraft::alias::SnapshotOf<TypeConfig, crate::storage::snapshot_store::SnapshotFile>;
@@ -46,6 +47,8 @@ pub(crate) struct Quorum {
     pub(crate) raft: Raft,
     peer_requests: PeerRequests,
     confirmations: Confirmations,
+    /// The limits on clients' requests bound its length.
+    reads: mpsc::UnboundedSender<reads::WaitingRead>,
     timeouts: QuorumTimeouts,
     /// Held while a change of the members is under way: there is one at a time.
     changing: Mutex<()>,
@@ -58,6 +61,7 @@ impl Quorum {
     pub(crate) async fn start(inputs: ReplicationInputs<'_>) -> Result<Arc<Self>, String> {
         let ReplicationInputs { parts, config, log, state_machine, incoming, .. } = inputs;
         let node_id = parts.me.node_id;
+        log.set_member(node_id).map_err(|error| error.to_string())?;
         let abstention = Abstention::until(log.lost_entry().map_err(|error| error.to_string())?);
         let settings = settings::settings(config, parts.me)?;
         let settings = Arc::new(openraft::Config { enable_elect: !abstention.is_on(), ..settings });
@@ -81,11 +85,13 @@ impl Quorum {
             on_report,
         );
 
+        let (reads, waiting_reads) = mpsc::unbounded_channel();
         let quorum = Arc::new(Self {
             parts,
             raft,
             peer_requests,
             confirmations,
+            reads,
             timeouts: QuorumTimeouts::new(config.election),
             changing: Mutex::default(),
             digest: watch::Sender::new(None),
@@ -96,6 +102,7 @@ impl Quorum {
             incoming.dispatch(move |connection| serve_raft(host.clone(), connection)),
         );
         parts.tasks.spawn("following who leads", leader::watch(Arc::clone(&quorum)));
+        parts.tasks.spawn("confirming reads", reads::confirm_in_rounds(Arc::clone(&quorum), waiting_reads));
         parts.tasks.spawn("tending the members", members::tend(Arc::clone(&quorum)));
         parts.tasks.spawn("telling how this node is", reports::report_regularly(Arc::clone(&quorum)));
         parts

@@ -173,8 +173,8 @@ impl Replica {
     }
 
     /// The last `limit` kept events of a resource and of the closures (maintenance blocks) that cover it, oldest first.
-    pub fn history(&self, resource: &ResourceName, limit: usize) -> Vec<Event> {
-        self.parts.machine.events.history(resource, limit)
+    pub async fn history(&self, resource: &ResourceName, limit: usize) -> Vec<Event> {
+        self.parts.machine.events.history(resource, limit).await
     }
 
     pub fn node_id(&self) -> NodeId {

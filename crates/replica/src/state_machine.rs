@@ -81,6 +81,12 @@ impl MachineState {
         self.ids_used
     }
 
+    /// The place of a node among the members, and their number.
+    pub(crate) fn rank_of(&self, node_id: NodeId) -> Option<(u64, u64)> {
+        let members = || self.membership.membership().nodes();
+        Some((members().position(|(id, _)| *id == node_id)? as u64, members().count() as u64))
+    }
+
     fn apply(&mut self, entry: &Entry) -> AppliedEntry {
         #[cfg(kunci_inject)]
         if let Some(applied) = crate::injected::with(|injected| injected.apply(&mut self.table, entry)) {
@@ -280,7 +286,9 @@ impl Machine {
         self.version.check_knows(restored.table.feature_level())?;
         let (revision, index) = (restored.table.revision(), restored.applied_index());
         self.publish(&restored.table);
-        *self.state_mut() = restored;
+        let replaced = std::mem::replace(&mut *self.state_mut(), restored);
+        // Freeing a large table takes longer than a heartbeat.
+        kunci_process::spawn(async { drop(kunci_process::blocking(|| drop(replaced)).await) });
         self.events.reset(revision);
         self.holders.let_go();
         self.measures.snapshots_received.count();

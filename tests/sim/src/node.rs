@@ -158,6 +158,8 @@ impl Machine {
                 entries_kept: plan.entries_kept,
                 entries_purged_min: plan.entries_purged_min,
                 queued_commands_max: plan.constants.queued_commands_max,
+                // No simulated request is really large.
+                large_request_names: if plan.seed % 4 == 3 { 1 } else { kunci_core::LARGE_REQUEST_NAMES },
                 batch: plan.constants.batch,
                 digest_every: plan.constants.digest_every,
                 log: LogOptions {

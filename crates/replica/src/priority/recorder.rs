@@ -25,7 +25,7 @@ pub(super) async fn replay(parts: &ReplicaParts, log: &LogStore) -> io::Result<O
     }
     while last < log.last()? {
         let next = last.map_or(0, |last| last.index + 1);
-        let entries = log.read(next, u64::MAX, READ_BYTES)?;
+        let entries = log.read(next, u64::MAX, READ_BYTES).await?;
         if entries.first().map(|first| first.log_id.index) != Some(next) {
             return Err(io::Error::other(format!("read the log: its record {next} is missing")));
         }

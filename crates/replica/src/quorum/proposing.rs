@@ -1,4 +1,4 @@
-//! Proposes entries to a quorum, and confirms leadership for reads.
+//! Proposes entries to a quorum.
 //!
 //! An entry is appended in the term that gave it its time, or not at all. No later entry overtakes one that the library
 //! defers.
@@ -11,13 +11,10 @@ use crate::raft_types::{EntryBytes, LogId, TypeConfig};
 use futures::future::BoxFuture;
 use kunci_process::timeout;
 use kunci_types::{LogIndex, RaftTerm};
-use openraft::async_runtime::WatchReceiver;
-use openraft::errors::{ClientWriteError, ForwardReason, LinearizableReadError, RaftError};
+use openraft::errors::{ClientWriteError, ForwardReason};
 use openraft::impls::ProgressResponder;
-use openraft::raft::linearizable_read::LinearizerOption;
-use openraft::raft::{ClientWriteResult, ReadPolicy};
+use openraft::raft::ClientWriteResult;
 use openraft::vote::leader_id_std::CommittedLeaderId;
-use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::oneshot;
 use tokio::sync::oneshot::error::TryRecvError;
@@ -26,8 +23,6 @@ use tokio::sync::oneshot::error::TryRecvError;
 const OUTCOME_WITHIN: Duration = Duration::from_secs(10);
 /// The time until an entry that the library defers is tried again.
 pub(super) const AGAIN_AFTER: Duration = Duration::from_millis(20);
-/// How long a read may wait for the leader's proof that it leads.
-const READ_WITHIN: Duration = Duration::from_secs(2);
 
 impl Quorum {
     /// Returns when the entry has its place in the log, or never will: so entries keep the order of these calls.
@@ -79,38 +74,6 @@ impl Quorum {
         let leader = CommittedLeaderId::new(term.get());
         self.raft.write(bytes).with_leader(leader).responder(responder).await.ok()?;
         Some(SubmittedEntry { _committed: committed, outcome })
-    }
-
-    /// Waits until a quorum has confirmed that this node leads, and all that was committed by then is applied.
-    pub(crate) async fn prove_lead(&self) -> Result<(), Refusal> {
-        let term = &self.parts.leadership.term;
-        term.check_served()?;
-        tokio::select! {
-            biased;
-            proved = timeout(READ_WITHIN, self.confirm_lead()) => proved.unwrap_or(Err(Refusal::NoQuorum)),
-            () = term.over() => Err(term.refusal()),
-        }
-    }
-
-    /// The library sends the heartbeats and waits until the committed entries are applied. It can count a late answer for a newer
-    /// heartbeat, so `confirmations` checks the answers too.
-    async fn confirm_lead(&self) -> Result<(), Refusal> {
-        let metrics = self.raft.metrics();
-        let proof = self.confirmations.begin(RaftTerm::new(metrics.borrow_watched().current_term));
-        // Read-index only: a lease read isn't safe in this version of the library. The library's default wait is shorter than
-        // the time after which this node gives up its term, so a slow disk could end a read.
-        let option = LinearizerOption::from(ReadPolicy::ReadIndex).with_wait_timeout(READ_WITHIN);
-        self.raft.ensure_linearizable(option).await.map_err(|error| match error {
-            RaftError::APIError(LinearizableReadError::QuorumNotEnough(_)) => Refusal::NoQuorum,
-            RaftError::APIError(LinearizableReadError::ForwardToLeader(_)) | RaftError::Fatal(_) => {
-                Refusal::NoLeader
-            }
-        })?;
-        let members = Arc::clone(&metrics.borrow_watched().membership_config);
-        self.confirmations
-            .confirmed(proof, self.parts.me.node_id, members.membership().get_joint_config())
-            .await;
-        Ok(())
     }
 }
 

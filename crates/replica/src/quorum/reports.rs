@@ -44,7 +44,7 @@ pub(super) async fn report_regularly(quorum: Arc<Quorum>) {
             // Report at once when the leader changes, because a new leader has no reports yet.
             _ = lead.changed() => {}
         }
-        parts.disk.look();
+        parts.disk.look().await;
         parts.clocks.look();
         let report = quorum.report();
         parts.member_health.note(parts.me.node_id, report.clone());

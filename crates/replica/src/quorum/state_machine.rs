@@ -5,9 +5,14 @@ use crate::raft_types::{LogId, SnapshotMeta, StoredMembership, TypeConfig};
 use crate::state_machine::{SnapshotMaker, StateMachine};
 use crate::storage::snapshot_store::SnapshotFile;
 use futures::{Stream, TryStreamExt};
+use kunci_process::{TaskThread, now, since};
 use openraft::storage::{EntryResponder, RaftStateMachine};
 use openraft::{OptionalSend, RaftSnapshotBuilder};
 use std::io;
+use std::time::Duration;
+
+/// A backlog of entries is applied in slices of this time, with heartbeats in between.
+const APPLY_AT_ONCE: Duration = Duration::from_millis(2);
 
 impl RaftStateMachine<TypeConfig> for StateMachine {
     type SnapshotData = SnapshotFile;
@@ -21,7 +26,14 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
     where
         S: Stream<Item = io::Result<EntryResponder<TypeConfig>>> + Unpin + OptionalSend,
     {
+        // A follower learns of a commit with the next entry. The leader waits for that entry's sync, and not for this.
+        TaskThread::yield_to_call().await;
+        let mut began = now();
         while let Some((entry, responder)) = entries.try_next().await? {
+            if since(began) > APPLY_AT_ONCE {
+                tokio::task::yield_now().await;
+                began = now();
+            }
             let applied = self.apply_next(entry)?;
             if let Some(responder) = responder {
                 responder.send(applied);

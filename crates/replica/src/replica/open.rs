@@ -15,10 +15,10 @@ use crate::storage::data_directory::{DataDirectory, Expected, Identity, Stores, 
 use crate::storage::disk::DiskHealth;
 use futures::future::BoxFuture;
 use kunci_process::files;
-use kunci_transport::{IncomingConnections, Invited, LocalNode, PeerEndpoint, Roster};
+use kunci_transport::{Dialer, Incoming, IncomingConnections, Invited, LocalNode, PeerEndpoint, Roster};
 use kunci_types::Revision;
 use std::path::Path;
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, PoisonError};
 use tokio::sync::mpsc;
 
 /// The most incoming connections of other members that wait to be served. The same limit applies to connections for forwarded
@@ -121,12 +121,23 @@ fn start(
     directory: DataDirectory,
     founded: Founded,
 ) -> BoxFuture<'static, Result<Replica, OpenError>> {
-    Box::pin(build(config, endpoint, directory, founded))
+    Box::pin(async move {
+        let identity = directory.identity();
+        let me = LocalNode { cluster_id: identity.cluster_id, node_id: identity.node_id };
+        let dialer = endpoint.dialer(me, Roster::among(config.replication.peers().cloned()));
+        let ((members, members_here), thread) = (mpsc::channel(INCOMING_MAX), config.thread.clone());
+        let replica = thread.run(Box::pin(build(config, dialer, members_here, directory, founded))).await?;
+        // Anybody can cause a handshake, so those stay off the replication thread.
+        let guard = endpoint.open(me, replica.parts.roster.clone(), replica.parts.member.clone(), members);
+        *replica.resources.endpoint.lock().unwrap_or_else(PoisonError::into_inner) = Some(guard);
+        Ok(replica)
+    })
 }
 
 async fn build(
     config: ReplicaConfig,
-    endpoint: PeerEndpoint,
+    dialer: Dialer,
+    members: mpsc::Receiver<Incoming>,
     directory: DataDirectory,
     founded: Founded,
 ) -> Result<Replica, OpenError> {
@@ -145,27 +156,32 @@ async fn build(
         observer.begins(identity.node_id, identity.cluster_id, index, log_end);
     }
     let me = LocalNode { cluster_id: identity.cluster_id, node_id: identity.node_id };
-    let roster = Roster::among(config.replication.peers().cloned());
-    let (members, members_here) = mpsc::channel(INCOMING_MAX);
     let (calls, calls_here) = mpsc::channel(INCOMING_MAX);
     let disk = DiskHealth::new(files::current(), config.data.clone(), log.syncs());
     let parts = Arc::new(ReplicaParts {
         me,
         member: config.member.clone(),
         leadership: Arc::new(Leadership::new(Arc::clone(&machine), identity.token_floor)),
-        log_length: LogLength::new(&config, Arc::clone(&machine), snapshots.clone(), disk.clone()),
+        log_length: LogLength::new(
+            &config,
+            me.node_id,
+            Arc::clone(&machine),
+            snapshots.clone(),
+            disk.clone(),
+        ),
         machine,
         tasks: Arc::default(),
-        dialer: endpoint.dialer(me, roster.clone()),
-        roster,
+        roster: dialer.roster().clone(),
+        dialer,
         member_health: Arc::default(),
         disk,
+        large_request_names: config.large_request_names,
         clocks: ClockCheck::default(),
         slow_requests: SlowRequests::new(config.slow_request),
         snapshots,
     });
     let log_watch = log.watch();
-    let incoming = IncomingConnections { members: members_here, calls, stop: parts.tasks.stopped.clone() };
+    let incoming = IncomingConnections { members, calls, stop: parts.tasks.stopped.clone() };
     let inputs = ReplicationInputs {
         parts: Arc::clone(&parts),
         config: &config,
@@ -175,13 +191,12 @@ async fn build(
         founded,
     };
     let replication = Replication::start(inputs).await.map_err(OpenError::Start)?;
-    let guard = endpoint.open(me, parts.roster.clone(), config.member.clone(), members);
     parts.tasks.fail_on(log_watch.failed());
     let batcher = Arc::new(Batcher::start(&parts.machine, &parts.leadership, replication.clone(), &config));
     let resources = Arc::new(ReplicaResources {
         log: log_watch,
         calls: Mutex::new(Some(calls_here)),
-        endpoint: Mutex::new(Some(guard)),
+        endpoint: Mutex::default(),
         directory: Mutex::new(Some(directory)),
     });
     Ok(Replica { parts, replication, batcher, resources })

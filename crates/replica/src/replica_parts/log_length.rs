@@ -5,6 +5,7 @@ use crate::raft_types::LogId;
 use crate::state_machine::Machine;
 use crate::storage::disk::DiskHealth;
 use crate::storage::snapshot_store::SnapshotStore;
+use kunci_types::{ClusterTime, NodeId};
 use std::sync::Arc;
 
 /// With a nearly full disk snapshots are made more often, since they allow files of the log to be removed.
@@ -12,9 +13,14 @@ const SNAPSHOT_WHEN_LOW_BYTES: u64 = 4 << 20;
 /// One purge removes only this fraction of the entries to purge. Removing all of them at once would block the
 /// consensus, and the log's syncs, for a tenth of a second.
 const PURGED_OF: u64 = 16;
+/// With a larger state the members take turns to write their snapshots, so that a quorum has idle disks.
+const LARGE_STATE_BYTES: u64 = 32 << 20;
+/// The length of a turn. A snapshot may begin in its first quarter.
+const TURN_MS: u64 = 4_000;
 
 /// Decides when the log is made shorter.
 pub(crate) struct LogLength {
+    node_id: NodeId,
     snapshot_every_bytes: u64,
     entries_kept: u64,
     entries_purged_min: u64,
@@ -26,12 +32,13 @@ pub(crate) struct LogLength {
 impl LogLength {
     pub(crate) fn new(
         config: &ReplicaConfig,
+        node_id: NodeId,
         machine: Arc<Machine>,
         snapshots: SnapshotStore,
         disk: DiskHealth,
     ) -> Self {
         let ReplicaConfig { snapshot_every_bytes, entries_kept, entries_purged_min, .. } = *config;
-        Self { snapshot_every_bytes, entries_kept, entries_purged_min, machine, snapshots, disk }
+        Self { node_id, snapshot_every_bytes, entries_kept, entries_purged_min, machine, snapshots, disk }
     }
 
     /// Whether the log has grown enough for the next snapshot.
@@ -42,7 +49,15 @@ impl LogLength {
             // Writing a large state again for a few entries would cost more than the entries.
             self.snapshot_every_bytes.max(self.snapshots.newest_bytes())
         };
-        self.machine.unsnapped_bytes() >= every
+        let grown = self.machine.unsnapped_bytes();
+        grown >= every && (grown / 2 >= every || self.disk.is_low() || self.may_begin_snapshot())
+    }
+
+    fn may_begin_snapshot(&self) -> bool {
+        self.machine.view(|state| {
+            state.table.state_bytes() < LARGE_STATE_BYTES
+                || state.rank_of(self.node_id).is_none_or(|rank| begins_turn(rank, state.table.now()))
+        })
     }
 
     /// The index of the last entry to purge now, given the last that is purged and the last that a snapshot covers.
@@ -55,6 +70,10 @@ impl LogLength {
             purged_min: self.entries_purged_min.max(1),
         })
     }
+}
+
+fn begins_turn((place, members): (u64, u64), now: ClusterTime) -> bool {
+    members == 1 || now.as_ms() / (TURN_MS / 4) % (4 * members) == 4 * place
 }
 
 /// The inputs for choosing the next purge.
@@ -94,6 +113,16 @@ mod tests {
         assert!(covered - kept - purged < PURGED_MIN, "{purged} is left behind");
         // At 20 purges a second this takes under 4 s, so purging is faster than the log grows.
         assert!(steps < 80, "{steps}");
+    }
+
+    #[test]
+    fn members_begin_their_snapshots_seconds_apart() {
+        let seconds = |place| {
+            (0..24)
+                .filter(|second| begins_turn((place, 3), ClusterTime::START.plus_ms(second * 1_000)))
+                .collect::<Vec<_>>()
+        };
+        assert_eq!([0, 1, 2].map(seconds), [[0, 12], [4, 16], [8, 20]]);
     }
 
     fn upto(purged: u64, covered: u64) -> Option<u64> {

@@ -30,6 +30,11 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 /// An entry that is full of renewals still takes other commands, up to its maximum weight divided by this. No quota limits
 /// renewals, and a flood of them must not keep out all acquires and releases.
 const OTHERS_MIN_OF: usize = 8;
+/// How far one entry may take the weight in flight beyond its limit. That is more than any request weighs.
+const EXCESS_WEIGHT: u32 = 1 << 16;
+
+/// What an entry in flight holds: one of the places, and room for its weight.
+type EntryPermit = (OwnedSemaphorePermit, Option<OwnedSemaphorePermit>);
 
 /// The queue of commands to propose.
 pub(crate) struct Batcher {
@@ -76,7 +81,8 @@ impl Batcher {
     }
 
     /// Queues a proposal, or refuses it at once.
-    pub(crate) fn submit(&self, proposal: Proposal) {
+    pub(crate) fn submit(&self, mut proposal: Proposal) {
+        proposal.weigh_state(&self.machine);
         let mut kept_ttl = None;
         let queue = match &proposal.commands[..] {
             [Command::Session(SessionCommand::Keep(claim))] => {
@@ -123,8 +129,12 @@ struct BatchLoop {
 impl BatchLoop {
     async fn run(mut self) {
         let in_flight = Arc::new(Semaphore::new(self.limits.entries_in_flight));
-        while let Ok(permit) = Arc::clone(&in_flight).acquire_owned().await {
+        let room = Arc::new(Semaphore::new(self.limits.weight_in_flight + EXCESS_WEIGHT as usize));
+        while let Ok(place) = Arc::clone(&in_flight).acquire_owned().await {
+            drop(room.acquire_many(EXCESS_WEIGHT + 1).await);
             let Some(proposals) = self.gather().await else { break };
+            let weight = self.weight_of(&proposals).min(room.available_permits());
+            let permit = (place, Arc::clone(&room).try_acquire_many_owned(weight as u32).ok());
             // Asked first, so that the state has all earlier changes in it when it is looked at.
             let is_settled = Arc::strong_count(&self.changing) == 1;
             match UnchangedAnswers::of(&proposals, &self.machine, &self.leadership.term) {
@@ -139,6 +149,14 @@ impl BatchLoop {
         }
         // The waiting callers get an "outcome unknown" error.
         drop((self.renewals.close(), self.keeps.close(), self.others.close()));
+    }
+
+    /// While many expiries are due, every entry does thousands of them.
+    fn weight_of(&self, proposals: &[Proposal]) -> usize {
+        if self.machine.view(|state| state.table.is_behind()) {
+            return self.limits.weight_in_flight;
+        }
+        proposals.iter().map(Proposal::weight).sum()
     }
 
     /// Waits for a command, then takes all others that wait, up to the bound of an entry.
@@ -185,7 +203,7 @@ impl BatchLoop {
     }
 
     /// Answers commands that change nothing, after one check for all of them that this node still leads.
-    fn read(&self, proposals: Vec<Proposal>, answers: UnchangedAnswers, permit: OwnedSemaphorePermit) {
+    fn read(&self, proposals: Vec<Proposal>, answers: UnchangedAnswers, permit: EntryPermit) {
         let (replication, machine) = (self.replication.clone(), Arc::clone(&self.machine));
         kunci_process::spawn(async move {
             let proved = replication.prove_lead().await;
@@ -195,7 +213,7 @@ impl BatchLoop {
     }
 
     /// Proposes the commands as one entry. `held` is dropped once the entry's outcome is known.
-    async fn propose(&mut self, proposals: Vec<Proposal>, held: (OwnedSemaphorePermit, Option<Arc<()>>)) {
+    async fn propose(&mut self, proposals: Vec<Proposal>, held: (EntryPermit, Option<Arc<()>>)) {
         // The time is read after the last command arrived, so no lease can end before its renewal came.
         let Some((in_flight, now)) = self.leadership.term.propose() else {
             return self.refuse(proposals, self.leadership.term.refusal());

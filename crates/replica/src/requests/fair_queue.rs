@@ -65,6 +65,8 @@ struct QueuedItems<T> {
 struct QueueTurn {
     /// The virtual start time: that of the previous item of the same source, plus that item's weight.
     start: u64,
+    /// The lighter item goes first, because a heavy one may fill the entry.
+    weight: usize,
     arrival: u64,
 }
 
@@ -183,7 +185,8 @@ impl<T: Weighted> QueuedItems<T> {
             .sources
             .entry(source.clone())
             .or_insert(Backlog { weight: 0, next_start: self.last_start + 1 });
-        self.items.insert(QueueTurn { start: backlog.next_start, arrival: self.arrivals }, (source, item));
+        self.items
+            .insert(QueueTurn { start: backlog.next_start, weight, arrival: self.arrivals }, (source, item));
         backlog.next_start += weight as u64;
         backlog.weight += weight;
         self.weight += weight;
@@ -277,7 +280,7 @@ mod tests {
         (0..50).for_each(|_| queue.push(&of("loud"), "llll").unwrap());
         assert_eq!(queue.take(1), ["llll"]);
         (0..50).for_each(|_| queue.push(&of("quiet"), "q").unwrap());
-        assert_eq!(queue.take(15).concat(), "llllllllqqqqqqq");
+        assert_eq!(queue.take(16).concat(), "llllllllqqqqqqqq");
     }
 
     #[test]

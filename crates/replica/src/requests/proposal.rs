@@ -4,9 +4,9 @@ use crate::log_answer::{LogAnswer, Refusal};
 use crate::requests::fair_queue::Weighted;
 use crate::state_machine::Machine;
 use crate::state_machine::pending_calls::WaitingCall;
+use kunci_core::LARGE_REQUEST_NAMES;
 use kunci_core::command::Command;
-use kunci_core::key::tree::TreeCall;
-use kunci_core::key::{KeyOperation, KeySelection, Transaction};
+use kunci_core::key::KeyRequest;
 use kunci_core::reply::Reply;
 use kunci_types::Origin;
 use std::ops::Range;
@@ -77,6 +77,19 @@ impl Proposal {
         parts
     }
 
+    /// Adds the weight that depends on the state: the names that a request looks at, and the leases that end with a session.
+    pub(crate) fn weigh_state(&mut self, machine: &Machine) {
+        for command in &self.commands {
+            let names = match command {
+                Command::Keys(asked) => machine.view(|state| state.table.names_looked_at(&asked.request)),
+                Command::Session(command) => machine.view(|state| state.table.records_ended_by(command)),
+                _ => 0,
+            };
+            // A large request may look at many more names than are counted.
+            self.weight += if names < LARGE_REQUEST_NAMES { names / 8 } else { LARGE_REQUEST_NAMES };
+        }
+    }
+
     /// Answers every command with an error.
     pub(crate) fn refuse(self, machine: &Machine, refusal: Refusal) {
         if let Some(observer) = &machine.observer {
@@ -102,26 +115,25 @@ impl Weighted for Proposal {
     }
 }
 
+/// About the time to apply a command, as a multiple of an acquire's.
 fn weight_of(command: &Command) -> usize {
     match command {
         Command::Renew(renew) => renew.leases.len().max(1),
-        Command::Acquire(acquire) => acquire.locks.resources().len(),
-        Command::Keys(asked) => match asked.request.of_tree() {
-            Some(request) => request.calls().iter().map(TreeCall::weight).sum::<usize>().max(1),
-            None => asked.request.transaction().map_or(1, weight_of_transaction),
-        },
+        Command::Acquire(acquire) => {
+            acquire.locks.resources().len() + usize::from(acquire.metadata.is_some())
+        }
+        Command::Keys(asked) => weight_of_keys(&asked.request),
+        // It may look at every caller.
+        Command::ChangeAccess(_) => 256,
         _ => 1,
     }
 }
 
-/// The weight of a transaction on keys. A range read in it may look at thousands of names, or at all without a small limit.
-/// Each KiB of values counts as one operation.
-fn weight_of_transaction(transaction: &Transaction) -> usize {
-    let of_ranges = transaction.operations().map(|operation| match operation {
-        KeyOperation::Put(_) | KeyOperation::Delete(KeySelection::One(_)) => 0,
-        KeyOperation::Range(range) if matches!(range.keys, KeySelection::One(_)) => 0,
-        KeyOperation::Range(range) if range.limit.is_some_and(|limit| limit <= 16) => 8,
-        KeyOperation::Range(_) | KeyOperation::Delete(_) => 128,
-    });
-    transaction.size().max(transaction.value_bytes() >> 10).max(of_ranges.max().unwrap_or(0)).max(1)
+/// Each KiB of values counts as one operation, and so does the parent of a written znode.
+pub(crate) fn weight_of_keys(request: &KeyRequest) -> usize {
+    let of_tree = request
+        .of_tree()
+        .map(|request| request.calls().iter().map(|call| call.weight() + call.writes().len()).sum());
+    let of_transaction = request.transaction().map(|asked| asked.size() + (asked.value_bytes() >> 10));
+    of_tree.or(of_transaction).unwrap_or(0).max(1)
 }

@@ -14,6 +14,8 @@ use tokio::sync::watch;
 const EVENTS_MAX: usize = 65_536;
 /// How many bytes of key values the ring's events may hold together.
 const VALUE_BYTES_MAX: usize = 16 << 20;
+/// How many events a history looks at under the lock, for which the next entry may wait.
+const SEARCHED_AT_ONCE: usize = 1_024;
 
 /// A watcher asked for events that are no longer kept.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -93,7 +95,7 @@ impl Events {
     }
 
     /// The last `limit` kept events of a resource and of the closures (maintenance blocks) that cover it, oldest first.
-    pub(crate) fn history(&self, resource: &ResourceName, limit: usize) -> Vec<Event> {
+    pub(crate) async fn history(&self, resource: &ResourceName, limit: usize) -> Vec<Event> {
         let of_resource = |event: &&Event| match &event.kind {
             EventKind::Resource { resource: name, .. } => name == resource,
             EventKind::Closed(ClosureView { scope, .. }) | EventKind::Opened { scope, .. } => {
@@ -105,10 +107,15 @@ impl Events {
             | EventKind::RevisionRaised
             | EventKind::AccessChanged => false,
         };
-        let ring = self.ring();
-        let mut events: Vec<Event> =
-            ring.events.iter().rev().filter(of_resource).take(limit).cloned().collect();
-        drop(ring);
+        let (mut events, mut next) = (Vec::new(), Some(Revision::MAX));
+        while let Some(newest) = next.filter(|_| events.len() < limit) {
+            kunci_process::fair::yield_if_due().await;
+            let ring = self.ring();
+            let mut older = ring.events.range(..ring.place_after(newest)).rev();
+            let found = older.by_ref().take(SEARCHED_AT_ONCE).filter(of_resource);
+            events.extend(found.take(limit - events.len()).cloned());
+            next = older.next().map(|event| event.revision);
+        }
         events.reverse();
         events
     }
@@ -209,6 +216,20 @@ mod tests {
         tokio::task::yield_now().await;
         events.add(&[event(3)]);
         assert_eq!(later.await.unwrap().unwrap().unwrap().revision.get(), 3);
+    }
+
+    #[tokio::test]
+    async fn a_history_that_is_searched_in_slices_has_each_event_once() {
+        let name = ResourceName::from_log("a");
+        let kind = EventKind::Opened { scope: kunci_types::ResourceScope::Resource(name.clone()), id: None };
+        let all: Vec<_> = (1..=3 * SEARCHED_AT_ONCE as u64)
+            .map(|count| Event { kind: kind.clone(), ..event(64 * count) })
+            .collect();
+        let events = Events::new(Revision::ZERO);
+        events.add(&all);
+        for limit in [1, SEARCHED_AT_ONCE, SEARCHED_AT_ONCE + 1, usize::MAX] {
+            assert!(events.history(&name, limit).await == all[all.len().saturating_sub(limit)..], "{limit}");
+        }
     }
 
     #[test]

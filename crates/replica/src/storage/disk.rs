@@ -1,7 +1,7 @@
 //! Monitors this node's disk: whether syncs finish in time, and whether enough space is free.
 
 use crate::measures::{Histogram, of_syncs};
-use kunci_process::files::Files;
+use kunci_process::files::{Files, work};
 use std::collections::VecDeque;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
@@ -98,13 +98,18 @@ pub(crate) struct DiskHealth {
 impl DiskHealth {
     pub(crate) fn new(files: Arc<dyn Files>, directory: PathBuf, syncs: Syncs) -> Self {
         let disk = Self { files, directory, syncs, is_low: Arc::default(), free_bytes: Arc::default() };
-        disk.look();
+        disk.note_free(disk.files.free_bytes(&disk.directory));
         disk
     }
 
     /// Reads the free space, and logs when it falls below the reserve or rises above it again.
-    pub(crate) fn look(&self) {
-        let free = match self.files.free_bytes(&self.directory) {
+    pub(crate) async fn look(&self) {
+        let disk = self.clone();
+        self.note_free(work(&self.files, async move { disk.files.free_bytes(&disk.directory) }).await);
+    }
+
+    fn note_free(&self, free: std::io::Result<u64>) {
+        let free = match free {
             Ok(free) => free,
             Err(error) => {
                 tracing::warn!(directory = %self.directory.display(), %error, "can't see how much disk space is free");

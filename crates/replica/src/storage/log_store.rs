@@ -24,6 +24,7 @@ use crate::raft_types::{Entry, LogId, Vote};
 use crate::storage::data_directory::{DirectoryError, Started, doing};
 use crate::storage::disk::Syncs;
 use kunci_process::files;
+use kunci_types::NodeId;
 use log::Log;
 use record::{LogEnds, Record};
 use scan::LogScan;
@@ -115,6 +116,11 @@ impl LogStore {
         self
     }
 
+    /// Names the member of a quorum whose log this is. The vote then shows whether it follows.
+    pub(crate) fn set_member(&self, node_id: NodeId) -> io::Result<()> {
+        self.lock().map(|mut log| log.member = Some(node_id))
+    }
+
     /// The syncs that are under way.
     pub(crate) fn syncs(&self) -> Syncs {
         self.syncs.clone()
@@ -167,13 +173,21 @@ impl LogStore {
     }
 
     /// The entries from index `from` until before `until`, stopping at the one that reaches `bytes_max`.
-    pub(crate) fn read(&self, from: u64, until: u64, bytes_max: u64) -> io::Result<Vec<Entry>> {
+    pub(crate) async fn read(&self, from: u64, until: u64, bytes_max: u64) -> io::Result<Vec<Entry>> {
         let (stored, cached) = self.lock()?.range(from, until, bytes_max).map_err(io::Error::other)?;
         if stored.is_empty() {
             return Ok(cached);
         }
-        let mut entries = Vec::new();
-        stored.iter().try_for_each(|of_file| of_file.read_into(&mut entries)).map_err(io::Error::other)?;
+        let disk = Arc::clone(&self.lock()?.disk);
+        let read = async move {
+            let mut entries = Vec::new();
+            stored
+                .iter()
+                .try_for_each(|of_file| of_file.read_into(&mut entries))
+                .map_err(io::Error::other)?;
+            Ok(entries)
+        };
+        let mut entries = files::work(&disk, read).await?;
         self.read_from_files.add(entries.len() as u64);
         entries.extend(cached);
         Ok(entries)

@@ -8,6 +8,7 @@ use crate::clients::ClientTls;
 use crate::config::Settings;
 use crate::protocols::{ClientProtocol, EnabledProtocols};
 use kunci_api::BEST_EFFORT;
+use kunci_process::TaskThread;
 use kunci_replica::{Member, PeerEndpoint, PeerSecurity, PeerTls, ReplicaConfig, TlsError};
 use std::io;
 use std::net::SocketAddr;
@@ -25,6 +26,8 @@ pub(super) enum ListenError {
         "listen for the other members on {address}: {source}; end what listens there, or choose another address with --peer"
     )]
     Peers { address: SocketAddr, source: io::Error },
+    #[error("start the replication thread: {0}; raise the limit of tasks or of open files")]
+    Thread(io::Error),
 }
 
 /// The security of connections between members, from the settings.
@@ -78,6 +81,7 @@ pub(super) fn open(
             replication: settings.replication.clone(),
             queued_commands_max: settings.queued_commands_max,
             slow_request: settings.slow_request,
+            thread: TaskThread::start("replication").map_err(ListenError::Thread)?,
             ..ReplicaConfig::new(&settings.data, me).with_election_timeout(settings.election_timeout)
         },
         audit,

@@ -11,6 +11,7 @@ use kunci_core::LockTable;
 use kunci_core::command::Proof;
 use kunci_core::key::LEVEL_OF_LASTING_KEYS;
 use kunci_core::view::{ListedResource, View};
+use kunci_process::fair;
 use kunci_replica::{LeaseEndSender, LogAnswer, Watch};
 use kunci_types::{LeaseId, ResourceName, ResourceScope, Revision};
 use std::time::Duration;
@@ -163,9 +164,11 @@ impl Service {
         let answered = self.read_of(&admitted, &resource, |table| table.now().as_ms()).await?;
         let cluster_time_ms = answered.value;
         // Events read after the read barrier may be newer than the revision, so those are cut off.
-        let events = self.replica.history(&resource, limit).into_iter();
-        let events = events.filter(|event| event.revision <= answered.revision);
-        let events = events.map(|event| event_body(&event)).collect();
+        let mut events = Vec::new();
+        for event in self.replica.history(&resource, limit).await {
+            events.extend((event.revision <= answered.revision).then(|| event_body(&event)));
+            fair::yield_if_due().await;
+        }
         let resource = resource.to_string();
         Ok(stamped(&answered, |revision| HistoryBody { resource, events, cluster_time_ms, revision }))
     }
@@ -199,6 +202,7 @@ impl Service {
     /// See [`Self::status`].
     pub async fn hot(&self, limit: usize, from: &CallSource) -> Outcome<ListBody> {
         let admitted = self.admit(from, CallKind::Hot, ResourceScope::everything()).await?;
+        let _turn = fair::turn().await;
         let mut answered = self.read(&admitted, |table| table.hot(limit)).await?;
         let locks = answered.value.drain(..).map(listed).collect();
         Ok(stamped(&answered, |revision| ListBody { locks, next: None, revision }))

@@ -71,6 +71,7 @@ impl Constants {
                 entry_weight_max: small_or(random, &[1, 2, 8], usual.batch.entry_weight_max),
                 entries_in_flight: small_or(random, &[1, 2], usual.batch.entries_in_flight),
                 renewals_waiting_max: small_or(random, &[4, 16], usual.batch.renewals_waiting_max),
+                ..usual.batch
             },
             log_cache_bytes_max: small_or(random, &[0, 512, 4 << 10], usual.log_cache_bytes_max),
             log_file_bytes_max: small_or(random, &[2 << 10, 16 << 10], usual.log_file_bytes_max),

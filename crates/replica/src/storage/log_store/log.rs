@@ -7,10 +7,11 @@ use super::record::{LogEnds, Record};
 use super::scan::{LogFile, damage, log_files};
 use super::stored::StoredEntries;
 use super::synced_mark::SyncedEnd;
-use super::writer::{LogWriter, OnSynced, WriterCommand};
+use super::writer::{LogWriter, Meanwhile, OnSynced, WriterCommand};
 use crate::raft_types::{Entry, LogId};
 use crate::storage::data_directory::{DirectoryError, doing};
 use kunci_process::files::Files;
+use kunci_types::NodeId;
 use std::collections::VecDeque;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -18,7 +19,7 @@ use std::sync::Arc;
 
 /// The records of one log. A record that doesn't fit the log is refused, and then changes nothing.
 pub(super) struct Log {
-    disk: Arc<dyn Files>,
+    pub(super) disk: Arc<dyn Files>,
     directory: PathBuf,
     options: LogOptions,
     content: LogContent,
@@ -28,6 +29,8 @@ pub(super) struct Log {
     /// If the disk has lost synced records: where the log had ended. Kept until the log has reached that end again.
     lost: Option<SyncedEnd>,
     pub(super) writer: LogWriter,
+    /// The node whose log this is, if that is a member of a quorum.
+    pub(super) member: Option<NodeId>,
 }
 
 struct FullFile {
@@ -80,7 +83,7 @@ impl Log {
         let end = SyncedEnd::at(current.end, content.ends, lost);
         let writer = LogWriter::start(disk, directory, files.last(), end).await?;
         let (disk, directory, options) = (Arc::clone(disk), directory.to_owned(), options.clone());
-        let mut log = Self { disk, directory, options, content, full, current, lost, writer };
+        let mut log = Self { disk, directory, options, content, full, current, lost, writer, member: None };
         if files.is_empty() {
             log.add(Record::Checkpoint(LogEnds::default())).map_err(doing("begin log", &log.directory))?;
         }
@@ -140,7 +143,7 @@ impl Log {
         self.full.push_back(FullFile { start: self.current.start, last: self.content.ends.last });
         let start = self.current.end;
         self.current = CurrentFile { start, end: start, records: 0, pending: Vec::new() };
-        self.writer.send(WriterCommand::Begin(LogFile::at(&self.directory, start)))?;
+        self.writer.send(WriterCommand::Begin(LogFile::at(&self.directory, start)), Meanwhile::Busy)?;
         self.add(Record::Checkpoint(self.content.ends))
     }
 
@@ -150,7 +153,10 @@ impl Log {
         self.hand_over(then)?;
         let purged = self.content.ends.purged;
         while let Some(oldest) = self.full.pop_front_if(|oldest| purged.is_some() && oldest.last <= purged) {
-            self.writer.send(WriterCommand::Remove(LogFile::at(&self.directory, oldest.start).path))?;
+            self.writer.send(
+                WriterCommand::Remove(LogFile::at(&self.directory, oldest.start).path),
+                Meanwhile::Busy,
+            )?;
         }
         Ok(())
     }
@@ -158,7 +164,11 @@ impl Log {
     fn hand_over(&mut self, then: Option<OnSynced>) -> io::Result<()> {
         let end = SyncedEnd::at(self.current.end, self.content.ends, self.lost);
         self.lost = end.lost_at(self.current.end);
-        self.writer.send(WriterCommand::Write(std::mem::take(&mut self.current.pending), end, then))
+        let follows =
+            self.member.zip(self.content.ends.vote).is_some_and(|(me, vote)| vote.leader_id.voted_for != me);
+        let meanwhile = if follows && then.is_some() { Meanwhile::Idle } else { Meanwhile::Busy };
+        self.writer
+            .send(WriterCommand::Write(std::mem::take(&mut self.current.pending), end, then), meanwhile)
     }
 
     /// The entries from `from` until before `until`, stopping at the one that reaches `bytes_max`: first those that are only

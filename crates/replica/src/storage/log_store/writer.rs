@@ -9,15 +9,17 @@
 //! would gain little more, because each new block must still be allocated. The cost is that zeros at the end don't prove an
 //! unfinished write, so `scan` examines the bytes before them.
 
+mod thread;
+
 use super::scan::{BLOCK_BYTES, LogFile};
 use super::synced_mark::{SyncedEnd, SyncedMark};
 use crate::storage::data_directory::{DirectoryError, doing, sync_directory};
-use kunci_process::files::{Access, Files, OpenFile, at_once};
+use kunci_process::files::{Access, Files, OpenFile};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::thread::JoinHandle;
+use thread::WriterThread;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::sync::watch;
 
@@ -27,6 +29,15 @@ pub(super) enum WriterCommand {
     /// Make this file, and write to it from now on.
     Begin(LogFile),
     Remove(PathBuf),
+}
+
+/// What the sender of a command does until it is executed.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Meanwhile {
+    /// It only waits, as a follower does before it responds.
+    Idle,
+    /// It has other work. A leader sends the entry, and can commit it without its own disk.
+    Busy,
 }
 
 type Tell = Box<dyn FnOnce(io::Result<()>) + Send>;
@@ -62,17 +73,9 @@ pub(super) struct LogWriter {
     written: Arc<AtomicU64>,
     /// Why it has stopped.
     pub(super) failure: watch::Receiver<Option<String>>,
-    /// Declared after `commands`, so that the channel is closed before the thread is joined.
-    _thread: WriterThread,
-}
-
-/// Waits for the thread when it is dropped, so that the directory can be opened again. `None` on a disk that needs no thread.
-struct WriterThread(Option<JoinHandle<()>>);
-
-impl Drop for WriterThread {
-    fn drop(&mut self) {
-        drop(self.0.take().map(JoinHandle::join));
-    }
+    /// Declared after `commands`, so that the channel is closed before the thread is joined. `None` on a disk that needs no
+    /// thread.
+    thread: Option<WriterThread>,
 }
 
 impl LogWriter {
@@ -105,17 +108,7 @@ impl LogWriter {
             failed,
         };
         let thread = if blocks {
-            let run = move || {
-                while let Some(command) = writer.commands.blocking_recv() {
-                    if !at_once(writer.goes_on_after(command)) {
-                        return;
-                    }
-                }
-                // If this fails, the next start cuts the padding.
-                drop(writer.cut_padding());
-            };
-            let thread = std::thread::Builder::new().name("log-writer".to_owned()).spawn(run);
-            Some(thread.map_err(doing("start the writer of log", directory))?)
+            Some(WriterThread::start(writer).map_err(doing("start the writer of log", directory))?)
         } else {
             kunci_process::spawn(async move {
                 while let Some(command) = writer.commands.recv().await
@@ -124,14 +117,16 @@ impl LogWriter {
             });
             None
         };
-        Ok(Self { commands: sender, written, failure, _thread: WriterThread(thread) })
+        Ok(Self { commands: sender, written, failure, thread })
     }
 
-    pub(super) fn send(&self, command: WriterCommand) -> io::Result<()> {
+    pub(super) fn send(&self, command: WriterCommand, meanwhile: Meanwhile) -> io::Result<()> {
         self.commands.send(command).map_err(|_| {
             let why = self.failure.borrow().clone().unwrap_or_default();
             io::Error::other(format!("the log's writer has stopped: {why}"))
-        })
+        })?;
+        self.thread.iter().for_each(|thread| thread.wake(meanwhile));
+        Ok(())
     }
 
     /// The end of what can be read from the files.
