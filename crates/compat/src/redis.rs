@@ -48,7 +48,6 @@ use std::ops::Deref;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
-use tokio::sync::Mutex;
 use tokio_util::sync::CancellationToken;
 use turns::Turns;
 
@@ -103,8 +102,6 @@ pub struct RedisParts {
     pop_turns: Turns,
     /// For clients whose write has failed against another's.
     write_turns: Turns,
-    /// Held while a script runs with the full budget.
-    long_script: Mutex<()>,
     own_tag: OnceLock<ValueTag>,
     connections: AtomicU64,
 }
@@ -131,7 +128,6 @@ impl RedisServer {
             subscribers,
             pop_turns: Turns::default(),
             write_turns: Turns::default(),
-            long_script: Mutex::default(),
             own_tag: OnceLock::new(),
             connections: AtomicU64::default(),
         }))

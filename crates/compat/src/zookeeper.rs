@@ -78,14 +78,12 @@ pub struct ZooKeeperServer {
     node: Arc<dyn ZooKeeperNode>,
     watchers: Arc<TreeWatchers>,
     log: Arc<LogThrottle>,
-    /// One long listing is made at a time.
-    listing: Arc<tokio::sync::Mutex<()>>,
 }
 
 impl ZooKeeperServer {
     /// Creates the server for the znodes of `node`. The caller must pass the node's events to `watchers`.
     pub fn new(node: Arc<dyn ZooKeeperNode>, watchers: Arc<TreeWatchers>) -> Self {
-        Self { node, watchers, log: Arc::default(), listing: Arc::default() }
+        Self { node, watchers, log: Arc::default() }
     }
 
     fn has_acls(&self) -> bool {

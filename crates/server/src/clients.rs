@@ -10,8 +10,10 @@ use crate::net::streams::{ClientStream, refuse};
 use crate::net::tcp::Accepting;
 use crate::net::unserved::{self, Unserved};
 use crate::protocols::{ClientProtocol, EnabledProtocols, ProtocolSettings};
+use crate::service::Payer;
 use futures::future::BoxFuture;
 use kunci_api::Protocol;
+use kunci_process::fair::Accounts;
 use kunci_process::{Listener, LogThrottle, SharedSlots, Stream, sleep, timeout};
 use kunci_types::ClientAddress;
 use recognized::Recognized;
@@ -63,14 +65,15 @@ pub fn serve(
             stopping: CancellationToken::new(),
             places: SharedSlots::new(connections_max.into_iter().fold(0, usize::saturating_add)),
             tls,
+            accounts: Arc::clone(&routing.accounts),
             failed_handshakes: LogThrottle::default(),
         };
         tokio::join!(
             accept(listener, dispatcher, routing.stop.clone()),
             routing.serve(routes.clone(), stop.clone()),
             http.serve(from_http, routes, protocols.open, (foreign.gateway(), foreign.measures())),
-            native.serve(from_native, stop.clone()),
-            foreign.serve([from_redis, from_etcd, from_zookeeper], stop),
+            native.serve(from_native, &routing.accounts, stop.clone()),
+            foreign.serve([from_redis, from_etcd, from_zookeeper], &routing.accounts, stop),
         );
         routing.close_links().await;
     })
@@ -92,6 +95,7 @@ struct Dispatcher<S> {
     /// one address leave slots for others.
     places: Arc<SharedSlots>,
     tls: Option<ClientTls>,
+    accounts: Arc<Accounts>,
     failed_handshakes: LogThrottle,
 }
 
@@ -105,7 +109,8 @@ async fn accept(listener: Listener, dispatcher: Dispatcher<Stream>, stop: Cancel
         if let Ok(place) = dispatcher.places.take(client) {
             let dispatcher = Arc::clone(&dispatcher);
             kunci_process::spawn(tasks.track_future(async move {
-                let recognized = dispatcher.recognize(stream).await;
+                let recognized =
+                    dispatcher.accounts.task(Payer::at(client), dispatcher.recognize(stream)).await;
                 drop(place);
                 if let Some((protocol, stream)) = recognized {
                     dispatcher.hand_over(protocol, stream).await;

@@ -22,6 +22,7 @@ use crate::metrics::ProtocolMeasures;
 use crate::net::streams::ClientStream;
 use crate::service::Service;
 use connections::NativeConnections;
+use kunci_process::fair::Accounts;
 use kunci_replica::Member;
 use kunci_types::ReplicationMode;
 use std::sync::Arc;
@@ -104,12 +105,17 @@ impl NativeServer {
 
     /// Serves the connections from `streams` until it ends; waiting calls are ended at `stop`. Then it sends the responses that
     /// are in progress. See [`crate::clients::serve`].
-    pub(crate) async fn serve(self, streams: mpsc::Receiver<impl ClientStream>, stop: CancellationToken) {
+    pub(crate) async fn serve(
+        self,
+        streams: mpsc::Receiver<impl ClientStream>,
+        accounts: &Arc<Accounts>,
+        stop: CancellationToken,
+    ) {
         let shared = self.shared.clone();
         let stopped = async {
             stop.cancelled().await;
             shared.stop.cancel();
         };
-        tokio::join!(accept::run(streams, &self.shared), stopped);
+        tokio::join!(accept::run(streams, &self.shared, accounts), stopped);
     }
 }

@@ -18,7 +18,7 @@ pub(crate) use keys::KeyRoute;
 
 use crate::credentials::ProofSettings;
 use crate::http_format::response::HttpRefusal;
-use crate::service::{Refused, Service};
+use crate::service::{CallSource, Refused, Service};
 use crate::trace::Traces;
 use axum::Router;
 use cells::CellLinks;
@@ -26,6 +26,7 @@ use incoming::LinkRoutes;
 use keys::{KeyBatches, MemberClocks};
 use kunci_api::{Code, Problem};
 use kunci_compat::redis::Subscribers;
+use kunci_process::fair::{self, Accounts};
 use kunci_process::{sleep, sleep_until};
 use kunci_replica::{Member, Position};
 use kunci_types::ReplicationMode;
@@ -84,6 +85,8 @@ pub(crate) struct RoutingParts {
     pub(crate) stop: CancellationToken,
     /// Which requests are traced.
     pub(crate) traces: Traces,
+    /// The callers' shares of this node's threads.
+    pub(crate) accounts: Arc<Accounts>,
     passed_on: AtomicU64,
 }
 
@@ -101,9 +104,17 @@ impl Routing {
             draining: SetOnce::new(),
             stop: CancellationToken::new(),
             traces: Traces::new(limits.trace_one_in),
+            accounts: Arc::default(),
             passed_on: AtomicU64::new(0),
             limits,
         }))
+    }
+
+    /// Charges the current task to the client's account.
+    pub(crate) fn charge_to(&self, source: &CallSource) {
+        if let Some(service) = self.service.get() {
+            fair::charge_to(service.payer(source));
+        }
     }
 
     /// Serves the links of other nodes until `stop`, and then waits a limited time for their last calls. Forwarded HTTP calls go

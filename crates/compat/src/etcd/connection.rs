@@ -113,7 +113,7 @@ struct ConnectionCalls {
 
 impl<F: Future<Output: Send> + Send + 'static> Executor<F> for ConnectionCalls {
     fn execute(&self, call: F) {
-        let ended = self.ended.clone();
+        let (ended, call) = (self.ended.clone(), kunci_process::fair::subtask(call));
         kunci_process::spawn(self.running.track_future(async move {
             tokio::select! {
                 biased;

@@ -68,6 +68,7 @@ impl KeyCommand {
 
     pub(crate) fn run(&self, draft: &mut KeyDraft<'_>, arguments: &[Bytes]) -> CommandResult {
         self.check(arguments)?;
+        draft.begin_command(arguments.len())?;
         draft.is_reading = self.effect == Effect::Reads;
         draft.footprint.does_more_than_extend |= !draft.is_reading && self.name != "pexpire";
         if self.name != "zincrby" {
@@ -104,7 +105,10 @@ impl Collection {
         let name = draft.name(key)?;
         match draft.look(&name)? {
             None | Some(Occupant::Native(_)) => Ok((name, None)),
-            Some(Occupant::Key(value)) if RedisType::of(&value) == of => Ok((name, Some(value))),
+            Some(Occupant::Key(value)) if RedisType::of(&value) == of => {
+                draft.count_work(value.as_bytes().len() * draft.passes)?;
+                Ok((name, Some(value)))
+            }
             Some(Occupant::Key(_)) => Err(CommandFault::wrong_type()),
         }
     }

@@ -29,7 +29,7 @@ use bytes::Bytes;
 use channels::{Subscriptions, TopicKind};
 use discovery::Discovery;
 use kunci_api::Problem;
-use kunci_process::BoxedStream;
+use kunci_process::{BoxedStream, fair};
 use multi::MultiState;
 use pushes::Pushes;
 use std::convert::Infallible;
@@ -188,6 +188,7 @@ impl RedisConnection {
     /// Answers every command that has arrived.
     async fn turn(&mut self) -> Result<(), Hangup> {
         loop {
+            fair::yield_if_due().await;
             let limits = if self.update_admission() { COMMAND } else { STRANGERS_COMMAND };
             match self.wire.next_command(limits) {
                 Ok(Some(words)) => self.take(words).await?,
@@ -377,7 +378,7 @@ impl RedisConnection {
             self.wire.flush().await?;
             self.track(&decided).await;
             // Scripts that touch no key never wait, and would monopolize the thread.
-            tokio::task::coop::consume_budget().await;
+            fair::yield_if_due().await;
         }
         Ok(())
     }

@@ -26,13 +26,13 @@ use kunci_core::key::{
     Compare, Compared, KeyOperation, KeyRange, KeyReply, KeyRequest, KeySelection, Relation,
     SMALL_TRANSACTION_SIZE_MAX, Transaction, TransactionOutcome,
 };
-use kunci_process::{now, since, sleep, timeout};
+use kunci_process::{fair, now, since, sleep, timeout};
 use kunci_types::{Owner, ResourceName, Revision};
 use rounds::Rounds;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, Ordering::Relaxed};
 use std::time::Duration;
-use tokio::sync::MutexGuard;
+use tokio::sync::OwnedMutexGuard;
 
 /// A command that has waited this long for its turn goes on without one.
 const TURN_WITHIN: Duration = Duration::from_secs(2);
@@ -120,13 +120,13 @@ impl KeyUser {
         &self,
         name: &ResourceName,
         knowledge: &mut NameKnowledge<'_>,
-    ) -> Option<MutexGuard<'_, u32>> {
+    ) -> Option<OwnedMutexGuard<u32>> {
         let mutex = self.server.write_turns.of(name);
-        if let Ok(turn) = mutex.try_lock() {
+        if let Ok(turn) = Arc::clone(&mutex).try_lock_owned() {
             return Some(turn);
         }
         knowledge.forget_facts();
-        let mut turn = timeout(TURN_WITHIN, mutex.lock()).await.ok()?;
+        let mut turn = timeout(TURN_WITHIN, mutex.lock_owned()).await.ok()?;
         *turn = turn.wrapping_add(1);
         if *turn % PAUSE_EVERY == 0 {
             sleep(PAUSE).await;
@@ -134,23 +134,20 @@ impl KeyUser {
         Some(turn)
     }
 
-    /// Runs jobs from the first on. If that one is a long script, it runs again alone, while no other such script does.
+    /// Runs jobs from the first on. If that one is long, it runs again alone, in its caller's turn.
     async fn run(
         &self,
         jobs: &[KeyJob],
         knowledge: &mut NameKnowledge<'_>,
         context: RunContext<'_>,
     ) -> (Vec<RedisAnswer>, Footprint) {
+        fair::yield_if_due().await;
         let quick = self.run_together(jobs, knowledge, context);
         if !quick.1.is_over_budget {
             return quick;
         }
-        let _alone = self.server.long_script.lock().await;
-        let began = now();
-        let full = self.run_together(&jobs[..1], knowledge, RunContext { budget: FULL_BUDGET, ..context });
-        // Long scripts get at most half of one thread.
-        sleep(since(began)).await;
-        full
+        let full = RunContext { budget: FULL_BUDGET, ..context };
+        fair::turn().await.run(|| self.run_together(&jobs[..1], knowledge, full)).await
     }
 
     /// Runs jobs from the first on, as many as one transaction can decide.

@@ -9,7 +9,10 @@ use crate::redis::answer::RedisAnswer;
 use crate::redis::clock::ClockUse;
 use crate::redis::fault::{CommandFault, CommandResult};
 use crate::redis::helper::is_derived;
-use crate::redis::limits::{ANSWER_BYTES_MAX, NAMES_MAX, READ_BYTES_MAX, RENEWED_NAMES_MAX, ScriptBudget};
+use crate::redis::limits::{
+    ANSWER_BYTES_MAX, NAMES_MAX, QUICK_BUDGET, QUICK_BYTES_MAX, READ_BYTES_MAX, RENEWED_NAMES_MAX,
+    ScriptBudget,
+};
 use crate::redis::names::RedisDatabase;
 use crate::redis::number::integer;
 use bytes::Bytes;
@@ -163,6 +166,10 @@ pub(crate) struct KeyDraft<'a> {
     pub(crate) answer_bytes: usize,
     /// The size of the values that it has looked at.
     read_bytes: usize,
+    /// See [`Self::count_work`].
+    work_bytes: usize,
+    /// How often the current command may search a collection that it reads.
+    pub(crate) passes: usize,
     /// The sorted set whose scores a script is changing one by one. It is stored before the next other command.
     pub(crate) rescored: Option<(ResourceName, BTreeMap<Bytes, f64>)>,
     /// The shortened names that no known library has derived from a lock's.
@@ -187,6 +194,8 @@ impl<'a> KeyDraft<'a> {
             hidden,
             answer_bytes: 0,
             read_bytes: 0,
+            work_bytes: 0,
+            passes: 1,
             rescored: None,
             long_names: RefCell::default(),
             clock_use: Cell::default(),
@@ -214,6 +223,27 @@ impl<'a> KeyDraft<'a> {
                 "the name of a key is too long: expected at most {} bytes",
                 ResourceName::BYTES_MAX
             )));
+        }
+        Ok(())
+    }
+
+    /// Counts the arguments of the next command.
+    pub(crate) fn begin_command(&mut self, arguments: usize) -> CommandResult<()> {
+        // A script's budget is checked between its commands.
+        if self.is_in_script {
+            self.work_bytes = 0;
+        }
+        self.passes = 1 + arguments / 16;
+        self.count_work(arguments * 128)
+    }
+
+    /// Counts bytes that a command is about to go through, and ends a first run that would take too long. Work of
+    /// unknown size counts as `usize::MAX`.
+    pub(crate) fn count_work(&mut self, bytes: usize) -> CommandResult<()> {
+        self.work_bytes = self.work_bytes.saturating_add(bytes);
+        if self.context.budget == QUICK_BUDGET && self.work_bytes > QUICK_BYTES_MAX {
+            self.footprint.is_over_budget = true;
+            return Err(CommandFault::refused("the command needs the full budget"));
         }
         Ok(())
     }

@@ -81,8 +81,10 @@ pub(crate) struct ScriptBudget {
 }
 
 /// The budget of a first run, which no lock script exceeds. The thread serves nobody else meanwhile.
-pub(crate) const QUICK_BUDGET: ScriptBudget = ScriptBudget { steps: 20_000, time: Duration::from_millis(5) };
-/// The budget of a second run. A node does one such run at a time, so that its other threads go on serving.
+pub(crate) const QUICK_BUDGET: ScriptBudget = ScriptBudget { steps: 20_000, time: Duration::from_millis(2) };
+/// The bytes of values that the commands of a first run may go through. A command can't be interrupted, so it counts them before.
+pub(crate) const QUICK_BYTES_MAX: usize = 96 << 10;
+/// The budget of a second run, which has a thread to itself.
 pub(crate) const FULL_BUDGET: ScriptBudget =
     ScriptBudget { steps: 1_000_000, time: Duration::from_millis(100) };
 

@@ -1,24 +1,51 @@
 //! Lets the clients of one node that compete for a key try one at a time, so that they don't all fail against each other.
 
-use std::hash::{DefaultHasher, Hash, Hasher as _};
+use std::collections::HashMap;
+use std::hash::{BuildHasher as _, Hash};
+use std::sync::{self, Arc, MutexGuard, PoisonError, Weak};
 use tokio::sync::Mutex;
 
-/// Keys are hashed to this many mutexes. That bounds the memory, and sometimes delays the client of another key.
-const MUTEXES: usize = 1_024;
+type ByHash = HashMap<u64, Weak<Mutex<u32>>>;
 
-/// One mutex for each key. It guards a count of its uses.
-pub(crate) struct Turns(Box<[Mutex<u32>]>);
+/// One mutex for each key that somebody tries or waits for. It guards a count of its uses.
+#[derive(Default)]
+pub(crate) struct Turns(sync::Mutex<ByHash>);
 
-impl Default for Turns {
-    fn default() -> Self {
-        Self((0..MUTEXES).map(|_| Mutex::default()).collect())
+impl Turns {
+    pub(crate) fn of(&self, key: impl Hash) -> Arc<Mutex<u32>> {
+        let (mut all, hash) = self.find(key);
+        all.get(&hash).and_then(Weak::upgrade).unwrap_or_else(|| {
+            if all.len() == all.capacity() {
+                all.retain(|_, mutex| mutex.strong_count() > 0);
+            }
+            let mutex = Arc::default();
+            all.insert(hash, Arc::downgrade(&mutex));
+            mutex
+        })
+    }
+
+    pub(crate) fn is_wanted(&self, key: impl Hash) -> bool {
+        let (all, hash) = self.find(key);
+        all.get(&hash).is_some_and(|mutex| mutex.strong_count() > 0)
+    }
+
+    fn find(&self, key: impl Hash) -> (MutexGuard<'_, ByHash>, u64) {
+        let all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let hash = all.hasher().hash_one(key);
+        (all, hash)
     }
 }
 
-impl Turns {
-    pub(crate) fn of(&self, key: impl Hash) -> &Mutex<u32> {
-        let mut hasher = DefaultHasher::new();
-        key.hash(&mut hasher);
-        &self.0[hasher.finish() as usize % MUTEXES]
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_clients_of_the_same_key_wait_and_unused_keys_are_forgotten() {
+        let turns = Turns::default();
+        let _held = turns.of(0).try_lock_owned().unwrap();
+        assert!((1..10_000).all(|key| turns.of(key).try_lock().is_ok()));
+        assert!(turns.is_wanted(0) && turns.of(0).try_lock().is_err() && !turns.is_wanted(9_999));
+        assert!(turns.find(0).0.len() < 100);
     }
 }

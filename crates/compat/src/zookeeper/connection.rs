@@ -139,7 +139,7 @@ impl KeeperConnection<'_> {
                 self.session.touch().await?;
                 self.serve_next().await?;
                 self.served_at = now();
-                tokio::task::consume_budget().await;
+                kunci_process::fair::yield_if_due().await;
             }
         }
     }

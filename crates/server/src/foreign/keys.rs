@@ -20,7 +20,6 @@ use kunci_replica::Lead;
 use kunci_types::{Owner, ReplicationMode, ResourceName, Revision, Ttl};
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::Semaphore;
 
 /// The node's side of one protocol.
 #[derive(Clone)]
@@ -28,8 +27,6 @@ pub(super) struct RoutedNode {
     route: KeyRoute,
     watchers: Arc<KeyWatchers>,
     measures: Arc<ProtocolMeasures>,
-    /// One scan runs at a time, so that many together take no more of the processor than one.
-    scans: Arc<Semaphore>,
 }
 
 /// One client's access to the keys.
@@ -44,17 +41,16 @@ impl RoutedNode {
         watchers: Arc<KeyWatchers>,
         measures: Arc<ProtocolMeasures>,
     ) -> Arc<Self> {
-        Arc::new(Self { route, watchers, measures, scans: Arc::new(Semaphore::new(1)) })
+        Arc::new(Self { route, watchers, measures })
     }
 }
 
 impl ProtocolNode for RoutedNode {
     fn keys_for(&self, client: &ProtocolClient, access_token: Option<&str>) -> Arc<dyn Keys> {
         let credentials = self.route.proof().credentials(access_token, &client.identities);
-        Arc::new(ClientKeys {
-            node: self.clone(),
-            source: CallSource { address: client.address, credentials },
-        })
+        let source = CallSource { address: client.address, credentials };
+        self.route.charge_to(&source);
+        Arc::new(ClientKeys { node: self.clone(), source })
     }
 
     fn feature_level(&self) -> u32 {
@@ -151,7 +147,6 @@ impl Keys for ClientKeys {
         visit: &'a mut (dyn FnMut(KeyView) + Send),
     ) -> BoxFuture<'a, ProtocolResult<Revision>> {
         Box::pin(async move {
-            let _turn = self.node.scans.acquire().await;
             let revision = self.admitted(Some(KeySelection::OfEtcd(prefix.into()))).await?;
             scan::etcd_keys(self.node.route.service()?, prefix, revision, visit).await
         })

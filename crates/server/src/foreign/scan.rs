@@ -4,14 +4,13 @@ use crate::service::Service;
 use kunci_api::{Code, Problem};
 use kunci_compat::ProtocolResult;
 use kunci_core::key::KeyView;
+use kunci_process::fair;
 use kunci_types::Revision;
 use std::time::Duration;
 
 /// How long a follower may take to apply what the leader has.
 const CATCH_UP_WITHIN: Duration = Duration::from_secs(5);
 const PAUSE: Duration = Duration::from_millis(1);
-/// How many names are read between two pauses.
-const NAMES_PER_STEP: usize = 1_024;
 
 /// Visits the keys under a prefix in a state of at least this revision, and returns the state's revision.
 pub(super) async fn etcd_keys(
@@ -30,14 +29,8 @@ pub(super) async fn etcd_keys(
         }
         kunci_process::sleep(PAUSE).await;
     }
+    let turn = fair::turn().await;
     let (state, revision) = service.frozen_state();
-    for (count, key) in (1_usize..).zip(state.etcd_keys(prefix)) {
-        if let Some(key) = key {
-            visit(key);
-        }
-        if count.is_multiple_of(NAMES_PER_STEP) {
-            kunci_process::sleep(PAUSE).await;
-        }
-    }
+    turn.run(move || state.etcd_keys(prefix).flatten().for_each(visit)).await;
     Ok(revision)
 }

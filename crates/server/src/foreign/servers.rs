@@ -17,6 +17,7 @@ use kunci_compat::ProtocolClient;
 use kunci_compat::etcd::EtcdServer;
 use kunci_compat::redis::{RedisServer, RedisSettings};
 use kunci_compat::zookeeper::{TreeWatchers, ZooKeeperServer};
+use kunci_process::fair::Accounts;
 use kunci_process::{BoxedStream, LogThrottle, SharedSlots};
 use kunci_types::ClientAddress;
 use std::sync::Arc;
@@ -106,6 +107,7 @@ impl ForeignServers {
     pub(crate) async fn serve<S: ClientStream>(
         &self,
         [redis, etcd, zookeeper]: [mpsc::Receiver<S>; 3],
+        accounts: &Arc<Accounts>,
         stop: CancellationToken,
     ) {
         if self.redis.is_none() && self.etcd.is_none() && self.zookeeper.is_none() {
@@ -115,11 +117,11 @@ impl ForeignServers {
             let Some(server) = &self.redis else { return };
             kunci_process::spawn(self.route.clone().report_subscribers());
             kunci_process::spawn(report_leaders(self.route.clone(), RedisServer::clone(&server.handler)));
-            server.accept(redis, RedisServer::serve, &stop, &unserved::in_redis).await;
+            server.accept(redis, RedisServer::serve, accounts, &stop, &unserved::in_redis).await;
         };
         let etcd = async {
             let Some(server) = &self.etcd else { return };
-            server.accept(etcd, EtcdServer::serve, &stop, &unserved::in_http2).await;
+            server.accept(etcd, EtcdServer::serve, accounts, &stop, &unserved::in_http2).await;
         };
         let zookeeper = async {
             let Some(server) = &self.zookeeper else { return };
@@ -128,7 +130,7 @@ impl ForeignServers {
             let events = kunci_process::spawn(async move { dispatch(&route, &*watchers).await });
             let log = LogThrottle::default();
             server
-                .accept(zookeeper, ZooKeeperServer::serve, &stop, &|_, text| {
+                .accept(zookeeper, ZooKeeperServer::serve, accounts, &stop, &|_, text| {
                     unserved::in_zookeeper(&log, text)
                 })
                 .await;
@@ -159,6 +161,7 @@ impl<D> ForeignServer<D> {
         &self,
         streams: mpsc::Receiver<S>,
         serve: fn(&D, BoxedStream, ProtocolClient, CancellationToken) -> BoxFuture<'static, ()>,
+        accounts: &Arc<Accounts>,
         stop: &CancellationToken,
         words: &(dyn Fn(Unserved, &str) -> Vec<u8> + Sync),
     ) {
@@ -166,6 +169,7 @@ impl<D> ForeignServer<D> {
             name: self.name.as_str(),
             connections: &self.connections,
             measures: &self.measures,
+            accounts,
             drain_within: DRAIN_WITHIN,
         };
         let serve = |stream: S, cut: CancellationToken| {

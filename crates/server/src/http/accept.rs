@@ -20,6 +20,7 @@ pub(super) async fn run(
         name: "HTTP",
         connections: &shared.connections,
         measures: &shared.measures,
+        accounts: &shared.accounts,
         drain_within: shared.limits.drain_within,
     };
     let serve = |stream, cut| until_cut(connection::serve(stream, shared.clone(), routes.clone()), cut);

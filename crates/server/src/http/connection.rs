@@ -89,6 +89,8 @@ async fn answer(
     let answered = async {
         let (mut parts, body) = request.into_parts();
         let from = shared.source(&parts, address, stream.identities()).await;
+        shared.charge_to(&from);
+        kunci_process::fair::yield_if_due().await;
         parts.extensions.insert(from.clone());
         match shared.check_host(&parts, &from) {
             Ok(()) => routes.oneshot(Request::from_parts(parts, body)).await,

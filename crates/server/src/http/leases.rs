@@ -7,6 +7,8 @@ use axum::extract::Request;
 use kunci_api::{Code, FencingRejectionRequest, LEASES_MAX, Problem, RenewManyRequest};
 #[cfg(test)]
 use kunci_api::{FencingRejectionBody, RenewManyBody};
+use kunci_core::LARGE_REQUEST_NAMES;
+use kunci_process::fair;
 
 /// Renew many leases in one log entry.
 ///
@@ -25,8 +27,10 @@ pub(super) async fn renew_many(context: HandlerContext, from: CallSource, reques
         let detail = format!("there are {} leases: expected at most {LEASES_MAX}", body.count());
         return Err(context.service.refuse(Problem::new(Code::TooLarge, detail)).into());
     }
-    let leases = body.read().map_err(|invalid| context.service.refuse(invalid))?;
-    ok(context.service.renew_many(leases, &from).await)
+    let turn = if body.count() >= LARGE_REQUEST_NAMES { fair::turn().await } else { fair::Turn::default() };
+    let leases = turn.run(|| body.read()).await.map_err(|invalid| context.service.refuse(invalid))?;
+    let renewed = context.service.renew_many(leases, &from).await;
+    turn.run(|| ok(renewed)).await
 }
 
 /// Report that a protected resource refused a stale token. Only this node counts and logs the report.

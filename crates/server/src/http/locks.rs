@@ -229,7 +229,12 @@ pub(super) async fn history(
     let [limit] = read.map_err(|invalid| context.service.refuse(invalid))?;
     let limit = limit.map(|text| page(Some(&text))).transpose();
     let limit = limit.map_err(|invalid| context.service.refuse(invalid))?;
-    ok(context.service.last_events(resource, limit.unwrap_or(usize::MAX), &from).await)
+    if let Some(limit) = limit {
+        return ok(context.service.last_events(resource, limit, &from).await);
+    }
+    let turn = kunci_process::fair::turn().await;
+    let all = context.service.history(resource, &from).await;
+    turn.run(|| ok(all)).await
 }
 
 /// List the resources that are held, in a lock-delay or waited for, in order of name.

@@ -6,14 +6,21 @@ use crate::net::accept::{AcceptLoop, until_cut};
 use crate::net::streams::ClientStream;
 use kunci_api::native::Answer;
 use kunci_api::{Code, Problem};
+use kunci_process::fair::Accounts;
+use std::sync::Arc;
 use tokio::sync::mpsc;
 
 /// Serves connections until their source ends, then waits for those that are open, for a bounded time.
-pub(super) async fn run(streams: mpsc::Receiver<impl ClientStream>, shared: &NativeConnections) {
+pub(super) async fn run(
+    streams: mpsc::Receiver<impl ClientStream>,
+    shared: &NativeConnections,
+    accounts: &Arc<Accounts>,
+) {
     let accepting = AcceptLoop {
         name: "native",
         connections: &shared.connections,
         measures: &shared.measures,
+        accounts,
         drain_within: shared.limits.drain_within,
     };
     let serve = |stream, cut| {

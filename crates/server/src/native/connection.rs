@@ -27,6 +27,7 @@ use std::io;
 use std::pin::pin;
 use std::time::Duration;
 use tokio::sync::watch;
+use tokio::task::yield_now;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
@@ -140,7 +141,7 @@ impl<'a, S: ClientStream> Connection<'a, S> {
             // Check for room only now: the responses that were just sent have made some, and nothing else would wake this task
             // for it.
             if !self.is_drained && self.has_room() {
-                self.shared.next_turn().await;
+                yield_now().await;
                 continue;
             }
             debug_assert!(
@@ -175,7 +176,7 @@ impl<'a, S: ClientStream> Connection<'a, S> {
                     ready?;
                     // A few long lines are a backlog too, so a large read also lets other connections go first.
                     if self.read()? >= READ_BYTES / 2 {
-                        self.shared.next_turn().await;
+                        yield_now().await;
                     }
                 }
             }

@@ -11,8 +11,7 @@ use kunci_replica::{Member, Position};
 use kunci_types::ReplicationMode;
 use std::ops::Deref;
 use std::sync::Arc;
-use tokio::sync::{Mutex, SetOnce};
-use tokio::task::yield_now;
+use tokio::sync::SetOnce;
 use tokio_util::sync::CancellationToken;
 
 /// What all connections of this protocol share. Clones share their state.
@@ -34,8 +33,6 @@ pub(super) struct NativeParts {
     pub(super) measures: Arc<ProtocolMeasures>,
     /// Which requests are traced.
     pub(super) traces: Traces,
-    /// Where connections with a backlog of lines wait, in order of arrival.
-    backlogged: Mutex<()>,
 }
 
 impl NativeConnections {
@@ -50,7 +47,6 @@ impl NativeConnections {
             connections,
             traces: Traces::new(limits.trace_one_in),
             limits,
-            backlogged: Mutex::default(),
         }))
     }
 
@@ -58,13 +54,6 @@ impl NativeConnections {
         if self.service.set(service).is_err() {
             tracing::error!("the native protocol has its service already; the second one isn't served");
         }
-    }
-
-    /// Waits until a connection with a backlog may take more lines. Such connections go on one at a time, and all other tasks run
-    /// in between. If each only yielded, a hundred flooding connections would have a hundred turns for each turn of the consensus.
-    pub(super) async fn next_turn(&self) {
-        let _first = self.backlogged.lock().await;
-        yield_now().await;
     }
 
     /// The position in the replicated log that this node's state has reached.

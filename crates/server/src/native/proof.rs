@@ -4,7 +4,7 @@
 //! best effort. The service still checks each request itself.
 
 use super::connections::NativeConnections;
-use crate::service::CallSource;
+use crate::service::{CallSource, Payer};
 use kunci_api::is_best_effort;
 use kunci_api::native::{Op, Outcome, Subject};
 use kunci_replica::AccessInForce;
@@ -28,7 +28,8 @@ impl ProofWatch {
         let has_shown = source.credentials.token.is_some() || !source.credentials.identities.is_empty();
         if let (Self::Nothing, true, Some(service)) = (&self, has_shown, shared.service.get()) {
             let changes = service.access_in_force();
-            if service.proven_here(&source.credentials).is_some() {
+            if let Some(caller) = service.proven_here(&source.credentials) {
+                kunci_process::fair::charge_to(Payer::Caller(caller.name));
                 *self = Self::Proven(changes);
             }
         }

@@ -2,8 +2,10 @@
 
 use super::streams::{ClientStream, refuse};
 use crate::metrics::ProtocolMeasures;
+use crate::service::Payer;
 use futures::FutureExt as _;
 use futures::future::select;
+use kunci_process::fair::Accounts;
 use kunci_process::{SharedSlots, timeout};
 use kunci_types::ClientAddress;
 use std::sync::Arc;
@@ -21,6 +23,7 @@ pub(crate) struct AcceptLoop<'a> {
     /// One slot for each open connection.
     pub(crate) connections: &'a Arc<SharedSlots>,
     pub(crate) measures: &'a ProtocolMeasures,
+    pub(crate) accounts: &'a Arc<Accounts>,
     /// How long a stop waits for open connections.
     pub(crate) drain_within: Duration,
 }
@@ -39,14 +42,16 @@ impl AcceptLoop<'_> {
         let (tasks, cut, name) = (TaskTracker::new(), CancellationToken::new(), self.name);
         let refusals = Arc::new(Semaphore::new(REFUSALS_AT_A_TIME));
         while let Some(stream) = streams.recv().await {
-            match self.connections.take(stream.peer_address().map(ClientAddress::from)) {
+            let address = stream.peer_address().map(ClientAddress::from);
+            match self.connections.take(address) {
                 Ok(slot) => {
                     if let Err(error) = stream.prepare() {
                         tracing::debug!(%error, "a connection was gone before it was served");
                         continue;
                     }
                     self.measures.opened.count();
-                    kunci_process::spawn(tasks.track_future(serve(stream, cut.clone()).map(|_| drop(slot))));
+                    let served = self.accounts.task(Payer::at(address), serve(stream, cut.clone()));
+                    kunci_process::spawn(tasks.track_future(served.map(|_| drop(slot))));
                 }
                 Err(no_slot) => {
                     self.measures.too_many.count();

@@ -3,7 +3,9 @@
 //! They use the same routes as this node's own clients, and end with their link. A forwarded call is never forwarded again. It is
 //! recognized by the link that it came on, not by anything that a client could send.
 
-use super::link::{ALIVE_WITHIN, ASK_AFTER, CLIENT, DRAWN_REQUEST_ID, REFUSAL, REQUEST_WINDOW_BYTES};
+use super::link::{
+    ALIVE_WITHIN, ASK_AFTER, CLIENT, DRAWN_REQUEST_ID, REFUSAL, REQUEST_WINDOW_BYTES, WINDOW_BYTES_MAX,
+};
 use super::messages::complete;
 use crate::routing::Routing;
 use crate::routing::credentials;
@@ -122,6 +124,8 @@ pub(super) async fn serve(calls: CallsFrom, routing: Routing, routes: Router) {
         .max_concurrent_streams(u32::try_from(calls_max).unwrap_or(u32::MAX))
         .max_header_list_size(u32::try_from(head_bytes_max).unwrap_or(u32::MAX))
         .initial_stream_window_size(REQUEST_WINDOW_BYTES)
+        // The unread requests of a caller that has used up its share must not block the link.
+        .initial_connection_window_size(WINDOW_BYTES_MAX)
         // The other end is a member, so many resets at once aren't an attack: they mean that its clients went away.
         .max_pending_accept_reset_streams(calls_max)
         .max_local_error_reset_streams(None)
@@ -165,11 +169,18 @@ async fn answer(
         request.extensions_mut().insert(FromCell(PassedOn { drawn }));
     }
     let address = client.map(ClientAddress::from);
-    request.extensions_mut().insert(CallSource { address, credentials });
+    let source = CallSource { address, credentials };
+    // The requests in a batch have clients of their own.
+    let payer = routing.service.get().filter(|_| address.is_some()).map(|service| service.payer(&source));
+    request.extensions_mut().insert(source);
     // Continues the trace that the other member started.
     let trace = routing.traces.of_http(request.headers(), request.method(), request.uri().path());
     let passed = trace.follow("a request was passed on to this node, which leads", routes.oneshot(request));
-    let Ok(mut response) = passed.await;
+    let passed = pin!(passed);
+    let Ok(mut response) = match payer {
+        Some(payer) => routing.accounts.task(payer, passed).await,
+        None => passed.await,
+    };
     if let Some(code) = response.extensions().get::<Code>().copied() {
         response.headers_mut().insert(REFUSAL, HeaderValue::from_static(code.as_str()));
     }

@@ -20,7 +20,7 @@ use axum::routing::post;
 use kunci_api::{Code, Problem};
 use kunci_compat::{KeyAnswer, ProtocolResult};
 use kunci_core::key::KeyRequest;
-use kunci_process::{timeout, timeout_at};
+use kunci_process::{fair, now, since, timeout, timeout_at};
 use kunci_replica::Lead;
 use kunci_types::NodeId;
 use single::Forwarded;
@@ -52,6 +52,11 @@ impl KeyRoute {
     /// Waits until this node belongs to a cluster.
     pub(crate) async fn entered(&self) -> &Service {
         self.0.service.wait().await
+    }
+
+    /// Charges the current task to the client's account.
+    pub(crate) fn charge_to(&self, source: &CallSource) {
+        self.0.charge_to(source);
     }
 
     /// How the node authenticates its clients.
@@ -108,7 +113,16 @@ impl LeaderCall for KeyCall<'_> {
     ) -> ForwardOutcome<Self::Answer> {
         self.routing.count_passed_on();
         let is_read = KeyIntent::only_reads(self.request);
-        let asked = batch::forward(self.routing, node_id, self.request, self.from, end);
+        let (mut turn, began) = (None, now());
+        if self.service.is_large(self.request) {
+            turn = tokio::select! {
+                biased;
+                turn = fair::turn() => Some(turn),
+                () = deposed(changes, node_id) => return tried(Err(Box::new(self.service.refuse(unreached()).problem))),
+            };
+        }
+        let asked =
+            batch::forward(self.routing, node_id, self.request, self.from, end + since(began), turn.as_ref());
         let forwarded = tokio::select! {
             biased;
             forwarded = asked => forwarded,

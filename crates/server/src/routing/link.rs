@@ -14,7 +14,7 @@ use kunci_types::NodeId;
 use std::io;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
-use tokio::sync::Mutex;
+use tokio::sync::RwLock;
 use tokio::time::Instant;
 
 /// A link that is silent for this long is pinged, from both ends and also while it is idle.
@@ -27,10 +27,10 @@ pub(super) const ALIVE_WITHIN: Duration = Duration::from_millis(700);
 const ANSWER_WINDOW_BYTES: u32 = 16 << 10;
 /// The same between cells, where a round trip takes a hundred times as long.
 const CELL_WINDOW_BYTES: u32 = 256 << 10;
-/// The most bytes in flight in one request. The leader reads requests at once.
+/// The most bytes in flight in one request.
 pub(super) const REQUEST_WINDOW_BYTES: u32 = 64 << 10;
 /// The largest window that HTTP/2 has.
-const WINDOW_BYTES_MAX: u32 = (1 << 31) - 1;
+pub(super) const WINDOW_BYTES_MAX: u32 = (1 << 31) - 1;
 /// How long a cancelled call is remembered, so that its frames that are still in transit are recognized as late.
 const FORGET_AFTER: Duration = Duration::from_secs(2);
 
@@ -58,7 +58,8 @@ pub(super) enum ForwardFailure {
 
 /// The connection to the current leader.
 pub(super) struct LeaderLink {
-    state: Mutex<LeaderLinkState>,
+    /// Calls only read it, so none waits for the task of a caller that has used up its share.
+    state: RwLock<LeaderLinkState>,
     /// The number of failed connection attempts so far.
     failures: AtomicU64,
     calls_max: u32,
@@ -69,6 +70,13 @@ pub(super) struct LeaderLink {
 struct LeaderLinkState {
     open: Option<(NodeId, SendRequest<Full<Bytes>>)>,
     failed: Option<FailedConnect>,
+}
+
+impl LeaderLinkState {
+    fn sender_to(&self, node_id: NodeId) -> Option<SendRequest<Full<Bytes>>> {
+        let (at, sender) = self.open.as_ref()?;
+        (*at == node_id && !sender.is_closed()).then(|| sender.clone())
+    }
 }
 
 /// The last failed connection attempt.
@@ -83,7 +91,7 @@ impl LeaderLink {
     pub(super) fn new(limits: &RoutingLimits) -> Self {
         let calls_max = u32::try_from(limits.calls_max).unwrap_or(u32::MAX);
         Self {
-            state: Mutex::default(),
+            state: RwLock::default(),
             failures: AtomicU64::new(0),
             calls_max,
             window_bytes: ANSWER_WINDOW_BYTES,
@@ -120,12 +128,12 @@ impl LeaderLink {
         connect: impl Future<Output = io::Result<BoxedStream>>,
     ) -> Result<SendRequest<Full<Bytes>>, String> {
         let known = self.failures.load(Ordering::Relaxed);
-        let mut state = self.state.lock().await;
-        if let Some((at, sender)) = &state.open
-            && *at == node_id
-            && !sender.is_closed()
-        {
-            return Ok(sender.clone());
+        if let Some(sender) = self.state.read().await.sender_to(node_id) {
+            return Ok(sender);
+        }
+        let mut state = self.state.write().await;
+        if let Some(sender) = state.sender_to(node_id) {
+            return Ok(sender);
         }
         // Many calls find the link broken at the same time. One connection attempt serves all calls that arrived before it ended.
         if let Some(failed) = &state.failed
@@ -181,7 +189,7 @@ impl LeaderLink {
 
     /// Gives the connection up, once its last call has its answer.
     pub(super) async fn close(&self) {
-        self.state.lock().await.open = None;
+        self.state.write().await.open = None;
     }
 }
 

@@ -41,7 +41,7 @@ impl Service {
         }
         let (position, service) = (frozen.position, self.clone());
         let (to, pieces) = mpsc::channel(1);
-        let sending = kunci_process::spawn(async move {
+        let sending = kunci_process::spawn(kunci_process::fair::subtask(async move {
             let sent = tokio::select! {
                 biased;
                 _ = service.no_longer_admitted(&admitted) => Err(io::Error::other("its caller has lost the right")),
@@ -62,7 +62,7 @@ impl Service {
             // So it happens on another thread.
             drop(kunci_process::blocking(move || drop((frozen, place))).await);
             sent
-        });
+        }));
         let body = try_unfold((pieces, sending), |(mut pieces, sending)| async move {
             match pieces.recv().await {
                 Some(piece) => Ok(Some((piece, (pieces, sending)))),

@@ -87,6 +87,11 @@ impl Service {
         self.replica.local_view(kunci_core::LockTable::state_bytes).value
     }
 
+    /// Whether a request looks at many names, according to this node's state.
+    pub(crate) fn is_large(&self, request: &KeyRequest) -> bool {
+        self.replica.is_large(request)
+    }
+
     /// The feature level of this node's state.
     pub(crate) fn local_feature_level(&self) -> u32 {
         self.replica.local_view(kunci_core::LockTable::feature_level).value

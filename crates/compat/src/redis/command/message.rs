@@ -43,7 +43,9 @@ pub(crate) fn messages_of(value: &KeyValue) -> Vec<Bytes> {
 pub(super) fn about_subscribers(draft: &mut KeyDraft<'_>, words: &[Bytes]) -> CommandResult {
     let subscribers = draft.context.subscribers;
     match (words[0].to_ascii_lowercase().as_slice(), &words[1..]) {
-        (b"numpat", []) => Ok(RedisAnswer::number(subscribers.pattern_count())),
+        (b"numpat", []) => {
+            draft.count_work(usize::MAX).map(|()| RedisAnswer::number(subscribers.pattern_count()))
+        }
         (b"numsub", channels) => {
             let counts = channels.iter().flat_map(|channel| {
                 let count = if may_read(draft, channel) { subscribers.of_channel(channel) } else { 0 };
@@ -53,6 +55,7 @@ pub(super) fn about_subscribers(draft: &mut KeyDraft<'_>, words: &[Bytes]) -> Co
         }
         (b"channels", pattern @ ([] | [_])) => {
             let pattern = pattern.first().map_or(Ok(Glob::ALL), Glob::parse)?;
+            draft.count_work(usize::MAX)?;
             let mut channels = subscribers.channels();
             channels.retain(|channel| pattern.matches(channel) && may_read(draft, channel));
             draft.count_answer(RedisAnswer::List(RedisAnswer::texts(channels)))

@@ -47,6 +47,9 @@ pub(super) fn within(draft: &mut KeyDraft<'_>, words: &[Bytes], of: RedisType) -
         return Err(CommandFault::syntax());
     }
     let mut parts = Collection::read(draft, &words[0], of)?.parts;
+    // A match may compare each byte with each byte of the pattern.
+    draft
+        .count_work(parts.iter().map(Bytes::len).sum::<usize>() * (options.pattern.as_bytes().len() / 16))?;
     if of == RedisType::SortedSet {
         parts = scored(&parts)
             .into_iter()

@@ -35,18 +35,18 @@ impl RedisConnection {
         keys.retain(|key| {
             of_type.as_ref().is_none_or(|wanted| is(wanted, RedisType::of(&key.value).as_str()))
         });
-        Ok(ScanOptions::page(next, self.matching(&keys, &pattern)))
+        Ok(ScanOptions::page(next, self.matching(&keys, &pattern).await))
     }
 
     pub(super) async fn list_keys(&mut self, pattern: &Bytes) -> Served {
         let pattern = Glob::parse(pattern)?;
         let keys = self.read_range(self.range_of(&pattern)).await?.keys;
-        Ok(RedisAnswer::List(self.matching(&keys, &pattern)))
+        Ok(RedisAnswer::List(self.matching(&keys, &pattern).await))
     }
 
     pub(super) async fn count_keys(&mut self) -> Served {
         let keys = self.read_range(self.range_of(&Glob::ALL)).await?.keys;
-        Ok(RedisAnswer::number(self.matching(&keys, &Glob::ALL).len()))
+        Ok(RedisAnswer::number(self.matching(&keys, &Glob::ALL).await.len()))
     }
 
     /// Ends the keys of one database, or of all. That takes several steps when they are many.
@@ -71,8 +71,14 @@ impl RedisConnection {
         Ok(results.pop().unwrap_or(OperationResult { keys: Vec::new(), count: 0 }))
     }
 
-    fn matching(&self, keys: &[KeyView], pattern: &Glob) -> Vec<RedisAnswer> {
-        let keys = keys.iter().filter_map(|key| self.user.database.key(&key.name));
-        keys.filter(|key| pattern.matches(key.as_bytes())).map(RedisAnswer::text).collect()
+    async fn matching(&mut self, keys: &[KeyView], pattern: &Glob) -> Vec<RedisAnswer> {
+        let (mut found, database) = (Vec::new(), self.user.database);
+        // One match can take 0.1 ms.
+        for some in keys.chunks(8) {
+            let some = some.iter().filter_map(|key| database.key(&key.name));
+            found.extend(some.filter(|key| pattern.matches(key.as_bytes())).map(RedisAnswer::text));
+            kunci_process::fair::yield_if_due().await;
+        }
+        found
     }
 }

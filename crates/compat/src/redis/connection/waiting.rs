@@ -70,7 +70,8 @@ impl RedisConnection {
             let Some(noted) = self.wait_for(lists.note_change(), deadline).await? else { break };
             noted?;
             if !lists.filled.is_empty() {
-                let Some(_turn) = self.wait_for(server.pop_turns.of(keys).lock(), deadline).await? else {
+                let Some(_turn) = self.wait_for(server.pop_turns.of(keys).lock_owned(), deadline).await?
+                else {
                     break;
                 };
                 if lists.take_signal_hint()? {

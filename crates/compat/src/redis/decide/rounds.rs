@@ -56,7 +56,7 @@ impl<'a> Rounds<'a> {
             let (answers, mut footprint) = user.run(self.jobs, &mut self.knowledge, self.context).await;
             self.omitted.remove_from(&mut footprint);
             if let Some(name) = footprint.written.keys().next().filter(|_| turn.is_none())
-                && (self.has_lost || user.server.write_turns.of(name).try_lock().is_err())
+                && (self.has_lost || user.server.write_turns.is_wanted(name))
             {
                 (turn, self.time) = (Some(user.wait_for_turn(name, &mut self.knowledge).await), None);
                 continue;

@@ -9,7 +9,7 @@ use rustix::time::{ClockId, clock_gettime};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// Reading the processor time is a system call, so it is done only this often. Most scripts end before the first time.
+/// Reading the processor time is a system call, so it is done only this often.
 const CHECK_EVERY: Duration = Duration::from_millis(1);
 
 /// Why a script was stopped.
@@ -24,14 +24,14 @@ pub(super) struct Meter {
     budget: ScriptBudget,
     steps: u32,
     next_check: Instant,
-    /// The thread's processor time at the first check. Time during which the thread doesn't run must not count.
-    began: Option<Duration>,
+    /// The thread's processor time at the start. Time during which the thread doesn't run must not count.
+    began: Duration,
     pub(super) stop: Option<Stop>,
 }
 
 impl Meter {
     pub(super) fn new(budget: ScriptBudget) -> Self {
-        Self { budget, steps: 0, next_check: now() + CHECK_EVERY, began: None, stop: None }
+        Self { budget, steps: 0, next_check: now() + CHECK_EVERY, began: thread_time(), stop: None }
     }
 
     /// Counts a step, and says whether the script may go on.
@@ -45,8 +45,7 @@ impl Meter {
             self.stop_at(format_args!("{steps} steps"));
         } else if now() >= self.next_check {
             self.next_check = now() + CHECK_EVERY;
-            let used = Duration::try_from(clock_gettime(ClockId::ThreadCPUTime)).unwrap_or_default();
-            if used.saturating_sub(*self.began.get_or_insert(used)) > time {
+            if thread_time().saturating_sub(self.began) > time {
                 self.stop_at(format_args!("{} ms", time.as_millis()));
             }
         }
@@ -57,4 +56,8 @@ impl Meter {
         self.stop =
             Some(Stop::OverBudget(CommandFault::refused(format_args!("the script takes more than {limit}"))));
     }
+}
+
+fn thread_time() -> Duration {
+    Duration::try_from(clock_gettime(ClockId::ThreadCPUTime)).unwrap_or_default()
 }

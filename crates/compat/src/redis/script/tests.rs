@@ -199,3 +199,10 @@ async fn a_queue_of_1024_waiters_is_rescored_and_emptied_by_one_script_each() {
         [":3072", ":0"]
     );
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_command_that_is_too_large_for_the_first_run_takes_effect_once() {
+    let script = "local t = {} for i = 1, 1000 do t[i] = i end \
+                  return {redis.call('incr', 'n'), redis.pcall('rpush', 'l', unpack(t))}";
+    expect(&[(script, "*2 :1 :1000"), (script, "*2 :2 :2000")]).await;
+}

@@ -17,6 +17,7 @@ use futures::stream::FuturesUnordered;
 use http_body_util::BodyExt as _;
 use hyper::body::Incoming;
 use kunci_core::key::KeyRequest;
+use kunci_process::fair::Turn;
 use kunci_types::{ClientAddress, NodeId};
 use serde::{Deserialize, Serialize, Serializer};
 use std::convert::Infallible;
@@ -76,9 +77,11 @@ pub(super) async fn forward(
     request: &KeyRequest,
     from: &CallSource,
     end: Instant,
+    turn: Option<&Turn>,
 ) -> Forwarded {
     let request = Bytes::from(request.encode());
-    if request.len() <= BATCHED_BYTES_MAX {
+    // The answers of a batch share a stream, where a large one would hold up the others.
+    if request.len() <= BATCHED_BYTES_MAX && turn.is_none() {
         let (answer, answered) = oneshot::channel();
         let waiting = WaitingRequest { request: request.clone(), from: from.clone(), end, answer };
         if routing.key_batches.push(node_id, waiting) == 1 {
@@ -89,7 +92,7 @@ pub(super) async fn forward(
         }
     }
     // Boxed, because it would otherwise enlarge the future of a leader's own requests.
-    Box::pin(single::forward(routing, (node_id, end), request, from)).await
+    Box::pin(single::forward(routing, (node_id, end), request, from, turn.unwrap_or(&Turn::default()))).await
 }
 
 impl KeyBatches {
@@ -184,10 +187,10 @@ pub(super) async fn answer(context: RoutingContext, request: Request) -> Result<
             let credentials = credentials::of_texts(credentials.iter().map(String::as_str));
             let from = CallSource { address: client.map(ClientAddress::from), credentials };
             let (service, request) = (Arc::clone(&service), bytes.slice_ref(request));
-            async move {
+            context.accounts.task(service.payer(&from), async move {
                 let answer = single::carry_out(&service, &request, &from).await;
                 (number, answer.map_err(|refused| serde_json::to_vec(&refused.problem).unwrap_or_default()))
-            }
+            })
         });
     let chunks = answers.collect::<FuturesUnordered<_>>().ready_chunks(REQUESTS_MAX).map(|ready| {
         let encoded = ready.iter().try_fold(Vec::new(), |bytes, (number, answer)| {

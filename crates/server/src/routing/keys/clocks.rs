@@ -35,7 +35,7 @@ const SLEW_DIVISOR: u32 = 100;
 #[derive(Clone, Default)]
 pub(in crate::routing) struct MemberClocks {
     own: Arc<Mutex<Option<WallReading>>>,
-    others: Arc<tokio::sync::Mutex<OtherClocks>>,
+    others: Arc<tokio::sync::RwLock<OtherClocks>>,
 }
 
 #[derive(Default)]
@@ -89,7 +89,12 @@ impl KeyRoute {
     /// The time since 1970 that the wall clocks of a majority have reached.
     pub(crate) async fn wall_time(&self) -> ProtocolResult<Duration> {
         let (service, end) = (self.service()?, now() + LEADER_WITHIN);
-        let mut others = self.0.clocks.others.lock().await;
+        if let Some(others) =
+            Some(self.0.clocks.others.read().await).filter(|others| !is_old(others.compared))
+        {
+            return Ok(others.agreed(self.0.clocks.read_own()));
+        }
+        let mut others = self.0.clocks.others.write().await;
         if is_old(others.compared) {
             self.compare_clocks(service, &mut others, end).await?;
         }
@@ -146,7 +151,7 @@ fn is_old(comparison: Option<Moment>) -> bool {
 pub(super) async fn answer(State(routing): State<Routing>) -> Vec<u8> {
     let us = u64::try_from(routing.clocks.read_own().time.as_micros()).unwrap_or_default();
     // This node compares too, so that it knows all clocks if the clients come to it after a failure.
-    if routing.clocks.others.try_lock().is_ok_and(|others| is_old(others.tried)) {
+    if routing.clocks.others.try_read().is_ok_and(|others| is_old(others.tried)) {
         kunci_process::spawn(async move { drop(KeyRoute(routing).wall_time().await) });
     }
     us.to_be_bytes().to_vec()

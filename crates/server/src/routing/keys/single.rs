@@ -14,6 +14,7 @@ use hyper::body::Incoming;
 use kunci_api::{Code, Problem};
 use kunci_compat::{KeyAnswer, ProtocolResult};
 use kunci_core::key::{KeyReply, KeyRequest};
+use kunci_process::fair::Turn;
 use kunci_types::{NodeId, Revision};
 use tokio::time::Instant;
 
@@ -41,6 +42,7 @@ pub(super) async fn forward(
     (node_id, end): (NodeId, Instant),
     request: Bytes,
     from: &CallSource,
+    turn: &Turn,
 ) -> Forwarded {
     let mut call = post(URI, request);
     credentials::pass_on_source(from, call.headers_mut());
@@ -51,7 +53,7 @@ pub(super) async fn forward(
     };
     let is_reply = response.status().is_success();
     match Limited::new(response.into_body(), ANSWER_BYTES_MAX).collect().await.map(Collected::to_bytes) {
-        Ok(bytes) if is_reply => read_reply(&bytes),
+        Ok(bytes) if is_reply => turn.run(move || read_reply(&bytes)).await,
         Ok(bytes) => read_problem(&bytes),
         Err(_) => Forwarded::Lost,
     }
