@@ -19,7 +19,7 @@ from servers import HOST, Kunci, direct, until
 AccessMode = Literal["open", "required"]
 # One caller owns the state of all rows together, which is more than the default policy gives it.
 POLICY = {"leasesPerCallerMax": 1_000_000, "keysWithoutEndMax": 1_000_000, "sessionsMax": 400_000, "stateBytesMax": 8 << 30}
-QUIET_WITHIN_SECONDS = 4
+QUIET_WITHIN_SECONDS = 1
 QUIET_SAMPLE_SECONDS = 0.05
 
 

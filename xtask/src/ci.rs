@@ -22,7 +22,7 @@ const BUSY: [&str; 6] = [
 ];
 
 /// The steps that mostly wait for leases and elections. None may build in the `dev` profile, whose directory the linters lock.
-const WAITING: [&str; 8] = [
+const WAITING: [&str; 9] = [
     "cargo xtask system",
     "cargo xtask system faults",
     "cargo xtask sdk python typescript go java",
@@ -30,6 +30,7 @@ const WAITING: [&str; 8] = [
     "cargo xtask conformance",
     "cargo xtask conformance table --quick",
     "cargo xtask foreign kazoo-lock",
+    "cargo xtask fairness --check",
     "cargo xtask ui",
 ];
 
@@ -44,7 +45,7 @@ const LINTERS: [&str; 6] = [
 ];
 
 /// What `--full` adds.
-const FULL_STEPS: [&str; 19] = [
+const FULL_STEPS: [&str; 20] = [
     "cargo xtask system model exhaustive::",
     sim::MORE_SEEDS,
     "cargo xtask sim --cells --seeds 10..150",
@@ -58,6 +59,7 @@ const FULL_STEPS: [&str; 19] = [
     "cargo xtask integrations",
     "cargo xtask conformance table",
     "cargo xtask foreign",
+    "cargo xtask fairness",
     "cargo xtask openapi",
     "cargo xtask recipes",
     "cargo xtask packages",

@@ -48,7 +48,8 @@ pub(crate) fn install_holders(repo: &Repo) -> anyhow::Result<()> {
     run::shown(python(repo, "tests/holders/foreign/install.py"))
 }
 
-fn python(repo: &Repo, script: &str) -> Command {
+/// A command for a script that installs its libraries with the suites' harness.
+pub(crate) fn python(repo: &Repo, script: &str) -> Command {
     let mut command = Command::new("python3");
     command.arg(repo.root().join(script)).stdin(Stdio::null());
     if std::env::var_os("FOREIGN_DIR").is_none() {

@@ -1,4 +1,6 @@
-//! Checks which crate depends on which, and that the core's dependencies are on its allow-list.
+//! Checks which crate depends on which, and the lists of the core's and the server's dependencies.
+
+mod optimised;
 
 use crate::repo::Repo;
 use crate::run;
@@ -108,6 +110,7 @@ pub(crate) fn run(repo: &Repo) -> anyhow::Result<()> {
     let allowed = std::fs::read_to_string(repo.root().join(CORE_ALLOWED))
         .with_context(|| format!("read {CORE_ALLOWED}"))?;
     faults.extend(core_faults(&tree, &allowed));
+    faults.extend(optimised::faults(repo, &metadata)?);
 
     if faults.is_empty() {
         println!("layers: every crate keeps to its layer");

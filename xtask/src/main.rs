@@ -14,6 +14,7 @@ mod deny;
 mod dist;
 mod docs;
 mod examples;
+mod fairness;
 mod foreign;
 mod fuzz;
 mod growth;
@@ -213,6 +214,13 @@ enum Task {
         #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
         arguments: Vec<String>,
     },
+    /// Check that no call stalls another caller, with a source install and with `dist`, or with KUNCI_BIN.
+    #[command(disable_help_flag = true)]
+    Fairness {
+        /// Arguments for tests/fairness/run.py: `--costly`, for example.
+        #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
+        arguments: Vec<String>,
+    },
     /// Build `kunci` as it is shipped, into target/shipped: static, and without its symbols, which are in kunci.debug beside it.
     ///
     /// Keep both files of a release: a backtrace has names and lines only where kunci.debug is beside kunci.
@@ -305,6 +313,7 @@ fn perform(task: &Task) -> anyhow::Result<()> {
         Task::Integrations { only } => sdk::integrations(&repo, only),
         Task::Conformance { arguments } => sdk::conformance(&repo, arguments),
         Task::Foreign { arguments } => foreign::run(&repo, arguments),
+        Task::Fairness { arguments } => fairness::run(&repo, arguments),
         Task::Dist => dist::run(&repo),
         Task::Packages { program, parts } => packages::run(&repo, program.as_deref(), parts),
         Task::Release(args) => release::run(&repo, args),

@@ -113,7 +113,11 @@ LOCKS = [
     Row(session("keep", {"secret": SECRET}).pipelined(DEPTH), needs=SESSION),
     Row(session("leases", {"secret": SECRET}, size=800).pipelined(DEPTH), needs=SESSION),
     Row(session("end", {"secret": DOOMED_SECRET}, "<doomed>"), note="17,000 leases", needs=native.doomed_session(17)),
-    Row(session("force-end", {"reason": REASON}, "<doomed>"), note="17,000 leases", needs=native.doomed_session(17)),
+    Row(
+        http("POST /sessions/{sessionId}/force-end", {"reason": REASON}, of="<doomed>", expect="200|409 .*(_forced|unknown_session)"),
+        note="17,000 leases",
+        needs=native.doomed_session(17),
+    ),
     Row(http("POST /guards/end", {"guard": DOOMED_SECRET}), note="17,000 leases", needs=native.doomed_session(17)),
 ]
 
