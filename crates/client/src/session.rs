@@ -2,7 +2,7 @@
 //!
 //! A keep is the request that extends a session, and with it all its leases.
 
-pub mod guard;
+pub(crate) mod guard;
 pub(crate) mod pool;
 
 use crate::error::Error;

@@ -11,7 +11,6 @@ pub use crate::lease::clock::MovableClock;
 pub use crate::lease::timing::safety_margin;
 pub use crate::protocol::request::AcquireOne;
 pub use crate::retry::report::Trouble;
-pub use crate::session::guard;
 pub use kunci_api as api;
 
 use crate::client::Client;
@@ -45,4 +44,9 @@ pub async fn check_at_least(
     at_least: Duration,
 ) -> Result<(), Error> {
     crate::lock::once::check_at_least(client.context(), resource, at_least).await
+}
+
+/// The environment variable through which a guardian gives its secret to the programs that it runs.
+pub mod guard {
+    pub use crate::session::guard::{VARIABLE, inherited, of_ancestor, value};
 }

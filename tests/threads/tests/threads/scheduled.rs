@@ -146,6 +146,10 @@ pub(crate) mod kunci_process {
         }
     }
 
+    pub(crate) async fn blocking<T>(work: impl FnOnce() -> T) -> std::io::Result<T> {
+        Ok(work())
+    }
+
     /// Stands for the handle of a task, which the product's code drops.
     pub(crate) struct Spawned;
 

@@ -72,7 +72,7 @@ pub enum ZnodeFault {
     Reserved,
     /// The parent's sequence numbers are used up until it has no child.
     SequenceUsedUp,
-    /// It has more than [`RANGE_NAMES_MAX`](crate::records::key::RANGE_NAMES_MAX) children, so only a [`ChildListing`](super::ChildListing) has them.
+    /// It has more than [`RANGE_NAMES_MAX`](crate::records::key::RANGE_NAMES_MAX) children, so only a `ChildListing` has them.
     TooManyChildren,
     /// An ACL doesn't permit it.
     NoAuth,
