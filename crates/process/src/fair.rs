@@ -30,7 +30,7 @@ const POLL_MAX: Duration = Duration::from_millis(1);
 
 thread_local! {
     /// The task that this thread polls.
-    static CURRENT: RefCell<Option<Running>> = const { RefCell::new(None) };
+    static CURRENT: RefCell<Option<CurrentPoll>> = const { RefCell::new(None) };
 }
 
 /// The accounts of one node. Each lasts as long as it has a task.
@@ -76,10 +76,10 @@ impl Accounts {
 }
 
 /// The account that pays for a connection. A connection's calls may be tasks of their own, and only they learn who calls.
-type Payer = Arc<Mutex<Arc<Account>>>;
+type PayingAccount = Arc<Mutex<Arc<Account>>>;
 
-struct Running {
-    payer: Payer,
+struct CurrentPoll {
+    payer: PayingAccount,
     account: Arc<Account>,
     began: Instant,
     /// `None` once long work has moved the poll off the shared threads.
@@ -95,7 +95,7 @@ pin_project! {
     pub struct FairTask<F> {
         #[pin]
         future: F,
-        payer: Option<Payer>,
+        payer: Option<PayingAccount>,
         // A moving average of the time of a poll.
         cost: Duration,
         place: Option<Place>,
@@ -120,7 +120,7 @@ impl<F: Future> Future for FairTask<F> {
         if !*this.is_awaited && account.poll_admit(this.place, *this.cost, context).is_pending() {
             return Poll::Pending;
         }
-        let mut outer = Restore(CURRENT.replace(Some(Running {
+        let mut outer = OuterPoll(CURRENT.replace(Some(CurrentPoll {
             on_thread: Some(account.begin_poll()),
             payer,
             account: Arc::clone(&account),
@@ -149,15 +149,15 @@ impl<F: Future> Future for FairTask<F> {
 }
 
 /// Puts the enclosing task back as the current one, also after a panic.
-struct Restore(Option<Running>);
+struct OuterPoll(Option<CurrentPoll>);
 
-impl Drop for Restore {
+impl Drop for OuterPoll {
     fn drop(&mut self) {
         CURRENT.set(self.0.take());
     }
 }
 
-fn current<T>(with: impl FnOnce(&mut Running) -> T) -> Option<T> {
+fn current<T>(with: impl FnOnce(&mut CurrentPoll) -> T) -> Option<T> {
     CURRENT.with_borrow_mut(|running| running.as_mut().map(with))
 }
 
@@ -184,18 +184,34 @@ pub async fn yield_if_due() {
     }
 }
 
-/// The right to one large request. A caller's large requests wait for each other, and for nobody else's. The default is for a
-/// small request, whose work is done at once.
-#[derive(Default)]
-pub struct Turn(Option<(OwnedSemaphorePermit, Arc<Account>)>);
-
-/// Waits until the current caller's earlier [`Turn`]s are dropped. A task that has one must not ask for another.
-pub async fn turn() -> Turn {
-    let Some(account) = current(|running| Arc::clone(&running.account)) else { return Turn(None) };
-    Turn(Arc::clone(&account.turn).acquire_owned().await.ok().zip(Some(account)))
+/// What a large request does. A caller has a queue for each kind, so that its reads can't cost it a lease.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum LargeRequest {
+    /// It changes nothing.
+    Read,
+    /// It may change anything, as a script may.
+    Write,
+    /// It only extends leases.
+    Renewal,
 }
 
-impl Turn {
+/// The right to one large request. A caller's large requests of one kind wait for each other, and for nobody else's. The default
+/// is for a small request, whose work is done at once.
+#[derive(Default)]
+pub struct CallerTurn(Option<(OwnedSemaphorePermit, Arc<Account>)>);
+
+/// Waits until the current caller's earlier turns of this kind are dropped. A task that has a turn must not ask for another.
+pub async fn turn(kind: LargeRequest) -> CallerTurn {
+    let Some(account) = current(|running| Arc::clone(&running.account)) else { return CallerTurn(None) };
+    CallerTurn(Arc::clone(&account.turns[kind as usize]).acquire_owned().await.ok().zip(Some(account)))
+}
+
+impl CallerTurn {
+    /// Whether [`turn`] has given it to a caller.
+    pub fn is_large(&self) -> bool {
+        self.0.is_some()
+    }
+
     /// Does work that can't be cut into slices. Another thread takes this one's tasks meanwhile, if the runtime allows that.
     pub async fn run<T>(&self, work: impl FnOnce() -> T) -> T {
         let Some((_, account)) = &self.0 else { return work() };

@@ -147,7 +147,8 @@ impl KeyUser {
             return quick;
         }
         let full = RunContext { budget: FULL_BUDGET, ..context };
-        fair::turn().await.run(|| self.run_together(&jobs[..1], knowledge, full)).await
+        let turn = fair::turn(fair::LargeRequest::Write).await;
+        turn.run(|| self.run_together(&jobs[..1], knowledge, full)).await
     }
 
     /// Runs jobs from the first on, as many as one transaction can decide.

@@ -51,7 +51,7 @@ impl LockTable {
         let records = match command {
             SessionCommand::End(SessionClaim { id, .. }) | SessionCommand::Force { id, .. } => size(*id),
             SessionCommand::EndGuarded(guard) => {
-                sessions.all_with_guard(*guard).take(LARGE_REQUEST_NAMES).map(size).sum()
+                sessions.with_guard(*guard).take(LARGE_REQUEST_NAMES).map(size).sum()
             }
             SessionCommand::Begin(_) | SessionCommand::Keep(_) => 0,
         };

@@ -21,7 +21,8 @@ pub(super) const BURST: Duration = Duration::from_millis(5);
 pub(super) struct Account {
     pub(super) all: Arc<Accounts>,
     pub(super) hash: u64,
-    pub(super) turn: Arc<Semaphore>,
+    /// One for each [`super::LargeRequest`].
+    pub(super) turns: [Arc<Semaphore>; 3],
     state: Mutex<AccountState>,
     poll_ended: Notify,
 }
@@ -59,7 +60,7 @@ impl Account {
         Arc::new(Self {
             all,
             hash,
-            turn: Arc::new(Semaphore::new(1)),
+            turns: std::array::from_fn(|_| Arc::new(Semaphore::new(1))),
             state: Mutex::default(),
             poll_ended: Notify::new(),
         })

@@ -79,11 +79,19 @@ async fn every_task_ends_though_others_are_dropped_in_the_queue_and_no_account_s
 #[tokio::test(start_paused = true)]
 async fn a_turn_waits_only_for_the_same_callers() {
     let accounts = Arc::<Accounts>::default();
-    let ask = |caller| accounts.task(caller, turn()).now_or_never();
+    let ask = |caller| accounts.task(caller, turn(LargeRequest::Read)).now_or_never();
     let first = ask("one").unwrap();
     assert!(ask("one").is_none() && ask("other").is_some());
     drop(first);
     assert!(ask("one").is_some());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_callers_large_reads_delay_neither_its_renewals_nor_its_writes() {
+    let accounts = Arc::<Accounts>::default();
+    let turns = [LargeRequest::Read, LargeRequest::Write, LargeRequest::Renewal]
+        .map(|kind| accounts.task("one", turn(kind)).now_or_never());
+    assert!(turns.iter().all(Option::is_some));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
@@ -91,7 +99,7 @@ async fn other_tasks_run_during_long_work() {
     let (end, ended) = std::sync::mpsc::channel();
     let long = Arc::<Accounts>::default().task("one", async move {
         tokio::spawn(async move { end.send(()) });
-        turn().await.run(move || ended.recv_timeout(Duration::from_secs(30))).await
+        turn(LargeRequest::Read).await.run(move || ended.recv_timeout(Duration::from_secs(30))).await
     });
     assert_eq!(tokio::spawn(long).await.unwrap(), Ok(()));
 }

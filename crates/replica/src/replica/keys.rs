@@ -1,6 +1,7 @@
 //! Sends each request about keys to a read or to the log.
 //!
-//! A caller has one large request in progress at a time. A large read uses a frozen state, so no entry waits for it.
+//! A caller has one large read and one large write in progress at a time. A large read uses a frozen state, so no entry waits
+//! for it.
 
 use crate::log_answer::{LogAnswer, Refusal};
 use crate::replica::Replica;
@@ -9,22 +10,22 @@ use kunci_core::command::{AskKeys, Command};
 use kunci_core::key::tree::TreeRequest;
 use kunci_core::key::{KeyRefusal, KeyReply, KeyRequest, Transaction};
 use kunci_core::reply::Reply;
-use kunci_process::fair;
+use kunci_process::fair::{self, LargeRequest};
 use kunci_types::{Origin, Owner};
 
 /// A request of this weight fills an entry.
 const LARGE_REQUEST_WEIGHT: usize = 512;
 
-type KeyAnswer = LogAnswer<Result<KeyReply, KeyRefusal>>;
+type DecidedKeys = LogAnswer<Result<KeyReply, KeyRefusal>>;
 
 impl Replica {
     /// Carries out a request about keys: as a linearizable read if it changes nothing, and otherwise through the log.
     ///
     /// # Errors
     /// As [`Replica::propose`].
-    pub async fn ask_keys(&self, request: KeyRequest, origin: Origin) -> Result<KeyAnswer, Refusal> {
-        if self.is_large(&request) {
-            return Box::pin(self.ask_large(request, origin)).await;
+    pub async fn ask_keys(&self, request: KeyRequest, origin: Origin) -> Result<DecidedKeys, Refusal> {
+        if let Some(kind) = self.kind_if_large(&request) {
+            return Box::pin(self.ask_large(kind, request, origin)).await;
         }
         // The first check needs no round trip, so a request that will change something goes to the log at once.
         let looks_unchanged = request.of_tree().is_some_and(TreeRequest::only_reads)
@@ -42,26 +43,33 @@ impl Replica {
         self.propose_keys(request, origin).await
     }
 
-    /// Whether a request writes much, or looks at many names in this node's state.
-    pub fn is_large(&self, request: &KeyRequest) -> bool {
-        weight_of_keys(request) >= LARGE_REQUEST_WEIGHT
+    /// The kind of a request that writes much, or looks at many names in this node's state.
+    pub fn kind_if_large(&self, request: &KeyRequest) -> Option<LargeRequest> {
+        let is_large = weight_of_keys(request) >= LARGE_REQUEST_WEIGHT
             || self.parts.machine.view(|state| state.table.names_looked_at(request))
-                >= self.parts.large_request_names
+                >= self.parts.large_request_names;
+        is_large
+            .then(|| if request.can_read_frozen_state() { LargeRequest::Read } else { LargeRequest::Write })
     }
 
     #[expect(
         clippy::redundant_closure_for_method_calls,
         reason = "the method alone would fit only one lifetime of a view"
     )]
-    async fn ask_large(&self, request: KeyRequest, origin: Origin) -> Result<KeyAnswer, Refusal> {
+    async fn ask_large(
+        &self,
+        kind: LargeRequest,
+        request: KeyRequest,
+        origin: Origin,
+    ) -> Result<DecidedKeys, Refusal> {
         // The frozen state must lack what had expired when the read began, and only an entry ends that.
-        if request.can_read_frozen_state() && self.read(|view| view.is_anything_due()).await?.value {
+        if kind == LargeRequest::Read && self.read(|view| view.is_anything_due()).await?.value {
             let owner = Owner::from_log("kunci");
             let nothing =
                 Transaction { owner, compares: Vec::new(), then: Vec::new(), otherwise: Vec::new() };
             self.propose_keys(KeyRequest::Transact(nothing), origin.clone()).await?;
         }
-        let turn = fair::turn().await;
+        let turn = fair::turn(kind).await;
         let now = self.parts.leadership.term.now().ok_or(Refusal::NoLeader)?;
         let mut read = self.parts.machine.answered(|table| table.seen_at(now).freeze_for(&request));
         if let Some(frozen) = read.value.take()
@@ -72,7 +80,7 @@ impl Replica {
         self.propose_keys(request, origin).await
     }
 
-    async fn propose_keys(&self, request: KeyRequest, origin: Origin) -> Result<KeyAnswer, Refusal> {
+    async fn propose_keys(&self, request: KeyRequest, origin: Origin) -> Result<DecidedKeys, Refusal> {
         let command = Command::Keys(AskKeys { caller: origin.caller.clone(), request });
         let answered = self.propose_from(command, origin).await?;
         let LogAnswer { value: Reply::Keys(value), position, revision, cluster_time } = answered else {

@@ -79,7 +79,7 @@ impl Proposal {
 
     /// Adds the weight that depends on the state: the names that a request looks at, and the leases that end with a session.
     pub(crate) fn weigh_state(&mut self, machine: &Machine) {
-        for command in &self.commands {
+        for command in self.commands.iter().filter(|command| !command.is_renewal()) {
             let names = match command {
                 Command::Keys(asked) => machine.view(|state| state.table.names_looked_at(&asked.request)),
                 Command::Session(command) => machine.view(|state| state.table.records_ended_by(command)),

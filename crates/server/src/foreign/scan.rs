@@ -29,7 +29,7 @@ pub(super) async fn etcd_keys(
         }
         kunci_process::sleep(PAUSE).await;
     }
-    let turn = fair::turn().await;
+    let turn = fair::turn(fair::LargeRequest::Read).await;
     let (state, revision) = service.frozen_state();
     turn.run(move || state.etcd_keys(prefix).flatten().for_each(visit)).await;
     Ok(revision)

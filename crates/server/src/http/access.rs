@@ -29,7 +29,7 @@ const COOKIE_SECONDS: u32 = 12 * 60 * 60;
     )
 ))]
 pub(super) async fn access(context: HandlerContext, from: CallSource) -> Answer {
-    let turn = fair::turn().await;
+    let turn = fair::turn(fair::LargeRequest::Read).await;
     let access = context.service.access(&from, &turn).await;
     turn.run(|| ok(access)).await
 }

@@ -27,7 +27,11 @@ pub(super) async fn renew_many(context: HandlerContext, from: CallSource, reques
         let detail = format!("there are {} leases: expected at most {LEASES_MAX}", body.count());
         return Err(context.service.refuse(Problem::new(Code::TooLarge, detail)).into());
     }
-    let turn = if body.count() >= LARGE_REQUEST_NAMES { fair::turn().await } else { fair::Turn::default() };
+    let turn = if body.count() >= LARGE_REQUEST_NAMES {
+        fair::turn(fair::LargeRequest::Renewal).await
+    } else {
+        fair::CallerTurn::default()
+    };
     let leases = turn.run(|| body.read()).await.map_err(|invalid| context.service.refuse(invalid))?;
     let renewed = context.service.renew_many(leases, &from).await;
     turn.run(|| ok(renewed)).await

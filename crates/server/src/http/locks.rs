@@ -17,6 +17,7 @@ use kunci_api::{
     CancelRequest, Code, EndedRequest, ForceReleaseRequest, LeaseTransferRequest, Problem, ReleaseRequest,
     RenewRequest,
 };
+use kunci_process::fair;
 
 /// Renew a lease, so that it lasts its full duration again.
 #[cfg_attr(test, utoipa::path(
@@ -232,7 +233,7 @@ pub(super) async fn history(
     if let Some(limit) = limit {
         return ok(context.service.last_events(resource, limit, &from).await);
     }
-    let turn = kunci_process::fair::turn().await;
+    let turn = fair::turn(fair::LargeRequest::Read).await;
     let all = context.service.history(resource, &from).await;
     turn.run(|| ok(all)).await
 }

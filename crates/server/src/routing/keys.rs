@@ -113,16 +113,15 @@ impl LeaderCall for KeyCall<'_> {
     ) -> ForwardOutcome<Self::Answer> {
         self.routing.count_passed_on();
         let is_read = KeyIntent::only_reads(self.request);
-        let (mut turn, began) = (None, now());
-        if self.service.is_large(self.request) {
+        let (mut turn, began) = (fair::CallerTurn::default(), now());
+        if let Some(kind) = self.service.kind_if_large(self.request) {
             turn = tokio::select! {
                 biased;
-                turn = fair::turn() => Some(turn),
+                turn = fair::turn(kind) => turn,
                 () = deposed(changes, node_id) => return tried(Err(Box::new(self.service.refuse(unreached()).problem))),
             };
         }
-        let asked =
-            batch::forward(self.routing, node_id, self.request, self.from, end + since(began), turn.as_ref());
+        let asked = batch::forward(self.routing, node_id, self.request, self.from, end + since(began), &turn);
         let forwarded = tokio::select! {
             biased;
             forwarded = asked => forwarded,

@@ -33,7 +33,7 @@ impl Service {
     ///
     /// # Errors
     /// See [`Self::status`].
-    pub(crate) async fn access(&self, from: &CallSource, turn: &fair::Turn) -> Outcome<AccessBody> {
+    pub(crate) async fn access(&self, from: &CallSource, turn: &fair::CallerTurn) -> Outcome<AccessBody> {
         let admitted = self.admit(from, CallKind::ReadAccess, ResourceScope::everything()).await?;
         let answered = self.read(&admitted, |view| (view.access().clone(), view.now())).await?;
         let (access, now) = &answered.value;
@@ -90,7 +90,7 @@ impl Service {
         if leases == LeasesOfRemoved::End {
             let admitted = self.admit(from, CallKind::ChangeAccess, ResourceScope::everything()).await?;
             loop {
-                let turn = fair::turn().await;
+                let turn = fair::turn(fair::LargeRequest::Read).await;
                 let (frozen, caller) = (self.read(&admitted, |view| view.snapshot()).await?.value, &caller);
                 let held = turn.run(move || frozen.held_by(caller, ENDED_AT_ONCE)).await;
                 drop(turn);

@@ -202,7 +202,7 @@ impl Service {
     /// See [`Self::status`].
     pub async fn hot(&self, limit: usize, from: &CallSource) -> Outcome<ListBody> {
         let admitted = self.admit(from, CallKind::Hot, ResourceScope::everything()).await?;
-        let _turn = fair::turn().await;
+        let _turn = fair::turn(fair::LargeRequest::Read).await;
         let mut answered = self.read(&admitted, |table| table.hot(limit)).await?;
         let locks = answered.value.drain(..).map(listed).collect();
         Ok(stamped(&answered, |revision| ListBody { locks, next: None, revision }))

@@ -85,7 +85,8 @@ impl LockTable {
     fn end_guarded(&mut self, effects: &mut Effects, guard: SecretHash) -> SessionReply {
         // All are marked before any queue is served, so that none of them is granted what another one leaves.
         let (mut ended, mut cancelled) = (Vec::new(), Vec::new());
-        while let Some(id) = self.store.index().sessions.with_guard(guard) {
+        let next = |table: &Self| table.store.index().sessions.with_guard(guard).next();
+        while let Some(id) = next(self) {
             #[cfg(kunci_inject)]
             let Some(id) = self.hit_by_guardian(id) else { break };
             cancelled.extend(self.mark_ended(effects, id, SessionEnding::Exited));

@@ -68,12 +68,8 @@ impl SessionIndex {
         self.by_secret.get(&secret)?.first().copied()
     }
 
-    pub(crate) fn all_with_guard(&self, guard: SecretHash) -> impl Iterator<Item = SessionId> {
+    pub(crate) fn with_guard(&self, guard: SecretHash) -> impl Iterator<Item = SessionId> {
         self.by_guard.get(&guard).into_iter().flatten().copied()
-    }
-
-    pub(crate) fn with_guard(&self, guard: SecretHash) -> Option<SessionId> {
-        self.by_guard.get(&guard)?.first().copied()
     }
 
     pub(crate) fn leases_of(

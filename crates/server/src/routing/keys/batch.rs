@@ -17,7 +17,7 @@ use futures::stream::FuturesUnordered;
 use http_body_util::BodyExt as _;
 use hyper::body::Incoming;
 use kunci_core::key::KeyRequest;
-use kunci_process::fair::Turn;
+use kunci_process::fair::CallerTurn;
 use kunci_types::{ClientAddress, NodeId};
 use serde::{Deserialize, Serialize, Serializer};
 use std::convert::Infallible;
@@ -77,11 +77,11 @@ pub(super) async fn forward(
     request: &KeyRequest,
     from: &CallSource,
     end: Instant,
-    turn: Option<&Turn>,
+    turn: &CallerTurn,
 ) -> Forwarded {
     let request = Bytes::from(request.encode());
     // The answers of a batch share a stream, where a large one would hold up the others.
-    if request.len() <= BATCHED_BYTES_MAX && turn.is_none() {
+    if request.len() <= BATCHED_BYTES_MAX && !turn.is_large() {
         let (answer, answered) = oneshot::channel();
         let waiting = WaitingRequest { request: request.clone(), from: from.clone(), end, answer };
         if routing.key_batches.push(node_id, waiting) == 1 {
@@ -92,7 +92,7 @@ pub(super) async fn forward(
         }
     }
     // Boxed, because it would otherwise enlarge the future of a leader's own requests.
-    Box::pin(single::forward(routing, (node_id, end), request, from, turn.unwrap_or(&Turn::default()))).await
+    Box::pin(single::forward(routing, (node_id, end), request, from, turn)).await
 }
 
 impl KeyBatches {

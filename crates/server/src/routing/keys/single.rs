@@ -14,7 +14,7 @@ use hyper::body::Incoming;
 use kunci_api::{Code, Problem};
 use kunci_compat::{KeyAnswer, ProtocolResult};
 use kunci_core::key::{KeyReply, KeyRequest};
-use kunci_process::fair::Turn;
+use kunci_process::fair::CallerTurn;
 use kunci_types::{NodeId, Revision};
 use tokio::time::Instant;
 
@@ -42,7 +42,7 @@ pub(super) async fn forward(
     (node_id, end): (NodeId, Instant),
     request: Bytes,
     from: &CallSource,
-    turn: &Turn,
+    turn: &CallerTurn,
 ) -> Forwarded {
     let mut call = post(URI, request);
     credentials::pass_on_source(from, call.headers_mut());

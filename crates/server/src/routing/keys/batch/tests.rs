@@ -34,7 +34,7 @@ fn end() -> Instant {
 /// Forwards a request about this session, and returns the revision of its answer.
 async fn ask(follower: &Routing, session: u64) -> Option<u64> {
     let request = KeyRequest::KeepAlive(SessionId::new(session).unwrap());
-    match forward(follower, LEADER, &request, &CallSource::default(), end(), None).await {
+    match forward(follower, LEADER, &request, &CallSource::default(), end(), &CallerTurn::default()).await {
         Forwarded::Answered(answer) => Some(answer.unwrap().revision.get()),
         Forwarded::Lost => None,
         Forwarded::NotSent => panic!("not sent"),
