@@ -207,11 +207,6 @@ pub async fn turn(kind: LargeRequest) -> CallerTurn {
 }
 
 impl CallerTurn {
-    /// Whether [`turn`] has given it to a caller.
-    pub fn is_large(&self) -> bool {
-        self.0.is_some()
-    }
-
     /// Does work that can't be cut into slices. Another thread takes this one's tasks meanwhile, if the runtime allows that.
     pub async fn run<T>(&self, work: impl FnOnce() -> T) -> T {
         let Some((_, account)) = &self.0 else { return work() };

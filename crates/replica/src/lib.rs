@@ -53,6 +53,7 @@ pub use members::{Added, ChangeRefused, Removal, Removed};
 pub use priority::BLOCKS_A_DAY_MAX;
 pub use replica::Replica;
 pub use replica::call::{Decision, QueuedCall, UndeliveredGrant};
+pub use replica::keys::RequestSize;
 pub use replica::status::{DISK_RESERVE_BYTES, DiskState, MemberStatus, NodeStatus, Readings};
 pub use replica::submit::Submitted;
 pub use state_machine::StateMachine;

@@ -3,7 +3,7 @@
 pub(crate) mod call;
 mod cells;
 mod feature_level;
-mod keys;
+pub(crate) mod keys;
 mod open;
 mod readings;
 mod slow;

@@ -15,6 +15,18 @@ use kunci_types::{Origin, Owner};
 
 /// A request of this weight fills an entry.
 const LARGE_REQUEST_WEIGHT: usize = 512;
+/// Taking, renewing or releasing a lock looks at no more names.
+const SMALL_REQUEST_NAMES: usize = 4;
+
+/// How much a request about keys reads or writes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RequestSize {
+    /// Its answer has a few KiB at most.
+    Small,
+    Medium,
+    /// It needs its caller's turn.
+    Large(LargeRequest),
+}
 
 type DecidedKeys = LogAnswer<Result<KeyReply, KeyRefusal>>;
 
@@ -24,7 +36,7 @@ impl Replica {
     /// # Errors
     /// As [`Replica::propose`].
     pub async fn ask_keys(&self, request: KeyRequest, origin: Origin) -> Result<DecidedKeys, Refusal> {
-        if let Some(kind) = self.kind_if_large(&request) {
+        if let RequestSize::Large(kind) = self.size_of(&request) {
             return Box::pin(self.ask_large(kind, request, origin)).await;
         }
         // The first check needs no round trip, so a request that will change something goes to the log at once.
@@ -43,13 +55,20 @@ impl Replica {
         self.propose_keys(request, origin).await
     }
 
-    /// The kind of a request that writes much, or looks at many names in this node's state.
-    pub fn kind_if_large(&self, request: &KeyRequest) -> Option<LargeRequest> {
-        let is_large = weight_of_keys(request) >= LARGE_REQUEST_WEIGHT
-            || self.parts.machine.view(|state| state.table.names_looked_at(request))
-                >= self.parts.large_request_names;
-        is_large
-            .then(|| if request.can_read_frozen_state() { LargeRequest::Read } else { LargeRequest::Write })
+    /// The size of a request, according to this node's state.
+    pub fn size_of(&self, request: &KeyRequest) -> RequestSize {
+        let names = self.parts.machine.view(|state| state.table.names_looked_at(request));
+        if names >= self.parts.large_request_names || weight_of_keys(request) >= LARGE_REQUEST_WEIGHT {
+            RequestSize::Large(if request.can_read_frozen_state() {
+                LargeRequest::Read
+            } else {
+                LargeRequest::Write
+            })
+        } else if names > SMALL_REQUEST_NAMES {
+            RequestSize::Medium
+        } else {
+            RequestSize::Small
+        }
     }
 
     #[expect(

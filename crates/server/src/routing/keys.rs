@@ -21,7 +21,7 @@ use kunci_api::{Code, Problem};
 use kunci_compat::{KeyAnswer, ProtocolResult};
 use kunci_core::key::KeyRequest;
 use kunci_process::{fair, now, since, timeout, timeout_at};
-use kunci_replica::Lead;
+use kunci_replica::{Lead, RequestSize};
 use kunci_types::NodeId;
 use single::Forwarded;
 use std::time::Duration;
@@ -114,14 +114,16 @@ impl LeaderCall for KeyCall<'_> {
         self.routing.count_passed_on();
         let is_read = KeyIntent::only_reads(self.request);
         let (mut turn, began) = (fair::CallerTurn::default(), now());
-        if let Some(kind) = self.service.kind_if_large(self.request) {
+        let size = self.service.size_of(self.request);
+        if let RequestSize::Large(kind) = size {
             turn = tokio::select! {
                 biased;
                 turn = fair::turn(kind) => turn,
                 () = deposed(changes, node_id) => return tried(Err(Box::new(self.service.refuse(unreached()).problem))),
             };
         }
-        let asked = batch::forward(self.routing, node_id, self.request, self.from, end + since(began), &turn);
+        let asked =
+            batch::forward(self.routing, (node_id, end + since(began)), self.request, self.from, size, &turn);
         let forwarded = tokio::select! {
             biased;
             forwarded = asked => forwarded,

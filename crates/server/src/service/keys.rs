@@ -11,8 +11,7 @@ use kunci_core::key::{
     KeyRefusal, KeyRequest, KeyView, LEVEL_OF_LASTING_KEYS, RANGE_NAMES_MAX, TRANSACTION_BYTES_MAX,
     TRANSACTION_SIZE_MAX,
 };
-use kunci_process::fair::LargeRequest;
-use kunci_replica::{Compacted, Watch};
+use kunci_replica::{Compacted, RequestSize, Watch};
 use kunci_types::{AccessRight, Origin, Quoted, ResourceName, Revision, Ttl};
 
 impl Service {
@@ -88,9 +87,9 @@ impl Service {
         self.replica.local_view(kunci_core::LockTable::state_bytes).value
     }
 
-    /// The kind of a request that is large, according to this node's state.
-    pub(crate) fn kind_if_large(&self, request: &KeyRequest) -> Option<LargeRequest> {
-        self.replica.kind_if_large(request)
+    /// The size of a request, according to this node's state.
+    pub(crate) fn size_of(&self, request: &KeyRequest) -> RequestSize {
+        self.replica.size_of(request)
     }
 
     /// The feature level of this node's state.

@@ -18,7 +18,8 @@ use http_body_util::BodyExt as _;
 use hyper::body::Incoming;
 use kunci_core::key::KeyRequest;
 use kunci_process::fair::CallerTurn;
-use kunci_types::{ClientAddress, NodeId};
+use kunci_replica::RequestSize;
+use kunci_types::{ClientAddress, ClientNetwork, NodeId};
 use serde::{Deserialize, Serialize, Serializer};
 use std::convert::Infallible;
 use std::net::SocketAddr;
@@ -57,9 +58,18 @@ fn as_bytes<S: Serializer>(bytes: &[u8], serializer: S) -> Result<S::Ok, S::Erro
     serializer.serialize_bytes(bytes)
 }
 
-/// The requests that wait for the next batch, with the leader that each is for.
+/// What the requests of one batch have in common.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+struct BatchGroup {
+    leader: NodeId,
+    /// The network and credentials of a request that isn't small. The answers of a batch share a stream, where one caller's long
+    /// ones would hold up the renewals of others.
+    client: Option<(Option<ClientNetwork>, Vec<String>)>,
+}
+
+/// The requests that wait for the next batches.
 #[derive(Default)]
-pub(in crate::routing) struct KeyBatches(Mutex<Vec<(NodeId, WaitingRequest)>>);
+pub(in crate::routing) struct KeyBatches(Mutex<Vec<(BatchGroup, WaitingRequest)>>);
 
 struct WaitingRequest {
     request: Bytes,
@@ -73,18 +83,20 @@ struct WaitingRequest {
 /// Sends a request to the leader, which has to be reached by `end`. It waits only for tasks that are ready to run.
 pub(super) async fn forward(
     routing: &Routing,
-    node_id: NodeId,
+    (node_id, end): (NodeId, Instant),
     request: &KeyRequest,
     from: &CallSource,
-    end: Instant,
+    size: RequestSize,
     turn: &CallerTurn,
 ) -> Forwarded {
     let request = Bytes::from(request.encode());
-    // The answers of a batch share a stream, where a large one would hold up the others.
-    if request.len() <= BATCHED_BYTES_MAX && !turn.is_large() {
+    if request.len() <= BATCHED_BYTES_MAX && !matches!(size, RequestSize::Large(_)) {
+        let client =
+            || (from.address.map(ClientNetwork::of), credentials::texts_of(&from.credentials).collect());
+        let group = BatchGroup { leader: node_id, client: (size == RequestSize::Medium).then(client) };
         let (answer, answered) = oneshot::channel();
         let waiting = WaitingRequest { request: request.clone(), from: from.clone(), end, answer };
-        if routing.key_batches.push(node_id, waiting) == 1 {
+        if routing.key_batches.push(group, waiting) == 1 {
             kunci_process::spawn(send_waiting(routing.clone()));
         }
         if let Some(forwarded) = answered.await.unwrap_or(Some(Forwarded::Lost)) {
@@ -97,13 +109,13 @@ pub(super) async fn forward(
 
 impl KeyBatches {
     /// Returns how many requests wait now.
-    fn push(&self, node_id: NodeId, request: WaitingRequest) -> usize {
+    fn push(&self, group: BatchGroup, request: WaitingRequest) -> usize {
         let mut waiting = self.waiting();
-        waiting.push((node_id, request));
+        waiting.push((group, request));
         waiting.len()
     }
 
-    fn waiting(&self) -> MutexGuard<'_, Vec<(NodeId, WaitingRequest)>> {
+    fn waiting(&self) -> MutexGuard<'_, Vec<(BatchGroup, WaitingRequest)>> {
         // Each operation leaves the list consistent, so a poisoned lock is no reason to stop.
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -112,12 +124,12 @@ impl KeyBatches {
 async fn send_waiting(routing: Routing) {
     // Tasks that are ready to run may add further requests.
     tokio::task::yield_now().await;
-    let mut waiting = std::mem::take(&mut *routing.key_batches.waiting()).into_iter().peekable();
-    let mut calls = FuturesUnordered::new();
-    while let Some(&(node_id, _)) = waiting.peek() {
-        let batch =
-            std::iter::from_fn(|| waiting.next_if(|(leader, _)| *leader == node_id)).take(REQUESTS_MAX);
-        calls.push(send(&routing, node_id, batch.map(|(_, request)| request).collect()));
+    let mut waiting = std::mem::take(&mut *routing.key_batches.waiting());
+    waiting.sort_by(|(one, _), (other, _)| one.cmp(other));
+    let (mut waiting, mut calls) = (waiting.into_iter().peekable(), FuturesUnordered::new());
+    while let Some(group) = waiting.peek().map(|(group, _)| group.clone()) {
+        let batch = std::iter::from_fn(|| waiting.next_if(|(own, _)| *own == group)).take(REQUESTS_MAX);
+        calls.push(send(&routing, group.leader, batch.map(|(_, request)| request).collect()));
     }
     while calls.next().await.is_some() {}
 }

@@ -33,8 +33,12 @@ fn end() -> Instant {
 
 /// Forwards a request about this session, and returns the revision of its answer.
 async fn ask(follower: &Routing, session: u64) -> Option<u64> {
+    ask_as(follower, session, &CallSource::default(), RequestSize::Small).await
+}
+
+async fn ask_as(follower: &Routing, session: u64, from: &CallSource, size: RequestSize) -> Option<u64> {
     let request = KeyRequest::KeepAlive(SessionId::new(session).unwrap());
-    match forward(follower, LEADER, &request, &CallSource::default(), end(), &CallerTurn::default()).await {
+    match forward(follower, (LEADER, end()), &request, from, size, &CallerTurn::default()).await {
         Forwarded::Answered(answer) => Some(answer.unwrap().revision.get()),
         Forwarded::Lost => None,
         Forwarded::NotSent => panic!("not sent"),
@@ -74,4 +78,26 @@ async fn each_answer_finds_its_request_and_a_request_without_one_is_lost() {
     let answers = join_all([5, 6, 7].map(|session| ask(&follower, session))).await;
 
     assert_eq!(answers, [Some(5), None, Some(7)]);
+}
+
+/// The leader gives all requests of a batch the answer to its first.
+#[tokio::test]
+async fn only_small_requests_share_a_batch_with_those_of_other_callers() {
+    let leader = async |body: Bytes| {
+        let requests: Vec<BatchedRequest<'_>> = postcard::from_bytes(&body).unwrap();
+        let answer = &echo(requests[0].request);
+        let encoded =
+            |number| postcard::to_allocvec(&BatchedAnswer { number, is_problem: false, answer }).unwrap();
+        (0..requests.len()).flat_map(encoded).collect::<Vec<u8>>()
+    };
+    let follower = follower_of(Router::new().route(PATH, post(leader))).await;
+    let [a, b] = ["identity dns:a", "identity dns:b"]
+        .map(|text| CallSource { address: None, credentials: credentials::of_texts([text].into_iter()) });
+    let (small, medium) = (RequestSize::Small, RequestSize::Medium);
+    let asked =
+        [(1, &a, medium), (2, &b, small), (3, &b, medium), (4, &a, small), (5, &a, medium), (6, &b, medium)];
+
+    let firsts = join_all(asked.map(|(session, from, size)| ask_as(&follower, session, from, size))).await;
+
+    assert_eq!(firsts, [1, 2, 3, 2, 1, 3].map(Some));
 }
