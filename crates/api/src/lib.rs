@@ -19,6 +19,7 @@ mod code;
 mod event;
 mod feature_level;
 mod grant;
+pub mod import;
 mod invalid;
 mod lease_id;
 mod membership;
@@ -37,6 +38,7 @@ mod session;
 mod session_body;
 mod session_view;
 mod terraform;
+mod token_floor;
 mod transfer;
 mod view;
 
@@ -99,5 +101,6 @@ pub use session_body::{
 };
 pub use session_view::{ListedSessionBody, SessionLeaseBody, SessionStatusBody, SessionsBody};
 pub use terraform::{TerraformLock, TerraformUnlock};
+pub use token_floor::{TOKEN_FLOOR_MAX, TokenFloorBody, TokenFloorRequest};
 pub use transfer::{LeaseTransferRequest, TransferArguments};
 pub use view::{HOLDERS_SHOWN_MAX, HolderBody, ListBody, ListedBody, QueueBody, StatusBody, WaiterBody};

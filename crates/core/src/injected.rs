@@ -112,6 +112,12 @@ pub enum Bug {
     SemaphoreUnseen,
     /// The ACL of a znode permits everything.
     AclIgnored,
+    /// Clients see the keys of an unfinished import.
+    PartialImportServed,
+    /// A finished import isn't remembered.
+    ImportForgotten,
+    /// A raise of the revision is acknowledged, and changes nothing.
+    FloorIgnored,
     /// The target of a move doesn't raise its revision.
     MoveWithoutRaise,
     /// The source gives a sealed move up without its target.

@@ -25,7 +25,7 @@ pub use interface::snapshot::{Restore, Snapshot};
 pub use records::closure::CLOSURES_MAX;
 pub use records::feature_level::{FEATURE_LEVEL, FEATURE_LEVEL_FIRST};
 pub use records::request_key::RequestKey;
-pub use records::{access, cell, command, event, reply};
+pub use records::{access, cell, command, event, import, reply};
 pub use state::budget::DUE_PER_ENTRY_MAX;
 pub use state::table::LockTable;
 

@@ -12,6 +12,7 @@ pub(crate) mod federation;
 pub(crate) mod fingerprint;
 pub(crate) mod head;
 pub(crate) mod holding;
+pub mod import;
 pub(crate) mod key;
 pub(crate) mod merge;
 pub(crate) mod obstacle;

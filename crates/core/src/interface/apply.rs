@@ -7,6 +7,7 @@ mod change_access;
 mod close;
 mod detach;
 mod force_release;
+mod import;
 mod keys;
 mod merge;
 mod open;
@@ -102,6 +103,7 @@ impl LockTable {
             Command::RaiseRevision(raise) => Reply::RaiseRevision(self.raise_revision(effects, raise)),
             Command::RaiseFeatureLevel(raise) => Reply::RaiseFeatureLevel(self.raise_feature_level(raise)),
             Command::ChangeAccess(change) => Reply::ChangeAccess(self.change_access(effects, change)),
+            Command::Import(command) => Reply::Import(self.import(effects, command)),
             Command::Merge(merge) => Reply::Merge(self.merge(effects, merge)),
             Command::Cell(command) => Reply::Cell(self.cell_command(effects, command)),
         }
@@ -130,6 +132,7 @@ fn comes_before_time(command: &Command) -> bool {
         | Command::SetPolicy(_)
         | Command::RaiseFeatureLevel(_)
         | Command::Merge(_)
+        | Command::Import(_)
         | Command::Cell(_)
         | Command::ChangeAccess(_) => false,
     }

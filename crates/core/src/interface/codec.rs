@@ -8,6 +8,7 @@ mod bytes;
 pub(crate) mod cell;
 mod command;
 pub(crate) mod head;
+pub(crate) mod import;
 pub(crate) mod key_record;
 mod key_reply;
 mod key_request;
@@ -31,8 +32,10 @@ pub(crate) use bytes::{ByteReader, ByteWriter};
 pub const ENTRY_FORMAT: u8 = 8;
 /// The format of entries without known origins. Such an entry always uses it, so that equal entries have equal bytes.
 const ENTRY_FORMAT_WITHOUT_ORIGINS: u8 = 7;
-/// The format of snapshots with a time of day. That comes first, and then a snapshot of one of the other formats.
-pub const SNAPSHOT_FORMAT: u8 = 10;
+/// The format of snapshots with imports. They come first, and then a snapshot of one of the other formats.
+pub const SNAPSHOT_FORMAT: u8 = 11;
+/// The format of snapshots with a time of day. That comes first, and then a snapshot of one of the formats below.
+pub(crate) const SNAPSHOT_FORMAT_WITH_TIME_OF_DAY: u8 = 10;
 /// The format of a cell's snapshots.
 pub(crate) const SNAPSHOT_FORMAT_OF_CELL: u8 = 9;
 /// The format of other snapshots with znodes or their sessions.

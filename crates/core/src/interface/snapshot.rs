@@ -5,6 +5,7 @@
 use crate::interface::codec::access::{read_change, write_change};
 use crate::interface::codec::cell::{read_federation, write_federation};
 use crate::interface::codec::head::{read_head, write_head};
+use crate::interface::codec::import::{read_imports, write_imports};
 use crate::interface::codec::key_record::{read_key, read_session, write_key, write_session};
 use crate::interface::codec::record::{
     read_holding, read_outcome, read_waiter, write_holding, write_outcome, write_waiter,
@@ -13,12 +14,13 @@ use crate::interface::codec::session::{read_native_session, write_native_session
 use crate::interface::codec::znode::{read_tree_session, read_znode, write_tree_session, write_znode};
 use crate::interface::codec::{
     ByteReader, ByteWriter, DecodeError, SNAPSHOT_FORMAT, SNAPSHOT_FORMAT_OF_CELL,
-    SNAPSHOT_FORMAT_WITH_LASTING_KEYS, SNAPSHOT_FORMAT_WITH_SESSIONS, SNAPSHOT_FORMAT_WITH_ZNODES,
-    SNAPSHOT_FORMAT_WITHOUT_SESSIONS,
+    SNAPSHOT_FORMAT_WITH_LASTING_KEYS, SNAPSHOT_FORMAT_WITH_SESSIONS, SNAPSHOT_FORMAT_WITH_TIME_OF_DAY,
+    SNAPSHOT_FORMAT_WITH_ZNODES, SNAPSHOT_FORMAT_WITHOUT_SESSIONS,
 };
 use crate::records::access::{AccessState, changes_of};
 use crate::records::head::Head;
 use crate::records::holding::Holding;
+use crate::records::import::Imports;
 use crate::records::key::record::KeyRecord;
 use crate::records::key::{KeyView, LEVEL_OF_LASTING_KEYS};
 use crate::records::outcome::OutcomeQueue;
@@ -131,8 +133,12 @@ impl Snapshot {
     /// The state's bytes in chunks. Equal states have equal chunks, and each chunk can be read on its own.
     pub fn chunks(&self) -> impl Iterator<Item = Vec<u8>> + '_ {
         let mut head = chunk(HEAD);
+        if *self.head.imports != Imports::default() {
+            head.u8(SNAPSHOT_FORMAT);
+            write_imports(&mut head, &self.head.imports);
+        }
         if let Some(time) = self.head.time_of_day {
-            head.tagged(SNAPSHOT_FORMAT, time.us);
+            head.tagged(SNAPSHOT_FORMAT_WITH_TIME_OF_DAY, time.us);
             head.time(time.read_at);
         }
         head.u8(self.format);
@@ -355,16 +361,21 @@ impl LockTable {
 }
 
 fn read_beginning(reader: &mut ByteReader<'_>) -> Result<(LockTable, RecordCounts), DecodeError> {
+    let imports = if reader.take_tag(SNAPSHOT_FORMAT) { read_imports(reader)? } else { Imports::default() };
     let (mut found, mut time_of_day) = (reader.u8("snapshot format")?, None);
-    if found == SNAPSHOT_FORMAT {
+    if found == SNAPSHOT_FORMAT_WITH_TIME_OF_DAY {
         time_of_day = Some(TimeOfDay { us: reader.u64("time of day")?, read_at: reader.time()? });
         found = reader.u8("snapshot format")?;
     }
     if !(SNAPSHOT_FORMAT_WITHOUT_SESSIONS..=SNAPSHOT_FORMAT_OF_CELL).contains(&found) {
         return Err(DecodeError::UnknownFormat { what: "a snapshot", found, known: SNAPSHOT_FORMAT });
     }
-    let mut head =
-        Head { has_had_sessions: found == SNAPSHOT_FORMAT_WITH_SESSIONS, time_of_day, ..read_head(reader)? };
+    let mut head = Head {
+        has_had_sessions: found == SNAPSHOT_FORMAT_WITH_SESSIONS,
+        time_of_day,
+        imports: imports.into(),
+        ..read_head(reader)?
+    };
     if found >= SNAPSHOT_FORMAT_WITH_LASTING_KEYS {
         head.has_had_sessions = reader.one_of("use of sessions", &[false, true])?;
         head.keys_without_end_max = reader.u64("policy")?;

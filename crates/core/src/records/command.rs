@@ -2,6 +2,7 @@
 
 use crate::records::cell::{CellCommand, LEVEL_OF_CELLS};
 pub use crate::records::entry::{Entry, Provenance};
+use crate::records::import::{ImportCommand, LEVEL_OF_IMPORTS};
 use crate::records::key::tree::{TreeAction, TreeRequest};
 use crate::records::key::{KeyRequest, LEVEL_OF_LASTING_KEYS, LEVEL_OF_TIME_OF_DAY};
 pub use crate::records::merge::Merge;
@@ -55,6 +56,8 @@ pub enum Command {
     Merge(Merge),
     /// Change what this cell is or owns in a federation.
     Cell(Box<CellCommand>),
+    /// Copy the keys or znodes of another server.
+    Import(Box<ImportCommand>),
 }
 
 impl Command {
@@ -91,6 +94,7 @@ impl Command {
             | Self::Acquire(Acquire { session: Some(_), .. })
             | Self::Release(Release { session: Some(_), .. }) => LEVEL_OF_SESSIONS,
             Self::Cell(_) => LEVEL_OF_CELLS,
+            Self::Import(_) => LEVEL_OF_IMPORTS,
             Self::SetPolicy(SetPolicy { keys_without_end_max: Some(_), .. }) => LEVEL_OF_LASTING_KEYS,
             Self::Keys(AskKeys { request: KeyRequest::Tree(request), .. }) => request.feature_level(),
             Self::Keys(AskKeys { request: KeyRequest::TimeOfDay { .. }, .. }) => LEVEL_OF_TIME_OF_DAY,

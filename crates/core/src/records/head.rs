@@ -2,6 +2,7 @@
 
 use crate::records::closure::ClosureMap;
 use crate::records::federation::Federation;
+use crate::records::import::Imports;
 use crate::records::time_of_day::TimeOfDay;
 use alloc::sync::Arc;
 use kunci_types::{ClusterTime, FencingToken, Policy, ResourceName, Revision};
@@ -30,6 +31,7 @@ pub(crate) struct Head {
     pub(crate) has_had_sessions: bool,
     /// The last time of day that a client was given.
     pub(crate) time_of_day: Option<TimeOfDay>,
+    pub(crate) imports: Arc<Imports>,
     /// Set if this cluster is a cell.
     pub(crate) federation: Option<Arc<Federation>>,
 }

@@ -8,6 +8,7 @@ mod acquire;
 use crate::records::closure::ClosureView;
 use crate::records::event::Event;
 use crate::records::federation::{CellRefusal, Misplaced};
+use crate::records::import::{ImportRefusal, ImportState};
 use crate::records::key::{KeyRefusal, KeyReply};
 use crate::records::session::{SessionChange, SessionReply};
 use alloc::vec::Vec;
@@ -84,6 +85,7 @@ pub enum Reply {
     RaiseFeatureLevel(u32),
     ChangeAccess(ChangeAccessReply),
     Merge(MergeReply),
+    Import(Result<ImportState, ImportRefusal>),
     /// To a command about the federation, or to a change of settings outside the root.
     Cell(Result<(), CellRefusal>),
     /// To any command about a resource that this cell doesn't serve.

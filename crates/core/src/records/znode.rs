@@ -7,7 +7,9 @@ use crate::broken::broken;
 use crate::maps::NameTrie;
 use acl::{ChangeAcls, ZnodeAcl};
 use alloc::string::String;
-use kunci_types::{ClientAddress, ClusterTime, KeyValue, ResourceName, Revision, SessionId, ValueForm};
+use kunci_types::{
+    ClientAddress, ClusterTime, KeyValue, ResourceName, ResourceScope, Revision, SessionId, ValueForm,
+};
 use recipe::{RecipeChild, semaphore_of};
 use triomphe::Arc;
 
@@ -280,6 +282,16 @@ impl Znodes {
     pub(crate) fn children(&self, name: &str) -> impl Iterator<Item = &str> + use<'_> {
         let prefix = [name, SEPARATOR].concat();
         self.0.iter_from(&prefix).map_while(move |(place, _)| place.as_str().strip_prefix(&prefix))
+    }
+
+    /// A znode that a client has created in a scope, or else below such a one, and that has no child.
+    pub(crate) fn leaf_in(&self, scope: &ResourceScope) -> Option<&ResourceName> {
+        let first = |start: &str| {
+            let siblings = self.0.iter_from(start).take_while(|(place, _)| place.as_str().starts_with(start));
+            siblings.map(|(_, znode)| znode).find(|znode| znode.is_created()).map(|znode| &znode.name)
+        };
+        let top = first(&place_of(scope.as_str())).filter(|name| scope.contains(name));
+        core::iter::successors(top, |name| first(&[name.as_str(), SEPARATOR].concat())).last()
     }
 
     /// The znodes that [are written](Znode::is_written).

@@ -202,6 +202,7 @@ impl LockTable {
                 SessionCommand::Begin(_) | SessionCommand::Keep(_) | SessionCommand::EndGuarded(_),
             )
             | Command::Merge(_)
+            | Command::Import(_)
             | Command::Cell(_)
             | Command::Close(_)
             | Command::Open(OpenResources::Closure { .. })

@@ -54,6 +54,7 @@ impl LockTable {
             policy_revision: Revision::ZERO,
             has_had_sessions: false,
             time_of_day: None,
+            imports: Arc::default(),
             federation: None,
         };
         Self::of(head, AccessState::default(), RecordStore::default())

@@ -123,6 +123,7 @@ fn weight_of(command: &Command) -> usize {
             acquire.locks.resources().len() + usize::from(acquire.metadata.is_some())
         }
         Command::Keys(asked) => weight_of_keys(&asked.request),
+        Command::Import(import) => import.weight(),
         // It may look at every caller.
         Command::ChangeAccess(_) => 256,
         _ => 1,

@@ -90,6 +90,7 @@ pub(super) fn refused(command: &Command, origin: &Origin, why: Option<Refusal>) 
         | Command::RaiseRevision(_)
         | Command::RaiseFeatureLevel(_)
         | Command::Merge(_)
+        | Command::Import(_)
         | Command::Cell(_) => return None,
     };
     let (token, lease_id) = match shown {

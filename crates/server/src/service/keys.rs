@@ -4,6 +4,7 @@
 
 use super::{CallSource, KeyIntent, Outcome, Refused, Service, Stamped, refusal};
 use crate::audit::Denied;
+use kunci_api::import::REASON_IMPORT;
 use kunci_api::{Code, Problem};
 use kunci_compat::{ClusterFacts, ClusterIds, KeyAnswer};
 use kunci_core::key::tree::ChildListing;
@@ -42,7 +43,7 @@ impl Service {
             let resource = problem.resource.as_deref().map(ResourceName::from_log).or(denied.resource);
             let denied = Denied { outcome: problem.code.as_str(), resource, ..denied };
             match refusal {
-                KeyRefusal::Blocked { .. } => audit.refused_try(denied),
+                KeyRefusal::Blocked { .. } | KeyRefusal::Importing => audit.refused_try(denied),
                 _ => audit.denied(denied),
             }
         }
@@ -168,7 +169,7 @@ fn denial_of(request: &KeyRequest, intent: KeyIntent, origin: Origin) -> Denied 
     }
 }
 
-fn not_done(service: &Service, refusal: &KeyRefusal) -> Problem {
+pub(super) fn not_done(service: &Service, refusal: &KeyRefusal) -> Problem {
     let about =
         |resource: &ResourceName, problem| Problem { resource: Some(resource.to_string()), ..problem };
     let too_large =
@@ -176,6 +177,10 @@ fn not_done(service: &Service, refusal: &KeyRefusal) -> Problem {
     match refusal {
         KeyRefusal::Blocked { resource, by } => about(resource, refusal::obstacle(by)),
         KeyRefusal::Misplaced(resource, why) => about(resource, service.misplaced(resource, *why)),
+        KeyRefusal::Importing => {
+            let detail = "`kunci import` hasn't finished: try again; `kunci closures` shows its names";
+            Problem { reason: Some(REASON_IMPORT.to_owned()), ..Problem::new(Code::NotReady, detail) }
+        }
         KeyRefusal::OthersKey(resource) => {
             let right = AccessRight::Force.as_str();
             let detail = format!(

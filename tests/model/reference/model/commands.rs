@@ -36,6 +36,7 @@ impl Reference {
             | Command::Keys(_)
             | Command::Session(_)
             | Command::Merge(_)
+            | Command::Import(_)
             | Command::Cell(_) => {
                 panic!("the naive table knows nothing of access, keys, sessions, merges and cells")
             }

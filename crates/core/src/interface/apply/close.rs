@@ -16,7 +16,9 @@ impl LockTable {
         }
         match self.head.closures.get(&id) {
             // The caller's right was checked only for the scope in this command, not for the existing closure's scope.
-            Some(other) if other.scope != scope => return CloseReply::IdTaken,
+            Some(other) if other.scope != scope || self.is_closure_of_import(&id) => {
+                return CloseReply::IdTaken;
+            }
             None if self.head.closures.iter().len() >= CLOSURES_MAX => {
                 return CloseReply::TooMany { max: CLOSURES_MAX as u64 };
             }

@@ -19,6 +19,10 @@ impl LockTable {
         if raise.floor <= self.head.revision {
             return RaiseRevisionReply::AlreadyAbove;
         }
+        #[cfg(kunci_inject)]
+        if crate::injected::is(crate::injected::Bug::FloorIgnored) {
+            return RaiseRevisionReply::Raised;
+        }
         self.head.revision = raise.floor;
         effects.events.push(Event {
             revision: raise.floor,

@@ -1,7 +1,7 @@
 //! Encodes and decodes commands. Each kind of command has a tag number, which is never reused for another kind.
 
 use super::bytes::{ByteReader, ByteWriter, DecodeError};
-use super::{access, cell, key_request, merge, policy, session};
+use super::{access, cell, import, key_request, merge, policy, session};
 use crate::records::command::{
     Abandon, Acquire, AskKeys, Cancel, CloseResources, Command, Departure, Detach, ForceRelease,
     OpenResources, Proof, RaiseFeatureLevel, RaiseRevision, Release, Renew, Renewal, RequestIdFrom,
@@ -35,6 +35,7 @@ const IN_SESSION: u8 = 20;
 /// As [`SET_POLICY`], followed by the limit on keys without an end.
 const SET_POLICY_AND_KEY_LIMIT: u8 = 21;
 const CELL: u8 = 22;
+const IMPORT: u8 = 23;
 
 pub(super) fn write(writer: &mut ByteWriter, command: &Command) {
     if let Some(claim) = command.session_of_lease() {
@@ -93,6 +94,7 @@ pub(super) fn write(writer: &mut ByteWriter, command: &Command) {
             access::write(writer, change);
         }
         Command::Cell(command) => cell::write(writer, CELL, command),
+        Command::Import(command) => import::write(writer, IMPORT, command),
         Command::Merge(part) => {
             writer.u8(MERGE);
             merge::write(writer, part);
@@ -263,6 +265,7 @@ pub(super) fn read(reader: &mut ByteReader<'_>) -> Result<Command, DecodeError> 
         }
         CHANGE_ACCESS => Command::ChangeAccess(access::read(reader)?),
         CELL => Command::Cell(cell::read(reader)?.into()),
+        IMPORT => Command::Import(import::read(reader)?.into()),
         MERGE => Command::Merge(merge::read(reader)?),
         found => return Err(DecodeError::UnknownCommand { found }),
     })

@@ -4,6 +4,7 @@ use super::bytes::{ByteReader, ByteWriter, DecodeError};
 use super::policy;
 use crate::records::closure::{ClosureMap, ClosureRecord};
 use crate::records::head::{Head, PendingGrace, ReturnPeriod};
+use alloc::sync::Arc;
 
 pub(crate) fn write_head(writer: &mut ByteWriter, head: &Head) {
     writer.u64(head.feature_level.into());
@@ -55,6 +56,7 @@ pub(crate) fn read_head(reader: &mut ByteReader<'_>) -> Result<Head, DecodeError
         policy_revision: reader.revision()?,
         has_had_sessions: false,
         time_of_day: None,
+        imports: Arc::default(),
         federation: None,
     })
 }

@@ -117,15 +117,7 @@ fn write_operation(writer: &mut ByteWriter, operation: &KeyOperation) {
         }
         KeyOperation::Put(put) => {
             writer.u8(1);
-            writer.resource(&put.name);
-            writer.value(&put.value);
-            match put.life {
-                KeyLife::For(ttl) => writer.tagged(0, ttl.as_ms()),
-                KeyLife::Session(id) => writer.tagged(1, id.get()),
-                KeyLife::Kept => writer.u8(2),
-                KeyLife::Longest => writer.u8(3),
-                KeyLife::Endless => writer.u8(4),
-            }
+            write_put(writer, put);
         }
         KeyOperation::Delete(keys) => {
             writer.u8(2);
@@ -142,14 +134,26 @@ fn read_operation(reader: &mut ByteReader<'_>) -> Result<KeyOperation, DecodeErr
             order: reader.one_of("order", &ORDERS)?,
             limit: reader.option("limit", |reader| reader.u64("limit"))?,
         }),
-        1 => KeyOperation::Put(Put {
-            name: reader.resource()?,
-            value: reader.value()?,
-            life: read_life(reader)?,
-        }),
+        1 => KeyOperation::Put(read_put(reader)?),
         2 => KeyOperation::Delete(read_selection(reader)?),
         found => return Err(DecodeError::Meaningless { what: "operation", found: found.into() }),
     })
+}
+
+pub(super) fn write_put(writer: &mut ByteWriter, put: &Put) {
+    writer.resource(&put.name);
+    writer.value(&put.value);
+    match put.life {
+        KeyLife::For(ttl) => writer.tagged(0, ttl.as_ms()),
+        KeyLife::Session(id) => writer.tagged(1, id.get()),
+        KeyLife::Kept => writer.u8(2),
+        KeyLife::Longest => writer.u8(3),
+        KeyLife::Endless => writer.u8(4),
+    }
+}
+
+pub(super) fn read_put(reader: &mut ByteReader<'_>) -> Result<Put, DecodeError> {
+    Ok(Put { name: reader.resource()?, value: reader.value()?, life: read_life(reader)? })
 }
 
 fn read_life(reader: &mut ByteReader<'_>) -> Result<KeyLife, DecodeError> {

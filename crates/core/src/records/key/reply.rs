@@ -106,6 +106,8 @@ pub enum KeyRefusal {
     },
     /// This cell doesn't serve the keys of this name's namespace.
     Misplaced(ResourceName, Misplaced),
+    /// An unfinished import has one of its names, or may bring its session.
+    Importing,
     /// The key is another caller's, and this one has no right to force it.
     OthersKey(ResourceName),
     /// One branch puts this name, and then puts or deletes it again.

@@ -64,6 +64,7 @@ impl LockTable {
             | Command::RaiseRevision(_)
             | Command::RaiseFeatureLevel(_)
             | Command::Merge(_)
+            | Command::Import(_)
             | Command::Cell(_) => return None,
         };
         let (name, why) = view.first_misplaced(names).or_else(|| {

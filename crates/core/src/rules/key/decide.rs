@@ -49,6 +49,9 @@ type Decided<'a> = Result<KeyDecision<'a>, KeyRefusal>;
 impl View<'_> {
     /// Decides a request from `origin`. The keys and sessions that it refers to must not be overdue.
     pub(crate) fn decide<'r>(&self, request: &'r KeyRequest, origin: &Origin) -> Decided<'r> {
+        if self.awaited_import(request).is_some() {
+            return Err(KeyRefusal::Importing);
+        }
         let caller = origin.caller.as_ref();
         let with_session = |id: &SessionId, decide: &dyn Fn(&SessionRecord) -> KeyDecision<'r>| {
             Ok(self.session_of(*id, caller).map_or(KeyDecision::Unchanged(KeyReply::UnknownSession), decide))

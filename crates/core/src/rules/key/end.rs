@@ -10,7 +10,7 @@ impl View<'_> {
     /// When the key ends after this put; `None` when the put names a session that the caller doesn't have.
     ///
     /// `before` is the key that the put changes. `endless` counts the keys without an end, with those of the transaction so far.
-    pub(super) fn end_of(
+    pub(crate) fn end_of(
         &self,
         put: &Put,
         before: Option<&KeyRecord>,

@@ -62,7 +62,7 @@ fn compare(word: &str) -> Compare {
     Compare { name: resource(name), relation, with }
 }
 
-fn operation(word: &str) -> KeyOperation {
+pub(super) fn operation(word: &str) -> KeyOperation {
     match word.split(':').collect::<Vec<_>>()[..] {
         ["put", name, text, life] => {
             let life = match (life, life.strip_prefix('s')) {
@@ -105,7 +105,7 @@ fn selection(word: &str) -> KeySelection {
 }
 
 /// The value `signal` is a list, `state` and `exempt` have those tags, `large` has 2 KiB, and one that begins with `#` is a counter that only grows.
-fn value(text: &str) -> KeyValue {
+pub(super) fn value(text: &str) -> KeyValue {
     let plain = |bytes: &[u8]| KeyValue::from_log(ValueForm::Plain, bytes);
     match (text, text.strip_prefix('#')) {
         ("signal", _) => KeyValue::from_log(ValueForm::List, text.as_bytes()),

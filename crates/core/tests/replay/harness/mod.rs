@@ -1,6 +1,7 @@
 //! The syntax of transcripts: parses commands, and prints answers and events.
 
 pub(crate) mod access;
+pub(crate) mod import;
 pub(crate) mod keys;
 pub(crate) mod names;
 pub(crate) mod parse;

@@ -80,6 +80,7 @@ fn command(text: &str, table: &LockTable, names: &mut Names) -> Command {
         "begin" | "keep" | "end" | "exited" | "force-end" => {
             Command::Session(super::sessions::command(verb, words))
         }
+        "import" => Command::Import(super::import::command(words).into()),
         "take-over" => Command::TakeOver,
         "policy" => Command::SetPolicy(SetPolicy {
             replaces: revision(option(words, "replaces").expect("replaces=")),
@@ -245,7 +246,7 @@ fn owner(text: &str) -> Owner {
     Owner::parse(text).expect("an owner")
 }
 
-fn revision(text: &str) -> Revision {
+pub(super) fn revision(text: &str) -> Revision {
     Revision::new(duration_ms(text)).expect("a revision")
 }
 

@@ -98,6 +98,7 @@ fn reply(reply: &Reply, names: &Names) -> String {
         Reply::Keys(reply) => super::keys::reply(reply),
         Reply::Session(reply) => super::sessions::reply(reply),
         Reply::TakeOver => "taken over".to_owned(),
+        Reply::Import(reply) => format!("{reply:?}"),
         Reply::Merge(reply) => format!("{reply:?}").to_lowercase(),
         Reply::SetPolicy(reply) => match reply {
             SetPolicyReply::Changed { .. } => "changed".to_owned(),

@@ -1,0 +1,203 @@
+//! The steps with which `kunci import` copies from a Redis, etcd or ZooKeeper server.
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use serde::{Deserialize, Serialize};
+use std::fmt;
+use utoipa::ToSchema;
+
+/// The most prefixes of one import.
+pub const PREFIXES_MAX: usize = 16;
+/// The `reason` of an error that an import causes for other requests.
+pub const REASON_IMPORT: &str = "import";
+
+/// One step of the import that `system` and `prefixes` identify. Each step may be repeated.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct ImportRequest {
+    /// The kind of the old server.
+    pub system: OldSystem,
+    /// Prefixes of keys, or paths of znodes. For database 1 of Redis they begin with `db1/`.
+    #[schema(min_items = 1, max_items = 16)]
+    pub prefixes: Vec<String>,
+    /// What to do.
+    pub step: ImportStep,
+    /// For `check` and `begin`: ignore that these names were imported before.
+    #[serde(default)]
+    pub again: bool,
+    /// For `copy` and `finish`: the number that `begin` has returned.
+    #[serde(default)]
+    pub run: u64,
+    /// For `copy`.
+    #[serde(default)]
+    #[schema(max_items = 256)]
+    pub items: Vec<ImportItem>,
+}
+
+/// The kind of server that programs move from.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "lowercase")]
+pub enum OldSystem {
+    /// Redis or Valkey.
+    Redis,
+    /// etcd's v3 API.
+    Etcd,
+    /// Apache ZooKeeper.
+    ZooKeeper,
+}
+
+/// What a request does to an import.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "lowercase")]
+pub enum ImportStep {
+    /// Change nothing, and refuse what `begin` would refuse.
+    Check,
+    /// Close the names, delete an unfinished copy, and begin a new run.
+    Begin,
+    /// Add items.
+    Copy,
+    /// Open the names with the copy.
+    Finish,
+    /// Delete the copy, and open the names.
+    Abort,
+}
+
+/// A record, as the old server has it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "lowercase")]
+pub enum ImportItem {
+    /// A key of Redis.
+    Redis(RedisItem),
+    /// A key of etcd.
+    Etcd(EtcdItem),
+    /// A lease of etcd that has no key.
+    Lease(LeaseItem),
+    /// A persistent znode, after its parent.
+    Znode(ZnodeItem),
+}
+
+/// A key of Redis.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields, rename_all = "camelCase")]
+pub struct RedisItem {
+    /// The number of its database.
+    pub database: u8,
+    /// Its name in that database.
+    pub key: Base64Bytes,
+    /// The answer to `TYPE`.
+    pub value_type: String,
+    /// The answer to `GET`, `HGETALL`, `LRANGE`, `SMEMBERS` or `ZRANGE … WITHSCORES`.
+    pub parts: Vec<Base64Bytes>,
+    /// How long it lasts, unless it has no end.
+    pub remaining_ms: Option<u64>,
+}
+
+/// A key of etcd.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields, rename_all = "camelCase")]
+pub struct EtcdItem {
+    /// Its name.
+    pub key: Base64Bytes,
+    /// Its value.
+    pub value: Base64Bytes,
+    /// The revision of its creation.
+    pub create_revision: u64,
+    /// The revision of its last put. The cluster's revision must have reached it.
+    pub mod_revision: u64,
+    /// The number of its puts.
+    pub puts: u64,
+    /// Its lease, if it has one.
+    pub attached_to: Option<LeaseItem>,
+}
+
+/// A lease of etcd.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields, rename_all = "camelCase")]
+pub struct LeaseItem {
+    /// Its id, which needs all 64 bits.
+    pub number: i64,
+    /// The TTL with which it was granted.
+    pub ttl_ms: u64,
+}
+
+/// A persistent znode.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct ZnodeItem {
+    /// Its whole path.
+    pub path: String,
+    /// The body of ZooKeeper's response to `getData`.
+    pub data: Base64Bytes,
+    /// The body of its response to `getACL`.
+    pub acl: Base64Bytes,
+}
+
+/// Any bytes, in base64 with padding.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(try_from = "String", into = "String")]
+#[schema(value_type = String)]
+pub struct Base64Bytes(pub Vec<u8>);
+
+impl TryFrom<String> for Base64Bytes {
+    type Error = &'static str;
+
+    fn try_from(text: String) -> Result<Self, Self::Error> {
+        STANDARD.decode(text).map(Self).map_err(|_| "expected base64 with padding")
+    }
+}
+
+impl From<Base64Bytes> for String {
+    fn from(bytes: Base64Bytes) -> Self {
+        STANDARD.encode(bytes.0)
+    }
+}
+
+/// A value may be its holder's proof, so it isn't shown.
+impl fmt::Debug for Base64Bytes {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} bytes", self.0.len())
+    }
+}
+
+/// An import after a step.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct ImportBody {
+    /// How far it has come.
+    pub phase: ImportPhase,
+    /// The number of the current run, or 0.
+    pub run: u64,
+    /// What the policy leaves for it.
+    pub room: ImportRoomBody,
+    /// The cluster's revision.
+    pub revision: u64,
+}
+
+/// How far an import has come.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "lowercase")]
+pub enum ImportPhase {
+    /// It hasn't begun, or was aborted.
+    Absent,
+    /// A part of the last copy is left: repeat `begin` or `abort`.
+    Deleting,
+    /// The names are closed, and take items.
+    Running,
+    /// The names are served. No step changes them any more.
+    Finished,
+}
+
+/// What the policy leaves for an import.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct ImportRoomBody {
+    /// The longest TTL of a key or lease.
+    pub ttl_ms: u64,
+    /// How many more keys.
+    pub keys: u64,
+    /// How many more keys without an end.
+    pub endless_keys: u64,
+    /// How many more leases of etcd.
+    pub sessions: u64,
+    /// How many more bytes of the state.
+    pub bytes: u64,
+}
