@@ -4,6 +4,7 @@ mod access;
 mod beliefs;
 mod finish;
 mod holders;
+pub(crate) mod import;
 mod jobs;
 mod keys;
 mod kinds;
