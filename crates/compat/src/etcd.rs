@@ -12,6 +12,7 @@ mod election;
 mod follow;
 mod gateway;
 mod grpc;
+pub(crate) mod import;
 mod json;
 mod kv;
 mod large;

@@ -5,6 +5,7 @@
 #![forbid(unsafe_code)]
 
 pub mod etcd;
+pub mod import;
 pub mod redis;
 pub mod zookeeper;
 

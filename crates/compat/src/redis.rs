@@ -15,6 +15,7 @@ mod frame;
 pub mod fuzzing;
 mod glob;
 mod helper;
+pub(crate) mod import;
 mod job;
 mod knowledge;
 mod limits;

@@ -10,8 +10,10 @@ mod four_letters;
 #[cfg(any(fuzzing, test))]
 pub mod fuzzing;
 mod handshake;
+pub(crate) mod import;
 mod jute;
 mod listing;
+pub mod reader;
 mod request;
 mod response;
 mod session;

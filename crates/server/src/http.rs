@@ -20,6 +20,7 @@ mod events;
 mod health;
 mod history;
 mod host;
+mod import;
 mod init;
 mod input;
 mod leases;

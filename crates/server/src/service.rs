@@ -16,6 +16,7 @@ mod closure;
 mod cluster;
 mod counters;
 mod draw;
+mod import;
 mod key_intent;
 mod keys;
 mod payer;
@@ -25,6 +26,7 @@ mod refusal;
 mod rejections;
 mod renew;
 mod session;
+mod token_floor;
 mod view;
 mod without_proof;
 

@@ -139,6 +139,8 @@ READS = [
     Row(http("GET /backup", size=16 << 20), needs=[LEASES], costly=True),
 ]
 
+IMPORTED = [{"redis": {"database": 0, "key": "YWJj", "valueType": "string", "parts": ["YWJj" * 990]}}] * 256
+
 # Each address in these requests is that of one of the three nodes.
 MEMBERS = [
     refused("POST /cluster/init", {}, "already_formed"),
@@ -147,6 +149,8 @@ MEMBERS = [
     refused("POST /cluster/remove", {"nodeId": 99}, "unknown_node"),
     refused("POST /cluster/transfer", {"to": 99}, "unknown_node"),
     Row(http("POST /cluster/raise-level", '{"featureLevel":<level>}', expect='200 .*"already":true'), note="the level in force"),
+    Row(http("POST /cluster/token-floor", {"above": 0}, expect='200 .*"already":true'), note="a floor that is passed"),
+    refused("POST /cluster/import", {"system": "redis", "prefixes": ["a"], "step": "copy", "items": IMPORTED}, "change_in_progress"),
     refused("GET /cells/candidate", None, "unsafe_change"),
     refused("POST /cells/add", {"name": "other", "candidate": KIB * 63}, "invalid"),
     refused("POST /cells/join", {"invitation": KIB * 1023}, "invalid"),

@@ -17,7 +17,7 @@ mod table;
 pub(crate) use list::awaited;
 pub(crate) use message::messages_of;
 pub(crate) use scan::ScanOptions;
-pub(crate) use sorted::store_scores;
+pub(crate) use sorted::{store_scores, stored as sorted_parts};
 pub(crate) use table::KEY_COMMANDS;
 
 use crate::redis::draft::{KeyDraft, Occupant};

@@ -19,14 +19,15 @@ const OF_RELEASE: [(&str, &str); 7] = [
     ("lock-signal:", "lock:"),
     ("lock.event:", "lock:"),
 ];
+/// The waiters of Redisson's fair lock, and their deadlines.
+const QUEUE: &str = "redisson_lock_queue:";
+const DEADLINES: &str = "redisson_lock_timeout:";
+/// The last token of Redisson's fenced lock.
+pub(crate) const FENCE_COUNTER: &str = "redisson_lock_token:";
+/// The prefixes under which Redisson keeps state of a lock.
+pub(crate) const OF_STATE: [&str; 4] = [LATCH, QUEUE, DEADLINES, FENCE_COUNTER];
 /// Parts of the names that Redisson's acquires use.
-const OF_ACQUIRE: [&str; 5] = [
-    "redisson_lock_queue:",
-    "redisson_lock_timeout:",
-    "redisson_lock_token:",
-    ":rwlock_timeout:",
-    "}:timeout",
-];
+const OF_ACQUIRE: [&str; 5] = [QUEUE, DEADLINES, FENCE_COUNTER, ":rwlock_timeout:", "}:timeout"];
 
 /// A key or channel with which a library releases a lock.
 pub struct HelperName<'a> {

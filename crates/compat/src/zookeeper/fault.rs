@@ -62,6 +62,10 @@ impl Rejection {
         Self { code, ..self }
     }
 
+    pub(super) fn into_reason(self) -> String {
+        self.reason.unwrap_or_default()
+    }
+
     /// Whether kunci refuses, as opposed to an ordinary result such as `NoNode`.
     pub(super) const fn has_reason(&self) -> bool {
         self.reason.is_some()

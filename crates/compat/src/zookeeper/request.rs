@@ -209,7 +209,7 @@ fn add_watch(reader: &mut JuteReader<'_>) -> Served<KeeperRequest> {
 }
 
 /// The name of a path, which must be valid with `suffix` after it.
-fn name(path: &[u8], suffix: &str) -> Served<ResourceName> {
+pub(super) fn name(path: &[u8], suffix: &str) -> Served<ResourceName> {
     let invalid = |why: &str| {
         let shown = path.get(..ResourceName::BYTES_MAX).unwrap_or(path).escape_ascii();
         bad("path", format!("the path \"{shown}\" is invalid: {why}"))
@@ -233,7 +233,7 @@ fn name(path: &[u8], suffix: &str) -> Served<ResourceName> {
     Ok(ResourceName::from_log(name))
 }
 
-fn data(reader: &mut JuteReader<'_>) -> Served<ZnodeData> {
+pub(super) fn data(reader: &mut JuteReader<'_>) -> Served<ZnodeData> {
     match reader.buffer()? {
         Some(bytes) if bytes.len() > VALUE_BYTES_MAX => Err(bad(
             "data",

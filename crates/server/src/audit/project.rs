@@ -283,6 +283,7 @@ impl EntryContext<'_> {
                 self.line(AuditKind::RevisionRaised, |line| {
                     line.number("revision", revision);
                     line.text("outcome", "done");
+                    from(line, origin);
                 });
             }
             (Command::RaiseFeatureLevel(_), Reply::RaiseFeatureLevel(level)) => {

@@ -48,6 +48,7 @@ pub(super) fn begin(
     place: Slot,
 ) -> ProtocolResult<KeyWatch> {
     let service = route.service()?.clone();
+    service.check_watch_after_import(&wanted.keys, wanted.after, wanted.admitted_at)?;
     service.watch_here(wanted.after).map_err(|compacted| service.compacted(compacted))?;
     let (revision, (progress, reported)) = (wanted.admitted_at, watch::channel(wanted.after));
     let watcher = KeyWatcher {

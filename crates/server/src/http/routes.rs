@@ -5,8 +5,8 @@ use super::history::of_this_cluster;
 use super::measured::measured_to_leader;
 use super::replication::of_this_mode;
 use super::{
-    access, acquire, audit, backup, cells, closures, cluster, dashboard, events, health, init, leases, locks,
-    metrics, openapi, policy, sessions, terraform,
+    access, acquire, audit, backup, cells, closures, cluster, dashboard, events, health, import, init,
+    leases, locks, metrics, openapi, policy, sessions, terraform,
 };
 use crate::http_format::query::parameters;
 use crate::http_format::response::HttpRefusal;
@@ -80,6 +80,8 @@ fn api_routes(shared: &HttpConnections) -> Router<HttpConnections> {
         .route("/cluster/remove", asked(post(cluster::remove)))
         .route("/cluster/transfer", asked(post(cluster::transfer)))
         .route("/cluster/raise-level", asked(post(cluster::raise_level)))
+        .route("/cluster/token-floor", asked(post(import::token_floor)))
+        .route("/cluster/import", post(import::import).route_layer(large.clone()))
         .route("/cells", asked(get(cells::cells)))
         .route("/cells/candidate", asked(get(cells::candidate)))
         .route("/cells/add", asked(post(cells::add_cell)))

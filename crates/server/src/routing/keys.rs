@@ -5,6 +5,7 @@
 
 mod batch;
 mod clocks;
+mod import_wait;
 mod single;
 mod subscribers;
 
@@ -40,6 +41,15 @@ pub(crate) struct KeyRoute(pub(super) Routing);
 impl KeyRoute {
     /// Lets the leader carry out a request.
     pub(crate) async fn ask(&self, request: &KeyRequest, from: &CallSource) -> ProtocolResult<KeyAnswer> {
+        match self.ask_leader(request, from).await {
+            Err(problem) if import_wait::is_of_import(&problem) => {
+                Box::pin(self.ask_after_import(request, from, problem)).await
+            }
+            answer => answer,
+        }
+    }
+
+    async fn ask_leader(&self, request: &KeyRequest, from: &CallSource) -> ProtocolResult<KeyAnswer> {
         let service = self.service()?;
         until_answered(KeyCall { routing: &self.0, service, request, from }, service.lead_changes()).await
     }

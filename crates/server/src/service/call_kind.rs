@@ -52,6 +52,8 @@ pub(crate) enum CallKind {
     TransferLead,
     /// Raise the feature level.
     RaiseLevel,
+    /// Raise the fencing tokens, or import from another server, which sets tokens too.
+    SetTokens,
     Backup,
     WhoAmI,
     /// Begin the session of a browser.
@@ -90,7 +92,7 @@ impl CallKind {
             Self::ChangePolicy => Needed::Right(AccessRight::Policy),
             Self::ReadAccess | Self::ChangeAccess | Self::CheckAccess => Needed::Right(AccessRight::Access),
             Self::ReadCluster | Self::ReadMetrics => Needed::Right(AccessRight::Monitor),
-            Self::ChangeMembers | Self::TransferLead | Self::RaiseLevel => {
+            Self::ChangeMembers | Self::TransferLead | Self::RaiseLevel | Self::SetTokens => {
                 Needed::Right(AccessRight::Cluster)
             }
             Self::Backup => Needed::Right(AccessRight::Backup),
@@ -146,6 +148,7 @@ impl CallKind {
             | Self::ChangeMembers
             | Self::TransferLead
             | Self::RaiseLevel
+            | Self::SetTokens
             | Self::WhoAmI
             | Self::Logout => false,
         }
@@ -163,7 +166,7 @@ impl CallKind {
             Self::Close => Action::Close,
             Self::Open => Action::Open,
             Self::ChangePolicy => Action::Policy,
-            Self::ChangeMembers | Self::TransferLead | Self::RaiseLevel => Action::Members,
+            Self::ChangeMembers | Self::TransferLead | Self::RaiseLevel | Self::SetTokens => Action::Members,
             Self::ReadAccess | Self::ChangeAccess | Self::CheckAccess => Action::Access,
             Self::AwaitEnd
             | Self::ReportRejection

@@ -5,7 +5,7 @@
 use super::read::stamped;
 use super::view::closure_body;
 use super::{AdmittedCall, CallKind, CallSource, Outcome, Service, refusal};
-use kunci_api::{CloseArguments, ClosedBody, ClosuresBody, Code, OpenedBody};
+use kunci_api::{CloseArguments, ClosedBody, ClosuresBody, Code, OpenedBody, Problem};
 use kunci_core::access::{AccessNeed, AccessState, AccessVerdict};
 use kunci_core::command::{CloseResources, Command, OpenResources};
 use kunci_core::reply::{CloseReply, OpenReply, Reply};
@@ -65,6 +65,10 @@ impl Service {
                     "no rule of the caller has the right `force` for all that this closure closes".to_owned();
             }
             return Err(refused);
+        }
+        if self.replica.local_view(|table| table.is_closure_of_import(&id)).value {
+            let detail = "the closure belongs to an unfinished import: repeat `kunci import` to finish it, or add --abort";
+            return Err(self.refuse(Problem::new(Code::ChangeInProgress, detail)));
         }
         self.open(OpenResources::Closure { id, scope: closure.scope }, &admitted).await
     }

@@ -52,6 +52,14 @@ messages! {
         [string, repeated, tag = 4] client_urls = "clientURLs": Vec<String>,
     }
 
+    /// Ask an etcd server for a token.
+    UserLogin {
+        /// The user.
+        [string, tag = 1] name: String,
+        /// The user's password.
+        [string, tag = 2] password: String,
+    }
+
     /// Ask for a token. The user's name, field 1, isn't read.
     AuthenticateRequest {
         /// An access token.

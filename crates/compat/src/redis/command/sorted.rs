@@ -53,7 +53,7 @@ fn score_of(part: &[u8]) -> f64 {
     part.first_chunk().map_or(0.0, |bits| f64::from_le_bytes(*bits))
 }
 
-fn stored(mut members: Vec<Scored>) -> Vec<Bytes> {
+pub(crate) fn stored(mut members: Vec<Scored>) -> Vec<Bytes> {
     // Adding 0 turns -0 into 0, which `total_cmp` would tell apart.
     members.sort_by(|(one, low), (other, high)| {
         (low + 0.0).total_cmp(&(high + 0.0)).then_with(|| one.cmp(other))

@@ -2,8 +2,8 @@
 
 use super::{openapi_json, shapes};
 use crate::http::{
-    access, acquire, audit, backup, cells, closures, cluster, events, health, init, leases, locks, metrics,
-    openapi, policy, sessions,
+    access, acquire, audit, backup, cells, closures, cluster, events, health, import, init, leases, locks,
+    metrics, openapi, policy, sessions,
 };
 use utoipa::OpenApi;
 
@@ -66,6 +66,8 @@ use utoipa::OpenApi;
         cluster::remove,
         cluster::transfer,
         cluster::raise_level,
+        import::token_floor,
+        import::import,
         cells::cells,
         cells::candidate,
         cells::add_cell,

@@ -19,6 +19,8 @@ const ADDRESS: &str = r"^([A-Za-z0-9._-]{1,253}|\[[0-9a-f:.]+\]):([1-9][0-9]{0,3
 const TIME: &str = r"^([0-9]{1,15}|(19[7-9][0-9]|[2-8][0-9]{3})-(0[1-9]|1[0-2])-(0[1-9]|1[0-9]|2[0-8])T([01][0-9]|2[0-3]):[0-5][0-9]:[0-5][0-9](\.[0-9]{1,9})?Z)$";
 /// 1 to 16 hexadecimal digits, not beginning with zero.
 const SESSION_ID: &str = "^[1-9a-f][0-9a-f]{0,15}$";
+/// Base64 with padding.
+const BASE64: &str = "^([A-Za-z0-9+/]{4})*([A-Za-z0-9+/][AQgw]==|[A-Za-z0-9+/]{2}[AEIMQUYcgkosw048]=)?$";
 /// The largest integer that every JSON parser reads exactly.
 const NUMBER_MAX: u64 = (1 << 53) - 1;
 /// The paths that list all their responses themselves.
@@ -86,6 +88,18 @@ pub(super) fn complete(document: &mut Value) {
     complete_kinds(document);
     complete_sessions(document);
     complete_policy(document);
+    complete_import(document);
+}
+
+/// Adds the ranges of the values that come from an old server.
+fn complete_import(document: &mut Value) {
+    let schemas = &mut document["components"]["schemas"];
+    schemas["Base64Bytes"]["pattern"] = BASE64.into();
+    schemas["RedisItem"]["properties"]["database"]["maximum"] = 15.into();
+    extend(
+        &mut schemas["LeaseItem"]["properties"]["number"],
+        json!({ "minimum": i64::MIN, "maximum": i64::MAX }),
+    );
 }
 
 /// Adds the `default` response where an operation declares none, and gives every error response its body, a `Problem`.

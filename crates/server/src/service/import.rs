@@ -1,0 +1,151 @@
+//! The steps of an import from another server, and what they mean for the requests about its keys.
+
+use super::keys::not_done;
+use super::read::stamped;
+use super::{AdmittedCall, CallKind, Outcome, Service, refusal};
+use kunci_api::import::{ImportBody, ImportPhase, ImportRequest, ImportRoomBody, ImportStep, REASON_IMPORT};
+use kunci_api::{Code, Invalid, Problem};
+use kunci_compat::ProtocolResult;
+use kunci_core::command::Command;
+use kunci_core::import::{
+    EarlierImports, IMPORT_RECORDS_MAX, ImportAction, ImportCommand, ImportRefusal, ImportRoom, ImportSource,
+    ImportState,
+};
+use kunci_core::key::{KeyRequest, KeySelection};
+use kunci_core::reply::Reply;
+use kunci_core::{CLOSURES_MAX, LockTable};
+use kunci_process::fair::CallerTurn;
+use kunci_replica::Compacted;
+use kunci_types::{Quoted, Revision};
+
+impl Service {
+    /// Carries out a step of an import. The caller also needs the right to close its names.
+    pub(crate) async fn import(
+        &self,
+        asked: &ImportRequest,
+        mut admitted: AdmittedCall,
+        turn: &CallerTurn,
+    ) -> Outcome<ImportBody> {
+        let command = turn.run(|| command_of(asked)).await.map_err(|invalid| self.refuse(invalid))?;
+        for scope in &command.names.scopes {
+            self.admit_also(&mut admitted, CallKind::Close, scope.clone()).await?;
+        }
+        let answered = match (asked.step, &command.action) {
+            (ImportStep::Check, ImportAction::Begin(earlier)) => {
+                self.read(&admitted, |table| Reply::Import(table.check_import(&command.names, *earlier)))
+                    .await?
+            }
+            _ => self.propose(Command::Import(command.into()), &admitted).await?,
+        };
+        let (phase, run) = match &answered.value {
+            Reply::Import(Ok(ImportState::Absent)) => (ImportPhase::Absent, 0),
+            Reply::Import(Ok(ImportState::Deleting)) => (ImportPhase::Deleting, 0),
+            Reply::Import(Ok(ImportState::Running(run))) => (ImportPhase::Running, run.get()),
+            Reply::Import(Ok(ImportState::Finished)) => (ImportPhase::Finished, 0),
+            Reply::Import(Err(why)) => return Err(self.refused_at(self.not_imported(why), &answered)),
+            _ => return Err(self.astray(&answered)),
+        };
+        let ImportRoom { ttl_ms, keys, keys_without_end, sessions, bytes } =
+            self.replica.local_view(LockTable::import_room).value;
+        let room = ImportRoomBody { ttl_ms, keys, endless_keys: keys_without_end, sessions, bytes };
+        Ok(stamped(&answered, |revision| ImportBody { phase, run, room, revision }))
+    }
+
+    /// The source of the import for which a request has to wait, according to this node's state.
+    pub(crate) fn awaited_import(&self, request: &KeyRequest) -> Option<ImportSource> {
+        self.replica.local_view(|table| table.awaited_import(request)).value
+    }
+
+    /// Refuses a watch that would miss changes at the old server. The leader has admitted it at `admitted_at`, so every import
+    /// of its keys had finished by then.
+    pub(crate) fn check_watch_after_import(
+        &self,
+        keys: &KeySelection,
+        after: Revision,
+        admitted_at: Revision,
+    ) -> ProtocolResult<()> {
+        if after < admitted_at
+            && let Some(until) = self.replica.local_view(|table| table.imported_until(&keys.scope())).value
+            && after < until
+        {
+            let compacted = self.compacted(Compacted { oldest: until.min(admitted_at) });
+            return Err(Box::new(Problem { reason: Some(REASON_IMPORT.to_owned()), ..compacted }));
+        }
+        Ok(())
+    }
+
+    fn not_imported(&self, why: &ImportRefusal) -> Problem {
+        let (code, detail) = match why {
+            ImportRefusal::Key(refusal) => return not_done(self, refusal),
+            ImportRefusal::TooManyClosures => return refusal::too_many_closures(CLOSURES_MAX as u64),
+            ImportRefusal::InFederation => (
+                Code::NotEnabled,
+                "a federation of cells takes no import: let the programs hold both locks; see docs/moving.md"
+                    .to_owned(),
+            ),
+            ImportRefusal::InUse(name) => (
+                Code::UnsafeChange,
+                format!(
+                    "{} is in use at kunci: expected unused names; release or delete it, or import narrower prefixes",
+                    Quoted(name.as_str())
+                ),
+            ),
+            ImportRefusal::SessionTaken(id) => (
+                Code::UnsafeChange,
+                format!("another client of kunci has a lease with the id {id}: revoke one of the two"),
+            ),
+            ImportRefusal::OtherImport(other) => (
+                Code::ChangeInProgress,
+                format!(
+                    "an import from {} of {:?} is unfinished: finish or abort it, with the same prefixes",
+                    other.source.as_str(),
+                    other.scopes
+                ),
+            ),
+            ImportRefusal::ImportedBefore(scope) => (
+                Code::UnsafeChange,
+                format!(
+                    "{scope} was imported before, and a second copy could bring released locks back: leave it out, or add --again if no program uses it at kunci"
+                ),
+            ),
+            ImportRefusal::OtherRun => (
+                Code::ChangeInProgress,
+                "another command has taken over or ended this import: run only one at a time".to_owned(),
+            ),
+            ImportRefusal::OutOfPlace(name) => (
+                Code::UnsafeChange,
+                format!(
+                    "{} can't be copied: expected a name under the prefixes, after its parent, with revisions below the cluster's",
+                    Quoted(name.as_str())
+                ),
+            ),
+        };
+        Problem::new(code, detail)
+    }
+}
+
+/// For a check, the command that would begin the import.
+fn command_of(asked: &ImportRequest) -> Result<ImportCommand, Invalid> {
+    let invalid = |field: &str, text| Invalid::Value { field: field.to_owned(), text };
+    let names = kunci_compat::import::names(asked.system, &asked.prefixes)
+        .map_err(|text| invalid("prefixes", text))?;
+    if asked.items.len() > IMPORT_RECORDS_MAX {
+        return Err(invalid(
+            "items",
+            format!("found {}: expected at most {IMPORT_RECORDS_MAX}", asked.items.len()),
+        ));
+    }
+    // No run has the number 0.
+    let run = Revision::new(asked.run).unwrap_or(Revision::ZERO);
+    let action = match asked.step {
+        ImportStep::Check | ImportStep::Begin if asked.again => ImportAction::Begin(EarlierImports::Ignored),
+        ImportStep::Check | ImportStep::Begin => ImportAction::Begin(EarlierImports::Count),
+        ImportStep::Copy => {
+            let records: Result<_, _> = asked.items.iter().map(kunci_compat::import::record).collect();
+            ImportAction::Copy(run, records.map_err(|text| invalid("items", text))?)
+        }
+        ImportStep::Finish => ImportAction::Finish(run),
+        ImportStep::Abort => ImportAction::Abort,
+    };
+    Ok(ImportCommand { names, action })
+}
