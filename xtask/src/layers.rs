@@ -60,6 +60,8 @@ const LAYERS: [(&str, &[&str]); 23] = [
             "kunci-api",
             "kunci-client",
             "kunci-server",
+            "kunci-compat",
+            "kunci-tls",
             "kunci-test-server",
             "kunci-bench",
             "kunci-fence",

@@ -16,6 +16,7 @@ use crate::commands::doctor::DoctorArgs;
 use crate::commands::fence::FenceArgs;
 use crate::commands::force_release::ForceReleaseArgs;
 use crate::commands::history::HistoryArgs;
+use crate::commands::import::ImportArgs;
 use crate::commands::login::{LoginArgs, LogoutArgs, WhoAmIArgs};
 use crate::commands::ls::LsArgs;
 use crate::commands::man::ManArgs;
@@ -28,6 +29,7 @@ use crate::commands::renew::RenewArgs;
 use crate::commands::repair::RepairArgs;
 use crate::commands::sessions::SessionsArgs;
 use crate::commands::status::StatusArgs;
+use crate::commands::token_floor::TokenFloorArgs;
 use crate::commands::top::TopArgs;
 use crate::commands::transfer::TransferLeaseArgs;
 use crate::commands::watch::WatchArgs;
@@ -139,6 +141,10 @@ pub(crate) enum Command {
     Closures(ClosuresArgs),
     /// Show the limits that apply to all clients, or change them.
     Policy(PolicyArgs),
+    /// Take over the locks of a running Redis, etcd or ZooKeeper.
+    Import(ImportArgs),
+    /// Make all later fencing tokens larger than a number.
+    TokenFloor(TokenFloorArgs),
     /// Run a node.
     Server(ServerArgs),
     /// Check that a node serves lock requests (readiness probe).
@@ -205,6 +211,8 @@ impl Command {
             Self::Open(args) => args.ask.form(),
             Self::Closures(args) => args.ask.form(),
             Self::Policy(args) => args.ask.form(),
+            Self::Import(args) => args.ask.form(),
+            Self::TokenFloor(args) => args.ask.form(),
             Self::Cluster(args) => args.ask().form(),
             Self::Cells(args) => args.ask().form(),
             Self::Ready(args) | Self::Live(args) => args.ask.form(),

@@ -89,6 +89,7 @@ fn run(cli: Cli, output: &Output) -> Result<Exit, Failure> {
         Command::Bench(args) => commands::bench::run(&args, output),
         Command::Cert(args) => commands::cert::run(&args, output),
         Command::Fence(args) => commands::fence::run(&args, output),
+        Command::Import(args) => commands::import::run(&args, output),
         Command::Logout(args) => commands::login::logout(&args, output),
         Command::Completions(args) => commands::completions::run(&args, Cli::command(), output),
         Command::Man(args) => commands::man::run(&args, Cli::command(), output),
@@ -121,6 +122,7 @@ async fn talk(command: Command, output: &Output) -> Result<Exit, Failure> {
         Command::Close(args) => commands::close::run(&args, output).await,
         Command::Open(args) => commands::open::run(&args, output).await,
         Command::Closures(args) => commands::closures::run(&args, output).await,
+        Command::TokenFloor(args) => commands::token_floor::run(&args, output).await,
         Command::Top(args) => commands::top::run(&args, output).await,
         Command::Cluster(args) => commands::cluster::run(&args, output).await,
         Command::Cells(args) => commands::cells::run(&args, output).await,
@@ -143,6 +145,7 @@ async fn talk(command: Command, output: &Output) -> Result<Exit, Failure> {
         | Command::Bench(_)
         | Command::Cert(_)
         | Command::Logout(_)
+        | Command::Import(_)
         | Command::Fence(_)
         | Command::Completions(_)
         | Command::Man(_) => Ok(Exit::Done),

@@ -113,6 +113,18 @@ impl Calls {
         self.call(HttpCall::get(with_query(path, query))).await
     }
 
+    /// Posts to any path. The call may be sent more than once.
+    ///
+    /// # Errors
+    /// As [`Calls::get`].
+    pub async fn post<T: DeserializeOwned>(
+        &self,
+        path: &str,
+        body: &impl serde::Serialize,
+    ) -> Result<T, Error> {
+        self.call(HttpCall::post(path, body).within(CHANGED_WITHIN)).await
+    }
+
     /// Acquires a lease that nobody renews. If this is dropped, the request is cancelled. A request with an unknown
     /// outcome isn't cancelled, and the error has its id. Under a guardian, the lease gets a session of its own.
     ///

@@ -58,8 +58,8 @@ impl ClusterRevision {
         (kept > revision).then(|| {
             format!(
                 "token {kept} is kept, and the cluster has given out none above {revision}: the fence remembers another \
-                 cluster, and refuses this one's holders; form this one anew with `kunci cluster init --token-floor {kept}`, \
-                 or let the fence forget (docs/fencing.md#a-cluster-that-was-formed-anew)"
+                 cluster, and refuses this one's holders; run `kunci token-floor {kept}`, form this one anew with \
+                 `kunci cluster init --token-floor {kept}`, or let the fence forget (docs/fencing.md#a-cluster-that-was-formed-anew)"
             )
         })
     }

@@ -1,0 +1,89 @@
+//! Finds out from the remaining time of a lease, which etcd gives in whole seconds, whether its holder still renews it.
+
+use std::ops::Range;
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// How much later than expected a keep-alive may come, in seconds. One of them is for the rounding.
+const LATE_SECONDS: u64 = 2;
+
+pub(super) struct WatchedLease {
+    /// In seconds, as are the next two.
+    pub(super) ttl: u64,
+    /// The time since its last keep-alive, rounded up.
+    age: u64,
+    /// The largest age at which it was renewed.
+    period: Option<u64>,
+    /// Without a keep-alive it expires within this time.
+    pub(super) end: Range<Instant>,
+    first_seen: Instant,
+}
+
+impl WatchedLease {
+    /// A lease of which `left` seconds remained at some time during `read`.
+    pub(super) fn new(ttl: u64, left: u64, read: &Range<Instant>) -> Self {
+        // The extra 50 ms allow for clocks of different rates.
+        let end =
+            read.start + Duration::from_secs(left)..read.end + Duration::from_millis(left * 1_000 + 1_050);
+        Self { ttl, age: ttl.saturating_sub(left), period: None, end, first_seen: read.end }
+    }
+
+    /// Records a later reading, and returns whether the lease was renewed.
+    pub(super) fn record(&mut self, left: u64, read: &Range<Instant>) -> bool {
+        let Self { age, mut end, .. } = Self::new(self.ttl, left, read);
+        let is_renewed = age < self.age || end.start > self.end.end;
+        if is_renewed {
+            self.period = self.period.max(Some(self.age));
+        } else {
+            end.end = end.end.min(self.end.end);
+        }
+        (self.age, self.end) = (age, end);
+        is_renewed
+    }
+
+    /// Records that it has less than a second left, or has ended.
+    pub(super) fn record_last_second(&mut self) {
+        self.age = self.ttl;
+    }
+
+    pub(super) fn was_renewed(&self) -> bool {
+        self.period.is_some()
+    }
+
+    /// Whether a keep-alive should have come. Clients send one after a third or half of the TTL.
+    pub(super) fn is_overdue(&self) -> bool {
+        self.age >= (self.period.unwrap_or(self.ttl / 2) + LATE_SECONDS).min(self.ttl)
+    }
+
+    /// Whether it was never renewed, though it was watched from before `limit` ago.
+    pub(super) fn is_unrenewed_for(&self, limit: Duration) -> bool {
+        !self.was_renewed() && kunci_process::since(self.first_seen) >= limit
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Reads a lease of 30 s twice a second. Returns how often it was renewed, and whether it is overdue at the end.
+    fn watched(left: &[u64]) -> (usize, bool) {
+        let began = kunci_process::now();
+        let at =
+            |step: u32| began + Duration::from_millis(500) * step..began + Duration::from_millis(500) * step;
+        let mut lease = WatchedLease::new(30, left[0], &at(0));
+        ((0..).zip(left).filter(|(step, left)| lease.record(**left, &at(*step))).count(), lease.is_overdue())
+    }
+
+    #[test]
+    fn keep_alives_are_found_even_if_the_seconds_never_change() {
+        assert_eq!(watched(&[29, 29, 28, 28, 27]), (0, false));
+        assert_eq!(watched(&[29, 29, 29, 29]), (1, false));
+    }
+
+    #[test]
+    fn a_lease_is_overdue_after_its_own_period_or_else_half_of_its_ttl() {
+        assert_eq!(watched(&[28, 29, 29, 28, 28, 27, 27]), (1, false));
+        assert_eq!(watched(&[28, 29, 29, 28, 28, 27, 27, 26]), (1, true));
+        assert_eq!((watched(&[14]), watched(&[13])), ((0, false), (0, true)));
+    }
+}

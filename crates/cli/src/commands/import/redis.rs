@@ -1,0 +1,271 @@
+//! Reads the keys of an old Redis, and finds out whether they are still used.
+//!
+//! Holders renew only every few seconds, and grants shouldn't pause that long. So the connections that use the keys are found
+//! before the switch, and must be closed after it. Only the keys that they have touched are read again. Without `MONITOR`, all keys
+//! are compared for as long as a renewal may take.
+
+mod connection;
+mod monitor;
+
+use super::address::OldAddress;
+use super::old_server::{
+    LOOK_EVERY, OldActivity, OldContents, OldServer, QUIET_FOR, WATCH_MAX, refused, shown, shown_key,
+    warn_unrenewed,
+};
+use crate::duration::as_ms;
+use crate::exit::Failure;
+use crate::output::Output;
+use connection::{KeyPlace, OldKey, OldRedisConnection};
+use kunci_api::import::{Base64Bytes, ImportItem, RedisItem};
+use kunci_process::{now, since};
+use monitor::{KeyMention, KeyMonitor, WantedKeys};
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::Instant;
+
+const KEYS_AT_ONCE: usize = 200;
+/// How long the keys must be unused after all their connections are closed.
+const MONITORED_QUIET_FOR: Duration = Duration::from_millis(200);
+/// The longest default of `--watch` while no other client is connected.
+const WATCH_ALONE_MAX: Duration = Duration::from_secs(5);
+/// The pause doesn't take this last part of a lock's time, so that its holder can still renew.
+const GRACE: Duration = Duration::from_secs(10);
+/// How much two readings of one expiry may differ.
+const CLOCK_ERROR: Duration = Duration::from_millis(20);
+
+pub(super) struct OldRedis {
+    address: OldAddress,
+    prefixes: Vec<String>,
+    wanted: Arc<WantedKeys>,
+    connection: OldRedisConnection,
+    monitor: Option<KeyMonitor>,
+    /// With those that have expired since the first read.
+    keys: BTreeMap<KeyPlace, OldKey>,
+    /// The address of each client that has used a key, with one of these keys.
+    users: BTreeMap<String, Vec<u8>>,
+    /// The time in which each holder is expected to renew.
+    renewed_within: Duration,
+    /// How long the keys must be unused, if the monitor works.
+    quiet_for: Duration,
+    notes: Vec<String>,
+}
+
+impl OldRedis {
+    pub(super) fn read(address: OldAddress, prefixes: Vec<String>) -> Result<Self, Failure> {
+        let (connection, info) = connect(&address)?;
+        let wanted = Arc::new(WantedKeys::new(&address.databases, &prefixes));
+        let monitor = KeyMonitor::start(&address, Arc::clone(&wanted));
+        let filled =
+            info.lines().filter_map(|line| line.strip_prefix("db")?.split_once(":keys=")?.0.parse().ok());
+        let others = filled.filter(|number| !address.databases.contains(number));
+        let mut notes: Vec<_> = others
+            .map(|number| {
+                format!("database {number} has keys too, and isn't read: --database names each one to import")
+            })
+            .collect();
+        if monitor.is_none() {
+            notes.push(
+                "MONITOR, CLIENT LIST or PING isn't allowed, so grants will pause for the time of --watch"
+                    .to_owned(),
+            );
+        }
+        let (keys, users) = Default::default();
+        let mut old = Self {
+            address,
+            prefixes,
+            wanted,
+            connection,
+            monitor,
+            keys,
+            users,
+            renewed_within: WATCH_MAX,
+            quiet_for: MONITORED_QUIET_FOR,
+            notes,
+        };
+        old.update_all().map_err(|error| old.address.failure(&error))?;
+        Ok(old)
+    }
+
+    fn update_all(&mut self) -> io::Result<Option<Vec<u8>>> {
+        let mut places: BTreeSet<_> = self.keys.keys().cloned().collect();
+        for database in &self.address.databases {
+            for prefix in &self.prefixes {
+                let found = self.connection.scan(*database, prefix)?.into_iter().map(|key| (*database, key));
+                places.extend(found.filter(|place| self.wanted.has(place)));
+            }
+        }
+        self.update(places)
+    }
+
+    /// Reads keys again, and returns one that a client has changed.
+    fn update(&mut self, places: BTreeSet<KeyPlace>) -> io::Result<Option<Vec<u8>>> {
+        let (places, mut changed) = (Vec::from_iter(places), None);
+        for some in places.chunk_by(|one, next| one.0 == next.0).flat_map(|same| same.chunks(KEYS_AT_ONCE)) {
+            for (place, after) in some.iter().zip(self.connection.read(some)?) {
+                if !is_unchanged(self.keys.get(place), after.as_ref()) {
+                    changed = Some(place.1.clone());
+                    self.keys.remove(place);
+                }
+                self.keys.extend(after.map(|key| (place.clone(), key)));
+            }
+        }
+        Ok(changed)
+    }
+
+    /// Brings the keys up to date. Returns their uses since the last call, and one that has changed.
+    fn catch_up(&mut self) -> io::Result<(Vec<KeyMention>, Option<Vec<u8>>)> {
+        let Some(mut mentions) = self.monitor.as_ref().and_then(|monitor| monitor.take(&mut self.connection))
+        else {
+            self.monitor = None;
+            return Ok((Vec::new(), self.update_all()?));
+        };
+        let changed = self.update(mentions.iter().map(|mention| mention.place.clone()).collect())?;
+        mentions.retain(|mention| mention.user.is_some());
+        self.users.extend(
+            mentions.iter().filter_map(|mention| Some((mention.user.clone()?, mention.place.1.clone()))),
+        );
+        Ok((mentions, changed))
+    }
+
+    fn default_watch(&mut self) -> Duration {
+        // Two of the connections are this import's.
+        let is_alone = self.monitor.is_some() && self.connection.clients().is_ok_and(|all| all.len() <= 2);
+        let longest = self.keys.values().filter_map(|key| left_at(key, now())).max().unwrap_or_default();
+        (longest / 2).clamp(QUIET_FOR, if is_alone { WATCH_ALONE_MAX } else { WATCH_MAX })
+    }
+
+    /// The longest time without a use by the clients that have disconnected again: of any key, or of one that still exists.
+    fn longest_gap(&self, uses: &[KeyMention], connected: &BTreeSet<String>, began: Instant) -> Duration {
+        let (mut last_uses, mut longest) = (BTreeMap::new(), Duration::ZERO);
+        for used in
+            uses.iter().filter(|used| used.user.as_ref().is_some_and(|user| !connected.contains(user)))
+        {
+            for of in [None, self.keys.contains_key(&used.place).then_some(&used.place)] {
+                longest = longest.max(used.at - last_uses.insert(of, used.at).unwrap_or(began));
+            }
+        }
+        last_uses.into_values().map(since).fold(longest, Duration::max)
+    }
+
+    fn activity(&mut self) -> io::Result<OldActivity> {
+        // The list comes first, so that the last commands of a closed connection are among the uses.
+        let connected = if self.users.is_empty() { BTreeSet::new() } else { self.connection.clients()? };
+        let (uses, changed) = self.catch_up()?;
+        self.users.retain(|user, _| connected.contains(user));
+        Ok(match (uses.last(), changed, self.users.first_key_value()) {
+            (Some(KeyMention { place, user: Some(user), .. }), ..) => {
+                OldActivity::Used(format!("the client {user} uses {}", shown_key(&place.1)))
+            }
+            (_, Some(key), _) => OldActivity::Used(format!("{} was changed or renewed", shown_key(&key))),
+            (.., Some((user, key))) => OldActivity::Used(format!(
+                "the client {user} has used {}, and is still connected",
+                shown_key(key)
+            )),
+            _ => OldActivity::Unused,
+        })
+    }
+}
+
+impl OldServer for OldRedis {
+    fn contents(&self, paused_at: Instant) -> OldContents {
+        let (mut contents, now) =
+            (OldContents { notes: self.notes.clone(), ..OldContents::default() }, now());
+        for ((database, name), key) in &self.keys {
+            let left = left_at(key, now).max(left_at(key, paused_at).map(|left| left.min(GRACE)));
+            match &key.parts {
+                _ if left == Some(Duration::ZERO) => {}
+                Err(why) => contents.unread.push(format!("{}: {why}", shown_key(name))),
+                Ok(parts) => contents.items.push(ImportItem::Redis(RedisItem {
+                    database: *database,
+                    key: Base64Bytes(name.clone()),
+                    value_type: key.value_type.clone(),
+                    parts: parts.iter().cloned().map(Base64Bytes).collect(),
+                    remaining_ms: left.map(|left| as_ms(left).max(1)),
+                })),
+            }
+        }
+        contents
+    }
+
+    fn watch(&mut self, duration: Option<Duration>, output: &Output) -> Result<(), Failure> {
+        self.renewed_within = duration.unwrap_or_else(|| self.default_watch());
+        output.say(&format!("    for {}", shown(self.renewed_within)));
+        let (began, mut uses) = (now(), Vec::new());
+        while self.monitor.is_some() && since(began) < self.renewed_within {
+            std::thread::sleep(LOOK_EVERY);
+            uses.extend(self.catch_up().map_err(|error| self.address.failure(&error))?.0);
+        }
+        if self.monitor.is_none() {
+            output.say("    after the switch, since MONITOR can't be followed");
+            return Ok(());
+        }
+        let connected = self.connection.clients().map_err(|error| self.address.failure(&error))?;
+        let gap = (2 * self.longest_gap(&uses, &connected, began)).min(self.renewed_within);
+        if gap > self.quiet_for {
+            self.quiet_for = gap;
+            output.say(&format!(
+                "    some clients connect for each call, so the default of --quiet-for is {}",
+                shown(gap)
+            ));
+        }
+        let used: BTreeSet<_> = uses.iter().map(|used| &used.place).collect();
+        let is_held = |key| left_at(key, now()) > Some(Duration::ZERO);
+        if let Some((place, _)) = self.keys.iter().find(|(place, key)| is_held(key) && !used.contains(place))
+        {
+            warn_unrenewed(&shown_key(&place.1), self.renewed_within, output);
+        }
+        Ok(())
+    }
+
+    fn resume_after_switch(&mut self) -> Result<Duration, Failure> {
+        (self.connection, _) = connect(&self.address)?;
+        self.catch_up().map_err(|error| self.address.failure(&error))?;
+        Ok(if self.monitor.is_some() { self.quiet_for } else { self.renewed_within })
+    }
+
+    fn look(&mut self) -> Result<OldActivity, Failure> {
+        self.activity().map_err(|error| self.address.failure(&error))
+    }
+}
+
+/// Connects to a server that has the newest state of all its keys, and returns its `INFO` too.
+fn connect(address: &OldAddress) -> Result<(OldRedisConnection, String), Failure> {
+    let mut connection = OldRedisConnection::open(address).map_err(|error| address.failure(&error))?;
+    let info: String = connection.ask(&redis::cmd("INFO")).map_err(|error| address.failure(&error))?;
+    let unfit = info.lines().find_map(|line| match line.split_once(':')? {
+        ("kunci_version", _) => Some("is kunci: give --from the old server's own address"),
+        ("redis_mode" | "server_mode", "sentinel") => Some("is a sentinel: give --from the address of its primary"),
+        ("redis_mode" | "server_mode", "cluster") => {
+            Some("belongs to a Redis Cluster, whose clients kunci can't serve: let the programs hold both locks instead")
+        }
+        ("role", "slave") => Some("is a replica, which may be behind: give --from the address of its primary"),
+        _ => None,
+    });
+    unfit.map_or(Ok((connection, info)), |why| Err(refused(format!("{address} {why}"))))
+}
+
+/// `None` without an end.
+fn left_at(key: &OldKey, at: Instant) -> Option<Duration> {
+    key.end.as_ref().map(|end| end.end.saturating_duration_since(at))
+}
+
+/// Whether the passing of time explains two readings of a key.
+fn is_unchanged(before: Option<&OldKey>, after: Option<&OldKey>) -> bool {
+    let Some(before) = before else { return after.is_none() };
+    let Some(after) = after else {
+        return before.end.as_ref().is_some_and(|end| end.start <= now() + CLOCK_ERROR);
+    };
+    let has_same_end = match (&before.end, &after.end) {
+        (Some(one), Some(other)) => one.start.max(other.start) <= one.end.min(other.end) + CLOCK_ERROR,
+        (one, other) => one == other,
+    };
+    // The order in which Redis lists a hash or a set may change.
+    let sorted = |key: &OldKey| {
+        let mut parts = key.parts.clone().unwrap_or_default();
+        parts.sort_unstable();
+        parts
+    };
+    has_same_end && before.value_type == after.value_type && sorted(before) == sorted(after)
+}

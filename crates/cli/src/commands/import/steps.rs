@@ -1,0 +1,120 @@
+//! Sends the steps of an import to the cluster.
+
+use super::args::ImportArgs;
+use super::old_server::OldContents;
+use crate::commands::token_floor;
+use crate::exit::Failure;
+use crate::output::Output;
+use kunci_api::import::{ImportBody, ImportItem, ImportPhase, ImportRequest, ImportStep};
+use kunci_client::unstable::Calls;
+use kunci_compat::import::IMPORT_RECORDS_MAX;
+use kunci_process::{now, since};
+use std::collections::BTreeSet;
+use std::time::Duration;
+use tokio::runtime::Handle;
+
+/// A batch ends at this many bytes of names and values, so that its JSON stays below a node's limit of 1 MiB.
+const BATCH_BYTES: usize = 256 << 10;
+const PROGRESS_EVERY: Duration = Duration::from_secs(1);
+
+pub(super) struct ImportSteps {
+    calls: Calls,
+    check: ImportRequest,
+}
+
+impl ImportSteps {
+    pub(super) fn new(args: &ImportArgs, databases: &BTreeSet<u8>) -> Result<Self, Failure> {
+        let starts =
+            databases.iter().map(|number| if *number == 0 { String::new() } else { format!("db{number}/") });
+        let prefixes = starts
+            .flat_map(|start| args.prefixes().into_iter().map(move |prefix| format!("{start}{prefix}")))
+            .collect();
+        let check = ImportRequest {
+            system: args.system,
+            prefixes,
+            step: ImportStep::Check,
+            again: args.again,
+            run: 0,
+            items: Vec::new(),
+        };
+        Ok(Self { calls: args.ask.calls(args.retry.retry_timeout)?, check })
+    }
+
+    pub(super) fn check(&self) -> Result<ImportBody, Failure> {
+        self.send(ImportStep::Check, 0, &[])
+    }
+
+    pub(super) fn begin(&self) -> Result<ImportBody, Failure> {
+        self.send(ImportStep::Begin, 0, &[])
+    }
+
+    pub(super) fn abort(&self) -> Result<ImportBody, Failure> {
+        self.send(ImportStep::Abort, 0, &[])
+    }
+
+    pub(super) fn finish(&self, run: u64) -> Result<ImportBody, Failure> {
+        self.send(ImportStep::Finish, run, &[])
+    }
+
+    /// Raises the tokens, and copies.
+    pub(super) fn copy(
+        &self,
+        contents: &OldContents,
+        begun: &ImportBody,
+        output: &Output,
+    ) -> Result<(), Failure> {
+        if contents.token_floor > 0 {
+            Handle::current().block_on(token_floor::raise(&self.calls, contents.token_floor))?;
+        }
+        let (mut copied, mut told_at, count) = (0, now(), contents.items.len());
+        while copied < count {
+            let batch = first_batch(&contents.items[copied..]);
+            self.send(ImportStep::Copy, begun.run, batch)?;
+            copied += batch.len();
+            if since(told_at) >= PROGRESS_EVERY {
+                output.say(&format!("    {copied} of {count}"));
+                told_at = now();
+            }
+        }
+        let fits = |item: &&ImportItem| matches!(item, ImportItem::Lease(lease) if lease.ttl_ms <= begun.room.ttl_ms);
+        let leases: Vec<_> = contents
+            .idle_leases
+            .iter()
+            .filter(fits)
+            .take(begun.room.sessions as usize / 4)
+            .cloned()
+            .collect();
+        for batch in leases.chunks(IMPORT_RECORDS_MAX) {
+            if let Err(failure) = self.send(ImportStep::Copy, begun.run, batch) {
+                output.say(&format!("    some leases without keys aren't copied: {failure}"));
+            }
+        }
+        Ok(())
+    }
+
+    /// Repeats a step while it deletes an earlier copy.
+    fn send(&self, step: ImportStep, run: u64, items: &[ImportItem]) -> Result<ImportBody, Failure> {
+        let request = ImportRequest { step, run, items: items.to_vec(), ..self.check.clone() };
+        loop {
+            let body: ImportBody =
+                Handle::current().block_on(self.calls.post("/cluster/import", &request))?;
+            if body.phase != ImportPhase::Deleting || step == ImportStep::Check {
+                return Ok(body);
+            }
+        }
+    }
+}
+
+fn first_batch(items: &[ImportItem]) -> &[ImportItem] {
+    let (mut count, mut bytes) = (0, 0);
+    while let Some(item) = items.get(count).filter(|_| count < IMPORT_RECORDS_MAX && bytes < BATCH_BYTES) {
+        count += 1;
+        bytes += match item {
+            ImportItem::Redis(key) => key.parts.iter().chain([&key.key]).map(|part| part.0.len() + 4).sum(),
+            ImportItem::Etcd(key) => key.key.0.len() + key.value.0.len(),
+            ImportItem::Lease(_) => 0,
+            ImportItem::Znode(znode) => znode.path.len() + znode.data.0.len() + znode.acl.0.len(),
+        };
+    }
+    &items[..count]
+}

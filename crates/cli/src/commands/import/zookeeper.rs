@@ -1,0 +1,135 @@
+//! Reads the znodes of an old ZooKeeper, and finds out whether they are still used.
+//!
+//! A session can't be copied without its password. So the names stay closed until ZooKeeper itself has expired their last
+//! ephemeral znode, which is when it would have given the lock to another client.
+
+use super::address::{OldAddress, OldStream};
+use super::old_server::{OldActivity, OldContents, OldServer, QUIET_FOR, shown};
+use crate::exit::Failure;
+use crate::output::quoted;
+use kunci_api::import::ImportItem;
+use kunci_compat::zookeeper::reader::{FoundZnode, ZnodeReader};
+use kunci_process::{now, since};
+use std::collections::BTreeMap;
+use std::io;
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// Few enough that their requests fit into a socket's buffer.
+const ZNODES_AT_ONCE: usize = 64;
+
+pub(super) struct OldZooKeeper {
+    address: OldAddress,
+    paths: Vec<String>,
+    reader: ZnodeReader<Box<dyn OldStream>>,
+    /// By path, so each comes after its parent.
+    znodes: BTreeMap<String, FoundZnode>,
+    switched_at: Instant,
+}
+
+impl OldZooKeeper {
+    pub(super) fn read(address: OldAddress, paths: Vec<String>) -> Result<Self, Failure> {
+        let mut old =
+            Self { reader: connect(&address)?, address, paths, znodes: BTreeMap::new(), switched_at: now() };
+        old.look().map(|_| old)
+    }
+
+    fn read_tree(&mut self) -> io::Result<BTreeMap<String, FoundZnode>> {
+        self.reader.sync()?;
+        let (mut znodes, mut unread) = (BTreeMap::new(), self.paths.clone());
+        while !unread.is_empty() {
+            let paths = unread.split_off(unread.len().saturating_sub(ZNODES_AT_ONCE));
+            for (mut found, path) in self.reader.read(&paths)?.into_iter().zip(paths) {
+                match &mut found {
+                    FoundZnode::Missing => continue,
+                    FoundZnode::Persistent { children, .. } => {
+                        unread.extend(children.drain(..).filter(|child| child != "/zookeeper"));
+                    }
+                    FoundZnode::Forbidden | FoundZnode::Ephemeral => {}
+                }
+                znodes.insert(path, found);
+            }
+        }
+        Ok(znodes)
+    }
+
+    fn ephemerals(&self) -> impl Iterator<Item = &String> {
+        self.znodes.iter().filter(|(_, znode)| matches!(znode, FoundZnode::Ephemeral)).map(|(path, _)| path)
+    }
+}
+
+impl OldServer for OldZooKeeper {
+    fn contents(&self, _: Instant) -> OldContents {
+        let mut contents = OldContents { token_floor: self.reader.zxid, ..OldContents::default() };
+        for (path, znode) in &self.znodes {
+            match znode {
+                FoundZnode::Persistent { item, .. } => contents.items.push(ImportItem::Znode(item.clone())),
+                FoundZnode::Forbidden => contents.unread.push(format!(
+                    "{}: its ACL forbids reading: check --from-user and --from-password-file",
+                    quoted(path)
+                )),
+                FoundZnode::Missing | FoundZnode::Ephemeral => {}
+            }
+        }
+        contents.notes = vec![
+            format!(
+                "ephemeral znodes ({} now) aren't copied: the names stay closed until their sessions expire, for up to {}",
+                self.ephemerals().count(),
+                shown(self.reader.timeout_max)
+            ),
+            "containers and TTL nodes become persistent; the root and the znodes above the prefixes get no data or ACL".to_owned(),
+        ];
+        contents
+    }
+
+    fn resume_after_switch(&mut self) -> Result<Duration, Failure> {
+        (self.reader, self.switched_at) = (connect(&self.address)?, now());
+        Ok(QUIET_FOR)
+    }
+
+    fn look(&mut self) -> Result<OldActivity, Failure> {
+        let waited = since(self.switched_at);
+        let znodes = self.read_tree().map_err(|error| self.address.failure(&error))?;
+        let before = std::mem::replace(&mut self.znodes, znodes);
+        let written = self
+            .znodes
+            .iter()
+            .find(|(path, znode)| before.get(*path).map(writes_of) != Some(writes_of(znode)));
+        // The server itself deletes ephemeral znodes, and containers that have had a child.
+        let deleted = before.iter().find(|(path, znode)| {
+            matches!(writes_of(znode), Some((_, 0))) && !self.znodes.contains_key(*path)
+        });
+        // Sessions expire at a tick, which is by default a twentieth of the longest timeout.
+        let expired_after = self.reader.timeout_max * 11 / 10 + QUIET_FOR;
+        Ok(match (written.or(deleted), self.ephemerals().next()) {
+            (Some((path, _)), _) => {
+                OldActivity::Used(format!("{} or a child of it has changed", quoted(path)))
+            }
+            (None, Some(path)) if waited > expired_after => {
+                OldActivity::Used(format!("the session of {} is kept alive", quoted(path)))
+            }
+            (None, Some(path)) => OldActivity::Undecided(format!(
+                "up to {} for the session of {} to expire",
+                shown(expired_after - waited),
+                quoted(path)
+            )),
+            (None, None) => OldActivity::Unused,
+        })
+    }
+}
+
+fn writes_of(znode: &FoundZnode) -> Option<(u64, u32)> {
+    if let FoundZnode::Persistent { writes, .. } = znode { Some(*writes) } else { None }
+}
+
+fn connect(address: &OldAddress) -> Result<ZnodeReader<Box<dyn OldStream>>, Failure> {
+    let digest = address
+        .user
+        .as_ref()
+        .zip(address.password.as_ref())
+        .map(|(user, password)| format!("{user}:{password}"));
+    address
+        .connect()
+        .and_then(|stream| ZnodeReader::begin(stream, digest.as_deref()))
+        .map_err(|error| address.failure(&error))
+}

@@ -1,0 +1,61 @@
+//! `kunci token-floor`: raises the fencing tokens of a running cluster, or of all cells of a federation.
+
+use crate::exit::{CODES, Exit, Failure};
+use crate::federation;
+use crate::flags::{AskArgs, RetryArgs};
+use crate::output::Output;
+use clap::Args;
+use kunci_api::{TokenFloorBody, TokenFloorRequest};
+use kunci_client::unstable::Calls;
+
+const ABOUT: &str = "\
+Use it when fences remember the tokens of another system. Current holders keep their tokens, and
+tokens can't be lowered again. It needs the right `cluster`, and `monitor` in a federation, where it
+raises every cell. A priority cluster refuses it.";
+
+/// The advice after each raise.
+pub(super) const SAVE_BACKUP: &str = "save a new backup: an older one restores smaller tokens";
+
+/// `kunci token-floor`.
+#[derive(Debug, Args)]
+#[command(after_help = format!("{ABOUT}\n\n{CODES}"))]
+pub(crate) struct TokenFloorArgs {
+    /// The largest token that any fence has seen, up to 2^51. A zxid may be written as 0x1a00000003.
+    #[arg(value_name = "NUMBER", value_parser = parse_floor)]
+    floor: u64,
+    #[command(flatten)]
+    retry: RetryArgs,
+    #[command(flatten)]
+    pub(crate) ask: AskArgs,
+}
+
+fn parse_floor(text: &str) -> Result<u64, &'static str> {
+    let number =
+        text.strip_prefix("0x").map_or_else(|| text.parse(), |digits| u64::from_str_radix(digits, 16));
+    number.map_err(|_| "expected a whole number from 0 to 2^51")
+}
+
+pub(crate) async fn run(args: &TokenFloorArgs, output: &Output) -> Result<Exit, Failure> {
+    let (floor, calls) = (args.floor, args.ask.calls(args.retry.retry_timeout)?);
+    let mut raised = raise(&calls, floor).await?;
+    if calls.is_in_federation() {
+        let partly = |failure: Failure| failure.and("not all cells are raised: repeat the command");
+        for cell in federation::read(&calls).await.map_err(partly)?.cells {
+            let own = raise(&calls.in_cell(&cell.name), floor).await.map_err(partly)?;
+            raised = TokenFloorBody {
+                already: raised.already && own.already,
+                revision: raised.revision.min(own.revision),
+            };
+        }
+    }
+    output.answer(&raised, |raised| match raised.already {
+        true => format!("new tokens are already above {}", raised.revision),
+        false => format!("new tokens are above {}; {SAVE_BACKUP}", raised.revision),
+    })?;
+    Ok(Exit::Done)
+}
+
+/// Raises the tokens of one cluster or cell.
+pub(super) async fn raise(calls: &Calls, floor: u64) -> Result<TokenFloorBody, Failure> {
+    Ok(calls.post("/cluster/token-floor", &TokenFloorRequest::new(floor)).await?)
+}
