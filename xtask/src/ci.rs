@@ -29,7 +29,7 @@ const WAITING: [&str; 9] = [
     "cargo xtask compatibility",
     "cargo xtask conformance",
     "cargo xtask conformance table --quick",
-    "cargo xtask foreign kazoo-lock",
+    "cargo xtask foreign kazoo-lock import-quick",
     "cargo xtask fairness --check",
     "cargo xtask ui",
 ];

@@ -7,19 +7,21 @@ use std::process::{Command, Stdio};
 /// With any of these arguments the harness starts no `kunci`.
 const WITHOUT_KUNCI: [&str; 4] = ["--originals", "--install-only", "--help", "-h"];
 
-/// The suite that every run of CI has, and the only programs that it needs.
-const CI_SUITE: &str = "kazoo-lock";
-const CI_PROGRAMS: [&str; 2] = ["/usr/lib/*/ensurepip", "setpriv"];
+/// The suites that every run of CI has, and the only programs that they need.
+const CI_SUITES: [&str; 2] = ["kazoo-lock", "import-quick"];
+const CI_PROGRAMS: [&str; 5] = ["/usr/lib/*/ensurepip", "etcd", "etcdctl", "redis-server", "setpriv"];
 
-const PROGRAMS: [&str; 14] = [
+const PROGRAMS: [&str; 16] = [
     "/usr/include/google/protobuf/descriptor.proto",
     "/usr/lib/*/ensurepip",
     "/usr/lib/postgresql/*/bin/postgres",
+    "/usr/sbin/haproxy",
     "/usr/share/zookeeper/bin/zkCli.sh",
     "etcd",
     "etcdctl",
     "javac",
     "mvn",
+    "nc",
     "node",
     "npm",
     "protoc",
@@ -30,13 +32,18 @@ const PROGRAMS: [&str; 14] = [
 
 /// Runs the harness with `arguments`; with none, all suites.
 pub(crate) fn run(repo: &Repo, arguments: &[String]) -> anyhow::Result<()> {
-    let needed: &[&str] = if arguments == [CI_SUITE] { &CI_PROGRAMS } else { &PROGRAMS };
+    let needed: &[&str] = if arguments == CI_SUITES { &CI_PROGRAMS } else { &PROGRAMS };
     programs::provide_all(needed)?;
     let mut command = python(repo, "tests/foreign/harness/everything.py");
     let starts_kunci = !arguments.iter().any(|argument| WITHOUT_KUNCI.contains(&argument.as_str()));
     if starts_kunci {
         // The suites have locks of 100 ms, which unoptimised nodes on a busy machine would outlast.
         command.env("KUNCI_BIN", sim::kunci(repo)?);
+        if arguments.is_empty()
+            || arguments.iter().any(|suite| suite.starts_with("cut-over") || suite == "hold-both")
+        {
+            command.env("FOREIGN_JUDGE", sim::build(repo, "kunci-conformance")?);
+        }
     }
     command.args(arguments);
     run::shown(command)

@@ -49,6 +49,8 @@ enum HarnessTask {
     Soak(soak::SoakArguments),
     /// Run every way to hold a lock under every disturbance. This needs root.
     Table(table::TableArguments),
+    /// Give the table's judge the reports of programs that took turns at one lock. Each file has those of one program.
+    Judge { files: Vec<PathBuf> },
 }
 
 #[tokio::main(flavor = "current_thread")]
@@ -72,6 +74,7 @@ async fn run(HarnessArguments { kunci, task }: HarnessArguments) -> anyhow::Resu
         match task {
             HarnessTask::Scenarios(arguments) => scenarios::run(&kunci, &arguments).await,
             HarnessTask::Soak(arguments) => soak::run(&kunci, &arguments).await,
+            HarnessTask::Judge { files } => table::turns::judge(&files),
             HarnessTask::Table(arguments) => table::run(&kunci, &arguments).await,
         }
     };

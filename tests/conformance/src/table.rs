@@ -7,6 +7,7 @@ mod program;
 mod reports;
 mod steps;
 mod trial;
+pub(crate) mod turns;
 
 use crate::log::SharedLog;
 use crate::nodes::ClusterOptions;

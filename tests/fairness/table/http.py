@@ -139,7 +139,7 @@ READS = [
     Row(http("GET /backup", size=16 << 20), needs=[LEASES], costly=True),
 ]
 
-IMPORTED = [{"redis": {"database": 0, "key": "YWJj", "valueType": "string", "parts": ["YWJj" * 990]}}] * 256
+IMPORTED: Data = [{"redis": {"database": 0, "key": "YWJj", "valueType": "string", "parts": ["YWJj" * 990]}}] * 256
 
 # Each address in these requests is that of one of the three nodes.
 MEMBERS = [

@@ -7,7 +7,7 @@ sys.dont_write_bytecode = True
 from room import FOREIGN, Failed, Room  # noqa: E402
 
 PATHS = ["zookeeper", "redis/own", "redis/own_suites.py", "redis/go/actor", "etcd/python/test_edges.py", "harness/cluster.py"]
-PATHS += ["../fairness", "../holders", "../../bench/zookeeper"]
+PATHS += ["cutover", "../fairness", "../holders", "../../bench/zookeeper"]
 RUFF = ["-m", "ruff", "check", "--isolated", "--no-cache", "--target-version=py311", "--output-format=concise"]
 RUFF += ["--select=B,C4,E,F,PIE,RET,RUF,SIM,UP,W", "--line-length=140"]
 # The two that are left out warn about other people's jars.
@@ -24,7 +24,9 @@ def main() -> None:
     room = Room()
     room.call([str(room.venv(FOREIGN / "requirements/ruff.txt")), *RUFF, *map(str, files("*.py"))])
     fairness = FOREIGN.parent / "fairness"
-    room.call([str(room.venv(fairness / "requirements-mypy.txt")), "-m", "mypy", "--config-file", str(fairness / "mypy.ini")])
+    mypy = [str(room.venv(fairness / "requirements-mypy.txt")), "-m", "mypy", "--config-file"]
+    room.call([*mypy, str(fairness / "mypy.ini")])
+    room.call([*mypy, str(FOREIGN / "cutover/mypy.ini"), "--python-executable", str(room.venv(FOREIGN / "requirements/cutover.txt"))])
     for project in {file.parent for file in files("*.java")}:
         own = project / "pom.xml"
         room.maven(project, *JAVAC, pom=own if own.exists() else FOREIGN / "zookeeper/java/pom.xml")
