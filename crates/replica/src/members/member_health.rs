@@ -4,7 +4,7 @@
 //! election, to learn that no voter has an entry.
 
 use crate::members::member_report::{MemberReport, MemberReports};
-use kunci_types::NodeId;
+use kunci_types::{LogIndex, NodeId};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -28,12 +28,16 @@ struct HealthReports {
     reports: BTreeMap<NodeId, (MemberReport, Instant)>,
     /// The reports that the leader sent to this node.
     from_leader: Option<(MemberReports, Instant)>,
+    /// The applied index in the last report about each member, however old.
+    applied: BTreeMap<NodeId, LogIndex>,
 }
 
 impl MemberHealth {
     /// Stores a member's report about itself.
     pub(crate) fn note(&self, from: NodeId, report: MemberReport) {
-        self.known().reports.insert(from, (report, kunci_process::now()));
+        let mut known = self.known();
+        known.applied.insert(from, report.applied_index);
+        known.reports.insert(from, (report, kunci_process::now()));
     }
 
     /// Drops the reports about a member whose process has ended.
@@ -49,6 +53,11 @@ impl MemberHealth {
     pub(crate) fn lately(&self, node_id: NodeId) -> Option<MemberReport> {
         let known = self.known();
         known.reports.get(&node_id).filter(|(_, at)| is_fresh(*at)).map(|(report, _)| report.clone())
+    }
+
+    /// The last entry that a member is known to have applied.
+    pub(crate) fn last_applied(&self, node_id: NodeId) -> LogIndex {
+        self.known().applied.get(&node_id).copied().unwrap_or_default()
     }
 
     /// The fresh reports of all members.
@@ -83,7 +92,9 @@ impl MemberHealth {
     }
 
     pub(crate) fn note_reports(&self, reports: MemberReports) {
-        self.known().from_leader = Some((reports, kunci_process::now()));
+        let mut known = self.known();
+        known.applied.extend(reports.members.iter().map(|(id, report)| (*id, report.applied_index)));
+        known.from_leader = Some((reports, kunci_process::now()));
     }
 
     fn known(&self) -> MutexGuard<'_, HealthReports> {

@@ -126,6 +126,7 @@ impl Priority {
     async fn not_connected(&self, node_id: NodeId, address: &str, error: DialError) -> String {
         match &error {
             DialError::Broken { error, .. } if error.kind() == io::ErrorKind::ConnectionRefused => {
+                self.parts.member_health.forget(node_id);
                 self.sighted(node_id, Sighting::Ended);
             }
             DialError::Refused { code: RefusalCode::NoCluster, .. } => {

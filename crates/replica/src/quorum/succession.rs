@@ -78,6 +78,15 @@ impl Succession {
         }
     }
 
+    /// Handles the end of the connection that carries a member's reports. If its process has ended too, the leader stops
+    /// showing it as healthy at once.
+    pub(crate) async fn reports_ended(&self, from: NodeId) {
+        let leads = self.vote_of_leader(self.dialer.me().node_id).is_some();
+        if leads && self.health.lately(from).is_some() && self.is_gone(from).await {
+            self.health.forget(from);
+        }
+    }
+
     /// The vote by which `node_id` leads, as far as this node knows.
     fn vote_of_leader(&self, node_id: NodeId) -> Option<Vote> {
         let metrics = self.raft.metrics();

@@ -205,7 +205,8 @@ impl Replica {
                 version: (!newest.address.is_empty()).then(|| newest.version.clone()),
                 healthy: report.is_some_and(|report| !report.disk_stuck),
                 disk: report.map(DiskState::of),
-                applied_index: report.map(|report| report.applied_index).unwrap_or_default(),
+                applied_index: report
+                    .map_or_else(|| parts.member_health.last_applied(id), |report| report.applied_index),
             }
         };
         membership.standing().into_iter().map(of).collect()

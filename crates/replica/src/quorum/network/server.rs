@@ -92,5 +92,7 @@ pub(crate) async fn serve(host: RaftServer, incoming: Incoming) {
     }
     if purpose == Purpose::Append {
         host.succession.connection_ended(from).await;
+    } else if purpose == Purpose::Ask {
+        host.succession.reports_ended(from).await;
     }
 }
