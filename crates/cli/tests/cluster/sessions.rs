@@ -61,7 +61,12 @@ fn a_session_is_listed_shown_ended_counted_and_recorded() {
     acquire(node.http(), "alone", "without-session");
     assert_has_metrics(
         &node,
-        &["kunci_sessions 0", "kunci_native_sessions 2", "kunci_native_session_leases 3"],
+        &[
+            "kunci_sessions 2",
+            "kunci_etcd_sessions 0",
+            "kunci_native_sessions 2",
+            "kunci_native_session_leases 3",
+        ],
     );
 
     let listed = done(&format!("sessions {at}"));

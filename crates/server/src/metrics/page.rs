@@ -8,7 +8,7 @@ const HEAD: &str = "\
 # Metrics
 
 `GET /metrics` on any node gives that node's metrics in Prometheus' text format, version 0.0.4. The node answers by itself,
-even without a quorum, and before it belongs to a cluster. There is nothing to switch on.
+even without a quorum, and before it belongs to a cluster.
 
 ```yaml
 scrape_configs:
@@ -33,8 +33,7 @@ How to add up a metric over the nodes depends on what it counts:
 Counters begin at 0 with the process. All of them are there from the start, so that Prometheus sees the first failure as an
 increase.
 
-This page is made from the code: `KUNCI_BLESS=1 cargo test -p kunci-server --test metrics` writes it, and the test fails when
-it differs.
+This page is made from the code: `KUNCI_BLESS=1 cargo test -p kunci-server metrics` writes it.
 ";
 
 /// The text of `docs/metrics.md`.

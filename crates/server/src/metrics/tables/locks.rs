@@ -29,7 +29,12 @@ const ROWS: &[Row] = &[
     Row::gauge("kunci_keys", &[], "Keys of Redis and etcd clients, and ephemeral znodes.", |from, out| {
         from.member.iter().for_each(|member| out.one(member.service.key_counts().0));
     }),
-    Row::gauge("kunci_sessions", &[], "Sessions of etcd clients, which etcd calls leases.", |from, out| {
+    Row::gauge("kunci_sessions", &[], "Sessions of all protocols.", |from, out| {
+        for service in from.member.iter().map(|member| member.service) {
+            out.one(service.native_session_counts().0 + service.key_counts().1 + service.tree_counts().1);
+        }
+    }),
+    Row::gauge("kunci_etcd_sessions", &[], "Leases of etcd clients.", |from, out| {
         from.member.iter().for_each(|member| out.one(member.service.key_counts().1));
     }),
     Row::gauge("kunci_znodes", &[], "Znodes that ZooKeeper clients have created.", |from, out| {
