@@ -50,7 +50,7 @@ fn clients_speak_tls_and_prove_themselves_where_the_node_wants_it() {
     assert!(lines.contains(" #1999\n") && lines.contains("P P at="), "{lines:.300}");
 
     // The node uses a new certificate without a restart.
-    assert_eq!(kunci("cert node 1 --host localhost --replace").0, Some(0));
+    assert_eq!(kunci("cert node 1 --host localhost --host 127.0.0.1 --replace").0, Some(0));
     signal(node.pid(), "HUP");
     until_said("new connections with clients go by the files of TLS as they are now");
     let by_name = format!("--cacert ca.pem {own} https://localhost:{}/livez", address.port());

@@ -15,6 +15,7 @@ mod body;
 mod cells;
 mod closure;
 mod cluster;
+mod cluster_status;
 mod code;
 mod event;
 mod feature_level;
@@ -66,6 +67,7 @@ pub use closure::{
     CloseArguments, CloseRequest, ClosedBody, ClosureBody, ClosuresBody, OpenedBody, closure_id,
 };
 pub use cluster::{ClusterBody, LiveBody, NodeBody, ReadyBody};
+pub use cluster_status::{ClusterStatusBody, LoggedErrorBody, RecentBody};
 pub use code::{Applied, Code};
 pub use event::{EventBody, HistoryBody};
 pub use feature_level::{RaiseLevelBody, RaiseLevelRequest};

@@ -66,29 +66,66 @@ impl Certificates {
 
     /// Reads the files, and loads what has changed. New connections use it.
     pub(crate) fn read_again(&self) {
-        let clients = self.0.clients.as_ref().map_or(Ok(false), ClientTls::read_again);
-        let members = self.0.members.read_again();
-        let mut complaints = Vec::new();
-        for (whom, read) in [("clients", clients), ("the other members", members)] {
-            match read {
-                Ok(false) => {}
-                Ok(true) => {
-                    self.0.taken_up.fetch_add(1, Ordering::Relaxed);
-                    info!("new connections with {whom} go by the files of TLS as they are now");
-                }
-                Err(why) => complaints.push(complaint(whom, &why)),
-            }
-        }
-        self.complain(complaints.join("; "));
-    }
-
-    fn complain(&self, now: String) {
+        // Held throughout, since a signal and the timer may both ask for a reload.
         let mut before = self.0.complaint.lock().unwrap_or_else(PoisonError::into_inner);
-        if !now.is_empty() && *before != now {
+        let now = self.load_changes().join("; ");
+        if *before == now {
+            return;
+        }
+        if now.is_empty() {
+            info!(resolved = "tls_files", "the files of TLS can be used again");
+        } else {
             self.0.refused.fetch_add(1, Ordering::Relaxed);
-            error!("{now}");
+            error!(condition = "tls_files", "{now}");
         }
         *before = now;
+    }
+
+    /// Logs an error if the certificate in use doesn't cover the advertised address.
+    pub(crate) fn log_uncovered_host(&self) {
+        if let Some(Err(why)) = self.0.clients.as_ref().map(ClientTls::check_host) {
+            error!(
+                condition = "certificate_names",
+                "clients that are redirected to this node can't connect: {why}"
+            );
+        }
+    }
+
+    /// Returns the complaints. A certificate for both clients and members is loaded for both or for neither, since only the
+    /// members' checks know its authority, and only the clients' its host.
+    fn load_changes(&self) -> Vec<String> {
+        let WatchedFiles { clients, members, .. } = &*self.0;
+        let is_shared =
+            clients.as_ref().is_some_and(|tls| members.has_certificate_in(tls.certificate_file()));
+        let mut complaints = Vec::new();
+        let changed = match clients.as_ref().map_or(Ok(None), ClientTls::read_changed) {
+            Ok(changed) => changed,
+            Err(why) if is_shared => return vec![complaint("clients and members", &why)],
+            Err(why) => {
+                complaints.push(complaint("clients", &why));
+                None
+            }
+        };
+        match members.read_again() {
+            Ok(false) => {}
+            Ok(true) => self.note_taken_up("the other members"),
+            Err(why) if is_shared => return vec![complaint("clients and members", &why)],
+            Err(why) => complaints.push(complaint("the other members", &why)),
+        }
+        if let Some((tls, changed)) = clients.as_ref().zip(changed) {
+            let was_uncovered = tls.check_host().is_err();
+            tls.take_up(changed);
+            if was_uncovered && tls.check_host().is_ok() {
+                info!(resolved = "certificate_names", "the certificate covers the advertised address");
+            }
+            self.note_taken_up("clients");
+        }
+        complaints
+    }
+
+    fn note_taken_up(&self, whom: &str) {
+        self.0.taken_up.fetch_add(1, Ordering::Relaxed);
+        info!("new connections with {whom} go by the files of TLS as they are now");
     }
 }
 

@@ -183,6 +183,9 @@ impl<S: ClientStream> Dispatcher<S> {
             rustls::Error::NoCertificatesPresented | rustls::Error::InvalidCertificate(_) => {
                 "it needs a valid certificate from an authority in --client-ca"
             }
+            rustls::Error::AlertReceived(rustls::AlertDescription::DecryptError) => {
+                "it trusts another authority with the same name as that of --tls-cert: give it this cluster's"
+            }
             rustls::Error::AlertReceived(_) => {
                 "check that it trusts the authority of --tls-cert, and uses a name in it"
             }

@@ -41,7 +41,7 @@ pub use openapi::openapi_json;
 
 use crate::certificates::Certificates;
 use crate::credentials::ProofSettings;
-use crate::metrics::ForeignMeasures;
+use crate::metrics::{ForeignMeasures, SAMPLE_EVERY};
 use crate::native::NativeServer;
 use crate::net::streams::ClientStream;
 use crate::protocols::EnabledProtocols;
@@ -54,6 +54,7 @@ use kunci_compat::etcd::EtcdServer;
 use kunci_replica::Member;
 use kunci_types::ReplicationMode;
 use protocols::{HttpProtocols, by_protocol};
+use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{Mutex, mpsc};
@@ -171,6 +172,16 @@ impl HttpServer {
         // Clones of this server share the cell, which keeps its first value.
         self.shared.certificates.set(certificates).ok();
         self.shared.native.set(native.measures()).ok();
+    }
+
+    /// Samples the metrics whose recent changes `GET /cluster` shows.
+    pub(crate) async fn keep_sampling(self) -> Infallible {
+        loop {
+            if let Some(sample) = self.shared.sample() {
+                self.shared.samples.push(sample);
+            }
+            kunci_process::sleep(SAMPLE_EVERY).await;
+        }
     }
 
     /// Announces that this node is about to stop, through `/readyz` and `Connection: close` on every response, so that requests

@@ -5,6 +5,7 @@
 mod page;
 mod process;
 mod protocol;
+mod recent;
 mod requests;
 mod row;
 mod sources;
@@ -12,6 +13,7 @@ mod tables;
 
 pub use page::page;
 pub(crate) use protocol::{ForeignMeasures, ProtocolMeasures};
+pub(crate) use recent::{RecentSamples, SAMPLE_EVERY, sample};
 pub(crate) use requests::{RequestOperation, RequestOutcome};
 pub(crate) use sources::{HttpNumbers, Sources};
 

@@ -73,6 +73,7 @@ pub fn run(settings: &Settings, given: Layers, read: ReadSettings) -> BoxFuture<
             levels,
             certificates,
             audit,
+            was_refused: false.into(),
         })
         .await;
         logs.end().await;
@@ -101,6 +102,7 @@ async fn started(settings: &Settings, reload: impl FnOnce(Certificates, Option<A
     };
     settings.http_limits.proof.look_at_node_token().await;
     let certificates = Certificates::new(clients, security.clone());
+    certificates.log_uncovered_host();
     if let Err(why) = beginning::check_has_data(settings) {
         error!("{why}");
         return NodeEnd::NotStarted;
@@ -150,7 +152,7 @@ async fn serve(inputs: NodeInputs, mut signals: StopSignals, entered: OnEntered)
         native_limits,
         founding,
     } = inputs;
-    let listen = listener.address();
+    let (listen, advertised) = (listener.address(), replica.member.address.clone());
     let (data, replication) = (replica.data.clone(), replica.replication.name());
     replica.observer = audit.clone().map(|audit| Arc::new(audit) as Arc<dyn Observer>);
     let mut running = RunningServers::new(http_limits, native_limits, &replica, &certificates, audit);
@@ -160,7 +162,7 @@ async fn serve(inputs: NodeInputs, mut signals: StopSignals, entered: OnEntered)
     let beginning = Beginning { config: replica, founding, peers, servers: &servers };
     let begun = if awaits_cluster {
         running.serve(listener, certificates.clients(), protocols.clone());
-        signals.or_else(beginning.wait(listen)).await
+        signals.or_else(beginning.wait()).await
     } else {
         // Serve clients only once the replica is open, so that nobody takes this node for one without a cluster.
         let begun = signals.or_else(beginning.at_once()).await;
@@ -178,7 +180,7 @@ async fn serve(inputs: NodeInputs, mut signals: StopSignals, entered: OnEntered)
         }
         Err(signal) => return running.stop(None, signal, &mut signals).await,
     };
-    kunci_process::spawn(leader_notice::announce(replica.clone(), listen));
+    kunci_process::spawn(leader_notice::announce(replica.clone(), listen, advertised));
     kunci_process::spawn(leader_notice::tell(replica.clone(), data));
     entered(&replica);
     tokio::select! {
@@ -196,6 +198,7 @@ async fn serve(inputs: NodeInputs, mut signals: StopSignals, entered: OnEntered)
             error!("the service of clients ended by itself: {why}");
             NodeEnd::Failed
         }
+        never = servers.http.keep_sampling() => match never {},
     }
 }
 

@@ -4,6 +4,10 @@
 #![warn(missing_docs)]
 #![forbid(unsafe_code)]
 
+mod description;
+
+pub use description::CertificateDescription;
+
 use rustls::pki_types::pem::{self, PemObject as _};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::{CertificateError, RootCertStore};

@@ -59,7 +59,9 @@ pub(crate) fn run_config(args: ConfigArgs, output: &Output) -> Result<Exit, Fail
     let layers = layers(args.server)?;
     let settings = Settings::check(&layers).map_err(unusable)?;
     if is_check {
-        check_files(&settings).map_err(|why| Failure::new(Exit::Refused, why))?;
+        if let Some(warning) = check_files(&settings).map_err(|why| Failure::new(Exit::Refused, why))? {
+            output.say(&warning);
+        }
         output.answer(&body(&layers), |_| "the settings and their files can be used".to_owned())?;
     } else {
         output.answer(&body(&layers), |_| human(&layers))?;

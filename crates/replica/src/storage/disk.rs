@@ -121,9 +121,12 @@ impl DiskHealth {
         if self.is_low.swap(is_low, Ordering::Relaxed) != is_low {
             let (directory, free_mib) = (self.directory.display(), free >> 20);
             if is_low {
-                tracing::error!(%directory, free_mib, "the disk is nearly full: while this node leads new acquires are refused until there is more room");
+                tracing::error!(
+                    condition = "disk_full", %directory, free_mib,
+                    "the disk is nearly full: while this node leads new acquires are refused until there is more room"
+                );
             } else {
-                tracing::info!(%directory, free_mib, "there is room on the disk again");
+                tracing::info!(resolved = "disk_full", %directory, free_mib, "there is room on the disk again");
             }
         }
     }

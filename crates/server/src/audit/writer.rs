@@ -270,7 +270,8 @@ impl AuditWriter {
             match self.try_write() {
                 Ok(()) => {
                     if self.failures > 0 {
-                        tracing::info!(directory = %self.settings.directory.display(), "the audit log is written again");
+                        let directory = self.settings.directory.display();
+                        tracing::info!(resolved = "audit_log", %directory, "the audit log is written again");
                     }
                     self.failures = 0;
                     self.queue.counts.written.fetch_add(std::mem::take(&mut self.count), Ordering::Relaxed);
@@ -343,7 +344,7 @@ impl AuditWriter {
         if self.failures.is_multiple_of(SAY_EVERY) {
             let directory = self.settings.directory.display();
             tracing::error!(
-                %directory, %error,
+                condition = "audit_log", %directory, %error,
                 "can't {what} the audit log: the locks go on; what doesn't fit in memory meanwhile leaves a gap"
             );
         }

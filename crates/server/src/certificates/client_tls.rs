@@ -3,7 +3,8 @@
 //! Changed files take effect together or not at all.
 
 use kunci_api::Protocol;
-use kunci_tls::{PemFile, TlsError, ends_at, lasting};
+use kunci_tls::{CertificateDescription, PemFile, TlsError, ends_at, lasting};
+use kunci_types::host_of;
 use rustls::crypto::CryptoProvider;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, UnixTime};
 use rustls::server::danger::ClientCertVerifier;
@@ -11,7 +12,7 @@ use rustls::server::{NoServerSessionStorage, WebPkiClientVerifier};
 use rustls::version::{TLS12, TLS13};
 use rustls::{Error, RootCertStore, ServerConfig, ServerConnection};
 use std::fmt;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use tokio::sync::watch;
 
@@ -41,11 +42,13 @@ pub struct ClientTls(Arc<ClientTlsState>);
 
 struct ClientTlsState {
     files: ClientTlsFiles,
+    /// The host of the address that the node advertises to clients.
+    host: Option<String>,
     current: watch::Sender<Arc<Loaded>>,
 }
 
 /// What was read from the files at one time.
-struct Loaded {
+pub(super) struct Loaded {
     chain: Vec<CertificateDer<'static>>,
     clients: Option<Arc<RootCertStore>>,
     verifier: Arc<dyn ClientCertVerifier>,
@@ -64,22 +67,64 @@ impl ClientTls {
     /// # Errors
     /// Says which file, what is wrong with it, and what is expected.
     pub fn load(files: ClientTlsFiles) -> Result<Self, TlsError> {
-        let current = watch::Sender::new(Arc::new(Loaded::read(&files)?));
-        Ok(Self(Arc::new(ClientTlsState { files, current })))
+        Self::load_for(files, None)
     }
 
-    /// Reads the files again, and returns whether anything in them has changed. New connections use the new content. If the files
-    /// can't be used, the previous content stays in force.
-    ///
-    /// # Errors
-    /// As [`Self::load`].
-    pub fn read_again(&self) -> Result<bool, TlsError> {
-        let read = Loaded::read(&self.0.files)?;
-        let is_new = !read.is_as(&self.current());
-        if is_new {
-            self.0.current.send_replace(Arc::new(read));
+    /// As [`Self::load`], for a node that advertises this address. The first certificate needn't cover it: there is no other to
+    /// keep, and clients may use another name.
+    pub(crate) fn load_for(files: ClientTlsFiles, advertised: Option<&str>) -> Result<Self, TlsError> {
+        let current = watch::Sender::new(Arc::new(Loaded::read(&files)?));
+        let host = advertised.and_then(host_of).map(|host| host.trim_matches(['[', ']']).to_owned());
+        Ok(Self(Arc::new(ClientTlsState { files, host, current })))
+    }
+
+    /// Reads the files again, and refuses a certificate that would cut clients off. Returns `None` if nothing has changed.
+    pub(super) fn read_changed(&self) -> Result<Option<Loaded>, TlsError> {
+        let (read, current) = (Loaded::read(&self.0.files)?, self.current());
+        if read.is_as(&current) {
+            return Ok(None);
         }
-        Ok(is_new)
+        let Some((new, old)) = read.description().zip(current.description()) else { return Ok(Some(read)) };
+        if let Some(early @ 1..) = new.starts_at.checked_sub(kunci_process::since_1970().as_secs()) {
+            return Err(self.unfit(format!("it is valid only in {} by this machine's clock", lasting(early))));
+        }
+        match &self.0.host {
+            Some(host) if !may_replace(&old, &new, host) => Err(self.uncovered(host, &old)),
+            _ => Ok(Some(read)),
+        }
+    }
+
+    /// Makes new connections use what was read.
+    pub(super) fn take_up(&self, read: Loaded) {
+        self.0.current.send_replace(Arc::new(read));
+    }
+
+    /// Fails if the certificate in use doesn't cover the advertised address.
+    pub(crate) fn check_host(&self) -> Result<(), TlsError> {
+        match (&self.0.host, self.current().description()) {
+            (Some(host), Some(own)) if !own.covers(host) => Err(self.uncovered(host, &own)),
+            _ => Ok(()),
+        }
+    }
+
+    /// The error for a certificate without `host`. Its command keeps the names of the certificate in use.
+    fn uncovered(&self, host: &str, in_use: &CertificateDescription) -> TlsError {
+        let id = in_use.node_id.map_or_else(|| "ID".to_owned(), |id| id.to_string());
+        let hosts = in_use.hosts.iter().map(String::as_str).chain((!in_use.covers(host)).then_some(host));
+        let hosts: Vec<_> = hosts.map(|host| format!("'{}'", host.replace('\'', ""))).collect();
+        self.unfit(format!(
+            "it doesn't cover {host}, which this node advertises to clients; correct --advertise, or run `kunci cert node {id} \
+             --replace --host {}`",
+            hosts.join(" --host ")
+        ))
+    }
+
+    fn unfit(&self, found: String) -> TlsError {
+        PemFile { what: "certificate", file: self.certificate_file() }.unfit(found)
+    }
+
+    pub(super) fn certificate_file(&self) -> &Path {
+        &self.0.files.cert
     }
 
     /// The last second at which the certificate is good, since 1970.
@@ -100,6 +145,13 @@ impl ClientTls {
     fn current(&self) -> Arc<Loaded> {
         Arc::clone(&self.0.current.borrow())
     }
+}
+
+/// Whether clients still reach the node under the new certificate. If the old one lacks the advertised host too, they use its other
+/// names, and refusing a renewal of those would let it expire.
+fn may_replace(old: &CertificateDescription, new: &CertificateDescription, host: &str) -> bool {
+    let keeps_names = old.hosts.iter().all(|name| new.hosts.contains(name) || new.covers(name));
+    new.covers(host) || (!old.covers(host) && keeps_names)
 }
 
 /// The changes of the files since a connection began.
@@ -125,8 +177,9 @@ impl Loaded {
         let now = kunci_process::since_1970().as_secs();
         if let Some(ended) = chain.first().and_then(ends_at).filter(|end| *end < now) {
             let ago = lasting(now - ended);
-            return Err(cert
-                .unfit(format!("it expired {ago} ago by this machine's clock: put a new one in its place")));
+            return Err(cert.unfit(format!(
+                "it expired {ago} ago by this machine's clock: `kunci cert renew` makes a new one"
+            )));
         }
         let clients = match &files.client_ca {
             Some(file) => Some(Arc::new(PemFile { what: "authority of clients", file }.authorities()?)),
@@ -136,6 +189,10 @@ impl Loaded {
         let verifier = verifier(files, clients.clone(), Arc::clone(&provider))?;
         let config = config(files, (chain.clone(), key), Arc::clone(&verifier), provider)?;
         Ok(Self { chain, clients, verifier, config: Arc::new(config) })
+    }
+
+    fn description(&self) -> Option<CertificateDescription> {
+        self.chain.first().and_then(CertificateDescription::of)
     }
 
     fn trusts(&self, chain: &[CertificateDer<'static>]) -> bool {

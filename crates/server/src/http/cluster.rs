@@ -3,12 +3,14 @@
 use super::answer::{Answer, ok};
 use super::connections::HttpConnections;
 use super::context::HandlerContext;
+use crate::logged_errors::LOGGED_ERRORS;
 use crate::service::{CallSource, Stamped};
 use axum::extract::{Request, State};
 #[cfg(test)]
 use kunci_api::{AddBody, RaiseLevelBody, RemoveBody, ReplaceBody, TransferBody};
 use kunci_api::{
-    AddRequest, ClusterBody, NodeBody, RaiseLevelRequest, RemoveRequest, ReplaceRequest, TransferRequest,
+    AddRequest, ClusterBody, ClusterStatusBody, NodeBody, RaiseLevelRequest, RemoveRequest, ReplaceRequest,
+    TransferRequest,
 };
 use kunci_replica::{Position, Removal};
 use kunci_types::NodeId;
@@ -18,13 +20,24 @@ use kunci_types::NodeId;
 /// A node that belongs to no cluster yet lists only itself, with role `new` and id 0.
 #[cfg_attr(test, utoipa::path(
     get, path = "/cluster", tag = "cluster",
-    responses((status = 200, description = "What this node knows.", body = ClusterBody))
+    responses((status = 200, description = "What this node knows.", body = ClusterStatusBody))
 ))]
 pub(super) async fn cluster(State(shared): State<HttpConnections>, from: CallSource) -> Answer {
     match shared.service.get() {
-        Some(service) => ok(service.cluster(&from)),
+        Some(service) => ok(service
+            .cluster(&from)
+            .map(|Stamped { body, position }| Stamped { body: with_recent(body, &shared), position })),
         None => ok(Ok(Stamped { body: of_no_cluster(&shared), position: Position::default() })),
     }
+}
+
+fn with_recent(cluster: ClusterBody, shared: &HttpConnections) -> ClusterStatusBody {
+    let recent = shared.sample().map(|now| {
+        let mut recent = shared.samples.increases(&now);
+        recent.errors = LOGGED_ERRORS.current();
+        recent
+    });
+    ClusterStatusBody::new(cluster, recent)
 }
 
 fn of_no_cluster(shared: &HttpConnections) -> ClusterBody {

@@ -3,8 +3,9 @@
 use super::HttpLimits;
 use super::init::FormRequest;
 use crate::certificates::Certificates;
-use crate::metrics::{ForeignMeasures, HttpNumbers, ProtocolMeasures, Sources, text};
+use crate::metrics::{ForeignMeasures, HttpNumbers, ProtocolMeasures, RecentSamples, Sources, sample, text};
 use crate::routing::Routing;
+use kunci_api::RecentBody;
 use kunci_process::SharedSlots;
 use kunci_replica::Member;
 use kunci_types::ReplicationMode;
@@ -41,6 +42,7 @@ pub(super) struct HttpParts {
     pub(super) foreign: SetOnce<ForeignMeasures>,
     /// The node's certificates, if the server runs as part of a whole node.
     pub(super) certificates: SetOnce<Certificates>,
+    pub(super) samples: RecentSamples,
     answers: [AtomicU64; 5],
     streams_too_many: AtomicU64,
 }
@@ -64,6 +66,7 @@ impl HttpConnections {
             streams: SharedSlots::new(limits.streams_max),
             searches: SharedSlots::new(SEARCHES_MAX),
             limits,
+            samples: RecentSamples::default(),
             answers: Default::default(),
             streams_too_many: AtomicU64::new(0),
         };
@@ -79,6 +82,13 @@ impl HttpConnections {
 
     pub(super) fn count_stream_too_many(&self) {
         self.streams_too_many.fetch_add(1, Ordering::Relaxed);
+    }
+
+    /// The current totals for [`RecentSamples`]; `None` while the node belongs to no cluster.
+    pub(super) fn sample(&self) -> Option<RecentBody> {
+        let foreign = self.foreign.get().into_iter().flat_map(|all| [&all.redis, &all.etcd, &all.zookeeper]);
+        let protocols = foreign.flatten().chain(self.native.get()).chain([&self.measures]);
+        Some(sample(self.service.get()?, protocols.map(Arc::as_ref)))
     }
 
     /// This node's metrics, in Prometheus' text format.

@@ -11,7 +11,6 @@ use kunci_types::{
     AccessMode, AccessTokenHash, AccessTokenId, AccessTokenKind, AccessTokenRecord, CallerName, CallerRecord,
     ReplicationMode, Revision, RoleName,
 };
-use std::net::SocketAddr;
 use std::path::Path;
 use std::time::Duration;
 use tracing::info;
@@ -46,8 +45,8 @@ impl Beginning<'_> {
     }
 
     /// Waits until a client asks this node to form a cluster, or a member invites it.
-    pub(super) async fn wait(self, listen: SocketAddr) -> Result<Replica, OpenError> {
-        self.say_what_is_awaited(listen);
+    pub(super) async fn wait(self) -> Result<Replica, OpenError> {
+        self.say_what_is_awaited();
         let Self { config, mut peers, servers, .. } = self;
         let (data, me, replication) =
             (config.data.clone(), config.member.clone(), config.replication.clone());
@@ -91,17 +90,18 @@ impl Beginning<'_> {
         }
     }
 
-    fn say_what_is_awaited(&self, listen: SocketAddr) {
+    fn say_what_is_awaited(&self) {
+        let address = &self.config.member.address;
         if self.config.replication.name() == ReplicationMode::Priority {
             return info!(
                 "data directory {} is empty: this node waits until the leader among its peers takes it in. Only if none of them \
-                 has ever had a cluster, form one at any one node: kunci cluster init --endpoints {listen}",
+                 has ever had a cluster, form one at any one node: kunci cluster init --endpoints {address}",
                 self.config.data.display()
             );
         }
         info!(
             "data directory {} is empty, and this node doesn't form a cluster by itself{}: it waits. To form one with it: \
-             kunci cluster init --endpoints {listen}. To take it into one that there is: kunci cluster add {} --endpoints \
+             kunci cluster init --endpoints {address}. To take it into one that there is: kunci cluster add {} --endpoints \
              <a member>",
             self.config.data.display(),
             if self.founding == Founding::WhenAsked { "" } else { ", since other machines can reach it" },
@@ -149,8 +149,9 @@ pub(super) fn check_has_data(settings: &Settings) -> Result<(), String> {
     if settings.expect_data && !Replica::has_identity(&settings.data) {
         return Err(format!(
             "data directory {} has no data of a node, and --expect-data says that it has: is its volume mounted? A node that \
-             began anew would forget every lock, and give out fencing tokens from 1 again. If the data is lost for good: \
-             \"Lose a single node's data\" in docs/operations.md",
+             began anew would forget every lock, and give out fencing tokens from 1 again. If it is to join a cluster as a new \
+             member, as after a restore, start it this once as `kunci server --expect-data=false --wait-for-cluster`, with its other \
+             settings. If it was the only node: \"Lose a single node's data\" in docs/operations.md",
             settings.data.display()
         ));
     }

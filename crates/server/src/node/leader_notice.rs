@@ -11,13 +11,13 @@ use tracing::{info, warn};
 const SERVING_WITHIN: Duration = Duration::from_secs(10);
 
 /// Logs the node's address, once it serves.
-pub(super) async fn announce(replica: Replica, listen: SocketAddr) {
+pub(super) async fn announce(replica: Replica, listen: SocketAddr, advertised: String) {
     if replica.serving(SERVING_WITHIN).await {
-        info!("serving clients on {listen}; try: kunci status demo --endpoints {listen}");
+        info!("serving clients on {listen}; try: kunci status demo --endpoints {advertised}");
     } else {
         warn!(
             "clients can connect to {listen}, but no leader is known after {} s; requests about locks are refused until \
-             there is one. Are the other members up, and reachable? kunci cluster status --endpoints {listen}",
+             there is one. Are the other members up, and reachable? kunci cluster status --endpoints {advertised}",
             SERVING_WITHIN.as_secs()
         );
     }

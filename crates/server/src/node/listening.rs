@@ -43,7 +43,7 @@ pub(super) fn client_tls(settings: &Settings) -> Result<Option<ClientTls>, TlsEr
     let public: Vec<&Path> =
         [Some(&files.cert), files.client_ca.as_ref()].into_iter().flatten().map(PathBuf::as_path).collect();
     secrets::look_at(&files.key, &public);
-    ClientTls::load(files.clone()).map(Some)
+    ClientTls::load_for(files.clone(), Some(&settings.address(settings.listen))).map(Some)
 }
 
 /// Binds the addresses.

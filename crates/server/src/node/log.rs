@@ -2,6 +2,7 @@
 //! a collector.
 
 use crate::config::LogFormat;
+use crate::logged_errors::LOGGED_ERRORS;
 use crate::stderr::{self, Stderr};
 use kunci_process::LogThrottle;
 use std::io::IsTerminal as _;
@@ -86,7 +87,7 @@ pub(super) fn begin(
     };
     // Already begun is fine: a test may run two nodes in one process.
     let _ = tracing_subscriber::registry()
-        .with([vec![lines], spans].into_iter().flatten().collect::<Vec<_>>())
+        .with([vec![lines, LOGGED_ERRORS.layer().boxed()], spans].into_iter().flatten().collect::<Vec<_>>())
         .try_init();
     Ok(logs)
 }

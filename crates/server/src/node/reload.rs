@@ -4,6 +4,7 @@ use super::log::Levels;
 use crate::audit::Audit;
 use crate::certificates::Certificates;
 use crate::config::{ConfigError, Layers, Setting, Settings};
+use std::sync::atomic::{AtomicBool, Ordering};
 use tracing::{error, info};
 
 /// Reads the settings where they were read at the start.
@@ -21,6 +22,8 @@ pub(super) struct Reload {
     pub(super) levels: Levels,
     pub(super) certificates: Certificates,
     pub(super) audit: Option<Audit>,
+    /// Whether the last reload found the settings invalid.
+    pub(super) was_refused: AtomicBool,
 }
 
 impl Reload {
@@ -29,7 +32,10 @@ impl Reload {
         let read = (self.read)().and_then(|layers| Ok((Settings::check(&layers)?, layers)));
         let (settings, layers) = match read {
             Ok(read) => read,
-            Err(why) => return error!("HUP received: the settings stay as they are: {why}"),
+            Err(why) => {
+                self.was_refused.store(true, Ordering::Relaxed);
+                return error!(condition = "settings", "HUP received: the settings stay as they are: {why}");
+            }
         };
         self.levels.change(&settings.log_levels);
         self.certificates.read_again();
@@ -42,7 +48,8 @@ impl Reload {
         } else {
             format!("; a restart is needed for: {}", waiting.join(", "))
         };
-        info!("HUP received: log_level is {}, read again{restart}", settings.log_levels);
+        let resolved = self.was_refused.swap(false, Ordering::Relaxed).then_some("settings");
+        info!(resolved, "HUP received: log_level is {}, read again{restart}", settings.log_levels);
     }
 }
 

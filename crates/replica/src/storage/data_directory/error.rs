@@ -8,7 +8,8 @@ use thiserror::Error;
 
 /// How a person repairs a member whose data can't be trusted.
 const REBUILD: &str = "in a cluster, rebuild this member: stop it, move its data directory away, start it again \
-    with an empty one and let the other members fill it; for a single node: `kunci backup restore`";
+    with an empty one and --expect-data=false --wait-for-cluster, and run `kunci cluster repair --after 0s`; \
+    for a single node: `kunci backup restore`";
 
 /// Why a data directory can't be used.
 #[derive(Debug, Error)]
