@@ -130,6 +130,21 @@ impl Target {
         self.endpoints.addresses().join(",")
     }
 
+    /// The flags by which another `kunci` finds the same cluster, quoted for a shell.
+    pub(crate) fn flags(&self) -> String {
+        let flags = std::iter::once(("--endpoints", self.addresses())).chain(self.security.flags());
+        let quoted = flags.map(|(flag, value)| {
+            let is_plain =
+                value.chars().all(|letter| letter.is_ascii_alphanumeric() || "-_.,:/".contains(letter));
+            if is_plain {
+                format!("{flag} {value}")
+            } else {
+                format!("{flag} '{}'", value.replace('\'', r"'\''"))
+            }
+        });
+        quoted.collect::<Vec<_>>().join(" ")
+    }
+
     /// The variable that names the file with the access token, if there is one.
     pub(crate) fn token_variable(&self) -> Option<(&'static str, String)> {
         self.security.token_variable()

@@ -74,6 +74,11 @@ impl PeerSecurity {
         }
     }
 
+    /// Whether this node's certificate is read from `file`.
+    pub fn has_certificate_in(&self, file: &Path) -> bool {
+        matches!(self, Self::Tls(tls) if tls.inner().files.cert == file)
+    }
+
     /// The last second at which this node's certificate is good, since 1970; none without one.
     pub fn ends_at(&self) -> Option<u64> {
         match self {

@@ -111,6 +111,13 @@ impl SecurityArgs {
         Some((TOKEN_FILE, self.token_file()?.to_str()?.to_owned()))
     }
 
+    /// The flags that name the same files.
+    pub(crate) fn flags(&self) -> impl Iterator<Item = (&'static str, String)> {
+        let files = [&self.ca, &self.cert, &self.key, &self.access_token_file];
+        let flags = ["--ca", "--cert", "--key", "--access-token-file"].into_iter().zip(files);
+        flags.filter_map(|(flag, file)| Some((flag, file.as_ref()?.display().to_string())))
+    }
+
     /// The variables by which another `kunci` finds the same certificates.
     pub(crate) fn variables(&self) -> impl Iterator<Item = (&'static str, String)> {
         let files = VARIABLES.into_iter().zip([&self.ca, &self.cert, &self.key]);

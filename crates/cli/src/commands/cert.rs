@@ -1,13 +1,19 @@
 //! `kunci cert`: writes the certificates and keys of a cluster. It never overwrites a certificate authority.
 
+mod add;
+mod authority;
 mod cluster;
 mod issue;
+mod layout;
+mod renew;
 
 use crate::exit::{Exit, Failure};
-use crate::files::{PUBLIC, SECRET, write};
+use crate::files::{PUBLIC, SECRET};
 use crate::output::{Form, Output};
+use authority::{Signs, StoredAuthority};
 use clap::{Args, Subcommand};
-use issue::{Authority, CertifiedNames, Issued};
+use issue::{CertifiedNames, Issued};
+use layout::{CLIENTS_CA, NodeFiles, copy_certificates, replace};
 use serde::Serialize;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -21,12 +27,16 @@ const DAYS_MAX: i64 = 36_500;
 All files for a new cluster at once:
   kunci cert cluster db1 db2 db3
   kunci cert cluster eu1 eu2 eu3 --dir eu --ca-dir .   a further cell, with the same authority
+Later, in the same directory:
+  kunci cert renew                                   new certificates for all nodes
+  kunci cert add db4 --replaces 3                    the files of a node that replaces node 3
 Or one at a time:
   kunci cert ca                                      once for each cluster
   kunci cert node 1 --host db1.example.org           for each node, by its id
+  kunci cert ca --clients                            once, if clients have certificates
   kunci cert client jobs/report                      for each program or person
   kunci server --peer-ca ca.pem --peer-cert node-1.pem --peer-key node-1.key \\
-    --tls-cert node-1.pem --tls-key node-1.key --client-ca ca.pem --client-cert-required …
+    --tls-cert node-1.pem --tls-key node-1.key --client-ca clients-ca.pem --client-cert-required …
 
 Keep ca.key where no node runs: it can make a certificate for every member. Copy ca.pem and its own two files to each node.")]
 pub(crate) struct CertArgs {
@@ -39,19 +49,34 @@ pub(crate) struct CertArgs {
 enum CertCommand {
     /// Create all files for a new secured cluster, and print the commands that start it.
     ///
-    /// It writes the certificate authority (ca.pem, ca.key) and the node token (node.token). For each host it writes a directory
-    /// of that name, with the node's certificate, its key, ca.pem and kunci.toml. If any of these exists, it writes nothing.
+    /// It writes the authorities of nodes (ca.pem, ca.key) and of clients (clients-ca.pem, clients-ca.key), and the node token
+    /// (node.token). For each host it writes a directory of that name, with the certificates, the node's key and kunci.toml.
+    /// If any of these exists, it writes nothing.
     Cluster(cluster::CertClusterArgs),
+    /// Give all nodes in --dir new certificates and keys, with the names and files that they have.
+    ///
+    /// It also copies ca.pem and clients-ca.pem into the nodes' directories, and prints the command that copies the files to the
+    /// machines. It asks no node, so it works after the certificates have expired.
+    Renew(SigningArgs),
+    /// Create the files of a node that joins an existing cluster, and print the commands that take it in.
+    ///
+    /// It asks the cluster for the next id, and copies the settings of another node in --dir. It changes nothing in the cluster.
+    Add(Box<add::CertAddArgs>),
     /// Make an authority: ca.pem, which is public, and ca.key, which signs and stays secret.
     Ca(CaArgs),
     /// Make the certificate of one node, for its clients and for the other members: node-ID.pem and node-ID.key.
     Node(NodeArgs),
     /// Make the certificate of one client: client-NAME.pem and client-NAME.key.
+    ///
+    /// It is signed with clients-ca.key. Only where there is no clients-ca.pem, it is signed with ca.key.
     Client(ClientArgs),
 }
 
 #[derive(Debug, Args)]
 struct CaArgs {
+    /// Make the authority of clients' certificates instead: clients-ca.pem and clients-ca.key.
+    #[arg(long)]
+    clients: bool,
     /// How many days it is valid.
     #[arg(long, default_value_t = 3_650, value_parser = clap::value_parser!(u32).range(1..=DAYS_MAX), value_name = "N")]
     days: u32,
@@ -73,7 +98,7 @@ struct NodeArgs {
     /// The node's id. Ids are given out in order; `kunci cluster status --json` says the next one as nextNodeId.
     #[arg(value_name = "ID", value_parser = clap::value_parser!(u64).range(1..))]
     id: u64,
-    /// A name or address by which clients reach the node; may be repeated.
+    /// A name or address by which clients reach the node; may be repeated. Without any, --replace keeps the old ones.
     #[arg(long, value_name = "HOST")]
     host: Vec<String>,
     #[command(flatten)]
@@ -86,11 +111,34 @@ struct IssueArgs {
     /// How many days it is valid.
     #[arg(long, default_value_t = 365, value_parser = clap::value_parser!(u32).range(1..=DAYS_MAX), value_name = "N")]
     days: u32,
-    /// Replace an existing certificate. The node uses the new one within 10 seconds.
+    /// Replace an existing certificate. A node's is replaced in its directory too, if it has one.
     #[arg(long)]
     replace: bool,
     #[command(flatten)]
     place: CertDirectory,
+}
+
+/// The options of the commands that sign for an existing cluster.
+#[derive(Debug, Args)]
+struct SigningArgs {
+    /// How many days a certificate is valid.
+    #[arg(long, default_value_t = 365, value_parser = clap::value_parser!(u32).range(1..=DAYS_MAX), value_name = "N")]
+    days: u32,
+    /// The directory of ca.pem and ca.key, if that isn't --dir, as for a further cell.
+    #[arg(long, value_name = "DIR")]
+    ca_dir: Option<PathBuf>,
+    #[command(flatten)]
+    place: CertDirectory,
+}
+
+impl SigningArgs {
+    fn authority_directory(&self) -> &Path {
+        self.ca_dir.as_ref().unwrap_or(&self.place.directory)
+    }
+
+    fn authority(&self) -> Result<StoredAuthority, Failure> {
+        StoredAuthority::read(self.authority_directory(), Signs::Nodes, "--ca-dir")
+    }
 }
 
 /// Where files are, and the form of the answer.
@@ -109,6 +157,8 @@ impl CertArgs {
     pub(crate) fn form(&self) -> Form {
         let place = match &self.command {
             CertCommand::Cluster(args) => &args.place,
+            CertCommand::Renew(args) => &args.place,
+            CertCommand::Add(args) => &args.signing.place,
             CertCommand::Ca(args) => &args.place,
             CertCommand::Node(args) => &args.issue.place,
             CertCommand::Client(args) => &args.issue.place,
@@ -121,42 +171,75 @@ impl CertArgs {
 pub(crate) fn run(args: &CertArgs, output: &Output) -> Result<Exit, Failure> {
     match &args.command {
         CertCommand::Cluster(args) => cluster::run(args, output),
+        CertCommand::Renew(args) => renew::run(args, output),
+        CertCommand::Add(args) => add::run(args, output),
         CertCommand::Ca(args) => {
-            let made = Authority::make(args.days).map_err(|error| cannot_make(&error))?;
-            keep(&args.place.directory, "ca", &made, Existing::Kept, output)
+            let signs = if args.clients { Signs::Clients } else { Signs::Nodes };
+            keep(&args.place.directory, signs.stem(), &signs.make(args.days)?.1, Existing::Kept, output)
         }
-        CertCommand::Node(args) => {
-            let names = CertifiedNames::of_node(args.id, &args.host).map_err(unusable)?;
-            issue(&args.issue, &format!("node-{}", args.id), &names, output)
-        }
-        CertCommand::Client(args) => {
-            let names = CertifiedNames::of_client(&args.name).map_err(unusable)?;
-            let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "-._".contains(letter);
-            let file = args.name.replace(|letter| !is_plain(letter), "-");
-            issue(&args.issue, &format!("client-{file}"), &names, output)
-        }
+        CertCommand::Node(args) => issue_to_node(args, output),
+        CertCommand::Client(args) => issue_to_client(args, output),
     }
 }
 
-/// Issues a certificate, signed by the certificate authority in the directory.
-fn issue(args: &IssueArgs, file: &str, names: &CertifiedNames, output: &Output) -> Result<Exit, Failure> {
-    let directory = &args.place.directory;
-    let (authority, _) = read_authority(directory, "--dir")?;
-    let made = authority.issue(names, args.days).map_err(|error| cannot_make(&error))?;
-    let existing = if args.replace { Existing::Replaced } else { Existing::Kept };
-    keep(directory, file, &made, existing, output)
+fn issue_to_node(args: &NodeArgs, output: &Output) -> Result<Exit, Failure> {
+    let (id, directory) = (args.id, &args.issue.place.directory);
+    let authority = StoredAuthority::read(directory, Signs::Nodes, "--dir")?;
+    let old =
+        NodeFiles::all(directory)?.into_iter().find(|node| node.id() == Some(id) && !node.is_replaced());
+    let old_hosts = old.as_ref().map(NodeFiles::hosts).unwrap_or_default();
+    let hosts = if args.host.is_empty() { &old_hosts } else { &args.host };
+    let made = authority.issue_to_node(id, hosts, args.issue.days)?;
+    keep(directory, &format!("node-{id}"), &made, args.issue.existing(), output)?;
+    let new = NodeFiles::of_id(directory, id).certificate;
+    let lacks = |host: &String| !hosts.contains(host) && !new.as_ref().is_some_and(|new| new.covers(host));
+    for host in old_hosts.iter().filter(|host| lacks(host)) {
+        output.say(&format!(
+            "it doesn't cover {host}, so no client can reach node {id} by that name; --host adds it"
+        ));
+    }
+    if let Some(old) = &old
+        && let Some(host) = &old.host
+    {
+        let file = old.file.display();
+        if args.issue.replace && !old.advertised_host().is_some_and(|host| lacks(&host)) {
+            old.write(&made)?;
+            let copy = copy_certificates(std::slice::from_ref(host));
+            output.say(&format!(
+                "node {id} reads {file}, which is replaced too; copy it to its machine:\n  {copy}"
+            ));
+        } else {
+            output.say(&format!(
+                "node {id} reads {file}, which stays as it is; `kunci cert renew` renews that"
+            ));
+        }
+    }
+    Ok(Exit::Done)
 }
 
-/// The certificate authority in the directory that `flag` names, and its certificate.
-fn read_authority(directory: &Path, flag: &str) -> Result<(Authority, String), Failure> {
-    let (cert, key) = (read(directory, "ca.pem", flag)?, read(directory, "ca.key", flag)?);
-    let authority = Authority::read(&cert, &key).map_err(|error| {
-        refused(format!(
-            "{}: {error}; expected what `kunci cert ca` made",
-            directory.join("ca.pem").display()
-        ))
-    })?;
-    Ok((authority, cert))
+fn issue_to_client(args: &ClientArgs, output: &Output) -> Result<Exit, Failure> {
+    let (names, directory) =
+        (CertifiedNames::of_client(&args.name).map_err(unusable)?, &args.issue.place.directory);
+    // Nodes that were set up without an authority of clients have ca.pem as their `client_ca`.
+    let signs = if directory.join(CLIENTS_CA).exists() { Signs::Clients } else { Signs::Nodes };
+    let authority = StoredAuthority::read(directory, signs, "--dir")?;
+    let made = authority.signer.issue(&names, args.issue.days).map_err(|error| cannot_make(&error))?;
+    let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "-._".contains(letter);
+    let file = args.name.replace(|letter| !is_plain(letter), "-");
+    keep(directory, &format!("client-{file}"), &made, args.issue.existing(), output)?;
+    output.say(match signs {
+        Signs::Clients => "nodes accept it if their client_ca is clients-ca.pem",
+        Signs::Nodes => {
+            "it is signed by the nodes' authority, which should sign nothing else; `kunci cert ca --clients` gives clients their own"
+        }
+    });
+    Ok(Exit::Done)
+}
+
+impl IssueArgs {
+    fn existing(&self) -> Existing {
+        if self.replace { Existing::Replaced } else { Existing::Kept }
+    }
 }
 
 #[expect(clippy::needless_pass_by_value, reason = "it stands in `map_err`")]
@@ -175,11 +258,28 @@ enum Existing {
 
 /// The answer under `--json`.
 #[derive(Serialize)]
-struct CertificateJson<'a> {
+struct CertificateJson {
     certificate: String,
     ends: String,
     key: String,
-    names: &'a [String],
+    names: Vec<String>,
+}
+
+impl CertificateJson {
+    fn new(file: &Path, made: &Issued) -> Self {
+        Self {
+            certificate: file.display().to_string(),
+            ends: made.ends.to_string(),
+            key: file.with_extension("key").display().to_string(),
+            names: made.names.clone(),
+        }
+    }
+
+    fn line(&self) -> String {
+        let names =
+            if self.names.is_empty() { String::new() } else { format!(" for {}", self.names.join(", ")) };
+        format!("{} and {}{names}, good until {}", self.certificate, self.key, self.ends)
+    }
 }
 
 /// Writes certificate and key, and prints their names.
@@ -195,7 +295,7 @@ fn keep(
     if existing == Existing::Kept
         && let Some(there) = [&cert, &key].into_iter().find(|file| file.exists())
     {
-        let what = if name == "ca" {
+        let what = if made.names.is_empty() {
             "every certificate that it has signed would be refused; choose another --dir for a new authority"
         } else {
             "say --replace to put a new certificate in its place"
@@ -205,35 +305,15 @@ fn keep(
     std::fs::create_dir_all(directory).map_err(|error| cannot_write(directory, &error))?;
     // The key is written first, since a node reloads both when the certificate has changed.
     for (file, text, rights) in [(&key, &made.key, SECRET), (&cert, &made.certificate, PUBLIC)] {
-        write(file, text, rights).map_err(|error| cannot_write(file, &error))?;
+        replace(file, text, rights)?;
     }
-    let body = CertificateJson {
-        certificate: cert.display().to_string(),
-        ends: made.ends.to_string(),
-        key: key.display().to_string(),
-        names: &made.names,
-    };
-    output.answer(&body, |_| {
-        let names =
-            if made.names.is_empty() { String::new() } else { format!(" for {}", made.names.join(", ")) };
-        format!("{} and {}{names}, good until {}", cert.display(), key.display(), made.ends)
-    })?;
+    output.answer(&CertificateJson::new(&cert, made), CertificateJson::line)?;
     Ok(Exit::Done)
 }
 
 /// A file of the directory, as a person would name it.
 fn file_in(directory: &Path, name: &str) -> PathBuf {
     if directory == Path::new(".") { PathBuf::from(name) } else { directory.join(name) }
-}
-
-fn read(directory: &Path, name: &str, flag: &str) -> Result<String, Failure> {
-    let file = file_in(directory, name);
-    kunci_process::text_file::read_pem(&file).map_err(|error| {
-        refused(format!(
-            "read {}: {error}; `kunci cert ca` makes it, and {flag} says where it is",
-            file.display()
-        ))
-    })
 }
 
 fn refused(text: String) -> Failure {

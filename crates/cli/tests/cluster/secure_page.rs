@@ -1,4 +1,4 @@
-//! Runs the commands of docs/secure-cluster.md, with a loopback address and a directory for each server.
+//! Runs the setup of docs/secure-cluster.md, with a loopback address and a directory for each server.
 
 use kunci_harness::node::free_base_port;
 use kunci_harness::processes::{Ran, kunci, run};
@@ -51,6 +51,9 @@ fn six_commands_make_a_cluster_that_refuses_a_call_without_a_token() {
     let own = machines.path().join("own");
     fs::create_dir(&own).unwrap();
     let page = PAGE
+        .split_once("\n## The files")
+        .unwrap()
+        .0
         .replace("7400", &port.to_string())
         .replace("cert cluster", &format!("cert cluster --port {port}"));
     let page = (1..).zip(HOSTS).fold(page, |page, (id, host)| page.replace(&format!("db{id}"), host));
@@ -106,7 +109,10 @@ fn secrets_are_private_and_go_only_where_they_are_needed() {
 
     let files = printed["files"].as_array().unwrap().iter().map(|file| file.as_str().unwrap());
     let secrets: Vec<_> = files.filter(|file| file.contains(".key") || file.contains(".token")).collect();
-    assert_eq!(secrets, ["ca.key", "node.token", "a/node.key", "a/node.token", "b/node.key"]);
+    assert_eq!(
+        secrets,
+        ["ca.key", "clients-ca.key", "node.token", "a/node.key", "a/node.token", "b/node.key"]
+    );
     for file in secrets {
         assert_eq!(
             fs::metadata(directory.path().join(file)).unwrap().permissions().mode() & 0o777,

@@ -495,7 +495,7 @@ async fn a_certificate_of_another_node_is_refused_on_both_sides() {
     assert_eq!(
         words(wants_five),
         "one:7402: its certificate is for node-1.kunci, expected node-5.kunci: check the address, or give that node \
-         the certificate of its own id"
+         the certificate of its own id (`kunci cert add HOST` makes it for a new node)"
     );
 }
 
@@ -592,7 +592,7 @@ async fn an_expired_certificate_is_refused_on_both_sides_and_both_say_so() {
         words(calling),
         format!(
             "one:7402: it doesn't accept this node's certificate in {}: by its clock it has expired or isn't valid \
-             yet; renew it, or set the clock",
+             yet; run `kunci cert renew`, or set the clock",
             cert.display()
         )
     );

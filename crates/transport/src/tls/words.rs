@@ -53,7 +53,7 @@ fn of_certificate(error: &CertificateError, files: &TlsFiles) -> String {
     match error {
         CertificateError::NotValidForNameContext { expected, presented } => format!(
             "its certificate is for {}, expected {}: check the address, or give that node the certificate of its \
-             own id",
+             own id (`kunci cert add HOST` makes it for a new node)",
             names(presented),
             expected.to_str()
         ),
@@ -61,7 +61,10 @@ fn of_certificate(error: &CertificateError, files: &TlsFiles) -> String {
             "its certificate isn't made by the CA in {}: all nodes of a cluster need certificates of one CA",
             files.ca.display()
         ),
-        error => format!("its certificate {}: renew it and start that node again", kunci_tls::fault(error)),
+        error => format!(
+            "its certificate {}: check the clocks, or run `kunci cert renew`",
+            kunci_tls::fault(error)
+        ),
     }
 }
 
@@ -75,7 +78,7 @@ fn of_alert(alert: AlertDescription, files: &TlsFiles) -> Option<String> {
         ),
         AlertDescription::CertificateExpired => format!(
             "it doesn't accept this node's certificate in {cert}: by its clock it has expired or isn't valid yet; \
-             renew it, or set the clock"
+             run `kunci cert renew`, or set the clock"
         ),
         AlertDescription::BadCertificate => format!(
             "it doesn't accept this node's certificate in {cert}: it isn't for the node that it expects"

@@ -2,8 +2,10 @@
 //!
 //! It never replaces a file: if one of its names is taken, it writes nothing.
 
-use super::issue::{Authority, CertifiedNames, Issued};
-use super::{CertDirectory, DAYS_MAX, cannot_make, cannot_write, file_in, read_authority, refused, unusable};
+use super::authority::{Signs, StoredAuthority};
+use super::issue::{CertifiedNames, Issued};
+use super::layout::{CLIENTS_CA, clients_authority, copy_directories, place};
+use super::{CertDirectory, DAYS_MAX, cannot_make, cannot_write, file_in, refused, unusable};
 use crate::exit::{Exit, Failure};
 use crate::files::{PUBLIC, SECRET, draft};
 use crate::output::Output;
@@ -17,7 +19,8 @@ use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 
 /// The files next to the nodes' directories. `kunci cluster form` writes the last one.
-const SHARED_FILES: [&str; 4] = ["ca.key", "ca.pem", "node.token", "admin.token"];
+const SHARED_FILES: [&str; 6] =
+    ["ca.key", "ca.pem", "clients-ca.key", CLIENTS_CA, "node.token", "admin.token"];
 /// The authority is valid at least this long, as by default with `kunci cert ca`.
 const AUTHORITY_DAYS: u32 = 3_650;
 
@@ -56,13 +59,17 @@ pub(super) fn run(args: &CertClusterArgs, output: &Output) -> Result<Exit, Failu
     let directory = &args.place.directory;
     check_names_are_free(directory, &args.hosts)?;
     let mut files = Vec::new();
-    let (authority, ca) = if let Some(directory) = &args.ca_dir {
-        read_authority(directory, "--ca-dir")?
+    let (authority, ca, clients_ca) = if let Some(directory) = &args.ca_dir {
+        let stored = StoredAuthority::read(directory, Signs::Nodes, "--ca-dir")?;
+        (stored.signer, stored.pem, clients_authority(directory)?)
     } else {
-        let ca = Authority::make(args.days.max(AUTHORITY_DAYS)).map_err(|error| cannot_make(&error))?;
-        let authority = Authority::read(&ca.certificate, &ca.key).map_err(|error| cannot_make(&error))?;
-        files.push(("ca.key".to_owned(), ca.key, SECRET));
-        (authority, ca.certificate)
+        let days = args.days.max(AUTHORITY_DAYS);
+        let ((authority, ca), (_, clients)) = (Signs::Nodes.make(days)?, Signs::Clients.make(days)?);
+        files.extend([
+            ("ca.key".to_owned(), ca.key, SECRET),
+            ("clients-ca.key".to_owned(), clients.key, SECRET),
+        ]);
+        (authority, ca.certificate, Some(clients.certificate))
     };
     let token = node_token()?;
     files.extend([
@@ -77,6 +84,10 @@ pub(super) fn run(args: &CertClusterArgs, output: &Output) -> Result<Exit, Failu
         // The cluster is formed at the first node, so only that one needs the node token.
         files.extend(node_files(host, args.port, node, &ca, (id == 1).then_some(token.as_str())));
     }
+    if let Some(pem) = clients_ca {
+        let in_nodes = args.hosts.iter().map(|host| format!("{host}/{CLIENTS_CA}"));
+        files.extend(in_nodes.chain([CLIENTS_CA.to_owned()]).map(|file| (file, pem.clone(), PUBLIC)));
+    }
     std::fs::create_dir_all(directory).map_err(|error| cannot_write(directory, &error))?;
     for path in args.hosts.iter().map(|host| file_in(directory, host)) {
         DirBuilder::new().mode(0o700).create(&path).map_err(|error| cannot_write(&path, &error))?;
@@ -89,11 +100,17 @@ pub(super) fn run(args: &CertClusterArgs, output: &Output) -> Result<Exit, Failu
     }
     let body = ClusterFilesJson { commands: next_commands(args), ends: ends.to_string(), files: written };
     output.answer(&body, |body| summary(args, body))?;
+    if args.ca_dir.is_some() {
+        output.say(
+            "these files are for a new cluster, such as another cell, so its ids begin at 1; for a node of an existing cluster \
+             use `kunci cert add HOST`",
+        );
+    }
     Ok(Exit::Done)
 }
 
 /// Accepts a host that is also safe as the name of a directory, in TOML and in a shell.
-fn host(text: &str) -> Result<String, String> {
+pub(super) fn host(text: &str) -> Result<String, String> {
     let is_host = advertised(&address(text, 1)).is_some() && !text.starts_with(['-', '.', '[']);
     if is_host {
         Ok(text.to_owned())
@@ -102,7 +119,7 @@ fn host(text: &str) -> Result<String, String> {
     }
 }
 
-fn address(host: &str, port: u16) -> String {
+pub(super) fn address(host: &str, port: u16) -> String {
     if host.parse::<Ipv6Addr>().is_ok() { format!("[{host}]:{port}") } else { format!("{host}:{port}") }
 }
 
@@ -116,7 +133,7 @@ fn check_names_are_free(directory: &Path, hosts: &[String]) -> Result<(), Failur
         if path.symlink_metadata().is_ok() {
             return Err(refused(format!(
                 "{} already exists, so nothing was written; choose another --dir for a new cluster, or add a node to an \
-                 existing one with `kunci cert node`",
+                 existing one with `kunci cert add HOST`",
                 path.display()
             )));
         }
@@ -145,7 +162,7 @@ fn node_files(host: &str, port: u16, node: Issued, ca: &str, token: Option<&str>
 }
 
 /// The IP address to listen on. It is the wildcard except for loopback, since a host's address may belong to a NAT.
-fn listening_ip(host: &str) -> IpAddr {
+pub(super) fn listening_ip(host: &str) -> IpAddr {
     match host.parse::<IpAddr>() {
         Ok(ip) if ip.is_loopback() => ip,
         Ok(IpAddr::V6(_)) => Ipv6Addr::UNSPECIFIED.into(),
@@ -155,7 +172,7 @@ fn listening_ip(host: &str) -> IpAddr {
 }
 
 /// The text of a node's `kunci.toml`.
-fn settings(host: &str, port: u16, has_token: bool) -> String {
+pub(super) fn settings(host: &str, port: u16, has_token: bool) -> String {
     let [listen, peer] = [port, port + 1].map(|port| SocketAddr::new(listening_ip(host), port));
     let [advertise, advertise_peer] = [port, port + 1].map(|port| address(host, port));
     let token = if has_token { format!("node_token_file = \"{host}/node.token\"\n") } else { String::new() };
@@ -172,6 +189,8 @@ tls_key = "{host}/node.key"
 peer_ca = "{host}/ca.pem"
 peer_cert = "{host}/node.pem"
 peer_key = "{host}/node.key"
+# Lets clients identify themselves by certificates:
+# client_ca = "{host}/{CLIENTS_CA}"
 {token}"#
     )
 }
@@ -188,11 +207,8 @@ fn write_new(path: &Path, text: &str, rights: u32) -> io::Result<()> {
 /// The commands that copy the directories, start each node, and form the cluster.
 fn next_commands(args: &CertClusterArgs) -> Vec<String> {
     let hosts = &args.hosts;
-    // scp would take the first colon of an IPv6 address for the end of a host name.
-    let operands =
-        if hosts.iter().any(|host| host.contains(':')) { r#"./$host "[$host]:""# } else { "$host $host:" };
     let endpoints: Vec<_> = hosts.iter().map(|host| address(host, args.port)).collect();
-    let mut commands = vec![format!("for host in {}; do scp -rp {operands}; done", hosts.join(" "))];
+    let mut commands = vec![copy_directories(hosts)];
     commands.extend(hosts.iter().map(|host| format!("kunci server --config {host}/kunci.toml")));
     commands.push(format!(
         "kunci cluster form --endpoints {} --ca ca.pem --access-token-file node.token --admin-token-file admin.token",
@@ -203,16 +219,12 @@ fn next_commands(args: &CertClusterArgs) -> Vec<String> {
 
 fn summary(args: &CertClusterArgs, body: &ClusterFilesJson) -> String {
     let directory = &args.place.directory;
-    let key = if args.ca_dir.is_some() { "" } else { " ca.key," };
+    let key = if args.ca_dir.is_some() { "" } else { " ca.key, clients-ca.pem, clients-ca.key," };
     let [copy, starts @ .., form] = body.commands.as_slice() else { return String::new() };
-    let place = if directory == Path::new(".") {
-        "this directory".to_owned()
-    } else {
-        directory.display().to_string()
-    };
+    let place = place(directory);
     format!(
         "Wrote ca.pem,{key} node.token and a directory for each node. The nodes' certificates expire at {}.\n\
-         Keep ca.key secret, and off the nodes.\n\n\
+         Keep the authorities' keys secret, and off the nodes.\n\n\
          From {place}, copy each node's directory to its machine:\n  {copy}\n\
          Start each node on its machine:\n  {}\n\
          From {place}, form the cluster. This writes the administrator's access token to admin.token:\n  {form}",

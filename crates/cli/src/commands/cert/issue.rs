@@ -1,6 +1,7 @@
 //! Creates certificates in memory, with the names, key usages and validity that a cluster needs.
 
 use jiff::Timestamp;
+use kunci_server::CertificateDescription;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use rcgen::{
     BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
@@ -63,23 +64,23 @@ impl CertifiedNames {
 
 impl Authority {
     /// Creates an authority that can sign certificates of nodes and clients, but no further authority.
-    pub(super) fn make(days: u32) -> Result<Issued, rcgen::Error> {
-        let (mut params, ends) = params("kunci authority", days)?;
+    ///
+    /// Its name ends in digits of its key. With two authorities of one name, TLS would report a mix-up as a bad signature.
+    pub(super) fn make(name: &str, days: u32) -> Result<(Self, Issued), rcgen::Error> {
+        let key = KeyPair::generate()?;
+        let digits: String =
+            key.public_key_raw().iter().rev().take(6).map(|byte| format!("{byte:02x}")).collect();
+        let (mut params, ends) = params(&format!("{name} {digits}"), days)?;
         params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
         params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
-        let key = KeyPair::generate()?;
         let certificate = params.self_signed(&key)?.pem();
-        Ok(Issued { certificate, key: key.serialize_pem(), names: Vec::new(), ends })
+        let made = Issued { certificate, key: key.serialize_pem(), names: Vec::new(), ends };
+        Ok((Self(Issuer::new(params, key)), made))
     }
 
-    /// Reads an existing authority.
-    ///
-    /// # Errors
-    /// When a text isn't PEM of what it should be.
-    pub(super) fn read(certificate: &str, key: &str) -> Result<Self, rcgen::Error> {
-        // The parser's own message may quote the key.
-        let key = KeyPair::from_pem(key).map_err(|_| rcgen::Error::CouldNotParseKeyPair)?;
-        Issuer::from_ca_cert_pem(certificate, key).map(Self)
+    /// An existing authority.
+    pub(super) fn of(certificate: &CertificateDescription, key: KeyPair) -> Result<Self, rcgen::Error> {
+        Issuer::from_ca_cert_der(&certificate.der, key).map(Self)
     }
 
     /// Makes a certificate that serves as a server's and as a client's.
@@ -134,15 +135,5 @@ mod tests {
         let name = |caller| CertifiedNames::of_client(caller).unwrap().names.concat();
         assert_eq!(name("jobs/report"), "urn:kunci:caller:jobs/report");
         assert_eq!(name("é %2F"), "urn:kunci:caller:%C3%A9%20%252F");
-    }
-
-    #[test]
-    fn an_authority_signs_only_with_its_own_key() {
-        let (one, other) = (Authority::make(1).unwrap(), Authority::make(1).unwrap());
-        let authority = Authority::read(&one.certificate, &one.key).unwrap();
-        let issued = authority.issue(&names(&[]).unwrap(), 1).unwrap();
-        assert!(issued.certificate.contains("BEGIN CERTIFICATE") && issued.key.contains("PRIVATE KEY"));
-        assert_ne!(one.certificate, other.certificate);
-        assert!(Authority::read(&one.key, &one.certificate).is_err());
     }
 }
