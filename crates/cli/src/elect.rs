@@ -19,10 +19,11 @@ use crate::exit::{Exit, Failure};
 use crate::grace::GraceSettings;
 use crate::names;
 use crate::output::{Output, quoted};
+use crate::trouble::renewal_clause;
 use campaign::Campaign;
 use hooks::Hooks;
 use interrupts::Interrupts;
-use kunci_client::{ErrorKind, HeldLock};
+use kunci_client::{Client, ErrorKind, HeldLock};
 use standing::Standing;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -94,7 +95,7 @@ impl Sidecar<'_> {
             let lock = Arc::new(won?);
             // After a pause of this process, the lease may be nearly over already.
             if self.standing.begin(&lock) {
-                self.lead(&lock).await;
+                self.lead(&lock, campaign.client).await;
             }
             // `Standing` dropped its reference to the lock when it stepped down, so this is the last one.
             if let Some(lock) = Arc::into_inner(lock) {
@@ -106,14 +107,14 @@ impl Sidecar<'_> {
     }
 
     /// Leads once: from the start of `--on-gain` to the end of `--on-loss`.
-    async fn lead(&self, lock: &HeldLock) {
+    async fn lead(&self, lock: &HeldLock, client: &Client) {
         let resource = quoted(&self.args.resource);
         let environment = Environment::new(lock, &self.args.resource, &self.target);
         self.output.say(&format!("leading {resource} under fencing token {}", lock.token()));
         let on_gain = self.hooks.run(self.args.on_gain.as_deref(), &environment, self.args.gain_timeout);
         let why = tokio::select! {
             biased;
-            why = self.standing.until_over(lock) => why,
+            why = self.standing.until_over(lock) => why + &renewal_clause(client),
             why = self.interrupts.until_asked() => why.to_owned(),
             Err(why) = on_gain => format!("--on-gain {why}"),
         };

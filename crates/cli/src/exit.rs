@@ -9,6 +9,12 @@ use serde::Serialize;
 /// The advice when no node answers.
 pub(crate) const CHECK: &str = "check --endpoints, or start a node with `kunci server`";
 
+/// Adds advice to the reason why no node answers, unless a node was reached and the reason has its own.
+pub(crate) fn with_check(why: &str) -> String {
+    let has_advice = unstable::is_tls_refusal(why) || why.contains("authority with --ca");
+    if has_advice { why.to_owned() } else { format!("{why}; {CHECK}") }
+}
+
 /// The code of a run that succeeded.
 pub(crate) const DONE: u8 = 0;
 /// The code of a command line that can't be understood.
@@ -176,7 +182,13 @@ impl From<Error> for Failure {
                 _ if unstable::unreachable_cell(&error).is_some() => {
                     (Exit::Unavailable, "`kunci cells` shows its state".to_owned())
                 }
-                _ => (Exit::Unavailable, CHECK.to_owned()),
+                _ => {
+                    return Self::of_request(
+                        Exit::Unavailable,
+                        with_check(&error.to_string()),
+                        request_id.as_deref(),
+                    );
+                }
             };
             return Self::of_request(exit, format!("{error}; {fix}"), request_id.as_deref());
         };

@@ -1,7 +1,8 @@
 //! Telling the user why an answer takes long.
 
 use crate::output::Output;
-use kunci_client::unstable::Calls;
+use kunci_client::Client;
+use kunci_client::unstable::{Calls, renewal_failure};
 use kunci_process::boot_now;
 use std::convert::Infallible;
 use std::time::Duration;
@@ -23,6 +24,11 @@ pub(crate) async fn explain_delay<T>(
         answered = asking => answered,
         never = say(calls, retry_timeout, output) => match never {},
     }
+}
+
+/// Why the client's renewals fail, to end a message with; empty if that isn't known.
+pub(crate) fn renewal_clause(client: &Client) -> String {
+    renewal_failure(client).map(|why| format!(" ({why})")).unwrap_or_default()
 }
 
 async fn say(calls: &Calls, retry_timeout: Duration, output: &Output) -> Infallible {

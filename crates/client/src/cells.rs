@@ -76,6 +76,13 @@ impl ClientCells {
         self.learned.get_or_init(Mutex::default).lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// Why renewals fail in one of the cells.
+    pub(crate) fn renewal_failure(&self) -> Option<String> {
+        let of = |cell: &Arc<CellClient>| cell.links.renewal_failure().clone();
+        of(&self.home)
+            .or_else(|| self.learned.get().and_then(|_| self.learned().others.values().find_map(of)))
+    }
+
     /// The cell to ask first about a resource.
     fn first_for(&self, resource: &ResourceName) -> Arc<CellClient> {
         if self.learned.get().is_none() {

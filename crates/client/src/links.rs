@@ -30,7 +30,7 @@ use link::{Link, LinkOutcome, Source};
 use round::{Timed, late_decision, next_late};
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicU32, AtomicUsize, Ordering};
-use std::sync::{Arc, Once, PoisonError, RwLock, RwLockReadGuard};
+use std::sync::{Arc, Mutex, MutexGuard, Once, PoisonError, RwLock, RwLockReadGuard};
 use std::time::Duration;
 use tokio::sync::mpsc;
 use tokio_util::sync::{CancellationToken, DropGuard};
@@ -64,6 +64,8 @@ struct LinksState {
     next_id: AtomicU32,
     started: Once,
     turn: AtomicUsize,
+    /// Why renewals fail, until one is decided.
+    renewal_failure: Mutex<Option<String>>,
     stop: CancellationToken,
     _stops: DropGuard,
     runtime: tokio::runtime::Handle,
@@ -142,6 +144,7 @@ impl Links {
             next_id: AtomicU32::new(0),
             started: Once::new(),
             turn: AtomicUsize::new(0),
+            renewal_failure: Mutex::default(),
             _stops: stop.clone().drop_guard(),
             stop,
             runtime: tokio::runtime::Handle::current(),
@@ -155,6 +158,11 @@ impl Links {
     /// The runtime in which the client was built.
     pub(crate) fn runtime(&self) -> &tokio::runtime::Handle {
         &self.0.runtime
+    }
+
+    /// Why renewals on these connections fail; `None` while they work.
+    pub(crate) fn renewal_failure(&self) -> MutexGuard<'_, Option<String>> {
+        self.0.renewal_failure.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     pub(crate) fn are_http(&self) -> bool {

@@ -9,6 +9,7 @@ pub use crate::calls::watch::{Watch, Watched};
 pub use crate::calls::{Calls, ClusterCalls, PageRequest};
 pub use crate::lease::clock::MovableClock;
 pub use crate::lease::timing::safety_margin;
+pub use crate::network::tls::is_tls_refusal;
 pub use crate::protocol::request::AcquireOne;
 pub use crate::retry::report::Trouble;
 pub use kunci_api as api;
@@ -32,6 +33,11 @@ pub fn request_id(error: &Error) -> Option<&RequestId> {
 /// The cell that owns the resource and can't be reached, although another cell has answered.
 pub fn unreachable_cell(error: &Error) -> Option<&str> {
     error.unreachable_cell()
+}
+
+/// Why the client's renewals fail; `None` if the last one was decided.
+pub fn renewal_failure(client: &Client) -> Option<String> {
+    client.context().cells.renewal_failure()
 }
 
 /// Asks whether a release may keep the resource closed for `at_least`.

@@ -5,7 +5,7 @@ mod args;
 pub(crate) use args::BenchArgs;
 
 use crate::cluster_target::{ENDPOINTS, NamedBy, Target};
-use crate::exit::{CHECK, Exit, Failure};
+use crate::exit::{Exit, Failure, with_check};
 use crate::output::{Form, Output};
 use crate::signals::Signals;
 use kunci_api::Problem;
@@ -112,7 +112,7 @@ fn print(report: &Report, output: &Output) -> Result<(), Failure> {
 fn failure(error: &BenchError) -> Failure {
     match error {
         BenchError::Plan(invalid) => Failure::usage(invalid.to_string()),
-        BenchError::Connect(source) => Failure::new(Exit::Unavailable, format!("{source}; {CHECK}")),
+        BenchError::Connect(source) => Failure::new(Exit::Unavailable, with_check(source)),
         other => Failure::new(Exit::Refused, other.to_string()),
     }
 }

@@ -59,7 +59,14 @@ async fn once(mut model: Model, target: &Target, output: &Output) -> Result<Exit
     }
     match model.view(now) {
         Some(_) => Ok(Exit::Done),
-        None => Err(Failure::new(Exit::Unavailable, format!("no node answers; {CHECK}")).without_body()),
+        None => {
+            let why = model.rows(now).into_iter().find_map(|row| match row.reach {
+                model::Reach::No(_, why) => Some(why),
+                _ => None,
+            });
+            let text = format!("no node answers; {}", why.as_deref().unwrap_or(CHECK));
+            Err(Failure::new(Exit::Unavailable, text).without_body())
+        }
     }
 }
 

@@ -1,7 +1,7 @@
 //! `kunci watch`.
 
 use crate::duration::parse;
-use crate::exit::{CHECK, Exit, Failure};
+use crate::exit::{Exit, Failure, with_check};
 use crate::federation::OneCellArgs;
 use crate::flags::AskArgs;
 use crate::kinds;
@@ -81,7 +81,7 @@ pub(crate) async fn run(args: &WatchArgs, output: &Output) -> Result<Exit, Failu
             Err(error) => return Err(refusal(error.into(), watch.last_seen())),
         };
         if boot_now().plus(Watch::PAUSE).since(failing_since) >= args.retry_timeout {
-            return Err(Failure::new(Exit::Unavailable, format!("{why}; {CHECK}")));
+            return Err(Failure::new(Exit::Unavailable, with_check(&why)));
         }
         if !has_said {
             has_said = true;

@@ -22,23 +22,23 @@ const PAUSE: Duration = Duration::from_millis(50);
 pub(super) async fn form(layout: &Layout, output: &Output) -> Result<Vec<ClusterBody>, Failure> {
     let clusters = try_join_all(layout.cells().map(|nodes| form_cluster(nodes, output))).await?;
     if clusters.len() > 1 {
-        join_cells(layout).await.map_err(|failure| Failure { exit: Exit::Refused, ..failure })?;
+        join_cells(layout, output).await.map_err(|failure| Failure { exit: Exit::Refused, ..failure })?;
     }
     Ok(clusters)
 }
 
 /// Joins the cells one after the other, so that each gets the number in its name.
-async fn join_cells(layout: &Layout) -> Result<(), Failure> {
+async fn join_cells(layout: &Layout, output: &Output) -> Result<(), Failure> {
     let calls = |nodes| Target::find(Some(&addresses(nodes)), None)?.calls(STEP_WITHIN);
     let cells = layout.cells().map(calls).collect::<Result<Vec<_>, _>>()?;
     for (number, calls) in cells.iter().enumerate().skip(1) {
         let name = &cell_name(number);
         JoiningCell { name, calls, root_name: None, replace: false }.join(&cells[0]).await?;
-        until_serving(&cells[0], name, STEP_WITHIN).await?;
+        until_serving(&cells[0], name, STEP_WITHIN, output).await?;
     }
     // A cell that knows the last one knows all.
     for calls in &cells[1..] {
-        until_serving(calls, &cell_name(cells.len() - 1), STEP_WITHIN).await?;
+        until_serving(calls, &cell_name(cells.len() - 1), STEP_WITHIN, output).await?;
     }
     Ok(())
 }

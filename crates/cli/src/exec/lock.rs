@@ -23,7 +23,7 @@ pub(super) enum RenewalNotice {
 /// A held lock and its last known state.
 pub(super) struct ExecLock {
     pub(super) held: HeldLock,
-    client: Client,
+    pub(super) client: Client,
     resources: String,
     states: States,
     was: State,

@@ -7,6 +7,7 @@ use crate::grace::{GraceSettings, reaper_kills_at};
 use crate::output::Output;
 use crate::signals::{AllSignals, ENDING, SignalOrigin};
 use crate::tree::{CommandEnd, KILL_MAX, KillCause, Tree};
+use crate::trouble::renewal_clause;
 use kunci_process::{BootClock, Moment, boot_now};
 use rustix::io::Errno;
 use rustix::process::{Signal, getpid};
@@ -151,7 +152,9 @@ impl Supervisor<'_> {
             Ok(()) => format!("sent {name} to the command"),
             Err(why) => out_of_reach(why),
         };
-        self.output.say(&format!("{}: {done}", describe(&why, self.lock.resources())));
+        let cause =
+            if why == StopReason::NotRenewed { renewal_clause(&self.lock.client) } else { String::new() };
+        self.output.say(&format!("{}: {done}{cause}", describe(&why, self.lock.resources())));
         progress.lost = Some(why);
     }
 
@@ -241,7 +244,8 @@ impl Supervisor<'_> {
             RenewalNotice::Failing => {
                 let left = self.settings.terminate_at(deadline).since(boot_now());
                 self.output.say(&format!(
-                    "renew {resource}: no answer yet; trying again, the command may run on for {left:.1?}"
+                    "renew {resource}: no answer yet; trying again, the command may run on for {left:.1?}{}",
+                    renewal_clause(&self.lock.client)
                 ));
             }
             RenewalNotice::Safe if self.keeper.is_held() => {

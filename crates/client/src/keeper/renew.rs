@@ -1,9 +1,11 @@
 //! Sends one renewal, and waits for the end of a lease.
 
+use crate::error::problem_text;
 use crate::keeper::grant::LeaseNames;
 use crate::lease::renewer::{Failure, LeaseTime, Renewal};
 use crate::lease::state::{Ending, ending};
 use crate::links::{AttemptOutcome, Links, Round};
+use crate::network::tls::is_tls_refusal;
 use crate::protocol::http_call::{HttpCall, lock_path};
 use crate::protocol::request::Request;
 use crate::protocol::response::Decision;
@@ -47,10 +49,25 @@ pub(crate) async fn attempt(
 ) -> Result<(Decision, Moment), Failure> {
     round.begin_anew();
     let connections = links.count();
-    match links.attempt(request, Some(within), round).await {
+    let outcome = links.attempt(request, Some(within), round).await;
+    note_failure(&mut links.renewal_failure(), &outcome);
+    match outcome {
         AttemptOutcome::Decided(decision, sent_at) => Ok((decision, sent_at)),
         AttemptOutcome::Transient(_) => Err(Failure::Refused { connections }),
         AttemptOutcome::Failed(_) | AttemptOutcome::NoneLeft => Err(Failure::NoAnswer { connections }),
+    }
+}
+
+/// Keeps the reason why renewals fail, for the message about a lost lock.
+fn note_failure(reason: &mut Option<String>, outcome: &AttemptOutcome) {
+    match outcome {
+        AttemptOutcome::Decided(Decision::Refused(problem), _) => *reason = Some(problem_text(problem)),
+        AttemptOutcome::Decided(..) => *reason = None,
+        AttemptOutcome::Transient(transient) => *reason = Some(problem_text(&transient.problem)),
+        AttemptOutcome::Failed(error) if !reason.as_deref().is_some_and(is_tls_refusal) => {
+            *reason = Some(error.to_string());
+        }
+        AttemptOutcome::Failed(_) | AttemptOutcome::NoneLeft => {}
     }
 }
 

@@ -14,6 +14,7 @@ pub(crate) use dialer::OpenConnects;
 use crate::network::access_secret::AccessSecret;
 use crate::network::call_error::CallError;
 use crate::network::connector::NodeConnector;
+use crate::network::tls::is_tls_refusal;
 use crate::protocol::http_call::{ANSWER_WITHIN, HttpCall, encode};
 use crate::protocol::request::Request;
 use crate::protocol::response::Decision;
@@ -246,6 +247,10 @@ impl HttpServer {
     }
 
     fn no_answer(&self, why: &str) -> CallError {
+        // TLS 1.3 lets a client send its request before it learns that its certificate was refused.
+        if is_tls_refusal(why) {
+            return CallError::NotSent(format!("can't connect to {}: {why}", self.url).into());
+        }
         CallError::NoAnswer(self.no_answer_text(why))
     }
 

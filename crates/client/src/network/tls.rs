@@ -16,6 +16,14 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 
+/// Begins the message of a refused handshake. Failures travel through the client as text, so this marks them.
+const REFUSED: &str = "the TLS handshake failed: ";
+
+/// Whether an error's message is about a refused TLS handshake. Such a message has its own advice, and no request was read.
+pub fn is_tls_refusal(message: &str) -> bool {
+    message.contains(REFUSED)
+}
+
 /// The PEM files with which the client verifies the nodes and authenticates itself.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct TlsFiles {
@@ -135,7 +143,12 @@ impl AsyncRead for SecuredStream {
         cx: &mut Context<'_>,
         into: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.0).poll_read(cx, into).map_err(with_advice)
+        Pin::new(&mut self.0).poll_read(cx, into).map_err(|error| match tls_error(&error) {
+            Some(rustls::Error::AlertReceived(alert)) if of_own_certificate(*alert).is_some() => {
+                with_advice(error)
+            }
+            _ => error,
+        })
     }
 }
 
@@ -153,10 +166,14 @@ impl AsyncWrite for SecuredStream {
     }
 }
 
+fn tls_error(error: &io::Error) -> Option<&rustls::Error> {
+    error.get_ref()?.downcast_ref()
+}
+
 /// The same error, saying what to do about it.
 fn with_advice(error: io::Error) -> io::Error {
-    match error.get_ref().and_then(|cause| cause.downcast_ref::<rustls::Error>()) {
-        Some(cause) => io::Error::new(error.kind(), advice(cause)),
+    match tls_error(&error) {
+        Some(cause) => io::Error::new(error.kind(), format!("{REFUSED}{}", advice(cause))),
         None => error,
     }
 }
@@ -172,26 +189,41 @@ fn advice(error: &rustls::Error) -> String {
             }
             CertificateError::NotValidForNameContext { presented, .. } => format!(
                 "its certificate isn't for this address, but for {}; use such an address, or make it a certificate \
-                 with `kunci cert node ID --host`",
+                 with `kunci cert node ID --replace --host HOST`, repeating --host for each of its names",
                 presented.iter().map(|name| bare_name(name)).collect::<Vec<_>>().join(", ")
             ),
+            CertificateError::ExpiredContext { .. } => {
+                format!("its certificate {}; `kunci cert renew` makes new ones for the nodes", fault(error))
+            }
             error => format!("its certificate {}", fault(error)),
         },
         rustls::Error::InvalidMessage(_) => {
             "it doesn't speak TLS; leave out --ca (KUNCI_CA_FILE) and https:// for a cluster without".to_owned()
         }
-        rustls::Error::AlertReceived(AlertDescription::CertificateRequired) => {
-            "it lets in only clients with a certificate; name yours with --cert and --key".to_owned()
-        }
-        rustls::Error::AlertReceived(AlertDescription::CertificateExpired) => {
-            "this client's certificate has expired; `kunci cert client` makes a new one".to_owned()
-        }
-        rustls::Error::AlertReceived(AlertDescription::UnknownCA | AlertDescription::DecryptError) => {
-            "it doesn't know the authority of this client's certificate; use one that its --client-ca has signed"
-                .to_owned()
-        }
+        rustls::Error::AlertReceived(alert) => of_own_certificate(*alert).map_or_else(|| error.to_string(), str::to_owned),
         other => other.to_string(),
     }
+}
+
+/// The advice for an alert by which a node refuses the client's certificate.
+fn of_own_certificate(alert: AlertDescription) -> Option<&'static str> {
+    Some(match alert {
+        AlertDescription::CertificateRequired => {
+            "it lets in only clients with a certificate; name yours with --cert and --key"
+        }
+        AlertDescription::CertificateExpired => {
+            "this client's certificate has expired, or isn't valid yet; `kunci cert client NAME --replace` makes a new one"
+        }
+        AlertDescription::UnknownCA | AlertDescription::DecryptError => {
+            "it doesn't know the authority of this client's certificate; use one that its --client-ca has signed"
+        }
+        AlertDescription::BadCertificate
+        | AlertDescription::UnsupportedCertificate
+        | AlertDescription::CertificateUnknown => {
+            "it doesn't accept this client's certificate; use one for client authentication that its --client-ca has signed"
+        }
+        _ => return None,
+    })
 }
 
 /// Extracts the name from `DnsName("db1")` or `IpAddress(10.0.0.1)`, for an error message.

@@ -4,6 +4,7 @@
 
 use crate::error::{Certainty, Error, ErrorKind, Retry, problem_text};
 use crate::network::call_error::CallError;
+use crate::network::tls::is_tls_refusal;
 use crate::protocol::wire::{self, Transient};
 use kunci_api::Applied;
 use kunci_process::Moment;
@@ -45,7 +46,10 @@ impl FailedAttempts {
         if !matches!(error, CallError::NotSent(_)) {
             self.certainty = Certainty::Unknown;
         }
-        self.last_failure = Some(error.to_string());
+        // A node that is down mustn't hide that the others refuse the client.
+        if !self.last_failure.as_deref().is_some_and(is_tls_refusal) {
+            self.last_failure = Some(error.to_string());
+        }
     }
 
     /// Notes how long an attempt took. After a long one the request may have waited in the queue, so its outcome is unknown and

@@ -77,7 +77,7 @@ func explainTLS(err error) error {
 	case errors.As(err, new(x509.UnknownAuthorityError)):
 		advice = "name the cluster's authority in " + caSetting
 	case errors.As(err, new(x509.HostnameError)):
-		advice = "use an address of its certificate, or make another with `kunci cert node ID --host`"
+		advice = "use an address of its certificate, or make another with `kunci cert node ID --replace --host HOST`"
 	case errors.As(err, new(tls.RecordHeaderError)):
 		advice = "leave out Config.CAFile and KUNCI_CA_FILE for a cluster without TLS"
 	case errors.As(err, &op) && op.Op == "remote error":

@@ -22,7 +22,7 @@ _ADVICE = {
     "CERTIFICATE_VERIFY_FAILED": "check `ca`, and use an address that the certificate names",
     "WRONG_VERSION_NUMBER": "leave out `ca` for a cluster without TLS",
     "TLSV13_ALERT_CERTIFICATE_REQUIRED": "name this client's `certificate` and `key`",
-    "SSLV3_ALERT_CERTIFICATE_EXPIRED": "`kunci cert client` makes a new certificate",
+    "SSLV3_ALERT_CERTIFICATE_EXPIRED": "`kunci cert client NAME --replace` renews it",
     "TLSV1_ALERT_UNKNOWN_CA": "use a certificate that the node's --client-ca has signed",
 }
 

@@ -97,7 +97,7 @@ const ADVICE = [
   ],
   [/WRONG_VERSION_NUMBER|PACKET_LENGTH_TOO_LONG/, "it doesn't speak TLS; leave out the option ca for such a cluster"],
   [/ALERT_CERTIFICATE_REQUIRED/, "it lets in only clients with a certificate; set the options certificate and key"],
-  [/ALERT_CERTIFICATE_EXPIRED/, "this client's certificate has expired; `kunci cert client` makes a new one"],
+  [/ALERT_CERTIFICATE_EXPIRED/, "this client's certificate has expired; run `kunci cert client NAME --replace`"],
   [
     /ALERT_(UNKNOWN_CA|DECRYPT_ERROR)/,
     "it doesn't know the authority of this client's certificate; use one that its --client-ca has signed",

@@ -7,13 +7,15 @@ use crate::federation;
 use crate::output::Output;
 use kunci_api::{AddCellRequest, CellsBody, Code};
 use kunci_client::Error;
-use kunci_client::unstable::Calls;
+use kunci_client::unstable::{Calls, is_tls_refusal};
 use kunci_process::boot_now;
 use std::time::Duration;
 use tokio::time::sleep;
 
 /// The pause between two questions.
 const PAUSE: Duration = Duration::from_millis(100);
+/// How long a wait may last before its reason is reported.
+const SAID_AFTER: Duration = Duration::from_secs(3);
 
 /// A cluster that is to become a cell.
 pub(crate) struct JoiningCell<'a> {
@@ -29,7 +31,7 @@ pub(super) async fn run(args: &JoinCellArgs, output: &Output) -> Result<(), Fail
     let cell =
         JoiningCell { name: &args.name, calls, root_name: args.root_name.clone(), replace: args.replace };
     cell.join(&federation).await?;
-    output.answer(&until_serving(&federation, &args.name, args.within).await?, show::federation)
+    output.answer(&until_serving(&federation, &args.name, args.within, output).await?, show::federation)
 }
 
 async fn calls_of_new_cluster(args: &JoinCellArgs) -> Result<Calls, Failure> {
@@ -61,8 +63,13 @@ impl JoiningCell<'_> {
 }
 
 /// Waits until the asked cell sees the cell `name` serve under the root's settings.
-pub(crate) async fn until_serving(calls: &Calls, name: &str, within: Duration) -> Result<CellsBody, Failure> {
-    let give_up_at = boot_now().plus(within);
+pub(crate) async fn until_serving(
+    calls: &Calls,
+    name: &str,
+    within: Duration,
+    output: &Output,
+) -> Result<CellsBody, Failure> {
+    let (say_at, give_up_at, mut said) = (boot_now().plus(SAID_AFTER), boot_now().plus(within), false);
     loop {
         let why = match federation::read(calls).await {
             Ok(all) => match all.cells.iter().find(|cell| cell.name == name) {
@@ -81,6 +88,9 @@ pub(crate) async fn until_serving(calls: &Calls, name: &str, within: Duration) -
             );
             return Err(Failure::new(Exit::Unknown, text));
         }
+        if boot_now() >= say_at && !std::mem::replace(&mut said, true) {
+            output.say(&format!("{name} has joined; waiting until it serves ({why})"));
+        }
         sleep(PAUSE).await;
     }
 }
@@ -89,7 +99,12 @@ fn of_new_cluster(error: Error) -> Failure {
     let failure = of("the new cluster", error);
     match failure.code {
         Some(Code::Unauthenticated) => {
-            failure.and("--cell-access-token-file names an access token for that cluster")
+            let text = "the new cluster has access tokens of its own, and accepts none that was given: name its administrator's \
+                        as in `kunci cells join NAME ADDRESS --cell-access-token-file FILE`";
+            Failure { text: text.to_owned(), ..failure }
+        }
+        _ if is_tls_refusal(&failure.text) => {
+            failure.and("all cells need one authority, which `kunci cert cluster HOST --dir DIR --ca-dir .` gives a new one")
         }
         _ => Failure { text: failure.text.replace(CHECK, "check its address"), ..failure },
     }
