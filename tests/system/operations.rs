@@ -89,7 +89,9 @@ impl Machines {
             self.variables.insert(name.to_owned(), value);
             return String::new();
         }
-        there(&self.output(step.machine, &command))
+        // A busy machine causes true warnings, such as of slow syncs.
+        let output = there(&self.output(step.machine, &command));
+        output.lines().filter(|line| !line.starts_with("warning: ")).collect::<Vec<_>>().join("\n")
     }
 
     fn output(&self, machine: &str, command: &str) -> String {

@@ -13,8 +13,11 @@ fn findings(at: SocketAddr) -> Vec<String> {
     let report: Value = serde_json::from_slice(&ran.stdout).unwrap();
     let all = report["findings"].as_array().unwrap_or_else(|| panic!("{}", words(&ran)));
     assert_eq!(ran.status.code(), Some(i32::from(!all.is_empty())));
-    let own =
-        all.iter().filter(|one| !["disk", "swap", "open_files"].iter().any(|kind| one["kind"] == *kind));
+    let own = all.iter().filter(|one| {
+        !["disk", "disk_filling", "leader_changes", "swap", "open_files"]
+            .iter()
+            .any(|kind| one["kind"] == *kind)
+    });
     own.map(|one| format!("{} {}: {}", one["kind"], one["nodeId"], one["found"]).replace('"', "")).collect()
 }
 

@@ -2,33 +2,29 @@
 
 mod cells;
 mod cluster;
+mod conditions;
 mod finding;
 mod nodes;
+mod observe;
 
 use crate::cluster_target::Target;
 use crate::exit::{CODES, Exit, Failure};
 use crate::federation;
 use crate::flags::AskArgs;
 use crate::output::Output;
-use crate::scrape::Scrape;
 use clap::Args;
 use finding::DoctorFinding;
 use futures::future::join_all;
-use kunci_api::{CellsBody, ClusterBody, NodeBody};
-use kunci_client::unstable::{Calls, PageRequest};
+use kunci_api::{CellsBody, ClusterBody, ClusterStatusBody};
+use kunci_client::unstable::Calls;
+use observe::{Depth, ObservedCluster};
 use serde::Serialize;
-use std::time::Duration;
 
 const ABOUT: &str = "\
-It asks every member about its machine (clock, disk, open files, swap, certificates), and the cluster
-about members, backups, TTLs and queues. What a node tells covers the time since its start. It changes
+It reports the errors that members have logged, the condition of every alert rule, and risks: zones,
+open files, swap, TTLs and queues. A node knows only the time since its start. The command changes
 nothing, and needs the rights `monitor` and `read`. The exit code is 1 if there is a finding.
 In a federation it checks every cell, and the moves between them.";
-
-/// How many leases are looked at, from the beginning of the list.
-const LEASES_MAX: u64 = 1_000;
-/// How many of the longest queues are looked at.
-const QUEUES_MAX: usize = 5;
 
 /// `kunci doctor`.
 #[derive(Debug, Args)]
@@ -50,11 +46,11 @@ struct ReportJson {
 /// Prints every finding. A check that couldn't run is a finding too, so that it isn't mistaken for a pass.
 pub(crate) async fn run(args: &DoctorArgs, output: &Output) -> Result<Exit, Failure> {
     let (target, calls) = (args.ask.target()?, args.ask.reads()?);
-    let status = calls.cluster().status().await?;
+    let status = observe::status(&calls).await?;
     let cells = if calls.is_in_federation() { Some(federation::read(&calls).await) } else { None };
     let mut report = match &cells {
         Some(Ok(all)) => check_cells(&target, &calls, all).await,
-        Some(Err(_)) | None => check_cluster(&target, &calls, &status).await,
+        Some(Err(_)) | None => check_cluster(&target, &calls, status).await,
     };
     if let Some(Err(why)) = cells {
         report.findings.push(DoctorFinding::not_checked("the other cells", &why.text));
@@ -66,8 +62,8 @@ pub(crate) async fn run(args: &DoctorArgs, output: &Output) -> Result<Exit, Fail
 async fn check_cells(target: &Target, calls: &Calls, all: &CellsBody) -> ReportJson {
     let checks = all.cells.iter().filter(|cell| federation::is_serving(cell)).map(async |cell| {
         let calls = calls.in_cell(&cell.name);
-        let report = match calls.cluster().status().await {
-            Ok(status) => check_cluster(target, &calls, &status).await,
+        let report = match observe::status(&calls).await {
+            Ok(status) => check_cluster(target, &calls, status).await,
             Err(why) => ReportJson {
                 findings: vec![DoctorFinding::not_checked("its nodes", &Failure::from(why).text)],
                 node_count: 0,
@@ -83,42 +79,21 @@ async fn check_cells(target: &Target, calls: &Calls, all: &CellsBody) -> ReportJ
     whole
 }
 
-async fn check_cluster(target: &Target, calls: &Calls, status: &ClusterBody) -> ReportJson {
-    let page = PageRequest { limit: Some(LEASES_MAX), ..PageRequest::default() };
-    let scrapes = join_all(status.nodes.iter().map(|node| scrape(target, node)));
-    let (scrapes, leases, queues) = tokio::join!(scrapes, calls.list(&page), calls.hot(QUEUES_MAX));
-
-    let mut findings = cluster::members(status);
-    let mut answered = Vec::new();
-    for (node, scrape) in status.nodes.iter().zip(scrapes) {
-        match scrape {
-            Ok(scrape) => {
-                findings.extend(nodes::findings(node.id, &scrape));
-                answered.push(scrape);
-            }
-            Err(why) => findings.push(DoctorFinding::not_checked("its machine", &why.text).of_node(node.id)),
-        }
-    }
-    findings.extend(cluster::backups(&answered));
-    findings.extend(cluster::short_ttls(&answered));
-    match leases.and_then(|leases| Ok((leases, queues?))) {
-        Ok((leases, queues)) => {
-            findings.extend(cluster::long_ttls(&answered, &leases.locks));
-            findings.extend(queues.locks.iter().filter_map(cluster::hot_resource));
-        }
-        Err(why) => findings.push(DoctorFinding::not_checked("leases and queues", &Failure::from(why).text)),
-    }
-    ReportJson { findings, node_count: answered.len() }
+async fn check_cluster(target: &Target, calls: &Calls, status: ClusterStatusBody) -> ReportJson {
+    let observed = ObservedCluster::ask(target, calls, status, Depth::Risks).await;
+    let node_count = observed.nodes.iter().filter(|node| node.unreached.is_none()).count();
+    ReportJson { findings: conditions::findings(&observed, Depth::Risks), node_count }
 }
 
-async fn scrape(target: &Target, node: &NodeBody) -> Result<Scrape, Failure> {
-    if node.address.is_empty() {
-        return Err(Failure::new(
-            Exit::Unavailable,
-            "its address isn't known before the asked node has heard it",
-        ));
-    }
-    Ok(Scrape::read(&target.at(&node.address)?.calls(Duration::ZERO)?.metrics().await?))
+/// The cluster with a warning for every fault of any member, and the ids of the members that didn't answer.
+pub(super) async fn status_with_faults(ask: &AskArgs) -> Result<(ClusterBody, Vec<u64>), Failure> {
+    let (target, calls) = (ask.target()?, ask.reads()?);
+    let observed = ObservedCluster::ask(&target, &calls, observe::status(&calls).await?, Depth::Faults).await;
+    let mut findings = conditions::findings(&observed, Depth::Faults);
+    let ObservedCluster { mut status, nodes, .. } = observed;
+    findings.retain(|finding| !status.warnings.contains(&finding.found));
+    status.warnings.extend(findings.iter().map(DoctorFinding::line));
+    Ok((status, nodes.iter().filter(|node| node.unreached.is_some()).map(|node| node.id).collect()))
 }
 
 fn human_form(findings: &[DoctorFinding], node_count: usize) -> String {

@@ -34,7 +34,7 @@ pub(crate) struct ClusterArgs {
 /// What can be done with a cluster.
 #[derive(Debug, Subcommand)]
 pub(crate) enum ClusterCommand {
-    /// Show the members, the leader and warnings. One node answers, and it needs no quorum.
+    /// Show the members, the leader, and every member's errors and alerts. It needs no quorum.
     #[command(after_help = CODES)]
     Status(ClusterStatusArgs),
     /// Make one cluster of all nodes at --endpoints. It can be repeated, and does only what is missing.

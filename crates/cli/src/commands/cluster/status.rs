@@ -1,31 +1,37 @@
 //! `kunci cluster status`.
 
 use super::args::ClusterStatusArgs;
+use crate::commands::doctor::status_with_faults;
 use crate::exit::{Exit, Failure};
 use crate::output::{Output, or_dash, table};
 use kunci_api::{BEST_EFFORT, ClusterBody, NodeBody};
 
 /// Shows the members and who leads.
 pub(super) async fn run(args: &ClusterStatusArgs, output: &Output) -> Result<Exit, Failure> {
-    let cluster = args.ask.reads()?.cluster().status().await?;
-    output.answer(&cluster, human_form)?;
+    let (cluster, unreached) = status_with_faults(&args.ask).await?;
+    output.answer(&cluster, |cluster| human_form(cluster, &unreached))?;
     Ok(Exit::Done)
 }
 
 /// A line about the cluster, a table of its nodes, and the warnings.
-fn human_form(cluster: &ClusterBody) -> String {
+fn human_form(cluster: &ClusterBody, unreached: &[u64]) -> String {
     let row = |node: &NodeBody| {
         let pending = node.pending.as_deref().map(|pending| match pending {
             "becomes_voter" => " (becomes a voter)".to_owned(),
             pending => format!(" ({pending})"),
         });
+        let healthy = match (node.healthy, unreached.contains(&node.id)) {
+            (true, false) => "yes",
+            (true, true) => "unknown",
+            (false, _) => "no",
+        };
         vec![
             node.id.to_string(),
             format!("{}{}", node.role, pending.unwrap_or_default()),
             or_dash(node.zone.as_ref()),
             node.priority.to_string(),
-            if node.healthy { "yes" } else { "no" }.to_owned(),
-            node.applied_index.to_string(),
+            healthy.to_owned(),
+            or_dash(Some(node.applied_index).filter(|index| node.healthy || *index > 0)),
             or_dash(Some(&node.address).filter(|address| !address.is_empty())),
             node.peer.clone(),
             or_dash(node.version.as_ref()),
@@ -116,7 +122,7 @@ pub(super) mod tests {
         let follower = NodeBody { healthy: false, ..node(2, "follower", 7) };
         let body = cluster(vec![node(1, "leader", 7), follower.clone()]);
         assert_eq!(
-            human_form(&body),
+            human_form(&body, &[]),
             "cluster c1: node 1 leads (told by node 2)\n\
              ID  ROLE      ZONE  PRIORITY  HEALTHY  APPLIED  ADDRESS  PEER  VERSION  LEVEL\n\
              1   leader    a     0         yes      7        h1:1     p:1   0.1.0    1\n\
@@ -124,12 +130,16 @@ pub(super) mod tests {
              warning: node 2 is down"
         );
         let leaving = cluster(vec![NodeBody { pending: Some("leaves".into()), ..follower }]);
-        assert!(human_form(&leaving).contains("\n2   follower (leaves)  a "), "{}", human_form(&leaving));
+        assert!(
+            human_form(&leaving, &[]).contains("\n2   follower (leaves)  a "),
+            "{}",
+            human_form(&leaving, &[])
+        );
     }
 
     #[test]
     fn a_node_of_no_cluster_says_how_it_gets_one() {
         let body = ClusterBody { cluster_id: None, leader: None, ..cluster(Vec::new()) };
-        assert!(human_form(&body).contains("`kunci cluster init`"));
+        assert!(human_form(&body, &[]).contains("`kunci cluster init`"));
     }
 }

@@ -1,140 +1,163 @@
 //! Checks the cluster as a whole, and how its clients use it.
 
-use super::finding::{DoctorFinding, time};
+use super::finding::time;
+use super::observe::{NOT_HEARD, ObservedCluster, ObservedNode};
 use crate::duration::human;
 use crate::output::quoted;
 use crate::scrape::{Scrape, quantile_ms};
-use kunci_api::{ClusterBody, ListedBody};
 
-/// The longest time without a backup that isn't reported, as in the alert `KunciBackupOld`.
+/// The longest time without a backup that isn't reported.
 const BACKUP_SECONDS_MAX: f64 = 26.0 * 3_600.0;
 /// The fewest leases or renewals from which a finding about TTLs is drawn.
 const SAMPLES_MIN: f64 = 100.0;
 /// A TTL up to this is never reported as too long: with a shorter one, pauses and leader changes would end leases.
 const TTL_MS_SAFE: u64 = 60_000;
+/// The TTL that is shown for a key without one.
+const WITHOUT_END_MS: u64 = 366 * 24 * 3_600_000;
 /// A queue from this length on makes its last waiter wait for long, however fast the holders are.
 const QUEUE_LONG: u64 = 16;
+/// The words of a node's warning that it has no leader.
+const NO_LEADER: &str = "knows no leader";
 
-/// Reports the cluster's own warnings, and members whose failure zone is unknown.
-pub(super) fn members(cluster: &ClusterBody) -> Vec<DoctorFinding> {
-    let advice = match cluster.is_best_effort() {
-        true => {
-            "aim at two or more healthy nodes, in different zones and on a steady network; see docs/availability.md"
-        }
-        false => {
-            "aim at three or five healthy voters, each in a zone of its own; `kunci cluster --help` shows how"
-        }
+/// The warnings of the asked node that `is_meant` selects.
+fn warnings(cluster: &ObservedCluster, is_meant: impl Fn(&str) -> bool) -> Vec<String> {
+    cluster.status.warnings.iter().filter(|text| is_meant(text)).cloned().collect()
+}
+
+fn has_own_row(warning: &str) -> bool {
+    warning.contains(NO_LEADER) || warning.contains(NOT_HEARD)
+}
+
+pub(super) fn no_leader(cluster: &ObservedCluster) -> Vec<String> {
+    warnings(cluster, |text| text.contains(NO_LEADER))
+}
+
+pub(super) fn nodes_down(cluster: &ObservedCluster) -> Vec<String> {
+    warnings(cluster, |text| text.contains(NOT_HEARD))
+}
+
+pub(super) fn of_quorum(cluster: &ObservedCluster) -> Vec<String> {
+    warnings(cluster, |text| !cluster.status.is_best_effort() && !has_own_row(text))
+}
+
+pub(super) fn of_priority(cluster: &ObservedCluster) -> Vec<String> {
+    warnings(cluster, |text| cluster.status.is_best_effort() && !has_own_row(text))
+}
+
+pub(super) fn not_formed(cluster: &ObservedCluster) -> Option<String> {
+    cluster.status.cluster_id.is_none().then(|| "this node belongs to no cluster".to_owned())
+}
+
+pub(super) fn locks_unread(cluster: &ObservedCluster) -> Option<String> {
+    Some(format!("leases and queues can't be looked at: {}", cluster.locks.as_ref().err()?))
+}
+
+pub(super) fn two_leaders(cluster: &ObservedCluster) -> Option<String> {
+    (cluster.recent(|node| node.merges).max()? > 0).then(|| {
+        "two nodes led at once in the last 10 minutes, so a lock may have had two holders".to_owned()
+    })
+}
+
+pub(super) fn leader_changes(cluster: &ObservedCluster) -> Option<String> {
+    let changes = cluster.recent(|node| node.leader_changes).max()?;
+    (changes > 3).then(|| format!("the leader changed {changes} times in the last 10 minutes"))
+}
+
+pub(super) fn renewals_failing(cluster: &ObservedCluster) -> Option<String> {
+    // Each node counts its own requests, and all renewals of the log.
+    let requests = (
+        cluster.recent(|node| node.renew_requests_failed).sum(),
+        cluster.recent(|node| node.renew_requests).sum(),
+    );
+    let decided =
+        (cluster.recent(|node| node.renewals_lost).max()?, cluster.recent(|node| node.renewals).max()?);
+    let (failed, all) = [requests, decided].into_iter().find(|(failed, all)| *failed > all / 20)?;
+    Some(format!("{failed} of {all} renewals failed in the last minute, so jobs lose their locks"))
+}
+
+pub(super) fn leases_expiring(cluster: &ObservedCluster) -> Option<String> {
+    let count = cluster.recent(|node| node.expiries).max()?;
+    let leases = if count == 1 { "lease" } else { "leases" };
+    (count > 0).then(|| format!("{count} {leases} expired in the last minute"))
+}
+
+pub(super) fn queues_growing(cluster: &ObservedCluster) -> Option<String> {
+    let (waiters, added) =
+        (largest(cluster, "kunci_waiters")?, cluster.recent(|node| node.waiters_added).max()?);
+    (waiters > 100.0 && added > 20).then(|| format!("{waiters} requests wait, {added} more than 30 s ago"))
+}
+
+pub(super) fn apply_lag(cluster: &ObservedCluster) -> Vec<String> {
+    // These indexes were read before any metric, so the time between two answers can't look like lag.
+    let newest = cluster.status.nodes.iter().map(|node| node.applied_index).max().unwrap_or_default() as f64;
+    let lag = |node: &ObservedNode| {
+        let (unapplied, behind) =
+            (node.metric("kunci_apply_lag_entries")?, newest - node.metric("kunci_applied_index")?);
+        (unapplied > 1_000.0 || behind > 5_000.0)
+            .then(|| format!("node {} is {} log entries behind", node.id, unapplied.max(behind)))
     };
-    let mut findings: Vec<_> = cluster
-        .warnings
-        .iter()
-        .map(|warning| DoctorFinding::new("members", warning.clone(), advice))
-        .collect();
-    if cluster.cluster_id.is_none() {
-        let found = "this node belongs to no cluster".to_owned();
-        findings.push(DoctorFinding::new("members", found, "run `kunci cluster form`"));
-    }
-    let heard = cluster.nodes.iter().filter(|node| !node.address.is_empty());
-    let without_zone = heard.filter(|node| node.zone.is_none() && cluster.nodes.len() > 1);
-    findings.extend(without_zone.map(|node| {
-        let found = "it names no zone, so nobody is warned if it shares one with another member".to_owned();
-        DoctorFinding::new("members", found, "start it with --zone").of_node(node.id)
-    }));
-    findings
+    cluster.nodes.iter().filter_map(lag).collect()
+}
+
+pub(super) fn fencing_rejections(cluster: &ObservedCluster) -> Option<String> {
+    let count: u64 = cluster.recent(|node| node.fencing_rejections).sum();
+    (count > 0).then(|| {
+        format!("holders wrote after their leases had ended: fences refused {count} in the last 5 minutes")
+    })
 }
 
 /// Reports a missing recent backup. A node knows only the backups since its start, so only that time counts.
-pub(super) fn backups(nodes: &[Scrape]) -> Option<DoctorFinding> {
-    let without_backup = |node: &Scrape| {
-        let started = node.sum("process_start_time_seconds", &[])?;
-        let since = node.sum("kunci_backup_time_seconds", &[])?.max(started);
-        Some(node.sum("kunci_wall_time_seconds", &[])? - since)
+pub(super) fn backups(cluster: &ObservedCluster) -> Option<String> {
+    let without_backup = |node: &ObservedNode| {
+        let since = node.metric("kunci_backup_time_seconds")?.max(node.metric("process_start_time_seconds")?);
+        Some(node.metric("kunci_wall_time_seconds")? - since)
     };
-    let least =
-        nodes.iter().filter_map(without_backup).reduce(f64::min).filter(|age| *age > BACKUP_SECONDS_MAX)?;
-    let found = format!("no backup was saved in the last {}", time(least));
-    Some(DoctorFinding::new(
-        "backup",
-        found,
-        "run `kunci backup save` each night; deploy/systemd has a timer",
-    ))
+    let least = cluster.nodes.iter().filter_map(without_backup).reduce(f64::min)?;
+    (least > BACKUP_SECONDS_MAX).then(|| format!("no backup was saved in the last {}", time(least)))
 }
 
 /// Reports renewals that come just in time or too late.
-pub(super) fn short_ttls(nodes: &[Scrape]) -> Option<DoctorFinding> {
-    let node = longest_running(nodes)?;
+pub(super) fn short_ttls(cluster: &ObservedCluster) -> Option<String> {
+    let node = longest_running(cluster)?;
     let count = |outcome| node.sum("kunci_renewals_total", &[("outcome", outcome)]).unwrap_or(0.0);
     let (close_calls, all) = (count("late") + count("lost"), node.sum("kunci_renewals_total", &[])?);
     (all >= SAMPLES_MIN && close_calls > all / 20.0).then(|| {
-        let found = format!(
-            "{close_calls} of {all} renewals came in the last third of their lease, or after its end"
-        );
-        DoctorFinding::new("short_ttl", found, "use a longer TTL, or find out what makes the holders pause")
+        format!("{close_calls} of {all} renewals came in the last third of their lease, or after its end")
     })
 }
 
 /// Reports the current lease with the longest TTL, if no lease was ever held for a tenth of that TTL.
-pub(super) fn long_ttls(nodes: &[Scrape], leases: &[ListedBody]) -> Option<DoctorFinding> {
-    let holds = longest_running(nodes)?.buckets("kunci_lease_hold_seconds", &[("end", "released")]);
+pub(super) fn long_ttls(cluster: &ObservedCluster) -> Option<String> {
+    let [leases, _] = cluster.locks.as_ref().ok()?;
+    let leases: Vec<_> =
+        leases.iter().filter(|lease| lease.key.is_none() || lease.ttl_ms != Some(WITHOUT_END_MS)).collect();
+    let holds = longest_running(cluster)?.buckets("kunci_lease_hold_seconds", &[("end", "released")]);
     let held_ms = leases.iter().filter_map(|lease| lease.held_ms).max()?;
     let longest_ms = quantile_ms(1.0, &holds)?.max(held_ms as f64);
     let (ttl_ms, lease) =
         leases.iter().filter_map(|lease| Some((lease.ttl_ms?, lease))).max_by_key(|(ttl_ms, _)| *ttl_ms)?;
     (holds.last()?.1 >= SAMPLES_MIN && ttl_ms > TTL_MS_SAFE && ttl_ms as f64 > 10.0 * longest_ms).then(|| {
-        let found = format!(
+        format!(
             "{} has a TTL of {}, for which others wait if its holder dies; no released lease has lasted more than {}",
             quoted(&lease.resource),
             human(ttl_ms),
             time(longest_ms / 1_000.0)
-        );
-        DoctorFinding::new("long_ttl", found, "use a shorter TTL; the libraries and `kunci exec` renew a lease for as long as it is needed")
+        )
     })
 }
 
-pub(super) fn hot_resource(lock: &ListedBody) -> Option<DoctorFinding> {
-    (lock.queue_length >= QUEUE_LONG).then(|| {
-        let found = format!("{} requests wait for {}", lock.queue_length, quoted(&lock.resource));
-        let advice = "see with `kunci status` whether its holder hangs; if not, lock smaller parts, or let readers share it";
-        DoctorFinding::new("hot_resource", found, advice)
-    })
+pub(super) fn hot_resources(cluster: &ObservedCluster) -> Vec<String> {
+    let long =
+        cluster.locks.iter().flat_map(|[_, queues]| queues).filter(|lock| lock.queue_length >= QUEUE_LONG);
+    long.map(|lock| format!("{} requests wait for {}", lock.queue_length, quoted(&lock.resource))).collect()
+}
+
+fn largest(cluster: &ObservedCluster, metric: &str) -> Option<f64> {
+    cluster.nodes.iter().filter_map(|node| node.metric(metric)).reduce(f64::max)
 }
 
 /// The metrics of the node that started first. Every node counts the same leases, so this one has counted the most.
-fn longest_running(nodes: &[Scrape]) -> Option<&Scrape> {
+fn longest_running(cluster: &ObservedCluster) -> Option<&Scrape> {
     let started = |node: &Scrape| node.sum("process_start_time_seconds", &[]).unwrap_or(f64::INFINITY);
-    nodes.iter().min_by(|one, other| started(one).total_cmp(&started(other)))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_backup_is_old_only_if_no_node_can_have_sent_one_lately() {
-        let node = |(started_hour, backup_hour): (u64, u64)| {
-            let [now, started, backup] = [100, started_hour, backup_hour].map(|hour| hour * 3_600);
-            Scrape::read(&format!(
-                "kunci_wall_time_seconds {now}\nprocess_start_time_seconds {started}\nkunci_backup_time_seconds {backup}"
-            ))
-        };
-        let found = |nodes: [(u64, u64); 2]| backups(&nodes.map(node)).map(|finding| finding.found);
-
-        assert_eq!(found([(1, 0), (1, 73)]).unwrap(), "no backup was saved in the last 27h00m");
-        assert_eq!(found([(1, 0), (1, 74)]), None);
-        assert_eq!(found([(1, 0), (90, 0)]), None, "it may have sent one before its restart");
-    }
-
-    #[test]
-    fn ttls_are_short_when_more_than_one_renewal_in_twenty_is_late_or_lost() {
-        let found = |counts: [u64; 3]| {
-            let lines = ["renewed", "late", "lost"].into_iter().zip(counts);
-            let text: String = lines
-                .map(|(outcome, count)| format!("kunci_renewals_total{{outcome=\"{outcome}\"}} {count}\n"))
-                .collect();
-            short_ttls(&[Scrape::read(&text)]).map(|finding| finding.found)
-        };
-
-        assert!(found([94, 5, 1]).unwrap().starts_with("6 of 100 renewals"));
-        assert_eq!((found([95, 5, 0]), found([50, 49, 0])), (None, None));
-    }
+    cluster.metrics().min_by(|one, other| started(one).total_cmp(&started(other)))
 }

@@ -5,6 +5,9 @@ use crate::output::card;
 use serde::Serialize;
 use std::time::Duration;
 
+/// The advice for a check that couldn't run.
+pub(super) const ASK_AGAIN: &str = "fix that, and run the command again";
+
 /// What was found, and what to do about it.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
@@ -19,19 +22,18 @@ pub(super) struct DoctorFinding {
     node_id: Option<u64>,
     pub(super) found: String,
     advice: &'static str,
+    /// The alert rule for the same condition, after which its runbook is named.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) alert: Option<&'static str>,
 }
 
 impl DoctorFinding {
     pub(super) fn new(kind: &'static str, found: String, advice: &'static str) -> Self {
-        Self { kind, cell: None, node_id: None, found, advice }
+        Self { kind, cell: None, node_id: None, found, advice, alert: None }
     }
 
     pub(super) fn not_checked(what: &str, why: &str) -> Self {
-        Self::new(
-            "not_checked",
-            format!("{what} can't be looked at: {why}"),
-            "fix that, and run the command again",
-        )
+        Self::new("not_checked", format!("{what} can't be looked at: {why}"), ASK_AGAIN)
     }
 
     pub(super) fn of_node(self, node_id: u64) -> Self {
@@ -42,11 +44,22 @@ impl DoctorFinding {
         Self { cell: Some(cell.to_owned()), ..self }
     }
 
+    /// The finding as one warning.
+    pub(super) fn line(&self) -> String {
+        let node = self.node_id.map(|id| format!("node {id}: ")).unwrap_or_default();
+        format!("{node}{}; {}", self.found, self.advice)
+    }
+
     /// Formats the finding for people.
     pub(super) fn card(&self) -> String {
         let cell = self.cell.as_ref().map(|name| format!(", cell {name}")).unwrap_or_default();
         let node = self.node_id.map(|id| format!(", node {id}")).unwrap_or_default();
-        let fields = [("found", Some(self.found.clone())), ("to do", Some(self.advice.to_owned()))];
+        let runbook = self.alert.map(|alert| format!("{alert} in docs/operations.md"));
+        let fields = [
+            ("found", Some(self.found.clone())),
+            ("to do", Some(self.advice.to_owned())),
+            ("runbook", runbook),
+        ];
         card(&format!("{}{cell}{node}", self.kind), &fields)
     }
 }

@@ -1,10 +1,11 @@
-//! Checks one node's machine by its metrics. A metric that the node doesn't have leads to no finding.
+//! Checks one node. A number that the node doesn't have leads to no finding.
 
-use super::finding::{DoctorFinding, time};
-use crate::scrape::{Scrape, quantile_ms};
+use super::finding::time;
+use super::observe::ObservedNode;
+use crate::duration::human;
+use crate::scrape::quantile_ms;
 
-/// How long a node's clocks may run at different speeds, as in the alert `KunciClocksDisagree`. A time daemon that corrects the
-/// clock needs less.
+/// How long a node's clocks may run at different speeds. A time daemon that corrects the clock needs less.
 const CLOCKS_DISAGREE_SECONDS_MAX: f64 = 1_200.0;
 /// The limit for the 99th percentile of disk syncs: the interval of a leader's heartbeats.
 const SYNC_MS_MAX: f64 = 50.0;
@@ -13,115 +14,120 @@ const SYNCS_MIN: f64 = 100.0;
 /// Open files beside the connections of clients: the log, snapshots, the audit log and other members.
 const OWN_FILES: f64 = 256.0;
 const MIB: f64 = 1_048_576.0;
-/// A certificate that expires sooner than this is reported, as in the alert `KunciCertificateEnding`.
 const CERTIFICATE_SECONDS_MIN: f64 = 14.0 * 86_400.0;
 
-/// All findings about a node.
-pub(super) fn findings(node_id: u64, node: &Scrape) -> impl Iterator<Item = DoctorFinding> {
-    let all = [clock(node), disk(node), open_files(node), swap(node)];
-    let certificates = ["clients", "members"].map(|whom| certificate(node, whom));
-    all.into_iter().chain(certificates).flatten().map(move |finding| finding.of_node(node_id))
+impl ObservedNode {
+    pub(super) fn metric(&self, name: &str) -> Option<f64> {
+        self.metrics.sum(name, &[])
+    }
+
+    /// Whether the cluster lists its disk in this state, which is known also of a node that can't be asked.
+    fn has_disk(&self, state: &str) -> bool {
+        self.listed.as_ref().is_some_and(|listed| listed.disk.as_deref() == Some(state))
+    }
+
+    /// The free bytes of its disk, and the least with which it grants.
+    fn room(&self) -> Option<(f64, f64)> {
+        self.metric("kunci_disk_free_bytes").zip(self.metric("kunci_disk_reserve_bytes"))
+    }
 }
 
-fn clock(node: &Scrape) -> Option<DoctorFinding> {
-    let disagreed = node.sum("kunci_clocks_disagree_seconds_total", &[])?;
-    let running = node.sum("kunci_wall_time_seconds", &[])? - node.sum("process_start_time_seconds", &[])?;
-    // The limit grows with uptime, because the small corrections of a healthy clock add up over months.
-    (disagreed > CLOCKS_DISAGREE_SECONDS_MAX.max(running / 10.0)).then(|| {
-        let found = format!(
-            "its clocks ran at different speeds for {} of {}, so leases may end too early while it leads",
-            time(disagreed),
-            time(running)
-        );
-        DoctorFinding::new(
-            "clock",
-            found,
-            "look at `chronyc tracking`; restart or move a virtual machine whose frequency is far off",
+pub(super) fn unreached(node: &ObservedNode) -> Option<String> {
+    Some(format!("its machine can't be looked at: {}", node.unreached.as_ref()?))
+}
+
+pub(super) fn earlier_release(node: &ObservedNode) -> Option<String> {
+    (node.view.as_ref()?.cluster_id.is_some() && node.recent.is_none())
+        .then(|| "its release doesn't report its errors and recent changes".to_owned())
+}
+
+pub(super) fn data_lost(node: &ObservedNode) -> Option<String> {
+    (node.id != 0 && node.view.as_ref()?.cluster_id.is_none())
+        .then(|| "it runs with an empty data directory".to_owned())
+}
+
+pub(super) fn without_zone(node: &ObservedNode) -> Option<String> {
+    (node.listed.as_ref()?.zone.is_none() && node.view.as_ref()?.nodes.len() > 1)
+        .then(|| "it names no zone, so nobody is warned if it shares one with another member".to_owned())
+}
+
+pub(super) fn state_differs(node: &ObservedNode) -> Option<String> {
+    (node.recent.as_ref()?.digests_differed > 0)
+        .then(|| "its state differs from another member's, so one of them may grant a held lock".to_owned())
+}
+
+pub(super) fn clock(node: &ObservedNode) -> Option<String> {
+    let lately = node.recent.as_ref().map_or(0, |recent| recent.clocks_disagreed_ms);
+    let disagreed = node.metric("kunci_clocks_disagree_seconds_total")?;
+    let running = node.metric("kunci_wall_time_seconds")? - node.metric("process_start_time_seconds")?;
+    let share = if lately as f64 > CLOCKS_DISAGREE_SECONDS_MAX * 1_000.0 {
+        format!("{} of the last 30 minutes", human(lately))
+    } else if disagreed > CLOCKS_DISAGREE_SECONDS_MAX.max(running / 10.0) {
+        // This limit grows with uptime, because the small corrections of a healthy clock add up over months.
+        format!("{} of {}", time(disagreed), time(running))
+    } else {
+        return None;
+    };
+    Some(format!(
+        "its clocks ran at different speeds for {share}, so leases may end too early while it leads"
+    ))
+}
+
+pub(super) fn disk_full(node: &ObservedNode) -> Option<String> {
+    let state = match node.room() {
+        Some((free, reserve)) if free < reserve => {
+            format!("has {:.0} MiB free, less than {:.0} MiB", free / MIB, reserve / MIB)
+        }
+        None if node.has_disk("low") => "is nearly full".to_owned(),
+        _ => return None,
+    };
+    Some(format!("its disk {state}, so acquires are refused while it leads"))
+}
+
+pub(super) fn disk_filling(node: &ObservedNode) -> Option<String> {
+    let (free, reserve) = node.room().filter(|(free, reserve)| free >= reserve)?;
+    let filled = node.recent.as_ref().map_or(0, |recent| recent.disk_bytes_filled) as f64;
+    let is_full_in_four_hours = free - 8.0 * filled < reserve && free < 256.0 * reserve;
+    let pace = if is_full_in_four_hours { ", and will be full within four hours" } else { "" };
+    (free < 8.0 * reserve || is_full_in_four_hours)
+        .then(|| format!("its disk has only {:.0} MiB free{pace}", free / MIB))
+}
+
+pub(super) fn syncs_slow(node: &ObservedNode) -> Option<String> {
+    if node.metric("kunci_disk_stuck").map_or(node.has_disk("stuck"), |stuck| stuck > 0.0) {
+        return Some("its disk hasn't finished a sync for over a second".to_owned());
+    }
+    let recent = node.recent.as_ref().filter(|recent| recent.slow_syncs > recent.syncs / 100)?;
+    Some(format!("{} of {} syncs in the last minute took more than 100 ms", recent.slow_syncs, recent.syncs))
+}
+
+pub(super) fn disk_slow(node: &ObservedNode) -> Option<String> {
+    let syncs = node.metrics.buckets("kunci_fsync_duration_seconds", &[]);
+    let p99_ms = quantile_ms(0.99, &syncs)?;
+    (syncs.last()?.1 >= SYNCS_MIN && p99_ms > SYNC_MS_MAX).then(|| {
+        format!(
+            "one sync in a hundred takes {p99_ms:.0} ms or more, expected at most the {SYNC_MS_MAX} ms between two heartbeats"
         )
     })
 }
 
-fn disk(node: &Scrape) -> Option<DoctorFinding> {
-    let syncs = node.buckets("kunci_fsync_duration_seconds", &[]);
-    let p99_ms = quantile_ms(0.99, &syncs)?;
-    (syncs.last()?.1 >= SYNCS_MIN && p99_ms > SYNC_MS_MAX).then(|| {
-        let found = format!(
-            "one sync in a hundred takes {p99_ms:.0} ms or more, expected at most the {SYNC_MS_MAX} ms between two heartbeats"
-        );
-        DoctorFinding::new("disk", found, "give the data directory a faster disk, or one that nothing else writes to")
-    })
-}
-
-fn open_files(node: &Scrape) -> Option<DoctorFinding> {
-    let (allowed, connections) = (node.sum("process_max_fds", &[])?, node.sum("kunci_connections_max", &[])?);
+pub(super) fn open_files(node: &ObservedNode) -> Option<String> {
+    let (allowed, connections) = (node.metric("process_max_fds")?, node.metric("kunci_connections_max")?);
     (allowed < connections + OWN_FILES).then(|| {
-        let found = format!(
-            "it may open {allowed} files and accepts {connections} connections, so clients can leave none for its log"
-        );
-        let advice = "raise the hard limit (LimitNOFILE= of systemd, --ulimit nofile= of a container), or lower the settings that \
-                      end in connections_max";
-        DoctorFinding::new("open_files", found, advice)
+        format!("it may open {allowed} files and accepts {connections} connections, so clients can leave none for its log")
     })
 }
 
-fn swap(node: &Scrape) -> Option<DoctorFinding> {
-    let swapped = node.sum("kunci_swapped_bytes", &[]).filter(|bytes| *bytes >= MIB)?;
-    let found =
-        format!("{:.0} MiB of its memory are swapped out, and it stalls when it needs them", swapped / MIB);
-    Some(DoctorFinding::new(
-        "swap",
-        found,
-        "keep it out of swap (MemorySwapMax=0 of systemd), or give the machine more memory",
-    ))
+pub(super) fn swap(node: &ObservedNode) -> Option<String> {
+    let swapped = node.metric("kunci_swapped_bytes").filter(|bytes| *bytes >= MIB)?;
+    Some(format!("{:.0} MiB of its memory are swapped out, and it stalls when it needs them", swapped / MIB))
 }
 
-fn certificate(node: &Scrape, whom: &str) -> Option<DoctorFinding> {
-    let left = node.sum("kunci_certificate_ends_seconds", &[("for", whom)])?;
-    (left < CERTIFICATE_SECONDS_MIN).then(|| {
+pub(super) fn certificate(node: &ObservedNode) -> Option<String> {
+    let ends = ["clients", "members"].map(|whom| {
+        let left = node.metrics.sum("kunci_certificate_ends_seconds", &[("for", whom)])?;
         let end = if left > 0.0 { format!("ends in {}", time(left)) } else { "has ended".to_owned() };
-        let advice = "make a new one (`kunci cert node ID --replace`) and copy both files to the node, which takes them up";
-        DoctorFinding::new("certificate", format!("its certificate for {whom} {end}"), advice)
-    })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// A node that has run for a day, and is just within every limit.
-    const SOUND: &str = r#"
-kunci_wall_time_seconds 87400
-process_start_time_seconds 1000
-kunci_clocks_disagree_seconds_total 8640
-kunci_fsync_duration_seconds_bucket{le="0.05"} 990
-kunci_fsync_duration_seconds_bucket{le="0.1"} 1000
-kunci_fsync_duration_seconds_bucket{le="+Inf"} 1000
-process_max_fds 20256
-kunci_connections_max{protocol="http"} 10000
-kunci_connections_max{protocol="native"} 10000
-kunci_swapped_bytes 4096
-kunci_certificate_ends_seconds{for="clients"} 1209600
-kunci_certificate_ends_seconds{for="members"} +Inf
-"#;
-
-    #[test]
-    fn each_limit_that_is_passed_is_one_finding() {
-        let with = |old: &str, new: &str| {
-            let found = findings(1, &Scrape::read(&SOUND.replace(old, new))).collect::<Vec<_>>();
-            found.iter().map(|finding| format!("{}: {}", finding.kind, finding.found)).collect::<Vec<_>>()
-        };
-        assert_eq!(with("nothing", ""), [""; 0]);
-        assert_eq!(with(SOUND, ""), [""; 0]);
-        for (old, new, wanted) in [
-            (" 8640\n", " 8700\n", "clock: its clocks ran at different speeds for 2h25m of 24h00m"),
-            (" 990", " 980", "disk: one sync in a hundred takes 75 ms or more"),
-            (" 20256", " 20255", "open_files: it may open 20255 files and accepts 20000 connections"),
-            (" 4096", " 3145728", "swap: 3 MiB of its memory"),
-            (" 1209600", " 7200", "certificate: its certificate for clients ends in 2h00m"),
-            ("} +Inf", "} 0", "certificate: its certificate for members has ended"),
-        ] {
-            let found = with(old, new);
-            assert!(found.len() == 1 && found[0].starts_with(wanted), "{wanted}: {found:?}");
-        }
-    }
+        (left < CERTIFICATE_SECONDS_MIN).then(|| format!("its certificate for {whom} {end}"))
+    });
+    ends.into_iter().flatten().reduce(|one, other| format!("{one}, and {other}"))
 }

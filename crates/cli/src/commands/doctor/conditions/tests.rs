@@ -1,0 +1,147 @@
+//! Each alert rule has a row that finds its condition, and no logged error is left out.
+
+use super::*;
+use crate::scrape::Scrape;
+use kunci_api::{ClusterStatusBody, ListedBody};
+use std::collections::BTreeSet;
+
+/// The status and the metrics of a node that has run for 30 hours, and is just within every limit.
+const SOUND: &str = r#"{"clusterId":"c","leader":1,"nodeId":1,"warnings":[],"revision":1,"clusterTimeMs":1,
+"nodes":[{"id":1,"role":"leader","peer":"p","address":"a","priority":0,"tls":true,"mustProve":true,"healthy":true,"appliedIndex":6000}],
+"recent":{"errors":[],"leaderChanges":3,"renewRequests":100,"renewRequestsFailed":5,"renewals":200,"renewalsLost":10,"expiries":0,
+"waitersAdded":20,"syncs":100,"slowSyncs":1,"diskBytesFilled":58720256,"fencingRejections":0,"merges":0,"digestsDiffered":0,
+"clocksDisagreedMs":1200000}}
+
+kunci_wall_time_seconds 109000
+process_start_time_seconds 1000
+kunci_backup_time_seconds 15400
+kunci_clocks_disagree_seconds_total 10800
+kunci_fsync_duration_seconds_bucket{le="0.05"} 990
+kunci_fsync_duration_seconds_bucket{le="0.1"} 1000
+kunci_fsync_duration_seconds_bucket{le="+Inf"} 1000
+kunci_disk_stuck 0
+kunci_disk_free_bytes 536870912
+kunci_disk_reserve_bytes 67108864
+kunci_waiters 101
+kunci_applied_index 1000
+kunci_apply_lag_entries 1000
+kunci_renewals_total{outcome="renewed"} 95
+kunci_renewals_total{outcome="late"} 5
+kunci_renewals_total{outcome="lost"} 0
+process_max_fds 20256
+kunci_connections_max{protocol="http"} 10000
+kunci_connections_max{protocol="native"} 10000
+kunci_swapped_bytes 4096
+kunci_certificate_ends_seconds{for="clients"} 1209600
+kunci_certificate_ends_seconds{for="members"} +Inf
+"#;
+
+/// A change of [`SOUND`], and a part of the one finding that it causes.
+const FAULTS: &[(&str, &str, &str)] = &[
+    (r#"ings":["#, r#"ings":["this node knows no leader""#, "knows no leader"),
+    (r#"ings":["#, r#"ings":["node 2 isn't heard of""#, "node 2 isn't"),
+    (r#"Changes":3"#, r#"Changes":4"#, "changed 4 times"),
+    (r#"Failed":5"#, r#"Failed":6"#, "6 of 100 renewals"),
+    (r#"Lost":10"#, r#"Lost":11"#, "11 of 200 renewals"),
+    (r#"expiries":0"#, r#"expiries":1"#, "1 lease expired"),
+    (r#"Added":20"#, r#"Added":21"#, "101 requests wait"),
+    (r#"Syncs":1"#, r#"Syncs":2"#, "2 of 100 syncs"),
+    ("stuck 0", "stuck 1", "hasn't finished a sync"),
+    ("58720256", "58720257", "full within four hours"),
+    ("536870912", "314572800", "only 300 MiB free"),
+    ("536870912", "31457280", "30 MiB free, less than 64 MiB"),
+    ("entries 1000", "entries 1001", "log entries behind"),
+    ("index 1000", "index 999", "5001 log entries behind"),
+    (r#"Rejections":0"#, r#"Rejections":1"#, "fences refused 1"),
+    (r#"merges":0"#, r#"merges":1"#, "two nodes led"),
+    (r#"Differed":0"#, r#"Differed":1"#, "its state differs"),
+    ("1200000", "1260000", "21m00s of the last 30 minutes"),
+    (" 10800", " 10860", "for 3h01m of 30h00m"),
+    (" 1209600", " 7200", "for clients ends in 2h00m"),
+    ("} +Inf", "} 0", "for members has ended"),
+    (" 15400", " 11800", "no backup was saved in the last 27h00m"),
+];
+
+fn observed(text: &str) -> ObservedCluster {
+    let (status, metrics) = text.split_once("\n\n").unwrap();
+    let ClusterStatusBody { cluster, recent, .. } = serde_json::from_str(status).unwrap();
+    let node = ObservedNode { id: 1, recent, metrics: Scrape::read(metrics), ..ObservedNode::default() };
+    ObservedCluster { status: cluster, nodes: vec![node], locks: Ok(Default::default()) }
+}
+
+#[track_caller]
+fn only_finding((old, new, wanted): (&str, &str, &str), depth: Depth) -> DoctorFinding {
+    let mut found = findings(&observed(&SOUND.replace(old, new)), depth);
+    assert!(found.len() == 1 && found[0].found.contains(wanted), "{wanted}: {found:?}");
+    found.remove(0)
+}
+
+#[test]
+fn both_commands_report_the_condition_of_every_alert_rule() {
+    let rules = include_str!("../../../../../../deploy/prometheus/kunci-rules.yml");
+    let alerts: BTreeSet<_> =
+        rules.lines().filter_map(|line| line.trim().strip_prefix("- alert: ")).collect();
+    for depth in [Depth::Faults, Depth::Risks] {
+        assert!(findings(&observed(SOUND), depth).is_empty());
+        let reported: BTreeSet<_> =
+            FAULTS.iter().filter_map(|fault| only_finding(*fault, depth).alert).collect();
+        assert_eq!(reported, alerts, "each rule needs a row in CONDITIONS, and one in FAULTS");
+    }
+}
+
+#[test]
+fn a_logged_error_is_reported_once_with_or_without_a_row_of_its_own() {
+    for (condition, kind) in
+        [("null", "logged_error"), (r#""unknown""#, "logged_error"), (r#""tls_files""#, "tls_files")]
+    {
+        let errors = format!(r#"errors":[{{"condition":{condition},"message":"it broke","ageMs":1}}"#);
+        assert_eq!(only_finding((r#"errors":["#, &errors, "it broke"), Depth::Faults).kind, kind);
+    }
+}
+
+#[test]
+fn only_doctor_reports_risks() {
+    for risk in [
+        (" 990", " 980", "one sync in a hundred takes 75 ms or more"),
+        (" 20256", " 20255", "it may open 20255 files and accepts 20000 connections"),
+        (" 4096", " 3145728", "3 MiB of its memory"),
+        (r#"lost"} 0"#, r#"lost"} 1"#, "6 of 101 renewals"),
+    ] {
+        only_finding(risk, Depth::Risks);
+        assert!(findings(&observed(&SOUND.replace(risk.0, risk.1)), Depth::Faults).is_empty());
+    }
+}
+
+#[test]
+fn too_few_renewals_or_no_numbers_are_no_finding() {
+    let mut cluster = observed(&SOUND.replace("} 95", "} 50"));
+    cluster.nodes.push(ObservedNode::default());
+    assert!(findings(&cluster, Depth::Risks).is_empty());
+}
+
+#[test]
+fn a_backup_is_old_only_if_no_node_can_have_sent_one_lately() {
+    let never = SOUND.replace(" 15400", " 0");
+    let restarted = never.replace("start_time_seconds 1000", "start_time_seconds 90000");
+    for (other, is_old) in [(never.as_str(), true), (SOUND, false), (&restarted, false)] {
+        let mut both = observed(&never);
+        both.nodes.extend(observed(other).nodes);
+        assert_eq!(cluster::backups(&both).is_some(), is_old);
+    }
+}
+
+#[test]
+fn a_key_without_an_end_has_no_long_ttl() {
+    let mut short =
+        observed(&format!("{SOUND}kunci_lease_hold_seconds_bucket{{end=\"released\",le=\"1\"}} 100"));
+    for (days, is_long) in [(1, true), (366, false)] {
+        let key = ListedBody {
+            key: Some(true),
+            ttl_ms: Some(days * 86_400_000),
+            held_ms: Some(1),
+            ..ListedBody::default()
+        };
+        short.locks = Ok([vec![key], Vec::new()]);
+        assert_eq!(cluster::long_ttls(&short).is_some(), is_long);
+    }
+}

@@ -1,0 +1,145 @@
+//! Asks every member of a cluster for its status and metrics. Members don't tell each other about their errors.
+
+use crate::cluster_target::Target;
+use crate::exit::{CHECK, Exit, Failure};
+use crate::scrape::Scrape;
+use futures::future::join_all;
+use kunci_api::{ClusterBody, ClusterStatusBody, ListedBody, NodeBody, RecentBody};
+use kunci_client::Error;
+use kunci_client::unstable::{Calls, PageRequest};
+use std::time::Duration;
+use tokio::time::timeout;
+
+/// How many leases are looked at, from the beginning of the list.
+const LEASES_MAX: u64 = 1_000;
+/// How many of the longest queues are looked at.
+const QUEUES_MAX: usize = 5;
+/// The words of a node's warning about a member that is down.
+pub(super) const NOT_HEARD: &str = "isn't heard of";
+
+/// How much is looked at.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Depth {
+    /// What is wrong now. This needs no quorum, and only the right `monitor`.
+    Faults,
+    /// Also what may go wrong later.
+    Risks,
+}
+
+/// What the conditions are checked on.
+pub(super) struct ObservedCluster {
+    pub(super) status: ClusterBody,
+    pub(super) nodes: Vec<ObservedNode>,
+    /// Some leases, and the longest queues; or why they can't be read.
+    pub(super) locks: Result<[Vec<ListedBody>; 2], String>,
+}
+
+/// What is known of one member.
+#[derive(Default)]
+pub(super) struct ObservedNode {
+    pub(super) id: u64,
+    /// What the cluster says about it.
+    pub(super) listed: Option<NodeBody>,
+    /// What it says about the cluster.
+    pub(super) view: Option<ClusterBody>,
+    /// `None` from an earlier release.
+    pub(super) recent: Option<RecentBody>,
+    /// Empty if it didn't answer.
+    pub(super) metrics: Scrape,
+    /// Why it didn't answer.
+    pub(super) unreached: Option<String>,
+}
+
+pub(super) async fn status(calls: &Calls) -> Result<ClusterStatusBody, Error> {
+    calls.get("/cluster", &[]).await
+}
+
+impl ObservedCluster {
+    /// Asks the members that `first`, the answer of `calls`, lists.
+    pub(super) async fn ask(target: &Target, calls: &Calls, first: ClusterStatusBody, depth: Depth) -> Self {
+        let within = Duration::from_secs(if depth == Depth::Faults { 3 } else { 10 });
+        let nodes = first.cluster.nodes.iter().map(async |listed| {
+            let is_first = first.cluster.node_id.unwrap_or_default() == listed.id;
+            let asked = timeout(within, async {
+                // The given address may be a tunnel, and the only way to this node.
+                if is_first
+                    && depth == Depth::Faults
+                    && let Ok(node) = ask_node(calls, &first.cluster, listed).await
+                {
+                    return Ok(node);
+                }
+                ask_node(&calls_at(target, listed)?, &first.cluster, listed).await
+            });
+            let late = |_| Err(unavailable(format!("no answer from {} within {within:?}", listed.address)));
+            let node = asked.await.unwrap_or_else(late).unwrap_or_else(|why| ObservedNode {
+                recent: first.recent.clone().filter(|_| is_first),
+                unreached: Some(why.text.replace(&format!("; {CHECK}"), "")),
+                ..ObservedNode::default()
+            });
+            ObservedNode { id: listed.id, listed: Some(listed.clone()), ..node }
+        });
+        let (nodes, locks) = tokio::join!(join_all(nodes), locks(calls, depth));
+        let mut observed =
+            Self { status: first.cluster, nodes, locks: locks.map_err(|why| Failure::from(why).text) };
+        observed.take_losses_from_leader();
+        observed
+    }
+
+    /// Marks the silent members that the leader has lost too. A follower learns of that a second later.
+    fn take_losses_from_leader(&mut self) {
+        let node = |id| self.nodes.iter().find(|node| node.id == id);
+        let Some(view) = self.status.leader.and_then(|id| node(id)?.view.as_ref()) else { return };
+        for listed in self.status.nodes.iter_mut().filter(|listed| listed.healthy) {
+            let is_silent = node(listed.id).is_some_and(|node| node.unreached.is_some());
+            let beginning = format!("node {} {NOT_HEARD}", listed.id);
+            if is_silent && let Some(warning) = view.warnings.iter().find(|text| text.starts_with(&beginning))
+            {
+                listed.healthy = false;
+                self.status.warnings.push(warning.clone());
+            }
+        }
+    }
+
+    pub(super) fn metrics(&self) -> impl Iterator<Item = &Scrape> {
+        self.nodes.iter().map(|node| &node.metrics)
+    }
+
+    /// One recent number of each member that has it.
+    pub(super) fn recent(&self, number: fn(&RecentBody) -> u64) -> impl Iterator<Item = u64> {
+        self.nodes.iter().filter_map(|node| node.recent.as_ref()).map(number)
+    }
+}
+
+fn calls_at(target: &Target, listed: &NodeBody) -> Result<Calls, Failure> {
+    if listed.address.is_empty() {
+        return Err(unavailable("its address isn't known before the asked node has heard it".to_owned()));
+    }
+    target.at(&listed.address)?.calls(Duration::ZERO)
+}
+
+async fn ask_node(calls: &Calls, cluster: &ClusterBody, listed: &NodeBody) -> Result<ObservedNode, Failure> {
+    let ClusterStatusBody { cluster: view, recent, .. } = status(calls).await?;
+    let metrics = Scrape::read(&calls.metrics().await?);
+    let id = listed.id.to_string();
+    let is_member = view.cluster_id == cluster.cluster_id
+        && view.node_id == Some(listed.id)
+        && metrics.sum("kunci_node_info", &[("node", &id)]).is_some();
+    let is_new = view.cluster_id.is_none() && view.nodes.iter().any(|new| new.peer == listed.peer);
+    if !is_member && !is_new {
+        return Err(unavailable(format!("another node answers at {}", listed.address)));
+    }
+    Ok(ObservedNode { view: Some(view), recent, metrics, ..ObservedNode::default() })
+}
+
+async fn locks(calls: &Calls, depth: Depth) -> Result<[Vec<ListedBody>; 2], Error> {
+    if depth == Depth::Faults {
+        return Ok(Default::default());
+    }
+    let page = PageRequest { limit: Some(LEASES_MAX), ..PageRequest::default() };
+    let (leases, queues) = tokio::try_join!(calls.list(&page), calls.hot(QUEUES_MAX))?;
+    Ok([leases.locks, queues.locks])
+}
+
+fn unavailable(text: String) -> Failure {
+    Failure::new(Exit::Unavailable, text)
+}
