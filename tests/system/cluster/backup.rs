@@ -58,7 +58,7 @@ fn a_lost_cluster_goes_on_from_its_backup_with_larger_tokens() {
     let at = new.http(0);
     let tried = |resource: &str| refused(1, &format!("acquire {resource} --try --endpoints {at}"));
     assert!(tried("later").contains("restored from a backup"));
-    done(&format!("open --all --endpoints {at}"));
+    assert!(done(&format!("open --all --id restored --endpoints {at}")).contains("held stays closed for 9m"));
     assert!(tried("held").contains("closed for another 9m"), "{}", tried("held"));
     assert!(tried("db/1").contains("migration"));
     let renewed =

@@ -1,5 +1,7 @@
 //! `kunci open`: ends the closures (maintenance blocks) of exactly the named resource or prefix, not wider or narrower ones.
 
+mod delayed;
+
 use super::close::derived_id;
 use crate::exit::{CODES, Exit, Failure};
 use crate::federation::warn_unconfirmed;
@@ -8,6 +10,7 @@ use crate::kinds;
 use crate::output::Output;
 use crate::trouble::explain_delay;
 use clap::Args;
+use delayed::DelayedNames;
 use kunci_api::{ClosureBody, access_scope};
 use kunci_client::Error;
 use kunci_client::unstable::Calls;
@@ -17,7 +20,8 @@ use serde::Serialize;
 const ABOUT: &str = "\
 It ends the closures of exactly this resource or prefix, and names the others that still cover it, or
 a part of it. For a resource it also ends what is left of an --at-least, but never a lock-delay: that
-protects from a holder that may still write. It needs the right `force`.
+protects from a holder that may still write. It names the resources that such a delay keeps closed.
+It needs the right `force`.
 
   kunci open orders/ --prefix   after `kunci close orders/ --prefix`
   kunci open nightly-report     let a job run again before its --at-least is over";
@@ -47,6 +51,8 @@ struct OpenedJson {
     already: bool,
     /// The closures that still cover the scope or a part of it.
     still_closed: Vec<ClosureBody>,
+    #[serde(flatten)]
+    delayed: DelayedNames,
     /// The cells of a federation that may still have the closures.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     unconfirmed_cells: Vec<String>,
@@ -88,10 +94,15 @@ async fn open(calls: &Calls, scope: &ResourceScope, only: Option<&ClosureId>) ->
     if let (ResourceScope::Resource(resource), None) = (scope, only) {
         already &= calls.open_resource(resource).await?.already;
     }
-    Ok(OpenedJson { opened: true, already, still_closed, unconfirmed_cells })
+    let mut delayed = DelayedNames::find(calls, scope).await;
+    if *scope == ResourceScope::everything() && only.is_none() {
+        already &= delayed.open_restored(calls).await? == 0;
+    }
+    Ok(OpenedJson { opened: true, already, still_closed, delayed, unconfirmed_cells })
 }
 
 fn human_form(scope: &ResourceScope, body: &OpenedJson) -> String {
     let done = format!("{scope}: {}", if body.already { "nothing to open" } else { "opened" });
-    body.still_closed.iter().fold(done, |text, closure| format!("{text}\n  but {}", kinds::closure(closure)))
+    let rest = body.still_closed.iter().map(kinds::closure).chain(body.delayed.lines(scope));
+    rest.fold(done, |text, line| format!("{text}\n  but {line}"))
 }

@@ -13,6 +13,10 @@ use kunci_types::{CloseFor, Policy, ReplicationMode, Revision};
 use serde::Serialize;
 use std::path::PathBuf;
 
+/// What the nodes' old settings and certificates need.
+const SETTINGS: &str = "Where expect_data is set, start the others this once with --expect-data=false.\n\
+    With TLS, each node's certificate must name its new id: `kunci cert add HOST --id ID` makes another.";
+
 /// `kunci backup restore`.
 #[derive(Debug, Args)]
 pub(super) struct RestoreArgs {
@@ -110,7 +114,7 @@ fn human_form(body: &RestoredJson) -> String {
         false => "\nBefore you start it, stop the lost cluster's nodes for good: they could go on granting.",
     };
     format!(
-        "{}\n{}\n{next}{rejoin}",
+        "{}\n{}\n{next}\n{SETTINGS}{rejoin}",
         body.backup.card("is restored"),
         card(&format!("{} is node 1 of a new cluster", body.data), &fields),
     )

@@ -1,0 +1,86 @@
+//! Finds the resources that stay closed after their last lease: by a lock-delay, an `--at-least` or a restore.
+
+use crate::duration::human;
+use crate::output::quoted;
+use futures::future::try_join_all;
+use kunci_api::{ClosureBody, ListedBody};
+use kunci_client::Error;
+use kunci_client::unstable::{Calls, PageRequest};
+use kunci_types::{ResourceName, ResourceScope};
+use serde::Serialize;
+
+const PAGE_LENGTH: u64 = 1_000;
+/// How many resources are opened at a time.
+const CONCURRENT_MAX: usize = 32;
+/// How many resources are named to a person.
+const SHOWN_MAX: usize = 10;
+
+/// The closed resources within a scope.
+#[derive(Default, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct DelayedNames {
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    still_delayed: Vec<ListedBody>,
+    /// Why there may be more. A caller may open resources that it may not read.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    not_listed: Option<String>,
+}
+
+impl DelayedNames {
+    pub(super) async fn find(calls: &Calls, scope: &ResourceScope) -> Self {
+        let mut found = Self::default();
+        found.not_listed = found.list(calls, scope).await.err().map(|error| error.to_string());
+        found
+    }
+
+    async fn list(&mut self, calls: &Calls, scope: &ResourceScope) -> Result<(), Error> {
+        let is_delayed = |lock: &ListedBody| lock.lock_delay_ms.is_some();
+        let prefix = match scope {
+            ResourceScope::Prefix(prefix) => prefix.to_string(),
+            ResourceScope::Resource(name) => {
+                self.still_delayed.extend(Some(calls.whole_status(name).await?.status).filter(is_delayed));
+                return Ok(());
+            }
+        };
+        let mut page = PageRequest { prefix: Some(prefix), after: None, limit: Some(PAGE_LENGTH) };
+        loop {
+            let listed = calls.list(&page).await?;
+            self.still_delayed.extend(listed.locks.into_iter().filter(is_delayed));
+            let Some(next) = listed.next else { return Ok(()) };
+            page.after = Some(next);
+        }
+    }
+
+    /// Opens those that were held in a restored backup, and returns their number.
+    pub(super) async fn open_restored(&mut self, calls: &Calls) -> Result<usize, Error> {
+        let is_of_restore = |closure: &ClosureBody| closure.id == "restored" && closure.resource.is_some();
+        let restored =
+            self.still_delayed.extract_if(.., |lock| lock.closure.as_deref().is_some_and(is_of_restore));
+        let names: Vec<_> = restored.map(|lock| ResourceName::from_log(&lock.resource)).collect();
+        for some in names.chunks(CONCURRENT_MAX) {
+            try_join_all(some.iter().map(|name| calls.open_resource(name))).await?;
+        }
+        Ok(names.len())
+    }
+
+    pub(super) fn lines(&self, scope: &ResourceScope) -> Vec<String> {
+        let advice = match scope {
+            ResourceScope::Resource(_) => "a lock-delay can't be ended",
+            ResourceScope::Prefix(_) => "`kunci open RESOURCE` ends that, unless it is a lock-delay",
+        };
+        let line = |lock: &ListedBody| {
+            let left = human(lock.lock_delay_ms.unwrap_or_default());
+            format!("{} stays closed for {left} after its last lease: {advice}", quoted(&lock.resource))
+        };
+        let mut lines: Vec<_> = self.still_delayed.iter().take(SHOWN_MAX).map(line).collect();
+        if let Some(more @ 1..) = self.still_delayed.len().checked_sub(SHOWN_MAX) {
+            lines.push(format!("{more} more stay closed too; --json lists them"));
+        }
+        lines.extend(
+            self.not_listed
+                .iter()
+                .map(|why| format!("it is unknown whether a delay keeps anything closed: {why}")),
+        );
+        lines
+    }
+}
