@@ -24,6 +24,7 @@ mod readme;
 mod redis_fence;
 mod redis_protocol;
 mod replica;
+mod secured;
 mod server;
 mod server_command;
 mod test_server_page;

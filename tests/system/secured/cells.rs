@@ -1,0 +1,62 @@
+//! Joining secured clusters, moving names between them, and restoring one.
+
+use super::site::{Site, has, until};
+
+/// Forms the cluster whose files are in `eu`, with one node on `db4`.
+fn form_eu(site: &mut Site) {
+    site.done("cd eu; scp -rp db4 db4:");
+    site.start("db4");
+    site.done("cd eu; kunci cluster form --endpoints db4:7400 --access-token-file node.token --admin-token-file admin.token");
+}
+
+#[test]
+fn a_second_secured_cluster_is_joined_renewed_and_restored() {
+    let mut site = Site::formed("cells");
+    let join = site.advised(&site.done("kunci cells"), "kunci cells join eu db4:7400");
+    site.done("kunci cert cluster db4 --dir eu");
+    form_eu(&mut site);
+    let other_authority = site.fails(&format!("{join} --retry-timeout 0s"));
+    site.nodes.remove("db4");
+    site.follow(&other_authority, "rm -r eu $HOME/db4; kunci cert cluster db4 --dir eu --ca-dir .");
+    form_eu(&mut site);
+    site.follow(&site.fails(join), &format!("{join} --cell-access-token-file eu/admin.token"));
+    has(&site.follow(&site.fails("kunci ls --cell asia"), "kunci cells"), "eu");
+
+    for (days, is_ending) in [(3, true), (365, false)] {
+        site.done(&format!(
+            "kunci cert renew --dir eu --ca-dir . --days {days}; scp eu/db4/*.pem eu/db4/node.key db4:db4/"
+        ));
+        site.reload();
+        assert_eq!(
+            site.until_says("kunci doctor", "looked at 4").contains("certificate, cell eu, node 1"),
+            is_ending
+        );
+    }
+
+    site.done("kunci policy retryWindowMs=10s");
+    let token = site.json("kunci acquire jobs/1 --ttl 10m")["fencingToken"].clone();
+    let moving =
+        site.advised(&site.until_says("kunci cells assign jobs eu", "is held"), "kunci cells move jobs eu");
+    let mut aborted = site.spawn(moving);
+    site.follow(&site.finding("move, cell root"), "kunci cells abort jobs");
+    assert_eq!(aborted.finish(), Some(1));
+    let mut moved = site.spawn(moving);
+    site.follow(
+        &site.finding("move, cell root"),
+        &format!("kunci force-release jobs/1 --token {token} --reason move"),
+    );
+    assert_eq!(moved.finish(), Some(0), "{}", moved.said());
+
+    site.done("kunci backup save backup --endpoints db4:7400; scp backup db4:");
+    site.nodes.remove("db4");
+    site.done_on("db4", "rm -r db4/data; kunci backup restore backup --data db4/data --close-for 0s");
+    site.start("db4");
+    let finding = site.until_says("kunci doctor --endpoints db4:7400", "cell_restored");
+    let replace = site.advised(&finding, "kunci cells join eu db4:7400 --replace");
+    until(
+        "the lost cell has been silent for long enough",
+        || site.run_on("", replace),
+        |(is_done, _)| *is_done,
+    );
+    site.done("kunci acquire jobs/2");
+}

@@ -1,0 +1,9 @@
+//! Operating a cluster that docs/secure-cluster.md has made: its recipes, and the advice of `doctor`, errors and runbooks.
+
+mod advice;
+mod cells;
+mod certificates;
+mod faults;
+mod locks;
+mod members;
+mod site;
