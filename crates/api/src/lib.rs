@@ -10,6 +10,7 @@ mod access;
 mod access_token;
 mod access_view;
 mod acquire;
+mod apply;
 mod audit;
 mod body;
 mod cells;
@@ -53,6 +54,7 @@ pub use access_view::{
     AccessBody, AccessChangeBody, AccessCheckBody, AccessTokenBody, CallerBody, RoleBody, WhoAmIBody,
 };
 pub use acquire::{AcquireArguments, AcquireRequest, AcquireSeveralRequest};
+pub use apply::ApplyRequest;
 pub use audit::{
     AUDIT_BACKUP, AUDIT_CELLS_CHANGED, AUDIT_SESSION_BEGAN, AUDIT_SESSION_ENDED, AnyAuditBody,
     AnyAuditRecord, AuditBody, AuditRecord, audit_kinds,

@@ -2,6 +2,7 @@
 
 use crate::commands::access::AccessArgs;
 use crate::commands::acquire::AcquireArgs;
+use crate::commands::apply::ApplyArgs;
 use crate::commands::audit::AuditArgs;
 use crate::commands::backup::BackupArgs;
 use crate::commands::bench::BenchArgs;
@@ -13,6 +14,7 @@ use crate::commands::closures::ClosuresArgs;
 use crate::commands::cluster::ClusterArgs;
 use crate::commands::completions::CompletionsArgs;
 use crate::commands::doctor::DoctorArgs;
+use crate::commands::export::ExportArgs;
 use crate::commands::fence::FenceArgs;
 use crate::commands::force_release::ForceReleaseArgs;
 use crate::commands::history::HistoryArgs;
@@ -186,6 +188,10 @@ pub(crate) enum Command {
     Repair(RepairArgs),
     /// Read a node's audit log: who acquired, released or was denied which lock.
     Audit(AuditArgs),
+    /// Set roles, callers and the policy from a TOML file.
+    Apply(ApplyArgs),
+    /// Write roles, callers and the policy as a file for `kunci apply`.
+    Export(ExportArgs),
     /// Write a completion script for a shell to standard output.
     Completions(CompletionsArgs),
     /// Write the manual pages into a directory.
@@ -224,6 +230,8 @@ impl Command {
             Self::Whoami(args) => args.ask.form(),
             Self::Fence(args) => args.form(),
             Self::Audit(args) => args.form(),
+            Self::Apply(args) => args.ask.form(),
+            Self::Export(_) => Form::Human,
             Self::Sessions(args) => args.form(),
             Self::Repair(RepairArgs { json: true, .. })
             | Self::Top(TopArgs { json: true, .. })

@@ -2,6 +2,7 @@
 
 pub(crate) mod access;
 pub(crate) mod acquire;
+pub(crate) mod apply;
 pub(crate) mod audit;
 pub(crate) mod backup;
 pub(crate) mod bench;
@@ -13,6 +14,7 @@ pub(crate) mod closures;
 pub(crate) mod cluster;
 pub(crate) mod completions;
 pub(crate) mod doctor;
+pub(crate) mod export;
 pub(crate) mod fence;
 pub(crate) mod force_release;
 pub(crate) mod history;

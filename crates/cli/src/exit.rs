@@ -45,6 +45,8 @@ pub(crate) enum Exit {
     Unavailable,
     /// The answer couldn't be written to standard output.
     Unwritten,
+    /// `apply --dry-run`: the cluster differs from the file.
+    Drift,
     /// `server`: the node ended by itself.
     Fatal,
     /// `exec`: another client had the lock, or it was closed.
@@ -71,6 +73,7 @@ impl Exit {
             Self::Refused => 1,
             Self::Usage => USAGE,
             Self::Unknown => 3,
+            Self::Drift => 4,
             Self::Unavailable => 69,
             Self::Fatal => 70,
             Self::Unwritten => 74,

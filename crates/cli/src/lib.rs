@@ -133,6 +133,8 @@ async fn talk(command: Command, output: &Output) -> Result<Exit, Failure> {
         Command::DevCluster(args) => dev_cluster::run(&args, output).await,
         Command::TestServer(args) => test_server::run(&args, output).await,
         Command::Access(args) => commands::access::run(&args, output).await,
+        Command::Apply(args) => commands::apply::run(&args, output).await,
+        Command::Export(args) => commands::export::run(&args, output).await,
         Command::Login(args) => commands::login::login(&args, output).await,
         Command::Whoami(args) => commands::login::who_am_i(&args, output).await,
         Command::Elect(args) => elect::run(&args, output).await,

@@ -30,7 +30,7 @@ pub(crate) const GROUPS: [(&str, &[&str]); 7] = [
             "live",
         ],
     ),
-    ("Commands for security", &["cert", "access", "login", "logout", "whoami"]),
+    ("Commands for security", &["cert", "access", "apply", "export", "login", "logout", "whoami"]),
     ("Commands for development", &["dev-cluster", "test-server", "bench"]),
     ("Commands for help", &["completions", "man", "help"]),
 ];

@@ -100,6 +100,8 @@ pub enum Bug {
     WaitersOutliveSession,
     /// A response to a ZooKeeper client doesn't wait for the notifications of earlier changes.
     ResponseBeforeNotification,
+    /// The access rules of a configuration take effect although its policy is refused.
+    HalfConfigured,
     /// A ZooKeeper watch misses the changes that its node sees between the read and its response.
     WatchSetLate,
     /// A ZooKeeper session's earlier connections may still write.

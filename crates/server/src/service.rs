@@ -7,6 +7,7 @@
 
 mod access;
 mod admission;
+mod apply;
 mod backup;
 mod call_kind;
 mod cells;
@@ -55,7 +56,7 @@ use kunci_core::command::{Command, ForceRelease, SetPolicy};
 use kunci_core::reply::{ForceReleaseReply, Reply, SetPolicyReply};
 use kunci_replica::measures::{Histogram, Measures};
 use kunci_replica::{ClusterId, LogAnswer, NodeStatus, Position, Readings, Refusal, Replica};
-use kunci_types::{ResourceName, ResourceScope};
+use kunci_types::{ResourceName, ResourceScope, Revision};
 use rate::RequestRates;
 use std::sync::Arc;
 use tokio::sync::Semaphore;
@@ -257,15 +258,11 @@ impl Service {
         from: &CallSource,
     ) -> Outcome<WholePolicyAnswer> {
         let admitted = self.admit(from, CallKind::ChangePolicy, ResourceScope::everything()).await?;
-        let replaces = change.replaces().map_err(|invalid| self.refuse(invalid))?;
         let current =
             self.read(&admitted, |table| (read::whole_policy(table), table.policy_revision())).await?;
-        if current.value.1 != replaces {
-            return Err(self.refused_at(refusal::policy_changed(replaces, current.value.1), &current));
-        }
-        let policy = change.over(&(&current.value.0.limits).into());
-        let keys_without_end_max = change.keys_without_end_max().or(current.value.0.keys_without_end_max);
-        let command = SetPolicy { replaces, policy: policy.clone(), keys_without_end_max };
+        let command = policy_command(change, &current.value.0, current.value.1)
+            .map_err(|problem| self.refused_at(*problem, &current))?;
+        let SetPolicy { replaces, policy, keys_without_end_max } = command.clone();
         let answered = self.propose(Command::SetPolicy(command), &admitted).await?;
         match &answered.value {
             Reply::SetPolicy(SetPolicyReply::Changed { policy_revision }) => {
@@ -305,6 +302,20 @@ impl Service {
         let body = FencingRejectionBody { recorded: true, revision: local.revision.get() };
         Ok(Stamped { body, position: local.position })
     }
+}
+
+/// The command for a change of the policy `in_force`, which was set at `revision`.
+fn policy_command(
+    change: &PolicyChangeRequest,
+    in_force: &WholePolicy,
+    revision: Revision,
+) -> Result<SetPolicy, Box<Problem>> {
+    let replaces = change.replaces().map_err(Problem::from)?;
+    if replaces != revision {
+        return Err(refusal::policy_changed(replaces, revision).into());
+    }
+    let keys_without_end_max = change.keys_without_end_max().or(in_force.keys_without_end_max);
+    Ok(SetPolicy { replaces, policy: change.over(&(&in_force.limits).into()), keys_without_end_max })
 }
 
 fn not_released(problem: Problem) -> Problem {

@@ -74,6 +74,7 @@ ACCESS = [
     Filling([put_caller("caller<unique>", ROLES[:1]), put_token("caller<unique>")], 9500, connections=64),
     Filling([http("DELETE /access/callers/{caller}", of="admin")]),
 ]
+APPLIED = {name: {"roles": ROLES, "identities": names(f"uri:urn:{name}", 49, 150), "note": "<unique>"} for name in names("applied", 100, 16)}
 # Each of its leases is ended by a commit of its own, so more wouldn't be ended within the row's time.
 DOOMED_CALLER = [
     LEASES,
@@ -175,6 +176,12 @@ SETTINGS = [
     Row(http("GET /access", size=16 << 20), needs=ACCESS, costly=True),
     Row(http("GET /access/check", query=f"caller=ruled&right=lock&resource={longest('')}").pipelined(DEPTH), needs=ACCESS),
     Row(http("PUT /access/mode", {"mode": "<mode>"}), needs=ACCESS),
+    Row(
+        http("PUT /access/mode", {"mode": "<mode>"}, expect=r'200 .*"accessRevision":(?P<read>\d+)'),
+        http("POST /access/apply", f'{{"replaces":<read>,"putCallers":{json.dumps(APPLIED)}}}').or_else('409 .*"access_changed"'),
+        needs=ACCESS,
+        costly=True,
+    ),
     Row(put_role("own<lane>"), http("DELETE /access/roles/{role}", of="own<lane>"), needs=ACCESS, costly=True),
     Row(
         put_caller("own<lane>", ROLES, names("uri:urn:<lane>", 64)),

@@ -63,6 +63,7 @@ fn calls() -> Vec<(&'static str, &'static str, Value, &'static str)> {
         ("GET", "/policy", Value::Null, ANY),
         ("PUT", "/policy", json!({"replaces": 7, "policy": {}}), "policy"),
         ("GET", "/access", Value::Null, "access"),
+        ("POST", "/access/apply", json!({"replaces": 0}), "access"),
         ("PUT", "/access/mode", json!({"mode": "required"}), "access"),
         ("PUT", "/access/callers/new", json!({}), "access"),
         ("DELETE", "/access/callers/new", Value::Null, "access"),

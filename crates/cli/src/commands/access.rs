@@ -6,7 +6,7 @@ mod token;
 use crate::duration::human;
 use crate::exit::{Exit, Failure};
 use crate::output::{Output, or_dash, table};
-pub(crate) use args::AccessArgs;
+pub(crate) use args::{AccessArgs, rule};
 use args::{AccessCommand, CallerCommand, RoleCommand, TokenCommand};
 use kunci_api::{AccessBody, AccessChangeBody, CallerRequest, LimitsBody, ModeRequest, RoleRequest};
 pub(crate) use token::{draw, write_token};

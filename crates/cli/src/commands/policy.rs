@@ -9,7 +9,7 @@ use crate::flags::AskArgs;
 use crate::names;
 use crate::output::{Output, table};
 use clap::Args;
-use fields::{is_interval, is_size};
+use fields::{as_argument, is_interval, is_size};
 use kunci_api::{PolicyChangeRequest, WholePolicyAnswer};
 use serde_json::Value;
 
@@ -56,8 +56,19 @@ fn change(argument: &str) -> Result<(String, Value), String> {
     let Some((name, value)) = argument.split_once('=') else {
         return Err("expected LIMIT=VALUE, such as ttlMsMax=10m".to_owned());
     };
+    Ok((name.to_owned(), limit_value(name, value)?))
+}
+
+/// A limit's value with its unit, if [`limit_value`] can read that.
+pub(super) fn limit_text(name: &str, value: &Value) -> String {
+    let text = as_argument(name, value);
+    if limit_value(name, &text).as_ref() == Ok(value) { text } else { value.to_string() }
+}
+
+/// Reads the value of a limit, such as `10m`.
+pub(super) fn limit_value(name: &str, value: &str) -> Result<Value, String> {
     if let Some(bytes) = with_unit(value).filter(|_| is_size(name)) {
-        return Ok((name.to_owned(), bytes.into()));
+        return Ok(bytes.into());
     }
     let value = match (value.parse::<u64>(), value.parse::<bool>(), parse(value)) {
         (Ok(number), _, _) => number.into(),
@@ -73,7 +84,7 @@ fn change(argument: &str) -> Result<(String, Value), String> {
             ));
         }
     };
-    Ok((name.to_owned(), value))
+    Ok(value)
 }
 
 /// The bytes of a value such as `2GB` or `1.5 GiB`, rounded down.

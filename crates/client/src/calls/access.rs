@@ -1,11 +1,11 @@
 //! The calls that read and change access control: callers, roles, access tokens and the access mode.
 
-use crate::calls::Calls;
+use crate::calls::{CHANGED_WITHIN, Calls};
 use crate::error::Error;
 use crate::protocol::http_call::{HttpCall, encode, with_query};
 use kunci_api::{
-    AccessBody, AccessChangeBody, AccessCheckBody, AccessTokenRequest, CallerRequest, ModeRequest,
-    RoleRequest, WhoAmIBody,
+    AccessBody, AccessChangeBody, AccessCheckBody, AccessTokenRequest, ApplyRequest, CallerRequest,
+    ModeRequest, RoleRequest, WhoAmIBody,
 };
 
 /// What becomes of the leases of a caller that is removed.
@@ -118,6 +118,14 @@ impl Calls {
     /// As [`Calls::put_caller`].
     pub async fn remove_access_token(&self, id: &str) -> Result<AccessChangeBody, Error> {
         self.call(HttpCall::delete(format!("/access/tokens/{}", encode(id)))).await
+    }
+
+    /// Changes roles, callers and the policy in one step.
+    ///
+    /// # Errors
+    /// As [`Calls::put_caller`] and [`Calls::change_policy`].
+    pub async fn apply(&self, request: &ApplyRequest) -> Result<AccessChangeBody, Error> {
+        self.call(HttpCall::post("/access/apply", request).within(CHANGED_WITHIN)).await
     }
 
     /// Sets the access mode, which decides whether clients must authenticate.

@@ -5,6 +5,7 @@ mod acquire;
 mod cancel;
 mod change_access;
 mod close;
+mod configure;
 mod detach;
 mod force_release;
 mod import;
@@ -104,6 +105,7 @@ impl LockTable {
             Command::RaiseFeatureLevel(raise) => Reply::RaiseFeatureLevel(self.raise_feature_level(raise)),
             Command::ChangeAccess(change) => Reply::ChangeAccess(self.change_access(effects, change)),
             Command::Import(command) => Reply::Import(self.import(effects, command)),
+            Command::Configure(configure) => self.configure(effects, configure),
             Command::Merge(merge) => Reply::Merge(self.merge(effects, merge)),
             Command::Cell(command) => Reply::Cell(self.cell_command(effects, command)),
         }
@@ -134,6 +136,7 @@ fn comes_before_time(command: &Command) -> bool {
         | Command::Merge(_)
         | Command::Import(_)
         | Command::Cell(_)
+        | Command::Configure(_)
         | Command::ChangeAccess(_) => false,
     }
 }

@@ -16,6 +16,9 @@ use kunci_types::{
     RequestId, ResourceName, ResourceScope, Revision, RoleName, Ttl, Wait,
 };
 
+/// The feature level of [`Command::Configure`].
+const LEVEL_OF_CONFIGURE: u32 = 7;
+
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Command {
     /// Take a resource or queue for it.
@@ -52,6 +55,9 @@ pub enum Command {
     RaiseFeatureLevel(RaiseFeatureLevel),
     /// Change callers, roles, access tokens or the access mode.
     ChangeAccess(ChangeAccess),
+    /// Change the access rules and the policy, or neither. The reply is that of the policy if it is refused, and otherwise that of
+    /// the access rules.
+    Configure(Box<Configure>),
     /// Merge in a part of the state of another leader that served at the same time.
     Merge(Merge),
     /// Change what this cell is or owns in a federation.
@@ -95,6 +101,7 @@ impl Command {
             | Self::Release(Release { session: Some(_), .. }) => LEVEL_OF_SESSIONS,
             Self::Cell(_) => LEVEL_OF_CELLS,
             Self::Import(_) => LEVEL_OF_IMPORTS,
+            Self::Configure(_) => LEVEL_OF_CONFIGURE,
             Self::SetPolicy(SetPolicy { keys_without_end_max: Some(_), .. }) => LEVEL_OF_LASTING_KEYS,
             Self::Keys(AskKeys { request: KeyRequest::Tree(request), .. }) => request.feature_level(),
             Self::Keys(AskKeys { request: KeyRequest::TimeOfDay { .. }, .. }) => LEVEL_OF_TIME_OF_DAY,
@@ -351,6 +358,13 @@ pub struct ChangeAccess {
     pub replaces: Option<Revision>,
     /// The changes, in the order in which they are made.
     pub changes: Vec<AccessChange>,
+}
+
+/// Change the access rules and the policy, or neither.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Configure {
+    pub access: ChangeAccess,
+    pub policy: SetPolicy,
 }
 
 /// One change of the access rules.

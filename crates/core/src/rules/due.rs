@@ -210,6 +210,7 @@ impl LockTable {
             | Command::SetPolicy(_)
             | Command::RaiseRevision(_)
             | Command::RaiseFeatureLevel(_)
+            | Command::Configure(_)
             | Command::ChangeAccess(_) => return,
         };
         let terms = request.and_then(|request| Some(self.store.request(&request)?.terms().clone()));

@@ -5,7 +5,7 @@ use crate::requests::fair_queue::Weighted;
 use crate::state_machine::Machine;
 use crate::state_machine::pending_calls::WaitingCall;
 use kunci_core::LARGE_REQUEST_NAMES;
-use kunci_core::command::Command;
+use kunci_core::command::{ChangeAccess, Command};
 use kunci_core::key::KeyRequest;
 use kunci_core::reply::Reply;
 use kunci_types::Origin;
@@ -124,10 +124,15 @@ fn weight_of(command: &Command) -> usize {
         }
         Command::Keys(asked) => weight_of_keys(&asked.request),
         Command::Import(import) => import.weight(),
-        // It may look at every caller.
-        Command::ChangeAccess(_) => 256,
+        Command::ChangeAccess(change) => weight_of_access(change),
+        Command::Configure(configure) => weight_of_access(&configure.access),
         _ => 1,
     }
+}
+
+/// Even one change may look at every caller.
+fn weight_of_access(change: &ChangeAccess) -> usize {
+    change.changes.len().clamp(256, LARGE_REQUEST_NAMES)
 }
 
 /// Each KiB of values counts as one operation, and so does the parent of a written znode.

@@ -83,7 +83,7 @@ pub(super) fn refused(command: &Command, origin: &Origin, why: Option<Refusal>) 
         Command::Keys(asked) => (Action::Acquire, Subject::of(asked.request.first_written()?)),
         Command::Session(command) => of_session_command(command),
         Command::SetPolicy(_) => (Action::Policy, Subject::NONE),
-        Command::ChangeAccess(_) => (Action::Access, Subject::NONE),
+        Command::ChangeAccess(_) | Command::Configure(_) => (Action::Access, Subject::NONE),
         Command::Detach(_)
         | Command::Abandon(_)
         | Command::TakeOver

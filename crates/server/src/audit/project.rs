@@ -5,6 +5,7 @@
 
 mod events;
 mod sessions;
+mod settings;
 
 pub(super) use sessions::of_session_command;
 
@@ -16,16 +17,16 @@ use super::outcome::{self, Action, DenialReason};
 use super::subject::{
     ShownProof, Subject, of_acquire, of_cancel, of_proof, of_release, of_scope, of_transfer,
 };
-use kunci_api::WholePolicy;
-use kunci_core::command::{AccessChange, Command, Entry};
+use kunci_core::command::{Command, Entry};
 use kunci_core::event::Event;
 use kunci_core::reply::{
-    AcquireRefusal, AcquireReply, Placed, RaiseRevisionReply, RenewReply, Reply, SetPolicyReply,
+    AcquireRefusal, AcquireReply, ChangeAccessReply, Placed, RaiseRevisionReply, RenewReply, Reply,
+    SetPolicyReply,
 };
 use kunci_core::session::SessionChange;
 use kunci_replica::{ObservedContent, ObservedEntry};
 use kunci_types::{
-    AuditKind, CallerName, FencingToken, LogIndex, NodeId, Origin, Owner, ResourceName, RoleName, SessionId,
+    AuditKind, CallerName, FencingToken, LogIndex, NodeId, Origin, Owner, ResourceName, SessionId,
 };
 
 /// The place of a record: index of its log entry, number in that.
@@ -252,32 +253,21 @@ impl EntryContext<'_> {
     fn reply_about_cluster(&mut self, command: &Command, reply: &Placed<Reply>, origin: &Origin) {
         let revision = reply.revision.get();
         match (command, &reply.value) {
-            (Command::SetPolicy(set), Reply::SetPolicy(reply)) => {
-                let why = outcome::set_policy(reply);
-                if let SetPolicyReply::Changed { policy_revision } = reply {
-                    self.line(AuditKind::PolicyChanged, |line| {
-                        line.number("revision", policy_revision.get());
-                        line.text("outcome", "done");
-                        from(line, origin);
-                        let policy =
-                            serde_json::to_string(&WholePolicy::new(&set.policy, set.keys_without_end_max));
-                        line.json("policy", policy.as_deref().unwrap_or("{}"));
-                    });
-                }
-                self.denied(Action::Policy, revision, Subject::NONE, origin, why);
+            (Command::SetPolicy(set), Reply::SetPolicy(SetPolicyReply::Changed { policy_revision })) => {
+                self.policy_changed(set, policy_revision.get(), origin);
             }
-            (Command::ChangeAccess(change), Reply::ChangeAccess(reply)) => {
-                let why = outcome::change_access(reply);
-                if why.is_none() {
-                    self.line(AuditKind::AccessChanged, |line| {
-                        line.number("revision", revision);
-                        line.text("outcome", "done");
-                        from(line, origin);
-                        let changes: Vec<String> = change.changes.iter().map(words_of).collect();
-                        line.json("changes", &serde_json::to_string(&changes).unwrap_or_default());
-                    });
-                }
-                self.denied(Action::Access, revision, Subject::NONE, origin, why);
+            (Command::ChangeAccess(change), Reply::ChangeAccess(ChangeAccessReply::Changed { .. })) => {
+                self.access_changed(change, revision, origin);
+            }
+            (Command::Configure(both), Reply::ChangeAccess(ChangeAccessReply::Changed { .. })) => {
+                self.access_changed(&both.access, revision, origin);
+                self.policy_changed(&both.policy, revision, origin);
+            }
+            (_, Reply::SetPolicy(reply)) => {
+                self.denied(Action::Policy, revision, Subject::NONE, origin, outcome::set_policy(reply));
+            }
+            (_, Reply::ChangeAccess(reply)) => {
+                self.denied(Action::Access, revision, Subject::NONE, origin, outcome::change_access(reply));
             }
             (Command::RaiseRevision(_), Reply::RaiseRevision(RaiseRevisionReply::Raised)) => {
                 self.line(AuditKind::RevisionRaised, |line| {
@@ -349,25 +339,6 @@ fn about(line: &mut AuditLine<'_>, subject: Subject<'_>, origin: &Origin, token:
 fn from(line: &mut AuditLine<'_>, origin: &Origin) {
     line.text_if("caller", origin.caller.as_ref().map(CallerName::as_str));
     line.address(origin.address);
-}
-
-/// Describes a change of access, without any hash.
-fn words_of(change: &AccessChange) -> String {
-    match change {
-        AccessChange::SetMode(mode) => format!("mode {}", format!("{mode:?}").to_lowercase()),
-        AccessChange::PutCaller { caller, record } => {
-            let roles: Vec<&str> = record.roles.iter().map(RoleName::as_str).collect();
-            format!(
-                "caller {caller} has roles {}",
-                if roles.is_empty() { "none".to_owned() } else { roles.join(", ") }
-            )
-        }
-        AccessChange::RemoveCaller { caller } => format!("caller {caller} removed"),
-        AccessChange::PutRole { role, rules } => format!("role {role} has {} rules", rules.len()),
-        AccessChange::RemoveRole { role } => format!("role {role} removed"),
-        AccessChange::PutToken { id, record } => format!("access token {id} of caller {}", record.caller),
-        AccessChange::RemoveToken { id } => format!("access token {id} removed"),
-    }
 }
 
 /// A text as JSON, to look for it in lines.

@@ -12,8 +12,8 @@ use http::{HeaderValue, Uri};
 #[cfg(test)]
 use kunci_api::{AccessBody, AccessChangeBody, AccessCheckBody, WhoAmIBody};
 use kunci_api::{
-    AccessToken, AccessTokenRequest, CallerRequest, Code, Invalid, ModeRequest, Problem, RoleRequest,
-    access_right, access_scope, access_token_id, caller_name, role_name,
+    AccessToken, AccessTokenRequest, ApplyRequest, CallerRequest, Code, Invalid, ModeRequest, Problem,
+    RoleRequest, access_right, access_scope, access_token_id, caller_name, role_name,
 };
 use kunci_core::command::AccessChange;
 use kunci_process::fair;
@@ -47,6 +47,24 @@ pub(super) async fn put_mode(context: HandlerContext, from: CallSource, request:
     let body: ModeRequest = context.json(request).await?;
     let changes = vec![AccessChange::SetMode(body.mode.into())];
     ok(context.service.change_access(None, changes, &from).await)
+}
+
+/// Change roles, callers and the policy: all of them, or none.
+///
+/// One call has at most 1 MiB, and changes at most 5,000 roles, callers, identities and access tokens.
+#[cfg_attr(test, utoipa::path(
+    post, path = "/access/apply", tag = "access",
+    request_body = ApplyRequest,
+    responses(
+        (status = 200, description = "In force, or with `dryRun`, possible.", body = AccessChangeBody),
+        (status = 409, description = "`access_changed`, `policy_changed`, or `last_admin` if the sender would be locked out."),
+        (status = 422, description = "The limits can't work together: `out_of_policy`."),
+    )
+))]
+pub(super) async fn apply(context: HandlerContext, from: CallSource, request: Request) -> Answer {
+    let body: ApplyRequest = context.json_up_to(request, context.limits.renew_many_bytes_max).await?;
+    let turn = fair::turn(fair::LargeRequest::Write).await;
+    ok(context.service.apply(&body, &from, &turn).await)
 }
 
 /// Create or replace a caller.

@@ -66,6 +66,7 @@ fn api_routes(shared: &HttpConnections) -> Router<HttpConnections> {
         .route("/guards/end", asked(post(sessions::end_guarded)))
         .route("/policy", asked(get(policy::policy).put(policy::change_policy)))
         .route("/access", asked(get(access::access)))
+        .route("/access/apply", post(access::apply).route_layer(large.clone()))
         .route("/access/mode", asked(put(access::put_mode)))
         .route("/access/roles/{role}", asked(put(access::put_role).delete(access::delete_role)))
         .route("/access/tokens/{id}", asked(put(access::put_token).delete(access::delete_token)))

@@ -225,7 +225,7 @@ impl Service {
 }
 
 /// Warnings about rules that may cover more than was intended.
-fn warnings(change: &AccessChange) -> Vec<String> {
+pub(super) fn warnings(change: &AccessChange) -> Vec<String> {
     let AccessChange::PutRole { rules, .. } = change else { return Vec::new() };
     let prefixes = rules.iter().filter_map(|rule| match &rule.scope {
         ResourceScope::Prefix(prefix) if !prefix.is_empty() && !prefix.ends_with('/') => Some(prefix),

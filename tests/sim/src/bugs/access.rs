@@ -38,6 +38,13 @@ pub(super) static ALL: &[InjectedBug] = &[
         begin: || kunci_core::injected::inject(TableBug::CallersShareRequests),
     },
     InjectedBug {
+        name: "half_configured",
+        what: "the access rules of a configuration take effect although its policy is refused",
+        breaks: &["s10_access"],
+        aim: require_access,
+        begin: || kunci_core::injected::inject(TableBug::HalfConfigured),
+    },
+    InjectedBug {
         name: "expired_leases_count",
         what: "a lease that expires still counts for its caller's limit",
         breaks: &["caller_limits"],

@@ -285,7 +285,7 @@ impl AccessArgs {
     }
 }
 
-fn rule(text: &str) -> Result<RuleBody, &'static str> {
+pub(crate) fn rule(text: &str) -> Result<RuleBody, &'static str> {
     let rule: RuleBody = text.parse()?;
     if rule.prefix.iter().chain(&rule.resource).any(|name| name.ends_with('*')) {
         return Err(

@@ -60,7 +60,7 @@ pub(super) fn is_size(name: &str) -> bool {
 }
 
 /// A value as a user would type it, in the largest unit that divides it.
-fn as_argument(name: &str, value: &Value) -> String {
+pub(super) fn as_argument(name: &str, value: &Value) -> String {
     let (number, units) = match value.as_u64() {
         Some(ms @ 1..) if is_interval(name) => (ms, TIME_UNITS.as_slice()),
         Some(bytes @ 1..) if is_size(name) => (bytes, BYTE_UNITS.as_slice()),

@@ -9,7 +9,9 @@ use crate::records::event::EventKind;
 use crate::records::reply::{AccessLimit, ChangeAccessRefusal, ChangeAccessReply};
 use crate::rules::effects::Effects;
 use crate::state::table::LockTable;
+use alloc::collections::BTreeSet;
 use alloc::sync::Arc;
+use core::mem::discriminant;
 use kunci_types::{
     AccessMode, AccessRule, AccessTokenId, AccessTokenKind, AccessTokenRecord, CallerName, CallerRecord,
     RoleName,
@@ -29,15 +31,10 @@ impl LockTable {
         if change.replaces.is_some_and(|replaces| replaces != current) {
             return ChangeAccessReply::Refused(ChangeAccessRefusal::OtherRevision { current });
         }
-        let mut changed = self.access.clone();
-        if let Some(refusal) = change.changes.iter().find_map(|change| changed.change(change).err()) {
-            return ChangeAccessReply::Refused(refusal);
+        match self.access.with_changes(&change.changes) {
+            Ok(changed) => self.access = changed,
+            Err(refusal) => return ChangeAccessReply::Refused(refusal),
         }
-        let can_lock_out = changed.mode == AccessMode::Required && change.changes.iter().any(can_lock_out);
-        if can_lock_out && !changed.has_admin() {
-            return ChangeAccessReply::Refused(ChangeAccessRefusal::LastAdmin);
-        }
-        self.access = changed;
         self.access.revision = self.add_event(effects, EventKind::AccessChanged);
         ChangeAccessReply::Changed { access_revision: self.access.revision }
     }
@@ -75,17 +72,39 @@ impl AccessState {
         }
     }
 
-    fn change(&mut self, change: &AccessChange) -> Result<(), ChangeAccessRefusal> {
-        match change {
-            AccessChange::SetMode(mode) => self.mode = *mode,
-            AccessChange::PutCaller { caller, record } => return self.change_caller(caller, record),
-            AccessChange::RemoveCaller { caller } => self.remove_caller(caller),
-            AccessChange::PutRole { role, rules } => return self.change_role(role, rules),
-            AccessChange::RemoveRole { role } => return self.remove_role(role),
-            AccessChange::PutToken { id, record } => return self.change_token(*id, record),
-            AccessChange::RemoveToken { id } => self.remove_token(*id),
+    /// The state that these changes would make.
+    ///
+    /// # Errors
+    /// Why one of them can't be made.
+    pub fn with_changes(&self, changes: &[AccessChange]) -> Result<Self, ChangeAccessRefusal> {
+        let mut changed = self.clone();
+        for run in changes.chunk_by(|one, next| discriminant(one) == discriminant(next)) {
+            changed.change(run)?;
         }
-        Ok(())
+        if changed.mode == AccessMode::Required && changes.iter().any(can_lock_out) && !changed.has_admin() {
+            return Err(ChangeAccessRefusal::LastAdmin);
+        }
+        Ok(changed)
+    }
+
+    /// Makes changes of one kind. Removals are made together, because they look at all access tokens or callers.
+    fn change(&mut self, run: &[AccessChange]) -> Result<(), ChangeAccessRefusal> {
+        let (mut callers, mut roles) = (BTreeSet::new(), BTreeSet::new());
+        for change in run {
+            match change {
+                AccessChange::SetMode(mode) => self.mode = *mode,
+                AccessChange::PutCaller { caller, record } => self.change_caller(caller, record)?,
+                AccessChange::RemoveCaller { caller } => callers.extend([caller]),
+                AccessChange::PutRole { role, rules } => self.change_role(role, rules)?,
+                AccessChange::RemoveRole { role } => roles.extend([role]),
+                AccessChange::PutToken { id, record } => self.change_token(*id, record)?,
+                AccessChange::RemoveToken { id } => self.remove_token(*id),
+            }
+        }
+        if !callers.is_empty() {
+            self.remove_callers(&callers);
+        }
+        if roles.is_empty() { Ok(()) } else { self.remove_roles(&roles) }
     }
 
     fn change_caller(&mut self, name: &CallerName, record: &CallerRecord) -> Result<(), ChangeAccessRefusal> {
@@ -123,14 +142,18 @@ impl AccessState {
         Ok(())
     }
 
-    fn remove_role(&mut self, role: &RoleName) -> Result<(), ChangeAccessRefusal> {
-        if built_in(role).is_some() {
-            return Err(ChangeAccessRefusal::BuiltInRole { role: role.clone() });
+    fn remove_roles(&mut self, roles: &BTreeSet<&RoleName>) -> Result<(), ChangeAccessRefusal> {
+        for &role in roles {
+            if built_in(role).is_some() {
+                return Err(ChangeAccessRefusal::BuiltInRole { role: role.clone() });
+            }
+            self.roles.remove_cow(role);
         }
-        if let Some((caller, _)) = self.callers().find(|(_, record)| record.roles.contains(role)) {
-            return Err(ChangeAccessRefusal::RoleInUse { role: role.clone(), caller: caller.clone() });
+        for (caller, record) in self.callers() {
+            if let Some(role) = record.roles.iter().find(|role| roles.contains(role)) {
+                return Err(ChangeAccessRefusal::RoleInUse { role: role.clone(), caller: caller.clone() });
+            }
         }
-        self.roles.remove_cow(role);
         Ok(())
     }
 

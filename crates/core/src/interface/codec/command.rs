@@ -3,7 +3,7 @@
 use super::bytes::{ByteReader, ByteWriter, DecodeError};
 use super::{access, cell, import, key_request, merge, policy, session};
 use crate::records::command::{
-    Abandon, Acquire, AskKeys, Cancel, CloseResources, Command, Departure, Detach, ForceRelease,
+    Abandon, Acquire, AskKeys, Cancel, CloseResources, Command, Configure, Departure, Detach, ForceRelease,
     OpenResources, Proof, RaiseFeatureLevel, RaiseRevision, Release, Renew, Renewal, RequestIdFrom,
     SetPolicy, Transfer,
 };
@@ -36,6 +36,7 @@ const IN_SESSION: u8 = 20;
 const SET_POLICY_AND_KEY_LIMIT: u8 = 21;
 const CELL: u8 = 22;
 const IMPORT: u8 = 23;
+const CONFIGURE: u8 = 24;
 
 pub(super) fn write(writer: &mut ByteWriter, command: &Command) {
     if let Some(claim) = command.session_of_lease() {
@@ -93,6 +94,7 @@ pub(super) fn write(writer: &mut ByteWriter, command: &Command) {
             writer.u8(CHANGE_ACCESS);
             access::write(writer, change);
         }
+        Command::Configure(configure) => write_configure(writer, configure),
         Command::Cell(command) => cell::write(writer, CELL, command),
         Command::Import(command) => import::write(writer, IMPORT, command),
         Command::Merge(part) => {
@@ -159,6 +161,20 @@ fn write_policy(writer: &mut ByteWriter, set: &SetPolicy) {
 
 fn read_policy(reader: &mut ByteReader<'_>) -> Result<SetPolicy, DecodeError> {
     Ok(SetPolicy::new(reader.revision()?, policy::read(reader)?))
+}
+
+fn write_configure(writer: &mut ByteWriter, Configure { access, policy }: &Configure) {
+    writer.u8(CONFIGURE);
+    access::write(writer, access);
+    writer.u64(policy.replaces.get());
+    policy::write(writer, &policy.policy);
+    writer.option(policy.keys_without_end_max, ByteWriter::u64);
+}
+
+fn read_configure(reader: &mut ByteReader<'_>) -> Result<Configure, DecodeError> {
+    let (access, policy) = (access::read(reader)?, read_policy(reader)?);
+    let keys_without_end_max = reader.option("policy", |reader| reader.u64("policy"))?;
+    Ok(Configure { access, policy: SetPolicy { keys_without_end_max, ..policy } })
 }
 
 fn write_keys(writer: &mut ByteWriter, asked: &AskKeys) {
@@ -264,6 +280,7 @@ pub(super) fn read(reader: &mut ByteReader<'_>) -> Result<Command, DecodeError> 
             Command::RaiseFeatureLevel(RaiseFeatureLevel { level })
         }
         CHANGE_ACCESS => Command::ChangeAccess(access::read(reader)?),
+        CONFIGURE => Command::Configure(read_configure(reader)?.into()),
         CELL => Command::Cell(cell::read(reader)?.into()),
         IMPORT => Command::Import(import::read(reader)?.into()),
         MERGE => Command::Merge(merge::read(reader)?),

@@ -2,6 +2,7 @@
 
 use super::{AccessState, TokenCounts};
 use crate::records::command::AccessChange;
+use alloc::collections::BTreeSet;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use kunci_types::{
@@ -17,7 +18,7 @@ impl AccessState {
             AccessChange::PutCaller { caller, record } => self.put_caller(&caller, record),
             AccessChange::PutRole { role, rules } => drop(self.roles.insert_cow(role, Arc::new(rules))),
             AccessChange::PutToken { id, record } => self.put_token(id, record),
-            AccessChange::RemoveCaller { caller } => self.remove_caller(&caller),
+            AccessChange::RemoveCaller { caller } => self.remove_callers(&[&caller].into()),
             AccessChange::RemoveRole { role } => drop(self.roles.remove_cow(&role)),
             AccessChange::RemoveToken { id } => self.remove_token(id),
         }
@@ -31,11 +32,13 @@ impl AccessState {
         self.callers.insert_cow(name.clone(), Arc::new(record));
     }
 
-    /// Removes a caller and its access tokens.
-    pub(crate) fn remove_caller(&mut self, name: &CallerName) {
-        self.forget_identities(name);
-        self.callers.remove_cow(name);
-        let tokens = self.tokens().filter(|(_, record)| record.caller == *name);
+    /// Removes callers and their access tokens.
+    pub(crate) fn remove_callers(&mut self, names: &BTreeSet<&CallerName>) {
+        for &name in names {
+            self.forget_identities(name);
+            self.callers.remove_cow(name);
+        }
+        let tokens = self.tokens().filter(|(_, record)| names.contains(&record.caller));
         for id in tokens.map(|(id, _)| id).collect::<Vec<_>>() {
             self.take_token(id);
         }
@@ -83,12 +86,29 @@ impl AccessState {
     }
 
     /// The caller that has this identity.
-    pub(crate) fn owner_of(&self, identity: &Identity) -> Option<&CallerName> {
+    pub fn owner_of(&self, identity: &Identity) -> Option<&CallerName> {
         self.identities.get(identity)
     }
 
     pub(crate) fn count_of(&self, caller: &CallerName, kind: AccessTokenKind) -> u32 {
         self.counts.get(caller).map_or(0, |counts| *{ *counts }.of(kind))
+    }
+
+    /// How many roles, callers, identities and access tokens a change writes or removes.
+    pub fn records_changed_by(&self, change: &AccessChange) -> usize {
+        let identities = |caller| self.caller(caller).map_or(0, |record| record.identities.len());
+        1 + match change {
+            AccessChange::PutCaller { caller, record } => identities(caller).max(record.identities.len()),
+            AccessChange::RemoveCaller { caller } => {
+                let tokens = self.counts.get(caller).map_or(0, |counts| counts.issued + counts.sessions);
+                identities(caller) + tokens as usize
+            }
+            AccessChange::SetMode(_)
+            | AccessChange::PutRole { .. }
+            | AccessChange::RemoveRole { .. }
+            | AccessChange::PutToken { .. }
+            | AccessChange::RemoveToken { .. } => 0,
+        }
     }
 
     /// The access token that ends next, and when.

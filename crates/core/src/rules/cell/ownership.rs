@@ -52,7 +52,11 @@ impl LockTable {
             Command::ChangeAccess(change) if change.changes.iter().all(|one| self.access.is_made(one)) => {
                 return None;
             }
-            Command::Close(_) | Command::Open(_) | Command::SetPolicy(_) | Command::ChangeAccess(_) => {
+            Command::Close(_)
+            | Command::Open(_)
+            | Command::SetPolicy(_)
+            | Command::ChangeAccess(_)
+            | Command::Configure(_) => {
                 return (view.me != CellNumber::ROOT).then_some(Reply::Cell(Err(CellRefusal::NotRoot)));
             }
             Command::Renew(_)

@@ -6,8 +6,9 @@
 use super::access::scope;
 use super::names::Names;
 use kunci_core::command::{
-    Abandon, Acquire, Cancel, CloseResources, Command, Departure, Detach, Entry, ForceRelease, OpenResources,
-    Proof, RaiseFeatureLevel, RaiseRevision, Release, Renew, Renewal, RequestIdFrom, SetPolicy, Transfer,
+    Abandon, Acquire, Cancel, CloseResources, Command, Configure, Departure, Detach, Entry, ForceRelease,
+    OpenResources, Proof, RaiseFeatureLevel, RaiseRevision, Release, Renew, Renewal, RequestIdFrom,
+    SetPolicy, Transfer,
 };
 use kunci_core::{LockTable, RequestKey};
 use kunci_types::{
@@ -82,11 +83,13 @@ fn command(text: &str, table: &LockTable, names: &mut Names) -> Command {
         }
         "import" => Command::Import(super::import::command(words).into()),
         "take-over" => Command::TakeOver,
-        "policy" => Command::SetPolicy(SetPolicy {
-            replaces: revision(option(words, "replaces").expect("replaces=")),
-            policy: policy(&words[1..], table.policy()),
-            keys_without_end_max: option(words, "endless_max").map(|max| max.parse().expect("a count")),
-        }),
+        "policy" => Command::SetPolicy(set_policy(words, table)),
+        "configure" => {
+            let (policy, access) =
+                words.split_at(words.iter().position(|word| *word == "access").expect("access"));
+            let (policy, access) = (set_policy(policy, table), super::access::change(&access[1..]));
+            Command::Configure(Configure { access, policy }.into())
+        }
         "raise" => Command::RaiseRevision(RaiseRevision { floor: revision(words[0]) }),
         "level" => {
             Command::RaiseFeatureLevel(RaiseFeatureLevel { level: words[0].parse().expect("a level") })
@@ -252,4 +255,12 @@ pub(super) fn revision(text: &str) -> Revision {
 
 fn token(text: &str) -> FencingToken {
     FencingToken::presented(text.parse().expect("a token")).expect("a token")
+}
+
+fn set_policy(words: &[&str], table: &LockTable) -> SetPolicy {
+    SetPolicy {
+        replaces: revision(option(words, "replaces").expect("replaces=")),
+        policy: policy(&words[1..], table.policy()),
+        keys_without_end_max: option(words, "endless_max").map(|max| max.parse().expect("a count")),
+    }
 }

@@ -47,6 +47,7 @@ use utoipa::OpenApi;
         policy::policy,
         policy::change_policy,
         access::access,
+        access::apply,
         access::put_mode,
         access::put_caller,
         access::delete_caller,

@@ -8,8 +8,8 @@ use crate::randomness::Seeded;
 use crate::simulation::Simulation;
 use crate::workload::finish::Finish;
 use crate::workload::recording_client::now_us;
-use kunci_core::command::{AccessChange, ChangeAccess, Command};
-use kunci_core::reply::{ChangeAccessReply, Reply};
+use kunci_core::command::{AccessChange, ChangeAccess, Command, Configure, SetPolicy};
+use kunci_core::reply::{ChangeAccessRefusal, ChangeAccessReply, Reply, SetPolicyReply};
 use kunci_oracle::{PrefixRight, RulesChange, TokenRights};
 use kunci_types::{
     AccessMode, AccessRight, AccessRule, AccessTokenKind, AccessTokenRecord, CallerLimits, CallerName,
@@ -75,6 +75,10 @@ impl Administrator {
                     change
                 }
             };
+            if self.random.below(3) == 0 {
+                self.configure_in_vain(change).await;
+                continue;
+            }
             self.change(vec![change], rules).await;
             self.pause(200, 4_000).await;
             let mut rules = self.rules.clone();
@@ -87,6 +91,31 @@ impl Administrator {
         sleep(Duration::from_millis(self.random.between(from_ms, to_ms))).await;
     }
 
+    /// Sends a change together with an invalid policy. The rules in force must stay.
+    async fn configure_in_vain(&mut self, change: AccessChange) {
+        let change = ChangeAccess { replaces: Some(self.revision), changes: vec![change] };
+        self.send(change, |policy| Some(SetPolicy { keys_without_end_max: Some(u64::MAX), ..policy })).await;
+        self.pause(1_000, 2_000).await;
+    }
+
+    /// Sends a change once, together with what `policy` makes of the policy in force.
+    async fn send(
+        &self,
+        access: ChangeAccess,
+        policy: impl FnOnce(SetPolicy) -> Option<SetPolicy> + Send + 'static,
+    ) -> Option<Reply> {
+        let asked = self.sim.ask_leader(|replica| async move {
+            let same =
+                replica.local_view(|table| SetPolicy::new(table.policy_revision(), table.policy().clone()));
+            let command = match policy(same.value) {
+                Some(policy) => Command::Configure(Configure { access, policy }.into()),
+                None => Command::ChangeAccess(access),
+            };
+            replica.propose(command).await
+        });
+        asked.await.map(|answered| answered.value)
+    }
+
     /// Makes a change, and records the rules that are in force from then on.
     async fn change(&mut self, changes: Vec<AccessChange>, rules: TokenRights) {
         let began_us = now_us(&self.sim);
@@ -94,11 +123,20 @@ impl Administrator {
         // The change names the revision that it replaces, so that a late duplicate of it changes nothing.
         let change = ChangeAccess { replaces: Some(self.revision), changes };
         self.revision = loop {
-            let command = Command::ChangeAccess(change.clone());
-            let asked = self.sim.ask_leader(|replica| async move { replica.propose(command).await });
-            match asked.await.map(|answered| answered.value) {
+            let with_policy = self.random.below(4) == 0;
+            match self.send(change.clone(), move |policy| with_policy.then_some(policy)).await {
+                // An earlier try has set the policy meanwhile.
+                Some(Reply::SetPolicy(SetPolicyReply::OtherRevision { .. })) => {}
                 Some(Reply::ChangeAccess(ChangeAccessReply::Changed { access_revision })) => {
                     break access_revision;
+                }
+                Some(Reply::ChangeAccess(ChangeAccessReply::Refused(
+                    ChangeAccessRefusal::OtherRevision { current },
+                ))) => {
+                    self.sim.broken("s10_access", || {
+                        format!("a refused change has changed the rules, at revision {current}")
+                    });
+                    return;
                 }
                 Some(refused) => {
                     self.sim.broken("simulator", || format!("access can't be changed: {refused:?}"));

@@ -1,0 +1,83 @@
+//! `kunci apply`: compares a file with the cluster's roles, callers and policy, and sends the difference as one change.
+
+mod configuration;
+mod difference;
+mod file;
+
+use crate::exit::{CODES, Exit, Failure};
+use crate::flags::AskArgs;
+use crate::output::Output;
+use clap::Args;
+pub(super) use configuration::ClusterConfiguration;
+use configuration::Configuration;
+use difference::Difference;
+use kunci_api::Code;
+use kunci_client::unstable::Calls;
+use std::path::PathBuf;
+
+const ABOUT: &str = r#"The file, which `kunci export` writes too:
+
+  [policy]                    # the limits of `kunci policy --help`
+  ttlMsMax = "10m"
+
+  [roles.nightly]
+  rules = ["lock,read prefix nightly/"]
+
+  [callers."jobs/nightly"]    # also: identities, note, waitersMax, requestsPerSecondMax
+  roles = ["nightly"]
+  leasesMax = 10
+
+A role or caller becomes exactly what the file says. Other roles, callers and limits stay, and so do
+access tokens and the access mode. All changes are made, or none. It needs the right `access`, and
+`policy` to change a limit."#;
+
+/// How often the difference is computed while others change the cluster, which every login to the dashboard does.
+const TRIES_MAX: usize = 5;
+
+/// `kunci apply`.
+#[derive(Debug, Args)]
+#[command(after_help = format!("{ABOUT}\n\n{CODES}\n   4  --dry-run: the cluster differs from the file"))]
+pub(crate) struct ApplyArgs {
+    /// The TOML file, or - for standard input.
+    file: PathBuf,
+    /// Check the file and show the difference, but change nothing. The exit code is 4 if there is one.
+    #[arg(long)]
+    dry_run: bool,
+    /// Also remove the roles and callers that the file doesn't have, with their access tokens.
+    #[arg(long)]
+    prune: bool,
+    #[command(flatten)]
+    pub(crate) ask: AskArgs,
+}
+
+/// Applies the file, and prints the difference.
+pub(crate) async fn run(args: &ApplyArgs, output: &Output) -> Result<Exit, Failure> {
+    let (wanted, calls) = (Configuration::read(&args.file)?, args.ask.reads()?);
+    let mut tries = 1;
+    let difference = loop {
+        match apply(args, &wanted, &calls).await {
+            Err(Failure { code: Some(Code::AccessChanged | Code::PolicyChanged), .. })
+                if tries < TRIES_MAX =>
+            {
+                tries += 1;
+            }
+            applied => break applied?,
+        }
+    };
+    output.answer(&difference, Difference::text)?;
+    difference.warnings.iter().for_each(|warning| output.say(warning));
+    Ok(if args.dry_run && !difference.is_empty() { Exit::Drift } else { Exit::Done })
+}
+
+async fn apply(args: &ApplyArgs, wanted: &Configuration, calls: &Calls) -> Result<Difference, Failure> {
+    let (mut difference, request) =
+        Difference::between(&ClusterConfiguration::read(calls).await?, wanted, args)?;
+    if !difference.is_empty() {
+        let applied = calls.apply(&request).await.map_err(|error| match error.code() {
+            Some(Code::NotFound) => Failure::from(error).and("upgrade all nodes first"),
+            _ => error.into(),
+        });
+        difference.warnings = applied?.warnings;
+    }
+    Ok(difference)
+}
