@@ -107,4 +107,7 @@ pub use session_view::{ListedSessionBody, SessionLeaseBody, SessionStatusBody, S
 pub use terraform::{TerraformLock, TerraformUnlock};
 pub use token_floor::{TOKEN_FLOOR_MAX, TokenFloorBody, TokenFloorRequest};
 pub use transfer::{LeaseTransferRequest, TransferArguments};
-pub use view::{HOLDERS_SHOWN_MAX, HolderBody, ListBody, ListedBody, QueueBody, StatusBody, WaiterBody};
+pub use view::{
+    AnyHolderBody, AnyStatusBody, HOLDERS_SHOWN_MAX, HolderBody, ListBody, ListedBody, OriginBody, QueueBody,
+    StatusBody, WITHOUT_END_MS, WaiterBody,
+};

@@ -7,6 +7,9 @@ use utoipa::ToSchema;
 /// The most holders that a status lists.
 pub const HOLDERS_SHOWN_MAX: usize = 100;
 
+/// The TTL and the remaining time that are shown for a key without an expiry: 366 days.
+pub const WITHOUT_END_MS: u64 = 366 * 24 * 3_600_000;
+
 /// The status of one resource, held or free. Where many hold it, "the current lease" is the oldest.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
@@ -97,6 +100,47 @@ pub struct StatusBody {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(required, nullable = false)]
     pub revision: Option<u64>,
+}
+
+/// A [`StatusBody`] that says who acquired each lease.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AnyStatusBody {
+    /// Who holds the resource, and how many wait.
+    #[serde(flatten)]
+    pub status: ListedBody,
+    /// Who acquired the current lease.
+    #[serde(flatten)]
+    pub origin: OriginBody,
+    /// See [`StatusBody::holders`].
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub holders: Vec<AnyHolderBody>,
+    /// See [`StatusBody::revision`].
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub revision: Option<u64>,
+}
+
+/// A [`HolderBody`] that says who acquired it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AnyHolderBody {
+    /// Its owner, token and times.
+    #[serde(flatten)]
+    pub lease: HolderBody,
+    /// Who acquired it.
+    #[serde(flatten)]
+    pub origin: OriginBody,
+}
+
+/// Who acquired a lease.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct OriginBody {
+    /// The authenticated caller that acquired the lease. Only for readers with the right `audit`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub caller: Option<String>,
+    /// The address and port that the lease was acquired from. Only for readers with the right `audit`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub address: Option<String>,
 }
 
 /// One of the leases of a resource that is held shared or by permits.

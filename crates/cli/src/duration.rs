@@ -78,6 +78,16 @@ pub(crate) fn human(ms: u64) -> String {
     }
 }
 
+/// False for the TTL and the remaining time of a key without an expiry.
+pub(crate) fn has_end(ms: &u64) -> bool {
+    *ms != kunci_api::WITHOUT_END_MS
+}
+
+/// Writes the remaining time of a lease or a key.
+pub(crate) fn ends_in(ms: u64) -> String {
+    if has_end(&ms) { human(ms) } else { "never".to_owned() }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -21,10 +21,10 @@ use crate::retry::report::Trouble;
 use backup::BackupStream;
 use bytes::Bytes;
 use kunci_api::{
-    CancelAnswer, Cancelled, CloseRequest, ClosedBody, ClosuresBody, FencingRejection, FencingRejectionBody,
-    FencingRejectionRequest, ForceReleaseBody, ForceReleaseRequest, Forced, GrantBody, HistoryBody, ListBody,
-    LiveBody, OpenedBody, PolicyAnswer, PolicyChangeRequest, Proof, QueueBody, ReadyBody, ReleaseBody,
-    RenewBody, Renewed, StatusBody, WholePolicyAnswer,
+    AnyStatusBody, CancelAnswer, Cancelled, CloseRequest, ClosedBody, ClosuresBody, FencingRejection,
+    FencingRejectionBody, FencingRejectionRequest, ForceReleaseBody, ForceReleaseRequest, Forced, GrantBody,
+    HistoryBody, ListBody, LiveBody, OpenedBody, PolicyAnswer, PolicyChangeRequest, Proof, QueueBody,
+    ReadyBody, ReleaseBody, RenewBody, Renewed, StatusBody, WholePolicyAnswer,
 };
 use kunci_types::{CloseFor, LeaseId, ResourceName};
 use serde::de::DeserializeOwned;
@@ -229,6 +229,14 @@ impl Calls {
     /// # Errors
     /// Only the [common errors](crate::Error#common-errors).
     pub async fn whole_status(&self, resource: &ResourceName) -> Result<StatusBody, Error> {
+        self.get(&lock_path(resource), &[]).await
+    }
+
+    /// As [`Calls::whole_status`], with the caller and address of each holder if this client may see them.
+    ///
+    /// # Errors
+    /// Only the [common errors](crate::Error#common-errors).
+    pub async fn any_status(&self, resource: &ResourceName) -> Result<AnyStatusBody, Error> {
         self.get(&lock_path(resource), &[]).await
     }
 

@@ -1,6 +1,6 @@
 //! `kunci ls`.
 
-use crate::duration::human;
+use crate::duration::{ends_in, human};
 use crate::exit::{Exit, Failure};
 use crate::federation::OneCellArgs;
 use crate::flags::AskArgs;
@@ -49,7 +49,7 @@ fn human_form(body: &AnyListBody) -> String {
             quoted(&lock.resource),
             or_dash(lock.holder.as_deref().map(quoted)),
             or_dash(lock.fencing_token),
-            or_dash(lock.remaining_ms.map(human)),
+            or_dash(lock.remaining_ms.map(ends_in)),
             lock.queue_length.to_string(),
             or_dash(cell.as_ref()),
             or_dash(

@@ -1,6 +1,6 @@
 //! `kunci status`.
 
-use crate::duration::human;
+use crate::duration::{ends_in, has_end, human};
 use crate::exit::{Exit, Failure};
 use crate::flags::AskArgs;
 use crate::kinds;
@@ -8,12 +8,12 @@ use crate::names;
 use crate::output::{Output, card, or_dash, quoted, table_with_extras};
 use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
-use kunci_api::{HolderBody, StatusBody};
+use kunci_api::{AnyHolderBody, AnyStatusBody};
 
 /// `kunci status`.
 #[derive(Debug, Args)]
 pub(crate) struct StatusArgs {
-    /// The resource. The exit code is 0 even if it is free.
+    /// The resource. The exit code is 0 even if it is free. The right `audit` shows the holder's caller and address too.
     #[arg(value_parser = NonEmptyStringValueParser::new())]
     pub(crate) resource: String,
     #[command(flatten)]
@@ -23,12 +23,12 @@ pub(crate) struct StatusArgs {
 /// Shows who holds the resource, or that it is free.
 pub(crate) async fn run(args: &StatusArgs, output: &Output) -> Result<Exit, Failure> {
     let resource = names::resource(&args.resource)?;
-    let body = args.ask.reads()?.whole_status(&resource).await?;
+    let body = args.ask.reads()?.any_status(&resource).await?;
     output.answer(&body, |body| human_form(&args.resource, body))?;
     Ok(Exit::Done)
 }
 
-fn human_form(resource: &str, body: &StatusBody) -> String {
+fn human_form(resource: &str, body: &AnyStatusBody) -> String {
     let status = &body.status;
     let mode = ("mode", kinds::mode(status.mode.as_deref(), status.permits_used, status.permits_of));
     let waiting = ("waiting", Some(status.queue_length.to_string()));
@@ -43,11 +43,13 @@ fn human_form(resource: &str, body: &StatusBody) -> String {
     let Some(count) = status.holder_count else {
         let fields = [
             ("holder", status.holder.clone()),
+            ("caller", body.origin.caller.clone()),
+            ("address", body.origin.address.clone()),
             ("held as", kinds::key(status.key)),
             ("token", status.fencing_token.map(|token| token.to_string())),
-            ("ends in", status.remaining_ms.map(human)),
+            ("ends in", status.remaining_ms.map(ends_in)),
             ("held for", status.held_ms.map(human)),
-            ("ttl", status.ttl_ms.map(human)),
+            ("ttl", status.ttl_ms.filter(has_end).map(human)),
             waiting,
             ("metadata", status.metadata.clone()),
             closure,
@@ -63,17 +65,23 @@ fn human_form(resource: &str, body: &StatusBody) -> String {
     format!("{card}\n\n{}", holders(&body.holders))
 }
 
-fn holders(holders: &[HolderBody]) -> String {
-    let row = |holder: &HolderBody| {
+fn holders(holders: &[AnyHolderBody]) -> String {
+    let row = |AnyHolderBody { lease: holder, origin }: &AnyHolderBody| {
         vec![
             quoted(&holder.holder),
             holder.fencing_token.to_string(),
             human(holder.remaining_ms),
             human(holder.held_ms),
             or_dash(holder.permits),
+            or_dash(origin.caller.as_deref().map(quoted)),
+            or_dash(origin.address.as_ref()),
             or_dash(holder.metadata.as_deref().map(quoted)),
         ]
     };
     let rows: Vec<_> = holders.iter().map(row).collect();
-    table_with_extras(&["HOLDER", "TOKEN", "ENDS IN", "HELD FOR"], &["PERMITS", "METADATA"], &rows)
+    table_with_extras(
+        &["HOLDER", "TOKEN", "ENDS IN", "HELD FOR"],
+        &["PERMITS", "CALLER", "ADDRESS", "METADATA"],
+        &rows,
+    )
 }

@@ -9,7 +9,7 @@ use alloc::vec::Vec;
 use core::cmp::{Ordering, Reverse};
 use core::iter::Peekable;
 use core::slice;
-use kunci_types::{FencingToken, LockMode, Metadata, Owner, ResourceName};
+use kunci_types::{CallerName, FencingToken, LockMode, Metadata, Origin, Owner, ResourceName};
 
 /// The TTL and remaining time that are reported for a key that never expires, in ms: 366 days.
 pub const WITHOUT_END_MS: u64 = 366 * 24 * 3_600_000;
@@ -91,6 +91,16 @@ impl View<'_> {
         let key = self.store.holding_key(resource).map(|key| self.held_key(key));
         let holdings = self.store.holdings(resource).into_iter().flat_map(Holdings::iter);
         holdings.filter_map(|holding| self.held_view(holding)).chain(key).take(limit).collect()
+    }
+
+    /// Who acquired each of [`Self::holders`].
+    pub fn holder_origins(&self, resource: &ResourceName, limit: usize) -> Vec<Origin> {
+        let key = self.store.holding_key(resource).map(|key| key.origin.clone());
+        let holdings = self.store.holdings(resource).into_iter().flat_map(Holdings::iter);
+        let leases = holdings.filter(|holding| holding.lease().is_some()).map(|Holding { terms, .. }| {
+            Origin { caller: terms.request.proven_caller().map(CallerName::from_log), address: terms.address }
+        });
+        leases.chain(key).take(limit).collect()
     }
 
     /// The waiters of `resource`, in order of place.

@@ -1,13 +1,14 @@
 //! Reads of the locks: linearizable, unless stated otherwise.
 
 use super::cells::unreadable;
-use super::view::{event_body, holder, listed, waiter};
+use super::view::{event_body, holder, listed, origin_body, waiter};
 use super::{AdmittedCall, CallKind, CallSource, Outcome, Refused, Service, Stamped, core_proof, refusal};
 use kunci_api::{
-    Code, HOLDERS_SHOWN_MAX, HistoryBody, ListBody, Problem, QueueBody, StatusBody, WholePolicy,
-    WholePolicyAnswer,
+    AnyHolderBody, AnyStatusBody, Code, HOLDERS_SHOWN_MAX, HistoryBody, ListBody, Problem, QueueBody,
+    StatusBody, WholePolicy, WholePolicyAnswer,
 };
 use kunci_core::LockTable;
+use kunci_core::access::AccessVerdict;
 use kunci_core::command::Proof;
 use kunci_core::key::LEVEL_OF_LASTING_KEYS;
 use kunci_core::view::{ListedResource, View};
@@ -31,18 +32,28 @@ impl Service {
     ///
     /// # Errors
     /// When this node can't confirm that it leads. The same holds for every read in this file.
-    pub async fn status(&self, resource: ResourceName, from: &CallSource) -> Outcome<StatusBody> {
+    pub async fn status(&self, resource: ResourceName, from: &CallSource) -> Outcome<AnyStatusBody> {
         let admitted = self.admit_for(from, CallKind::Status, &resource).await?;
+        // Callers and addresses are for those who could find them in the audit log.
+        let audit = CallKind::SearchAudit.need(ResourceScope::Resource(resource.clone()));
         let with_holders = |table: &View<'_>| {
             let status = table.status(&resource);
             let may_be_many = status.holder.as_ref().is_some_and(|oldest| !oldest.mode.is_exclusive());
-            (status, if may_be_many { table.holders(&resource, HOLDERS_SHOWN_MAX) } else { Vec::new() })
+            let holders = if may_be_many { table.holders(&resource, HOLDERS_SHOWN_MAX) } else { Vec::new() };
+            let origins = match table.access().verdict(admitted.proven(), &from.credentials, &audit) {
+                AccessVerdict::Refused(_) => Vec::new(),
+                _ => table.holder_origins(&resource, HOLDERS_SHOWN_MAX),
+            };
+            (status, holders, origins)
         };
-        let LogAnswer { value: (status, holders), revision, position, .. } =
+        let LogAnswer { value: (status, holders, origins), revision, position, .. } =
             self.read_of(&admitted, &resource, with_holders).await?;
-        let body = StatusBody {
+        let origin = |number: usize| origins.get(number).map(origin_body).unwrap_or_default();
+        let with_origin = |(number, held)| AnyHolderBody { lease: holder(held), origin: origin(number) };
+        let body = AnyStatusBody {
             status: listed(ListedResource { resource, status }),
-            holders: holders.into_iter().map(holder).collect(),
+            origin: origin(0),
+            holders: holders.into_iter().enumerate().map(with_origin).collect(),
             revision: Some(revision.get()),
         };
         Ok(Stamped { body, position })

@@ -34,7 +34,7 @@ pub(super) fn text(record: &AnyAuditRecord) -> String {
         add(format!("token {token}"));
     }
     kinds::details(&as_event(record)).for_each(&mut add);
-    if let Some(ttl_ms) = record.ttl_ms {
+    if let Some(ttl_ms) = record.ttl_ms.filter(crate::duration::has_end) {
         add(format!("for {}", crate::duration::human(ttl_ms)));
     }
     if let Some(lease) = &record.lease_fingerprint {

@@ -1,7 +1,7 @@
 //! Formats cells, placements and moves for people.
 
 use super::placement::NamespaceView;
-use crate::duration::human;
+use crate::duration::{ends_in, human};
 use crate::federation::{is_serving, state};
 use crate::output::{or_dash, quoted, table};
 use kunci_api::{CellBody, CellsBody, ListedBody, MoveBody, PlacementBody};
@@ -86,7 +86,7 @@ pub(super) fn progress_and_holders(moving: &MoveBody) -> String {
             quoted(&lock.resource),
             or_dash(lock.holder.as_deref().map(quoted)),
             or_dash(lock.fencing_token),
-            or_dash(lock.remaining_ms.or(lock.lock_delay_ms).map(human)),
+            or_dash(lock.remaining_ms.or(lock.lock_delay_ms).map(ends_in)),
         ]
     };
     let holders = table(

@@ -1,6 +1,7 @@
 //! Converts the responses of nodes into the types that `kunci top` uses, with all text made safe for a terminal.
 
 use super::clean::clean;
+use crate::duration::has_end;
 use crate::kinds;
 use kunci_api::{
     ClusterBody, EventBody, HistoryBody, HolderBody, ListBody, ListedBody, NodeBody, QueueBody, WaiterBody,
@@ -175,8 +176,8 @@ impl From<ListedBody> for Lock {
             permits_of: body.permits_of,
             closure: body.closure.map(|closure| clean(&kinds::closure(&closure))),
             token: body.fencing_token,
-            remaining_ms: body.remaining_ms,
-            ttl_ms: body.ttl_ms,
+            remaining_ms: body.remaining_ms.filter(has_end),
+            ttl_ms: body.ttl_ms.filter(has_end),
             held_ms: body.held_ms,
             lock_delay_ms: body.lock_delay_ms,
             metadata: cleaned(body.metadata.as_ref()),

@@ -89,6 +89,7 @@ pub(super) fn complete(document: &mut Value) {
     complete_sessions(document);
     complete_policy(document);
     complete_import(document);
+    complete_status(document);
 }
 
 /// Adds the ranges of the values that come from an old server.
@@ -163,6 +164,14 @@ fn complete_sessions(document: &mut Value) {
     let after =
         items(document["paths"]["/sessions"]["get"].get_mut("parameters")).find(|one| one["name"] == "after");
     after.into_iter().for_each(|after| after["schema"]["pattern"] = SESSION_ID.into());
+}
+
+/// Adds the fields of `AnyStatusBody` to the schemas that generated clients know.
+fn complete_status(document: &mut Value) {
+    let origin = json!(<kunci_api::OriginBody as utoipa::PartialSchema>::schema());
+    let schemas = &mut document["components"]["schemas"];
+    extend(&mut schemas["StatusBody"]["allOf"][1]["properties"], origin["properties"].clone());
+    extend(&mut schemas["HolderBody"]["properties"], origin["properties"].clone());
 }
 
 /// Adds the limits that the Rust type of the policy lacks, because it is published and can't grow.
