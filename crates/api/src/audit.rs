@@ -161,6 +161,23 @@ pub struct AnyAuditBody {
     pub revision: u64,
 }
 
+/// A part of one node's audit log.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct AuditScanBody {
+    /// The matching records, in the order of the scan.
+    pub records: Vec<AnyAuditRecord>,
+    /// The cursor at which the scan goes on: a file's number and an offset. At the end of the log it is the given cursor.
+    pub next: String,
+    /// The wall times of the first and the last line that were scanned, matching or not.
+    pub wall_times: Vec<String>,
+    /// The node whose files these are. A cursor means nothing to another.
+    pub node_id: u64,
+    /// The revision of this node's state.
+    pub revision: u64,
+}
+
 /// An [`AnyAuditBody`] without the fields about sessions.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]

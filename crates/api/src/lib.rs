@@ -57,7 +57,7 @@ pub use acquire::{AcquireArguments, AcquireRequest, AcquireSeveralRequest};
 pub use apply::ApplyRequest;
 pub use audit::{
     AUDIT_BACKUP, AUDIT_CELLS_CHANGED, AUDIT_SESSION_BEGAN, AUDIT_SESSION_ENDED, AnyAuditBody,
-    AnyAuditRecord, AuditBody, AuditRecord, audit_kinds,
+    AnyAuditRecord, AuditBody, AuditRecord, AuditScanBody, audit_kinds,
 };
 pub use body::parse;
 pub use cells::{

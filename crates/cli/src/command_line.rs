@@ -186,7 +186,7 @@ pub(crate) enum Command {
     Config(ConfigArgs),
     /// Check a stopped node's log, and cut off a record that a crash left unfinished.
     Repair(RepairArgs),
-    /// Read a node's audit log: who acquired, released or was denied which lock.
+    /// Read the audit log: who acquired, released or was denied which lock.
     Audit(AuditArgs),
     /// Set roles, callers and the policy from a TOML file.
     Apply(ApplyArgs),

@@ -85,7 +85,6 @@ fn run(cli: Cli, output: &Output) -> Result<Exit, Failure> {
         Command::Server(args) => server::run(args),
         Command::Config(args) => server::run_config(args, output),
         Command::Repair(args) => commands::repair::run(&args, output),
-        Command::Audit(args) => commands::audit::run(&args, output),
         Command::Bench(args) => commands::bench::run(&args, output),
         Command::Cert(args) => commands::cert::run(&args, output),
         Command::Fence(args) => commands::fence::run(&args, output),
@@ -133,6 +132,7 @@ async fn talk(command: Command, output: &Output) -> Result<Exit, Failure> {
         Command::DevCluster(args) => dev_cluster::run(&args, output).await,
         Command::TestServer(args) => test_server::run(&args, output).await,
         Command::Access(args) => commands::access::run(&args, output).await,
+        Command::Audit(args) => commands::audit::run(&args, output).await,
         Command::Apply(args) => commands::apply::run(&args, output).await,
         Command::Export(args) => commands::export::run(&args, output).await,
         Command::Login(args) => commands::login::login(&args, output).await,
@@ -143,7 +143,6 @@ async fn talk(command: Command, output: &Output) -> Result<Exit, Failure> {
         Command::Server(_)
         | Command::Config(_)
         | Command::Repair(_)
-        | Command::Audit(_)
         | Command::Bench(_)
         | Command::Cert(_)
         | Command::Logout(_)

@@ -4,7 +4,7 @@
 //! lock, and never contains a lease id, a request id, a secret or metadata. Where records are missing, a gap record says so.
 //!
 //! `Audit` receives each applied entry and puts it in the `queue`. The `writer` thread lets `project` make lines of it, and
-//! appends those to the `files`. `read` and `search` serve queries.
+//! appends those to the `files`. `search` and `scan` serve queries.
 
 mod dates;
 mod denial_budget;
@@ -18,6 +18,7 @@ mod project;
 mod queue;
 mod read;
 mod reduce;
+mod scan;
 mod search;
 mod subject;
 mod tail;
@@ -28,10 +29,12 @@ mod writer;
 pub use crate::wall_clock::now_ms;
 pub use dates::time_ms;
 pub use files::{AuditFile, CURRENT, files_of};
-pub use held::{AuditedLease, Doubt, HeldAt};
+pub use held::{AuditedLease, Doubt, HeldAt, HolderSearch};
 pub use line::fingerprint;
 pub(crate) use outcome::code_of_limit;
 pub use read::{Backward, Forward};
+pub use scan::AuditCursor;
+pub(crate) use scan::{AuditScan, ScanStart};
 pub use search::{FoundRecords, Search, SearchFilter};
 
 use kunci_core::command::Command;

@@ -64,6 +64,7 @@ RENEWALS = f'{{"leases":[<collected>{{"resource":"{HELD}","leaseId":"<lease>"}}]
 EXPIRING = Filling([native.line([f"A {name} 30 try {native.LABELS}" for name in names("expiring/", 1000)], "A A")])
 CLOSURES = Filling([put_closure("<unique>")], 55)
 WATCH = events("prefix=new", "200", 1)
+AUDIT_END = http("GET /audit/scan", expect='200 .*"next":"(?P<end>[^"]+)"')
 ROLES = names("role", 64, 16)
 # The rest of each limit is for the rows' own roles and callers.
 ACCESS = [
@@ -137,6 +138,8 @@ READS = [
     Row(WATCH.notifications("200 .*event: ", 4096), note="new events", setup=[WATCH], beside=[native.ACQUIRE, native.RELEASE]),
     Row(http("GET /audit", query="limit=1000", size=150_000), note="a full page", needs=[LEASES]),
     Row(http("GET /audit", query="owner=a", expect=r'200 .*"scannedBytes":\d{7}'), note="no match", needs=[LEASES], costly=True),
+    Row(AUDIT_END, http("GET /audit/scan", query="before=<end>&limit=1000", size=150_000), note="a full page", needs=[LEASES]),
+    Row(AUDIT_END, http("GET /audit/scan", query="before=<end>&owner=a"), note="no match", needs=[LEASES]),
     Row(http("GET /backup", size=16 << 20), needs=[LEASES], costly=True),
 ]
 

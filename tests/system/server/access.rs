@@ -60,6 +60,7 @@ fn calls() -> Vec<(&'static str, &'static str, Value, &'static str)> {
         ("DELETE", "/closures/c", Value::Null, "force"),
         ("GET", "/closures", Value::Null, ANY),
         ("GET", "/audit?resource=R", Value::Null, "audit"),
+        ("GET", "/audit/scan?resource=R", Value::Null, "audit"),
         ("GET", "/policy", Value::Null, ANY),
         ("PUT", "/policy", json!({"replaces": 7, "policy": {}}), "policy"),
         ("GET", "/access", Value::Null, "access"),

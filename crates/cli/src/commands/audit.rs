@@ -1,19 +1,25 @@
-//! `kunci audit`: prints records from the audit log of a node on this machine, running or not. It changes no file.
+//! `kunci audit`: prints records from the audit logs of a cluster, or from the files of one node, running or not.
 
+mod cluster;
 mod follow;
 mod held;
+mod merge;
+mod node_log;
 mod show;
 
 use crate::duration;
 use crate::exit::{Exit, Failure};
+use crate::flags::EndpointsArgs;
 use crate::output::{Form, Output};
 use clap::Args;
 use clap::builder::PossibleValuesParser;
-use kunci_server::audit::{Backward, Forward, SearchFilter, files_of, now_ms, time_ms};
+use kunci_server::audit::{Backward, Forward, HeldAt, SearchFilter, files_of, now_ms, time_ms};
 use kunci_server::config::{GivenValue, Setting};
 use kunci_types::SessionId;
 use std::io;
 use std::path::{Path, PathBuf};
+
+const DATA_DEFAULT: &str = "./kunci-data";
 
 /// `kunci audit`.
 #[derive(Debug, Args)]
@@ -25,15 +31,16 @@ ago, such as 10m.
   kunci audit orders/42 --last 20                       what happened to it, the last 20 records
   kunci audit --prefix orders/ --kind denied --follow   who is denied what, as it happens
 
-Of each node the log has the decisions of the whole cluster, and what this node refused by itself: docs/audit.md.")]
+It asks every node of every cell, and needs the rights `audit` and `monitor`. With --data or --dir it reads one node's \
+files instead, and also if ./kunci-data has an audit log and --endpoints isn't given.")]
 pub(crate) struct AuditArgs {
     /// Only records of this resource.
     resource: Option<String>,
-    /// The data directory of the node.
-    #[arg(long, env = "KUNCI_DATA", default_value = "./kunci-data", value_name = "DIR")]
-    data: PathBuf,
+    /// Read the files in this data directory, even while its node is down. Also: KUNCI_DATA
+    #[arg(long, value_name = "DIR", conflicts_with = "endpoints")]
+    data: Option<PathBuf>,
     /// The directory of the audit log, if it isn't the data directory. Also: KUNCI_AUDIT_DIR, or its alias KUNCI_AUDIT_FOLDER
-    #[arg(long = "dir", visible_alias = "folder", value_name = "DIR")]
+    #[arg(long = "dir", visible_alias = "folder", value_name = "DIR", conflicts_with = "endpoints")]
     directory: Option<PathBuf>,
     /// Only records of resources whose name begins with this.
     #[arg(long, value_name = "PREFIX", allow_hyphen_values = true, conflicts_with = "resource")]
@@ -75,6 +82,8 @@ pub(crate) struct AuditArgs {
     /// Print the records as JSON, one a line.
     #[arg(long)]
     json: bool,
+    #[command(flatten)]
+    cluster: EndpointsArgs,
 }
 
 impl AuditArgs {
@@ -83,19 +92,26 @@ impl AuditArgs {
         if self.json { Form::Json } else { Form::Human }
     }
 
-    /// The directory of the audit log: from the flag, else from the environment, else the data directory.
-    fn directory(&self) -> Result<PathBuf, Failure> {
-        if let Some(directory) = &self.directory {
-            return Ok(directory.clone());
+    /// The directory of the files to read; `None` if the cluster is to be asked.
+    fn directory(&self, output: &Output) -> Result<Option<PathBuf>, Failure> {
+        if self.directory.is_some() || self.cluster.has_flag() {
+            return Ok(self.directory.clone());
         }
-        let given = GivenValue::from_environment(Setting::AuditDirectory, |name| std::env::var_os(name));
-        let given = given.map_err(|error| Failure::usage(error.to_string()))?;
-        Ok(given.map_or_else(|| self.data.clone(), |given| given.text.into()))
+        let variable = |setting| match GivenValue::from_environment(setting, |name| std::env::var_os(name)) {
+            Ok(given) => Ok(given.map(|given| PathBuf::from(given.text))),
+            Err(error) => Err(Failure::usage(error.to_string())),
+        };
+        let named = variable(Setting::AuditDirectory)?.or(self.data.clone()).or(variable(Setting::Data)?);
+        if named.is_none() && files_of(DATA_DEFAULT.as_ref()).is_ok_and(|files| !files.is_empty()) {
+            output.say(&format!("reading the files in {DATA_DEFAULT}; --endpoints asks a cluster"));
+            return Ok(Some(DATA_DEFAULT.into()));
+        }
+        Ok(named)
     }
 
     fn sought(&self) -> SearchFilter {
         SearchFilter {
-            resource: self.resource.clone(),
+            resource: self.resource.clone().or_else(|| self.held.clone()),
             prefix: self.prefix.clone(),
             owner: self.owner.clone(),
             kinds: self.kind.clone(),
@@ -127,8 +143,14 @@ fn past_time(text: &str) -> Result<u64, String> {
 }
 
 /// Prints the records, or who held a resource.
-pub(crate) fn run(args: &AuditArgs, output: &Output) -> Result<Exit, Failure> {
-    let directory = &args.directory()?;
+pub(crate) async fn run(args: &AuditArgs, output: &Output) -> Result<Exit, Failure> {
+    match args.directory(output)? {
+        Some(directory) => read_files(args, &directory, output),
+        None => cluster::run(args, output).await,
+    }
+}
+
+fn read_files(args: &AuditArgs, directory: &Path, output: &Output) -> Result<Exit, Failure> {
     let places = files_of(directory).map_err(|error| unreadable(directory, &error))?;
     if places.is_empty() {
         let text = format!(
@@ -138,12 +160,12 @@ pub(crate) fn run(args: &AuditArgs, output: &Output) -> Result<Exit, Failure> {
         );
         return Err(Failure::usage(text));
     }
+    let failed = |error: io::Error| unreadable(directory, &error);
     if let Some(resource) = &args.held {
-        return held::run(&places, resource, args.at.unwrap_or_else(now_ms), output)
-            .map_err(|error| unreadable(directory, &error))?;
+        let found = HeldAt::find(&places, resource, args.at.unwrap_or_else(now_ms)).map_err(failed)?;
+        return held::print(resource, &found, output).map(|()| Exit::Done);
     }
     let sought = args.sought();
-    let failed = |error: io::Error| unreadable(directory, &error);
     // The file is opened before the older ones are read, so that no record is missed in between.
     let mut following =
         args.follow.then(|| follow::Following::begin(directory)).transpose().map_err(failed)?;

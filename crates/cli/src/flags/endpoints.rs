@@ -21,6 +21,11 @@ pub(crate) struct EndpointsArgs {
 }
 
 impl EndpointsArgs {
+    /// Whether `--endpoints` was given.
+    pub(crate) fn has_flag(&self) -> bool {
+        self.endpoints.is_some()
+    }
+
     /// The cluster that the option or the environment names, or else the default.
     pub(crate) fn target(&self) -> Result<Target, Failure> {
         let found = Target::find(self.endpoints.as_deref(), std::env::var(ENDPOINTS).ok().as_deref())?;

@@ -3,7 +3,7 @@
 use super::files::AuditFile;
 use super::line::is_of_kind;
 use super::project::quoted;
-use super::read::{Forward, text_in_head};
+use super::read::{Forward, wall_time_of};
 use super::search::contains;
 use super::tail::ms_of;
 use kunci_api::AnyAuditRecord;
@@ -23,6 +23,8 @@ pub struct HeldAt {
     pub doubts: Vec<Doubt>,
     /// The wall time of the newest record.
     pub newest: Option<String>,
+    /// The revision of the resource's last grant or end by that time.
+    pub revision: Option<u64>,
 }
 
 /// Why an answer may be wrong.
@@ -51,52 +53,94 @@ struct Gap {
     from_ms: u64,
 }
 
+/// Finds a [`HeldAt`] in the records of one node, oldest first.
+#[derive(Default)]
+pub struct HolderSearch {
+    /// False in the reduced file (selected lines of deleted files). It lacks records by design, so its gaps cause no doubt.
+    pub is_in_whole_file: bool,
+    /// Whether the node's first file is gone.
+    pub lacks_older_files: bool,
+    resource: String,
+    at_ms: u64,
+    leases: Vec<AuditedLease>,
+    gaps: Vec<Gap>,
+    /// The wall times of the first and the newest line.
+    first: Option<String>,
+    newest: Option<String>,
+    revision: Option<u64>,
+    /// How many records of the resource were taken.
+    count: usize,
+    /// That count at the last record by `at_ms` which shows all holders.
+    known_before: Option<usize>,
+}
+
+impl HolderSearch {
+    /// Looks for who held `resource` at `at_ms`, in ms since 1970.
+    pub fn new(resource: &str, at_ms: u64) -> Self {
+        Self { resource: resource.to_owned(), at_ms, ..Self::default() }
+    }
+
+    /// Takes the next record. It needs all gaps, and all records of the resource.
+    pub fn take(&mut self, record: AnyAuditRecord) {
+        if record.kind == AuditKind::Gap.as_str() && self.is_in_whole_file {
+            let from_ms = self.newest.as_deref().and_then(ms_of).unwrap_or(0);
+            self.gaps.push(Gap { record, behind: self.count, from_ms });
+        } else if record.resource.as_ref() == Some(&self.resource) && take(&mut self.leases, &record) {
+            self.count += 1;
+            self.pass(&record.wall_time);
+            if is_by(&record, self.at_ms) {
+                self.revision = record.revision;
+                if self.is_in_whole_file && is_alone(&record) {
+                    self.known_before = Some(self.count);
+                }
+            }
+        }
+    }
+
+    /// Notes that a line of this time was passed.
+    pub fn pass(&mut self, wall_time: &str) {
+        self.first.get_or_insert_with(|| wall_time.to_owned());
+        wall_time.clone_into(self.newest.get_or_insert_default());
+    }
+
+    pub fn finish(self) -> HeldAt {
+        let Self { at_ms, known_before, newest, revision, .. } = self;
+        let mut doubts = Vec::new();
+        if self.first.as_deref().and_then(ms_of).is_none_or(|first| first > at_ms) {
+            doubts.push(Doubt::BeginsLater);
+        } else if known_before.is_none() && self.lacks_older_files {
+            doubts.push(Doubt::OlderAreGone);
+        }
+        let hides = |gap: &Gap| gap.behind >= known_before.unwrap_or(0) && gap.from_ms <= at_ms;
+        doubts.extend(self.gaps.into_iter().filter(hides).map(|gap| Doubt::Gap(Box::new(gap.record))));
+        HeldAt { doubts, newest, revision, ..HeldAt::among(self.leases, at_ms) }
+    }
+}
+
 impl HeldAt {
     /// Reads the files, oldest first, for who held `resource` at `at_ms`, in ms since 1970.
     ///
     /// # Errors
     /// When they can't be read.
     pub fn find(places: &[AuditFile], resource: &str, at_ms: u64) -> io::Result<Self> {
-        let sought = quoted(resource);
-        let (mut leases, mut gaps): (Vec<AuditedLease>, Vec<Gap>) = (Vec::new(), Vec::new());
-        let (mut first, mut newest): (Option<String>, Option<String>) = (None, None);
-        let mut known_before = None;
-        let mut count = 0;
-        // The reduced file (selected lines of deleted files) lacks records by design, so its gap records cause no doubt.
+        let (sought, mut search) = (quoted(resource), HolderSearch::new(resource, at_ms));
         let (reduced, whole) = places.split_at(places.partition_point(|place| place.is_reduced));
-        let whole = Forward::open(whole).map(|line| (line, true));
-        let reduced = Forward::open(reduced).map(|line| (line, false));
-        for (line, is_whole) in reduced.chain(whole) {
-            let line = line?;
-            let is_gap = is_whole && is_of_kind(&line, AuditKind::Gap);
-            if is_gap || contains(&line, &sought) {
-                let Ok(record) = serde_json::from_slice::<AnyAuditRecord>(&line) else { continue };
-                if is_gap {
-                    let from_ms = newest.as_deref().and_then(ms_of).unwrap_or(0);
-                    gaps.push(Gap { record, behind: count, from_ms });
-                } else if record.resource.as_deref() == Some(resource) && take(&mut leases, &record) {
-                    count += 1;
-                    if is_whole && is_by(&record, at_ms) && is_alone(&record) {
-                        known_before = Some(count);
-                    }
+        let whole = Forward::open(whole);
+        for (lines, is_whole) in [(Forward::open(reduced), false), (whole, true)] {
+            search.is_in_whole_file = is_whole;
+            for line in lines {
+                let line = line?;
+                if (is_of_kind(&line, AuditKind::Gap) || contains(&line, &sought))
+                    && let Ok(record) = serde_json::from_slice(&line)
+                {
+                    search.take(record);
                 }
-            }
-            if let Some(wall_time) = wall_time_of(&line) {
-                first.get_or_insert_with(|| wall_time.to_owned());
-                newest = Some(wall_time.to_owned());
+                wall_time_of(&line).into_iter().for_each(|wall_time| search.pass(wall_time));
             }
         }
-        let mut doubts = Vec::new();
-        if first.as_deref().and_then(ms_of).is_none_or(|first| first > at_ms) {
-            doubts.push(Doubt::BeginsLater);
-        } else if known_before.is_none()
-            && places.first().is_some_and(|place| place.is_reduced || !matches!(place.number, 1 | u64::MAX))
-        {
-            doubts.push(Doubt::OlderAreGone);
-        }
-        let hides = |gap: &Gap| gap.behind >= known_before.unwrap_or(0) && gap.from_ms <= at_ms;
-        doubts.extend(gaps.into_iter().filter(hides).map(|gap| Doubt::Gap(Box::new(gap.record))));
-        Ok(Self { doubts, newest, ..Self::among(leases, at_ms) })
+        search.lacks_older_files =
+            places.first().is_some_and(|place| place.is_reduced || !matches!(place.number, 1 | u64::MAX));
+        Ok(search.finish())
     }
 
     fn among(mut leases: Vec<AuditedLease>, at_ms: u64) -> Self {
@@ -145,10 +189,6 @@ fn take(leases: &mut Vec<AuditedLease>, record: &AnyAuditRecord) -> bool {
 
 fn is_by(record: &AnyAuditRecord, at_ms: u64) -> bool {
     ms_of(&record.wall_time).is_some_and(|ms| ms <= at_ms)
-}
-
-fn wall_time_of(line: &[u8]) -> Option<&str> {
-    std::str::from_utf8(text_in_head(line, b"\"wallTime\":\"")?).ok()
 }
 
 #[cfg(test)]

@@ -155,3 +155,7 @@ pub(super) fn text_in_head<'a>(line: &'a [u8], name: &[u8]) -> Option<&'a [u8]> 
     let rest = head.get(begins..)?;
     rest.get(..rest.iter().position(|byte| *byte == b'"')?)
 }
+
+pub(super) fn wall_time_of(line: &[u8]) -> Option<&str> {
+    std::str::from_utf8(text_in_head(line, b"\"wallTime\":\"")?).ok()
+}

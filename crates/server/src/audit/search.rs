@@ -5,7 +5,7 @@
 use super::files::{AuditFile, files_of};
 use super::line::is_of_kind;
 use super::project::quoted;
-use super::read::{Backward, Forward, text_in_head};
+use super::read::{Backward, Forward, text_in_head, wall_time_of};
 use super::tail::{ms_of, parse_at};
 use kunci_api::AnyAuditRecord;
 use kunci_types::{AuditKind, LogIndex, SessionId};
@@ -48,15 +48,20 @@ impl SearchFilter {
         if self.session.is_some() && !contains(line, b"\"sessionId\"") && !is_of_kind(line, AuditKind::Gap) {
             return None;
         }
+        let is_sought =
+            |kind: &[u8]| self.kinds.is_empty() || self.kinds.iter().any(|one| one.as_bytes() == kind);
+        if !(text_in_head(line, b"{\"kind\":\"").is_none_or(is_sought)
+            && wall_time_of(line).is_none_or(|time| self.is_in_time(time)))
+        {
+            return None;
+        }
         let record = serde_json::from_slice(line).ok()?;
         self.is_met(&record).then_some(record)
     }
 
     fn is_met(&self, record: &AnyAuditRecord) -> bool {
         let is = |sought: &Option<String>, found: &Option<String>| sought.is_none() || sought == found;
-        let wall_ms = ms_of(&record.wall_time);
-        let in_time = self.from_ms.is_none_or(|from| wall_ms.is_none_or(|at| at >= from))
-            && self.to_ms.is_none_or(|to| wall_ms.is_none_or(|at| at < to));
+        let in_time = self.is_in_time(&record.wall_time);
         if record.kind == AuditKind::Gap.as_str() && self.kinds.is_empty() {
             return in_time;
         }
@@ -70,6 +75,11 @@ impl SearchFilter {
             && is(&self.owner, &record.owner)
             && is(&self.session.map(|id| id.to_string()), &record.session_id)
             && (self.token.is_none() || self.token == record.fencing_token)
+    }
+
+    fn is_in_time(&self, wall_time: &str) -> bool {
+        self.from_ms.is_none_or(|from| ms_of(wall_time).is_none_or(|at| at >= from))
+            && self.to_ms.is_none_or(|to| ms_of(wall_time).is_none_or(|at| at < to))
     }
 
     /// Whether the record is about a resource that the filter selects, or about the closure (maintenance block) of a prefix that

@@ -1,15 +1,19 @@
-//! `GET /audit`: this node's audit records, newest first.
+//! The endpoints that read this node's audit log.
 //!
 //! One call reads a limited number of bytes, and only a few calls run at a time.
 
 use super::answer::{Answer, ok};
 use super::context::HandlerContext;
-use crate::audit::{Search, SearchFilter, time_ms};
+use crate::audit::{AuditCursor, AuditScan, ScanStart, Search, SearchFilter, time_ms};
 use crate::http_format::query::{number, parameters};
-use crate::service::{CallKind, CallSource, Stamped};
+use crate::service::{CallKind, CallSource, Refused, Stamped};
 use axum::extract::RawQuery;
+#[cfg(test)]
+use kunci_api::AuditScanBody;
 use kunci_api::{AnyAuditBody, Code, Invalid, Problem, audit_kinds, parse_session_id};
 use kunci_types::{Owner, ResourceName, ResourceScope};
+use std::io;
+use std::path::Path;
 
 /// The default page size.
 const PAGE_DEFAULT: u64 = 100;
@@ -44,38 +48,78 @@ const NUMBER_MAX: u64 = (1 << 53) - 1;
 ))]
 pub(super) async fn audit(context: HandlerContext, from: CallSource, RawQuery(query): RawQuery) -> Answer {
     let search = search(query.as_deref()).map_err(|invalid| context.service.refuse(invalid))?;
-    context.service.admit_here(&from, CallKind::SearchAudit, scope_of(&search.sought))?;
+    let found =
+        read_files(&context, &from, scope_of(&search.sought), move |directory| search.run(directory)).await?;
+    let body = AnyAuditBody {
+        records: found.records,
+        next: found.next,
+        scanned_bytes: found.scanned_bytes,
+        revision: context.service.revision(),
+    };
+    ok(Ok(Stamped { body, position: context.service.position() }))
+}
+
+/// Read this node's audit log from a cursor on, in either direction.
+///
+/// One call scans at most 4 MiB of one file, so it may return no record. Without a cursor, `next` is the end of the log.
+#[cfg_attr(test, utoipa::path(
+    get, path = "/audit/scan", tag = "node",
+    params(
+        ("resource" = Option<String>, Query, description = "Only of this resource."),
+        ("prefix" = Option<String>, Query, description = "Only of resources whose names begin like this."),
+        ("owner" = Option<String>, Query, description = "Only of this owner."),
+        ("kind" = Option<String>, Query, description = "Only of these kinds, with commas between them."),
+        ("token" = Option<u64>, Query, description = "Only of the lease with this fencing token."),
+        ("sessionId" = Option<String>, Query, description = "Only of this session and its leases."),
+        ("from" = Option<String>, Query, description = "Not before this wall time: RFC 3339, or milliseconds since 1970."),
+        ("to" = Option<String>, Query, description = "Before this wall time."),
+        ("after" = Option<String>, Query, pattern = r"^[0-9]{1,19}\.[0-9]{1,19}$", description = "Scan forwards from this cursor; the log begins at `0.0`."),
+        ("before" = Option<String>, Query, description = "Scan backwards from this cursor."),
+        ("limit" = Option<u64>, Query, description = "The largest number of results: 1 to 1,000, default 100."),
+    ),
+    responses(
+        (status = 200, description = "The records, and where to go on.", body = AuditScanBody),
+        (status = 404, description = "This node keeps no audit log: `not_found`."),
+    )
+))]
+pub(super) async fn scan_audit(
+    context: HandlerContext,
+    from: CallSource,
+    RawQuery(query): RawQuery,
+) -> Answer {
+    let scan = scan(query.as_deref()).map_err(|invalid| context.service.refuse(invalid))?;
+    let mut body =
+        read_files(&context, &from, scope_of(&scan.sought), move |directory| scan.run(directory)).await?;
+    (body.node_id, body.revision) = (context.service.cluster_ids().node_id.get(), context.service.revision());
+    ok(Ok(Stamped { body, position: context.service.position() }))
+}
+
+/// Checks the client's right, and calls `read` with the audit log's directory on a thread that may block.
+async fn read_files<T: Send + 'static>(
+    context: &HandlerContext,
+    from: &CallSource,
+    scope: ResourceScope,
+    read: impl FnOnce(&Path) -> io::Result<T> + Send + 'static,
+) -> Result<T, Box<Refused>> {
+    context.service.admit_here(from, CallKind::SearchAudit, scope)?;
     let Some(audit) = context.service.audit() else {
         let detail = "this node keeps no audit log: it was started with --audit=false";
-        return Err(context.service.refuse(Problem::new(Code::NotFound, detail)).into());
+        return Err(context.service.refuse(Problem::new(Code::NotFound, detail)));
     };
-    let place = context.searches.take(from.address).map_err(|no_place| {
-        let detail = no_place.detail("searches in the audit log that this node does at a time");
-        context.service.refuse(Problem::new(Code::Overloaded, detail))
+    let overloaded = |detail: String| context.service.refuse(Problem::new(Code::Overloaded, detail));
+    let place = context.searches.take(from.address);
+    let place = place.map_err(|no_place| {
+        overloaded(no_place.detail("searches in the audit log that this node does at a time"))
     })?;
     let directory = audit.directory();
     let found = kunci_process::blocking(move || {
         let _place = place;
-        search.run(&directory)
+        read(&directory)
     });
-    match found.await {
-        Ok(Ok(found)) => {
-            let body = AnyAuditBody {
-                records: found.records,
-                next: found.next,
-                scanned_bytes: found.scanned_bytes,
-                revision: context.service.revision(),
-            };
-            ok(Ok(Stamped { body, position: context.service.position() }))
-        }
-        Ok(Err(error)) => {
-            tracing::warn!(%error, "can't read the audit log");
-            let detail = format!("this node can't read its audit log: {error}");
-            Err(context.service.refuse(Problem::new(Code::Overloaded, detail)).into())
-        }
-        // The node is stopping.
-        Err(_) => Err(context.service.refuse(Problem::new(Code::Overloaded, "this node is stopping")).into()),
-    }
+    found.await.map_err(|_| overloaded("this node is stopping".to_owned()))?.map_err(|error| {
+        tracing::warn!(%error, "can't read the audit log");
+        overloaded(format!("this node can't read its audit log: {error}"))
+    })
 }
 
 /// The resources that a search can return records about.
@@ -90,9 +134,51 @@ fn scope_of(sought: &SearchFilter) -> ResourceScope {
 fn search(query: Option<&str>) -> Result<Search, Invalid> {
     let names =
         ["resource", "prefix", "owner", "kind", "token", "sessionId", "from", "to", "before", "limit"];
-    let [resource, prefix, owner, kind, token, session, from, to, before, limit] = parameters(query, names)?;
-    let token = token.map(|text| number("token", &text, 1, NUMBER_MAX)).transpose()?;
+    let [filters @ .., before, limit] = parameters(query, names)?;
+    if let Some(before) = before.as_ref().filter(|before| !Search::is_place(before)) {
+        return Err(no_cursor("before", before));
+    }
+    Ok(Search { sought: filter(filters)?, before, limit: page_size(limit)?, bytes_max: SCAN_BYTES_MAX })
+}
+
+fn scan(query: Option<&str>) -> Result<AuditScan, Invalid> {
+    let names = [
+        "resource",
+        "prefix",
+        "owner",
+        "kind",
+        "token",
+        "sessionId",
+        "from",
+        "to",
+        "after",
+        "before",
+        "limit",
+    ];
+    let [filters @ .., after, before, limit] = parameters(query, names)?;
+    let cursor = |field, text: &str| AuditCursor::parse(text).ok_or_else(|| no_cursor(field, text));
+    let start = match (after, before) {
+        (None, None) => ScanStart::End,
+        (Some(after), None) => ScanStart::After(cursor("after", &after)?),
+        (None, Some(before)) => ScanStart::Before(cursor("before", &before)?),
+        (Some(_), Some(before)) => return Err(invalid("before", &before, "either `after` or `before`")),
+    };
+    Ok(AuditScan { sought: filter(filters)?, start, limit: page_size(limit)? })
+}
+
+fn no_cursor(field: &str, found: &str) -> Invalid {
+    invalid(field, found, "what an answer called `next`")
+}
+
+fn page_size(limit: Option<String>) -> Result<usize, Invalid> {
     let limit = limit.map_or(Ok(PAGE_DEFAULT), |text| number("limit", &text, 1, PAGE_MAX))?;
+    Ok(usize::try_from(limit).unwrap_or(usize::MAX))
+}
+
+fn filter(
+    [resource, prefix, owner, kind, token, session, from, to]: [Option<String>; 8],
+) -> Result<SearchFilter, Invalid> {
+    let token = token.map(|text| number("token", &text, 1, NUMBER_MAX)).transpose()?;
     resource.as_deref().map(kunci_api::resource).transpose()?;
     if let Some(Err(fault)) = owner.as_deref().map(Owner::parse) {
         return Err(Invalid::Value { field: "owner".to_owned(), text: fault.to_string() });
@@ -102,7 +188,7 @@ fn search(query: Option<&str>) -> Result<Search, Invalid> {
     if let Some(other) = kinds.iter().find(|kind| !audit_kinds().contains(&kind.as_str())) {
         return Err(invalid("kind", other, &format!("one of {}", audit_kinds().join(", "))));
     }
-    let sought = SearchFilter {
+    Ok(SearchFilter {
         resource,
         prefix,
         owner,
@@ -111,17 +197,6 @@ fn search(query: Option<&str>) -> Result<Search, Invalid> {
         session: session.map(|text| parse_session_id("sessionId", &text)).transpose()?,
         from_ms: from.map(|text| time("from", &text)).transpose()?,
         to_ms: to.map(|text| time("to", &text)).transpose()?,
-    };
-    if let Some(before) = &before
-        && !Search::is_place(before)
-    {
-        return Err(invalid("before", before, "what an answer called `next`"));
-    }
-    Ok(Search {
-        sought,
-        before,
-        limit: usize::try_from(limit).unwrap_or(usize::MAX),
-        bytes_max: SCAN_BYTES_MAX,
     })
 }
 

@@ -106,6 +106,7 @@ fn api_routes(shared: &HttpConnections) -> Router<HttpConnections> {
         .route("/access/check", asked(get(access::check)))
         .route("/events", get(events::events).route_layer(waiting))
         .route("/audit", get(audit::audit))
+        .route("/audit/scan", get(audit::scan_audit))
         // axum has no routing for the methods LOCK and UNLOCK, and `route_layer` would skip them. So this uses `any` and `layer`.
         .route(TERRAFORM_ROUTE, any(terraform::terraform).layer(leader.clone()))
 }

@@ -1,13 +1,12 @@
 //! `kunci audit --held`: who held a resource at a time.
 
 use super::show;
-use crate::exit::{Exit, Failure};
+use crate::exit::Failure;
 use crate::output::Output;
 use kunci_api::AnyAuditRecord;
-use kunci_server::audit::{AuditFile, Doubt, HeldAt};
+use kunci_server::audit::{Doubt, HeldAt};
 use kunci_types::Quoted;
 use serde::Serialize;
-use std::io;
 
 /// The answer under `--json`.
 #[derive(Serialize)]
@@ -39,14 +38,8 @@ struct DoubtJson<'a> {
     why: &'static str,
 }
 
-/// Prints who held `resource` at `at_ms`, the data of the lease, and the reasons to doubt the answer.
-pub(super) fn run(
-    places: &[AuditFile],
-    resource: &str,
-    at_ms: u64,
-    output: &Output,
-) -> io::Result<Result<Exit, Failure>> {
-    let found = HeldAt::find(places, resource, at_ms)?;
+/// Prints who held `resource`, the data of the lease, and the reasons to doubt the answer.
+pub(super) fn print(resource: &str, found: &HeldAt, output: &Output) -> Result<(), Failure> {
     let body = HeldJson {
         certain: found.doubts.is_empty(),
         doubts: found.doubts.iter().map(doubt).collect(),
@@ -62,9 +55,23 @@ pub(super) fn run(
         resource,
     };
     // Converting to a JSON value sorts all fields by name, also those of the audit records.
-    let body = serde_json::to_value(body)?;
-    let said = output.answer(&body, |_| text(resource, &found));
-    Ok(said.map(|()| Exit::Done))
+    output.answer(&serde_json::json!(body), |_| text(resource, found))
+}
+
+/// Chooses among the answers of each cell's nodes. A node may lack records, and a resource may have moved between cells.
+pub(super) fn best(cells: impl Iterator<Item = Vec<HeldAt>>) -> HeldAt {
+    let rank =
+        |found: &HeldAt| (found.revision, found.doubts.is_empty(), found.end.is_some(), found.newest.clone());
+    let mut answers: Vec<_> = cells.filter_map(|nodes| nodes.into_iter().max_by_key(rank)).collect();
+    answers.sort_by_key(rank);
+    let mut best = answers.pop().unwrap_or_default();
+    // What was free in one cell may have been held in another.
+    for doubt in answers.into_iter().flat_map(|found| found.doubts) {
+        if best.grant.is_none() && !best.doubts.contains(&doubt) {
+            best.doubts.push(doubt);
+        }
+    }
+    best
 }
 
 fn doubt(doubt: &Doubt) -> DoubtJson<'_> {

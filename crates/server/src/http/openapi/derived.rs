@@ -60,6 +60,7 @@ use utoipa::OpenApi;
         access::login,
         access::logout,
         audit::audit,
+        audit::scan_audit,
         cluster::cluster,
         init::init,
         cluster::add,
