@@ -101,7 +101,7 @@ async function loseCell(page: Page, cells: Cluster): Promise<void> {
   await expect(page.locator(".serving a")).toHaveText(["cell-1", "cell-2"]);
   await page.getByRole("link", { name: "cell-2" }).click();
   await page.getByRole("link", { name: "orders/42" }).click();
-  await expect(page.locator(".head .tag")).toHaveText("cell cell-2");
+  await expect(page.locator(".head .tag")).toHaveText("cell-2");
   await page.getByRole("button", { name: "Read the audit log" }).click();
   await expect(page.getByRole("table", { name: "Audit log" })).toContainText("shipper-1");
 }

@@ -95,3 +95,31 @@ test("on a phone the holders of a shared lock are named, in the list and in the 
   for (const reader of readers) await expectUncut(page.getByRole("table", { name: "Holders" }).getByText(reader));
   await screens(page, "phone-holders");
 });
+
+test("on a phone no port is broken in two", async ({ page, cluster }) => {
+  await page.goto(`${cluster.url(0)}/#/cluster`);
+  const ports = page.locator("table.nodes .port");
+  await expect(ports.first()).toHaveText(`:${new URL(cluster.url(0)).port}`);
+  const lines = await ports.evaluateAll((all) =>
+    all.map((port) => {
+      const range = document.createRange();
+      range.selectNodeContents(port);
+      return range.getClientRects().length;
+    }),
+  );
+  expect(new Set(lines)).toEqual(new Set([1]));
+  await screens(page, "phone-cluster");
+});
+
+test("the times under the plots are drawn whole", async ({ page, cluster }) => {
+  await page.goto(`${cluster.url(0)}/#/rates`);
+  const plot = page.locator(".plot .uplot:visible").first();
+  const roomLeft = (whole: Element) => {
+    const pen = document.createElement("canvas").getContext("2d") as CanvasRenderingContext2D;
+    pen.font = "11px system-ui, sans-serif";
+    const lastTick = whole.querySelector(".u-over")?.getBoundingClientRect().right ?? Infinity;
+    return whole.getBoundingClientRect().right - lastTick - pen.measureText("20:00:00").width / 2;
+  };
+  await expect(plot).toBeVisible();
+  await expect.poll(() => plot.evaluate(roomLeft)).toBeGreaterThanOrEqual(0);
+});

@@ -6,7 +6,7 @@ import { logOut, who } from "../state/session";
 import { choose, theme, type Theme } from "../state/theme";
 import { helpIsOpen, views } from "./keys";
 import { Foreign } from "./text";
-import { duration, plain } from "./words";
+import { cellLabel, duration, plain } from "./words";
 
 const THEMES: Theme[] = ["system", "light", "dark"];
 
@@ -52,7 +52,7 @@ function Here() {
     <span class="here">
       {body?.clusterId && (
         <span class="dim wide" title={body.clusterId}>
-          {ownCell.value === undefined ? `cluster ${body.clusterId.slice(0, 8)}` : `cell ${plain(ownCell.value)}`}
+          {ownCell.value === undefined ? `cluster ${body.clusterId.slice(0, 8)}` : cellLabel(ownCell.value)}
         </span>
       )}
       {body && <span>{body.nodeId === null ? "no cluster" : `node ${body.nodeId} of ${body.nodes.length}`}</span>}

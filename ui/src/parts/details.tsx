@@ -2,7 +2,7 @@
 import { Fragment } from "preact";
 import type { Detailed, Moded } from "../api/types";
 import { Foreign } from "./text";
-import { count, duration } from "./words";
+import { count, duration, WITHOUT_END_MS } from "./words";
 
 /** `exclusive`, `shared`, `2 of 10 permits`. */
 export function modeWords({ mode = "exclusive", permits, permitsOf }: Moded): string {
@@ -16,7 +16,7 @@ export function Details({ of, first = [] }: { of: Detailed; first?: (string | un
     of.to !== undefined && `to ${of.to}`,
     of.key === true && "key",
     of.mode !== undefined && modeWords(of),
-    of.ttlMs !== undefined && `for ${duration(of.ttlMs)}`,
+    of.ttlMs !== undefined && of.ttlMs !== WITHOUT_END_MS && `for ${duration(of.ttlMs)}`,
     of.fenceEpoch !== undefined && `fence epoch ${of.fenceEpoch}`,
     of.closedMs !== undefined && `closed for ${duration(of.closedMs)}`,
     of.closure !== undefined && `id ${of.closure}`,

@@ -23,6 +23,8 @@ interface PlotProps {
 }
 
 const HEIGHT = 130;
+/** A time is centred on its tick, which may be at the right edge. */
+const HALF_TIME_LABEL = 28;
 /** The plots of a page show one moment under the pointer. */
 const SYNC = uPlot.sync("plots");
 
@@ -95,7 +97,7 @@ function options(
   return {
     width: element.clientWidth,
     height: HEIGHT,
-    padding: [8, 8, 0, 0],
+    padding: [8, HALF_TIME_LABEL, 0, 0],
     legend: { show: false },
     cursor: { y: false, points: { show: false }, drag: { x: false, y: false }, sync: { key: SYNC.key } },
     hooks: { setCursor: [(self) => setUnder(self.cursor.idx ?? null)] },

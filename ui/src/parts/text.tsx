@@ -2,13 +2,24 @@
 import type { ComponentChildren } from "preact";
 import { toLock } from "../state/route";
 import { now } from "../state/clock";
-import { duration, plain } from "./words";
+import { duration, plain, WITHOUT_END_MS } from "./words";
 
 /** A text that somebody else chose: kept apart from what is around it, whatever its direction. */
 export function Foreign({ text }: { text: string }) {
   return (
     <bdi class="foreign" title={plain(text)}>
       {plain(text)}
+    </bdi>
+  );
+}
+
+/** `host:port`. On a narrow screen the host may wrap anywhere, but the port stays in one piece. */
+export function Address({ text }: { text: string }) {
+  const [host = "", port] = text.split(/(?=:\d+$)/);
+  return (
+    <bdi>
+      {plain(host)}
+      <span class="port">{port}</span>
     </bdi>
   );
 }
@@ -24,6 +35,7 @@ export function LockLink({ resource }: { resource: string }) {
 
 /** Counts down what was answered, from before it was asked for. */
 export function Remaining({ ms, sentAt, of }: { ms: number; sentAt: number; of?: number | undefined }) {
+  if (ms === WITHOUT_END_MS) return <span class="time">no end</span>;
   const left = ms - (now.value - sentAt);
   const part = of ? Math.min(1, Math.max(0, left / of)) : 1;
   const level = left <= 0 ? "bad" : part < 1 / 3 ? "warn" : "";

@@ -5,6 +5,9 @@ const MINUTE = 60 * SECOND;
 const HOUR = 60 * MINUTE;
 const DAY = 24 * HOUR;
 
+/** The TTL and the remaining time that a node reports for a key without an expiry. */
+export const WITHOUT_END_MS = 366 * DAY;
+
 /** `4.2 s`, `1 m 03 s`, `2 h 05 m`, `3 d 4 h`. */
 export function duration(ms: number): string {
   const left = Math.max(0, ms);
@@ -75,6 +78,11 @@ export function plain(text: string): string {
 /** `deploy at 10.0.0.5:4000`, or as much of it as is known. */
 export function clientName({ caller, address }: { caller?: string; address?: string }): string {
   return [caller, address].filter((part) => part !== undefined).join(" at ");
+}
+
+/** `cell eu`, but `cell-1` without the word again. */
+export function cellLabel(name: string): string {
+  return /^cell(?![a-z])/i.test(name) ? plain(name) : `cell ${plain(name)}`;
 }
 
 /** One word of a shell. */

@@ -2,7 +2,7 @@
 import { computed, signal } from "@preact/signals";
 import { get, Refusal } from "../api/call";
 import type { ClusterBody, ClusterNode } from "../api/types";
-import { plain } from "../parts/words";
+import { cellLabel, plain } from "../parts/words";
 import { failedCells, federation, noteOwnCell, ownCell } from "./cells";
 import { now } from "./clock";
 import { poll, type Polled } from "./poll";
@@ -92,7 +92,7 @@ export const findings = computed<Finding[]>(() => {
   }
   const cell = ownCell.value;
   if (cell === undefined) return found;
-  return [...found.map((one) => ({ ...one, text: `Cell ${plain(cell)}: ${one.text}` })), ...federationFindings()];
+  return [...found.map((one) => ({ ...one, text: `In ${cellLabel(cell)}: ${one.text}` })), ...federationFindings()];
 });
 
 function federationFindings(): Finding[] {

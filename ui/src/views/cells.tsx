@@ -124,7 +124,7 @@ function Placements({ body: { placements, cells } }: { body: CellsBody }) {
   return (
     <>
       <h2>
-        Placements <span class="dim">every other namespace is in the cell {plain(cells[0]?.name ?? "")}</span>
+        Placements <span class="dim">every other namespace is in {plain(cells[0]?.name ?? "")}</span>
       </h2>
       <Rows
         label="Placements"

@@ -1,5 +1,5 @@
 // The view of the cluster: its nodes and its main metrics.
-import { Empty, Fact, Foreign } from "../parts/text";
+import { Address, Empty, Fact, Foreign } from "../parts/text";
 import { View } from "../parts/view";
 import { bytes, count, duration, seconds, short } from "../parts/words";
 import type { ClusterBody, ClusterNode, ListBody } from "../api/types";
@@ -93,7 +93,7 @@ function NodeRow({ node, body, most }: { node: ClusterNode; body: ClusterBody; m
       </td>
       <td>{node.role === "leader" ? <b class="leader">leader</b> : node.role}</td>
       <td>{node.healthy ? <span class="state good">up</span> : <span class="state bad">down</span>}</td>
-      <td class="mono">{link && (!here || remoteCell.value) ? <a href={link}>{node.address}</a> : <Foreign text={node.address || "unknown"} />}</td>
+      <td class="mono">{link && (!here || remoteCell.value) ? <a href={link}><Address text={node.address} /></a> : <Address text={node.address || "unknown"} />}</td>
       <td>{node.zone ? <Foreign text={node.zone} /> : <span class="dim">none</span>}</td>
       <td class="right">{node.priority}</td>
       <td class="right">{unknown ? <span class="dim">unknown</span> : count(node.appliedIndex)}</td>

@@ -7,7 +7,7 @@ import { Kind } from "../parts/kind";
 import { Rows } from "../parts/rows";
 import { Empty, Foreign } from "../parts/text";
 import { Curl, Failed } from "../parts/view";
-import { clientName, plain } from "../parts/words";
+import { cellLabel, clientName } from "../parts/words";
 import { ownCell } from "../state/cells";
 
 const LIMIT = 100;
@@ -41,7 +41,7 @@ export function LockAudit({ resource, cell }: { resource: string; cell: string |
   return (
     <section aria-label="Audit log">
       <h2>
-        Audit log <span class="dim">of {isLocal ? "this node" : `a node of cell ${plain(cell)}`}, newest first</span>
+        Audit log <span class="dim">of {isLocal ? "this node" : `a node of ${cellLabel(cell)}`}, newest first</span>
       </h2>
       <Failed error={error} />
       {known && (

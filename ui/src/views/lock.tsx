@@ -9,7 +9,7 @@ import { Kind } from "../parts/kind";
 import { Rows } from "../parts/rows";
 import { Bar, Elapsed, Empty, Fact, Foreign, Remaining } from "../parts/text";
 import { View } from "../parts/view";
-import { clockTime, count, duration, plain } from "../parts/words";
+import { cellLabel, clockTime, count, duration, WITHOUT_END_MS } from "../parts/words";
 import { chosenCell, toCell } from "../state/cells";
 import { now } from "../state/clock";
 import { toPrefix } from "../state/route";
@@ -52,7 +52,7 @@ export function LockView({ resource }: { resource: string }) {
       tools={
         <>
           {body && <Stands body={body} />}
-          {cell !== undefined && <span class="tag">cell {plain(cell)}</span>}
+          {cell !== undefined && <span class="tag">{cellLabel(cell)}</span>}
           <a href={toCell(chosenCell === cell ? (cell ?? "") : "", toPrefix("events", resource))}>Live events</a>
           {mayForce && !hasList && (
             <button type="button" class="danger" disabled={token === null} onClick={force}>
@@ -114,11 +114,17 @@ function OnlyHolder({ body, sentAt }: { body: StatusBody; sentAt: number }) {
           {body.fencingToken}
         </span>
       </Fact>
-      <Fact name="remaining">
-        <Remaining ms={body.remainingMs ?? 0} sentAt={sentAt} of={ttl} /> of {duration(ttl)}{" "}
-        <Bar part={left / ttl} level={left < ttl / 3 ? "warn" : ""} />
-      </Fact>
-      <Fact name="last renewed">{duration(ttl - left)} ago</Fact>
+      {body.remainingMs === WITHOUT_END_MS ? (
+        <Fact name="remaining">no end</Fact>
+      ) : (
+        <>
+          <Fact name="remaining">
+            <Remaining ms={body.remainingMs ?? 0} sentAt={sentAt} of={ttl} /> of {duration(ttl)}{" "}
+            <Bar part={left / ttl} level={left < ttl / 3 ? "warn" : ""} />
+          </Fact>
+          <Fact name="last renewed">{duration(ttl - left)} ago</Fact>
+        </>
+      )}
       <Fact name="held for">
         <Elapsed ms={body.heldMs ?? 0} sentAt={sentAt} /> <span class="dim">since {body.heldSince}</span>
       </Fact>

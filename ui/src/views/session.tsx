@@ -7,7 +7,7 @@ import { PageLinks, pagePath } from "../parts/paging";
 import { Rows } from "../parts/rows";
 import { Elapsed, Empty, Fact, Foreign, LockLink, Remaining } from "../parts/text";
 import { View } from "../parts/view";
-import { clientName, count, duration, plain } from "../parts/words";
+import { cellLabel, clientName, count, duration } from "../parts/words";
 import { usePoll } from "../state/poll";
 import { toSession } from "../state/route";
 import { may } from "../state/session";
@@ -28,7 +28,7 @@ export function SessionView({ id, after, cell }: { id: string; after: string; ce
       curl={[{ path, cell }]}
       tools={
         <>
-          {cell !== undefined && <span class="tag">cell {plain(cell)}</span>}
+          {cell !== undefined && <span class="tag">{cellLabel(cell)}</span>}
           <PageLinks first={toSession(id, cell)} after={after} next={answer?.body.next} />
           {/* The empty name is covered only by a rule for all resources, which this needs. */}
           {may("force", "") && (
