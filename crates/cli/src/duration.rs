@@ -125,6 +125,11 @@ mod tests {
     }
 
     #[test]
+    fn a_key_without_an_expiry_never_ends() {
+        assert_eq!([31_622_400_000, 3_000].map(ends_in), ["never", "3s"]);
+    }
+
+    #[test]
     fn people_read_the_two_largest_units() {
         let said: Vec<String> = [950, 12_340, 3_000, 245_000, 7_260_000].map(human).to_vec();
         assert_eq!(said, ["950ms", "12.3s", "3s", "4m05s", "2h01m"]);

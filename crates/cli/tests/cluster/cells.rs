@@ -1,5 +1,7 @@
 //! `kunci cells`, and the other commands in a federation of one-node cells.
 
+mod apply;
+mod audit;
 mod commands;
 mod moves;
 mod restore;

@@ -1,0 +1,66 @@
+//! `kunci audit` across the nodes of one cluster, and across cells.
+
+use super::{Background, DevCells, exits, lease, pairs};
+use kunci_harness::cluster::{Dev, free_base_port, until};
+use serde_json::Value;
+
+/// Waits until a search has at least `count` records: they are written after their calls are answered.
+fn records(cluster: &DevCells, at: u16, words: &str, count: usize) -> Value {
+    until("the records are written", || {
+        let lines = cluster.done(at, &format!("audit --json {words}")).stdout;
+        (lines.lines().count() >= count)
+            .then(|| lines.lines().map(|line| line.parse::<Value>().unwrap()).collect())
+    })
+}
+
+#[test]
+fn a_record_of_all_nodes_comes_once_and_one_of_a_single_node_comes_too_even_without_a_quorum() {
+    let directory = tempfile::tempdir().unwrap();
+    let cluster = DevCells { dev: Dev::start(directory.path(), free_base_port(), 3), directory };
+    let following = Background::start(cluster.at(0, "audit job --follow"));
+    let grant = cluster.json(0, "acquire job --owner first --ttl 10m");
+    following.until_said("first");
+    cluster.done(0, &format!("release job {}", lease(&grant)));
+    cluster.done(0, "acquire job --owner second --ttl 10m");
+    // In a trial, the node that answers a call by itself records it alone.
+    cluster.done(0, "access mode trial");
+    until("node 3 has the mode", || {
+        cluster.done(2, "cluster status");
+        let own = cluster
+            .done(0, &format!("audit --kind denied --data {}", cluster.dev.of_node(2, "data").display()));
+        (!own.stdout.is_empty()).then_some(())
+    });
+    cluster.done(0, "access mode open");
+
+    assert!(cluster.done(0, "audit --kind denied").stdout.contains("(trial)  on node 3"));
+    let story = ["granted first", "released first", "granted second"];
+    let kinds = "job --kind granted --kind released";
+    assert_eq!(pairs(&records(&cluster, 1, kinds, 3), ["kind", "owner"]), story);
+    assert_eq!(pairs(&records(&cluster, 1, &format!("{kinds} --last 2"), 2), ["kind", "owner"]), story[1..]);
+    assert_eq!(following.until_said("second").matches("granted").count(), 2);
+
+    cluster.kill(0);
+    cluster.kill(1);
+    let held = cluster.done(2, "audit --held job --json");
+    assert_eq!((&held.json()["grant"]["owner"], &held.json()["certain"]), (&"second".into(), &true.into()));
+    assert_eq!(held.stderr.matches("is missing").count(), 2, "{held:?}");
+}
+
+#[test]
+fn the_records_of_all_cells_are_merged_and_a_missing_cell_is_an_error() {
+    let cells = DevCells::start("2");
+    cells.done(0, "cells assign eu cell-1");
+    for name in ["eu/1", "us/1", "eu/2"] {
+        cells.done(0, &format!("acquire {name} --owner worker --ttl 10m"));
+    }
+
+    let granted = records(&cells, 0, "--kind granted", 3);
+    assert_eq!(pairs(&granted, ["resource", "cell"]), ["eu/1 cell-1", "us/1 root", "eu/2 cell-1"]);
+    assert_eq!(cells.json(0, "audit --held eu/2")["grant"]["owner"], "worker");
+    let before = format!("audit --held eu/2 --at {}", granted[0]["wallTime"].as_str().unwrap());
+    assert_eq!(cells.json(0, &before)["held"], false);
+
+    cells.kill(1);
+    assert!(exits(69, &mut cells.at(0, "audit --kind granted")).stdout.contains("us/1"));
+    cells.fails(0, "audit --held eu/2", 69, "no node of cell-1");
+}
