@@ -82,3 +82,17 @@ fn a_refused_caller_gets_on_by_its_advice() {
     guarded.until_said("holding");
     has(&site.follow(&site.fails("kunci sessions show 5f3a9c"), "kunci sessions"), " admin ");
 }
+
+#[test]
+fn an_exported_file_undoes_a_mistake_whose_author_the_audit_log_names() {
+    let site = Site::formed("file");
+    let file = site.follow(&site.done("kunci apply --help"), "kunci export | tee access.toml");
+    site.done("kunci policy ttlMsMax=1m");
+    site.fails("kunci acquire a --ttl 2m");
+    site.until_says("kunci audit --kind policy_changed --last 1", "by admin");
+
+    site.follow(&file, "kunci apply access.toml");
+
+    site.done("kunci acquire a --ttl 2m");
+    assert_eq!(site.json("kunci status a")["caller"], "admin");
+}

@@ -4,6 +4,7 @@ mod advice;
 mod cells;
 mod certificates;
 mod faults;
+mod import;
 mod locks;
 mod members;
 mod site;

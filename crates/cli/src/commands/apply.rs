@@ -15,9 +15,9 @@ use kunci_api::Code;
 use kunci_client::unstable::Calls;
 use std::path::PathBuf;
 
-const ABOUT: &str = r#"The file, which `kunci export` writes too:
+const ABOUT: &str = r#"The file looks like this:
 
-  [policy]                    # the limits of `kunci policy --help`
+  [policy]                    # `kunci export` writes all limits
   ttlMsMax = "10m"
 
   [roles.nightly]

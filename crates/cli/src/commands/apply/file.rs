@@ -11,8 +11,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use toml::Spanned;
 
-const HEADING: &str =
-    "# For `kunci apply`. This file has no secrets: `kunci access token new` makes access tokens.";
+const HEADING: &str = "# Roles, callers and policy for `kunci apply`. This file has no secrets.";
 
 #[derive(Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
@@ -44,11 +43,8 @@ impl Configuration {
         Self::parse(&text).map_err(|(offset, why)| {
             let line = 1 + text.bytes().take(offset).filter(|byte| *byte == b'\n').count();
             let has_no_break_space = text.lines().nth(line - 1).is_some_and(|line| line.contains('\u{a0}'));
-            let fix = if has_no_break_space {
-                "the line has a no-break space"
-            } else {
-                "`kunci apply --help` shows the format"
-            };
+            let fix =
+                if has_no_break_space { "the line has a no-break space" } else { "--help shows the format" };
             Failure::usage(format!("{}:{line}: {why}; {fix}", path.display()))
         })
     }
