@@ -24,6 +24,7 @@ protects from a holder that may still write. It names the resources that such a 
 It needs the right `force`.
 
   kunci open orders/ --prefix   after `kunci close orders/ --prefix`
+  kunci open --all              after a restore: also what was held in the backup
   kunci open nightly-report     let a job run again before its --at-least is over";
 
 /// `kunci open`.

@@ -1,7 +1,7 @@
 //! The status of resources and queues, as clients see it. It shows no lease id or request id.
 
-use crate::records::closure::ClosureView;
-use crate::records::holding::{Holding, Holdings, Occupants};
+use crate::records::closure::{ClosureView, RESTORE_CLOSURE};
+use crate::records::holding::{Holding, HoldingKind, Holdings, Occupants};
 use crate::records::key::ViewOf;
 use crate::state::view::View;
 use alloc::collections::{BTreeSet, BinaryHeap};
@@ -9,7 +9,10 @@ use alloc::vec::Vec;
 use core::cmp::{Ordering, Reverse};
 use core::iter::Peekable;
 use core::slice;
-use kunci_types::{CallerName, FencingToken, LockMode, Metadata, Origin, Owner, ResourceName};
+use kunci_types::{
+    CallerName, ClosureId, FencingToken, LockMode, Metadata, Origin, Owner, Reason, ResourceName,
+    ResourceScope,
+};
 
 /// The TTL and remaining time that are reported for a key that never expires, in ms: 366 days.
 pub const WITHOUT_END_MS: u64 = 366 * 24 * 3_600_000;
@@ -218,9 +221,21 @@ impl View<'_> {
             holder,
             holder_count: holdings.lease_count(),
             permits_used: holdings.permits_used(),
-            closure,
+            closure: closure.or_else(|| self.closure_by_restore(resource, holdings)),
             queue_length,
         }
+    }
+
+    /// Shows the delay of a resource that was held in a restored backup as a closure, which tells it from other delays.
+    fn closure_by_restore(&self, resource: &ResourceName, holdings: &Holdings) -> Option<ClosureView> {
+        let is_of_restore =
+            |holding: &Holding| holding.kind == HoldingKind::StaysClosed && !holding.is_released();
+        holdings.iter().all(is_of_restore).then(|| ClosureView {
+            id: ClosureId::from_log(RESTORE_CLOSURE),
+            scope: ResourceScope::Resource(resource.clone()),
+            reason: Reason::from_log("held in the restored backup"),
+            remaining_ms: Some(holdings.last_end().ms_since(self.now())),
+        })
     }
 
     fn held_view(&self, holding: &Holding) -> Option<HeldView> {
