@@ -12,8 +12,6 @@ const BACKUP_SECONDS_MAX: f64 = 26.0 * 3_600.0;
 const SAMPLES_MIN: f64 = 100.0;
 /// A TTL up to this is never reported as too long: with a shorter one, pauses and leader changes would end leases.
 const TTL_MS_SAFE: u64 = 60_000;
-/// The TTL that is shown for a key without one.
-const WITHOUT_END_MS: u64 = 366 * 24 * 3_600_000;
 /// A queue from this length on makes its last waiter wait for long, however fast the holders are.
 const QUEUE_LONG: u64 = 16;
 /// The words of a node's warning that it has no leader.
@@ -129,8 +127,10 @@ pub(super) fn short_ttls(cluster: &ObservedCluster) -> Option<String> {
 /// Reports the current lease with the longest TTL, if no lease was ever held for a tenth of that TTL.
 pub(super) fn long_ttls(cluster: &ObservedCluster) -> Option<String> {
     let [leases, _] = cluster.locks.as_ref().ok()?;
-    let leases: Vec<_> =
-        leases.iter().filter(|lease| lease.key.is_none() || lease.ttl_ms != Some(WITHOUT_END_MS)).collect();
+    let leases: Vec<_> = leases
+        .iter()
+        .filter(|lease| lease.key.is_none() || lease.ttl_ms != Some(kunci_api::WITHOUT_END_MS))
+        .collect();
     let holds = longest_running(cluster)?.buckets("kunci_lease_hold_seconds", &[("end", "released")]);
     let held_ms = leases.iter().filter_map(|lease| lease.held_ms).max()?;
     let longest_ms = quantile_ms(1.0, &holds)?.max(held_ms as f64);
