@@ -28,7 +28,7 @@ fn calls() -> Vec<(&'static str, &'static str, Value, &'static str)> {
     let lease = || json!({"leaseId": "A".repeat(22)});
     let secret = || json!({"secret": "A".repeat(22)});
     let sha256 = "ab".repeat(32);
-    vec![
+    let mut all = vec![
         ("POST", "/locks/R/acquire", json!({"clientId": "x"}), "lock"),
         ("POST", "/acquire", json!({"clientId": "x", "resources": ["S", "T"]}), "lock"),
         ("POST", "/locks/R/transfer", json!({"leaseId": "A".repeat(22), "toClientId": "x"}), "lock"),
@@ -76,6 +76,13 @@ fn calls() -> Vec<(&'static str, &'static str, Value, &'static str)> {
         ("GET", "/whoami", Value::Null, ANY),
         ("POST", "/login", Value::Null, ANY),
         ("POST", "/logout", Value::Null, ANY),
+    ];
+    all.extend(calls_about_nodes());
+    all
+}
+
+fn calls_about_nodes() -> Vec<(&'static str, &'static str, Value, &'static str)> {
+    vec![
         ("GET", "/cluster", Value::Null, "monitor"),
         ("GET", "/metrics", Value::Null, "monitor"),
         ("POST", "/cluster/add", json!({"peer": "127.0.0.1:1"}), "cluster"),

@@ -43,7 +43,7 @@ fn api_routes(shared: &HttpConnections) -> Router<HttpConnections> {
     let waiting = way(AnswerTime::WhileClientWaits, shared.limits.body_bytes_max);
     let large = way(AnswerTime::AtOnce, shared.limits.renew_many_bytes_max);
     let asked = |route: MethodRouter<HttpConnections>| route.route_layer(leader.clone());
-    Router::new()
+    own_routes()
         .route("/locks/{resource}", asked(get(locks::status).delete(locks::delete)))
         .route("/locks/{resource}/acquire", post(acquire::acquire).route_layer(waiting.clone()))
         .route("/locks/{resource}/renew", asked(post(locks::renew)))
@@ -73,9 +73,6 @@ fn api_routes(shared: &HttpConnections) -> Router<HttpConnections> {
         .route("/whoami", asked(get(access::who_am_i)))
         .route("/login", asked(post(access::login)))
         .route("/logout", asked(post(access::logout)))
-        .route("/fencing-rejections", post(leases::report_fencing_rejection))
-        .route("/cluster", get(cluster::cluster))
-        .route("/cluster/init", post(init::init))
         .route("/cluster/add", asked(post(cluster::add)))
         .route("/cluster/replace", asked(post(cluster::replace)))
         .route("/cluster/remove", asked(post(cluster::remove)))
@@ -90,10 +87,6 @@ fn api_routes(shared: &HttpConnections) -> Router<HttpConnections> {
         .route("/cells/move", asked(post(cells::begin_move)))
         .route("/cells/abort", asked(post(cells::abort_moves)))
         .route("/backup", asked(get(backup::backup)))
-        .route("/livez", get(health::livez))
-        .route("/readyz", get(health::readyz))
-        .route("/metrics", get(metrics::metrics))
-        .route("/openapi.json", get(openapi::openapi))
         // The routes above take no query parameters. Those below check their own.
         .route_layer(from_fn_with_state(shared.clone(), without_parameters))
         .route("/locks", asked(get(locks::list)))
@@ -109,6 +102,18 @@ fn api_routes(shared: &HttpConnections) -> Router<HttpConnections> {
         .route("/audit/scan", get(audit::scan_audit))
         // axum has no routing for the methods LOCK and UNLOCK, and `route_layer` would skip them. So this uses `any` and `layer`.
         .route(TERRAFORM_ROUTE, any(terraform::terraform).layer(leader.clone()))
+}
+
+/// The routes without query parameters that every node answers by itself.
+fn own_routes() -> Router<HttpConnections> {
+    Router::new()
+        .route("/fencing-rejections", post(leases::report_fencing_rejection))
+        .route("/cluster", get(cluster::cluster))
+        .route("/cluster/init", post(init::init))
+        .route("/livez", get(health::livez))
+        .route("/readyz", get(health::readyz))
+        .route("/metrics", get(metrics::metrics))
+        .route("/openapi.json", get(openapi::openapi))
 }
 
 async fn without_parameters(State(shared): State<HttpConnections>, request: Request, next: Next) -> Response {

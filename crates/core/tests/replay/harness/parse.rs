@@ -84,12 +84,7 @@ fn command(text: &str, table: &LockTable, names: &mut Names) -> Command {
         "import" => Command::Import(super::import::command(words).into()),
         "take-over" => Command::TakeOver,
         "policy" => Command::SetPolicy(set_policy(words, table)),
-        "configure" => {
-            let (policy, access) =
-                words.split_at(words.iter().position(|word| *word == "access").expect("access"));
-            let (policy, access) = (set_policy(policy, table), super::access::change(&access[1..]));
-            Command::Configure(Configure { access, policy }.into())
-        }
+        "configure" => Command::Configure(configure(words, table).into()),
         "raise" => Command::RaiseRevision(RaiseRevision { floor: revision(words[0]) }),
         "level" => {
             Command::RaiseFeatureLevel(RaiseFeatureLevel { level: words[0].parse().expect("a level") })
@@ -263,4 +258,10 @@ fn set_policy(words: &[&str], table: &LockTable) -> SetPolicy {
         policy: policy(&words[1..], table.policy()),
         keys_without_end_max: option(words, "endless_max").map(|max| max.parse().expect("a count")),
     }
+}
+
+/// `configure <as after policy> access <as after access>`
+fn configure(words: &[&str], table: &LockTable) -> Configure {
+    let (policy, access) = words.split_at(words.iter().position(|word| *word == "access").expect("access"));
+    Configure { policy: set_policy(policy, table), access: super::access::change(&access[1..]) }
 }
