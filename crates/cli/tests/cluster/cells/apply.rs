@@ -80,16 +80,16 @@ fn a_file_that_is_refused_changes_nothing_and_its_dry_run_is_refused_too() {
     cluster.by("admin", 0, "access token new clerk --file clerk");
     let before = cluster.export();
     let many: String = (0..5_000).map(|number| format!("callers.c{number}.roles = []\n")).collect();
-    for (more, flags, message) in [
-        ("policy.ttlMsMin = '20m'", "", "ttlMsMax"),
-        ("callers.c.roles = ['typo']", "", "no role typo"),
-        ("callers.c = { roles = [], identities = ['dns:spare'] }", "", "proves caller spare"),
-        ("callers.admin.roles = ['operator']", "", "lock its sender out"),
-        (ADMINS.trim().lines().last().unwrap(), "--prune", "lock its sender out"),
-        (&many, "", "at most 5000"),
+    for (more, flags, code, message) in [
+        ("policy.ttlMsMin = '20m'", "", 1, "ttlMsMax"),
+        ("callers.c.roles = ['typo']", "", 2, "no role typo"),
+        ("callers.c = { roles = [], identities = ['dns:spare'] }", "", 2, "proves caller spare"),
+        ("callers.admin.roles = ['operator']", "", 1, "lock its sender out"),
+        (ADMINS.trim().lines().last().unwrap(), "--prune", 1, "lock its sender out"),
+        (&many, "", 2, "at most 5000"),
     ] {
         for dry_run in ["--dry-run", ""] {
-            let said = cluster.apply(1, &format!("{JOBS}{more}"), &format!("{flags} {dry_run}")).stderr;
+            let said = cluster.apply(code, &format!("{JOBS}{more}"), &format!("{flags} {dry_run}")).stderr;
             assert!(said.contains(message), "{said}");
         }
     }

@@ -90,12 +90,24 @@ pub(super) fn complete(document: &mut Value) {
     complete_policy(document);
     complete_import(document);
     complete_status(document);
+    complete_cluster(document);
+}
+
+/// Adds the fields of `ClusterStatusBody` to the schema that generated clients know.
+fn complete_cluster(document: &mut Value) {
+    let schemas = &mut document["components"]["schemas"];
+    let whole = schemas.as_object_mut().and_then(|all| all.remove("ClusterStatusBody")).unwrap_or_default();
+    extend(&mut schemas["ClusterBody"]["properties"], whole["allOf"][1]["properties"].clone());
+    document["paths"]["/cluster"]["get"]["responses"]["200"]["content"]["application/json"]["schema"]["$ref"] =
+        whole["allOf"][0]["$ref"].clone();
 }
 
 /// Adds the ranges of the values that come from an old server.
 fn complete_import(document: &mut Value) {
     let schemas = &mut document["components"]["schemas"];
     schemas["Base64Bytes"]["pattern"] = BASE64.into();
+    let lease = &mut schemas["EtcdItem"]["properties"]["attachedTo"];
+    lease["description"] = lease["oneOf"][0]["description"].clone();
     schemas["RedisItem"]["properties"]["database"]["maximum"] = 15.into();
     extend(
         &mut schemas["LeaseItem"]["properties"]["number"],
