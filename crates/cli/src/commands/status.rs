@@ -73,15 +73,15 @@ fn holders(holders: &[AnyHolderBody]) -> String {
             human(holder.remaining_ms),
             human(holder.held_ms),
             or_dash(holder.permits),
+            or_dash(holder.metadata.as_deref().map(quoted)),
             or_dash(origin.caller.as_deref().map(quoted)),
             or_dash(origin.address.as_ref()),
-            or_dash(holder.metadata.as_deref().map(quoted)),
         ]
     };
     let rows: Vec<_> = holders.iter().map(row).collect();
     table_with_extras(
         &["HOLDER", "TOKEN", "ENDS IN", "HELD FOR"],
-        &["PERMITS", "CALLER", "ADDRESS", "METADATA"],
+        &["PERMITS", "METADATA", "CALLER", "ADDRESS"],
         &rows,
     )
 }
