@@ -75,7 +75,7 @@ ACCESS = [
     Filling([put_caller("caller<unique>", ROLES[:1]), put_token("caller<unique>")], 9500, connections=64),
     Filling([http("DELETE /access/callers/{caller}", of="admin")]),
 ]
-APPLIED = {name: {"roles": ROLES, "identities": names(f"uri:urn:{name}", 49, 150), "note": "<unique>"} for name in names("applied", 100, 16)}
+APPLIED = {one: {"roles": ROLES, "identities": names(f"uri:urn:{one}", 49, 150), "note": "<unique>"} for one in names("applied", 100, 16)}
 # Each of its leases is ended by a commit of its own, so more wouldn't be ended within the row's time.
 DOOMED_CALLER = [
     LEASES,
