@@ -62,8 +62,7 @@ pub(super) async fn put_mode(context: HandlerContext, from: CallSource, request:
     )
 ))]
 pub(super) async fn apply(context: HandlerContext, from: CallSource, request: Request) -> Answer {
-    let body: ApplyRequest = context.json_up_to(request, context.limits.renew_many_bytes_max).await?;
-    let turn = fair::turn(fair::LargeRequest::Write).await;
+    let (body, turn): (ApplyRequest, _) = context.large_json(request, fair::LargeRequest::Write).await?;
     ok(context.service.apply(&body, &from, &turn).await)
 }
 

@@ -7,6 +7,7 @@ use axum::extract::Request;
 use kunci_api::{AbortMoveRequest, AddCellRequest, InvitationBody, MoveRequest};
 #[cfg(test)]
 use kunci_api::{CandidateBody, CellsBody, MovesBody};
+use kunci_process::fair::LargeRequest;
 
 /// Read the federation: its cells, who owns what, and the moves that are under way.
 #[cfg_attr(test, utoipa::path(
@@ -53,7 +54,7 @@ pub(super) async fn add_cell(context: HandlerContext, from: CallSource, request:
     )
 ))]
 pub(super) async fn join_federation(context: HandlerContext, from: CallSource, request: Request) -> Answer {
-    let asked: InvitationBody = context.json_up_to(request, context.limits.renew_many_bytes_max).await?;
+    let (asked, _): (InvitationBody, _) = context.large_json(request, LargeRequest::Write).await?;
     ok(context.service.join(&asked, &from).await)
 }
 

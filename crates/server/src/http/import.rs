@@ -38,7 +38,7 @@ pub(super) async fn token_floor(context: HandlerContext, from: CallSource, reque
     )
 ))]
 pub(super) async fn import(context: HandlerContext, from: CallSource, request: Request) -> Answer {
-    let asked: ImportRequest = context.json_up_to(request, context.limits.renew_many_bytes_max).await?;
+    let (asked, turn): (ImportRequest, _) = context.large_json(request, fair::LargeRequest::Write).await?;
     let admitted = context.service.admit_to_set_tokens(&from).await?;
     let off = context.foreign.get().and_then(|served| match asked.system {
         OldSystem::Redis => served.redis.is_none().then_some(ClientProtocol::Redis),
@@ -48,5 +48,5 @@ pub(super) async fn import(context: HandlerContext, from: CallSource, request: R
     if let Some(protocol) = off.filter(|_| asked.step != ImportStep::Abort) {
         return Err(context.service.refuse(Problem::new(Code::NotEnabled, protocol.closed())).into());
     }
-    ok(context.service.import(&asked, admitted, &fair::turn(fair::LargeRequest::Write).await).await)
+    ok(context.service.import(&asked, admitted, &turn).await)
 }

@@ -4,11 +4,17 @@ use super::connections::HttpConnections;
 use crate::http_format::query::decode;
 use crate::http_format::response::HttpRefusal;
 use axum::extract::{FromRequestParts, Request};
+use bytes::Bytes;
 use http::header::CONTENT_TYPE;
 use http::request::Parts;
-use kunci_api::{Code, Invalid, Problem, parse, resource};
+use kunci_api::{Code, Problem, parse, resource};
+use kunci_core::LARGE_REQUEST_NAMES;
+use kunci_process::fair::{self, CallerTurn, LargeRequest};
 use kunci_types::ResourceName;
 use serde::de::DeserializeOwned;
+
+/// A lease takes at least 64 bytes in a request.
+const SMALL_RENEWAL_BYTES: usize = LARGE_REQUEST_NAMES * 64;
 
 /// The resource that the path names: its second segment, percent-encoded.
 pub(super) struct Resource(pub(super) ResourceName);
@@ -26,21 +32,31 @@ impl FromRequestParts<HttpConnections> for Resource {
 impl HttpConnections {
     /// Reads a JSON body of at most the usual size.
     pub(super) async fn json<T: DeserializeOwned>(&self, request: Request) -> Result<T, HttpRefusal> {
-        self.json_up_to(request, self.limits.body_bytes_max).await
+        let bytes = self.declared_body(request, self.limits.body_bytes_max).await?;
+        parse(&bytes).map_err(|invalid| self.refuse(invalid))
     }
 
-    /// Reads a JSON body of at most `bytes_max`.
-    pub(super) async fn json_up_to<T: DeserializeOwned>(
+    /// Reads a JSON body of a route that takes large ones. A long body is parsed in its caller's turn, which is returned.
+    pub(super) async fn large_json<T: DeserializeOwned>(
         &self,
         request: Request,
-        bytes_max: usize,
-    ) -> Result<T, HttpRefusal> {
+        kind: LargeRequest,
+    ) -> Result<(T, CallerTurn), HttpRefusal> {
+        let bytes = self.declared_body(request, self.limits.renew_many_bytes_max).await?;
+        // A short write can still change much.
+        let is_small = kind == LargeRequest::Renewal && bytes.len() <= SMALL_RENEWAL_BYTES;
+        let turn = if is_small { CallerTurn::default() } else { fair::turn(kind).await };
+        let body = turn.run(|| parse(&bytes)).await.map_err(|invalid| self.refuse(invalid))?;
+        Ok((body, turn))
+    }
+
+    async fn declared_body(&self, request: Request, bytes_max: usize) -> Result<Bytes, HttpRefusal> {
         let (parts, body) = request.into_parts();
         let bytes = self.read(&parts, body, bytes_max).await?;
         if !bytes.is_empty() {
             undeclared(&parts).map_or(Ok(()), |problem| Err(self.refuse(problem)))?;
         }
-        parse(&bytes).map_err(|invalid: Invalid| self.refuse(invalid))
+        Ok(bytes)
     }
 }
 

@@ -7,7 +7,6 @@ use axum::extract::Request;
 use kunci_api::{Code, FencingRejectionRequest, LEASES_MAX, Problem, RenewManyRequest};
 #[cfg(test)]
 use kunci_api::{FencingRejectionBody, RenewManyBody};
-use kunci_core::LARGE_REQUEST_NAMES;
 use kunci_process::fair;
 
 /// Renew many leases in one log entry.
@@ -22,16 +21,12 @@ use kunci_process::fair;
     )
 ))]
 pub(super) async fn renew_many(context: HandlerContext, from: CallSource, request: Request) -> Answer {
-    let body: RenewManyRequest = context.json_up_to(request, context.limits.renew_many_bytes_max).await?;
+    let (body, turn): (RenewManyRequest, _) =
+        context.large_json(request, fair::LargeRequest::Renewal).await?;
     if body.count() > LEASES_MAX {
         let detail = format!("there are {} leases: expected at most {LEASES_MAX}", body.count());
         return Err(context.service.refuse(Problem::new(Code::TooLarge, detail)).into());
     }
-    let turn = if body.count() >= LARGE_REQUEST_NAMES {
-        fair::turn(fair::LargeRequest::Renewal).await
-    } else {
-        fair::CallerTurn::default()
-    };
     let leases = turn.run(|| body.read()).await.map_err(|invalid| context.service.refuse(invalid))?;
     let renewed = context.service.renew_many(leases, &from).await;
     turn.run(|| ok(renewed)).await

@@ -43,7 +43,8 @@ async fn in_federation(
     next: Next,
 ) -> Response {
     let (parts, body) = request.into_parts();
-    let is_large = matches!(route.as_str(), "/leases/renew" | "/access/apply" | "/cells/join");
+    let is_large =
+        matches!(route.as_str(), "/leases/renew" | "/access/apply" | "/cells/join" | "/cluster/import");
     let bytes_max =
         if is_large { context.limits.renew_many_bytes_max } else { context.limits.body_bytes_max };
     let body = match context.read(&parts, body, bytes_max).await {
