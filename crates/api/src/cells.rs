@@ -41,7 +41,7 @@ pub struct CellBody {
     pub cluster_id: String,
     /// Where its members serve clients.
     pub addresses: Vec<String>,
-    /// `serving`, `unreachable`, or `restored` while it waits for the other cells.
+    /// `serving`, `unreachable`, or `restored` while it waits for the other cells. If only one cell is asked, also `removed`.
     pub state: String,
     /// Why it isn't serving, for people.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -87,8 +87,9 @@ pub struct MoveBody {
     pub from: String,
     /// The name of the target.
     pub to: String,
-    /// `draining` while something is held, `waiting` for the end of the retry window, `sealed` until the target has taken over,
-    /// or `aborting` until the target has decided about an abort after the seal.
+    /// `copying` before the pause, `draining` while something is held that can't move, `sealed` until the target has taken over,
+    /// or `aborting` until the target has decided about an abort after the seal. Below feature level 7 also `waiting`, for the
+    /// end of the retry window.
     pub phase: String,
     /// How many resources keep it draining, counted up to 1,000.
     pub held: u64,
@@ -130,6 +131,65 @@ pub struct AbortMoveRequest {
 pub struct MovesBody {
     /// Each with its source, its target and its phase.
     pub moves: Vec<MoveBody>,
+}
+
+/// What a move would do.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct MovePreviewsBody {
+    /// One for each cell that would give up slots.
+    pub moves: Vec<MovePreviewBody>,
+}
+
+/// What one cell would send in a move.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct MovePreviewBody {
+    /// The name of the source.
+    pub from: String,
+    /// False if one of the two cells is below feature level 7. Then nothing is sent, and the move waits until nothing is held.
+    pub live: bool,
+    /// How many leases and lock-delays it has in these slots.
+    pub locks: u64,
+    /// How many requests wait there.
+    pub waiters: u64,
+    /// How many keys it has in the namespace.
+    pub keys: u64,
+    /// Whether it has znodes in the namespace.
+    pub has_znodes: bool,
+    /// How many resources can't move, counted up to 1,000. The move would wait until they are free.
+    pub held: u64,
+    /// Up to 20 of them, for a caller that may read them.
+    pub holders: Vec<ListedBody>,
+}
+
+/// Remove a cell that owns nothing.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub struct RemoveCellRequest {
+    /// The name of the cell.
+    pub name: String,
+    /// Go on although leases that it has granted are held.
+    #[serde(default)]
+    pub ignore_holders: bool,
+}
+
+/// How far the removal of a cell has come.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct CellRemovalBody {
+    /// `owning` while it owns slots, and `relaying` while leases that it has granted are held; then nothing has changed.
+    /// `leaving` until all other cells have agreed, and then `removed`.
+    pub state: String,
+    /// While it is `relaying`: how many such leases there are, counted up to 1,000 in each cell.
+    pub held: u64,
+    /// Up to 20 of their resources, for a caller that may read them.
+    pub resources: Vec<String>,
+}
+
+/// Where the other cells serve clients.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct CellAddressesBody {
+    /// For each cell, the addresses of its members.
+    pub cells: Vec<Vec<String>>,
 }
 
 /// A cluster that can join a federation.

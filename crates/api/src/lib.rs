@@ -61,9 +61,10 @@ pub use audit::{
 };
 pub use body::parse;
 pub use cells::{
-    AbortMoveRequest, AddCellRequest, AnyListBody, AnyListedBody, CELL_HEADER, CandidateBody, CellBody,
-    CellsBody, InvitationBody, MoveBody, MoveRequest, MovesBody, PlacementBody, REASON_CROSS_CELL,
-    REASON_MOVING, REASON_WRONG_CELL,
+    AbortMoveRequest, AddCellRequest, AnyListBody, AnyListedBody, CELL_HEADER, CandidateBody,
+    CellAddressesBody, CellBody, CellRemovalBody, CellsBody, InvitationBody, MoveBody, MovePreviewBody,
+    MovePreviewsBody, MoveRequest, MovesBody, PlacementBody, REASON_CROSS_CELL, REASON_MOVING,
+    REASON_WRONG_CELL, RemoveCellRequest,
 };
 pub use closure::{
     CloseArguments, CloseRequest, ClosedBody, ClosureBody, ClosuresBody, OpenedBody, closure_id,

@@ -2,6 +2,7 @@
 //!
 //! It never renews, and only the kernel's word that no descendant is left counts as proof of their end.
 
+mod cells;
 mod file;
 mod watch;
 
@@ -82,7 +83,12 @@ pub(crate) async fn run(args: &GuardArgs, output: &Output) -> Result<Exit, Failu
     environment.pass_access_token(&target);
     let mut tree = start(&args.command, &environment, &signals, &secret)?;
 
-    let exit = watch::watch(&mut tree, &signals, output).await;
+    let mut other_cells = Vec::new();
+    let exit = tokio::select! {
+        biased;
+        exit = watch::watch(&mut tree, &signals, output) => exit,
+        never = cells::learn_addresses(&calls, &mut other_cells) => match never {},
+    };
     tree.dismiss();
     if tree.killed().is_some() {
         output.say("the program's reaper has died, so the program got KILL");
@@ -91,9 +97,13 @@ pub(crate) async fn run(args: &GuardArgs, output: &Output) -> Result<Exit, Failu
         output.say("processes of the program still run, so its locks end by their TTL");
         return Ok(exit);
     }
+    let others = other_cells
+        .iter()
+        .filter_map(|cell| target.clone().at(&cell.join(",")).ok()?.calls(args.retry_timeout).ok());
+    let ending = cells::end_everywhere(end_sessions(&calls, &secret, args, output), others, &secret);
     let ended = tokio::select! {
         biased;
-        ended = end_sessions(&calls, &secret, args, output) => ended.map_err(|failure| failure.text),
+        ended = ending => ended.map_err(|failure| failure.text),
         _ = signals.next_ending() => Err("interrupted".to_owned()),
     };
     match ended {

@@ -18,7 +18,7 @@ use crate::state::store::RequestState;
 use crate::state::table::LockTable;
 use alloc::boxed::Box;
 use alloc::vec::Vec;
-use core::sync::atomic::{AtomicU8, Ordering};
+use core::sync::atomic::{AtomicBool, AtomicU8, Ordering};
 use kunci_types::{ClusterTime, LeaseId, LockMode, ResourceName, Revision, SessionId};
 use triomphe::Arc;
 
@@ -130,6 +130,16 @@ pub enum Bug {
     ReadAfterSeal,
     /// A restored cell serves what its backup owned.
     RestoredOwner,
+    /// A lease loses half of its remaining time in a move.
+    MovedLeaseEndsEarly,
+    /// A live move leaves the outcomes of ended requests behind.
+    OutcomesStay,
+    /// The target of a move applies a repeated part after its takeover.
+    ImportTwice,
+    /// A keep is answered although the moved leases of its session weren't renewed.
+    KeepSkipsMovedLeases,
+    /// A cell is removed although it owns names.
+    RemovedOwner,
 }
 
 static BUG: AtomicU8 = AtomicU8::new(Bug::None as u8);
@@ -137,6 +147,17 @@ static BUG: AtomicU8 = AtomicU8::new(Bug::None as u8);
 /// Injects the bug into every table of this process.
 pub fn inject(bug: Bug) {
     BUG.store(bug as u8, Ordering::Relaxed);
+}
+
+static SMALL_PAGES: AtomicBool = AtomicBool::new(false);
+
+/// Makes moves send few records at a time, so that faults strike between their parts.
+pub fn use_small_pages() {
+    SMALL_PAGES.store(true, Ordering::Relaxed);
+}
+
+pub(crate) fn has_small_pages() -> bool {
+    SMALL_PAGES.load(Ordering::Relaxed)
 }
 
 /// Whether this bug is selected.

@@ -25,9 +25,15 @@ pub use interface::snapshot::{Restore, Snapshot};
 pub use records::closure::CLOSURES_MAX;
 pub use records::feature_level::{FEATURE_LEVEL, FEATURE_LEVEL_FIRST};
 pub use records::request_key::RequestKey;
-pub use records::{access, cell, command, event, import, reply};
+pub use records::{access, command, event, import, reply};
 pub use state::budget::DUE_PER_ENTRY_MAX;
 pub use state::table::LockTable;
+
+/// The commands and records of a cell in a federation.
+pub mod cell {
+    pub use crate::records::cell::*;
+    pub use crate::rules::migration::{NamePage, OutcomeCursor, ShardSurvey};
+}
 
 /// Keys, sessions and transactions: the locks as clients of Redis and etcd know them.
 pub mod key {

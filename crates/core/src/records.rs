@@ -1,7 +1,7 @@
 //! Part 1, plain data: the records that the table stores, and the commands, replies and events that carry them.
 
 pub mod access;
-pub mod cell;
+pub(crate) mod cell;
 pub(crate) mod closure;
 pub mod command;
 pub(crate) mod countdown;
@@ -15,6 +15,7 @@ pub(crate) mod holding;
 pub mod import;
 pub(crate) mod key;
 pub(crate) mod merge;
+pub(crate) mod migration;
 pub(crate) mod obstacle;
 pub(crate) mod outcome;
 pub(crate) mod repeated;

@@ -207,13 +207,14 @@ impl Machine {
             self.measures.apply.record_time(ended.saturating_duration_since(began));
             self.measures.applied(&applied, bytes.0.len());
         }
-        let AppliedEntry { mut replies, answers, events, sessions, .. } = applied;
+        let AppliedEntry { mut replies, answers, events, sessions, moved_away, .. } = applied;
         let is_awaited = proposer.is_some();
         if let Some(proposer) = proposer {
             let waiting = self.pending_calls.register_queued(&entry.commands, &replies);
             drop(proposer.send(AppliedHere { waiting, during: began..ended }));
         }
         self.holders.tell(&events, &sessions);
+        moved_away.into_iter().for_each(|token| self.holders.forget(token));
         self.events.add(&events);
         let is_of_other_leader = is_new && id.leader_id.term != self.own_term.load(Ordering::Relaxed);
         match &self.observer {

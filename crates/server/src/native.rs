@@ -1,7 +1,7 @@
 //! The native protocol's server: lines of text over TCP, with many requests in flight on one connection, as `docs/protocol.md`
 //! describes.
 //!
-//! It hands the lines of one read to the [`Service`] as a batch. It doesn't forward calls: a node that doesn't lead answers with the leader's
+//! It hands the lines of one read to the [`Service`] as a batch. It doesn't forward calls within a cluster: a node that doesn't lead answers with the leader's
 //! address. A slow client must not delay another one.
 
 mod accept;
@@ -16,6 +16,7 @@ mod members;
 mod order;
 mod output;
 mod proof;
+mod relayed;
 
 use crate::credentials::ProofSettings;
 use crate::metrics::ProtocolMeasures;

@@ -120,11 +120,11 @@ impl Routing {
     /// Serves the links of other nodes until `stop`, and then waits a limited time for their last calls. Forwarded HTTP calls go
     /// to `public_routes`.
     pub(crate) async fn serve(&self, public_routes: Router, stop: CancellationToken) {
-        let of_cells = cells::link_routes(self.clone()).merge(public_routes);
+        let of_cells = cells::link_routes(self.clone()).merge(public_routes.clone());
         let routes =
             LinkRoutes { of_members: keys::link_routes(self.clone()).merge(of_cells.clone()), of_cells };
         kunci_process::spawn(
-            self.stop.clone().run_until_cancelled_owned(cells::exchange_reports(self.clone())),
+            self.stop.clone().run_until_cancelled_owned(cells::work_as_cell(self.clone(), public_routes)),
         );
         let links = kunci_process::spawn(incoming::run(self.clone(), routes));
         stop.cancelled().await;

@@ -35,7 +35,7 @@ pub(crate) use access::LeasesOfRemoved;
 pub(crate) use admission::AdmittedCall;
 pub use admission::CallSource;
 pub(crate) use call_kind::CallKind;
-pub(crate) use cells::{placement_bodies, shard_of};
+pub(crate) use cells::{CellCaller, CellQuestion, MOVE_WAIT_MAX, placement_bodies, shard_of};
 pub use change::Change;
 pub use changed::{Changed, GrantedLease, WaitingAcquire};
 pub use counters::Counters;
@@ -43,7 +43,7 @@ pub(crate) use draw::draw_request_id;
 pub(crate) use key_intent::KeyIntent;
 pub(crate) use payer::Payer;
 pub use refusal::Refused;
-pub(crate) use refusal::{cross_cell, wrong_cell};
+pub(crate) use refusal::{cross_cell, moving, wrong_cell};
 pub use view::event_body;
 
 use crate::audit::Audit;
@@ -72,7 +72,7 @@ pub struct Service {
     /// One permit for each backup that may be in progress.
     backups: Arc<Semaphore>,
     refusals: Arc<Semaphore>,
-    cell_contacts: cells::CellContacts,
+    cell: Arc<cells::CellWork>,
     /// The cluster's id as etcd's protocol has it: 64 bits, and never 0.
     short_cluster_id: u64,
 }
@@ -107,7 +107,7 @@ impl Service {
             rates: Arc::default(),
             backups,
             refusals,
-            cell_contacts: cells::CellContacts::default(),
+            cell: Arc::default(),
             short_cluster_id,
         }
     }

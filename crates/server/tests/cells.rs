@@ -2,6 +2,8 @@
 
 #![expect(clippy::unwrap_used, reason = "a test helper fails by panicking")]
 
+mod moves;
+
 use kunci_harness::http_node::cluster::{leader, three};
 use kunci_harness::http_node::{Connection, Node, Reply, request, until};
 use serde_json::{Value, json};
@@ -16,7 +18,7 @@ pub(crate) async fn join(root: &Node, name: &str, new: &Node) {
     ok(new.post("/cells/join", added.body).await);
 }
 
-/// Moves slots that nobody has used, and waits until these nodes know it.
+/// Moves slots, and waits until these nodes know it.
 async fn assign(nodes: &[&Node], namespace: &str, slots: &str, to: &str) {
     let asked = json!({"namespace": namespace, "slots": slots, "to": to});
     until("the target is ready", async || nodes[0].post("/cells/move", asked.clone()).await.status == 200)
@@ -249,13 +251,14 @@ async fn a_bad_join_or_move_says_what_was_expected_and_changes_nothing() {
 #[tokio::test]
 async fn an_acquire_whose_wait_is_over_in_the_node_still_hears_of_the_move() {
     let (root, _eu) = two_cells().await;
-    ok(root.acquire("busy%2F1", "a").await);
+    ok(root.post("/acquire", json!({"clientId": "a", "resources": ["busy/1", "x"]})).await);
     ok(root.post("/cells/move", json!({"namespace": "busy", "to": "eu"})).await);
 
-    let answers = sent(&root, &("A busy/2 - 0.001\n".repeat(1_000) + "A busy/2 - try req=last\n"))
-        .await
-        .read_until("req=last")
-        .await;
+    let answers =
+        sent(&root, &("A busy/2 - 0.001 also=y\n".repeat(1_000) + "A busy/2 - try req=last also=y\n"))
+            .await
+            .read_until("req=last")
+            .await;
 
     assert_eq!(answers.lines().take(1_000).filter(|line| line.contains("reason=moving")).count(), 1_000);
 }

@@ -86,7 +86,9 @@ DOOMED_CALLER = [
         is_used_up=True,
     ),
 ]
-PLAIN = "/ /ui/app.js /ui/app.css /ui/icon.svg /ui/licenses.txt /openapi.json /livez /readyz /cluster /cells /policy /whoami"
+PLAIN = (
+    "/ /ui/app.js /ui/app.css /ui/icon.svg /ui/licenses.txt /openapi.json /livez /readyz /cluster /cells /cells/addresses /policy /whoami"
+)
 
 LOCKS = [
     Row(ACQUIRE, lock("release", PROOF)),
@@ -159,6 +161,8 @@ MEMBERS = [
     refused("POST /cells/add", {"name": "other", "candidate": KIB * 63}, "invalid"),
     refused("POST /cells/join", {"invitation": KIB * 1023}, "invalid"),
     refused("POST /cells/move", {"namespace": "leases", "to": "other"}, "not_enabled"),
+    refused("POST /cells/preview", {"namespace": "leases", "to": "other"}, "not_enabled"),
+    refused("POST /cells/remove", {"name": "other"}, "not_enabled"),
     refused("POST /cells/abort", {"namespace": "leases"}, "not_enabled"),
 ]
 

@@ -1,4 +1,4 @@
-//! A run with three cells: two clusters join the first while its clients work, names move all the time, and cells are lost.
+//! A run with three cells: two clusters join the first while its clients work, names move all the time, and cells are lost or removed.
 //!
 //! Each cell has all faults and node checks of a lone cluster. Resources are checked in simulated time.
 
@@ -51,6 +51,8 @@ impl RunningCell {
 
 /// Makes the run's cluster the root of a federation, and causes faults and moves for the duration in the plan.
 pub(crate) async fn storm(root: &Simulation, plan: CellsPlan) {
+    #[cfg(kunci_inject)]
+    kunci_core::injected::use_small_pages();
     for (letter, nodes) in ['o', 'p'].into_iter().zip(&plan.nodes[1..]) {
         root.add_cluster(letter).form(*nodes).await;
     }
@@ -64,7 +66,9 @@ pub(crate) async fn storm(root: &Simulation, plan: CellsPlan) {
     let moves = timeout_at(end, CellOperator::new(root, "mover").move_for_ever());
     let joins = timeout_at(end + JOINS_WITHIN, loss::join_and_lose(root, &mut cells, plan, end));
     if let (Err(_), ..) = tokio::join!(biased; joins, moves, cuts::cut_until(root, end)) {
-        root.broken("cell_joins", || format!("a cell hasn't joined {JOINS_WITHIN:?} after the last fault"));
+        root.broken("cell_joins", || {
+            format!("a cell hasn't joined or left {JOINS_WITHIN:?} after the last fault")
+        });
     }
     for cell in cells {
         // A panic is reported as `no_panic`.

@@ -21,7 +21,7 @@ const FULL_RUN: RunMinimums = RunMinimums {
 };
 
 /// How often each step happens in 100 runs with cells.
-const CELL_STEPS: [(FederationStep, u64); 12] = [
+const CELL_STEPS: [(FederationStep, u64); 15] = [
     (FederationStep::HomeMoved, 200),
     (FederationStep::SlotsMoved, 200),
     (FederationStep::AbortBeforeSeal, 50),
@@ -34,6 +34,9 @@ const CELL_STEPS: [(FederationStep, u64); 12] = [
     (FederationStep::PolicyConfirmed, 200),
     (FederationStep::RootRestored, 10),
     (FederationStep::CellRestored, 30),
+    (FederationStep::CellRemoved, 10),
+    (FederationStep::LeaseMoved, 500),
+    (FederationStep::WaiterMoved, 100),
 ];
 
 /// The minimums of a batch. The default asks for nothing.

@@ -86,6 +86,10 @@ pub struct CellsPlan {
     pub nodes: [usize; 3],
     /// How often a cell is lost and restored.
     pub losses: u32,
+    /// Whether the last cell is emptied and removed.
+    pub shrinks: bool,
+    /// The letters of the clusters that run a release without live moves. Moves from and to them drain.
+    pub draining: &'static [char],
 }
 
 /// A test of native sessions, in a run without other faults.
@@ -174,7 +178,7 @@ impl Plan {
             nodes: nodes[0],
             heartbeat,
             election: heartbeat * 4,
-            // A move of names in use takes more than the retry window, and needs two cells that serve.
+            // A drain of names in use takes more than the retry window, and needs two cells that serve.
             storm: Duration::from_secs(100),
             fault_every: Duration::from_millis(random.between(1_000, 4_000)),
             constants: Constants {
@@ -188,6 +192,8 @@ impl Plan {
             cells: Some(CellsPlan {
                 nodes,
                 losses: if upgrades { 0 } else { 1 + u32::from(random.below(2) == 0) },
+                shrinks: upgrades,
+                draining: if seed % 8 == 4 { &['p'] } else { &[] },
             }),
             ..plan
         }

@@ -229,6 +229,12 @@ pub enum FederationStep {
     RootRestored,
     /// Another cell was.
     CellRestored,
+    /// A cell was emptied and removed.
+    CellRemoved,
+    /// A lease was current when another cell took its resource over.
+    LeaseMoved,
+    /// A request waited then.
+    WaiterMoved,
 }
 
 /// The protocol of a call.

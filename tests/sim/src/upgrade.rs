@@ -27,6 +27,9 @@ const RAISED_WITHIN: Duration = Duration::from_secs(30);
 pub(crate) fn version_at_start(plan: &Plan, machine: &Machine) -> NodeVersion {
     let mut random = Seeded::of(plan.seed, &format!("release {} of {}", machine.starts, machine.name));
     let goes_back = machine.may_go_back && (machine.starts == 0 || random.below(2) == 0);
+    if plan.cells.is_some_and(|cells| machine.name.starts_with(cells.draining)) {
+        return NodeVersion { number: "earlier".to_owned(), feature_level: kunci_core::cell::LEVEL_OF_CELLS };
+    }
     if !plan.upgrades || goes_back {
         return NodeVersion::default();
     }

@@ -33,8 +33,8 @@ fn a_second_secured_cluster_is_joined_renewed_and_restored() {
         );
     }
 
-    site.done("kunci policy retryWindowMs=10s");
-    let token = site.json("kunci acquire jobs/1 --ttl 10m")["fencingToken"].clone();
+    let carried = site.json("kunci acquire jobs/0 --ttl 10m")["leaseId"].clone();
+    let token = site.json("kunci acquire jobs/1 stays/1 --ttl 10m")["fencingToken"].clone();
     let moving =
         site.advised(&site.until_says("kunci cells assign jobs eu", "is held"), "kunci cells move jobs eu");
     let mut aborted = site.spawn(moving);
@@ -46,6 +46,7 @@ fn a_second_secured_cluster_is_joined_renewed_and_restored() {
         &format!("kunci force-release jobs/1 --token {token} --reason move"),
     );
     assert_eq!(moved.finish(), Some(0), "{}", moved.said());
+    site.done(&format!("kunci renew jobs/0 --lease={carried}; kunci release jobs/0 --lease={carried}"));
 
     site.done("kunci backup save backup --endpoints db4:7400; scp backup db4:");
     site.nodes.remove("db4");
@@ -58,5 +59,6 @@ fn a_second_secured_cluster_is_joined_renewed_and_restored() {
         || site.run_on("", replace),
         |(is_done, _)| *is_done,
     );
-    site.done("kunci acquire jobs/2");
+    site.done("kunci exec jobs/2 -- true");
+    site.done("kunci cells remove eu");
 }

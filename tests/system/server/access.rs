@@ -74,6 +74,7 @@ fn calls() -> Vec<(&'static str, &'static str, Value, &'static str)> {
         ("DELETE", "/access/tokens/0123456789abcdef", Value::Null, "access"),
         ("GET", "/access/check?caller=somebody&right=lock", Value::Null, "access"),
         ("GET", "/whoami", Value::Null, ANY),
+        ("GET", "/cells/addresses", Value::Null, ANY),
         ("POST", "/login", Value::Null, ANY),
         ("POST", "/logout", Value::Null, ANY),
     ];
@@ -94,6 +95,8 @@ fn calls_about_nodes() -> Vec<(&'static str, &'static str, Value, &'static str)>
         ("POST", "/cluster/import", json!({"system": "redis", "prefixes": [], "step": "check"}), "cluster"),
         ("GET", "/cells", Value::Null, "monitor"),
         ("POST", "/cells/move", json!({"namespace": "n", "to": "eu"}), "cluster"),
+        ("POST", "/cells/preview", json!({"namespace": "n", "to": "eu"}), "cluster"),
+        ("POST", "/cells/remove", json!({"name": "eu"}), "cluster"),
         ("POST", "/cells/abort", json!({"namespace": "n"}), "cluster"),
         ("GET", "/cells/candidate", Value::Null, JOIN),
         ("POST", "/cells/add", json!({"name": "eu", "candidate": "AA"}), JOIN),

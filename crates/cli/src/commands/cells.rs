@@ -1,9 +1,11 @@
-//! `kunci cells`: shows a federation, adds cells to it, and moves namespaces between them.
+//! `kunci cells`: shows a federation, adds and removes cells, and moves namespaces between them.
 
 mod args;
 mod join;
 mod moves;
 mod placement;
+mod preview;
+mod remove;
 mod show;
 
 pub(crate) use args::CellsArgs;
@@ -23,10 +25,13 @@ pub(crate) async fn run(args: &CellsArgs, output: &Output) -> Result<Exit, Failu
         }
         Some(CellsCommand::Join(args)) => join::run(args, output).await,
         Some(CellsCommand::Assign { common, cell }) => moves::assign(common, cell, output).await,
-        Some(CellsCommand::Spread { common, cells }) => moves::spread(common, cells, output).await,
-        Some(CellsCommand::Move { common, cell, slots }) => {
-            moves::move_to(common, cell, *slots, output).await
+        Some(CellsCommand::Spread { common, cells, dry_run }) => {
+            moves::spread(common, cells, *dry_run, output).await
         }
+        Some(CellsCommand::Move { common, cell, slots, dry_run }) => {
+            moves::move_to(common, cell, *slots, *dry_run, output).await
+        }
+        Some(CellsCommand::Remove(args)) => remove::run(args, output).await,
         Some(CellsCommand::Abort(common)) => moves::abort(common, output).await,
     }?;
     Ok(Exit::Done)

@@ -4,8 +4,9 @@ use crate::calls::{CHANGED_WITHIN, Calls, PageRequest};
 use crate::error::Error;
 use crate::protocol::http_call::{HttpCall, encode};
 use kunci_api::{
-    AbortMoveRequest, AddCellRequest, AnyListBody, CandidateBody, CellsBody, CloseRequest, ClosedBody,
-    InvitationBody, MoveRequest, MovesBody, OpenedBody, PolicyChangeRequest, WholePolicyAnswer,
+    AbortMoveRequest, AddCellRequest, AnyListBody, CandidateBody, CellAddressesBody, CellRemovalBody,
+    CellsBody, CloseRequest, ClosedBody, InvitationBody, MovePreviewsBody, MoveRequest, MovesBody,
+    OpenedBody, PolicyChangeRequest, RemoveCellRequest, WholePolicyAnswer,
 };
 use serde::{Deserialize, Serialize};
 
@@ -65,6 +66,30 @@ impl Calls {
     /// The server's refusal, and otherwise as [`Calls::cells`].
     pub async fn move_slots(&self, request: &MoveRequest) -> Result<MovesBody, Error> {
         self.call(HttpCall::post("/cells/move", request).within(CHANGED_WITHIN)).await
+    }
+
+    /// What a move would do. This changes nothing.
+    ///
+    /// # Errors
+    /// As [`Calls::move_slots`].
+    pub async fn preview_move(&self, request: &MoveRequest) -> Result<MovePreviewsBody, Error> {
+        self.call(HttpCall::post("/cells/preview", request).within(CHANGED_WITHIN)).await
+    }
+
+    /// Takes the removal of a cell as far as it can go now.
+    ///
+    /// # Errors
+    /// As [`Calls::move_slots`].
+    pub async fn remove_cell(&self, request: &RemoveCellRequest) -> Result<CellRemovalBody, Error> {
+        self.call(HttpCall::post("/cells/remove", request).within(CHANGED_WITHIN)).await
+    }
+
+    /// The addresses of the other cells. Every caller may read them.
+    ///
+    /// # Errors
+    /// As [`Calls::cells`].
+    pub async fn cell_addresses(&self) -> Result<CellAddressesBody, Error> {
+        self.get("/cells/addresses", &[]).await
     }
 
     /// Asks to abort the moves of a namespace.

@@ -79,20 +79,25 @@ impl TreeWatchers {
 
     /// Goes on after `revision`, without the events before it. Connections that may have missed one are closed.
     pub fn skip_to(&self, revision: Revision) {
-        let WatchRegistry { inboxes, listeners, .. } = &mut *self.registry();
-        for number in listeners.iter().flat_map(BTreeMap::values).flatten() {
-            if let Some(inbox) = inboxes.get_mut(number) {
-                inbox.changes = None;
-                inbox.wake.notify_one();
-            }
-        }
+        let mut registry = self.registry();
+        registry.end_watches(|_, _| true);
         self.dispatched.send_replace(revision);
     }
 
     /// Takes the node's next events, of every kind.
     pub fn dispatch(&self, events: &[Event]) {
-        let WatchRegistry { inboxes, listeners, .. } = &mut *self.registry();
+        let mut registry = self.registry();
         for event in events {
+            if let Some(shard) = event.moved_shard() {
+                registry.end_watches(|name, is_recursive| {
+                    if name.as_str().is_empty() {
+                        is_recursive
+                    } else {
+                        name.namespace_str() == shard.namespace
+                    }
+                });
+            }
+            let WatchRegistry { inboxes, listeners, .. } = &mut *registry;
             let Some((name, change, acls)) = event.of_znode() else { continue };
             let watches =
                 watches_of_znode(name.as_str(), change).chain(watches_of_parent(name.as_str(), change));
@@ -124,6 +129,20 @@ impl WatchRegistry {
         self.last_number += 1;
         self.inboxes.insert(self.last_number, ChangeInbox { changes: Some(VecDeque::new()), wake });
         self.last_number
+    }
+
+    /// Closes the connections that have a watch for which `misses_changes` holds, given its name and whether it is recursive.
+    fn end_watches(&mut self, misses_changes: impl Fn(&ResourceName, bool) -> bool) {
+        for (kind, names) in self.listeners.iter().enumerate() {
+            let ended =
+                names.iter().filter(|(name, _)| misses_changes(name, kind == WatchKind::Recursive as usize));
+            for number in ended.flat_map(|(_, numbers)| numbers) {
+                if let Some(inbox) = self.inboxes.get_mut(number) {
+                    inbox.changes = None;
+                    inbox.wake.notify_one();
+                }
+            }
+        }
     }
 
     pub(super) fn listen(&mut self, number: u64, (name, kind): &(ResourceName, WatchKind)) {

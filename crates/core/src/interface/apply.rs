@@ -71,6 +71,7 @@ impl LockTable {
             answers: effects.answers,
             events: effects.events,
             sessions: effects.sessions,
+            moved_away: effects.moved_away,
             steps: effects.steps,
             late_renewals: effects.late_renewals,
         }

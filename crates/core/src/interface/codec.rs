@@ -13,6 +13,7 @@ pub(crate) mod key_record;
 mod key_reply;
 mod key_request;
 mod merge;
+pub(crate) mod migration;
 mod policy;
 mod provenance;
 pub(crate) mod record;
@@ -32,8 +33,10 @@ pub(crate) use bytes::{ByteReader, ByteWriter};
 pub const ENTRY_FORMAT: u8 = 8;
 /// The format of entries without known origins. Such an entry always uses it, so that equal entries have equal bytes.
 const ENTRY_FORMAT_WITHOUT_ORIGINS: u8 = 7;
-/// The format of snapshots with imports. They come first, and then a snapshot of one of the other formats.
-pub const SNAPSHOT_FORMAT: u8 = 11;
+/// The format of snapshots with the state of live moves. That comes first, and then a snapshot of one of the other formats.
+pub const SNAPSHOT_FORMAT: u8 = 12;
+/// The format of snapshots with imports. They come first, and then a snapshot of one of the formats below.
+pub(crate) const SNAPSHOT_FORMAT_WITH_IMPORTS: u8 = 11;
 /// The format of snapshots with a time of day. That comes first, and then a snapshot of one of the formats below.
 pub(crate) const SNAPSHOT_FORMAT_WITH_TIME_OF_DAY: u8 = 10;
 /// The format of a cell's snapshots.

@@ -1,6 +1,7 @@
 //! Finds the requests that look at many names, and answers the reads among them from a frozen state, while entries are applied.
 
 use crate::interface::snapshot::Snapshot;
+use crate::records::cell::{CELLS_MAX, CellNumber};
 use crate::records::key::tree::{ReadOf, TreeAction, TreeCall, TreeRequest};
 use crate::records::key::{KeyOperation, KeyRefusal, KeyReply, KeyRequest};
 use crate::records::session::{SessionClaim, SessionCommand};
@@ -101,6 +102,20 @@ impl FrozenRead<'_> {
 }
 
 impl Snapshot {
+    /// The first resources of the current leases that a cell has granted; at most `limit`. Looks at all there are.
+    pub fn granted_by(&self, cell: CellNumber, limit: usize) -> Vec<ResourceName> {
+        // The root's tokens from before the federation have any remainder.
+        let Some(record) = self.head.federation.as_ref().and_then(|view| view.cell(cell)) else {
+            return Vec::new();
+        };
+        let is_its = |token: FencingToken| {
+            token.revision() > record.since && token.get() % CELLS_MAX == u64::from(cell.get())
+        };
+        let leases =
+            self.records.all_holdings().filter(|holding| holding.lease().is_some() && is_its(holding.token));
+        leases.map(|lease| lease.terms.locks.first().clone()).take(limit).collect()
+    }
+
     /// The leases and keys of `caller`, each by its first resource and its token; at most `limit`. Looks at all there are.
     pub fn held_by(&self, caller: &CallerName, limit: usize) -> Vec<(ResourceName, FencingToken)> {
         let leases = self.records.all_holdings().filter(|holding| holding.lease().is_some());

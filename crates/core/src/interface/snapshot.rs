@@ -7,6 +7,9 @@ use crate::interface::codec::cell::{read_federation, write_federation};
 use crate::interface::codec::head::{read_head, write_head};
 use crate::interface::codec::import::{read_imports, write_imports};
 use crate::interface::codec::key_record::{read_key, read_session, write_key, write_session};
+use crate::interface::codec::migration::{
+    read_migrations, read_moved_lease, write_migrations, write_moved_lease,
+};
 use crate::interface::codec::record::{
     read_holding, read_outcome, read_waiter, write_holding, write_outcome, write_waiter,
 };
@@ -14,8 +17,8 @@ use crate::interface::codec::session::{read_native_session, write_native_session
 use crate::interface::codec::znode::{read_tree_session, read_znode, write_tree_session, write_znode};
 use crate::interface::codec::{
     ByteReader, ByteWriter, DecodeError, SNAPSHOT_FORMAT, SNAPSHOT_FORMAT_OF_CELL,
-    SNAPSHOT_FORMAT_WITH_LASTING_KEYS, SNAPSHOT_FORMAT_WITH_SESSIONS, SNAPSHOT_FORMAT_WITH_TIME_OF_DAY,
-    SNAPSHOT_FORMAT_WITH_ZNODES, SNAPSHOT_FORMAT_WITHOUT_SESSIONS,
+    SNAPSHOT_FORMAT_WITH_IMPORTS, SNAPSHOT_FORMAT_WITH_LASTING_KEYS, SNAPSHOT_FORMAT_WITH_SESSIONS,
+    SNAPSHOT_FORMAT_WITH_TIME_OF_DAY, SNAPSHOT_FORMAT_WITH_ZNODES, SNAPSHOT_FORMAT_WITHOUT_SESSIONS,
 };
 use crate::records::access::{AccessState, changes_of};
 use crate::records::head::Head;
@@ -23,6 +26,7 @@ use crate::records::holding::Holding;
 use crate::records::import::Imports;
 use crate::records::key::record::KeyRecord;
 use crate::records::key::{KeyView, LEVEL_OF_LASTING_KEYS};
+use crate::records::migration::Migrations;
 use crate::records::outcome::OutcomeQueue;
 use crate::records::request::Waiter;
 use crate::records::session_record::SessionRecord;
@@ -50,6 +54,7 @@ const KEYS: u8 = 8;
 const NATIVE_SESSIONS: u8 = 9;
 const TREE_SESSIONS: u8 = 10;
 const ZNODES: u8 = 11;
+const MOVED_LEASES: u8 = 12;
 
 /// The state at one instant. A snapshot shares the table's structure, so taking one is O(1); later changes copy only
 /// the pieces that they touch.
@@ -63,7 +68,7 @@ pub struct Snapshot {
     format: u8,
 }
 
-/// How many records of access, deadlines, waiters, outcomes, sessions, and keys and znodes together there are. A restore uses
+/// How many records of access, deadlines, waiters, outcomes, sessions with moved leases, and keys with znodes there are. A restore uses
 /// them to check that no chunk is missing.
 type RecordCounts = [u64; 6];
 
@@ -106,7 +111,7 @@ impl LockTable {
             deadlines,
             waits,
             outcomes,
-            self.session_count(),
+            self.session_count() + self.store.records().moved_leases.len() as u64,
             self.key_count() + index.tree.written_count,
         ]
     }
@@ -126,15 +131,19 @@ impl Snapshot {
         names.map(move |(_, occupants)| {
             let key =
                 occupants.key().filter(|key| key.is_of_etcd() && (has_endless || key.session().is_some()))?;
-            Some(key.view(None))
+            (!self.head.is_frozen(&key.name)).then(|| key.view(None))
         })
     }
 
     /// The state's bytes in chunks. Equal states have equal chunks, and each chunk can be read on its own.
     pub fn chunks(&self) -> impl Iterator<Item = Vec<u8>> + '_ {
         let mut head = chunk(HEAD);
-        if *self.head.imports != Imports::default() {
+        if *self.head.migrations != Migrations::default() {
             head.u8(SNAPSHOT_FORMAT);
+            write_migrations(&mut head, &self.head.migrations);
+        }
+        if *self.head.imports != Imports::default() {
+            head.u8(SNAPSHOT_FORMAT_WITH_IMPORTS);
             write_imports(&mut head, &self.head.imports);
         }
         if let Some(time) = self.head.time_of_day {
@@ -161,6 +170,7 @@ impl Snapshot {
             (self.records.etcd_sessions(), self.records.native_sessions());
         let mut keys = self.records.all_keys();
         let (mut tree_sessions, mut znodes) = (self.records.tree_sessions(), self.records.znodes.written());
+        let mut moved = Box::new(self.records.moved_leases.into_iter().map(|((id, _), lease)| (*id, lease)));
         once(head.bytes)
             .chain(from_fn(move || fill(ACCESS, &mut access, |writer, change| write_change(writer, &change))))
             .chain(from_fn(move || fill(HOLDINGS, &mut holdings, write_holding)))
@@ -173,6 +183,7 @@ impl Snapshot {
             .chain(from_fn(move || fill(KEYS, &mut keys, write_key)))
             .chain(from_fn(move || fill(TREE_SESSIONS, &mut tree_sessions, write_tree_session)))
             .chain(from_fn(move || fill(ZNODES, &mut znodes, write_znode)))
+            .chain(from_fn(move || fill(MOVED_LEASES, &mut moved, write_moved_lease)))
             .chain(once([END].to_vec()))
     }
 
@@ -261,7 +272,7 @@ impl Restore {
             (HEAD, None) => self.begun = Some(read_beginning(&mut reader)?),
             (
                 ACCESS | HOLDINGS | WAITERS | OUTCOMES | SESSIONS | NATIVE_SESSIONS | KEYS | TREE_SESSIONS
-                | ZNODES,
+                | ZNODES | MOVED_LEASES,
                 Some((table, _)),
             ) => {
                 while !reader.bytes.is_empty() {
@@ -274,6 +285,8 @@ impl Restore {
                         KEYS => table.restore_key(read_key(&mut reader)?)?,
                         TREE_SESSIONS => table.restore_session(read_tree_session(&mut reader)?)?,
                         ZNODES => table.store.restore_znode(read_znode(&mut reader)?),
+                        MOVED_LEASES => read_moved_lease(&mut reader)
+                            .map(|(id, lease)| table.store.put_moved_lease(id, lease))?,
                         _ => table.store.push_outcome(read_outcome(&mut reader)?),
                     }
                 }
@@ -361,7 +374,13 @@ impl LockTable {
 }
 
 fn read_beginning(reader: &mut ByteReader<'_>) -> Result<(LockTable, RecordCounts), DecodeError> {
-    let imports = if reader.take_tag(SNAPSHOT_FORMAT) { read_imports(reader)? } else { Imports::default() };
+    let migrations =
+        if reader.take_tag(SNAPSHOT_FORMAT) { read_migrations(reader)? } else { Migrations::default() };
+    let imports = if reader.take_tag(SNAPSHOT_FORMAT_WITH_IMPORTS) {
+        read_imports(reader)?
+    } else {
+        Imports::default()
+    };
     let (mut found, mut time_of_day) = (reader.u8("snapshot format")?, None);
     if found == SNAPSHOT_FORMAT_WITH_TIME_OF_DAY {
         time_of_day = Some(TimeOfDay { us: reader.u64("time of day")?, read_at: reader.time()? });
@@ -374,6 +393,7 @@ fn read_beginning(reader: &mut ByteReader<'_>) -> Result<(LockTable, RecordCount
         has_had_sessions: found == SNAPSHOT_FORMAT_WITH_SESSIONS,
         time_of_day,
         imports: imports.into(),
+        migrations: migrations.into(),
         ..read_head(reader)?
     };
     if found >= SNAPSHOT_FORMAT_WITH_LASTING_KEYS {

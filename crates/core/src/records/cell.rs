@@ -1,7 +1,7 @@
 //! The commands of a cell in a federation.
 //!
 //! No cell commands another. Each reads the others' reports, and commits what is new to it, so a report may come late or twice.
-//! The source of a move drains and seals. The target then decides once who owns the shard, and the source learns that.
+//! The source of a move seals. The target then decides once who owns the shard, and the source learns that.
 
 use crate::records::command::AccessChange;
 use alloc::boxed::Box;
@@ -12,8 +12,11 @@ use kunci_types::{ClusterTime, Policy, Revision};
 
 pub use crate::records::closure::RESTORE_CLOSURE;
 pub use crate::records::federation::{
-    CELLS_MAX, CellMember, CellNumber, CellRecord, CellRefusal, CellSet, ClusterId, Federation, FederationId,
-    Misplaced, Move, MovePhase, PendingRestore, Placement, Placements, Shard,
+    CELLS_MAX, CellMember, CellNumber, CellRecord, CellRefusal, CellSet, CellStanding, ClusterId, Federation,
+    FederationId, Misplaced, Move, MovePhase, PendingRestore, Placement, Placements, Shard,
+};
+pub use crate::records::migration::{
+    IncomingMove, LEVEL_OF_LIVE_MOVES, MigrationCommand, MovedLease, OutcomePage, PartCursor, ShardPart,
 };
 
 /// The feature level from which a cluster can be a cell.
@@ -45,7 +48,7 @@ pub enum CellCommand {
     Learn(CellReport),
     /// Change the settings of this revision to the root's.
     Adopt(Revision, Box<RootSettings>),
-    /// Begin to move the part of a shard that this cell owns.
+    /// Begin to move the part of a shard that this cell owns, once it is empty. For cells below [`LEVEL_OF_LIVE_MOVES`].
     Drain {
         /// What is to move.
         shard: Shard,
@@ -54,10 +57,38 @@ pub enum CellCommand {
         /// Whether to refuse if something in it is held.
         only_if_free: bool,
     },
-    /// Take a move to its next phase, if that is due.
+    /// Take such a move to its next phase, if that is due.
     Advance(Shard),
     /// Abort the moves that overlap a shard.
     Abort(Shard),
+    /// A step of a live move.
+    Migrate(MigrationCommand),
+    /// Take no more shards. Refused while this cell has any.
+    Leave,
+    /// Be removed for good. The proposer has seen that every other cell can do without this one.
+    Retire,
+}
+
+impl CellCommand {
+    pub(crate) fn feature_level(&self) -> u32 {
+        match self {
+            Self::Migrate(_) | Self::Leave | Self::Retire => LEVEL_OF_LIVE_MOVES,
+            Self::Join(_, report) | Self::Learn(report)
+                if report.view.cells.iter().any(|cell| cell.standing != CellStanding::Member) =>
+            {
+                LEVEL_OF_LIVE_MOVES
+            }
+            Self::Add { .. }
+            | Self::Replace(..)
+            | Self::Join(..)
+            | Self::SetMembers(_)
+            | Self::Learn(_)
+            | Self::Adopt(..)
+            | Self::Drain { .. }
+            | Self::Advance(_)
+            | Self::Abort(_) => LEVEL_OF_CELLS,
+        }
+    }
 }
 
 /// A cluster that is to become a cell.
@@ -114,16 +145,22 @@ pub enum CellStep {
     Joined,
     /// The other cell has confirmed its restore.
     Confirmed,
-    /// It has begun a move to the other cell.
+    /// It has begun to drain a shard for the other cell.
     Drained,
+    /// It has begun a live move to the other cell.
+    Began,
     /// It has sealed that move.
     Sealed,
     /// It has learned that the other cell took over.
     Dropped,
     /// It serves the shard again.
     Aborted,
+    /// It has begun to take the records of the other cell's sealed shard.
+    Receiving,
     /// It has taken the shard over from the other cell.
     TookOver,
     /// It has left the shard to the other cell, which had sealed it and then asked for that.
     Declined,
+    /// It has left the federation for good.
+    Removed,
 }

@@ -1,6 +1,6 @@
 //! The commands of the lock table.
 
-use crate::records::cell::{CellCommand, LEVEL_OF_CELLS};
+use crate::records::cell::CellCommand;
 pub use crate::records::entry::{Entry, Provenance};
 use crate::records::import::{ImportCommand, LEVEL_OF_IMPORTS};
 use crate::records::key::tree::{TreeAction, TreeRequest};
@@ -99,7 +99,7 @@ impl Command {
             Self::Session(_)
             | Self::Acquire(Acquire { session: Some(_), .. })
             | Self::Release(Release { session: Some(_), .. }) => LEVEL_OF_SESSIONS,
-            Self::Cell(_) => LEVEL_OF_CELLS,
+            Self::Cell(command) => command.feature_level(),
             Self::Import(_) => LEVEL_OF_IMPORTS,
             Self::Configure(_) => LEVEL_OF_CONFIGURE,
             Self::SetPolicy(SetPolicy { keys_without_end_max: Some(_), .. }) => LEVEL_OF_LASTING_KEYS,

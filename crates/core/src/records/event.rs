@@ -2,7 +2,7 @@
 //!
 //! An event carries everything that these consumers need. Its [`Requester`] contains secrets, and never leaves the node.
 
-use crate::records::cell::CellEvent;
+use crate::records::cell::{CellEvent, CellStep, Shard};
 use crate::records::closure::ClosureView;
 use crate::records::key::record::KeyRecord;
 use crate::records::key::{KeyEvent, KeySelection, KeyView};
@@ -320,6 +320,12 @@ impl Event {
             KeyChange::Put { .. } => (resource, ZnodeChange::Created, acls),
             KeyChange::Ended(_) => (resource, ZnodeChange::Deleted, acls),
         })
+    }
+
+    /// The shard whose later or earlier events are in another cell, if this is a seal or a takeover.
+    pub fn moved_shard(&self) -> Option<&Shard> {
+        let EventKind::Cell(event) = &self.kind else { return None };
+        event.shard.as_ref().filter(|_| matches!(event.step, CellStep::Sealed | CellStep::TookOver))
     }
 
     /// An upper bound of the bytes of key values that this event keeps in memory.

@@ -35,7 +35,7 @@ pub struct Federation {
     pub restore: Option<PendingRestore>,
 }
 
-/// One cell. Of two records, that with the larger `since` is newer, and then that with the larger `version`.
+/// One cell. Of two records, that with the larger `since` is newer; then `standing` decides, and then `version`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CellRecord {
     /// Its name, which never changes.
@@ -47,6 +47,18 @@ pub struct CellRecord {
     /// Counts the changes of its members. Only the cell itself makes them.
     pub version: u64,
     pub members: Vec<CellMember>,
+    pub standing: CellStanding,
+}
+
+/// How far the removal of a cell has come. Only the cell itself changes this, and never back.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum CellStanding {
+    /// Nobody has asked to remove it.
+    Member,
+    /// It takes no more shards.
+    Leaving,
+    /// No cell needs it. Its number is never used again, so that tokens stay unique.
+    Removed,
 }
 
 /// How a member of a cell is reached.
@@ -77,11 +89,15 @@ pub struct Move {
     pub to: CellNumber,
     /// How far it has come.
     pub phase: MovePhase,
+    /// Set for a live move: the target's cluster, which the seal fixes. Without it, the shard is drained.
+    pub live: Option<ClusterId>,
 }
 
 /// The phases of a move at its source.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MovePhase {
+    /// A live move has begun at this revision. The source refuses only requests for what couldn't move.
+    Copying(Revision),
     /// It gives no new grants.
     Draining,
     /// Nothing has been held since this time. Retries of earlier requests are still answered.
@@ -143,6 +159,12 @@ pub enum CellRefusal {
     Lasting(ResourceName),
     /// Some of the slots are moving to another cell, or their move is being aborted.
     Moving,
+    /// The target is being removed.
+    Leaving,
+    /// The root can't be removed.
+    IsRoot,
+    /// The cell that is to be removed owns slots of this namespace.
+    Owns(String),
     /// A limit is reached.
     TooMany {
         what: &'static str,
@@ -155,6 +177,16 @@ impl Shard {
     /// Whether the resource is in it.
     pub fn contains(&self, name: &ResourceName) -> bool {
         name.namespace_str() == self.namespace && self.slots.has_name(name.as_str())
+    }
+
+    /// Whether it has some of these resources, and not all.
+    pub(crate) fn divides(&self, names: &[ResourceName]) -> bool {
+        names.windows(2).any(|pair| self.contains(&pair[0]) != self.contains(&pair[1]))
+    }
+
+    /// Whether the namespace's znodes belong to it. They stay together, in the slot of the topmost.
+    pub(crate) fn has_tree(&self) -> bool {
+        self.slots.has_name(&self.namespace)
     }
 
     /// Whether they have a slot in common.
@@ -172,7 +204,7 @@ impl MovePhase {
     /// The revision of the seal, if there is one.
     pub const fn seal(self) -> Option<Revision> {
         match self {
-            Self::Draining | Self::Empty(_) => None,
+            Self::Copying(_) | Self::Draining | Self::Empty(_) => None,
             Self::Sealed(revision) | Self::Aborting(revision) => Some(revision),
         }
     }
@@ -194,9 +226,15 @@ impl Federation {
         self.all().iter().find(|number| self.name_of(*number) == name)
     }
 
-    /// All cells.
+    /// All cells that aren't removed.
     pub fn all(&self) -> CellSet {
-        (0..self.cells.len()).filter_map(CellNumber::new).collect()
+        let numbers = (0..self.cells.len()).filter_map(CellNumber::new);
+        numbers.filter(|number| self.standing_of(*number) != CellStanding::Removed).collect()
+    }
+
+    /// The standing of a cell. An unknown one counts as removed.
+    pub fn standing_of(&self, number: CellNumber) -> CellStanding {
+        self.cell(number).map_or(CellStanding::Removed, |cell| cell.standing)
     }
 
     /// All cells but this one.
@@ -218,6 +256,13 @@ impl Federation {
     pub fn cells_of(&self, prefix: &str) -> CellSet {
         let sealed = self.moves.iter().filter(|one| one.phase.seal().is_some() && one.shard.touches(prefix));
         self.placements.owners_of(prefix).with(sealed.map(|one| one.to).collect())
+    }
+
+    /// A number that is equal in two views if they have the same owners for the names that begin with `prefix`. `None` while
+    /// this cell has sealed some of them with their records.
+    pub fn ownership_of(&self, prefix: &str) -> Option<u64> {
+        let mut sealed = self.moves.iter().filter(|one| one.live.is_some() && one.phase.seal().is_some());
+        (!sealed.any(|one| one.shard.touches(prefix))).then(|| self.placements.sum_of_epochs(prefix))
     }
 
     /// Why this cell serves no request about a resource.

@@ -5,7 +5,7 @@
 
 use crate::records::command::{Acquire, Transfer};
 use core::num::NonZeroU32;
-use kunci_types::{Metadata, Permits, ResourceName, Ttl};
+use kunci_types::{LockDelay, LockSet, Metadata, Permits, ResourceName, Ttl};
 use twox_hash::XxHash3_64;
 
 /// 32 bits of a hash. Never 0, so that an `Option` of it takes no extra space.
@@ -31,6 +31,25 @@ impl RetryFingerprint {
         let names = acquire.locks.resources().iter().map(ResourceName::as_str);
         let of_lease = Self::of(numbers, names.chain(acquire.metadata.as_ref().map(Metadata::as_str)));
         acquire.session.map_or(of_lease, |claim| Self::of([of_lease.0.get().into(), claim.id.get()], []))
+    }
+
+    /// For a request that a move has taken out of its session. Its retry names another session, or a TTL.
+    pub(crate) fn without_session(
+        locks: &LockSet,
+        lock_delay: LockDelay,
+        metadata: Option<&Metadata>,
+    ) -> Self {
+        let permits = locks.mode().permits();
+        let numbers = [
+            lock_delay.as_ms(),
+            locks.mode().name() as u64,
+            permits.map_or(0, Permits::count),
+            permits.map_or(0, Permits::total),
+        ];
+        Self::of(
+            numbers,
+            locks.resources().iter().map(ResourceName::as_str).chain(metadata.map(Metadata::as_str)),
+        )
     }
 
     /// Hashes the new owner and the TTL.

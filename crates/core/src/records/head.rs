@@ -3,6 +3,7 @@
 use crate::records::closure::ClosureMap;
 use crate::records::federation::Federation;
 use crate::records::import::Imports;
+use crate::records::migration::Migrations;
 use crate::records::time_of_day::TimeOfDay;
 use alloc::sync::Arc;
 use kunci_types::{ClusterTime, FencingToken, Policy, ResourceName, Revision};
@@ -32,6 +33,7 @@ pub(crate) struct Head {
     /// The last time of day that a client was given.
     pub(crate) time_of_day: Option<TimeOfDay>,
     pub(crate) imports: Arc<Imports>,
+    pub(crate) migrations: Arc<Migrations>,
     /// Set if this cluster is a cell.
     pub(crate) federation: Option<Arc<Federation>>,
 }

@@ -246,6 +246,13 @@ impl OutcomeQueue {
         self.chunks.get(at / CHUNK)?.get(at % CHUNK)
     }
 
+    /// The outcomes from this number on, or all if that one is forgotten or none is given; and the number of the first.
+    pub(crate) fn starting_at(&self, number: Option<u32>) -> (u32, impl Iterator<Item = OutcomeRecord>) {
+        let is_kept = |number: &u32| number.wrapping_sub(self.oldest_number) as usize <= self.length;
+        let first = number.filter(is_kept).unwrap_or(self.oldest_number);
+        (first, (0..u32::MAX).map_while(move |later| self.get(first.wrapping_add(later))))
+    }
+
     /// When the request of the oldest outcome has ended.
     pub(crate) fn oldest_end(&self) -> Option<ClusterTime> {
         Some(self.get(self.oldest_number)?.at)

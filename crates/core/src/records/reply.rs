@@ -31,6 +31,8 @@ pub struct AppliedEntry {
     pub events: Vec<Event>,
     /// The native sessions that began or ended, in that order.
     pub sessions: Vec<SessionChange>,
+    /// The tokens of the leases that were dropped without an event, because another cell has them now.
+    pub moved_away: Vec<FencingToken>,
     /// How many steps the entry took: one for each command, and one for each change that time caused. Every `place` is smaller.
     pub steps: u32,
     /// How many leases were renewed with less than a third of their TTL left.

@@ -55,7 +55,7 @@ pub(crate) struct LeaseTerms {
 }
 
 /// A waiter: everything that its grant will need.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Waiter {
     pub(crate) terms: Arc<LeaseTerms>,
     /// The revision at which it joined: its place in each of its queues.
@@ -83,6 +83,14 @@ pub(crate) enum Attachment {
     Attached { attempt: Attempt, term: u64 },
     /// No call is open; dropped at `until`.
     Detached { until: ClusterTime },
+}
+
+/// The attempt of [`Attachment::MOVED`]. Nobody waits for its answer.
+pub(crate) const NO_CALL: Attempt = Attempt::new(u64::MAX);
+
+impl Attachment {
+    /// A move has ended the call. As after a leader change, the client has a short time to call again.
+    pub(crate) const MOVED: Self = Self::Attached { attempt: NO_CALL, term: 0 };
 }
 
 impl Waiter {

@@ -51,6 +51,11 @@ impl RequestKey {
         Self::from_log(&alloc::format!("{}{SEPARATOR}{from:x}", Self::new(to, request_id).as_str()))
     }
 
+    /// The identity of a moved request whose caller has used its id in the new cell too. Its retries count as reuse of the id.
+    pub(crate) fn renamed(&self, unique: u64) -> Self {
+        Self::from_log(&alloc::format!("{}{SEPARATOR}{SEPARATOR}{unique:x}", self.as_str()))
+    }
+
     /// The identity under which the end of the session with this secret is remembered. No caller's request has it.
     pub(crate) fn of_session(secret: SecretHash) -> Self {
         Self::from_log(&alloc::format!("s{SEPARATOR}{:x}", u128::from_be_bytes(*secret.as_bytes())))

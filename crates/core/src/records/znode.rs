@@ -294,6 +294,24 @@ impl Znodes {
         core::iter::successors(top, |name| first(&[name.as_str(), SEPARATOR].concat())).last()
     }
 
+    /// The znodes that clients have created in a namespace, each after its parent: all, or those after one of them.
+    pub(crate) fn in_namespace(
+        &self,
+        namespace: &str,
+        after: Option<&ResourceName>,
+    ) -> impl Iterator<Item = &Znode> + use<'_> {
+        let top = self.get(namespace).filter(|znode| znode.is_created());
+        let done = after.map(|name| place_of(name.as_str())).unwrap_or_default();
+        let starts = top.map(|_| [[namespace, SEPARATOR].concat(), [namespace, "/"].concat()]);
+        let below = starts.into_iter().flatten().flat_map(move |start| {
+            let done = done.clone();
+            let rest = self.0.iter_from(start.as_str().max(&done));
+            rest.take_while(move |(place, _)| place.as_str().starts_with(&start))
+                .filter(move |(place, _)| place.as_str() != done)
+        });
+        top.filter(|_| after.is_none()).into_iter().chain(below.map(|(_, znode)| &**znode))
+    }
+
     /// The znodes that [are written](Znode::is_written).
     pub(crate) fn written(&self) -> impl Iterator<Item = &Znode> {
         self.0.iter_from("").map(|(_, znode)| &**znode).filter(|znode| znode.is_written())

@@ -4,10 +4,11 @@ mod join;
 mod learn;
 mod moves;
 mod ownership;
+mod removal;
 mod settings;
 
 use crate::records::cell::{
-    CellCommand, CellEvent, CellNumber, CellRefusal, CellReport, CellStep, Federation, Shard,
+    CellCommand, CellEvent, CellNumber, CellRefusal, CellReport, CellStep, Federation, MovePhase, Shard,
 };
 use crate::records::event::EventKind;
 use crate::rules::effects::Effects;
@@ -18,7 +19,14 @@ use kunci_types::Revision;
 impl LockTable {
     /// This cell's report, if it is in a federation.
     pub fn cell_report(&self) -> Option<CellReport> {
-        Some(CellReport { view: self.federation()?.clone(), revision: self.head.revision })
+        let mut view = self.federation()?.clone();
+        // A report of a seal would make the target take over without the records. Earlier releases can read this form too.
+        if view.moves.iter().any(|one| one.live.is_some()) {
+            for one in Arc::make_mut(&mut view).moves.iter_mut().filter(|one| one.live.is_some()) {
+                (one.phase, one.live) = (MovePhase::Draining, None);
+            }
+        }
+        Some(CellReport { view, revision: self.head.revision })
     }
 
     pub(crate) fn cell_command(
@@ -34,11 +42,7 @@ impl LockTable {
             CellCommand::Join(cluster, report) => return self.join(effects, *cluster, report),
             CellCommand::Drain { shard, to, only_if_free } => {
                 let shards = self.shards_to_drain(shard, *to)?;
-                let mut held = shards.iter().flat_map(|shard| self.held_in(shard));
-                if *only_if_free && let Some(name) = held.next() {
-                    return Err(CellRefusal::Held(name.clone()));
-                }
-                drop(held);
+                self.check_is_free(&shards, *only_if_free)?;
                 shards.into_iter().for_each(|shard| self.drain(effects, shard, *to));
             }
             CellCommand::SetMembers(members) => self.set_members(members),
@@ -46,12 +50,15 @@ impl LockTable {
             CellCommand::Adopt(replaces, settings) => self.adopt(effects, *replaces, settings),
             CellCommand::Advance(shard) => self.advance(effects, shard),
             CellCommand::Abort(shard) => self.abort(effects, shard),
+            CellCommand::Migrate(command) => return self.migrate(effects, command),
+            CellCommand::Leave => return self.leave(),
+            CellCommand::Retire => self.retire(effects),
         }
         Ok(())
     }
 
     /// Changes the view, and counts that.
-    fn change_federation(&mut self, change: impl FnOnce(&mut Federation)) {
+    pub(super) fn change_federation(&mut self, change: impl FnOnce(&mut Federation)) {
         if let Some(federation) = self.head.federation.as_mut().map(Arc::make_mut) {
             federation.version += 1;
             change(federation);
@@ -59,7 +66,7 @@ impl LockTable {
     }
 
     /// Adds an event whose revision is above `floor`, and returns that revision.
-    fn add_cell_event(
+    pub(super) fn add_cell_event(
         &mut self,
         effects: &mut Effects,
         floor: Revision,

@@ -127,6 +127,7 @@ impl LockTable {
             budget.take();
             if let Some(waiter) = self.store.waiter(&terms.request).cloned()
                 && matches!(waiter.attachment, Attachment::Attached { term, .. } if term < self.head.term)
+                && !self.head.is_frozen(terms.locks.first())
             {
                 effects.step();
                 self.detach_waiter(effects, &waiter);
@@ -143,6 +144,9 @@ impl LockTable {
     fn end_wait_if_over(&mut self, effects: &mut Effects, request: &RequestKey) -> Option<usize> {
         let waiter = self.store.waiter(request)?.clone();
         let failure = WaitFailure::by_time(&waiter, self.now())?;
+        if self.postpone_waiter(&waiter) {
+            return Some(0);
+        }
         effects.step();
         self.end_wait(effects, &waiter, failure);
         Some(self.hand_off(effects, &waiter.terms.locks))
@@ -155,6 +159,9 @@ impl LockTable {
             let key = key.unwrap_or_else(|| broken("I4: a deadline of a holding that isn't there"));
             return self.key_is_due(effects, &key);
         };
+        if self.postpone_holding(&holding) {
+            return 0;
+        }
         effects.step();
         match holding.lease() {
             Some(_) => self.end_lease(effects, &holding, LeaseEnding::Expired),

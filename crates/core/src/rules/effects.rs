@@ -5,18 +5,19 @@
 use crate::broken::broken;
 use crate::records::event::{Event, EventKind, Requester, ResourceChange, Span};
 use crate::records::reply::{AcquireReply, Placed, WaiterAnswer};
-use crate::records::request::LeaseTerms;
+use crate::records::request::{LeaseTerms, NO_CALL};
 use crate::records::session::SessionChange;
 use crate::state::budget::DueBudget;
 use crate::state::table::LockTable;
 use alloc::vec::Vec;
-use kunci_types::{Attempt, Revision};
+use kunci_types::{Attempt, FencingToken, Revision};
 
 /// Answers and events, and the step that they belong to.
 pub(crate) struct Effects {
     pub(crate) answers: Vec<WaiterAnswer>,
     pub(crate) events: Vec<Event>,
     pub(crate) sessions: Vec<SessionChange>,
+    pub(crate) moved_away: Vec<FencingToken>,
     /// Steps taken so far.
     pub(crate) steps: u32,
     pub(crate) late_renewals: u32,
@@ -33,6 +34,7 @@ impl Effects {
             answers: Vec::new(),
             events,
             sessions: Vec::new(),
+            moved_away: Vec::new(),
             steps: 0,
             late_renewals: 0,
             hand_offs: DueBudget::of(due_max),
@@ -50,8 +52,10 @@ impl Effects {
     }
 
     pub(crate) fn answer(&mut self, attempt: Attempt, reply: AcquireReply, revision: Revision) {
-        let reply = self.placed(reply, revision);
-        self.answers.push(WaiterAnswer { attempt, reply });
+        if attempt != NO_CALL {
+            let reply = self.placed(reply, revision);
+            self.answers.push(WaiterAnswer { attempt, reply });
+        }
     }
 
     /// The index of the current step, from 0.

@@ -83,7 +83,7 @@ impl LockTable {
             (ImportState::Absent, _) | (ImportState::Finished, EarlierImports::Ignored) => {}
             (state, _) => return Ok(state),
         }
-        if self.federation().is_some() {
+        if self.federation().is_some_and(|view| !view.others().is_empty()) {
             return Err(ImportRefusal::InFederation);
         }
         let mut finished = self.head.imports.finished.iter().filter(|_| earlier == EarlierImports::Count);

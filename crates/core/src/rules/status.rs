@@ -133,7 +133,6 @@ impl View<'_> {
         merge(held.peekable(), queues.map(|(name, queue)| (name, queue.all.len() as u64)).peekable())
             .skip_while(|(name, ..)| after == Some(name.as_str()))
             .take_while(|(name, ..)| name.as_str().starts_with(prefix))
-            // A restored cell may have records of names that it no longer owns.
             .filter(|(name, ..)| self.misplaced(name).is_none())
             .take(limit)
             .map(|(name, holdings, queue_length)| ListedResource {
@@ -152,7 +151,7 @@ impl View<'_> {
         // Entries can't be applied while this runs, so it keeps and compares only `limit` resources. The shortest queue is on top
         // of the heap.
         let mut hottest: BinaryHeap<(Reverse<usize>, &ResourceName)> = BinaryHeap::new();
-        for (name, queue) in &self.store.index().queues {
+        for (name, queue) in self.store.index().queues.iter().filter(|(name, _)| !self.head.is_frozen(name)) {
             let next = (Reverse(queue.all.len()), name);
             if hottest.len() < limit {
                 hottest.push(next);
@@ -177,7 +176,7 @@ impl View<'_> {
                     holding.map_or(slice::from_ref(resource), |holding| holding.terms.locks.resources());
                 names.iter().map(move |name| (name, holding))
             })
-            .filter(|(name, _)| seen.insert(*name))
+            .filter(|(name, _)| !self.head.is_frozen(name) && seen.insert(*name))
             .take(limit)
             .map(|(name, holding)| {
                 let mut listed = self.listed(name);
@@ -193,7 +192,8 @@ impl View<'_> {
         self.head.closures.iter().map(|closure| closure.seen_at(self.now())).collect()
     }
 
-    pub(crate) fn listed(&self, resource: &ResourceName) -> ListedResource {
+    /// A resource as a list shows it.
+    pub fn listed(&self, resource: &ResourceName) -> ListedResource {
         ListedResource { resource: resource.clone(), status: self.status(resource) }
     }
 
@@ -255,7 +255,7 @@ impl View<'_> {
 }
 
 /// Merges two iterators that are sorted by name. A name that is in both is returned once, with both values.
-fn merge<'a, A, B>(
+pub(super) fn merge<'a, A, B>(
     mut left: Peekable<impl Iterator<Item = (&'a ResourceName, A)>>,
     mut right: Peekable<impl Iterator<Item = (&'a ResourceName, B)>>,
 ) -> impl Iterator<Item = (&'a ResourceName, Option<A>, Option<B>)> {

@@ -45,7 +45,8 @@ impl LockTable {
     /// The first attached waiter of a queue, if it can have all its resources now.
     pub(crate) fn next_in_turn(&self, queue: &Queue) -> Option<&Waiter> {
         let waiter = self.store.waiter(queue.head()?)?;
-        self.first_blocked(&waiter.terms.request, &waiter.terms.locks).is_none().then_some(waiter)
+        let is_free = self.first_blocked(&waiter.terms.request, &waiter.terms.locks).is_none();
+        (is_free && !self.head.is_frozen(waiter.terms.locks.first())).then_some(waiter)
     }
 
     /// Whether a key may be created. A key that replaces another key goes ahead of any waiters, as a transfer does.

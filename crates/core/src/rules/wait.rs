@@ -1,6 +1,7 @@
 //! Ends or detaches a waiter without a grant. The caller must then serve its queues, since it may have blocked later waiters.
 
 use crate::records::event::{ResourceChange, Span, SpanOf};
+use crate::records::head::ReturnPeriod;
 use crate::records::outcome::{OutcomeRecord, RequestEnd};
 use crate::records::reply::{AcquireRefusal, AcquireReply, Repeated, WaitEnd};
 use crate::records::request::{Attachment, RequestRecord, Returnable, Waiter};
@@ -8,7 +9,10 @@ use crate::rules::effects::Effects;
 use crate::state::store::RequestState;
 use crate::state::table::LockTable;
 use alloc::boxed::Box;
-use kunci_types::{ClusterTime, SessionEnd, SessionFault};
+use kunci_types::{ClusterTime, Revision, SessionEnd, SessionFault};
+
+/// How long every waiter counts as attached after a leader change or a move, in ms.
+const RETURN_PERIOD_MS: u64 = 2_000;
 
 /// Why a wait ends without a grant.
 #[derive(Clone, Copy)]
@@ -68,6 +72,15 @@ impl LockTable {
             };
             effects.answer(attempt, AcquireReply::Refused(refusal), self.head.revision);
         }
+    }
+
+    /// Gives the clients of all waiters time to call again.
+    pub(crate) fn begin_return_period(&mut self) {
+        let period = ReturnPeriod {
+            until: self.now().plus_ms(RETURN_PERIOD_MS),
+            seen: (ClusterTime::START, Revision::ZERO),
+        };
+        self.head.return_period = (!self.store.index().waits.is_empty()).then_some(period);
     }
 
     /// Marks a waiter as detached: it keeps its place for the waiter grace and is passed over meanwhile. A waiter whose

@@ -18,6 +18,7 @@ use crate::broken::broken;
 use crate::maps::{NameTrie, SharedVec};
 use crate::records::holding::{Holding, Holdings, Occupants};
 use crate::records::key::record::KeyRecord;
+use crate::records::migration::MovedLease;
 use crate::records::outcome::{OutcomeQueue, OutcomeRecord};
 use crate::records::request::{RequestRecord, Waiter};
 use crate::records::request_key::RequestKey;
@@ -61,6 +62,7 @@ pub(crate) struct StoredRecords {
     /// The slots of `resources` in order of name, for lists and snapshots.
     names: NameTrie<ResourceName, u32>,
     pub(crate) sessions: MapS<SessionId, SessionRecord>,
+    pub(crate) moved_leases: MapS<(SessionId, FencingToken), MovedLease>,
     pub(crate) requests: SharedVec<RequestRecord>,
     pub(crate) outcomes: OutcomeQueue,
     pub(crate) znodes: Znodes,
@@ -154,6 +156,15 @@ impl RecordStore {
                 self.records.sessions.remove_cow(&id);
             }
         }
+    }
+
+    pub(crate) fn put_moved_lease(&mut self, session: SessionId, lease: MovedLease) {
+        self.records.moved_leases.insert_cow((session, lease.token), lease);
+    }
+
+    /// Returns whether the session had it.
+    pub(crate) fn remove_moved_lease(&mut self, session: SessionId, token: FencingToken) -> bool {
+        self.records.moved_leases.remove_cow(&(session, token)).is_some()
     }
 
     /// Sets what is remembered of a request that hasn't ended before.
@@ -397,6 +408,19 @@ impl StoredRecords {
     /// The map's iterator is large, so it is boxed.
     fn all_sessions(&self) -> impl Iterator<Item = &SessionRecord> {
         Box::new(self.sessions.into_iter().map(|(_, session)| session))
+    }
+
+    /// The moved leases of a session whose tokens are larger than `after`, in that order.
+    pub(crate) fn moved_leases_of(
+        &self,
+        id: SessionId,
+        after: Option<FencingToken>,
+    ) -> impl Iterator<Item = &MovedLease> {
+        let from = Bound::Excluded((id, after.unwrap_or(Revision::ZERO.token())));
+        // The map's iterator is large, so it is made only if needed.
+        let all = (self.moved_leases.len() > 0)
+            .then(|| Box::new(self.moved_leases.range((from, Bound::Unbounded))));
+        all.into_iter().flatten().take_while(move |((own, _), _)| *own == id).map(|(_, lease)| lease)
     }
 
     /// Every key, in order of name.

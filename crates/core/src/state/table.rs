@@ -55,6 +55,7 @@ impl LockTable {
             has_had_sessions: false,
             time_of_day: None,
             imports: Arc::default(),
+            migrations: Arc::default(),
             federation: None,
         };
         Self::of(head, AccessState::default(), RecordStore::default())

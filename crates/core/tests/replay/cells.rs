@@ -2,10 +2,14 @@
 //!
 //! `! copy a b` keeps a table as it is, for a late report or a backup. `! restore a b REVISION CLOSE_FOR` makes a new cluster of it.
 
+mod live;
+
 use super::harness::names::Names;
 use super::harness::{parse, reading};
 use kunci_core::LockTable;
-use kunci_core::cell::{CellCommand, CellMember, CellRecord, CellReport, ClusterId, RootSettings, Shard};
+use kunci_core::cell::{
+    CellCommand, CellMember, CellRecord, CellReport, CellStanding, ClusterId, RootSettings, Shard,
+};
 use kunci_core::command::{Command, Entry};
 use kunci_types::{ClusterTime, NodeId, Revision, SlotRange};
 use std::collections::BTreeMap;
@@ -40,6 +44,15 @@ impl Clusters {
                 (to, table)
             }
             [name, "?", "map"] => return map_of(&self.table(name)),
+            [name, "?", "obstacles", what] => return live::obstacles(&self.table(name), &shard(what)),
+            [name, "?", "needs", other] => {
+                let can = self
+                    .table(name)
+                    .federation()
+                    .unwrap()
+                    .can_do_without(&self.table(other).cell_report().unwrap());
+                return format!("   {}\n", !can);
+            }
             [name, "?", ..] => return reading::read(&self.table(name), line.split_once("? ").unwrap().1),
             _ => return line.split_once(" @").map(|(name, entry)| self.apply(name, entry)).unwrap(),
         };
@@ -78,6 +91,7 @@ impl Clusters {
                     since: Revision::ZERO,
                     version: 0,
                     members,
+                    standing: CellStanding::Member,
                 };
                 CellCommand::Add { name: name.into(), candidate: candidate(cluster), root }
             }
@@ -96,7 +110,12 @@ impl Clusters {
             }
             ["advance", what] => CellCommand::Advance(shard(what)),
             ["abort", what] => CellCommand::Abort(shard(what)),
-            _ => return None,
+            ["leave"] => CellCommand::Leave,
+            ["retire"] => CellCommand::Retire,
+            ["closures-of", from] => {
+                RootSettings::of(&self.table(from).view()).unwrap().closures_for(&table.view()).unwrap()
+            }
+            _ => CellCommand::Migrate(self.live_step(&table, words)?),
         })
     }
 }

@@ -5,6 +5,7 @@ use crate::requests::fair_queue::Weighted;
 use crate::state_machine::Machine;
 use crate::state_machine::pending_calls::WaitingCall;
 use kunci_core::LARGE_REQUEST_NAMES;
+use kunci_core::cell::CellCommand;
 use kunci_core::command::{ChangeAccess, Command};
 use kunci_core::key::KeyRequest;
 use kunci_core::reply::Reply;
@@ -124,6 +125,10 @@ fn weight_of(command: &Command) -> usize {
         }
         Command::Keys(asked) => weight_of_keys(&asked.request),
         Command::Import(import) => import.weight(),
+        Command::Cell(command) => match &**command {
+            CellCommand::Migrate(step) => step.weight().min(LARGE_REQUEST_NAMES),
+            _ => 1,
+        },
         Command::ChangeAccess(change) => weight_of_access(change),
         Command::Configure(configure) => weight_of_access(&configure.access),
         _ => 1,

@@ -82,6 +82,11 @@ impl Holders {
         }
     }
 
+    /// Removes the listeners of a lease that another cell has now.
+    pub(crate) fn forget(&self, token: FencingToken) {
+        self.listening().remove(&Watched::Lease(token));
+    }
+
     /// Removes all listeners: the state was replaced, and it isn't known which leases ended meanwhile.
     pub(crate) fn let_go(&self) {
         self.listening().clear();

@@ -49,6 +49,7 @@ pub(super) fn begin(
 ) -> ProtocolResult<KeyWatch> {
     let service = route.service()?.clone();
     service.check_watch_after_import(&wanted.keys, wanted.after, wanted.admitted_at)?;
+    service.check_cell_of_watch(&wanted.keys, wanted.admitted_at)?;
     service.watch_here(wanted.after).map_err(|compacted| service.compacted(compacted))?;
     let (revision, (progress, reported)) = (wanted.admitted_at, watch::channel(wanted.after));
     let watcher = KeyWatcher {
@@ -83,8 +84,7 @@ impl KeyWatcher {
             match self.watchers.wait(&self.wanted.keys, self.wanted.after) {
                 Ok(waiting) => self.wait(waiting).await?,
                 Err(until) => {
-                    let read = self.read_until(until).await;
-                    if let Some(event) = read.map_err(|compacted| self.service.compacted(compacted))? {
+                    if let Some(event) = self.read_until(until).await? {
                         // The rules change before the events of their entry are published, so no event is sent after the right
                         // has ended.
                         self.check_right()?;
@@ -115,15 +115,21 @@ impl KeyWatcher {
     }
 
     /// The first change of its keys among the events up to `until`, which this node has applied.
-    async fn read_until(&mut self, until: Revision) -> Result<Option<KeyEvent>, Compacted> {
-        let mut events = self.service.watch_here(self.wanted.after)?;
+    async fn read_until(&mut self, until: Revision) -> ProtocolResult<Option<KeyEvent>> {
+        let compacted = |compacted| self.service.compacted(compacted);
+        let mut events = self.service.watch_here(self.wanted.after).map_err(compacted)?;
         while self.wanted.after < until {
-            let Some(event) = events.next().await.transpose()? else {
+            let Some(event) = events.next().await.transpose().map_err(compacted)? else {
                 // The replica has stopped, so no event will come any more.
                 self.stop.cancelled().await;
                 break;
             };
             self.wanted.after = event.revision;
+            if event.moved_shard().is_some_and(|shard| is_in_namespace(&self.wanted.keys, &shard.namespace)) {
+                self.service.check_cell_of_watch(&self.wanted.keys, event.revision)?;
+                // The keys have come here, or back, and another cell has some of their changes.
+                return Err(compacted(Compacted { oldest: event.revision }).into());
+            }
             if let Some(change) = event.of_key(&self.wanted.keys) {
                 return Ok(Some(change));
             }
@@ -142,6 +148,16 @@ impl KeyWatcher {
         match checked.value {
             Some(problem) if self.is_checked => Err(Box::new(problem)),
             Some(_) | None => Ok(()),
+        }
+    }
+}
+
+/// Whether a watch can see keys of a namespace.
+fn is_in_namespace(keys: &KeySelection, namespace: &str) -> bool {
+    match keys {
+        KeySelection::One(name) => name.namespace_str() == namespace,
+        KeySelection::OfEtcd(prefix) | KeySelection::WithoutSession(prefix) => {
+            prefix.split_once('/').map_or(namespace.starts_with(&**prefix), |(first, _)| first == namespace)
         }
     }
 }

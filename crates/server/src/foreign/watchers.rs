@@ -148,7 +148,7 @@ impl WaitingWatches {
     }
 
     fn wake(&mut self, service: &Service, event: &Event) {
-        if is_progress_due(service, self.dispatched, event.revision) {
+        if is_progress_due(service, self.dispatched, event.revision) || event.moved_shard().is_some() {
             return self.begin_at(event.revision);
         }
         let before = std::mem::replace(&mut self.dispatched, event.revision);

@@ -4,9 +4,9 @@ use super::answer::{Answer, ok};
 use super::context::HandlerContext;
 use crate::service::CallSource;
 use axum::extract::Request;
-use kunci_api::{AbortMoveRequest, AddCellRequest, InvitationBody, MoveRequest};
+use kunci_api::{AbortMoveRequest, AddCellRequest, InvitationBody, MoveRequest, RemoveCellRequest};
 #[cfg(test)]
-use kunci_api::{CandidateBody, CellsBody, MovesBody};
+use kunci_api::{CandidateBody, CellAddressesBody, CellRemovalBody, CellsBody, MovePreviewsBody, MovesBody};
 use kunci_process::fair::LargeRequest;
 
 /// Read the federation: its cells, who owns what, and the moves that are under way.
@@ -30,7 +30,7 @@ pub(super) async fn candidate(context: HandlerContext, from: CallSource) -> Answ
     ok(context.service.candidate(&from).await)
 }
 
-/// Add a candidate to the federation: the second call. A cell can't be removed.
+/// Add a candidate to the federation: the second call.
 #[cfg_attr(test, utoipa::path(
     post, path = "/cells/add", tag = "cells",
     request_body = AddCellRequest,
@@ -58,7 +58,7 @@ pub(super) async fn join_federation(context: HandlerContext, from: CallSource, r
     ok(context.service.join(&asked, &from).await)
 }
 
-/// Begin to move a namespace, or some of its slots. They give no new grants until the move has ended.
+/// Begin to move a namespace, or some of its slots.
 #[cfg_attr(test, utoipa::path(
     post, path = "/cells/move", tag = "cells",
     request_body = MoveRequest,
@@ -81,4 +81,41 @@ pub(super) async fn begin_move(context: HandlerContext, from: CallSource, reques
 pub(super) async fn abort_moves(context: HandlerContext, from: CallSource, request: Request) -> Answer {
     let asked: AbortMoveRequest = context.json(request).await?;
     ok(context.service.abort_moves(&asked.namespace, &from).await)
+}
+
+/// Read what a move would send, and what it would wait for. This changes nothing.
+#[cfg_attr(test, utoipa::path(
+    post, path = "/cells/preview", tag = "cells",
+    request_body = MoveRequest,
+    responses(
+        (status = 200, description = "As its sources see it now.", body = MovePreviewsBody),
+        (status = 409, description = "The move would be refused: `change_in_progress`, `unsafe_change` or `unknown_node`."),
+    )
+))]
+pub(super) async fn preview_move(context: HandlerContext, from: CallSource, request: Request) -> Answer {
+    let asked: MoveRequest = context.json(request).await?;
+    ok(context.service.preview_move(&asked, &from).await)
+}
+
+/// Remove a cell whose slots have moved away. Repeat the call until the state is `removed`.
+#[cfg_attr(test, utoipa::path(
+    post, path = "/cells/remove", tag = "cells",
+    request_body = RemoveCellRequest,
+    responses(
+        (status = 200, description = "How far the removal has come.", body = CellRemovalBody),
+        (status = 409, description = "It is the root: `unsafe_change`. A cell is below feature level 7: `not_enabled`. Or `unknown_node`."),
+    )
+))]
+pub(super) async fn remove_cell(context: HandlerContext, from: CallSource, request: Request) -> Answer {
+    let asked: RemoveCellRequest = context.json(request).await?;
+    ok(context.service.remove_cell(&asked, &from).await)
+}
+
+/// Read the addresses of the other cells. The node answers by itself, and to every caller.
+#[cfg_attr(test, utoipa::path(
+    get, path = "/cells/addresses", tag = "cells",
+    responses((status = 200, description = "As this node knows them.", body = CellAddressesBody))
+))]
+pub(super) async fn cell_addresses(context: HandlerContext, from: CallSource) -> Answer {
+    ok(context.service.cell_addresses(&from))
 }

@@ -18,7 +18,6 @@ use futures::stream::unfold;
 use http::header::CONTENT_TYPE;
 use http::{HeaderMap, HeaderName};
 use kunci_api::{Code, EventBody, Invalid, Problem};
-use kunci_core::cell::CellStep;
 use kunci_core::event::{Event, EventKind};
 use kunci_core::view::ClosureView;
 use kunci_process::{Slot, sleep};
@@ -213,9 +212,7 @@ impl EventStream {
 
     /// Whether the events of some of the reader's names are in another cell before or after this one.
     fn is_moved_by(&self, event: &Event) -> bool {
-        let EventKind::Cell(event) = &event.kind else { return false };
-        matches!(event.step, CellStep::Sealed | CellStep::TookOver)
-            && event.shard.as_ref().is_some_and(|shard| shard.touches(&self.prefix))
+        event.moved_shard().is_some_and(|shard| shard.touches(&self.prefix))
     }
 
     fn push(&mut self, event: &Event, chunk: &mut String) {

@@ -85,6 +85,8 @@ fn api_routes(shared: &HttpConnections) -> Router<HttpConnections> {
         .route("/cells/add", asked(post(cells::add_cell)))
         .route("/cells/join", post(cells::join_federation).route_layer(large))
         .route("/cells/move", asked(post(cells::begin_move)))
+        .route("/cells/preview", asked(post(cells::preview_move)))
+        .route("/cells/remove", asked(post(cells::remove_cell)))
         .route("/cells/abort", asked(post(cells::abort_moves)))
         .route("/backup", asked(get(backup::backup)))
         // The routes above take no query parameters. Those below check their own.
@@ -110,6 +112,7 @@ fn own_routes() -> Router<HttpConnections> {
         .route("/fencing-rejections", post(leases::report_fencing_rejection))
         .route("/cluster", get(cluster::cluster))
         .route("/cluster/init", post(init::init))
+        .route("/cells/addresses", get(cells::cell_addresses))
         .route("/livez", get(health::livez))
         .route("/readyz", get(health::readyz))
         .route("/metrics", get(metrics::metrics))

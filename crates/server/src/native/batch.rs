@@ -5,6 +5,7 @@
 
 use super::calls::{Call, CallEnd, CallProgress, WaitEnds, alone, until_end};
 use super::order::AnswerSlot;
+use super::relayed::RelayedRenewals;
 use crate::routing::redirect::refused;
 use crate::service::{CallSource, Change, Refused, Service};
 use kunci_api::Renewed;
@@ -18,6 +19,7 @@ pub(super) struct RequestBatch {
     pub(super) renewals: BatchedRequests<Renewed>,
     pub(super) changes: BatchedRequests<Change>,
     pub(super) statuses: BatchedRequests<ResourceName>,
+    pub(super) relayed: RelayedRenewals,
 }
 
 /// Requests of one kind, each with its place in the order of responses.

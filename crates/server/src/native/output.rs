@@ -3,7 +3,7 @@
 use super::connections::at;
 use crate::net::streams::ClientStream;
 use crate::service::GrantedLease;
-use kunci_api::native::{Answer, Outcome, ServerLine, Subject, Tag};
+use kunci_api::native::{Answer, Op, Outcome, ServerLine, Subject, Tag};
 use kunci_replica::UndeliveredGrant;
 use std::collections::VecDeque;
 use std::io;
@@ -33,9 +33,13 @@ impl NativeOutput {
         self.bytes.reserve(answers * USUAL_LINE_BYTES);
     }
 
-    /// Appends an answer that is no grant.
+    /// Appends an answer that is no grant to an acquire.
     pub(super) fn push(&mut self, answer: &Answer) {
-        debug_assert!(!matches!(answer.outcome, Outcome::Granted(_)), "S7: this grant would be abandoned");
+        debug_assert!(
+            !matches!(answer.outcome, Outcome::Granted(_))
+                || answer.subject.as_ref().is_some_and(|subject| subject.op == Op::Transfer),
+            "S7: this grant would be abandoned"
+        );
         answer.write(&mut self.bytes);
     }
 

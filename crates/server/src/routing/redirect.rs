@@ -4,6 +4,7 @@ use crate::audit::{Action, Denied};
 use crate::service::{CallSource, Refused, Service, draw_request_id};
 use kunci_api::native::{Answer, CellFields, ClientLine, Line, Outcome, Request};
 use kunci_api::{Applied, Code, Problem, REASON_WRONG_CELL, SessionRequest};
+use kunci_core::cell::Misplaced;
 use kunci_process::timeout;
 use kunci_replica::{Lead, NoLead, Position};
 use kunci_types::{Origin, Owner, ReplicationMode, ResourceName};
@@ -19,6 +20,8 @@ const LEADERLESS_MAX: Duration = Duration::from_millis(400);
 pub(crate) enum RequestRoute {
     /// This node answers it.
     Here,
+    /// This node passes it on, because its lease has moved or is moving.
+    Relayed(Misplaced),
     /// No node leads right now. Until the given time it is worth waiting for a leader.
     Later(Instant),
     /// This node can't serve it, and responds with this: the leader's address, or the error that there is no leader.
@@ -35,11 +38,9 @@ pub(crate) fn route_of(
     let lead = service.lead();
     // A leader knows best which cell owns a name. Without one, other cells' names are still served there.
     if !matches!(lead, Lead::At { .. })
-        && let Some(problem) = service.redirect(resources_of(line), &peer.source)
+        && let Some(route) = route_among_cells(service, line, peer)
     {
-        let Refused { problem, position } =
-            *service.refuse(Problem { request_id: request_id(line), ..problem });
-        return RequestRoute::Elsewhere(Box::new((problem.into(), position)));
+        return route;
     }
     match lead {
         Lead::Here => RequestRoute::Here,
@@ -58,6 +59,24 @@ pub(crate) fn route_of(
             RequestRoute::Elsewhere(Box::new((problem.into(), position)))
         }
     }
+}
+
+/// The route of a request whose resources this cell doesn't serve. A redirect is only a hint, so it needs no quorum.
+fn route_among_cells(service: &Service, line: &ClientLine, peer: &Peer) -> Option<RequestRoute> {
+    let (name, why) = service.federation()?.first_misplaced(resources_of(line))?;
+    let is_of_holder = matches!(
+        line,
+        ClientLine::Lock(
+            Line { request: Request::Renew { .. } | Request::Release { .. } | Request::Transfer(_), .. },
+            ..
+        )
+    );
+    if is_of_holder && why != Misplaced::Unconfirmed && service.relays(name) {
+        return Some(RequestRoute::Relayed(why));
+    }
+    let problem = service.redirect(name, why, &peer.source)?;
+    let Refused { problem, position } = *service.refuse(Problem { request_id: request_id(line), ..problem });
+    Some(RequestRoute::Elsewhere(Box::new((problem.into(), position))))
 }
 
 fn resources_of(line: &ClientLine) -> &[ResourceName] {

@@ -1,12 +1,22 @@
 //! The service's part in a federation: what this node knows of it, and the errors for names that are elsewhere.
 
+mod between;
 mod contacts;
 mod join;
+mod migrate;
 mod moves;
+mod relay;
+mod removal;
 mod reports;
+mod sessions;
+mod status;
+mod strays;
 
+pub(crate) use between::{CellCaller, CellQuestion};
 pub(crate) use contacts::CellContacts;
-pub(crate) use moves::{placement_bodies, shard_of};
+pub(crate) use moves::shard_of;
+pub(crate) use relay::MOVE_WAIT_MAX;
+pub(crate) use status::placement_bodies;
 
 use super::{AdmittedCall, CallSource, Refused, Service, refusal};
 use kunci_api::Problem;
@@ -14,13 +24,24 @@ use kunci_api::native::OwningCell;
 use kunci_core::access::AccessNeed;
 use kunci_core::cell::{CellCommand, CellMember, CellRecord, Federation, Misplaced};
 use kunci_core::command::Command;
+use kunci_core::key::KeySelection;
 use kunci_core::view::View;
 use kunci_process::BoxedStream;
 use kunci_replica::{ClusterId, LogAnswer};
-use kunci_types::ResourceName;
+use kunci_types::{ResourceName, Revision};
+use std::collections::BTreeMap;
 use std::io;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, OnceLock, Weak};
 use tokio::sync::watch;
+
+/// What a node keeps in memory for its work in a federation.
+#[derive(Default)]
+pub(super) struct CellWork {
+    contacts: CellContacts,
+    caller: OnceLock<Weak<dyn CellCaller>>,
+    /// What each live move last waited for, by the revision of its beginning.
+    obstacles: Mutex<BTreeMap<Revision, Vec<ResourceName>>>,
+}
 
 impl Service {
     /// The federation as this node knows it, if its cluster is a cell.
@@ -45,7 +66,7 @@ impl Service {
 
     /// What this node has heard from the other cells while it leads.
     pub(crate) fn cell_contacts(&self) -> &CellContacts {
-        &self.cell_contacts
+        &self.cell.contacts
     }
 
     /// The cell that owns a resource, as far as this node knows.
@@ -62,12 +83,24 @@ impl Service {
         })
     }
 
-    /// The redirect for a request whose resources are all in other cells. It is only a hint, so it needs no quorum.
-    pub(crate) fn redirect(&self, names: &[ResourceName], from: &CallSource) -> Option<Problem> {
-        let (name, why) = self.federation()?.first_misplaced(names)?;
+    /// The redirect for a resource that this cell doesn't serve, if another does and the client may learn which.
+    pub(crate) fn redirect(&self, name: &ResourceName, why: Misplaced, from: &CallSource) -> Option<Problem> {
         let is_told =
             matches!(why, Misplaced::Elsewhere(_)) && self.allows_here(from, &AccessNeed::AnyCaller);
         is_told.then(|| self.misplaced(name, why))
+    }
+
+    /// Refuses a watch of keys that this cell doesn't serve. A node that hasn't reached `revision` yet can't tell.
+    pub(crate) fn check_cell_of_watch(
+        &self,
+        keys: &KeySelection,
+        revision: Revision,
+    ) -> Result<(), Box<Problem>> {
+        let checked = self.replica.local_view(|table| table.check_cell_of_selection(keys));
+        match checked.value {
+            Err(why) if checked.revision >= revision => Err(super::keys::not_done(self, &why).into()),
+            Ok(()) | Err(_) => Ok(()),
+        }
     }
 
     pub(super) fn misplaced(&self, name: &ResourceName, why: Misplaced) -> Problem {
@@ -86,6 +119,12 @@ impl Service {
             Some(why) => Err(self.refused_at(self.misplaced(name, why), &answered)),
             None => Ok(answered.map(|(_, value)| value)),
         }
+    }
+
+    /// Commits a step that this leader takes by itself.
+    async fn commit_step(&self, command: CellCommand) -> Result<(), Box<Problem>> {
+        let proposed = self.replica.propose(Command::Cell(Box::new(command))).await;
+        proposed.map(drop).map_err(|why| refusal::undecided(why).into())
     }
 
     async fn change_cell(&self, command: CellCommand, admitted: &AdmittedCall) -> Result<(), Box<Refused>> {

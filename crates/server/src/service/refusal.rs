@@ -5,7 +5,7 @@ mod cells;
 
 pub(super) use access::{access_unchanged, code_of, not_admitted, not_proven, rate_limited, unauthenticated};
 pub(super) use cells::{cell_unchanged, misplaced};
-pub(crate) use cells::{cross_cell, wrong_cell};
+pub(crate) use cells::{cross_cell, moving, wrong_cell};
 
 use kunci_api::{
     Code, LIMIT_LEASES_PER_SESSION, LIMIT_WAITERS_PER_SESSION, ModeFields, PolicyBody, Problem,
@@ -67,7 +67,7 @@ pub(super) fn acquire(refusal: &AcquireRefusal, only: Option<&ResourceName>) -> 
         AcquireRefusal::OtherMode { in_force } => other_mode(*in_force),
         AcquireRefusal::TimedOut(is_repeated) => repeated(Problem::timed_out(), *is_repeated),
         AcquireRefusal::Cancelled(is_repeated) => repeated(Problem::cancelled(), *is_repeated),
-        AcquireRefusal::Moving => cells::moving(),
+        AcquireRefusal::Moving => moving(),
         AcquireRefusal::Superseded => {
             Problem::new(Code::Superseded, "a newer call with the same request id gets the answer")
         }

@@ -74,7 +74,7 @@ impl Service {
                 }));
             }
         };
-        self.propose_about_session(command, &admitted).await
+        self.propose_about_session(command, &admitted, from).await
     }
 
     /// Ends a session for an operator, who needs the right `force` for all resources.
@@ -86,7 +86,7 @@ impl Service {
     ) -> Outcome<SessionBody> {
         let admitted = self.admit(from, CallKind::ForceRelease, ResourceScope::everything()).await?;
         let command = SessionCommand::Force { id, reason: reason.clone() };
-        let ended = self.propose_about_session(command, &admitted).await?;
+        let ended = self.propose_about_session(command, &admitted, from).await?;
         tracing::warn!(session = %id, %reason, "a session was ended by force");
         Ok(ended)
     }
@@ -173,9 +173,28 @@ impl Service {
         &self,
         command: SessionCommand,
         admitted: &AdmittedCall,
+        from: &CallSource,
     ) -> Outcome<SessionBody> {
+        let moved = self
+            .federation()
+            .map(|_| self.replica.local_view(|table| table.moved_leases_ended_by(&command)).value);
+        let reason =
+            if let SessionCommand::Force { reason, .. } = &command { Some(reason.clone()) } else { None };
         match self.propose(Command::Session(command), admitted).await {
-            Ok(answered) => self.session_answer(&answered),
+            Ok(mut answered) => {
+                match (&mut answered.value, moved) {
+                    (Reply::Session(SessionReply::Kept(kept)), _) if self.federation().is_some() => {
+                        Box::pin(self.keep_moved_leases(kept, from))
+                            .await
+                            .map_err(|problem| self.refuse(*problem))?;
+                    }
+                    (Reply::Session(SessionReply::Ended(_) | SessionReply::GuardEnded(_)), Some(moved)) => {
+                        Box::pin(self.end_moved_leases(moved, reason.as_ref(), from)).await;
+                    }
+                    _ => {}
+                }
+                self.session_answer(&answered)
+            }
             // Clients go on without sessions, so the error doesn't advise them to retry.
             Err(refused) if refused.problem.code == Code::NotEnabled => {
                 let detail = format!(

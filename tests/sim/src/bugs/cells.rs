@@ -1,7 +1,7 @@
 //! Injected bugs in the moves and restores of cells.
 
 use super::InjectedBug;
-use crate::plan::{CellsPlan, Plan};
+use crate::plan::{CellsPlan, Plan, SessionTrial};
 use kunci_core::injected::{Bug, inject};
 use kunci_replica::injected::{Bug as ReplicaBug, inject_bug};
 use std::time::Duration;
@@ -23,9 +23,9 @@ pub(super) static ALL: &[InjectedBug] = &[
     },
     InjectedBug {
         name: "seal_before_retry_window",
-        what: "a move is sealed while the source still remembers requests",
+        what: "a drain is sealed while the source still remembers requests",
         breaks: &["cell_one_effect"],
-        aim: |plan| with_cells(plan, 0),
+        aim: |plan| with_federation(plan, CellsPlan { draining: &['n', 'o', 'p'], ..SMALL }),
         begin: || inject(Bug::SealBeforeRetryWindow),
     },
     InjectedBug {
@@ -49,17 +49,61 @@ pub(super) static ALL: &[InjectedBug] = &[
         aim: |plan| with_cells(plan, 2),
         begin: || inject_bug(ReplicaBug::ClockRunsBeforeJoin),
     },
+    InjectedBug {
+        name: "moved_lease_ends_early",
+        what: "a lease loses half of its remaining time in a move",
+        breaks: &["cell_lease_time"],
+        aim: |plan| with_cells(plan, 0),
+        begin: || inject(Bug::MovedLeaseEndsEarly),
+    },
+    InjectedBug {
+        name: "outcomes_stay",
+        what: "a live move leaves the outcomes of ended requests behind",
+        breaks: &["cell_one_effect"],
+        aim: |plan| with_cells(plan, 0),
+        begin: || inject(Bug::OutcomesStay),
+    },
+    InjectedBug {
+        name: "import_twice",
+        what: "the target of a move applies a repeated part after its takeover",
+        breaks: &["cell_keeps_leases"],
+        aim: |plan| with_cells(plan, 0),
+        begin: || inject(Bug::ImportTwice),
+    },
+    InjectedBug {
+        name: "keep_skips_moved_leases",
+        what: "a keep is answered although the moved leases of its session weren't renewed",
+        breaks: &["session_time"],
+        aim: |plan| {
+            with_cells(plan, 0);
+            plan.sessions = Some(SessionTrial::HolderFaults);
+        },
+        begin: || inject(Bug::KeepSkipsMovedLeases),
+    },
+    InjectedBug {
+        name: "removed_owner",
+        what: "a cell is removed although it owns names",
+        breaks: &["cell_serves"],
+        aim: |plan| with_federation(plan, CellsPlan { shrinks: true, ..SMALL }),
+        begin: || inject(Bug::RemovedOwner),
+    },
 ];
 
 /// These bugs are between cells, so each cell is one node with few faults.
+const SMALL: CellsPlan = CellsPlan { nodes: [1; 3], losses: 0, shrinks: false, draining: &[] };
+
 fn with_cells(plan: &mut Plan, losses: u32) {
+    with_federation(plan, CellsPlan { losses, ..SMALL });
+}
+
+fn with_federation(plan: &mut Plan, cells: CellsPlan) {
     *plan = Plan {
         bug: plan.bug,
         nodes: 1,
         fault_every: Duration::from_secs(10),
         sessions: None,
         upgrades: false,
-        cells: Some(CellsPlan { nodes: [1; 3], losses }),
+        cells: Some(cells),
         ..Plan::of_cells(plan.seed)
     };
 }

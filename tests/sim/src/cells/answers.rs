@@ -58,6 +58,16 @@ impl<'a> AnswerCheck<'a> {
             Ok(parsed) => parsed,
             Err(why) => return Some(("every_answer", why)),
         };
+        let promised = match &parsed {
+            ParsedAnswer::Granted { token, .. } => Some(*token),
+            ParsedAnswer::Renewed { .. } => proven,
+            _ => None,
+        };
+        if let Some(early) =
+            promised.and_then(|token| self.early_end(call, token, answer.body["remainingMs"].as_u64()?))
+        {
+            return Some(early);
+        }
         match (parsed, &call.op) {
             (ParsedAnswer::Granted { token, lease, .. }, op) => {
                 self.tokens.insert(lease, token);
@@ -98,6 +108,17 @@ impl<'a> AnswerCheck<'a> {
             }
             _ => None,
         }
+    }
+
+    /// A lease lasts as long as it was promised, in whichever cell. A margin covers the rate error of clocks, and rounding.
+    fn early_end(&self, call: &RecordedCall, token: u64, remaining_ms: u64) -> Option<WrongAnswer> {
+        let lasted_us = self.ledger.expired_us.get(&token)?.saturating_sub(call.began_us);
+        (lasted_us + 2_000 < remaining_ms * 999).then(|| {
+            (
+                "cell_lease_time",
+                format!("token {token} was promised {remaining_ms} ms, and expired after {lasted_us} µs"),
+            )
+        })
     }
 
     /// Why the resource can't have had the lease `shown`, or no lease, during the call.

@@ -3,13 +3,15 @@
 //! That instant is before any client or other cell can know of the entry, so simulated time orders the entries of all logs.
 #![cfg_attr(not(kunci_inject), expect(dead_code, reason = "only the nodes' hooks report entries"))]
 
+mod contents;
+
 use super::units::{PROBES, Quarter, quarter_of};
 use crate::invariants::asked_mode;
 use crate::report::FederationStep;
 use crate::simulation::Simulation;
 use crate::workload::now_us;
 use kunci_core::event::{Event, EventKind, Requester, ResourceChange};
-use kunci_core::reply::AppliedEntry;
+use kunci_core::reply::{AppliedEntry, Reply};
 use kunci_core::{LockTable, RequestKey};
 use kunci_oracle::AskedMode;
 use kunci_types::{LogIndex, Policy};
@@ -18,6 +20,9 @@ use tokio::sync::broadcast;
 
 /// The longest TTL of the load.
 pub(super) const TTL_MS_MAX: u64 = 12_000;
+
+/// How long after its time stamp an entry may be applied.
+const APPLIED_WITHIN_MS: u64 = 1_000;
 
 /// The place of a cluster that has gained or lost names, and their namespace.
 type OwnerChange = (usize, &'static str);
@@ -31,9 +36,24 @@ pub(crate) struct CellLedger {
     pub(super) leases: BTreeMap<String, BTreeMap<u64, (AskedMode, CellTenure)>>,
     /// The cluster and the request of each token.
     tokens: BTreeMap<u64, (usize, RequestKey)>,
-    /// Where each request has ended, and when by that cluster's time, in ms.
-    ended: BTreeMap<RequestKey, (usize, u64)>,
+    /// The tokens of the leases that have moved, with each cluster that took them over.
+    moved: BTreeSet<(u64, usize)>,
+    /// The leases that didn't arrive, because a cell was lost during their move.
+    ended_by_loss: BTreeSet<u64>,
+    /// When each expired lease ended, in µs.
+    pub(super) expired_us: BTreeMap<u64, u64>,
+    /// The quarter of each request that waits.
+    waiting: BTreeMap<RequestKey, Quarter>,
+    ended: BTreeMap<RequestKey, EndedRequest>,
     changes: Option<broadcast::Sender<OwnerChange>>,
+}
+
+struct EndedRequest {
+    quarter: Quarter,
+    place: usize,
+    /// By that cluster's time.
+    at_ms: u64,
+    at_us: u64,
 }
 
 /// The newest state of a cluster.
@@ -76,9 +96,11 @@ impl CellLedger {
         self.tokens.get(&token).map(|(place, _)| *place)
     }
 
-    /// Whether that cluster was lost.
+    /// Whether that cluster was lost, or one that the lease was to move to.
     pub(crate) fn was_lost(&self, token: u64) -> bool {
-        self.granter(token).is_some_and(|place| self.clusters[&place].lost_us.is_some())
+        let later = self.moved.range((token, 0)..(token + 1, 0)).map(|(_, place)| *place);
+        self.ended_by_loss.contains(&token)
+            || later.chain(self.granter(token)).any(|place| self.clusters[&place].lost_us.is_some())
     }
 
     pub(super) fn policy(&self, cluster: &Simulation) -> Policy {
@@ -90,15 +112,19 @@ impl CellLedger {
         self.changes.get_or_insert_with(|| broadcast::Sender::new(64)).subscribe()
     }
 
-    /// Ends all that a lost cluster had.
+    /// Ends all that a lost cluster served. What it had sealed may still arrive.
     pub(super) fn lose(&mut self, sim: &Simulation) {
-        let now = Some(now_us(sim));
-        self.clusters.entry(sim.place()).or_default().lost_us = now;
-        self.ended.retain(|_, (place, _)| *place != sim.place());
-        let leases = self.leases.values_mut().flatten().map(|(_, (_, tenure))| tenure);
-        for tenure in leases.chain(self.owners.values_mut().flatten()).filter(|tenure| tenure.lasts_in(sim)) {
-            tenure.until_us = now;
+        self.clusters.entry(sim.place()).or_default().lost_us = Some(now_us(sim));
+        for quarter in self.served_by(sim) {
+            self.give_up(sim, quarter);
+            self.forget_contents(quarter, now_us(sim));
         }
+    }
+
+    fn served_by(&self, sim: &Simulation) -> Vec<Quarter> {
+        let served =
+            self.owners.iter().filter(|(_, tenures)| tenures.iter().any(|tenure| tenure.lasts_in(sim)));
+        served.map(|(quarter, _)| *quarter).collect()
     }
 
     pub(crate) fn check_entry(
@@ -137,11 +163,15 @@ impl CellLedger {
             }
         }
         for quarter in &gained {
+            self.arrive(sim, *quarter, table);
             let is_whole = gained.iter().filter(|other| other.0 == quarter.0).count() == 4;
             steps.extend(self.gain(sim, *quarter, is_whole).map(|step| (quarter.0, step)));
         }
         steps.into_iter().for_each(|(_, step)| sim.counts().add_cell_step(step));
         results.events.iter().for_each(|event| self.happened(sim, event));
+        if results.replies.iter().any(|reply| matches!(reply.value, Reply::Cell(_))) {
+            self.check_contents(sim, table);
+        }
         given_up.iter().for_each(|quarter| self.give_up(sim, *quarter));
         if let Some((namespace, _)) = gained.first().or(given_up.first()) {
             sim.tell(|| format!("cluster {} gains {gained:?}, and gives up {given_up:?}", sim.letter()));
@@ -171,13 +201,6 @@ impl CellLedger {
         {
             tenure.until_us = Some(now_us(sim));
         }
-        for (resource, leases) in self.leases.iter().filter(|(resource, _)| quarter_of(resource) == quarter) {
-            if let Some(lease) = leases.iter().find(|(_, (_, tenure))| tenure.lasts_in(sim)) {
-                sim.broken("cell_keeps_leases", || {
-                    format!("{resource} leaves its cell with the lease {lease:?}")
-                });
-            }
-        }
     }
 
     fn happened(&mut self, sim: &Simulation, event: &Event) {
@@ -185,8 +208,16 @@ impl CellLedger {
             return;
         };
         let Requester::Request { request, .. } = requester else { return };
+        let quarter = quarter_of(resource.as_str());
+        self.waiting.remove(request);
+        if let ResourceChange::Expired { token } = change {
+            self.expired_us.insert(token.get(), now_us(sim));
+        }
         match change {
-            ResourceChange::Queued => self.begin(sim, request),
+            ResourceChange::Queued => {
+                self.begin(sim, request);
+                self.waiting.insert(request.clone(), quarter);
+            }
             ResourceChange::Granted { token, .. } => {
                 self.begin(sim, request);
                 self.grant(sim, resource.as_str(), (token.get(), asked_mode(*mode)), request);
@@ -201,7 +232,10 @@ impl CellLedger {
             // A waiter that a drain sends away is forgotten.
             ResourceChange::Dropped => {}
             _ => {
-                self.ended.insert(request.clone(), (sim.place(), event.at.as_ms()));
+                self.ended.insert(
+                    request.clone(),
+                    EndedRequest { quarter, place: sim.place(), at_ms: event.at.as_ms(), at_us: now_us(sim) },
+                );
                 let leases = self.leases.entry(resource.to_string()).or_default();
                 if let Some((_, tenure)) = change.token().and_then(|token| leases.get_mut(&token.get())) {
                     tenure.until_us = Some(now_us(sim));
@@ -211,8 +245,12 @@ impl CellLedger {
     }
 
     fn begin(&mut self, sim: &Simulation, request: &RequestKey) {
-        let Some((place, ended_ms)) = self.ended.remove(request) else { return };
-        let after_ms = self.clusters[&place].now_ms - ended_ms;
+        let Some(EndedRequest { quarter, place, at_ms, at_us }) = self.ended.remove(request) else { return };
+        let mut after_ms = self.clusters[&place].now_ms - at_ms;
+        // After a move the window has run on in other clusters, none of whose times is ahead of simulated time.
+        if self.owners[&quarter].last().is_some_and(|owner| owner.from_us > at_us) {
+            after_ms = after_ms.max((now_us(sim) - at_us) / 1_000 + APPLIED_WITHIN_MS);
+        }
         if after_ms < sim.plan().constants.retry_window_ms {
             sim.broken("cell_one_effect", || {
                 format!("{request:?} begins again {after_ms} ms after its end in cluster {place}")

@@ -1,4 +1,4 @@
-//! Cells join. Then one loses all its machines, and a cluster that is restored from an old backup replaces it.
+//! Cells join. Then one is removed, or it loses all its machines, and a cluster that is restored from an old backup replaces it.
 
 use super::ledger::TTL_MS_MAX;
 use super::operator::CellOperator;
@@ -29,6 +29,12 @@ pub(super) async fn join_and_lose(
     for (cell, name) in cells.iter().zip(NAMES).skip(1) {
         operator.join(&cell.cluster, name, false).await;
     }
+    if let Some(last) = cells.last().filter(|_| plan.shrinks) {
+        sleep(Duration::from_millis(random.between(20_000, 50_000))).await;
+        operator.remove_last().await;
+        last.destroy(Death::Process).await;
+        sim.counts().add_cell_step(FederationStep::CellRemoved);
+    }
     let first = (sim.plan().seed % 3) as usize;
     let numbers = [first, random.index(cells.len())];
     let mut draw = |turn: usize| CellLoss {
@@ -51,6 +57,16 @@ pub(super) async fn join_and_lose(
     for loss in [one, other].into_iter().take(plan.losses as usize) {
         let cell = &mut cells[loss.number];
         lose(loss, cell, end).await;
+    }
+}
+
+impl RunningCell {
+    async fn destroy(&self, death: Death) {
+        self.cluster.destroy(death);
+        self.cluster.ledger().lose(&self.cluster);
+        // Its faults first mend the routes that they have cut.
+        sleep(Duration::from_millis(1)).await;
+        self.faults.abort();
     }
 }
 
@@ -78,11 +94,7 @@ async fn lose(loss: CellLoss, cell: &mut RunningCell, end: Instant) {
         sleep(Duration::from_millis(random.below(20))).await;
     }
     sim.tell(|| format!("{} is lost", NAMES[number]));
-    sim.destroy(if random.below(2) == 0 { Death::Process } else { Death::Machine(Loss::All) });
-    sim.ledger().lose(sim);
-    // Its faults first mend the routes that they have cut.
-    sleep(Duration::from_millis(1)).await;
-    cell.faults.abort();
+    cell.destroy(if random.below(2) == 0 { Death::Process } else { Death::Machine(Loss::All) }).await;
     sleep(Duration::from_millis(random.below(8_000))).await;
     // Half of the new clusters have the addresses of the lost one.
     let new = sim.add_cluster(if random.below(2) == 0 { sim.letter() } else { new_letter });

@@ -81,6 +81,29 @@ impl CellOperator {
         }
     }
 
+    /// Empties and removes the last cell, while others may move names to it.
+    pub(super) async fn remove_last(&mut self) {
+        let removal = json!({ "name": NAMES[2], "ignoreHolders": true });
+        loop {
+            let nodes = self.sim.announced_names();
+            let answer = self.ask(&nodes, "/cells/remove", Some(&removal)).await.unwrap_or_default();
+            if answer["state"] == "removed" {
+                return;
+            }
+            sleep(AGAIN_AFTER).await;
+            if answer["state"] != "owning" {
+                continue;
+            }
+            let all = self.ask(&nodes, "/cells", None).await.unwrap_or_default();
+            for one in
+                all["placements"].as_array().into_iter().flatten().filter(|one| one["cell"] == NAMES[2])
+            {
+                let body = json!({ "namespace": one["namespace"], "slots": one["slots"], "to": NAMES[0] });
+                drop(self.ask(&nodes, "/cells/move", Some(&body)).await);
+            }
+        }
+    }
+
     pub(super) async fn abort(&mut self, nodes: &[String], namespace: &str) {
         drop(self.ask(nodes, "/cells/abort", Some(&json!({ "namespace": namespace }))).await);
     }

@@ -1,6 +1,5 @@
 //! Checks a federation after its faults: every move ends, all cells have one policy, and every cell serves every name.
 
-use super::NAMES;
 use super::operator::CellOperator;
 use super::units::PROBES;
 use crate::simulation::Simulation;
@@ -21,7 +20,7 @@ pub(crate) async fn check_moves_end(sim: &Simulation) {
     let (mut operator, began) = (CellOperator::new(sim, "watcher"), Instant::now());
     let is_settled = |body: CellsBody| {
         body.moves.is_empty()
-            && body.cells.iter().filter(|cell| cell.state == "serving").count() == NAMES.len()
+            && body.cells.iter().filter(|cell| cell.state == "serving").count() == sim.announced().len()
     };
     loop {
         let seen = operator.ask(&sim.announced_names(), "/cells", None).await.unwrap_or_else(Into::into);

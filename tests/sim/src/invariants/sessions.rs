@@ -165,7 +165,8 @@ impl SessionLedger {
         if !resource.as_str().starts_with(SESSION_HOLDS) {
             return;
         }
-        let session = self.waiting.remove(request).or(*session);
+        // A move takes a waiter out of its session.
+        let session = self.waiting.remove(request).filter(|_| sim.plan().cells.is_none()).or(*session);
         match (change, change.token()) {
             (ResourceChange::Queued, _) => self.waiting.extend(session.map(|id| (request.clone(), id))),
             (ResourceChange::Granted { token, .. }, _) => {

@@ -16,7 +16,8 @@ serves it. The first cell is the root: it owns every namespace that isn't placed
   kunci cells join eu eu1:7400     add the new, empty cluster at that address
   kunci cells assign billing eu    billing/… lives in the cell eu
   kunci cells spread orders        orders/… is divided among all cells
-  kunci cells move billing root    move a namespace that is in use";
+  kunci cells move billing root    move a namespace that is in use
+  kunci cells remove eu            move all that eu has to the root, and remove it";
 
 /// `kunci cells`.
 #[derive(Debug, Args)]
@@ -36,7 +37,7 @@ pub(super) enum CellsCommand {
     /// Add a new, empty cluster as a cell, and wait until it serves.
     ///
     /// --endpoints names the federation, or the lone cluster that becomes its root. The root's policy and access rules replace
-    /// those of the new cell, and a cell can't be removed. The command can be repeated, and then goes on where it stopped.
+    /// those of the new cell. The command can be repeated, and then goes on where it stopped.
     #[command(after_help = CODES)]
     Join(JoinCellArgs),
     /// Give a namespace a home cell. Refused if one of its locks is held.
@@ -49,7 +50,7 @@ pub(super) enum CellsCommand {
     },
     /// Divide a namespace equally among cells, by a hash of each name.
     ///
-    /// Names that are equal up to their second / stay together. Slots that change their cell pause as in `kunci cells move`.
+    /// Names that are equal up to their second / stay together. Slots that change their cell move as in `kunci cells move`.
     #[command(after_help = CODES)]
     Spread {
         #[command(flatten)]
@@ -57,11 +58,14 @@ pub(super) enum CellsCommand {
         /// The cells, in the order of their ranges. Without any: all cells.
         #[arg(value_name = "CELL")]
         cells: Vec<String>,
+        /// Only say what would move, and what can't follow.
+        #[arg(long)]
+        dry_run: bool,
     },
     /// Move a namespace, or some of its slots, to another cell.
     ///
-    /// Nothing in it is granted until its holders have released and the policy's retry window has passed. The cells drive the
-    /// move, so it goes on after Ctrl-C. The exit code is 1 if it was aborted.
+    /// Its locks, waiters, keys and znodes move with it, and requests wait for a moment. The command first says what can't
+    /// follow. The cells drive the move, so it goes on after Ctrl-C. The exit code is 1 if it was aborted.
     #[command(after_help = CODES)]
     Move {
         #[command(flatten)]
@@ -71,12 +75,38 @@ pub(super) enum CellsCommand {
         /// The slots to move.
         #[arg(long, default_value = "0-1023", value_parser = slots, value_name = "FIRST-LAST")]
         slots: SlotRange,
+        /// Only say what would move, and what can't follow.
+        #[arg(long)]
+        dry_run: bool,
     },
     /// Abort the moves of a namespace, so that its old cell grants again.
     ///
     /// A sealed move can be aborted only while its target answers. The exit code is 1 if the target took over first.
     #[command(after_help = CODES)]
     Abort(NamespaceArgs),
+    /// Move all that a cell has to another, and remove it for good.
+    ///
+    /// Libraries renew a lock through the cell that has granted it, so the command also waits until those locks are released.
+    /// Afterwards the cell's nodes can be stopped. The command can be repeated, and then goes on where it stopped.
+    #[command(after_help = CODES)]
+    Remove(RemoveCellArgs),
+}
+
+/// `kunci cells remove`.
+#[derive(Debug, Args)]
+pub(super) struct RemoveCellArgs {
+    /// The name of the cell.
+    pub(super) name: String,
+    /// The cell that gets its namespaces. Default: the root.
+    #[arg(long, value_name = "CELL")]
+    pub(super) to: Option<String>,
+    /// Don't wait for the locks that it has granted. Their holders may lose them when its nodes stop.
+    #[arg(long)]
+    pub(super) ignore_holders: bool,
+    #[command(flatten)]
+    pub(super) retry: RetryArgs,
+    #[command(flatten)]
+    pub(super) ask: AskArgs,
 }
 
 /// The arguments of every command about the moves of one namespace.
@@ -127,6 +157,7 @@ impl CellsArgs {
             None => &self.ask,
             Some(CellsCommand::List(ask)) => ask,
             Some(CellsCommand::Join(args)) => &args.ask,
+            Some(CellsCommand::Remove(args)) => &args.ask,
             Some(
                 CellsCommand::Assign { common, .. }
                 | CellsCommand::Spread { common, .. }

@@ -2,8 +2,7 @@
 
 use super::args::NamespaceArgs;
 use super::placement::{NamespaceView, SlotTarget, equal_ranges};
-use super::show;
-use crate::duration::human;
+use super::{preview, show};
 use crate::exit::{Exit, Failure};
 use crate::federation;
 use crate::output::{Output, quoted};
@@ -17,13 +16,13 @@ use tokio::time::sleep;
 /// The first pause between two questions. It doubles up to `PAUSE_MAX`, since each question goes to every cell.
 const PAUSE_FIRST: Duration = Duration::from_millis(25);
 const PAUSE_MAX: Duration = Duration::from_secs(1);
-/// Progress is shown once the pause has grown to this. An unused namespace has usually moved by then.
+/// Progress is shown once the pause has grown to this. A small namespace has usually moved by then.
 const SHOWN_FROM: Duration = Duration::from_millis(400);
 
 /// `kunci cells assign`.
 pub(super) async fn assign(args: &NamespaceArgs, cell: &str, output: &Output) -> Result<(), Failure> {
     let mover = NamespaceMover { only_if_free: true, ..NamespaceMover::new(args, output)? };
-    mover.place(&[(SlotRange::ALL, cell.to_owned())]).await
+    mover.run(&[(SlotRange::ALL, cell.to_owned())], false).await
 }
 
 /// `kunci cells move`.
@@ -31,13 +30,19 @@ pub(super) async fn move_to(
     args: &NamespaceArgs,
     cell: &str,
     slots: SlotRange,
+    dry_run: bool,
     output: &Output,
 ) -> Result<(), Failure> {
-    NamespaceMover::new(args, output)?.place(&[(slots, cell.to_owned())]).await
+    NamespaceMover::new(args, output)?.run(&[(slots, cell.to_owned())], dry_run).await
 }
 
 /// `kunci cells spread`.
-pub(super) async fn spread(args: &NamespaceArgs, cells: &[String], output: &Output) -> Result<(), Failure> {
+pub(super) async fn spread(
+    args: &NamespaceArgs,
+    cells: &[String],
+    dry_run: bool,
+    output: &Output,
+) -> Result<(), Failure> {
     if let Some((_, twice)) = cells.iter().enumerate().find(|(index, cell)| cells[..*index].contains(cell)) {
         return Err(Failure::usage(format!("{} is named twice: name each cell once", quoted(twice))));
     }
@@ -46,7 +51,7 @@ pub(super) async fn spread(args: &NamespaceArgs, cells: &[String], output: &Outp
         [] => mover.view().await?.cells.into_iter().map(|cell| cell.name).collect(),
         named => named.to_vec(),
     };
-    mover.place(&equal_ranges(&cells)).await
+    mover.run(&equal_ranges(&cells), dry_run).await
 }
 
 /// `kunci cells abort`.
@@ -71,31 +76,51 @@ pub(super) async fn abort(args: &NamespaceArgs, output: &Output) -> Result<(), F
 }
 
 /// One command's calls about a namespace.
-struct NamespaceMover<'a> {
-    args: &'a NamespaceArgs,
+pub(super) struct NamespaceMover<'a> {
+    namespace: &'a str,
     calls: Calls,
     output: &'a Output,
     only_if_free: bool,
+    no_wait: bool,
 }
 
 impl<'a> NamespaceMover<'a> {
+    pub(super) fn of(namespace: &'a str, calls: Calls, output: &'a Output) -> Self {
+        Self { namespace, calls, output, only_if_free: false, no_wait: false }
+    }
+
     fn new(args: &'a NamespaceArgs, output: &'a Output) -> Result<Self, Failure> {
-        Ok(Self { args, calls: args.ask.calls(args.retry.retry_timeout)?, output, only_if_free: false })
+        Ok(Self {
+            no_wait: args.no_wait,
+            ..Self::of(&args.namespace, args.ask.calls(args.retry.retry_timeout)?, output)
+        })
     }
 
     async fn view(&self) -> Result<NamespaceView, Failure> {
-        NamespaceView::of(federation::read(&self.calls).await?, &self.args.namespace)
+        NamespaceView::of(federation::read(&self.calls).await?, self.namespace)
             .ok_or_else(|| Failure::new(Exit::Refused, show::NO_FEDERATION))
     }
 
     /// Moves slots to their targets, and prints where the namespace is then.
-    async fn place(&self, targets: &[SlotTarget]) -> Result<(), Failure> {
+    async fn run(&self, targets: &[SlotTarget], dry_run: bool) -> Result<(), Failure> {
+        let before = self.announce(targets).await?;
+        self.output.answer(&if dry_run { before } else { self.place(targets).await? }, show::namespace)
+    }
+
+    /// Checks the targets, and says what the move will do.
+    pub(super) async fn announce(&self, targets: &[SlotTarget]) -> Result<NamespaceView, Failure> {
         let before = self.view().await?;
         check_targets(&before, targets)?;
-        if !self.only_if_free && before.misplaced(targets).next().is_some() {
-            self.announce_pause().await;
+        if !self.only_if_free {
+            for line in preview::lines(&self.calls, self.namespace, &before, targets).await? {
+                self.output.say(&line);
+            }
         }
-        let to_abort = format!("to abort: kunci cells abort {}", show::name(&self.args.namespace));
+        Ok(before)
+    }
+
+    pub(super) async fn place(&self, targets: &[SlotTarget]) -> Result<NamespaceView, Failure> {
+        let to_abort = format!("to abort: kunci cells abort {}", show::name(self.namespace));
         for (index, target) in targets.iter().enumerate() {
             self.begin(target).await.map_err(|failure| match index {
                 0 => failure,
@@ -105,7 +130,7 @@ impl<'a> NamespaceMover<'a> {
         let view = self
             .follow(targets, &format!("the move goes on, and `kunci cells` shows it; {to_abort}"))
             .await?;
-        if let Some(left) = view.misplaced(targets).next().filter(|_| !self.args.no_wait) {
+        if let Some(left) = view.misplaced(targets).next().filter(|_| !self.no_wait) {
             let text = format!(
                 "the move was aborted, by `kunci cells abort` or because its target didn't answer: {} stays in {}",
                 show::unit(&left.namespace, &left.slots),
@@ -113,27 +138,12 @@ impl<'a> NamespaceMover<'a> {
             );
             return Err(Failure::new(Exit::Refused, text));
         }
-        self.output.answer(&view, show::namespace)
-    }
-
-    async fn announce_pause(&self) {
-        // A caller that can't read the policy may still move.
-        let window = self
-            .calls
-            .cluster()
-            .policy()
-            .await
-            .map(|answer| format!(" of {}", human(answer.policy.retry_window_ms)));
-        self.output.say(&format!(
-            "if {} is in use, the moving names get no grants for their longest hold and then the retry window{}",
-            show::name(&self.args.namespace),
-            window.unwrap_or_default()
-        ));
+        Ok(view)
     }
 
     async fn begin(&self, (slots, cell): &SlotTarget) -> Result<(), Failure> {
         let request = MoveRequest {
-            namespace: self.args.namespace.clone(),
+            namespace: self.namespace.to_owned(),
             slots: Some(slots.to_string()),
             to: cell.clone(),
             only_if_free: self.only_if_free,
@@ -172,7 +182,7 @@ impl<'a> NamespaceMover<'a> {
                 .silent_sources(targets)
                 .map(|cell| (cell.name.clone(), format!("waiting, since {}", federation::state(cell))));
             let lines: Vec<_> = moves.chain(silent).collect();
-            if lines.is_empty() || self.args.no_wait {
+            if lines.is_empty() || self.no_wait {
                 return Ok(view);
             }
             if pause >= SHOWN_FROM {

@@ -39,6 +39,19 @@ impl NamespaceView {
         })
     }
 
+    /// The one cell that will have all slots once they are at `targets`, if there is one.
+    pub(super) fn home_after(&self, targets: &[SlotTarget]) -> Option<&CellBody> {
+        let owner = |slot| {
+            let slot = SlotRange::new(slot, slot)?;
+            let target =
+                targets.iter().find(|(slots, _)| slots.intersection(slot).is_some()).map(|(_, cell)| cell);
+            target.or_else(|| {
+                self.placements.iter().find(|one| overlaps(&one.slots, slot)).map(|one| &one.cell)
+            })
+        };
+        self.cells.iter().find(|cell| (0..SlotRange::ALL.count()).all(|slot| owner(slot) == Some(&cell.name)))
+    }
+
     /// The moves that bring slots to their target.
     pub(super) fn moves_to(&self, targets: &[SlotTarget]) -> impl Iterator<Item = &MoveBody> {
         self.moves.iter().filter(|moving| {

@@ -78,8 +78,12 @@ pub(crate) fn progress(moving: &MoveBody) -> String {
 }
 
 pub(super) fn progress_and_holders(moving: &MoveBody) -> String {
-    if moving.holders.is_empty() {
-        return progress(moving);
+    with_holders(progress(moving), &moving.holders)
+}
+
+pub(super) fn with_holders(text: String, holders: &[ListedBody]) -> String {
+    if holders.is_empty() {
+        return text;
     }
     let row = |lock: &ListedBody| {
         vec![
@@ -89,9 +93,7 @@ pub(super) fn progress_and_holders(moving: &MoveBody) -> String {
             or_dash(lock.remaining_ms.or(lock.lock_delay_ms).map(ends_in)),
         ]
     };
-    let holders = table(
-        &["RESOURCE", "HOLDER", "TOKEN", "ENDS IN"],
-        &moving.holders.iter().map(row).collect::<Vec<_>>(),
-    );
-    holders.lines().fold(progress(moving), |text, line| format!("{text}\n  {line}"))
+    let holders =
+        table(&["RESOURCE", "HOLDER", "TOKEN", "ENDS IN"], &holders.iter().map(row).collect::<Vec<_>>());
+    holders.lines().fold(text, |text, line| format!("{text}\n  {line}"))
 }

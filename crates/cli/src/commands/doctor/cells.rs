@@ -33,13 +33,14 @@ fn of_cell(cell: &CellBody, all: &CellsBody) -> Option<DoctorFinding> {
 /// Reports a move whose end depends on a holder or on another cell.
 fn of_move(moving: &MoveBody) -> Option<DoctorFinding> {
     let advice = match moving.phase.as_str() {
-        "waiting" => return None,
+        "copying" | "waiting" => return None,
         "draining" => {
             "`kunci cells` shows the holders: let them finish, or use `kunci force-release` or `kunci cells abort`"
         }
         _ => "make sure that both cells run and reach each other: a seal never times out",
     };
-    let found = format!("{}; its names get no grants", progress(moving));
+    let found = if moving.phase == "draining" { "some requests" } else { "all requests" };
+    let found = format!("{}; {found} for its names are refused", progress(moving));
     Some(DoctorFinding::new("move", found, advice).of_cell(&moving.from))
 }
 

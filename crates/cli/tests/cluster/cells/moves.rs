@@ -1,4 +1,4 @@
-//! `kunci cells assign`, `spread`, `move` and `abort`.
+//! `kunci cells assign`, `spread`, `move`, `abort` and `remove`.
 
 use super::{Background, DevCells, exits, lease, pairs, token};
 
@@ -27,20 +27,27 @@ fn a_spread_namespace_has_equal_ranges_and_each_grants_in_its_own_cell() {
 }
 
 #[test]
-fn a_move_waits_for_its_holder_and_can_be_aborted_and_waiters_live_through_it() {
+fn a_move_waits_only_for_what_cannot_follow_and_can_be_aborted() {
     let cells = DevCells::start("2");
-    cells.done(1, "policy retryWindowMs=10s");
-    let held = cells.json(0, "acquire eu/1 --owner slow --ttl 10m");
-    cells.fails(0, "cells assign eu cell-1", 1, "which waits for the holders\n");
+    let held = cells.json(0, "acquire eu/1 --ttl 10m");
+    let both = cells.json(0, "acquire eu/2 us/2 --owner slow --ttl 10m");
+    cells.fails(0, "cells assign eu cell-1", 1, "which moves a namespace in use\n");
     let job = Background::start(cells.at(0, "exec eu/1 -- echo ran"));
     job.until_said("waiting for");
+    let said = cells.done(0, "cells move eu cell-1 --dry-run").stderr;
+    for part in
+        ["locks 2, waiters 1", "waits for 1", "slow", &format!("must connect to {}", cells.dev.http(1))]
+    {
+        assert!(said.contains(part), "{part}: {said}");
+    }
+    assert_eq!(cells.json(0, "cells")["moves"], serde_json::json!([]));
 
     let moving = Background::start(cells.at(1, "cells move eu cell-1"));
-    let said = moving.until_said("slow");
-    assert!(said.contains("retry window of 10") && said.contains("draining, 1 still held"), "{said}");
+    moving.until_said("draining, 1 still held");
+    cells.done(1, "exec eu/3 --try -- true");
     cells.fails(
         0,
-        "exec eu/2 --try --skip-ok --retry-timeout 1s -- true",
+        "exec eu/3 us/3 --try --skip-ok --retry-timeout 1s -- true",
         69,
         "shows the progress; the command was not started",
     );
@@ -48,21 +55,68 @@ fn a_move_waits_for_its_holder_and_can_be_aborted_and_waiters_live_through_it() 
     assert!(pairs(findings, ["kind", "cell"]).contains(&"move root".to_owned()), "{findings}");
     cells.done(1, "cells abort eu");
     moving.exits(1, "the move was aborted");
-    cells.done(1, "exec eu/2 --try -- true");
 
     let moving = Background::start(cells.at(0, "cells move eu cell-1"));
-    moving.until_said("slow");
+    moving.until_said("still held");
     moving.signal("INT");
     moving.exits(130, "to abort: kunci cells abort");
     assert_eq!(pairs(&cells.json(0, "cells")["moves"], ["to", "phase"]), ["cell-1 draining"]);
-    cells.done(1, &format!("release eu/1 {}", lease(&held)));
-    let waiter = Background::start(cells.at(0, "acquire eu/3 --ttl 10m"));
 
-    let moving = Background::start(cells.at(0, "cells move eu cell-1"));
-    moving.until_said("NAMESPACE");
-    moving.exits(0, "0-1023  cell-1");
+    cells.done(1, &format!("release eu/2 {}", lease(&both)));
+    assert!(cells.done(0, "cells move eu cell-1").stdout.contains("0-1023  cell-1"));
+    assert_eq!(token(&cells.json(0, "status eu/1")), token(&held));
+    cells.done(0, &format!("release eu/1 {}", lease(&held)));
     job.exits(0, "ran\n");
-    waiter.exits(0, "is yours");
     let next = token(&cells.json(0, "acquire eu/1"));
     assert!(next % 64 == 1 && next > token(&held), "{next}");
+}
+
+#[test]
+fn a_cell_is_emptied_and_removed_once_no_holder_depends_on_it() {
+    let cells = DevCells::start("3");
+    let of_root = cells.json(0, "acquire eu/old --ttl 10m");
+    cells.done(0, "cells move eu cell-1");
+    cells.done(0, "cells spread orders");
+    let own = cells.json(0, "acquire eu/new --ttl 10m");
+    cells.fails(0, "cells remove root", 1, "the root can't be removed");
+    cells.fails(0, "cells remove mars", 1, "no cell has this name");
+    cells.fails(0, "cells remove cell-1 --to cell-1", 2, "expected another");
+
+    let removing = Background::start(cells.at(0, "cells remove cell-1 --to cell-2"));
+    let said = removing.until_said("eu/new");
+    assert!(said.contains("moved 2 of 2") && said.contains("1 left"), "{said}");
+    cells.done(1, &format!("release eu/new {}", lease(&own)));
+    removing.exits(0, "cell-1 is removed");
+    cells.kill(1);
+
+    cells.done(0, "cells remove cell-1");
+    cells.fails(0, "cells move eu cell-1", 2, "expected one of root, cell-2");
+    let last = cells.json(0, "acquire eu/new --ttl 10m");
+    assert_eq!(
+        pairs(&cells.json(2, "cells remove cell-2 --ignore-holders")["cells"], ["name", "state"]),
+        ["root serving"]
+    );
+    cells.kill(2);
+
+    let locks = cells.json(0, "ls");
+    assert_eq!([&locks["locks"][0], &locks["locks"][1]].map(token), [&last, &of_root].map(token));
+    assert_eq!(cells.done(0, "policy retryWindowMs=10s").stderr, "");
+}
+
+#[test]
+fn a_guardian_frees_a_lock_in_another_cell_while_its_own_is_down() {
+    let cells = DevCells::start("2");
+    cells.done(0, "cells assign eu cell-1");
+    let mut guard = cells.at(0, "guard -- sh -c");
+    guard.args([
+        r#""$0" acquire eu/1 --ttl 10m; sleep 1; echo working; exec sleep 600"#,
+        env!("CARGO_BIN_EXE_kunci"),
+    ]);
+    let guard = Background::start(guard);
+    guard.until_said("working");
+
+    cells.kill(0);
+    guard.signal("TERM");
+
+    cells.done(1, "acquire eu/1 --wait 8s");
 }

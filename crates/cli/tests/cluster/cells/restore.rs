@@ -15,6 +15,7 @@ fn after_loss(lost: u16, name: &str, other: &str) -> (DevCells, u64) {
     cells.done(0, &format!("cells assign left {other}"));
     cells.done(0, "acquire left/1 --owner survivor --ttl 10m");
     let last = token(&cells.json(0, "acquire kept/1"));
+    cells.done(0, "close later/1 --reason upgrade");
     cells.kill(lost);
     (cells, last)
 }
@@ -43,6 +44,7 @@ fn replace(lost: u16, name: &str, other: &str) {
     let next = token(&cells.json(alive, "acquire kept/1"));
     assert!(next > last && next % 64 == u64::from(lost), "{next} after {last}");
     cells.fails(alive, &format!("acquire left/1 --try {at_new}"), 1, "survivor");
+    cells.fails(alive, "acquire later/1 --try", 1, "upgrade");
 }
 
 #[test]

@@ -14,6 +14,8 @@ impl LockTable {
     pub(super) fn abandon(&mut self, effects: &mut Effects, abandon: &Abandon) -> AbandonReply {
         let meant = GrantDelivery::Pending { attempt: abandon.attempt, term: self.head.term };
         let lease = self.store.lease_of(&abandon.request).filter(|lease| lease.current().delivery == meant);
+        // The target of a move may have delivered it.
+        let lease = lease.filter(|lease| !self.head.is_frozen(lease.terms.locks.first()));
         let Some(lease) = lease.cloned() else { return AbandonReply::Stale };
         self.end_lease(effects, &lease, LeaseEnding::Abandoned);
         self.hand_off(effects, &lease.terms.locks);

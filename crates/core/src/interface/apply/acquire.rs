@@ -28,14 +28,25 @@ impl LockTable {
             terms.locks == acquire.locks && terms.arguments == RetryFingerprint::of_acquire(acquire)
         };
         match self.store.request(&request) {
-            Some(record) if !is_repeated(record.terms()) => {
-                AcquireReply::Refused(AcquireRefusal::RequestIdReused)
-            }
+            Some(record) if !is_repeated(record.terms()) => match record.waiter() {
+                _ if !self.repeats_moved(record.terms().arguments, acquire)
+                    || record.terms().locks != acquire.locks =>
+                {
+                    AcquireReply::Refused(AcquireRefusal::RequestIdReused)
+                }
+                Some(waiter) => {
+                    self.reattach(effects, self.rebound(waiter, acquire), acquire.attempt, address)
+                }
+                None => AcquireReply::Granted(self.grant_moved_again(&request, acquire.session)),
+            },
             Some(RequestRecord::Waiting(waiter)) => {
                 self.reattach(effects, (**waiter).clone(), acquire.attempt, address)
             }
             Some(RequestRecord::Granted { .. }) => AcquireReply::Granted(self.grant_again(&request)),
             None => match self.store.outcome(&request) {
+                Some(outcome) if outcome.arguments.is_some_and(|own| self.repeats_moved(own, acquire)) => {
+                    AcquireReply::Refused(outcome.end.refusal(Repeated::Yes))
+                }
                 Some(outcome) => AcquireReply::Refused(refuse_again(&outcome, acquire)),
                 None => self
                     .acquire_first(effects, request, acquire, address)

@@ -57,7 +57,7 @@ impl LockTable {
     }
 
     fn check_run(&self, names: &ImportNames, run: Revision) -> Result<(), ImportRefusal> {
-        if self.federation().is_some() {
+        if self.federation().is_some_and(|view| !view.others().is_empty()) {
             return Err(ImportRefusal::InFederation);
         }
         if self.import_state(names) == ImportState::Running(run) {

@@ -3,10 +3,11 @@
 use super::access::{read_change, write_change};
 use super::bytes::{ByteReader, ByteWriter, DecodeError};
 use super::head::{read_closure, write_closure};
-use super::policy;
+use super::{migration, policy};
 use crate::records::cell::{
-    CELLS_MAX, Candidate, CellCommand, CellMember, CellNumber, CellRecord, CellReport, CellSet, ClusterId,
-    Federation, FederationId, Move, MovePhase, PendingRestore, Placement, Placements, RootSettings, Shard,
+    CELLS_MAX, Candidate, CellCommand, CellMember, CellNumber, CellRecord, CellReport, CellSet, CellStanding,
+    ClusterId, Federation, FederationId, Move, MovePhase, OutcomePage, PartCursor, PendingRestore, Placement,
+    Placements, RootSettings, Shard, ShardPart,
 };
 use alloc::boxed::Box;
 use alloc::sync::Arc;
@@ -25,11 +26,19 @@ const ADOPT: u8 = 6;
 const DRAIN: u8 = 7;
 const ADVANCE: u8 = 8;
 const ABORT: u8 = 9;
+const MIGRATE: u8 = 10;
+const LEAVE: u8 = 11;
+const RETIRE: u8 = 12;
+
+/// This tag and the standing may come before a cell's name, whose length begins with a zero.
+const WITH_STANDING: u8 = 0x80;
+/// This tag and the target's cluster come before the phase of a live move.
+const LIVE: u8 = 0x80;
 
 type Decoded<T> = Result<T, DecodeError>;
 
 macro_rules! message {
-    ($($name:ident: $write:ident, $read:ident;)*) => {$(
+    ($($name:ident: $write:path, $read:path;)*) => {$(
         impl $name {
             /// Its bytes as a message to another cluster.
             pub fn encode(&self) -> Vec<u8> {
@@ -57,6 +66,9 @@ message! {
     Candidate: write_candidate, read_candidate;
     CellReport: write_report, read_report;
     RootSettings: write_settings, read_settings;
+    OutcomePage: migration::write_outcomes, migration::read_outcomes;
+    ShardPart: migration::write_part, migration::read_part;
+    PartCursor: migration::write_cursor, migration::read_cursor;
 }
 
 pub(super) fn write(writer: &mut ByteWriter, tag: u8, command: &CellCommand) {
@@ -96,6 +108,12 @@ pub(super) fn write(writer: &mut ByteWriter, tag: u8, command: &CellCommand) {
             writer.u8(to.get());
             writer.u8((*only_if_free).into());
         }
+        CellCommand::Migrate(command) => {
+            writer.u8(MIGRATE);
+            migration::write(writer, command);
+        }
+        CellCommand::Leave => writer.u8(LEAVE),
+        CellCommand::Retire => writer.u8(RETIRE),
         CellCommand::Advance(shard) | CellCommand::Abort(shard) => {
             writer.u8(if matches!(command, CellCommand::Advance(_)) { ADVANCE } else { ABORT });
             write_shard(writer, &shard.namespace, shard.slots);
@@ -122,6 +140,9 @@ pub(super) fn read(reader: &mut ByteReader<'_>) -> Decoded<CellCommand> {
         },
         ADVANCE => CellCommand::Advance(read_shard(reader)?),
         ABORT => CellCommand::Abort(read_shard(reader)?),
+        MIGRATE => CellCommand::Migrate(migration::read(reader)?),
+        LEAVE => CellCommand::Leave,
+        RETIRE => CellCommand::Retire,
         found => return Err(DecodeError::Meaningless { what: "command of a cell", found: found.into() }),
     })
 }
@@ -231,6 +252,9 @@ fn read_settings(reader: &mut ByteReader<'_>) -> Decoded<RootSettings> {
 }
 
 fn write_cell(writer: &mut ByteWriter, cell: &CellRecord) {
+    if cell.standing != CellStanding::Member {
+        writer.bytes.extend([WITH_STANDING, (cell.standing == CellStanding::Removed).into()]);
+    }
     writer.text(&cell.name);
     write_id(writer, cell.cluster);
     writer.u64(cell.since.get());
@@ -239,7 +263,13 @@ fn write_cell(writer: &mut ByteWriter, cell: &CellRecord) {
 }
 
 fn read_cell(reader: &mut ByteReader<'_>) -> Decoded<CellRecord> {
+    let standing = if reader.take_tag(WITH_STANDING) {
+        reader.one_of("standing of a cell", &[CellStanding::Leaving, CellStanding::Removed])?
+    } else {
+        CellStanding::Member
+    };
     Ok(CellRecord {
+        standing,
         name: reader.text("cell")?.into(),
         cluster: read_id(reader)?,
         since: reader.revision()?,
@@ -267,32 +297,39 @@ fn read_member(reader: &mut ByteReader<'_>) -> Decoded<CellMember> {
 fn write_move(writer: &mut ByteWriter, one: &Move) {
     write_shard(writer, &one.shard.namespace, one.shard.slots);
     writer.u8(one.to.get());
+    if let Some(target) = one.live {
+        writer.u8(LIVE);
+        write_id(writer, target);
+    }
     match one.phase {
         MovePhase::Draining => writer.u8(0),
         MovePhase::Empty(since) => writer.tagged(1, since.as_ms()),
         MovePhase::Sealed(seal) => writer.tagged(2, seal.get()),
         MovePhase::Aborting(seal) => writer.tagged(3, seal.get()),
+        MovePhase::Copying(began) => writer.tagged(4, began.get()),
     }
 }
 
 fn read_move(reader: &mut ByteReader<'_>) -> Decoded<Move> {
     let (shard, to) = (read_shard(reader)?, read_number(reader)?);
+    let live = reader.take_tag(LIVE).then(|| read_id(reader)).transpose()?;
     let phase = match reader.u8("phase of a move")? {
         0 => MovePhase::Draining,
         1 => MovePhase::Empty(reader.time()?),
         2 => MovePhase::Sealed(reader.revision()?),
         3 => MovePhase::Aborting(reader.revision()?),
+        4 => MovePhase::Copying(reader.revision()?),
         found => return Err(DecodeError::Meaningless { what: "phase of a move", found: found.into() }),
     };
-    Ok(Move { shard, to, phase })
+    Ok(Move { shard, to, phase, live })
 }
 
-fn write_shard(writer: &mut ByteWriter, namespace: &str, slots: SlotRange) {
+pub(super) fn write_shard(writer: &mut ByteWriter, namespace: &str, slots: SlotRange) {
     writer.text(namespace);
     writer.bytes.extend([slots.first(), slots.last()].into_iter().flat_map(u16::to_be_bytes));
 }
 
-fn read_shard(reader: &mut ByteReader<'_>) -> Decoded<Shard> {
+pub(super) fn read_shard(reader: &mut ByteReader<'_>) -> Decoded<Shard> {
     let namespace = reader.text("namespace")?.into();
     let (first, last) =
         (u16::from_be_bytes(reader.array("slot")?), u16::from_be_bytes(reader.array("slot")?));
@@ -301,15 +338,15 @@ fn read_shard(reader: &mut ByteReader<'_>) -> Decoded<Shard> {
     Ok(Shard { namespace, slots })
 }
 
-fn write_id(writer: &mut ByteWriter, id: ClusterId) {
+pub(super) fn write_id(writer: &mut ByteWriter, id: ClusterId) {
     writer.bytes.extend_from_slice(&u128::from(id).to_be_bytes());
 }
 
-fn read_id(reader: &mut ByteReader<'_>) -> Decoded<ClusterId> {
+pub(super) fn read_id(reader: &mut ByteReader<'_>) -> Decoded<ClusterId> {
     reader.array("cluster id").map(|bytes| u128::from_be_bytes(bytes).into())
 }
 
-fn read_number(reader: &mut ByteReader<'_>) -> Decoded<CellNumber> {
+pub(super) fn read_number(reader: &mut ByteReader<'_>) -> Decoded<CellNumber> {
     let found = reader.u8("cell")?;
     CellNumber::new(found.into()).ok_or(DecodeError::Meaningless { what: "cell", found: found.into() })
 }

@@ -57,6 +57,7 @@ pub(crate) fn read_head(reader: &mut ByteReader<'_>) -> Result<Head, DecodeError
         has_had_sessions: false,
         time_of_day: None,
         imports: Arc::default(),
+        migrations: Arc::default(),
         federation: None,
     })
 }

@@ -61,6 +61,15 @@ impl Placements {
         }
     }
 
+    /// The sum of the epochs of all slots whose names can begin with `prefix`. Each move of one changes it.
+    pub(super) fn sum_of_epochs(&self, prefix: &str) -> u64 {
+        if let Some((namespace, _)) = prefix.split_once('/').filter(|(_, rest)| rest.contains('/')) {
+            return self.of_slot(namespace, slot_of(prefix)).epoch.get();
+        }
+        let meant = self.iter().filter(|(namespace, one)| touches(namespace, one.slots, prefix));
+        meant.map(|(_, one)| one.epoch.get() * u64::from(one.slots.count())).fold(0, u64::wrapping_add)
+    }
+
     /// Whether [`Self::merge`] would change something.
     pub(crate) fn is_newer(&self, namespace: &str, new: Placement) -> bool {
         self.of(namespace)

@@ -54,6 +54,11 @@ impl KeyRecord {
         ValueTag::of(&self.value).has(ValueTag::ZNODE)
     }
 
+    /// Whether it carries the messages of a Redis channel. Each cell has its own such keys.
+    pub(crate) fn is_channel(&self) -> bool {
+        self.value.form().is_signal() && self.name.as_str().ends_with(super::CHANNEL_SUFFIX)
+    }
+
     /// Whether every caller that may lock its name may change it.
     pub(crate) fn is_shared(&self) -> bool {
         self.value.form().is_signal() || ValueTag::of(&self.value).has(ValueTag::COUNTER)

@@ -57,7 +57,7 @@ pub enum AcquireRefusal {
     TimedOut(Repeated),
     /// The request was cancelled, or dropped after its client stayed away.
     Cancelled(Repeated),
-    /// One of its resources is moving to another cell. The request has left the queue, and may be made again.
+    /// One of its resources is moving to another cell. The request is to be repeated.
     Moving,
     /// A newer call of the same request gets the answer.
     Superseded,

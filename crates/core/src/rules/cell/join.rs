@@ -1,8 +1,8 @@
 //! How a cluster becomes a cell: new, or restored from a cell's backup.
 
 use crate::records::cell::{
-    CELLS_MAX, Candidate, CellMember, CellNumber, CellRecord, CellRefusal, CellReport, CellSet, CellStep,
-    ClusterId, Federation, FederationId, PendingRestore, Placements,
+    CELLS_MAX, Candidate, CellMember, CellNumber, CellRecord, CellRefusal, CellReport, CellSet, CellStanding,
+    CellStep, ClusterId, Federation, FederationId, PendingRestore, Placements,
 };
 use crate::rules::effects::Effects;
 use crate::state::table::LockTable;
@@ -34,7 +34,13 @@ impl LockTable {
         match view.cells.iter().find(|cell| cell.cluster == candidate.cluster) {
             _ if view.me != CellNumber::ROOT => return Err(CellRefusal::NotRoot),
             _ if !view.is_confirmed() => return Err(CellRefusal::Unconfirmed),
-            Some(cell) if cell.name == name && cell.cluster != view.cluster => return Ok(()),
+            Some(cell)
+                if cell.name == name
+                    && cell.cluster != view.cluster
+                    && cell.standing == CellStanding::Member =>
+            {
+                return Ok(());
+            }
             None if view.named(name).is_some() => return Err(CellRefusal::NameTaken),
             None if candidate.cell.is_none() => {}
             Some(_) | None => return Err(CellRefusal::OtherCell),
@@ -129,7 +135,7 @@ impl CellRecord {
     /// The record of a cluster that becomes a cell at revision `since`.
     pub fn of(name: &str, candidate: &Candidate, since: Revision) -> Self {
         let Candidate { cluster, members, .. } = candidate.clone();
-        Self { name: name.into(), cluster, since, version: 0, members }
+        Self { name: name.into(), cluster, since, version: 0, members, standing: CellStanding::Member }
     }
 }
 

@@ -2,7 +2,7 @@
 
 use crate::records::cell::{
     CellNumber, CellRecord, CellReport, CellSet, CellStep, Federation, Move, MovePhase, PendingRestore,
-    Placement, Placements,
+    Placement, Placements, Shard,
 };
 use crate::rules::effects::Effects;
 use crate::state::table::LockTable;
@@ -60,7 +60,9 @@ impl Federation {
         let knows_the_others =
             self.cells.iter().zip(&theirs.cells).all(|(own, cell)| cell.since >= own.since);
         self.restore.filter(|restore| {
-            knows_this_cluster && knows_the_others && !restore.confirmed.contains(theirs.me)
+            // The last cell that was awaited may have been removed since.
+            let is_complete = self.others().without(restore.confirmed).is_empty();
+            knows_this_cluster && knows_the_others && (is_complete || !restore.confirmed.contains(theirs.me))
         })
     }
 
@@ -72,7 +74,7 @@ impl Federation {
 }
 
 fn is_newer(cell: &CellRecord, own: Option<&CellRecord>) -> bool {
-    own.is_none_or(|own| (cell.since, cell.version) > (own.since, own.version))
+    own.is_none_or(|own| (cell.since, cell.standing, cell.version) > (own.since, own.standing, own.version))
 }
 
 impl LockTable {
@@ -125,23 +127,45 @@ impl LockTable {
             self.add_cell_event(effects, floor, (step, *to), Some(shard));
         }
         self.change_federation(|view| view.moves = open);
+        for Move { shard, .. } in decided.iter().filter(|one| one.live.is_some()) {
+            if view.placements.of_slot(&shard.namespace, shard.slots.first()).cell == view.me {
+                self.resume(effects, &shard.namespace);
+            }
+        }
     }
 
-    /// The point of no return.
     fn decide_move(&mut self, effects: &mut Effects, source: CellNumber, one: &Move, seal: Revision) {
         // A lost cluster may have taken over already. While its holders may still work, only this cell keeps the names closed.
         let declines = matches!(one.phase, MovePhase::Aborting(_)) && self.restore_closure().is_none();
-        let (step, cell) = if declines { (CellStep::Declined, source) } else { (CellStep::TookOver, one.to) };
-        let floor = seal;
-        #[cfg(kunci_inject)]
-        let floor =
-            if crate::injected::is(crate::injected::Bug::MoveWithoutRaise) { Revision::ZERO } else { floor };
-        let epoch = self.add_cell_event(effects, floor, (step, source), Some(&one.shard));
+        let step = if declines { CellStep::Declined } else { CellStep::TookOver };
+        self.decide_owner(effects, (step, source), &one.shard, seal);
+    }
+
+    /// The point of no return.
+    pub(crate) fn decide_owner(
+        &mut self,
+        effects: &mut Effects,
+        (step, source): (CellStep, CellNumber),
+        shard: &Shard,
+        seal: Revision,
+    ) {
+        let epoch = self.add_cell_event(effects, Self::floor_of(seal), (step, source), Some(shard));
         #[cfg(kunci_inject)]
         let epoch = epoch.max(seal.next().unwrap_or(seal));
         // Invariant I2: the tokens of a resource grow across a move.
         assert!(epoch > seal, "I2: a move that was sealed at {seal} is decided at {epoch}");
-        let placement = Placement { slots: one.shard.slots, cell, epoch };
-        self.change_federation(|view| view.placements.merge(&one.shard.namespace, placement));
+        self.change_federation(|view| {
+            let cell = if step == CellStep::Declined { source } else { view.me };
+            view.placements.merge(&shard.namespace, Placement { slots: shard.slots, cell, epoch });
+        });
+    }
+
+    /// The revision above which the target of a move goes on.
+    pub(crate) fn floor_of(seal: Revision) -> Revision {
+        #[cfg(kunci_inject)]
+        if crate::injected::is(crate::injected::Bug::MoveWithoutRaise) {
+            return Revision::ZERO;
+        }
+        seal
     }
 }

@@ -1,9 +1,10 @@
-//! The source's side of a move: drain, seal and abort.
+//! The source's side of a move: which slots move, the abort, and the drain.
 //!
-//! A shard moves only when nothing of it is left, so a lease, a waiter or a remembered request stays in one table for its life.
+//! Below the feature level of live moves a shard is drained: it moves only when nothing of it is left.
 
 use crate::records::cell::{
-    CellNumber, CellRefusal, CellStep, MOVES_MAX, Move, MovePhase, PLACEMENTS_MAX, RESTORE_CLOSURE, Shard,
+    CellNumber, CellRefusal, CellStanding, CellStep, MOVES_MAX, Move, MovePhase, PLACEMENTS_MAX,
+    RESTORE_CLOSURE, Shard,
 };
 use crate::records::closure::ClosureRecord;
 use crate::records::holding::Occupants;
@@ -19,10 +20,22 @@ use alloc::vec::Vec;
 use kunci_types::{ClosureId, ClusterTime, ResourceName, Revision, SlotRange};
 
 impl LockTable {
-    /// The parts of a shard that this cell owns, and that aren't on their way yet.
-    pub(super) fn shards_to_drain(&self, shard: &Shard, to: CellNumber) -> Result<Vec<Shard>, CellRefusal> {
+    /// The parts of a shard that this cell owns, and that aren't on their way yet. A new part begins at each of `cuts`.
+    ///
+    /// # Errors
+    /// When they can't move to that cell now.
+    pub fn shards_to_move(
+        &self,
+        shard: &Shard,
+        to: CellNumber,
+        cuts: &[u16],
+    ) -> Result<Vec<Shard>, CellRefusal> {
         let view = self.federation().ok_or(CellRefusal::NoFederation)?;
-        view.cell(to).ok_or(CellRefusal::UnknownCell)?;
+        match view.standing_of(to) {
+            CellStanding::Member => {}
+            CellStanding::Leaving => return Err(CellRefusal::Leaving),
+            CellStanding::Removed => return Err(CellRefusal::UnknownCell),
+        }
         if !view.is_confirmed() {
             return Err(CellRefusal::Unconfirmed);
         }
@@ -37,7 +50,7 @@ impl LockTable {
         };
         let slots: Vec<u16> = (shard.slots.first()..=shard.slots.last()).filter(is_to_move).collect();
         let ranges = slots
-            .chunk_by(|one, next| one + 1 == *next)
+            .chunk_by(|one, next| one + 1 == *next && !cuts.contains(next))
             .filter_map(|run| SlotRange::new(run[0], *run.last()?));
         let shards: Vec<_> = ranges.map(|slots| Shard { slots, ..shard.clone() }).collect();
         if shards.is_empty() {
@@ -50,7 +63,18 @@ impl LockTable {
         if !(is_placed && shard.slots == SlotRange::ALL) && view.placements.iter().count() >= PLACEMENTS_MAX {
             return Err(CellRefusal::TooMany { what: "placements", max: PLACEMENTS_MAX as u64 });
         }
-        self.lasting_in(&shard.namespace).map_or(Ok(shards), |name| Err(CellRefusal::Lasting(name.clone())))
+        Ok(shards)
+    }
+
+    pub(super) fn shards_to_drain(&self, shard: &Shard, to: CellNumber) -> Result<Vec<Shard>, CellRefusal> {
+        let shards = self.shards_to_move(shard, to, &[])?;
+        let lasting = shards.first().and_then(|_| self.lasting_in(&shard.namespace));
+        lasting.map_or(Ok(shards), |name| Err(CellRefusal::Lasting(name.clone())))
+    }
+
+    pub(crate) fn check_is_free(&self, shards: &[Shard], is_required: bool) -> Result<(), CellRefusal> {
+        let held = shards.iter().filter(|_| is_required).find_map(|shard| self.held_in(shard).next());
+        held.map_or(Ok(()), |name| Err(CellRefusal::Held(name.clone())))
     }
 
     pub(super) fn drain(&mut self, effects: &mut Effects, shard: Shard, to: CellNumber) {
@@ -59,7 +83,9 @@ impl LockTable {
         let queues = queues.take_while(|(name, _)| name.as_str().starts_with(&shard.namespace));
         let queues = queues.filter(|(name, _)| shard.contains(name));
         let waiting: Vec<_> = queues.flat_map(|(_, queue)| queue.all.values().cloned()).collect();
-        self.change_federation(|view| view.moves.push(Move { shard, to, phase: MovePhase::Draining }));
+        self.change_federation(|view| {
+            view.moves.push(Move { shard, to, phase: MovePhase::Draining, live: None });
+        });
         for terms in &waiting {
             if let Some(waiter) = self.store.waiter(&terms.request).cloned() {
                 self.end_wait(effects, &waiter, WaitFailure::Moving);
@@ -114,10 +140,7 @@ impl LockTable {
     /// When a shard that has been empty `since` can be sealed: once its requests are forgotten, and the holders of a lost
     /// cluster have stopped.
     fn seals_at(&self, shard: &Shard, since: ClusterTime) -> ClusterTime {
-        let (usage, bucket) =
-            (&self.store.index().usage, NamespaceBucket::of(&ResourceName::from_log(&shard.namespace)));
-        let may_remember =
-            [&usage.state, &usage.cancels].iter().any(|bytes| bytes.namespaces.contains_key(&bucket));
+        let may_remember = self.may_remember(&shard.namespace);
         #[cfg(kunci_inject)]
         let may_remember = may_remember && !crate::injected::is(crate::injected::Bug::SealBeforeRetryWindow);
         let forgotten_at = since.plus_ms(if may_remember { self.head.policy.retry_window_ms } else { 0 });
@@ -125,7 +148,14 @@ impl LockTable {
         self.restore_closure().map_or(forgotten_at, |closure| forgotten_at.max(opens_at(closure)))
     }
 
-    pub(super) fn restore_closure(&self) -> Option<&ClosureRecord> {
+    /// Whether the table may have a record of a namespace, ended requests included.
+    pub(crate) fn may_remember(&self, namespace: &str) -> bool {
+        let (usage, bucket) =
+            (&self.store.index().usage, NamespaceBucket::of(&ResourceName::from_log(namespace)));
+        [&usage.state, &usage.cancels].iter().any(|bytes| bytes.namespaces.contains_key(&bucket))
+    }
+
+    pub(crate) fn restore_closure(&self) -> Option<&ClosureRecord> {
         self.head.closures.get(&ClosureId::from_log(RESTORE_CLOSURE))
     }
 

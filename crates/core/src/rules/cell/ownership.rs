@@ -1,8 +1,10 @@
 //! Refuses the requests that this cell must not serve. Outside a federation it refuses nothing.
 
-use crate::records::cell::{CellNumber, CellRefusal, Federation, Misplaced, RESTORE_CLOSURE};
+use crate::records::cell::{
+    CellNumber, CellRefusal, Federation, LEVEL_OF_LIVE_MOVES, Misplaced, Move, RESTORE_CLOSURE,
+};
 use crate::records::command::{CloseResources, Command, OpenResources};
-use crate::records::key::{CHANNEL_SUFFIX, KeyRefusal, Transaction};
+use crate::records::key::{CHANNEL_SUFFIX, KeyRefusal, KeySelection, Transaction};
 use crate::records::reply::Reply;
 use crate::records::request_key::RequestKey;
 use crate::records::znode::is_reserved;
@@ -72,27 +74,44 @@ impl LockTable {
             | Command::Cell(_) => return None,
         };
         let (name, why) = view.first_misplaced(names).or_else(|| {
-            // A drain answers retries, and remembers no new request.
-            let name = names.iter().find(|name| view.moves.iter().any(|one| one.shard.contains(name)))?;
+            // Retries are answered, but no new request may hold a move up.
+            let held_up = || view.moves.iter().filter(|one| one.live.is_none() || one.shard.divides(names));
+            let name = names.iter().find(|name| held_up().any(|one| one.shard.contains(name)))?;
             let (caller, id) = request?;
             (!self.remembers(&RequestKey::new(caller, id))).then_some((name, Misplaced::Moving))
         })?;
         Some(Reply::Misplaced(name.clone(), why))
     }
 
-    /// Checks the names of a transaction. A prefix that ends within the namespace selects among this cell's own keys.
-    /// Each cell has all Redis channels, for its own clients.
+    /// Checks the names of a transaction.
     pub(crate) fn check_cell_of_keys(&self, transaction: &Transaction) -> Result<(), KeyRefusal> {
         if self.federation().is_none() {
             return Ok(());
         }
-        transaction.selections().try_for_each(|keys| match keys.scope() {
+        transaction.selections().try_for_each(|keys| self.check_cell_of_selection(&keys))
+    }
+
+    /// A prefix that ends within the namespace selects among this cell's own keys. Each cell has all Redis channels, for its own
+    /// clients.
+    ///
+    /// # Errors
+    /// When this cell doesn't serve these keys.
+    pub fn check_cell_of_selection(&self, keys: &KeySelection) -> Result<(), KeyRefusal> {
+        match keys.scope() {
             ResourceScope::Prefix(prefix) if !prefix.contains('/') => Ok(()),
             ResourceScope::Resource(name) if name.as_str().ends_with(CHANNEL_SUFFIX) => Ok(()),
+            ResourceScope::Resource(name) if self.serves_existing_key(&name) => Ok(()),
             scope @ (ResourceScope::Prefix(_) | ResourceScope::Resource(_)) => {
                 self.check_cell_of_key(&ResourceName::from_log(scope.as_str()))
             }
-        })
+        }
+    }
+
+    /// A namespace that is spread gets no new keys, but those that it had stay usable in the cells of their slots.
+    fn serves_existing_key(&self, name: &ResourceName) -> bool {
+        self.feature_level() >= LEVEL_OF_LIVE_MOVES
+            && self.misplaced(name).is_none()
+            && self.store.key(name).is_some()
     }
 
     /// Every cell has the znodes `/` and `/zookeeper`.
@@ -103,11 +122,28 @@ impl LockTable {
 
     /// Checks that a key or znode with this name may be created.
     pub(crate) fn check_cell_of_new_key(&self, name: &ResourceName) -> Result<(), KeyRefusal> {
+        self.check_holds_up_no_move(name, |one| one.live.is_none())?;
+        self.check_cell_of_key(name)
+    }
+
+    /// Checks that a key may be given to a session. Its client keeps the session at this cell alone, so the key can't move.
+    pub(crate) fn check_cell_of_key_in_session(&self, name: &ResourceName) -> Result<(), KeyRefusal> {
+        if self.head.is_frozen(name) {
+            return self.check_cell_of_key(name);
+        }
+        self.check_holds_up_no_move(name, |one| one.live.is_some())
+    }
+
+    fn check_holds_up_no_move(
+        &self,
+        name: &ResourceName,
+        would_wait: fn(&Move) -> bool,
+    ) -> Result<(), KeyRefusal> {
         let mut moves = self.federation().into_iter().flat_map(|view| &view.moves);
-        if moves.any(|one| one.shard.namespace == name.namespace_str()) {
+        if moves.any(|one| would_wait(one) && one.shard.namespace == name.namespace_str()) {
             return Err(KeyRefusal::Misplaced(name.clone(), Misplaced::Moving));
         }
-        self.check_cell_of_key(name)
+        Ok(())
     }
 
     fn check_cell_of_key(&self, name: &ResourceName) -> Result<(), KeyRefusal> {

@@ -16,9 +16,9 @@ use kunci_types::{AccessTokenRecord, ClosureId, ClusterTime, Revision};
 const SAME_END_MS: u64 = 1_000;
 
 impl RootSettings {
-    /// The settings, if this cell is the root.
+    /// The settings that a cell has.
     pub fn of(table: &View<'_>) -> Option<Self> {
-        let view = table.federation().filter(|view| view.me == CellNumber::ROOT)?;
+        let view = table.federation()?;
         Some(Self {
             revision: view.settings,
             now: table.now(),
@@ -28,6 +28,16 @@ impl RootSettings {
             closures: table.head.closures.iter().filter(|closure| is_shared(&closure.id)).cloned().collect(),
             access: changes_of(&table.access).chain([AccessChange::SetMode(table.access.mode)]).collect(),
         })
+    }
+
+    /// The command with which a restored root takes these closures of another cell if they are newer, and keeps its other settings.
+    pub fn closures_for(&self, root: &View<'_>) -> Option<CellCommand> {
+        let (own, Self { revision, now, closures, .. }) =
+            (Self::of(root).filter(|own| own.revision < self.revision)?, self.clone());
+        Some(CellCommand::Adopt(
+            own.revision,
+            Box::new(Self { revision, now, closures, access: Vec::new(), ..own }),
+        ))
     }
 
     /// An end in the root's time, in that of a cell whose time is `now`.

@@ -136,6 +136,9 @@ impl LockTable {
             self.store.set_key(&key.name, Some(&graced));
             return 0;
         }
+        if self.postpone_key(key, countdown) {
+            return 0;
+        }
         #[cfg(kunci_inject)]
         if self.keeps_due_key(key, countdown) {
             return 0;

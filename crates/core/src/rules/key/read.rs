@@ -80,7 +80,7 @@ impl<'a> View<'a> {
 
     /// The names that a selection has to look at, in their order.
     pub(crate) fn candidates(&self, keys: &'a KeySelection) -> impl Iterator<Item = Candidate<'a>> + use<'a> {
-        let store = &self.table().store;
+        let (store, head) = (&self.table().store, &self.table().head);
         let (mut one, mut many) = (None, None::<Box<dyn Iterator<Item = Candidate<'a>> + 'a>>);
         match keys {
             KeySelection::One(name) => one = Some((name, store.occupants(name).and_then(Occupants::token))),
@@ -89,13 +89,21 @@ impl<'a> View<'a> {
                 let has_session = |name| store.key(name).is_some_and(|key| key.session().is_some());
                 let keys =
                     store.etcd_keys(prefix).filter(move |(name, _)| !needs_session || has_session(*name));
-                many = Some(Box::new(keys.map(|(name, token)| (name, Some(token)))));
+                many = Some(Box::new(
+                    keys.map(|(name, token)| (name, Some(token).filter(|_| !head.is_frozen(name)))),
+                ));
             }
             KeySelection::WithoutSession(prefix) => {
                 let names = store.records().occupied_from(prefix);
                 let names = names.take_while(|(name, _)| name.as_str().starts_with(&**prefix));
                 many = Some(Box::new(names.map(|(name, occupants)| {
-                    (name, occupants.key().filter(|key| key.session().is_none()).map(|key| key.token))
+                    (
+                        name,
+                        occupants
+                            .key()
+                            .filter(|key| key.session().is_none() && !head.is_key_frozen(key))
+                            .map(|key| key.token),
+                    )
                 })));
             }
         }

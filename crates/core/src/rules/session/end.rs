@@ -120,7 +120,10 @@ impl LockTable {
     fn end_next_lease(&mut self, effects: &mut Effects, id: SessionId) -> usize {
         let oldest = self.store.index().sessions.leases_of(id, None).next();
         let Some((token, resource)) = oldest.map(|(token, resource)| (token, resource.clone())) else {
-            self.store.set_session(id, None);
+            let moved = self.store.records().moved_leases_of(id, None).next().map(|lease| lease.token);
+            if !moved.is_some_and(|token| self.store.remove_moved_lease(id, token)) {
+                self.store.set_session(id, None);
+            }
             return 0;
         };
         self.end_lease_with_session(effects, &resource, token)

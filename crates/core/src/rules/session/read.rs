@@ -49,7 +49,7 @@ impl View<'_> {
             ttl: session.countdown.ttl,
             remaining_ms: session.countdown.end(&self.head).ms_since(self.now()),
             age_ms: self.now().ms_since(session.began_at),
-            lease_count: lease_count as u64,
+            lease_count: (lease_count + self.store.records().moved_leases_of(id, None).count()) as u64,
             waiter_count: waiter_count as u64,
             is_guarded: native.guard.is_some(),
         })
@@ -82,7 +82,13 @@ impl LockTable {
         limit: usize,
     ) -> Vec<SessionLease> {
         let leases = self.store.index().sessions.leases_of(id, after).take(limit);
-        leases.map(|(token, resource)| SessionLease { token, resource: resource.clone() }).collect()
+        let moved = self.store.records().moved_leases_of(id, after).take(limit);
+        let mut all: Vec<_> = leases.chain(moved.map(|lease| (lease.token, &lease.resource))).collect();
+        all.sort_by_key(|(token, _)| *token);
+        all.into_iter()
+            .take(limit)
+            .map(|(token, resource)| SessionLease { token, resource: resource.clone() })
+            .collect()
     }
 
     /// Checks that a session is the caller's.

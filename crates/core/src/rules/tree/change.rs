@@ -96,6 +96,9 @@ impl LockTable {
 
     /// Deletes a container that has been empty for its time.
     pub(crate) fn end_container(&mut self, effects: &mut Effects, name: ResourceName) {
+        if self.postpone_container(&name) {
+            return;
+        }
         effects.step();
         let acls = self.store.records().znodes.acls(&name);
         self.store.delete_znode(&name, (self.next_revision(), self.now()));

@@ -56,12 +56,13 @@ impl Queue {
 }
 
 impl Index {
-    /// Updates the indexes for a changed holding. `old` and `new` have the same token and terms, and only entries that differ are
+    /// Updates the indexes for a changed holding. `old` and `new` have the same token and resources, and only entries that differ are
     /// touched.
     pub(super) fn replace_holding(&mut self, old: Option<&Holding>, new: Option<&Holding>) {
         let same_end = old.zip(new).is_some_and(|(old, new)| old.until == new.until);
-        let same_kind =
-            old.zip(new).is_some_and(|(old, new)| discriminant(&old.kind) == discriminant(&new.kind));
+        let same_kind = old.zip(new).is_some_and(|(old, new)| {
+            discriminant(&old.kind) == discriminant(&new.kind) && Arc::ptr_eq(&old.terms, &new.terms)
+        });
         for (holding, delta) in [(old, Delta::Out), (new, Delta::In)] {
             let Some(holding @ Holding { terms, token, until, .. }) = holding else { continue };
             if !same_end {

@@ -50,7 +50,7 @@ const ROWS: &[Row] = &[
     Row::gauge(
         "kunci_cell_moves",
         &[label("phase", "`draining`, `sealed`")],
-        "Moves out of this cell. A sealed move waits for its target, and its resources aren't served here.",
+        "Moves out of this cell; all before their seal count as `draining`. A sealed move waits for its target, and its resources aren't served here.",
         |from, out| {
             let Some(view) = view_of(from) else { return };
             let sealed = view.moves.iter().filter(|one| one.phase.seal().is_some()).count();

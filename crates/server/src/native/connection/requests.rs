@@ -69,11 +69,13 @@ impl<S: ClientStream> Connection<'_, S> {
         if let (ProofWatch::Unwelcomed, Some(Request::Acquire(_))) = (&self.proof, request) {
             return self.refuse_unwelcomed(subject, tag);
         }
+        let mut relayed = None;
         if !matches!(request, Some(Request::Hello(_) | Request::Ping))
             && let Some(service) = self.shared.service.get()
         {
             match route_of(service, &line, &self.peer, waited) {
                 RequestRoute::Here => {}
+                RequestRoute::Relayed(why) => relayed = Some(why),
                 RequestRoute::Later(until) => {
                     self.held = Some((line, until));
                     self.changes.get_or_insert_with(|| {
@@ -104,6 +106,14 @@ impl<S: ClientStream> Connection<'_, S> {
         let shared = self.shared;
         match (shared.service.get(), line) {
             (Some(service), ClientLine::Lock(Line { request, .. }, session, metadata)) => {
+                if let Some(why) = relayed {
+                    return self.calls.extend(self.batch.relayed.take(
+                        (service, &self.peer.source),
+                        why,
+                        place,
+                        request,
+                    ));
+                }
                 self.ends.of_request(shared, &request);
                 self.begin(service, place, request, session, metadata);
             }
@@ -205,6 +215,7 @@ impl<S: ClientStream> Connection<'_, S> {
         if let Some(service) = self.shared.service.get() {
             self.calls
                 .extend(self.batch.begin(service, &self.peer.source, &self.wait_ends).into_iter().flatten());
+            self.calls.extend(self.batch.relayed.begin(service, &self.peer.source));
         }
     }
 

@@ -1,6 +1,6 @@
 //! Makes a client's call at one cell, or at several.
 
-use super::plan::CellPlan;
+use super::plan::{CellPlan, PageOrder};
 use crate::http_format::headers::{CLUSTER, LEADER};
 use crate::http_format::request::PeerClosed;
 use crate::routing::context::RoutingContext;
@@ -19,6 +19,7 @@ use kunci_api::{Applied, CELL_HEADER, Code, Problem};
 use kunci_core::cell::{CellNumber, CellSet, Federation};
 use serde_json::Value;
 use std::sync::Arc;
+use std::time::Duration;
 
 /// `Kunci-Cell`: the cell that answered, or that is to.
 pub(super) const CELL: HeaderName = HeaderName::from_static(CELL_HEADER);
@@ -26,6 +27,10 @@ pub(super) const CELL: HeaderName = HeaderName::from_static(CELL_HEADER);
 /// is out of date learns whom to ask next.
 pub(super) const CELLS: HeaderName = HeaderName::from_static("kunci-cells");
 
+/// `Kunci-Owners`, on a link only: [`Federation::ownership_of`] a list's prefix throughout the read; empty if there was a move.
+pub(super) const OWNERS: HeaderName = HeaderName::from_static("kunci-owners");
+/// The pause before a call that has met a move is made again.
+pub(super) const AGAIN_AFTER: Duration = Duration::from_millis(50);
 /// More than the largest page.
 const ANSWER_BYTES_MAX: usize = 16 << 20;
 
@@ -94,6 +99,14 @@ impl CellCall {
             && !response.headers().contains_key(CELLS)
         {
             response = Box::pin(self.confirmed(&view, response)).await;
+        }
+        if let CellPlan::Page(prefix, PageOrder::Names) = &self.plan {
+            let unchanged =
+                view.ownership_of(prefix).filter(|after| Some(*after) == self.view.ownership_of(prefix));
+            response
+                .headers_mut()
+                .entry(OWNERS)
+                .or_insert(unchanged.map_or(HeaderValue::from_static(""), Into::into));
         }
         response.headers_mut().entry(CELLS).or_insert_with(|| self.plan.cells(&view).0.into());
         response

@@ -1,16 +1,17 @@
 //! Makes one response of those of several cells.
 
-use super::call::{CELL, CellAnswer, CellCall};
+use super::call::{AGAIN_AFTER, CELL, CellAnswer, CellCall, OWNERS};
 use super::events::EventCursor;
 use super::plan::{CellPlan, PageOrder};
 use crate::http_format::query::page;
 use crate::http_format::query::parameter;
-use crate::service::placement_bodies;
+use crate::service::{MOVE_WAIT_MAX, moving, placement_bodies};
 use axum::response::Response;
 use futures::future::join_all;
 use http::header::CONTENT_LENGTH;
 use kunci_api::{CellsBody, LEASES_MAX, PlacementBody, RenewManyRequest, parse};
 use kunci_core::cell::{CellNumber, CellSet, Placement, Placements};
+use kunci_process::{now, sleep};
 use kunci_types::{Revision, SlotRange};
 use serde::Deserialize as _;
 use serde_json::{Value, json};
@@ -37,7 +38,14 @@ fn lowest_revision(answers: &[CellAnswer]) -> Option<u64> {
 
 /// A call that fails unless all its cells succeed. A list that lacked a cell would show held locks as free.
 pub(super) async fn of_all(call: &CellCall) -> Response {
-    let mut answers = read_all(call).await;
+    let (until, mut answers) = (now() + MOVE_WAIT_MAX, read_all(call).await);
+    while answers.iter().all(CellAnswer::is_success) && !agree_on_owners(&answers) {
+        sleep(AGAIN_AFTER).await;
+        let Some(view) = call.context.service.federation().filter(|_| now() < until) else {
+            return call.refuse(moving());
+        };
+        answers = read_all(&CellCall { view, ..call.clone() }).await;
+    }
     let failed =
         answers.extract_if(.., |answer| !answer.is_success()).min_by_key(|answer| answer.parts.status);
     if let Some(failed) = failed {
@@ -54,6 +62,12 @@ pub(super) async fn of_all(call: &CellCall) -> Response {
         }
     };
     merged(answers, json)
+}
+
+/// Otherwise a lock may have moved between the reads, and be in no list or in two.
+fn agree_on_owners(answers: &[CellAnswer]) -> bool {
+    let all: Vec<_> = answers.iter().filter_map(|answer| answer.parts.headers.get(OWNERS)).collect();
+    all.iter().all(|owners| !owners.is_empty() && *owners == all[0])
 }
 
 /// Each cell has sent its first items, so the first of all of them are the federation's.
@@ -125,11 +139,18 @@ pub(super) async fn cells(call: &CellCall) -> Response {
         }
     }
     all.placements = placement_bodies(&placements, &all.cells);
+    let is_removed = |number| {
+        bodies
+            .iter()
+            .flat_map(|(_, body)| &body.cells)
+            .any(|cell| cell.number == number && cell.state == "removed")
+    };
+    all.cells.retain(|cell| !is_removed(cell.number));
     merged(answers, json!(all))
 }
 
 fn placement_of(one: &PlacementBody, body: &CellsBody) -> Option<Placement> {
-    let cell = CellNumber::new(body.cells.iter().position(|cell| cell.name == one.cell)?)?;
+    let cell = CellNumber::new(body.cells.iter().rposition(|cell| cell.name == one.cell)?)?;
     Some(Placement { slots: SlotRange::parse(&one.slots)?, cell, epoch: Revision::new(one.epoch)? })
 }
 

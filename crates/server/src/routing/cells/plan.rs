@@ -15,6 +15,8 @@ pub(super) enum CellPlan {
     Here,
     /// By the cell that owns this resource.
     Owner(ResourceName),
+    /// By the cell with this name, or else by this one.
+    Named(String),
     /// By the root.
     Root,
     /// By the root, which then waits for the other cells to have the change.
@@ -69,7 +71,8 @@ impl CellPlan {
             }
             "/guards/end" => Self::Guards,
             "/cells" => Self::Cells,
-            "/cells/move" | "/cells/abort" => {
+            "/cells/remove" => Self::Named(json()?["name"].as_str()?.to_owned()),
+            "/cells/move" | "/cells/preview" | "/cells/abort" => {
                 let json = json()?;
                 Self::Moves(shard_of(json["namespace"].as_str()?, json["slots"].as_str()).ok()?)
             }
@@ -87,7 +90,7 @@ impl CellPlan {
     /// The cells to ask, according to one cell's view.
     pub(super) fn cells(&self, view: &Federation) -> CellSet {
         match self {
-            Self::Here | Self::Session | Self::Renewals => view.me.into(),
+            Self::Here | Self::Named(_) | Self::Session | Self::Renewals => view.me.into(),
             Self::Owner(name) => view.placements.of_name(name).cell.into(),
             Self::Root | Self::Settings => CellNumber::ROOT.into(),
             Self::Page(prefix, PageOrder::Sessions) if prefix.is_empty() => view.all(),

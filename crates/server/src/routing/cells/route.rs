@@ -1,23 +1,26 @@
 //! Sends a client's call to the cells that it is about. A call that another node has forwarded stays in this cell.
 
-use super::call::{CELL, CELLS, CellCall, cells_in};
+use super::call::{AGAIN_AFTER, CELL, CELLS, CellCall, OWNERS, cells_in};
 use super::plan::CellPlan;
-use super::{events, merge, reports};
+use super::{between, events, merge};
 use crate::http_format::headers::CLUSTER;
 use crate::http_format::query::parameter;
 use crate::routing::Routing;
 use crate::routing::context::RoutingContext;
 use crate::routing::forward::is_acquire;
 use crate::routing::incoming::{FromCell, PassedOn};
-use crate::service::{Service, wrong_cell};
+use crate::service::{MOVE_WAIT_MAX, Service, wrong_cell};
 use axum::extract::{MatchedPath, Request, State};
 use axum::middleware::Next;
 use axum::response::{IntoResponse as _, Response};
 use futures::future::join_all;
+use http::header::CONTENT_LENGTH;
 use http::{HeaderValue, Method};
 use kunci_api::{Code, Problem};
 use kunci_core::cell::{CellNumber, Federation};
+use kunci_process::{now, sleep};
 use kunci_types::{Quoted, SessionFault};
+use serde_json::{Map, Value};
 use std::sync::Arc;
 
 /// How many cells a call about one resource tries. Each has a newer owner than the one before.
@@ -27,7 +30,7 @@ const HOPS_MAX: usize = 4;
 pub(crate) async fn across_cells(State(routing): State<Routing>, request: Request, next: Next) -> Response {
     if let Some(view) = routing.service.get().and_then(Service::federation)
         && let Some(route) = request.extensions().get::<MatchedPath>().cloned()
-        && !request.uri().path().starts_with(reports::PATHS)
+        && !request.uri().path().starts_with(between::PATHS)
         && let Some(context) = RoutingContext::of(&routing)
     {
         return Box::pin(in_federation(context, view, route, request, next)).await;
@@ -72,6 +75,7 @@ async fn in_federation(
     };
     let headers = response.headers_mut();
     headers.remove(CELLS);
+    headers.remove(OWNERS);
     if let Ok(own) = HeaderValue::try_from(view.name_of(view.me)) {
         headers.entry(CELL).or_insert(own);
     }
@@ -84,13 +88,43 @@ async fn by_plan(call: &CellCall) -> Response {
     match &call.plan {
         CellPlan::Here => call.at(call.view.me).await,
         CellPlan::Root => call.at(CellNumber::ROOT).await,
-        CellPlan::Owner(name) => at_owner(call, call.view.placements.of_name(name).cell).await,
+        CellPlan::Owner(name) => across_move(call, call.view.placements.of_name(name).cell).await,
+        CellPlan::Named(name) => call.at(call.view.named(name).unwrap_or(call.view.me)).await,
         CellPlan::Settings => change_settings(call).await,
         CellPlan::Session => find_session(call).await,
         CellPlan::Renewals => merge::renewals(call).await,
         CellPlan::Events(prefix) => events::stream(call, prefix).await,
         CellPlan::Page(..) | CellPlan::Moves(_) | CellPlan::Guards => merge::of_all(call).await,
         CellPlan::Cells => merge::cells(call).await,
+    }
+}
+
+/// Repeats a call while its resource moves, for a short time.
+async fn across_move(call: &CellCall, cell: CellNumber) -> Response {
+    let is_moving = |response: &Response| response.extensions().get() == Some(&Code::NotReady);
+    let response = at_owner(call, cell).await;
+    if !is_moving(&response) {
+        return response;
+    }
+    let (until, mut call) = (now() + MOVE_WAIT_MAX, call.clone());
+    // A waiter has its place under this request id, which a node may have drawn.
+    if is_acquire(&call.parts) {
+        let answer = call.read(cell, response).await;
+        let (Some(id), Ok(mut body)) =
+            (answer.json.get("requestId"), kunci_api::parse::<Map<String, Value>>(&call.body))
+        else {
+            return answer.into_response();
+        };
+        body.insert("requestId".to_owned(), id.clone());
+        call.body = Value::Object(body).to_string().into();
+        call.parts.headers.remove(CONTENT_LENGTH);
+    }
+    loop {
+        sleep(AGAIN_AFTER).await;
+        let response = at_owner(&call, cell).await;
+        if !is_moving(&response) || now() >= until {
+            return response;
+        }
     }
 }
 

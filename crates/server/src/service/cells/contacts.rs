@@ -1,9 +1,9 @@
-//! When a leader last heard from each other cell, and what. This only decides when a step is tried, never whether it is safe.
+//! When a leader last heard from each other cell, and what. This only decides when a step is tried, never who owns a name.
 
-use kunci_core::cell::{CellNumber, CellSet, ClusterId, Federation};
+use kunci_core::cell::{CellNumber, CellSet, CellStanding, Federation};
 use kunci_process::{since, timeout};
-use kunci_types::Revision;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -13,46 +13,51 @@ const SILENCE_MAX: Duration = Duration::from_secs(3);
 /// How long an operator's call waits for news of other cells.
 const NEWS_WITHIN: Duration = Duration::from_secs(2);
 
-/// The last contact with each other cell. Clones share their state.
-#[derive(Clone, Default)]
+/// The last contact with each other cell.
+#[derive(Default)]
 pub(crate) struct CellContacts(watch::Sender<BTreeMap<CellNumber, CellContact>>);
 
-#[derive(Clone, Copy)]
 struct CellContact {
     at: Instant,
-    cluster: ClusterId,
-    settings: Revision,
-    is_confirmed: bool,
+    view: Arc<Federation>,
 }
 
 impl CellContacts {
     /// Notes that a cell's leader has just shown this view.
-    pub(crate) fn heard(&self, theirs: &Federation) {
-        let (at, is_confirmed) = (kunci_process::now(), theirs.is_confirmed());
-        let contact = CellContact { at, cluster: theirs.cluster, settings: theirs.settings, is_confirmed };
+    pub(crate) fn heard(&self, theirs: &Arc<Federation>) {
+        let contact = CellContact { at: kunci_process::now(), view: Arc::clone(theirs) };
         self.0.send_modify(|contacts| contacts.extend([(theirs.me, contact)]));
     }
 
-    fn others_with(&self, view: &Federation, is_so: impl Fn(&CellContact) -> bool) -> CellSet {
+    fn others_where(&self, view: &Federation, is_so: impl Fn(&CellContact) -> bool) -> CellSet {
         let contacts = self.0.borrow();
-        let is_listed = |number, contact: &CellContact| {
-            view.cell(number).is_some_and(|cell| cell.cluster == contact.cluster)
-        };
-        let found =
-            contacts.iter().filter(|(number, contact)| is_listed(**number, contact) && is_so(contact));
-        found.map(|(number, _)| *number).collect()
+        let is_listed =
+            |theirs: &Federation| view.cell(theirs.me).is_some_and(|cell| cell.cluster == theirs.cluster);
+        contacts
+            .values()
+            .filter(|contact| is_listed(&contact.view) && is_so(contact))
+            .map(|contact| contact.view.me)
+            .collect()
+    }
+
+    /// The other cells for whose last views `is_so` holds.
+    pub(super) fn others_with(&self, view: &Federation, is_so: impl Fn(&Federation) -> bool) -> CellSet {
+        self.others_where(view, |contact| is_so(&contact.view))
     }
 
     /// The other cells that answer.
     pub(crate) fn reachable(&self, view: &Federation) -> CellSet {
-        self.others_with(view, |contact| since(contact.at) < SILENCE_MAX)
+        self.others_where(view, |contact| since(contact.at) < SILENCE_MAX)
     }
 
-    /// The other cells that can take a shard over: they answer, and have the access rules and closures that cover it here.
+    /// The other cells that can take a shard over: they answer, stay, and have the access rules and closures that cover it here.
     pub(super) fn ready(&self, view: &Federation) -> CellSet {
-        let lagging =
-            self.others_with(view, |contact| !contact.is_confirmed || contact.settings < view.settings);
-        self.reachable(view).without(lagging)
+        let is_unfit = |theirs: &Federation| {
+            !theirs.is_confirmed()
+                || theirs.settings < view.settings
+                || view.standing_of(theirs.me) != CellStanding::Member
+        };
+        self.reachable(view).without(self.others_with(view, is_unfit))
     }
 
     /// Waits a moment for a cell to be ready, and returns whether it is.
@@ -62,7 +67,7 @@ impl CellContacts {
 
     /// Waits a moment for all cells to have this view's settings, and returns those that haven't confirmed them.
     pub(crate) async fn wait_for_settings(&self, view: &Federation) -> CellSet {
-        let current = || self.others_with(view, |contact| contact.settings >= view.settings);
+        let current = || self.others_with(view, |theirs| theirs.settings >= view.settings);
         self.wait(&|| view.others().without(current())).await
     }
 

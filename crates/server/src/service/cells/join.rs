@@ -8,7 +8,7 @@ use futures::future::join_all;
 use kunci_api::{AddCellRequest, CandidateBody, CellsBody, Code, Invalid, InvitationBody, Problem};
 use kunci_core::DecodeError;
 use kunci_core::cell::{
-    Candidate, CellCommand, CellRecord, CellReport, Federation, LEVEL_OF_CELLS, Placements,
+    Candidate, CellCommand, CellRecord, CellReport, CellStanding, Federation, LEVEL_OF_CELLS, Placements,
 };
 use kunci_types::{Quoted, ReplicationMode, ResourceScope, Revision};
 use std::sync::Arc;
@@ -42,7 +42,14 @@ impl Service {
             CellCommand::Replace(name, candidate)
         } else {
             let (cluster, members) = (self.cluster_id(), self.replica.cell_members());
-            let root = CellRecord { name: root_name, cluster, since: Revision::ZERO, version: 0, members };
+            let root = CellRecord {
+                name: root_name,
+                cluster,
+                since: Revision::ZERO,
+                version: 0,
+                members,
+                standing: CellStanding::Member,
+            };
             CellCommand::Add { name, candidate, root }
         };
         self.change_cell(command, &admitted).await?;
@@ -90,7 +97,7 @@ impl Service {
         Err(self.refuse(problem))
     }
 
-    /// A cell can't be removed, so one that could never be reached isn't added.
+    /// Only a cell that answers can be removed, so one that could never be reached isn't added.
     async fn check_reaches(&self, candidate: &Candidate) -> Result<(), Box<Refused>> {
         let members = candidate.members.iter().take(MEMBERS_MAX);
         let checks =
@@ -107,7 +114,7 @@ impl Service {
 
     fn check_is_silent(&self, name: &str, candidate: &Candidate) -> Result<(), Box<Refused>> {
         let Some(view) = self.federation() else { return Ok(()) };
-        let mut answering = self.cell_contacts.reachable(&view).iter().filter_map(|number| view.cell(number));
+        let mut answering = self.cell.contacts.reachable(&view).iter().filter_map(|number| view.cell(number));
         if answering.any(|cell| cell.name == name && cell.cluster != candidate.cluster) {
             let detail = format!(
                 "cell {name} has answered within the last seconds: stop all its old nodes for good, then ask again"

@@ -1,45 +1,103 @@
-//! The operator's calls about this cell's part of the federation: its state, and the beginning and abort of its moves.
+//! The operator's calls that preview, begin and abort this cell's moves.
 
-use super::addresses_of;
+use super::between::CellQuestion;
+use super::status::HELD_SHOWN_MAX;
 use crate::service::view::listed;
 use crate::service::{AdmittedCall, CallKind, CallSource, Outcome, Service, Stamped, refusal};
 use kunci_api::{
-    CellBody, CellsBody, Code, Invalid, MoveBody, MoveRequest, MovesBody, PlacementBody, Problem,
+    CellsBody, Code, Invalid, MovePreviewBody, MovePreviewsBody, MoveRequest, MovesBody, Problem,
 };
-use kunci_core::cell::{CellCommand, CellRefusal, Federation, Move, MovePhase, Placements, Shard};
-use kunci_core::view::View;
+use kunci_core::cell::{CellCommand, CellNumber, CellRefusal, MigrationCommand, Shard, ShardSurvey};
+use kunci_process::fair;
 use kunci_types::{Quoted, ResourceName, ResourceScope, SlotRange};
 
-/// How many holders of a draining shard are counted, and how many are shown.
-const HELD_COUNTED_MAX: usize = 1_000;
-const HELD_SHOWN_MAX: usize = 20;
+/// A move that this cell can begin.
+struct PlannedMove {
+    shard: Shard,
+    /// This cell's name.
+    from: String,
+    to: CellNumber,
+    is_live: bool,
+    survey: ShardSurvey,
+}
 
 impl Service {
-    /// The federation as this cell knows it. Only this cell has its figures and moves in it.
-    pub(crate) async fn cells(&self, from: &CallSource) -> Outcome<CellsBody> {
-        let admitted = self.admit(from, CallKind::ReadCluster, ResourceScope::everything()).await?;
-        self.read_cells(&admitted, from).await
-    }
-
     /// Begins to move the slots of a request that this cell owns.
     pub(crate) async fn begin_move(&self, asked: &MoveRequest, from: &CallSource) -> Outcome<MovesBody> {
         let admitted = self.admit(from, CallKind::ChangeMembers, ResourceScope::everything()).await?;
-        let shard =
-            shard_of(&asked.namespace, asked.slots.as_deref()).map_err(|invalid| self.refuse(invalid))?;
-        let refused = |why| self.refuse(refusal::cell_unchanged(&why));
+        if let Some(plan) = self.plan_move(asked).await.map_err(|problem| self.refuse(*problem))? {
+            let (PlannedMove { shard, to, is_live, survey, .. }, only_if_free) = (plan, asked.only_if_free);
+            let command = if is_live {
+                CellCommand::Migrate(MigrationCommand::Begin { shard, to, only_if_free, cuts: survey.cuts() })
+            } else {
+                CellCommand::Drain { shard, to, only_if_free }
+            };
+            self.change_cell(command, &admitted).await?;
+        }
+        self.read_moves(&asked.namespace, &admitted, from).await
+    }
+
+    /// What [`Self::begin_move`] would send, and what it would wait for.
+    pub(crate) async fn preview_move(
+        &self,
+        asked: &MoveRequest,
+        from: &CallSource,
+    ) -> Outcome<MovePreviewsBody> {
+        let admitted = self.admit(from, CallKind::ChangeMembers, ResourceScope::everything()).await?;
+        let plan = self.plan_move(asked).await.map_err(|problem| self.refuse(*problem))?;
+        let mut shown: Vec<_> =
+            plan.iter().flat_map(|plan| &plan.survey.obstacles).take(HELD_SHOWN_MAX).cloned().collect();
+        shown.retain(|name| self.may_read(from, name.as_str()));
+        let read = self
+            .read(&admitted, |table| shown.iter().map(|name| listed(table.listed(name))).collect())
+            .await?;
+        let preview = plan.map(|PlannedMove { from, is_live, survey, .. }| {
+            let ShardSurvey { locks, waiters, keys, has_znodes, obstacles, .. } = survey;
+            MovePreviewBody {
+                from,
+                live: is_live,
+                locks,
+                waiters,
+                keys,
+                has_znodes,
+                held: obstacles.len() as u64,
+                holders: read.value,
+            }
+        });
+        Ok(Stamped { body: MovePreviewsBody { moves: Vec::from_iter(preview) }, position: read.position })
+    }
+
+    /// `None` if this cell has nothing more to move for the request.
+    async fn plan_move(&self, asked: &MoveRequest) -> Result<Option<PlannedMove>, Box<Problem>> {
+        let shard = shard_of(&asked.namespace, asked.slots.as_deref()).map_err(Problem::from)?;
+        let refused = |why| refusal::cell_unchanged(&why);
         let view = self.federation().ok_or_else(|| refused(CellRefusal::NoFederation))?;
         let to = view.named(&asked.to).ok_or_else(|| refused(CellRefusal::UnknownCell))?;
-        if to != view.me && !self.cell_contacts.wait_until_ready(&view, to).await {
-            let detail = format!(
-                "cell {} doesn't answer cell {}, isn't confirmed, or lacks the root's settings: see `kunci cells`",
-                asked.to,
-                view.name_of(view.me)
-            );
-            return Err(self.refuse(Problem::new(Code::PeerUnreachable, detail)));
+        let read = self.replica.read(|table| {
+            (table.shards_to_move(&shard, to, &[]), table.bytes_of_namespace(&shard.namespace))
+        });
+        let (shards, needed) = read.await.map_err(refusal::undecided)?.value;
+        if shards.map_err(refused)?.is_empty() {
+            return Ok(None);
         }
-        self.change_cell(CellCommand::Drain { shard, to, only_if_free: asked.only_if_free }, &admitted)
-            .await?;
-        self.read_moves(&asked.namespace, &admitted, from).await
+        let (from, target) = (view.name_of(view.me).to_owned(), &asked.to);
+        if !self.cell.contacts.wait_until_ready(&view, to).await {
+            let detail = format!(
+                "cell {target} doesn't answer cell {from}, isn't confirmed, or lacks the root's settings: see `kunci cells`"
+            );
+            return Err(Problem::new(Code::PeerUnreachable, detail).into());
+        }
+        let room = self.ask_if_upgraded(to, CellQuestion::Room, Vec::new()).await?;
+        let room = room.map(|bytes| bytes.as_ref().try_into().map_or(0, u64::from_be_bytes));
+        if let Some(room) = room.filter(|room| *room < needed) {
+            let detail = format!(
+                "the namespace has {needed} bytes of state in cell {from}, and cell {target} has room for {room}: raise the policy's \
+                 stateBytesMax, or choose another cell"
+            );
+            return Err(Problem::new(Code::UnsafeChange, detail).into());
+        }
+        let _turn = fair::turn(fair::LargeRequest::Read).await;
+        Ok(Some(PlannedMove { survey: self.survey(&shard).await, shard, from, to, is_live: room.is_some() }))
     }
 
     /// Aborts this cell's moves of a namespace.
@@ -61,90 +119,6 @@ impl Service {
         moves.retain(|one| one.namespace == namespace);
         Ok(Stamped { body: MovesBody { moves }, position })
     }
-
-    pub(super) async fn read_cells(&self, admitted: &AdmittedCall, from: &CallSource) -> Outcome<CellsBody> {
-        let read = |table: &View<'_>| {
-            let view = table.federation()?.clone();
-            let moves: Vec<_> = view.moves.iter().map(|one| move_body(table, &view, one)).collect();
-            Some((view, moves, table.held_count() + table.key_count(), table.waiter_count()))
-        };
-        let answered = self.read(admitted, read).await?;
-        let position = answered.position;
-        let Some((view, mut moves, held, waiters)) = answered.value else {
-            return Ok(Stamped { body: CellsBody::default(), position });
-        };
-        for one in &mut moves {
-            let scope = |name: &str| ResourceScope::Resource(ResourceName::from_log(name));
-            one.holders.retain(|held| self.allows_here(from, &CallKind::Status.need(scope(&held.resource))));
-        }
-        let cells = (0..).zip(&view.cells).map(|(number, cell)| {
-            let body = CellBody {
-                name: cell.name.clone(),
-                number,
-                cluster_id: cell.cluster.to_string(),
-                addresses: addresses_of(cell),
-                state: "unreachable".to_owned(),
-                ..CellBody::default()
-            };
-            if number != view.me.get() {
-                return body;
-            }
-            let detail = why_unconfirmed(&view);
-            let state = if detail.is_some() { "restored" } else { "serving" }.to_owned();
-            let settings_revision = Some(view.settings.get());
-            CellBody { state, detail, settings_revision, held: Some(held), waiters: Some(waiters), ..body }
-        });
-        let federation = Some(view.id.to_string());
-        let cells: Vec<_> = cells.collect();
-        let placements = placement_bodies(&view.placements, &cells);
-        Ok(Stamped { body: CellsBody { federation, cells, placements, moves }, position })
-    }
-}
-
-fn why_unconfirmed(view: &Federation) -> Option<String> {
-    if !view.is_listed() {
-        let name = view.name_of(view.me);
-        return Some(format!(
-            "the federation has another cluster as this cell: if that one is lost for good, run `kunci cells join {name} \
-             ADDRESS --replace` at another cell"
-        ));
-    }
-    let awaited = view.others().without(view.restore?.confirmed);
-    Some(format!(
-        "it waits for {}; if that lasts although they run, repeat `kunci cells join … --replace` at each",
-        awaited.iter().map(|cell| view.name_of(cell)).collect::<Vec<_>>().join(", ")
-    ))
-}
-
-fn move_body(table: &View<'_>, view: &Federation, one: &Move) -> MoveBody {
-    let held = table.holders_in(&one.shard, HELD_COUNTED_MAX);
-    let phase = match one.phase {
-        MovePhase::Empty(_) if held.is_empty() => "waiting",
-        MovePhase::Draining | MovePhase::Empty(_) => "draining",
-        MovePhase::Sealed(_) => "sealed",
-        MovePhase::Aborting(_) => "aborting",
-    };
-    MoveBody {
-        namespace: one.shard.namespace.clone(),
-        slots: one.shard.slots.to_string(),
-        from: view.name_of(view.me).to_owned(),
-        to: view.name_of(one.to).to_owned(),
-        phase: phase.to_owned(),
-        remaining_ms: table.ms_until_seal(one).filter(|_| held.is_empty()),
-        held: held.len() as u64,
-        holders: held.into_iter().take(HELD_SHOWN_MAX).map(listed).collect(),
-    }
-}
-
-/// The placements, with the names of these cells.
-pub(crate) fn placement_bodies(placements: &Placements, cells: &[CellBody]) -> Vec<PlacementBody> {
-    let bodies = placements.iter().map(|(namespace, one)| PlacementBody {
-        namespace: namespace.to_owned(),
-        slots: one.slots.to_string(),
-        cell: cells.get(usize::from(one.cell.get())).map(|cell| cell.name.clone()).unwrap_or_default(),
-        epoch: one.epoch.get(),
-    });
-    bodies.collect()
 }
 
 /// Checks a request's namespace and slots. The empty namespace is that of the names which begin with `/`.

@@ -2,11 +2,16 @@
 //!
 //! Every step follows from the replicated state. So one that fails is simply tried again, by this leader or the next.
 
-use crate::service::{Refused, Service};
-use kunci_core::cell::{CellCommand, CellNumber, CellReport, Federation, Move, RootSettings};
-use kunci_core::command::Command;
-use kunci_process::{now, since, timeout};
+use super::between::{CellQuestion, readable};
+use crate::service::{Service, refusal};
+use futures::future::{join_all, join4};
+use kunci_api::Problem;
+use kunci_core::cell::{
+    CellCommand, CellNumber, CellReport, Federation, LEVEL_OF_LIVE_MOVES, Move, RootSettings,
+};
+use kunci_process::{now, since, sleep, timeout};
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -17,34 +22,109 @@ const MOVES_EVERY: Duration = Duration::from_millis(200);
 const MEMBERS_EVERY: Duration = Duration::from_secs(1);
 /// A move is aborted before its seal if its target hasn't been ready for this long.
 const TARGET_WITHIN: Duration = Duration::from_secs(10);
+/// The pause after a request for a report has failed.
+const AGAIN_AFTER: Duration = Duration::from_millis(250);
 
 impl Service {
+    /// Does all work of a leader among the cells of this view. It never returns while the replica runs.
+    pub(crate) async fn lead_cell(&self, view: &Federation) {
+        let others = join_all(view.others().iter().map(|cell| self.follow(cell, view.name_of(cell))));
+        join4(others, self.take_own_steps(), self.drive_live_moves(), self.discard_after_moves()).await;
+    }
+
     /// This cell's report, as soon as its view isn't of the `known` version. `None` if it stays so for a while.
-    pub(crate) async fn report_after(&self, known: Option<u64>) -> Result<Option<CellReport>, Box<Refused>> {
+    pub(super) async fn report_after(&self, known: Option<u64>) -> Result<Option<CellReport>, Box<Problem>> {
         let mut changes = self.federation_changes();
         drop(
             timeout(REPORT_WITHIN, changes.wait_for(|view| view.as_ref().map(|view| view.version) != known))
                 .await,
         );
-        let read = self.replica.read(|table| table.cell_report()).await.map_err(|why| self.undecided(why))?;
+        let read = self.replica.read(|table| table.cell_report()).await.map_err(refusal::undecided)?;
         Ok(read.value.filter(|report| Some(report.view.version) != known))
     }
 
-    /// The settings, if this cell is the root.
-    pub(crate) async fn root_settings(&self) -> Result<Option<RootSettings>, Box<Refused>> {
-        Ok(self.replica.read(RootSettings::of).await.map_err(|why| self.undecided(why))?.value)
-    }
-
-    /// Commits what is new in another cell's report.
-    pub(crate) async fn learn(&self, report: &CellReport) {
-        self.cell_contacts.heard(&report.view);
-        if let Some(news) = self.federation().and_then(|view| view.news_in(report)) {
-            self.try_step(CellCommand::Learn(news)).await;
+    /// Keeps one request for a report open at another cell.
+    async fn follow(&self, cell: CellNumber, name: &str) {
+        let (mut last, mut failures) = (None, 0_u32);
+        // A new cell or a new leader needs a moment, so the first failures aren't logged.
+        let failures_logged = 8;
+        loop {
+            match self.next_report(cell, &mut last).await {
+                Ok(()) if std::mem::take(&mut failures) >= failures_logged => {
+                    tracing::info!(cell = name, "a cell answers again");
+                }
+                Ok(()) => {}
+                Err(problem) => {
+                    failures = failures.saturating_add(1);
+                    if failures == failures_logged {
+                        tracing::warn!(cell = name, why = problem.detail, "a cell doesn't answer");
+                    }
+                    sleep(AGAIN_AFTER).await;
+                }
+            }
         }
     }
 
+    /// An unchanged report is looked at again, since its last commit may have failed, or this cell may have changed.
+    async fn next_report(&self, cell: CellNumber, last: &mut Option<CellReport>) -> Result<(), Box<Problem>> {
+        let known = last.iter().flat_map(|report| report.view.version.to_be_bytes()).collect();
+        let bytes = self.ask_cell(cell, CellQuestion::Report, known).await?;
+        let report = match last {
+            Some(report) if bytes.is_empty() => report,
+            _ => last.insert(readable(CellReport::decode(&bytes))?),
+        };
+        self.cell.contacts.heard(&report.view);
+        let lagging = || self.federation().filter(|own| own.settings < report.view.settings);
+        if lagging().is_some_and(|own| own.me == CellNumber::ROOT && own.restore.is_some()) {
+            self.take_closures_of(cell).await?;
+        }
+        self.learn(report).await?;
+        if cell == CellNumber::ROOT && lagging().is_some() {
+            let bytes = self.ask_cell(cell, CellQuestion::Settings, Vec::new()).await?;
+            self.adopt(readable(RootSettings::decode(&bytes))?).await;
+        }
+        Ok(())
+    }
+
+    /// Commits what is new in another cell's report.
+    async fn learn(&self, report: &CellReport) -> Result<(), Box<Problem>> {
+        let Some((own, news)) = self.federation().and_then(|view| Some((view.me, view.news_in(report)?)))
+        else {
+            return Ok(());
+        };
+        let drained: Vec<_> =
+            news.view.moves.iter().filter(|one| one.to == own && one.phase.seal().is_some()).collect();
+        // A drained shard comes without records, so those that this cell still has of it must go before it takes over.
+        if !drained.is_empty() && self.local_feature_level() >= LEVEL_OF_LIVE_MOVES {
+            let view = Arc::new(Federation { moves: Vec::new(), ..(*news.view).clone() });
+            self.commit_step(CellCommand::Learn(CellReport { view, ..news })).await?;
+            if !self.federation().is_some_and(|view| view.is_confirmed()) {
+                return Ok(());
+            }
+            for one in drained {
+                self.discard_strays(&one.shard.namespace).await?;
+            }
+        }
+        self.commit_step(CellCommand::Learn(news)).await
+    }
+
+    /// A restored root takes the newest closures before it is confirmed, or else it would lift them in all cells.
+    async fn take_closures_of(&self, cell: CellNumber) -> Result<(), Box<Problem>> {
+        let bytes = self.ask_cell(cell, CellQuestion::Settings, Vec::new()).await?;
+        // In earlier releases only the root answers.
+        if bytes.is_empty() {
+            return Ok(());
+        }
+        let theirs = readable(RootSettings::decode(&bytes))?;
+        // The closures of a third cell may get in between, which voids the command.
+        while let Some(command) = self.replica.local_view(|table| theirs.closures_for(&table.view())).value {
+            self.commit_step(command).await?;
+        }
+        Ok(())
+    }
+
     /// Commits the root's settings.
-    pub(crate) async fn adopt(&self, settings: RootSettings) {
+    async fn adopt(&self, settings: RootSettings) {
         let own = self
             .replica
             .read(|table| Some((table.federation()?.settings, table.access().clone(), table.now())));
@@ -53,8 +133,8 @@ impl Service {
         }
     }
 
-    /// Keeps this cell's record current, and takes its moves forward. It never returns while the replica runs.
-    pub(crate) async fn lead_cell(&self) {
+    /// Keeps this cell's record current, takes its drains forward, and gives up moves to a silent target.
+    async fn take_own_steps(&self) {
         let mut changes = self.federation_changes();
         let mut unready_since: BTreeMap<CellNumber, Instant> = BTreeMap::new();
         loop {
@@ -63,7 +143,10 @@ impl Service {
             if !members.is_empty() && view.lacks_members(&members) {
                 self.try_step(CellCommand::SetMembers(members)).await;
             }
-            let ready = self.cell_contacts.ready(&view);
+            if self.may_retire(&view) {
+                self.try_step(CellCommand::Retire).await;
+            }
+            let ready = self.cell.contacts.ready(&view);
             unready_since
                 .retain(|cell, _| !ready.contains(*cell) && view.moves.iter().any(|one| one.to == *cell));
             for one in view.moves.iter().filter(|one| is_up_to_source(one)) {
@@ -79,7 +162,9 @@ impl Service {
     }
 
     async fn advance(&self, one: &Move) {
-        if self.replica.read(|table| table.can_advance(one)).await.is_ok_and(|read| read.value) {
+        if one.live.is_none()
+            && self.replica.read(|table| table.can_advance(one)).await.is_ok_and(|read| read.value)
+        {
             self.try_step(CellCommand::Advance(one.shard.clone())).await;
         }
     }
@@ -91,8 +176,8 @@ impl Service {
     }
 
     async fn try_step(&self, command: CellCommand) {
-        if let Err(why) = self.replica.propose(Command::Cell(Box::new(command))).await {
-            tracing::debug!(%why, "a step of this cell wasn't committed");
+        if let Err(problem) = self.commit_step(command).await {
+            tracing::debug!(why = problem.detail, "a step of this cell wasn't committed");
         }
     }
 }

@@ -5,7 +5,7 @@ use kunci_core::cell::{CellNumber, CellRefusal, Federation, Misplaced};
 use kunci_types::{Quoted, ResourceName};
 
 /// When to ask again for a resource that is moving, in ms.
-const MOVING_RETRY_MS: u64 = 250;
+const MOVING_RETRY_MS: u64 = 100;
 
 /// The error for a resource that this cell doesn't serve.
 pub(in crate::service) fn misplaced(
@@ -50,7 +50,8 @@ pub(crate) fn cross_cell(detail: impl Into<String>) -> Problem {
     Problem { reason: Some(REASON_CROSS_CELL.to_owned()), ..Problem::new(Code::OtherCluster, detail) }
 }
 
-pub(super) fn moving() -> Problem {
+/// The error for a request that is to be repeated after a move.
+pub(crate) fn moving() -> Problem {
     let detail = "the resource is moving to another cell: ask again; `kunci cells` shows the progress";
     Problem {
         reason: Some(REASON_MOVING.to_owned()),
@@ -95,19 +96,32 @@ pub(in crate::service) fn cell_unchanged(why: &CellRefusal) -> Problem {
             "the cluster has locks, waiters or znodes, whose names other cells own: expected a new, empty cluster",
         ),
         CellRefusal::Held(name) => {
-            return about(name, Code::Held, "is held: use `kunci cells move`, which waits for the holders");
+            return about(
+                name,
+                Code::Held,
+                "is held: use `kunci cells move`, which moves a namespace in use",
+            );
         }
         CellRefusal::Lasting(name) => {
             return about(
                 name,
                 Code::UnsafeChange,
-                "is a key or znode without an end, which can't move: delete it first",
+                "is a key or znode without an end, which moves only from feature level 7: delete it, or upgrade both cells",
             );
         }
         CellRefusal::Moving => (
             Code::ChangeInProgress,
             "another move of these slots is under way: wait for its end, or abort it",
         ),
+        CellRefusal::Leaving => (Code::UnsafeChange, "the target is being removed: choose another cell"),
+        CellRefusal::IsRoot => (Code::UnsafeChange, "the root can't be removed: expected another cell"),
+        CellRefusal::Owns(namespace) => {
+            let detail = format!(
+                "the cell has just got slots of namespace {}: move them away, and ask again",
+                Quoted(namespace)
+            );
+            return Problem::new(Code::ChangeInProgress, detail);
+        }
         CellRefusal::TooMany { what, max } => {
             let detail = format!("there would be more than {max} {what}, which is the limit");
             return Problem { max: Some(*max), ..Problem::new(Code::TooLarge, detail) };

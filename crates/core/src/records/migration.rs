@@ -1,0 +1,145 @@
+//! The commands and records of a live move, which takes a shard to another cell with all that it has.
+//!
+//! The source copies the outcomes of ended requests ahead, and seals. It then sends the other records in parts, each of which
+//! begins where the last one ended. The last part makes the target the owner. In both cells the records of a name are *frozen*
+//! while the cell doesn't serve it: no request sees them, and time doesn't end them.
+
+use crate::records::federation::{CellNumber, ClusterId, Federation, Shard};
+use crate::records::holding::Holding;
+use crate::records::key::record::KeyRecord;
+use crate::records::outcome::OutcomeRecord;
+use crate::records::request::Waiter;
+use crate::records::znode::Znode;
+use alloc::boxed::Box;
+use alloc::collections::BTreeSet;
+use alloc::string::String;
+use alloc::vec::Vec;
+use kunci_types::{ClusterTime, FencingToken, LeaseId, ResourceName, Revision, SessionId};
+
+/// The feature level that has live moves and the removal of cells.
+pub const LEVEL_OF_LIVE_MOVES: u32 = 7;
+
+/// A step of a live move. Each may come late or twice.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum MigrationCommand {
+    /// At the source: begin to move the part of a shard that this cell owns.
+    Begin {
+        shard: Shard,
+        /// The target.
+        to: CellNumber,
+        /// Whether to refuse if something in it is held.
+        only_if_free: bool,
+        /// The slots at which a new piece begins. Each piece is a move with a pause of its own.
+        cuts: Vec<u16>,
+    },
+    /// At the source: seal the move that began at this revision. The proposer has seen that nothing holds it up any more.
+    Seal(Revision),
+    /// At the source: free the records of these sealed names from their sessions and open calls, which stay in this cell.
+    Unbind(Vec<ResourceName>),
+    /// At the target: remember these ended requests.
+    Remember(OutcomePage),
+    /// At the target: take the next part.
+    Receive(Box<ShardPart>),
+    /// Drop the records of these names of a namespace, if another cell owns them. Without names: drop its znodes, if so.
+    Discard(String, Vec<ResourceName>),
+    /// Count these moved leases of a session as lost.
+    Forget(SessionId, Vec<FencingToken>),
+}
+
+impl MigrationCommand {
+    /// How many records it changes, roughly.
+    pub fn weight(&self) -> usize {
+        1 + match self {
+            Self::Begin { .. } | Self::Seal(_) => 0,
+            Self::Unbind(names) | Self::Discard(_, names) => names.len(),
+            Self::Remember(page) => page.outcomes.len() / 4,
+            Self::Receive(part) => part.records.len(),
+            Self::Forget(_, tokens) => tokens.len(),
+        }
+    }
+}
+
+/// Some ended requests of a namespace. Their records don't know their slots, so those of all slots are copied.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct OutcomePage {
+    /// The source's time.
+    pub(crate) now: ClusterTime,
+    pub(crate) outcomes: Vec<OutcomeRecord>,
+}
+
+/// How far the target has come with a shard. Each stage has the last name that is done.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum PartCursor {
+    /// It drops what it still has from an earlier time as the owner.
+    Clearing(Option<ResourceName>),
+    /// It takes leases, delays, keys and waiters.
+    Names(Option<ResourceName>),
+    /// It takes znodes.
+    Znodes(Option<ResourceName>),
+    /// It has all records, and takes over with the next part.
+    End,
+    /// It has taken over, or left the shard to the source.
+    Decided,
+}
+
+/// A sealed move, as its target records it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct IncomingMove {
+    pub(crate) shard: Shard,
+    pub(crate) source: CellNumber,
+    pub(crate) source_cluster: ClusterId,
+    pub(crate) seal: Revision,
+}
+
+impl IncomingMove {
+    /// Whether its next part can still come.
+    pub(crate) fn is_open(&self, view: &Federation) -> bool {
+        view.cell(self.source).is_some_and(|cell| cell.cluster == self.source_cluster)
+            && !view.is_decided(&self.shard, self.seal)
+    }
+}
+
+/// Some records of a sealed shard.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ShardPart {
+    /// The move that it belongs to.
+    pub of: IncomingMove,
+    /// The target's cluster at the seal. If a restored one has replaced it, the lost one may have taken over and gone on.
+    pub(crate) target_cluster: ClusterId,
+    /// Whether the source asks to keep the shard.
+    pub(crate) is_aborted: bool,
+    pub(crate) from: PartCursor,
+    pub(crate) to: PartCursor,
+    /// The source's time, from which the times in the records count.
+    pub(crate) now: ClusterTime,
+    pub(crate) records: Vec<ShardRecord>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum ShardRecord {
+    Holding(Holding),
+    Waiter(Waiter),
+    Key(KeyRecord),
+    Znode(Znode),
+}
+
+/// A lease that a move has taken out of its session. It has a TTL of its own, and the session's cell renews it with each keep.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct MovedLease {
+    pub token: FencingToken,
+    /// Its first resource.
+    pub resource: ResourceName,
+    pub lease_id: LeaseId,
+    pub has_lock_delay: bool,
+    /// Whether it was granted in this session. If only a retry has named the session, the holder may rely on another one, so
+    /// the end of this one must not release the lease.
+    pub is_own: bool,
+}
+
+/// What a cell keeps about live moves, besides its view. Other cells aren't told of it.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Migrations {
+    pub(crate) incoming: Vec<(IncomingMove, PartCursor)>,
+    /// The namespaces that were in use when they left. Their holders go on sending renewals and releases to this cell.
+    pub(crate) relayed: BTreeSet<String>,
+}

@@ -1,0 +1,105 @@
+//! What becomes of a lease or a key whose later history is lost.
+
+use crate::records::closure::RESTORE_CLOSURE;
+use crate::records::fingerprint::RetryFingerprint;
+use crate::records::holding::{ENDED_BY_RESTORE, Holding, HoldingKind};
+use crate::records::key::record::{KeyEnd, KeyRecord};
+use crate::records::key::{LEVEL_OF_LASTING_KEYS, ValueTag};
+use crate::records::request::LeaseTerms;
+use crate::records::request_key::RequestKey;
+use crate::state::table::LockTable;
+use alloc::string::ToString as _;
+use kunci_types::{
+    Caller, ClusterTime, FencingToken, KeyValue, LeaseId, LockDelay, LockSet, Owner, RequestId, Ttl,
+};
+use triomphe::Arc;
+
+/// What takes the place of a key.
+pub(crate) enum RestoredKey {
+    Kept(Arc<KeyRecord>),
+    Closed(Holding),
+    Dropped,
+}
+
+impl LockTable {
+    /// `skipped` is the number of revisions that the lost history can have had.
+    pub(crate) fn restored_key(&self, key: &KeyRecord, skipped: u64) -> RestoredKey {
+        if key.end == KeyEnd::Never && self.feature_level() >= LEVEL_OF_LASTING_KEYS {
+            return RestoredKey::Kept(Arc::new(KeyRecord {
+                value: raised(&key.value, skipped),
+                ..key.clone()
+            }));
+        }
+        // A list or a message only wakes waiting clients and protects no work, so its name needn't stay closed.
+        if key.value.form().is_signal()
+            && !ValueTag::of(&key.value).has(ValueTag::SET.with(ValueTag::SORTED_SET))
+        {
+            return RestoredKey::Dropped;
+        }
+        RestoredKey::Closed(self.delay_of_key(key))
+    }
+
+    pub(crate) fn put_restored(&mut self, key: RestoredKey) {
+        match key {
+            RestoredKey::Kept(key) => self.store.set_key(&key.name, Some(&key)),
+            RestoredKey::Closed(delay) => self.put_holding(&delay),
+            RestoredKey::Dropped => {}
+        }
+    }
+
+    pub(crate) fn delay_of_holding(&self, holding: &Holding) -> Holding {
+        let LeaseTerms { locks, owner, ttl, lock_delay, .. } = &*holding.terms;
+        if holding.lease().is_none() {
+            return Holding {
+                kind: holding.kind,
+                ..closed(locks.clone(), owner, *ttl, holding.token, holding.until)
+            };
+        }
+        let until = self.now().plus_ms(self.ttl_of_lease(holding).as_ms()).plus_ms(lock_delay.as_ms());
+        closed(locks.clone(), owner, ENDED_BY_RESTORE, holding.token, until)
+    }
+
+    fn delay_of_key(&self, key: &KeyRecord) -> Holding {
+        let countdown = match key.end {
+            KeyEnd::Time(countdown) => Some(countdown),
+            KeyEnd::Session(id) => self.store.session(id).map(|session| session.countdown),
+            KeyEnd::Never => None,
+        };
+        let life_ms = countdown.map_or(self.head.policy.key_life_ms_max, |countdown| {
+            if countdown.is_last() { countdown.until.ms_since(self.now()) } else { countdown.ttl.as_ms() }
+        });
+        closed(key.name.clone().into(), &key.owner, ENDED_BY_RESTORE, key.token, self.now().plus_ms(life_ms))
+    }
+}
+
+/// The value after a restore. A counter that may serve as a fencing token skips as many numbers as the cluster's own tokens, since
+/// it may have grown after the backup.
+fn raised(value: &KeyValue, skipped: u64) -> KeyValue {
+    let number = str::from_utf8(value.as_bytes()).ok().and_then(|text| text.parse::<i64>().ok());
+    match number.filter(|_| ValueTag::of(value).has(ValueTag::ONLY_GROWS)) {
+        Some(number) => {
+            let text = number.saturating_add_unsigned(skipped).to_string();
+            KeyValue::from_log(value.form(), text.as_bytes()).with_tag(value.tag())
+        }
+        None => value.clone(),
+    }
+}
+
+/// A record that keeps `locks` closed until `until`, or until an operator opens them. It contains no secret of the old lease, and
+/// counts against no caller's limit.
+fn closed(locks: LockSet, owner: &Owner, ttl: Ttl, token: FencingToken, until: ClusterTime) -> Holding {
+    let terms = LeaseTerms {
+        request: RequestKey::new(&Caller::Unproven(owner.clone()), &RequestId::from_log(RESTORE_CLOSURE)),
+        arguments: RetryFingerprint::of_resource(locks.first()),
+        locks,
+        owner: owner.clone(),
+        ttl,
+        session: None,
+        lock_delay: LockDelay::from_ms(0),
+        metadata: None,
+        lease_id: LeaseId::NONE,
+        source: None,
+        address: None,
+    };
+    Holding { terms: Arc::new(terms), token, until, kind: HoldingKind::StaysClosed }
+}

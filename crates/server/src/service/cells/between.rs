@@ -1,0 +1,167 @@
+//! The questions that one cell's leader asks another's, and their answers.
+
+use crate::service::{CallSource, Service, refusal};
+use bytes::Bytes;
+use futures::future::BoxFuture;
+use kunci_api::{Code, Problem};
+use kunci_core::DecodeError;
+use kunci_core::cell::{
+    CellCommand, CellNumber, LEVEL_OF_LIVE_MOVES, MigrationCommand, OutcomePage, RootSettings, ShardPart,
+};
+use kunci_replica::Refusal;
+use std::sync::{Arc, Weak};
+
+/// What a cell can ask. Each may be asked twice.
+#[derive(Clone, Copy)]
+pub(crate) enum CellQuestion {
+    /// It has the version of the report that is known, if any. The answer is empty if that is still current.
+    Report,
+    Settings,
+    /// How many bytes of state the cell has room for.
+    Room,
+    /// It has an [`OutcomePage`] to remember.
+    Outcomes,
+    /// It has a [`ShardPart`]. The answer says where the next one begins.
+    Part,
+    /// It has a cell's number. The answer has a line for each lease that that cell has granted.
+    Granted,
+}
+
+impl CellQuestion {
+    pub(crate) const ALL: [Self; 6] =
+        [Self::Report, Self::Settings, Self::Room, Self::Outcomes, Self::Part, Self::Granted];
+
+    pub(crate) const fn name(self) -> &'static str {
+        match self {
+            Self::Report => "report",
+            Self::Settings => "settings",
+            Self::Room => "room",
+            Self::Outcomes => "outcomes",
+            Self::Part => "part",
+            Self::Granted => "granted",
+        }
+    }
+}
+
+/// How the service reaches other cells. Each call returns the body of a successful response.
+pub(crate) trait CellCaller: Send + Sync {
+    fn ask(
+        &self,
+        cell: CellNumber,
+        question: CellQuestion,
+        body: Vec<u8>,
+    ) -> BoxFuture<'_, Result<Bytes, Box<Problem>>>;
+
+    /// Posts JSON to a public route as if this client had sent it to this node.
+    fn post_as(
+        &self,
+        client: CallSource,
+        path: String,
+        json: String,
+    ) -> BoxFuture<'_, Result<Bytes, Box<Problem>>>;
+}
+
+impl Service {
+    /// Reaches other cells through `caller`, for as long as that exists.
+    pub(crate) fn call_cells_with(&self, caller: &Arc<dyn CellCaller>) {
+        self.cell.caller.get_or_init(|| Arc::downgrade(caller));
+    }
+
+    pub(super) fn cell_caller(&self) -> Result<Arc<dyn CellCaller>, Box<Problem>> {
+        let caller = self.cell.caller.get().and_then(Weak::upgrade);
+        caller.ok_or_else(|| {
+            Problem::new(Code::PeerUnreachable, "this node is starting or stopping: ask again").into()
+        })
+    }
+
+    pub(super) async fn ask_cell(
+        &self,
+        cell: CellNumber,
+        question: CellQuestion,
+        body: Vec<u8>,
+    ) -> Result<Bytes, Box<Problem>> {
+        self.cell_caller()?.ask(cell, question, body).await
+    }
+
+    /// As [`Self::ask_cell`]; `None` if this cell or that one is below the feature level of live moves.
+    pub(super) async fn ask_if_upgraded(
+        &self,
+        cell: CellNumber,
+        question: CellQuestion,
+        body: Vec<u8>,
+    ) -> Result<Option<Bytes>, Box<Problem>> {
+        if self.local_feature_level() < LEVEL_OF_LIVE_MOVES {
+            return Ok(None);
+        }
+        match self.ask_cell(cell, question, body).await {
+            Ok(answer) => Ok(Some(answer)),
+            Err(problem) if matches!(problem.code, Code::NotEnabled | Code::NotFound) => Ok(None),
+            Err(problem) => {
+                let name = self.federation().map(|view| view.name_of(cell).to_owned()).unwrap_or_default();
+                Err(Problem::new(
+                    Code::PeerUnreachable,
+                    format!("cell {name} doesn't answer: {}", problem.detail),
+                )
+                .into())
+            }
+        }
+    }
+
+    /// Answers another cell.
+    pub(crate) async fn answer_cell(
+        &self,
+        question: CellQuestion,
+        body: &[u8],
+    ) -> Result<Vec<u8>, Box<Problem>> {
+        Ok(match question {
+            CellQuestion::Report => {
+                let known = body.try_into().ok().map(u64::from_be_bytes);
+                self.report_after(known).await?.map(|report| report.encode()).unwrap_or_default()
+            }
+            CellQuestion::Settings => {
+                let settings = self.replica.read(RootSettings::of).await.map_err(refusal::undecided)?.value;
+                settings.map(|settings| settings.encode()).unwrap_or_default()
+            }
+            _ if self.local_feature_level() < LEVEL_OF_LIVE_MOVES => {
+                return Err(refusal::undecided(Refusal::NotEnabled).into());
+            }
+            CellQuestion::Room => {
+                let room = self
+                    .replica
+                    .local_view(|table| table.policy().state_bytes_max.saturating_sub(table.state_bytes()));
+                room.value.to_be_bytes().into()
+            }
+            CellQuestion::Outcomes => {
+                self.commit_migration(MigrationCommand::Remember(readable(OutcomePage::decode(body))?))
+                    .await?;
+                Vec::new()
+            }
+            CellQuestion::Part => self.take_part(readable(ShardPart::decode(body))?).await?,
+            CellQuestion::Granted => {
+                self.granted_by(body.first().and_then(|number| CellNumber::new((*number).into()))).await
+            }
+        })
+    }
+
+    async fn take_part(&self, part: ShardPart) -> Result<Vec<u8>, Box<Problem>> {
+        let of = part.of.clone();
+        let expected = || {
+            let cursor = self.replica.local_view(|table| table.expected_part(&of)).value;
+            cursor.ok_or_else(|| {
+                Box::new(Problem::new(Code::NotReady, "the target waits for the reports of other cells"))
+            })
+        };
+        expected()?;
+        self.commit_migration(MigrationCommand::Receive(Box::new(part))).await?;
+        Ok(expected()?.encode())
+    }
+
+    pub(super) async fn commit_migration(&self, step: MigrationCommand) -> Result<(), Box<Problem>> {
+        self.commit_step(CellCommand::Migrate(step)).await
+    }
+}
+
+/// A message of another cell, or the error that it can't be read.
+pub(super) fn readable<T>(decoded: Result<T, DecodeError>) -> Result<T, Box<Problem>> {
+    decoded.map_err(|error| Problem::new(Code::Invalid, error.to_string()).into())
+}

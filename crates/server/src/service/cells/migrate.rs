@@ -1,0 +1,172 @@
+//! The leader of the source drives its live moves. A new leader goes on from the target's cursor, and sends all outcomes again.
+
+use super::between::{CellQuestion, readable};
+use crate::service::Service;
+use futures::StreamExt as _;
+use futures::stream::FuturesUnordered;
+use kunci_api::Problem;
+use kunci_core::LockTable;
+use kunci_core::cell::{
+    CellNumber, MigrationCommand, Move, MovePhase, NamePage, OutcomeCursor, PartCursor, Shard, ShardSurvey,
+};
+use kunci_process::{now, since, sleep, timeout};
+use kunci_types::{ResourceName, Revision};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{MutexGuard, PoisonError};
+use std::time::Duration;
+use tokio::task::yield_now;
+
+/// The pause after a step that has failed.
+const AGAIN_AFTER: Duration = Duration::from_millis(100);
+/// After this many failures in a row, one is logged.
+const FAILURES_LOGGED: u32 = 20;
+/// The least pause between two looks at what a move waits for.
+const SURVEY_EVERY: Duration = Duration::from_millis(250);
+/// How long the source waits for the report of a decision before it asks the target again.
+const REPORTED_WITHIN: Duration = Duration::from_secs(1);
+
+/// A namespace and a target. Their moves run one after another, and share the outcomes that were sent.
+type MoveSeries = (String, CellNumber);
+
+impl Service {
+    /// It never returns while the replica runs.
+    pub(super) async fn drive_live_moves(&self) {
+        let (mut changes, mut begun, mut running) =
+            (self.federation_changes(), BTreeSet::new(), FuturesUnordered::new());
+        loop {
+            let Some(view) = changes.borrow_and_update().clone() else { return };
+            self.obstacles()
+                .retain(|began, _| view.moves.iter().any(|one| one.phase == MovePhase::Copying(*began)));
+            let all = view
+                .moves
+                .iter()
+                .filter(|one| one.live.is_some())
+                .map(|one| (one.shard.namespace.clone(), one.to));
+            running
+                .extend(all.filter(|series| begun.insert(series.clone())).map(|series| self.drive(series)));
+            tokio::select! {
+                biased;
+                changed = changes.changed() => if changed.is_err() { return },
+                Some(series) = running.next() => drop(begun.take(&series)),
+            }
+        }
+    }
+
+    async fn drive(&self, series: MoveSeries) -> MoveSeries {
+        let is_its =
+            |one: &&Move| one.live.is_some() && (&one.shard.namespace, one.to) == (&series.0, series.1);
+        let (mut sent, mut failures) = (OutcomeCursor::default(), 0);
+        while let Some(one) = self.federation().and_then(|view| view.moves.iter().find(is_its).cloned()) {
+            let step = match one.phase {
+                MovePhase::Copying(began) => self.prepare(&one, began, &mut sent).await,
+                _ => self.send_sealed(&one, &mut sent).await,
+            };
+            failures = if step.is_ok() { 0 } else { failures + 1 };
+            if let Err(problem) = step {
+                if failures == FAILURES_LOGGED {
+                    tracing::warn!(namespace = series.0, why = problem.detail, "a move gets no further");
+                }
+                sleep(AGAIN_AFTER).await;
+            }
+        }
+        series
+    }
+
+    /// Copies the outcomes ahead, and seals unless the move has to wait.
+    async fn prepare(
+        &self,
+        one: &Move,
+        began: Revision,
+        sent: &mut OutcomeCursor,
+    ) -> Result<(), Box<Problem>> {
+        let started = now();
+        let obstacles = self.survey(&one.shard).await.obstacles;
+        let (is_free, took) = (obstacles.is_empty(), since(started));
+        self.obstacles().insert(began, obstacles);
+        if is_free && self.replica.local_view(LockTable::may_seal).value {
+            self.send_outcomes(one, sent).await?;
+            if self.federation().is_some_and(|view| self.cell.contacts.ready(&view).contains(one.to)) {
+                return self.commit_migration(MigrationCommand::Seal(began)).await;
+            }
+        }
+        sleep(SURVEY_EVERY.max(took * 10)).await;
+        Ok(())
+    }
+
+    async fn send_sealed(&self, one: &Move, sent: &mut OutcomeCursor) -> Result<(), Box<Problem>> {
+        self.commit_pages(&|table, after| table.bound_names(&one.shard, after), &MigrationCommand::Unbind)
+            .await?;
+        let mut cursor = PartCursor::Clearing(None);
+        while cursor != PartCursor::Decided {
+            if cursor == PartCursor::End {
+                self.send_outcomes(one, sent).await?;
+            }
+            let Some(part) = self.replica.local_view(|table| table.shard_part(one, cursor)).value else {
+                break;
+            };
+            cursor = readable(PartCursor::decode(
+                &self.ask_cell(one.to, CellQuestion::Part, part.encode()).await?,
+            ))?;
+        }
+        let mut changes = self.federation_changes();
+        drop(
+            timeout(
+                REPORTED_WITHIN,
+                changes.wait_for(|view| view.as_ref().is_none_or(|view| !view.moves.contains(one))),
+            )
+            .await,
+        );
+        Ok(())
+    }
+
+    /// Sends all outcomes that there are at the call, and that weren't sent before.
+    async fn send_outcomes(&self, one: &Move, sent: &mut OutcomeCursor) -> Result<(), Box<Problem>> {
+        loop {
+            let (page, next, is_last) =
+                self.replica.local_view(|table| table.outcome_page(&one.shard.namespace, *sent)).value;
+            if let Some(page) = page {
+                self.ask_cell(one.to, CellQuestion::Outcomes, page.encode()).await?;
+            }
+            *sent = next;
+            if is_last {
+                return Ok(());
+            }
+            yield_now().await;
+        }
+    }
+
+    /// Reads pages of names to their end, and commits a command for each that isn't empty.
+    pub(super) async fn commit_pages(
+        &self,
+        read: &(dyn Fn(&LockTable, Option<&ResourceName>) -> NamePage + Sync),
+        command: &(dyn Fn(Vec<ResourceName>) -> MigrationCommand + Sync),
+    ) -> Result<(), Box<Problem>> {
+        let mut after = None;
+        loop {
+            let NamePage { names, next } = self.replica.local_view(|table| read(table, after.as_ref())).value;
+            if !names.is_empty() {
+                self.commit_migration(command(names)).await?;
+            }
+            if next.is_none() {
+                return Ok(());
+            }
+            after = next;
+            yield_now().await;
+        }
+    }
+
+    pub(super) async fn survey(&self, shard: &Shard) -> ShardSurvey {
+        let (mut survey, mut after) = (ShardSurvey::default(), None);
+        while let Some(last) =
+            self.replica.local_view(|table| table.survey(shard, after.as_ref(), &mut survey)).value
+        {
+            after = Some(last);
+            yield_now().await;
+        }
+        survey
+    }
+
+    pub(super) fn obstacles(&self) -> MutexGuard<'_, BTreeMap<Revision, Vec<ResourceName>>> {
+        self.cell.obstacles.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
