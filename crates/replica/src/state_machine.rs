@@ -214,7 +214,7 @@ impl Machine {
             drop(proposer.send(AppliedHere { waiting, during: began..ended }));
         }
         self.holders.tell(&events, &sessions);
-        moved_away.into_iter().for_each(|token| self.holders.forget(token));
+        self.holders.follow_moved(&moved_away);
         self.events.add(&events);
         let is_of_other_leader = is_new && id.leader_id.term != self.own_term.load(Ordering::Relaxed);
         match &self.observer {

@@ -223,11 +223,13 @@ impl Service {
     ) -> Outcome<ForceReleaseBody> {
         let admitted = self.admit_for(from, CallKind::ForceRelease, &resource).await?;
         let Forced { token, reason } = forced;
+        let notice = self.replica.local_view(|table| table.force_notice(&resource, token, &reason)).value;
         let command = ForceRelease { resource: resource.clone(), token, reason: reason.clone() };
         let answered = self.propose(Command::ForceRelease(command), &admitted).await?;
         match &answered.value {
             Reply::ForceRelease(ForceReleaseReply::Forced { owner }) => {
                 tracing::warn!(%resource, holder = %owner, %token, %reason, "a lease was ended by force");
+                notice.iter().for_each(|notice| self.send_notice(notice));
                 Ok(Stamped {
                     body: ForceReleaseBody {
                         released: true,

@@ -16,7 +16,8 @@ pub use crate::records::federation::{
     FederationId, Misplaced, Move, MovePhase, PendingRestore, Placement, Placements, Shard,
 };
 pub use crate::records::migration::{
-    IncomingMove, LEVEL_OF_LIVE_MOVES, MigrationCommand, MovedLease, OutcomePage, PartCursor, ShardPart,
+    ForceNotice, IncomingMove, LEVEL_OF_LIVE_MOVES, MigrationCommand, MovedLease, OutcomePage, PartCursor,
+    ShardPart,
 };
 
 /// The feature level from which a cluster can be a cell.

@@ -14,7 +14,7 @@ use alloc::boxed::Box;
 use alloc::collections::BTreeSet;
 use alloc::string::String;
 use alloc::vec::Vec;
-use kunci_types::{ClusterTime, FencingToken, LeaseId, ResourceName, Revision, SessionId};
+use kunci_types::{ClusterTime, FencingToken, LeaseId, Reason, ResourceName, Revision, SessionId};
 
 /// The feature level that has live moves and the removal of cells.
 pub const LEVEL_OF_LIVE_MOVES: u32 = 7;
@@ -134,6 +134,13 @@ pub struct MovedLease {
     /// Whether it was granted in this session. If only a retry has named the session, the holder may rely on another one, so
     /// the end of this one must not release the lease.
     pub is_own: bool,
+}
+
+/// Tells the cells that a lease has come from that an operator has ended it, so that they can notify its holder.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ForceNotice {
+    pub(crate) lease: Holding,
+    pub(crate) reason: Reason,
 }
 
 /// What a cell keeps about live moves, besides its view. Other cells aren't told of it.

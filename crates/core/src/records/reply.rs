@@ -12,7 +12,9 @@ use crate::records::import::{ImportRefusal, ImportState};
 use crate::records::key::{KeyRefusal, KeyReply};
 use crate::records::session::{SessionChange, SessionReply};
 use alloc::vec::Vec;
-use kunci_types::{Attempt, FencingToken, InvalidPolicy, OutOfPolicy, Owner, ResourceName, Revision};
+use kunci_types::{
+    Attempt, FencingToken, InvalidPolicy, LeaseId, OutOfPolicy, Owner, ResourceName, Revision,
+};
 
 pub use crate::records::obstacle::{HeldBy, Obstacle, OverLimit};
 pub use crate::records::repeated::Repeated;
@@ -31,8 +33,8 @@ pub struct AppliedEntry {
     pub events: Vec<Event>,
     /// The native sessions that began or ended, in that order.
     pub sessions: Vec<SessionChange>,
-    /// The tokens of the leases that were dropped without an event, because another cell has them now.
-    pub moved_away: Vec<FencingToken>,
+    /// The leases that were dropped without an event, because another cell has them now.
+    pub moved_away: Vec<(FencingToken, LeaseId)>,
     /// How many steps the entry took: one for each command, and one for each change that time caused. Every `place` is smaller.
     pub steps: u32,
     /// How many leases were renewed with less than a third of their TTL left.

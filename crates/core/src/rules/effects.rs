@@ -10,14 +10,14 @@ use crate::records::session::SessionChange;
 use crate::state::budget::DueBudget;
 use crate::state::table::LockTable;
 use alloc::vec::Vec;
-use kunci_types::{Attempt, FencingToken, Revision};
+use kunci_types::{Attempt, FencingToken, LeaseId, Revision};
 
 /// Answers and events, and the step that they belong to.
 pub(crate) struct Effects {
     pub(crate) answers: Vec<WaiterAnswer>,
     pub(crate) events: Vec<Event>,
     pub(crate) sessions: Vec<SessionChange>,
-    pub(crate) moved_away: Vec<FencingToken>,
+    pub(crate) moved_away: Vec<(FencingToken, LeaseId)>,
     /// Steps taken so far.
     pub(crate) steps: u32,
     pub(crate) late_renewals: u32,

@@ -3,6 +3,7 @@
 mod discard;
 mod export;
 mod frozen;
+mod notice;
 mod pages;
 mod receive;
 mod seal;

@@ -1,9 +1,11 @@
 //! What a replica adds when its cluster is a cell: its view of the federation, and connections to other cells.
 
 use crate::replica::Replica;
-use kunci_core::cell::{CellMember, Federation};
+use crate::state_machine::holders::LeaseEndSender;
+use kunci_core::cell::{CellMember, Federation, ForceNotice};
 use kunci_process::BoxedStream;
 use kunci_transport::{ClusterId, LocalNode, NodeAtAddress, PeerConnection};
+use kunci_types::LeaseId;
 use std::io;
 use std::sync::Arc;
 use tokio::sync::watch;
@@ -17,6 +19,17 @@ impl Replica {
     /// The federation as this node knows it, and each change of it.
     pub fn federation_changes(&self) -> watch::Receiver<Option<Arc<Federation>>> {
         self.parts.machine.federation.subscribe()
+    }
+
+    /// As [`Self::tell_end`], for a force-release of a lease that is in another cell. With `None` the lease has ended.
+    pub fn tell_end_of_moved(&self, id: LeaseId, to: Option<&LeaseEndSender>) {
+        self.parts.machine.holders.listen_to_moved(id, to);
+    }
+
+    /// Notifies the holder of a moved lease, if it listens here.
+    pub fn take_notice(&self, notice: &ForceNotice) {
+        let (event, sessions) = self.local_view(|table| table.read_notice(notice)).value;
+        self.parts.machine.holders.tell_of_moved(event, &sessions);
     }
 
     /// Lets the nodes of these cells forward calls to this one.

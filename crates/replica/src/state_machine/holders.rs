@@ -4,8 +4,9 @@
 
 use kunci_core::event::{Event, EventKind, ResourceChange};
 use kunci_core::session::SessionChange;
-use kunci_types::{FencingToken, SessionId};
+use kunci_types::{FencingToken, LeaseId, SessionId};
 use std::collections::HashMap;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::mpsc;
 
@@ -22,6 +23,8 @@ const ROOM_KEPT: usize = 4_096;
 #[derive(Debug, Default)]
 pub(crate) struct Holders {
     listening: Mutex<HashMap<Watched, Listeners>>,
+    /// How many listeners of moved leases were added since those of closed connections were removed.
+    moved_added: AtomicUsize,
 }
 
 /// One lease, or all leases of a session.
@@ -29,6 +32,8 @@ pub(crate) struct Holders {
 enum Watched {
     Lease(FencingToken),
     Session(SessionId),
+    /// A lease in another cell. Its renewals don't name its token.
+    Moved(LeaseId),
 }
 
 impl Holders {
@@ -82,9 +87,38 @@ impl Holders {
         }
     }
 
-    /// Removes the listeners of a lease that another cell has now.
-    pub(crate) fn forget(&self, token: FencingToken) {
-        self.listening().remove(&Watched::Lease(token));
+    /// Keeps the listeners of leases that another cell has now.
+    pub(crate) fn follow_moved(&self, leases: &[(FencingToken, LeaseId)]) {
+        for (token, id) in leases {
+            let listeners = self.listening().remove(&Watched::Lease(*token));
+            listeners.iter().flatten().flatten().for_each(|to| self.listen_to_moved(*id, Some(to)));
+        }
+    }
+
+    /// Sends a force-release of a lease in another cell to `to`. With `None` the lease has ended.
+    pub(crate) fn listen_to_moved(&self, id: LeaseId, to: Option<&LeaseEndSender>) {
+        let Some(to) = to else { return drop(self.listening().remove(&Watched::Moved(id))) };
+        self.add(Watched::Moved(id), to);
+        // This node sees no expiry of such a lease.
+        let mut listening = self.listening();
+        if self.moved_added.fetch_add(1, Ordering::Relaxed) > listening.len() / 2 {
+            listening.retain(|_, listeners| listeners.iter().flatten().any(|listener| !listener.is_closed()));
+            self.moved_added.store(0, Ordering::Relaxed);
+        }
+    }
+
+    /// Sends the end of a moved lease to its listeners, and to those of the sessions that keep it.
+    pub(crate) fn tell_of_moved(&self, event: Event, sessions: &[SessionId]) {
+        let EventKind::Resource { change, requester, .. } = &event.kind else { return };
+        let mut listening = self.listening();
+        let watched = [change.token().map(Watched::Lease), requester.lease_id().map(Watched::Moved)];
+        let of_lease = watched.map(|watched| listening.remove(&watched?));
+        let of_sessions = sessions.iter().filter_map(|id| listening.get(&Watched::Session(*id)));
+        let event = Arc::new(event);
+        for listener in of_lease.iter().flatten().chain(of_sessions).flatten().flatten() {
+            // The connection may be gone already.
+            let _ = listener.send(Arc::clone(&event));
+        }
     }
 
     /// Removes all listeners: the state was replaced, and it isn't known which leases ended meanwhile.

@@ -67,6 +67,11 @@ impl Ends {
         }
     }
 
+    /// The channel of the notifications, if the client wants them.
+    pub(super) fn sender(&self) -> Option<&LeaseEndSender> {
+        if let Self::Subscribed(to, _) = self { Some(to) } else { None }
+    }
+
     /// Waits until a lease was ended by others, and returns the line that reports it. Cancel-safe.
     pub(super) async fn next(&mut self, shared: &NativeConnections) -> Answer {
         let ended = match self {

@@ -37,7 +37,7 @@ impl NativeOutput {
     pub(super) fn push(&mut self, answer: &Answer) {
         debug_assert!(
             !matches!(answer.outcome, Outcome::Granted(_))
-                || answer.subject.as_ref().is_some_and(|subject| subject.op == Op::Transfer),
+                || answer.subject.as_ref().is_some_and(|subject| subject.op != Op::Acquire),
             "S7: this grant would be abandoned"
         );
         answer.write(&mut self.bytes);

@@ -67,7 +67,13 @@ fn route_among_cells(service: &Service, line: &ClientLine, peer: &Peer) -> Optio
     let is_of_holder = matches!(
         line,
         ClientLine::Lock(
-            Line { request: Request::Renew { .. } | Request::Release { .. } | Request::Transfer(_), .. },
+            Line {
+                request: Request::Renew { .. }
+                    | Request::Release { .. }
+                    | Request::Cancel { .. }
+                    | Request::Transfer(_),
+                ..
+            },
             ..
         )
     );
@@ -192,6 +198,7 @@ pub(crate) async fn changed(changes: Option<&mut watch::Receiver<Lead>>) {
 }
 
 /// The client of a connection.
+#[derive(Clone)]
 pub(crate) struct Peer {
     /// The owner for requests that name none.
     pub(crate) name: Owner,

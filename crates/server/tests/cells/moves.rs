@@ -135,3 +135,19 @@ async fn a_preview_names_what_the_move_would_wait_for_and_changes_nothing() {
     );
     assert_eq!(root.get("/cells").await.body["moves"], json!([]));
 }
+
+#[tokio::test]
+async fn a_cancel_and_the_news_of_a_force_release_pass_through_the_old_cell() {
+    let (root, eu) = two_cells().await;
+    let mut holder = sent(&root, "H 3\n").await;
+    holder.read_until("\n").await;
+    holder.send("A n/1 600 try req=1 owner=a\n").await;
+    let token: u64 = field(&holder.read_until(" req=1").await, "token").parse().unwrap();
+    assign(&[&root, &eu], "n", "0-1023", "eu").await;
+
+    assert_eq!(field(&line(&root, "C n/1 1 owner=a").await, "token"), token.to_string());
+    assert!(line(&root, "C n/1 2 owner=a").await.starts_with("C C n/1 req=2 "));
+    ok(eu.post("/locks/n%2F1/force-release", json!({"fencingToken": token, "reason": "test"})).await);
+
+    holder.read_until(&format!("L ? key=n/1 token={token} reason=forced")).await;
+}

@@ -111,6 +111,7 @@ impl CellOperator {
     /// Begins and aborts moves, whatever is under way.
     pub(super) async fn move_for_ever(mut self) {
         let namespaces = [&NAMESPACES[..], &["hot", "idle", "late"]].concat();
+        let mut hasty = Self::new(&self.sim, "hasty");
         loop {
             sleep(Duration::from_millis(self.random.between(100, 2_500))).await;
             let (nodes, namespace) =
@@ -128,7 +129,14 @@ impl CellOperator {
                     (first + 1 + self.random.below(4 - first)) * slots - 1
                 ));
             }
-            drop(self.ask(&nodes, "/cells/move", Some(&body)).await);
+            // Most moves are sealed within milliseconds, so an abort meets one only if it is sent beside it.
+            let abort_after = (self.random.below(3) == 0).then(|| Duration::from_millis(self.random.below(30)));
+            let abort = async {
+                sleep(abort_after?).await;
+                hasty.abort(&nodes, namespace).await;
+                Some(())
+            };
+            drop(tokio::join!(biased; self.ask(&nodes, "/cells/move", Some(&body)), abort));
         }
     }
 }

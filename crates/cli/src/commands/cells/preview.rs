@@ -50,6 +50,12 @@ pub(super) async fn lines(
             show::name(namespace)
         ));
     }
+    if has_keys {
+        lines.push(
+            "a Redis lock can't be extended at the old address, and Redisson doesn't tell its holder"
+                .to_owned(),
+        );
+    }
     Ok(lines)
 }
 

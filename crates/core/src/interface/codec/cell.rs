@@ -6,8 +6,8 @@ use super::head::{read_closure, write_closure};
 use super::{migration, policy};
 use crate::records::cell::{
     CELLS_MAX, Candidate, CellCommand, CellMember, CellNumber, CellRecord, CellReport, CellSet, CellStanding,
-    ClusterId, Federation, FederationId, Move, MovePhase, OutcomePage, PartCursor, PendingRestore, Placement,
-    Placements, RootSettings, Shard, ShardPart,
+    ClusterId, Federation, FederationId, ForceNotice, Move, MovePhase, OutcomePage, PartCursor,
+    PendingRestore, Placement, Placements, RootSettings, Shard, ShardPart,
 };
 use alloc::boxed::Box;
 use alloc::sync::Arc;
@@ -68,6 +68,7 @@ message! {
     RootSettings: write_settings, read_settings;
     OutcomePage: migration::write_outcomes, migration::read_outcomes;
     ShardPart: migration::write_part, migration::read_part;
+    ForceNotice: migration::write_notice, migration::read_notice;
     PartCursor: migration::write_cursor, migration::read_cursor;
 }
 

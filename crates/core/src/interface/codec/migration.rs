@@ -6,7 +6,8 @@ use super::key_record::{read_key, write_key};
 use super::record::{read_holding, read_outcome, read_waiter, write_holding, write_outcome, write_waiter};
 use super::znode::{read_znode, write_znode};
 use crate::records::migration::{
-    IncomingMove, MigrationCommand, Migrations, MovedLease, OutcomePage, PartCursor, ShardPart, ShardRecord,
+    ForceNotice, IncomingMove, MigrationCommand, Migrations, MovedLease, OutcomePage, PartCursor, ShardPart,
+    ShardRecord,
 };
 use alloc::boxed::Box;
 use kunci_types::SessionId;
@@ -161,6 +162,15 @@ pub(super) fn read_cursor(reader: &mut ByteReader<'_>) -> Result<PartCursor, Dec
         found => return Err(DecodeError::Meaningless { what: "cursor of a move", found: found.into() }),
     };
     reader.option("cursor of a move", ByteReader::resource).map(stage)
+}
+
+pub(super) fn write_notice(writer: &mut ByteWriter, notice: &ForceNotice) {
+    write_holding(writer, &notice.lease);
+    writer.text(notice.reason.as_str());
+}
+
+pub(super) fn read_notice(reader: &mut ByteReader<'_>) -> Result<ForceNotice, DecodeError> {
+    Ok(ForceNotice { lease: read_holding(reader)?, reason: reader.reason()? })
 }
 
 fn write_incoming(writer: &mut ByteWriter, one: &IncomingMove) {

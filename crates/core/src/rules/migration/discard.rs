@@ -77,7 +77,7 @@ impl LockTable {
             self.store.set_holding(&holding.terms.locks, holding.token, None);
             if holding.lease().is_some() {
                 self.store.set_request(&holding.terms.request, RequestState::Forgotten);
-                effects.moved_away.push(holding.token);
+                effects.moved_away.push((holding.token, holding.terms.lease_id));
             }
         }
         if self.store.key(name).is_some_and(|key| !key.is_channel()) {

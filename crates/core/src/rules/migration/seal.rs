@@ -47,7 +47,7 @@ impl LockTable {
         });
     }
 
-    /// Whether this cell passes renewals, releases and transfers of a resource on to its owner.
+    /// Whether this cell passes renewals, releases, cancels and transfers of a resource on to its owner.
     pub fn relays(&self, name: &ResourceName) -> bool {
         self.head.migrations.relayed.contains(name.namespace_str())
     }

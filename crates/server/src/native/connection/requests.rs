@@ -108,7 +108,7 @@ impl<S: ClientStream> Connection<'_, S> {
             (Some(service), ClientLine::Lock(Line { request, .. }, session, metadata)) => {
                 if let Some(why) = relayed {
                     return self.calls.extend(self.batch.relayed.take(
-                        (service, &self.peer.source),
+                        (service, &self.peer),
                         why,
                         place,
                         request,
@@ -215,7 +215,7 @@ impl<S: ClientStream> Connection<'_, S> {
         if let Some(service) = self.shared.service.get() {
             self.calls
                 .extend(self.batch.begin(service, &self.peer.source, &self.wait_ends).into_iter().flatten());
-            self.calls.extend(self.batch.relayed.begin(service, &self.peer.source));
+            self.calls.extend(self.batch.relayed.begin(service, &self.peer.source, self.ends.sender()));
         }
     }
 

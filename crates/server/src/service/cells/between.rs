@@ -6,7 +6,8 @@ use futures::future::BoxFuture;
 use kunci_api::{Code, Problem};
 use kunci_core::DecodeError;
 use kunci_core::cell::{
-    CellCommand, CellNumber, LEVEL_OF_LIVE_MOVES, MigrationCommand, OutcomePage, RootSettings, ShardPart,
+    CellCommand, CellNumber, ForceNotice, LEVEL_OF_LIVE_MOVES, MigrationCommand, OutcomePage, RootSettings,
+    ShardPart,
 };
 use kunci_replica::Refusal;
 use std::sync::{Arc, Weak};
@@ -25,11 +26,13 @@ pub(crate) enum CellQuestion {
     Part,
     /// It has a cell's number. The answer has a line for each lease that that cell has granted.
     Granted,
+    /// It has a [`ForceNotice`].
+    Forced,
 }
 
 impl CellQuestion {
-    pub(crate) const ALL: [Self; 6] =
-        [Self::Report, Self::Settings, Self::Room, Self::Outcomes, Self::Part, Self::Granted];
+    pub(crate) const ALL: [Self; 7] =
+        [Self::Report, Self::Settings, Self::Room, Self::Outcomes, Self::Part, Self::Granted, Self::Forced];
 
     pub(crate) const fn name(self) -> &'static str {
         match self {
@@ -39,6 +42,7 @@ impl CellQuestion {
             Self::Outcomes => "outcomes",
             Self::Part => "part",
             Self::Granted => "granted",
+            Self::Forced => "forced",
         }
     }
 }
@@ -134,6 +138,10 @@ impl Service {
             CellQuestion::Outcomes => {
                 self.commit_migration(MigrationCommand::Remember(readable(OutcomePage::decode(body))?))
                     .await?;
+                Vec::new()
+            }
+            CellQuestion::Forced => {
+                self.replica.take_notice(&readable(ForceNotice::decode(body))?);
                 Vec::new()
             }
             CellQuestion::Part => self.take_part(readable(ShardPart::decode(body))?).await?,

@@ -2,13 +2,15 @@
 //!
 //! They go through this node's HTTP routes with the holder's credentials, so the owner checks access as for any forwarded call.
 
+use super::between::CellQuestion;
 use crate::service::{CallSource, Service, moving};
 use kunci_api::{
     Code, Problem, Proof, REASON_MOVING, REASON_WRONG_CELL, RenewBody, RenewManyBody, RenewResult, Renewed,
     lease_id_text,
 };
-use kunci_core::cell::Misplaced;
+use kunci_core::cell::{ForceNotice, Misplaced};
 use kunci_process::{now, sleep, timeout_at};
+use kunci_replica::LeaseEndSender;
 use kunci_types::{ResourceName, Ttl};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::de::DeserializeOwned;
@@ -69,6 +71,24 @@ impl Service {
             }
         }
         answers
+    }
+
+    /// Notifies `to` if a lease in another cell is forced. With `None` the lease has ended.
+    pub(crate) fn tell_end_of_moved(&self, proof: &Proof, to: Option<&LeaseEndSender>) {
+        if let Proof::LeaseId(id) = proof {
+            self.replica.tell_end_of_moved(*id, to);
+        }
+    }
+
+    /// Tells all cells, once. A holder that this doesn't reach learns of the end at its next renewal.
+    pub(in crate::service) fn send_notice(&self, notice: &ForceNotice) {
+        self.replica.take_notice(notice);
+        for cell in self.federation().iter().flat_map(|view| view.others().iter()) {
+            let (service, bytes) = (self.clone(), notice.encode());
+            kunci_process::spawn(
+                async move { drop(service.ask_cell(cell, CellQuestion::Forced, bytes).await) },
+            );
+        }
     }
 
     async fn until_unsealed(&self, name: &ResourceName, until: Instant) {
