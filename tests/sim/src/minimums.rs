@@ -35,8 +35,8 @@ const CELL_STEPS: [(FederationStep, u64); 15] = [
     (FederationStep::RootRestored, 10),
     (FederationStep::CellRestored, 30),
     (FederationStep::CellRemoved, 10),
-    (FederationStep::LeaseMoved, 500),
-    (FederationStep::WaiterMoved, 100),
+    (FederationStep::LeaseMoved, 250),
+    (FederationStep::WaiterMoved, 70),
 ];
 
 /// The minimums of a batch. The default asks for nothing.

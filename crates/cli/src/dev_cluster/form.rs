@@ -7,7 +7,7 @@ use crate::commands::cluster::WantedCluster;
 use crate::exit::{Exit, Failure};
 use crate::output::Output;
 use futures::future::try_join_all;
-use kunci_api::ClusterBody;
+use kunci_api::{ClusterBody, Code};
 use kunci_client::unstable::Calls;
 use kunci_process::boot_now;
 use std::time::Duration;
@@ -31,14 +31,22 @@ pub(super) async fn form(layout: &Layout, output: &Output) -> Result<Vec<Cluster
 async fn join_cells(layout: &Layout, output: &Output) -> Result<(), Failure> {
     let calls = |nodes| Target::find(Some(&addresses(nodes)), None)?.calls(STEP_WITHIN);
     let cells = layout.cells().map(calls).collect::<Result<Vec<_>, _>>()?;
+    let mut joined = Vec::new();
     for (number, calls) in cells.iter().enumerate().skip(1) {
-        let name = &cell_name(number);
-        JoiningCell { name, calls, root_name: None, replace: false }.join(&cells[0]).await?;
-        until_serving(&cells[0], name, STEP_WITHIN, output).await?;
+        let name = cell_name(number);
+        match (JoiningCell { name: &name, calls, root_name: None, replace: false }).join(&cells[0]).await {
+            Err(failure) if failure.code == Some(Code::OtherCluster) => {
+                output.say(&format!("{name} was removed, and stays outside the federation"));
+                continue;
+            }
+            result => result?,
+        }
+        until_serving(&cells[0], &name, STEP_WITHIN, output).await?;
+        joined.push((name, calls));
     }
     // A cell that knows the last one knows all.
-    for calls in &cells[1..] {
-        until_serving(calls, &cell_name(cells.len() - 1), STEP_WITHIN, output).await?;
+    for (_, calls) in &joined {
+        until_serving(calls, &joined[joined.len() - 1].0, STEP_WITHIN, output).await?;
     }
     Ok(())
 }

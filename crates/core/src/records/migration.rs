@@ -67,6 +67,13 @@ pub struct OutcomePage {
     pub(crate) outcomes: Vec<OutcomeRecord>,
 }
 
+impl OutcomePage {
+    /// Whether one of its requests was for several locks.
+    pub fn has_several(&self) -> bool {
+        self.outcomes.iter().any(|outcome| outcome.resource.is_none())
+    }
+}
+
 /// How far the target has come with a shard. Each stage has the last name that is done.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum PartCursor {

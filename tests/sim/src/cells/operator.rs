@@ -130,7 +130,8 @@ impl CellOperator {
                 ));
             }
             // Most moves are sealed within milliseconds, so an abort meets one only if it is sent beside it.
-            let abort_after = (self.random.below(3) == 0).then(|| Duration::from_millis(self.random.below(30)));
+            let abort_after =
+                (self.random.below(3) == 0).then(|| Duration::from_millis(self.random.below(30)));
             let abort = async {
                 sleep(abort_after?).await;
                 hasty.abort(&nodes, namespace).await;

@@ -52,7 +52,7 @@ pub(super) async fn lines(
     }
     if has_keys {
         lines.push(
-            "a Redis lock can't be extended at the old address, and Redisson doesn't tell its holder"
+            "a Redis lock can't be extended at the old address, and Redisson and node-redlock don't tell its holder in time"
                 .to_owned(),
         );
     }

@@ -41,10 +41,15 @@ pub(super) fn namespace(view: &NamespaceView) -> String {
     with_moves(placements(&view.placements), &view.moves)
 }
 
+/// Neighbouring ranges of one cell share a row, since a large range moves in pieces.
 fn placements(all: &[PlacementBody]) -> String {
-    let row =
-        |placed: &PlacementBody| vec![name(&placed.namespace), placed.slots.clone(), placed.cell.clone()];
-    table(&["NAMESPACE", "SLOTS", "CELL"], &all.iter().map(row).collect::<Vec<_>>())
+    let row = |run: &[PlacementBody]| {
+        let (first, last) = (SlotRange::parse(&run[0].slots)?, SlotRange::parse(&run.last()?.slots)?);
+        let slots = SlotRange::new(first.first(), last.last())?;
+        Some(vec![name(&run[0].namespace), slots.to_string(), run[0].cell.clone()])
+    };
+    let runs = all.chunk_by(|one, next| (&one.namespace, &one.cell) == (&next.namespace, &next.cell));
+    table(&["NAMESPACE", "SLOTS", "CELL"], &runs.filter_map(row).collect::<Vec<_>>())
 }
 
 fn with_moves(text: String, moves: &[MoveBody]) -> String {

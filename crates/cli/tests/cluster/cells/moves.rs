@@ -73,7 +73,7 @@ fn a_move_waits_only_for_what_cannot_follow_and_can_be_aborted() {
 
 #[test]
 fn a_cell_is_emptied_and_removed_once_no_holder_depends_on_it() {
-    let cells = DevCells::start("3");
+    let mut cells = DevCells::start("3");
     let of_root = cells.json(0, "acquire eu/old --ttl 10m");
     cells.done(0, "cells move eu cell-1");
     cells.done(0, "cells spread orders");
@@ -101,6 +101,12 @@ fn a_cell_is_emptied_and_removed_once_no_holder_depends_on_it() {
     let locks = cells.json(0, "ls");
     assert_eq!([&locks["locks"][0], &locks["locks"][1]].map(token), [&last, &of_root].map(token));
     assert_eq!(cells.done(0, "policy retryWindowMs=10s").stderr, "");
+
+    cells.dev.signal("TERM");
+    cells.dev.wait();
+    cells.dev =
+        super::Dev::start_with(cells.directory.path(), cells.dev.http(0).port(), 1, &["--cells", "3"]);
+    assert_eq!(token(&cells.json(0, "status eu/old")), token(&of_root));
 }
 
 #[test]

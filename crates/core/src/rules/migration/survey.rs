@@ -10,8 +10,8 @@ use kunci_types::{ResourceName, slot_of};
 /// How many obstacles are listed.
 const OBSTACLES_MAX: usize = 1_000;
 /// A shard with more records than this moves in pieces, to keep each pause short.
-const PIECE_RECORDS: usize = 25_000;
-const PIECES_MAX: usize = 32;
+const PIECE_RECORDS: usize = 5_000;
+const PIECES_MAX: usize = 48;
 
 /// What a shard has. It is read page by page, and so isn't of one instant.
 #[derive(Debug, Default)]
@@ -102,9 +102,9 @@ mod tests {
             ..ShardSurvey::default()
         };
 
-        assert_eq!(survey(24).cuts(), [0; 0]);
-        assert_eq!(survey(100).cuts(), [250, 500, 750, 1_000]);
-        assert_eq!(survey(2_000).cuts().len(), PIECES_MAX - 1);
+        assert_eq!(survey(4).cuts(), [0; 0]);
+        assert_eq!(survey(20).cuts(), [250, 500, 750, 1_000]);
+        assert_eq!(survey(2_000).cuts().len(), PIECES_MAX);
         assert_eq!(ShardSurvey { keys: 1, ..survey(100) }.cuts(), [0; 0]);
         assert_eq!(ShardSurvey { has_several: true, ..survey(100) }.cuts(), [0; 0]);
     }

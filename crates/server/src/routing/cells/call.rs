@@ -19,7 +19,6 @@ use kunci_api::{Applied, CELL_HEADER, Code, Problem};
 use kunci_core::cell::{CellNumber, CellSet, Federation};
 use serde_json::Value;
 use std::sync::Arc;
-use std::time::Duration;
 
 /// `Kunci-Cell`: the cell that answered, or that is to.
 pub(super) const CELL: HeaderName = HeaderName::from_static(CELL_HEADER);
@@ -29,8 +28,6 @@ pub(super) const CELLS: HeaderName = HeaderName::from_static("kunci-cells");
 
 /// `Kunci-Owners`, on a link only: [`Federation::ownership_of`] a list's prefix throughout the read; empty if there was a move.
 pub(super) const OWNERS: HeaderName = HeaderName::from_static("kunci-owners");
-/// The pause before a call that has met a move is made again.
-pub(super) const AGAIN_AFTER: Duration = Duration::from_millis(50);
 /// More than the largest page.
 const ANSWER_BYTES_MAX: usize = 16 << 20;
 

@@ -1,6 +1,6 @@
 //! Makes one response of those of several cells.
 
-use super::call::{AGAIN_AFTER, CELL, CellAnswer, CellCall, OWNERS};
+use super::call::{CELL, CellAnswer, CellCall, OWNERS};
 use super::events::EventCursor;
 use super::plan::{CellPlan, PageOrder};
 use crate::http_format::query::page;
@@ -16,6 +16,10 @@ use kunci_types::{Revision, SlotRange};
 use serde::Deserialize as _;
 use serde_json::{Value, json};
 use std::cmp::Reverse;
+use std::time::Duration;
+
+/// The pause before a list that has met a move is read again.
+const AGAIN_AFTER: Duration = Duration::from_millis(50);
 
 async fn read_all(call: &CellCall) -> Vec<CellAnswer> {
     join_all(call.at_all().await.into_iter().map(|(cell, response)| call.read(cell, response))).await

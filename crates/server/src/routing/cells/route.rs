@@ -1,6 +1,6 @@
 //! Sends a client's call to the cells that it is about. A call that another node has forwarded stays in this cell.
 
-use super::call::{AGAIN_AFTER, CELL, CELLS, CellCall, OWNERS, cells_in};
+use super::call::{CELL, CELLS, CellCall, OWNERS, cells_in};
 use super::plan::CellPlan;
 use super::{between, events, merge};
 use crate::http_format::headers::CLUSTER;
@@ -18,7 +18,7 @@ use http::header::CONTENT_LENGTH;
 use http::{HeaderValue, Method};
 use kunci_api::{Code, Problem};
 use kunci_core::cell::{CellNumber, Federation};
-use kunci_process::{now, sleep};
+use kunci_process::now;
 use kunci_types::{Quoted, SessionFault};
 use serde_json::{Map, Value};
 use std::sync::Arc;
@@ -120,7 +120,8 @@ async fn across_move(call: &CellCall, cell: CellNumber) -> Response {
         call.parts.headers.remove(CONTENT_LENGTH);
     }
     loop {
-        sleep(AGAIN_AFTER).await;
+        call.context.service.until_news(Some(&call.view)).await;
+        call.view = call.context.service.federation().unwrap_or(call.view);
         let response = at_owner(&call, cell).await;
         if !is_moving(&response) || now() >= until {
             return response;

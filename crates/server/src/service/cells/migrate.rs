@@ -22,6 +22,8 @@ const AGAIN_AFTER: Duration = Duration::from_millis(100);
 const FAILURES_LOGGED: u32 = 20;
 /// The least pause between two looks at what a move waits for.
 const SURVEY_EVERY: Duration = Duration::from_millis(250);
+/// The longest time for which work that no request waits for gives way to a pause.
+const GIVE_WAY_MAX: Duration = Duration::from_millis(500);
 /// How long the source waits for the report of a decision before it asks the target again.
 const REPORTED_WITHIN: Duration = Duration::from_secs(1);
 
@@ -57,6 +59,7 @@ impl Service {
             |one: &&Move| one.live.is_some() && (&one.shard.namespace, one.to) == (&series.0, series.1);
         let (mut sent, mut failures) = (OutcomeCursor::default(), 0);
         while let Some(one) = self.federation().and_then(|view| view.moves.iter().find(is_its).cloned()) {
+            let started = now();
             let step = match one.phase {
                 MovePhase::Copying(began) => self.prepare(&one, began, &mut sent).await,
                 _ => self.send_sealed(&one, &mut sent).await,
@@ -67,6 +70,9 @@ impl Service {
                     tracing::warn!(namespace = series.0, why = problem.detail, "a move gets no further");
                 }
                 sleep(AGAIN_AFTER).await;
+            } else if one.phase.seal().is_some() {
+                // The requests that have waited for this piece go first.
+                sleep(since(started).min(GIVE_WAY_MAX)).await;
             }
         }
         series
@@ -122,6 +128,9 @@ impl Service {
     /// Sends all outcomes that there are at the call, and that weren't sent before.
     async fn send_outcomes(&self, one: &Move, sent: &mut OutcomeCursor) -> Result<(), Box<Problem>> {
         loop {
+            if one.phase.seal().is_none() {
+                self.give_way().await;
+            }
             let (page, next, is_last) =
                 self.replica.local_view(|table| table.outcome_page(&one.shard.namespace, *sent)).value;
             if let Some(page) = page {
@@ -133,6 +142,14 @@ impl Service {
             }
             yield_now().await;
         }
+    }
+
+    /// Waits a moment for the sealed moves of this cell to end.
+    async fn give_way(&self) {
+        let mut views = self.federation_changes();
+        let unsealed = views
+            .wait_for(|view| view.iter().flat_map(|view| &view.moves).all(|one| one.phase.seal().is_none()));
+        drop(timeout(GIVE_WAY_MAX, unsealed).await);
     }
 
     /// Reads pages of names to their end, and commits a command for each that isn't empty.

@@ -7,7 +7,9 @@ use crate::service::{AdmittedCall, CallKind, CallSource, Outcome, Service, Stamp
 use kunci_api::{
     CellsBody, Code, Invalid, MovePreviewBody, MovePreviewsBody, MoveRequest, MovesBody, Problem,
 };
-use kunci_core::cell::{CellCommand, CellNumber, CellRefusal, MigrationCommand, Shard, ShardSurvey};
+use kunci_core::cell::{
+    CellCommand, CellNumber, CellRefusal, MigrationCommand, OutcomeCursor, Shard, ShardSurvey,
+};
 use kunci_process::fair;
 use kunci_types::{Quoted, ResourceName, ResourceScope, SlotRange};
 
@@ -28,7 +30,8 @@ impl Service {
         if let Some(plan) = self.plan_move(asked).await.map_err(|problem| self.refuse(*problem))? {
             let (PlannedMove { shard, to, is_live, survey, .. }, only_if_free) = (plan, asked.only_if_free);
             let command = if is_live {
-                CellCommand::Migrate(MigrationCommand::Begin { shard, to, only_if_free, cuts: survey.cuts() })
+                let cuts = self.cuts(&shard, &survey).await;
+                CellCommand::Migrate(MigrationCommand::Begin { shard, to, only_if_free, cuts })
             } else {
                 CellCommand::Drain { shard, to, only_if_free }
             };
@@ -65,6 +68,21 @@ impl Service {
             }
         });
         Ok(Stamped { body: MovePreviewsBody { moves: Vec::from_iter(preview) }, position: read.position })
+    }
+
+    /// Where to cut a shard. A request for several locks could meet two owners between the pieces, so a recent one forbids that.
+    async fn cuts(&self, shard: &Shard, survey: &ShardSurvey) -> Vec<u16> {
+        let (mut cuts, mut cursor, mut is_last) = (survey.cuts(), OutcomeCursor::default(), false);
+        while !cuts.is_empty() && !is_last {
+            let page;
+            (page, cursor, is_last) =
+                self.replica.local_view(|table| table.outcome_page(&shard.namespace, cursor)).value;
+            if page.is_some_and(|page| page.has_several()) {
+                cuts.clear();
+            }
+            fair::yield_if_due().await;
+        }
+        cuts
     }
 
     /// `None` if this cell has nothing more to move for the request.

@@ -8,8 +8,8 @@ use kunci_api::{
     Code, Problem, Proof, REASON_MOVING, REASON_WRONG_CELL, RenewBody, RenewManyBody, RenewResult, Renewed,
     lease_id_text,
 };
-use kunci_core::cell::{ForceNotice, Misplaced};
-use kunci_process::{now, sleep, timeout_at};
+use kunci_core::cell::{Federation, ForceNotice, Misplaced};
+use kunci_process::{now, timeout, timeout_at};
 use kunci_replica::LeaseEndSender;
 use kunci_types::{ResourceName, Ttl};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
@@ -20,8 +20,8 @@ use tokio::time::Instant;
 
 /// How long a node holds a request back for a move. The libraries wait 2.5 s for a response.
 pub(crate) const MOVE_WAIT_MAX: Duration = Duration::from_millis(1_500);
-/// The pause before another cell is asked again whether its move has ended.
-const AGAIN_AFTER: Duration = Duration::from_millis(50);
+/// A request that has met a move is repeated when this node hears of a change, or else after this long.
+const AGAIN_AFTER: Duration = Duration::from_millis(300);
 
 impl Service {
     /// Whether a holder's requests about this resource are passed on if this cell doesn't serve it.
@@ -56,6 +56,7 @@ impl Service {
         let mut open: Vec<usize> = (0..leases.len()).collect();
         while let Some(first) = open.first() {
             self.until_unsealed(&leases[*first].resource, until).await;
+            let view = self.federation();
             let asked = json!({ "leases": open.iter().map(|at| to_renew(&leases[*at])).collect::<Value>() });
             match self.post_as::<RenewManyBody>(from, "/leases/renew".to_owned(), &asked).await {
                 Ok(body) => {
@@ -67,7 +68,7 @@ impl Service {
                 now() < until && answers[*at].as_ref().is_err_and(|problem| is_on_its_way(problem))
             });
             if !open.is_empty() {
-                sleep(AGAIN_AFTER).await;
+                self.until_news(view.as_deref()).await;
             }
         }
         answers
@@ -89,6 +90,14 @@ impl Service {
                 async move { drop(service.ask_cell(cell, CellQuestion::Forced, bytes).await) },
             );
         }
+    }
+
+    /// Waits until it is worth repeating a request that has met a move with this view. Polling would slow the move down.
+    pub(crate) async fn until_news(&self, seen: Option<&Federation>) {
+        let (mut views, seen) = (self.federation_changes(), seen.map(|view| view.version));
+        drop(
+            timeout(AGAIN_AFTER, views.wait_for(|view| view.as_ref().map(|view| view.version) != seen)).await,
+        );
     }
 
     async fn until_unsealed(&self, name: &ResourceName, until: Instant) {

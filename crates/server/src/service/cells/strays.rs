@@ -4,11 +4,11 @@ use crate::service::Service;
 use kunci_api::Problem;
 use kunci_core::LockTable;
 use kunci_core::cell::{Federation, LEVEL_OF_LIVE_MOVES, MigrationCommand, Placements};
-use kunci_process::timeout;
+use kunci_process::{sleep, timeout};
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-/// The pause after a failure, and between two looks at the feature level.
+/// The pause after a change or a failure, and between two looks at the feature level.
 const AGAIN_AFTER: Duration = Duration::from_secs(1);
 
 impl Service {
@@ -27,6 +27,8 @@ impl Service {
             if changed.is_err() {
                 return;
             }
+            // Right after a move the requests that have waited for it need the processor.
+            sleep(AGAIN_AFTER).await;
         }
     }
 
