@@ -62,6 +62,12 @@ pub trait Keys: Send + Sync {
     /// errors, and without one when the node stops.
     fn watch(&self, keys: KeySelection, after: Option<Revision>) -> BoxFuture<'_, ProtocolResult<KeyWatch>>;
 
+    /// Waits until a move keeps this cell from serving the keys of a namespace, in a state of at least this revision, and returns
+    /// their error. It never ends for a namespace that belongs to the root only by default.
+    fn moved_away(&self, _namespace: &str, _at_least: Revision) -> BoxFuture<'static, Box<Problem>> {
+        Box::pin(std::future::pending())
+    }
+
     /// Visits the keys of etcd clients under a prefix in order of name, linearizably, and returns the revision of that state. It
     /// is slower than a range, but has no limit and delays no other request.
     ///

@@ -6,6 +6,7 @@ mod channels;
 mod discovery;
 mod greeting;
 mod listing;
+mod moves;
 mod multi;
 mod pace;
 mod pushes;
@@ -171,7 +172,7 @@ impl RedisConnection {
                 () = &mut cut_off => return Err(Hangup::NoQuorum),
                 () = &mut timer, if deadline.is_some() => return Err(Hangup::TooSlow),
                 read = self.wire.read() => read?,
-                push = self.pushes.next() => self.deliver(push?),
+                push = self.pushes.next() => self.deliver(push)?,
             }
         }
     }

@@ -60,10 +60,7 @@ impl<'a> HelperName<'a> {
     pub fn is_for_lock_in(&self, scope: &ResourceScope) -> bool {
         let wanted = scope.as_str();
         let database = self.database.unwrap_or_else(|| without_database(wanted).0);
-        // Redisson adds braces unless the name has one.
-        let bare =
-            self.rest.strip_prefix('{').map(|inner| inner.rsplit_once('}').map_or(inner, |(lock, _)| lock));
-        bare.into_iter().chain([self.rest]).any(|rest| {
+        without_braces(self.rest).into_iter().chain([self.rest]).any(|rest| {
             let lock = [database, self.lock_prefix, rest].concat();
             match (lock.strip_prefix(wanted), scope) {
                 (Some(_), ResourceScope::Prefix(_)) => true,
@@ -74,6 +71,11 @@ impl<'a> HelperName<'a> {
             }
         })
     }
+}
+
+/// The name of a lock from the text after a helper's prefix. Redisson adds braces unless the name has one.
+pub(crate) fn without_braces(rest: &str) -> Option<&str> {
+    rest.strip_prefix('{').map(|inner| inner.rsplit_once('}').map_or(inner, |(lock, _)| lock))
 }
 
 /// Whether a put is one of those that accompany a release: it takes or extends no lock.

@@ -6,6 +6,7 @@ mod clock;
 mod connections;
 mod decisions;
 mod lifetimes;
+mod moves;
 mod node;
 mod redlock;
 mod releases;

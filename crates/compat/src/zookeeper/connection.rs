@@ -275,11 +275,18 @@ impl KeeperConnection<'_> {
             let rejection = rejection.of_call(&call, &mut self.has_latch);
             return self.reject(xid, &rejection).await;
         }
+        let Some(target) = call.names().next().cloned().zip(purpose.watch()) else { return Err(rejection) };
+        // On a new connection the client would set this watch again, and so never be served.
+        if rejection.is_of_move() {
+            self.server.log(self.client, &rejection);
+            self.watches.notify_of_move(target, &mut self.stream.output);
+            return Ok(());
+        }
         let may_wait =
             rejection.code == Some(KeeperCode::NoAuth) && self.forbidden.len() < FORBIDDEN_WATCHES_MAX;
-        let Some(target) = call.names().next().cloned().zip(purpose.watch()).filter(|_| may_wait) else {
+        if !may_wait {
             return Err(rejection);
-        };
+        }
         self.server.log(self.client, &rejection);
         self.stream.has_refused = true;
         let (name, is_of_data) = (target.0.as_str(), target.1 == WatchKind::Data);

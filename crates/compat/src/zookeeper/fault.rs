@@ -113,6 +113,11 @@ impl Rejection {
         self.kind == Code::Forbidden.as_str()
     }
 
+    /// Whether the znode is in another cell, or on its way there.
+    pub(super) fn is_of_move(&self) -> bool {
+        [Code::OtherCluster.as_str(), Code::NotReady.as_str()].contains(&self.kind)
+    }
+
     pub(super) fn ends_connection(&self) -> bool {
         matches!(self.code, None | Some(KeeperCode::AuthFailed | KeeperCode::SessionMoved))
     }

@@ -1,6 +1,7 @@
 //! Passes each change of the tree that a node applies to the connections that watch its znode.
 
-use kunci_core::event::Event;
+use kunci_core::cell::CellStep;
+use kunci_core::event::{Event, EventKind};
 use kunci_core::key::tree::{ChangeAcls, ZnodeChange, parent_of};
 use kunci_process::SharedSlots;
 use kunci_types::{ResourceName, Revision};
@@ -68,6 +69,8 @@ pub(super) struct WatchRegistry {
 pub(super) struct ChangeInbox {
     /// `None` once a change was missed.
     pub(super) changes: Option<VecDeque<TreeChange>>,
+    /// The watches whose znodes have left for another cell.
+    pub(super) moved: BTreeSet<(ResourceName, WatchKind)>,
     wake: Arc<Notify>,
 }
 
@@ -80,7 +83,7 @@ impl TreeWatchers {
     /// Goes on after `revision`, without the events before it. Connections that may have missed one are closed.
     pub fn skip_to(&self, revision: Revision) {
         let mut registry = self.registry();
-        registry.end_watches(|_, _| true);
+        registry.wake_listeners(|_, _| true, |inbox, _, _| inbox.changes = None);
         self.dispatched.send_replace(revision);
     }
 
@@ -88,15 +91,7 @@ impl TreeWatchers {
     pub fn dispatch(&self, events: &[Event]) {
         let mut registry = self.registry();
         for event in events {
-            if let Some(shard) = event.moved_shard() {
-                registry.end_watches(|name, is_recursive| {
-                    if name.as_str().is_empty() {
-                        is_recursive
-                    } else {
-                        name.namespace_str() == shard.namespace
-                    }
-                });
-            }
+            registry.note_move(event);
             let WatchRegistry { inboxes, listeners, .. } = &mut *registry;
             let Some((name, change, acls)) = event.of_znode() else { continue };
             let watches =
@@ -127,18 +122,45 @@ impl WatchRegistry {
     /// Adds the inbox of a connection, and returns its number.
     pub(super) fn open(&mut self, wake: Arc<Notify>) -> u64 {
         self.last_number += 1;
-        self.inboxes.insert(self.last_number, ChangeInbox { changes: Some(VecDeque::new()), wake });
+        self.inboxes.insert(
+            self.last_number,
+            ChangeInbox { changes: Some(VecDeque::new()), moved: BTreeSet::new(), wake },
+        );
         self.last_number
     }
 
-    /// Closes the connections that have a watch for which `misses_changes` holds, given its name and whether it is recursive.
-    fn end_watches(&mut self, misses_changes: impl Fn(&ResourceName, bool) -> bool) {
-        for (kind, names) in self.listeners.iter().enumerate() {
-            let ended =
-                names.iter().filter(|(name, _)| misses_changes(name, kind == WatchKind::Recursive as usize));
-            for number in ended.flat_map(|(_, numbers)| numbers) {
-                if let Some(inbox) = self.inboxes.get_mut(number) {
+    /// Notes the watches of a namespace that leaves. Their connections stay open, since Curator would otherwise suspend its
+    /// recipes in all namespaces. A watch that goes on here, and has missed or will miss changes, closes its connection.
+    fn note_move(&mut self, event: &Event) {
+        let (Some(shard), EventKind::Cell(of_cell)) = (event.moved_shard(), &event.kind) else { return };
+        self.wake_listeners(
+            |name, kind| match name.as_str() {
+                "" => kind == WatchKind::Recursive,
+                _ => name.namespace_str() == shard.namespace,
+            },
+            |inbox, name, kind| {
+                if of_cell.step == CellStep::Sealed && !name.as_str().is_empty() {
+                    inbox.moved.insert((name.clone(), kind));
+                } else {
                     inbox.changes = None;
+                }
+            },
+        );
+    }
+
+    /// Changes the inbox of each connection that listens for a chosen watch, and wakes it.
+    fn wake_listeners(
+        &mut self,
+        is_chosen: impl Fn(&ResourceName, WatchKind) -> bool,
+        change: impl Fn(&mut ChangeInbox, &ResourceName, WatchKind),
+    ) {
+        for kind in [WatchKind::Data, WatchKind::Children, WatchKind::Persistent, WatchKind::Recursive] {
+            for (name, numbers) in
+                self.listeners[kind as usize].iter().filter(|(name, _)| is_chosen(name, kind))
+            {
+                for number in numbers {
+                    let Some(inbox) = self.inboxes.get_mut(number) else { continue };
+                    change(inbox, name, kind);
                     inbox.wake.notify_one();
                 }
             }

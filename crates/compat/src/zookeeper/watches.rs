@@ -175,13 +175,41 @@ impl ConnectionWatches {
 
     /// Writes all notifications, and stops listening where no watch is left. No read may be under way.
     pub(super) fn notify_all(&mut self, output: &mut Vec<u8>) -> Served {
+        // Taken first, so that the changes before a move are notified before it.
+        let moved = self
+            .watchers
+            .registry()
+            .inboxes
+            .get_mut(&self.number)
+            .map(|inbox| std::mem::take(&mut inbox.moved));
         self.notify_up_to(Revision::MAX, output)?;
+        for target in moved.into_iter().flatten() {
+            if self.set.contains_key(&target) {
+                self.notify_of_move(target, output);
+            }
+        }
         for target in self.unused.drain(..) {
             if !self.set.contains_key(&target) && self.listening.remove(&target).is_some() {
                 self.watchers.registry().forget(self.number, &target);
             }
         }
         Ok(())
+    }
+
+    /// Fires a watch whose znode is in another cell. A watch can't fail, but its client now reads the znode, and gets the error.
+    /// No notification says that a znode was created or deleted, which a recipe might believe without a read.
+    pub(super) fn notify_of_move(&mut self, target: WatchTarget, output: &mut Vec<u8>) {
+        let notification = match target.1 {
+            WatchKind::Children => Notification::ChildrenChanged,
+            WatchKind::Data | WatchKind::Persistent | WatchKind::Recursive => Notification::DataChanged,
+        };
+        put_notification(output, notification, target.0.as_str());
+        if target.1.fires_once() {
+            self.remove(target);
+        } else {
+            // The client keeps it, and the move may be aborted.
+            self.set(target, self.dispatched());
+        }
     }
 
     fn notify_up_to(&mut self, last: Revision, output: &mut Vec<u8>) -> Served {
@@ -277,10 +305,11 @@ impl EarlierWatch {
 mod tests {
     use super::*;
     use futures::FutureExt as _;
+    use kunci_core::cell::{CellEvent, CellStep, Shard};
     use kunci_core::event::{Event, EventKind};
     use kunci_core::key::tree::ChangeAcls;
     use kunci_process::SharedSlots;
-    use kunci_types::ClusterTime;
+    use kunci_types::{ClusterTime, SlotRange};
     use std::time::Duration;
 
     fn at(number: u64) -> Revision {
@@ -348,6 +377,29 @@ mod tests {
             assert!(watches.notify_all(&mut output).unwrap_err().ends_connection());
             assert_eq!(other.notify_all(&mut output), Ok(()));
         }
+    }
+
+    #[test]
+    fn a_namespace_that_leaves_fires_its_watches_and_one_that_returns_closes_their_connection() {
+        let (node, mut watches, mut output) = listening_to_a();
+        let of_move = |number, step| {
+            let shard = Some(Shard { namespace: "a".into(), slots: SlotRange::ALL });
+            let kind = EventKind::Cell(Arc::new(CellEvent { step, cell: "eu".into(), shard }));
+            Event { kind, ..of_a(number, ZnodeChange::DataSet) }
+        };
+        for target in [data_of("a"), data_of("ab"), (ResourceName::from_log("a/b"), WatchKind::Persistent)] {
+            watches.listen(target.clone()).unwrap();
+            watches.set(target, at(1));
+        }
+        node.dispatch(&[of_move(2, CellStep::Sealed)]);
+        watches.notify_all(&mut output).unwrap();
+        let mut expected = Vec::new();
+        put_notification(&mut expected, Notification::DataChanged, "a");
+        put_notification(&mut expected, Notification::DataChanged, "a/b");
+        assert_eq!((&output, node.slots.taken()), (&expected, 2));
+
+        node.dispatch(&[of_move(3, CellStep::TookOver)]);
+        assert!(watches.notify_all(&mut output).unwrap_err().ends_connection());
     }
 
     #[test]

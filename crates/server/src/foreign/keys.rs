@@ -8,6 +8,7 @@ use crate::routing::KeyRoute;
 use crate::service::{CallSource, KeyIntent, Service};
 use futures::future::BoxFuture;
 use futures::stream::{BoxStream, unfold};
+use kunci_api::Problem;
 use kunci_compat::redis::RedisNode;
 use kunci_compat::zookeeper::{ReadRights, ServingNode, ZooKeeperNode};
 use kunci_compat::{
@@ -139,6 +140,11 @@ impl Keys for ClientKeys {
             let wanted = watch::WantedWatch { keys, after: after.unwrap_or(revision), admitted_at: revision };
             watch::begin(wanted, route, watchers, self.source.clone(), place)
         })
+    }
+
+    fn moved_away(&self, namespace: &str, at_least: Revision) -> BoxFuture<'static, Box<Problem>> {
+        let (route, namespace) = (self.node.route.clone(), namespace.to_owned());
+        Box::pin(async move { watch::moved_away(route.entered().await, &namespace, at_least).await })
     }
 
     fn scan_etcd<'a>(

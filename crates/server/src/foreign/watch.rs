@@ -7,14 +7,19 @@ use super::watchers::{KeyWatchers, WaitingWatch, is_progress_due};
 use crate::routing::KeyRoute;
 use crate::service::{CallSource, Service};
 use futures::stream::unfold;
+use kunci_api::Problem;
 use kunci_compat::{KeyWatch, ProtocolResult};
-use kunci_core::key::{KeyEvent, KeySelection};
+use kunci_core::key::{CHANNEL_SUFFIX, KeyEvent, KeySelection};
 use kunci_process::Slot;
 use kunci_replica::{AccessInForce, Compacted};
 use kunci_types::Revision;
 use std::sync::Arc;
+use std::time::Duration;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
+
+/// How often a node looks whether it has caught up with its leader.
+const CATCH_UP_PAUSE: Duration = Duration::from_millis(20);
 
 /// A watch whose access rights the leader has checked.
 pub(super) struct WantedWatch {
@@ -152,10 +157,35 @@ impl KeyWatcher {
     }
 }
 
-/// Whether a watch can see keys of a namespace.
+/// See [`kunci_compat::Keys::moved_away`].
+pub(super) async fn moved_away(service: &Service, namespace: &str, at_least: Revision) -> Box<Problem> {
+    let mut views = service.federation_changes();
+    loop {
+        let has_moved = views.borrow_and_update().as_ref().is_some_and(|view| {
+            view.placements.of(namespace).iter().any(|one| one.epoch > Revision::ZERO)
+                || view.moves.iter().any(|one| one.shard.namespace == namespace)
+        });
+        if has_moved {
+            while service.local_revision() < at_least {
+                kunci_process::sleep(CATCH_UP_PAUSE).await;
+            }
+            let keys = KeySelection::WithoutSession(format!("{namespace}/").into());
+            if let Err(problem) = service.check_cell_of_watch(&keys, at_least) {
+                return problem;
+            }
+        }
+        if views.changed().await.is_err() {
+            return std::future::pending().await;
+        }
+    }
+}
+
+/// Whether a watch can see keys that move with a namespace. Those of channels stay.
 fn is_in_namespace(keys: &KeySelection, namespace: &str) -> bool {
     match keys {
-        KeySelection::One(name) => name.namespace_str() == namespace,
+        KeySelection::One(name) => {
+            name.namespace_str() == namespace && !name.as_str().ends_with(CHANNEL_SUFFIX)
+        }
         KeySelection::OfEtcd(prefix) | KeySelection::WithoutSession(prefix) => {
             prefix.split_once('/').map_or(namespace.starts_with(&**prefix), |(first, _)| first == namespace)
         }

@@ -4,7 +4,7 @@
 //! message is skipped: a subscriber that falls too far behind is disconnected, as in Redis.
 
 use super::discovery::is_sentinel_channel;
-use super::pushes::{Push, PushSource, watch_changes};
+use super::pushes::{Push, PushSource, changes_of};
 use super::{Hangup, RedisConnection, Served};
 use crate::redis::answer::{RedisAnswer, RespVersion};
 use crate::redis::command::messages_of;
@@ -102,19 +102,18 @@ impl RedisConnection {
             return Ok((self.listen_to_sentinel(word), None));
         }
         let (topic, keys) = kind.topic(word)?;
-        let changes = match watch_changes(&*self.user.keys, keys, None).await {
+        let watch = match self.user.keys.watch(keys, None).await {
             // A client that subscribes again after a reconnect doesn't retry after an error, only after the next reconnect.
             Err(problem) if matches!(problem.code, Code::NoLeader | Code::NoQuorum | Code::RateLimited) => {
                 kunci_process::sleep(super::pace::PAUSE_MAX).await;
                 return Err(Hangup::WatchEnded.into());
             }
-            changes => changes?,
+            watch => watch?,
         };
+        let of_moves = self.pushes_of_moves(&topic, watch.revision)?;
         let subscribed = self.user.server.subscribers.subscribe(topic.clone());
-        Ok((
-            changes.flat_map(move |change| stream::iter(pushes_of(change, &topic))).boxed(),
-            Some(subscribed),
-        ))
+        let messages = changes_of(watch).flat_map(move |change| stream::iter(pushes_of(change, &topic)));
+        Ok((stream::select(messages, of_moves).boxed(), Some(subscribed)))
     }
 
     /// `UNSUBSCRIBE` and `PUNSUBSCRIBE` from these topics, or from all of the kind if none is named.

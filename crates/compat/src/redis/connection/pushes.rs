@@ -2,10 +2,12 @@
 
 use super::{Hangup, RedisConnection};
 use crate::redis::answer::RedisAnswer;
+use crate::redis::fault::CommandFault;
 use crate::redis::limits::EVENTS_AT_ONCE_MAX;
-use crate::{Keys, ProtocolResult};
+use crate::{KeyWatch, Keys, ProtocolResult};
 use futures::stream::{self, AbortHandle, Abortable, BoxStream, SelectAll};
 use futures::{FutureExt as _, Stream, StreamExt as _};
+use kunci_api::Problem;
 use kunci_core::key::{KeyEvent, KeySelection};
 use kunci_types::{ResourceName, Revision};
 
@@ -15,6 +17,8 @@ pub(super) enum Push {
     Changed(ResourceName),
     /// A watch has ended, so the client would miss something.
     Missed,
+    /// The namespace of a subscription has moved to another cell.
+    Moved(Box<Problem>),
 }
 
 /// The sources of one connection.
@@ -43,28 +47,33 @@ impl Pushes {
     }
 
     /// The next push. Without sources it never comes.
-    pub(super) async fn next(&mut self) -> Result<Push, Hangup> {
+    pub(super) async fn next(&mut self) -> Push {
         match self.0.next().await {
-            Some(Push::Missed) => Err(Hangup::WatchEnded),
-            Some(push) => Ok(push),
+            Some(push) => push,
             None => std::future::pending().await,
         }
     }
 }
 
 impl RedisConnection {
-    pub(super) fn deliver(&mut self, push: Push) {
+    pub(super) fn deliver(&mut self, push: Push) -> Result<(), Hangup> {
         match push {
             Push::Message(message) => self.wire.answer(&message),
             Push::Changed(name) => self.invalidate(&name),
-            Push::Missed => {}
+            Push::Missed => return Err(Hangup::WatchEnded),
+            Push::Moved(problem) => {
+                // A client may take this for the answer to its next command, so the connection must not go on.
+                self.wire.answer(&CommandFault::refused(&problem.detail).into());
+                return Err(Hangup::WatchEnded);
+            }
         }
+        Ok(())
     }
 
     pub(super) fn deliver_ready_pushes(&mut self) -> Result<(), Hangup> {
         for _ in 0..EVENTS_AT_ONCE_MAX {
             let Some(push) = self.pushes.next().now_or_never() else { break };
-            self.deliver(push?);
+            self.deliver(push)?;
         }
         Ok(())
     }
@@ -79,6 +88,9 @@ pub(super) async fn watch_changes(
     of: KeySelection,
     after: Option<Revision>,
 ) -> ProtocolResult<KeyChanges> {
-    let events = keys.watch(of, after).await?.events;
-    Ok(events.map(Result::ok).chain(stream::iter([None])).boxed())
+    keys.watch(of, after).await.map(changes_of)
+}
+
+pub(super) fn changes_of(watch: KeyWatch) -> KeyChanges {
+    watch.events.map(Result::ok).chain(stream::iter([None])).boxed()
 }

@@ -4,7 +4,7 @@
 //! Waiters aren't ordered: the first whose transaction is committed gets the signal.
 
 use super::pushes::{KeyChanges, watch_changes};
-use super::{Hangup, RedisConnection, Served, until};
+use super::{Hangup, RedisConnection, Served, Unanswered, until};
 use crate::redis::answer::RedisAnswer;
 use crate::redis::command::{KeyCommand, awaited};
 use crate::redis::fault::CommandFault;
@@ -64,8 +64,28 @@ impl RedisConnection {
             lists.events.push(watch_changes(&*self.user.keys, list, None).await?);
         }
         self.wire.flush().await?;
-        let (job, server) = (KeyJob::Command(command, words.to_vec()), self.user.server.clone());
-        let mut answer = self.try_to_pop(&job).await?;
+        let job = KeyJob::Command(command, words.to_vec());
+        match self.pop_at_signal(&job, keys, lists, deadline).await {
+            // What ends a watch, such as a move to another cell, usually refuses the command too, and its error says why.
+            Err(Unanswered::Hangup(Hangup::WatchEnded)) if !self.stop.is_cancelled() => {
+                match self.try_to_pop(&job).await? {
+                    RedisAnswer::NilList => Err(Hangup::WatchEnded.into()),
+                    answer => Ok(answer),
+                }
+            }
+            served => served,
+        }
+    }
+
+    async fn pop_at_signal(
+        &mut self,
+        job: &KeyJob,
+        keys: &[Bytes],
+        mut lists: AwaitedLists,
+        deadline: Option<Instant>,
+    ) -> Served {
+        let server = self.user.server.clone();
+        let mut answer = self.try_to_pop(job).await?;
         while answer == RedisAnswer::NilList {
             let Some(noted) = self.wait_for(lists.note_change(), deadline).await? else { break };
             noted?;
@@ -75,7 +95,7 @@ impl RedisConnection {
                     break;
                 };
                 if lists.take_signal_hint()? {
-                    answer = self.try_to_pop(&job).await?;
+                    answer = self.try_to_pop(job).await?;
                 }
             }
         }

@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 use std::time::Duration;
 use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader, DuplexStream};
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 
 /// Sees each transaction first, and may refuse it or change the keys.
@@ -33,6 +33,8 @@ pub(crate) struct Fixture {
     pub(crate) longest_ms: Option<u64>,
     /// The cluster's last time of day, in µs.
     pub(crate) time_us: u64,
+    /// The namespace that has moved to another cell.
+    pub(crate) moved: watch::Sender<Option<&'static str>>,
     asked: Vec<&'static str>,
     revision: u64,
 }
@@ -206,6 +208,14 @@ impl Keys for FakeNode {
             progress: futures::stream::empty().boxed(),
         }))
         .boxed()
+    }
+
+    fn moved_away(&self, namespace: &str, _: Revision) -> BoxFuture<'static, Box<Problem>> {
+        let (mut moved, namespace) = (self.fixture().moved.subscribe(), namespace.to_owned());
+        Box::pin(async move {
+            drop(moved.wait_for(|moved| *moved == Some(&namespace)).await);
+            Problem::new(Code::OtherCluster, "moved").into()
+        })
     }
 
     fn authenticate(&self) -> BoxFuture<'_, ProtocolResult<()>> {
