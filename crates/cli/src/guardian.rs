@@ -69,7 +69,6 @@ pub(crate) struct GuardArgs {
 /// Guards a program, or ends the sessions of an earlier run.
 pub(crate) async fn run(args: &GuardArgs, output: &Output) -> Result<Exit, Failure> {
     let target = args.cluster.target()?;
-    // This connects at once, so that the end needs no handshake, and outlasts a replacement of the members.
     let calls = target.calls(args.retry_timeout)?;
     if let Some(path) = &args.end {
         return end_from_file(path, &calls, args, output).await;

@@ -9,23 +9,20 @@ use std::pin::pin;
 use std::time::Duration;
 use tokio::time::sleep;
 
-/// The first pause before the addresses are read. It doubles up to `PAUSE_MAX`.
-const PAUSE_FIRST: Duration = Duration::from_millis(10);
-const PAUSE_MAX: Duration = Duration::from_secs(30);
+/// A program that ends sooner causes no request for the addresses.
+const FIRST_READ_AFTER: Duration = Duration::from_millis(50);
+const READ_EVERY: Duration = Duration::from_secs(60);
 /// The guardian's own cell has this long to end all sessions, before the others are asked directly.
 const OWN_CELL_FIRST: Duration = Duration::from_millis(200);
 
-/// Keeps the addresses of the other cells current. A lone cluster is asked nothing.
+/// Keeps the addresses of the other cells current. A lone cluster may get cells while the program runs.
 pub(super) async fn learn_addresses(calls: &Calls, cells: &mut Vec<Vec<String>>) -> Infallible {
-    let mut pause = PAUSE_FIRST;
+    sleep(FIRST_READ_AFTER).await;
     loop {
-        sleep(pause).await;
-        pause = (pause * 2).min(PAUSE_MAX);
-        if calls.is_in_federation()
-            && let Ok(known) = calls.cell_addresses().await
-        {
-            (*cells, pause) = (known.cells, PAUSE_MAX);
+        if let Ok(known) = calls.cell_addresses().await {
+            *cells = known.cells;
         }
+        sleep(READ_EVERY).await;
     }
 }
 

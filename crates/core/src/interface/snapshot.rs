@@ -1,43 +1,37 @@
-//! Takes snapshots of the table, encodes them in chunks, and restores a table from the chunks.
+//! Takes snapshots of the table, and encodes them in chunks.
 //!
 //! Equal states have equal bytes. Files and checksums are the replica's job.
 
-use crate::interface::codec::access::{read_change, write_change};
-use crate::interface::codec::cell::{read_federation, write_federation};
-use crate::interface::codec::head::{read_head, write_head};
-use crate::interface::codec::import::{read_imports, write_imports};
-use crate::interface::codec::key_record::{read_key, read_session, write_key, write_session};
-use crate::interface::codec::migration::{
-    read_migrations, read_moved_lease, write_migrations, write_moved_lease,
-};
-use crate::interface::codec::record::{
-    read_holding, read_outcome, read_waiter, write_holding, write_outcome, write_waiter,
-};
-use crate::interface::codec::session::{read_native_session, write_native_session};
-use crate::interface::codec::znode::{read_tree_session, read_znode, write_tree_session, write_znode};
+mod restore;
+
+pub use restore::Restore;
+
+use crate::interface::codec::access::write_change;
+use crate::interface::codec::cell::write_federation;
+use crate::interface::codec::head::write_head;
+use crate::interface::codec::import::write_imports;
+use crate::interface::codec::key_record::{write_key, write_session};
+use crate::interface::codec::migration::{write_migrations, write_moved_lease};
+use crate::interface::codec::record::{write_holding, write_outcome, write_waiter};
+use crate::interface::codec::session::write_native_session;
+use crate::interface::codec::znode::{write_tree_session, write_znode};
 use crate::interface::codec::{
-    ByteReader, ByteWriter, DecodeError, SNAPSHOT_FORMAT, SNAPSHOT_FORMAT_OF_CELL,
-    SNAPSHOT_FORMAT_WITH_IMPORTS, SNAPSHOT_FORMAT_WITH_LASTING_KEYS, SNAPSHOT_FORMAT_WITH_SESSIONS,
-    SNAPSHOT_FORMAT_WITH_TIME_OF_DAY, SNAPSHOT_FORMAT_WITH_ZNODES, SNAPSHOT_FORMAT_WITHOUT_SESSIONS,
+    ByteWriter, SNAPSHOT_FORMAT, SNAPSHOT_FORMAT_OF_CELL, SNAPSHOT_FORMAT_WITH_IMPORTS,
+    SNAPSHOT_FORMAT_WITH_LASTING_KEYS, SNAPSHOT_FORMAT_WITH_SESSIONS, SNAPSHOT_FORMAT_WITH_TIME_OF_DAY,
+    SNAPSHOT_FORMAT_WITH_ZNODES, SNAPSHOT_FORMAT_WITHOUT_SESSIONS,
 };
 use crate::records::access::{AccessState, changes_of};
 use crate::records::head::Head;
-use crate::records::holding::Holding;
 use crate::records::import::Imports;
-use crate::records::key::record::KeyRecord;
 use crate::records::key::{KeyView, LEVEL_OF_LASTING_KEYS};
 use crate::records::migration::Migrations;
 use crate::records::outcome::OutcomeQueue;
-use crate::records::request::Waiter;
-use crate::records::session_record::SessionRecord;
-use crate::records::time_of_day::TimeOfDay;
 use crate::state::store::{RecordStore, StoredRecords};
 use crate::state::table::LockTable;
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 use core::iter::{from_fn, once};
 use kunci_types::{ClusterTime, Revision};
-use triomphe::Arc;
 use twox_hash::XxHash3_128;
 
 /// A chunk is closed once it has this many bytes, so that a reader needs little memory.
@@ -251,162 +245,4 @@ fn fill<T>(
         write(&mut writer, item);
     }
     Some(writer.bytes)
-}
-
-/// Builds a table from the chunks of a snapshot, fed in order.
-#[derive(Debug, Default)]
-pub struct Restore {
-    begun: Option<(LockTable, RecordCounts)>,
-    ended: bool,
-}
-
-impl Restore {
-    /// Reads the next chunk.
-    ///
-    /// # Errors
-    /// Fails when another release wrote it, or when it is damaged or out of place.
-    pub fn chunk(&mut self, bytes: &[u8]) -> Result<(), DecodeError> {
-        let mut reader = ByteReader { bytes };
-        let kind = reader.u8("snapshot chunk")?;
-        match (kind, &mut self.begun) {
-            (HEAD, None) => self.begun = Some(read_beginning(&mut reader)?),
-            (
-                ACCESS | HOLDINGS | WAITERS | OUTCOMES | SESSIONS | NATIVE_SESSIONS | KEYS | TREE_SESSIONS
-                | ZNODES | MOVED_LEASES,
-                Some((table, _)),
-            ) => {
-                while !reader.bytes.is_empty() {
-                    match kind {
-                        ACCESS => table.access.restore(read_change(&mut reader)?),
-                        HOLDINGS => table.restore_holding(&read_holding(&mut reader)?)?,
-                        WAITERS => table.restore_waiter(read_waiter(&mut reader)?)?,
-                        SESSIONS => table.restore_session(read_session(&mut reader)?)?,
-                        NATIVE_SESSIONS => table.restore_session(read_native_session(&mut reader)?)?,
-                        KEYS => table.restore_key(read_key(&mut reader)?)?,
-                        TREE_SESSIONS => table.restore_session(read_tree_session(&mut reader)?)?,
-                        ZNODES => table.store.restore_znode(read_znode(&mut reader)?),
-                        MOVED_LEASES => read_moved_lease(&mut reader)
-                            .map(|(id, lease)| table.store.put_moved_lease(id, lease))?,
-                        _ => table.store.push_outcome(read_outcome(&mut reader)?),
-                    }
-                }
-            }
-            (END, Some(_)) => self.ended = true,
-            (found, _) => {
-                return Err(DecodeError::Meaningless { what: "snapshot chunk", found: found.into() });
-            }
-        }
-        reader.end("a snapshot chunk")
-    }
-
-    /// The table, once every chunk was read.
-    ///
-    /// # Errors
-    /// When chunks are missing.
-    ///
-    /// # Panics
-    /// When the snapshot breaks an invariant: it was made by a replica whose state can't be trusted.
-    pub fn finish(self) -> Result<LockTable, DecodeError> {
-        let Some((table, _)) =
-            self.begun.filter(|(table, counts)| self.ended && table.record_counts() == *counts)
-        else {
-            return Err(DecodeError::Ends { what: "a snapshot" });
-        };
-        table.check_resources();
-        Ok(table)
-    }
-}
-
-/// The store treats a second record with the same token or request as an update of the first, so a snapshot must not contain
-/// duplicates.
-impl LockTable {
-    fn restore_holding(&mut self, holding: &Holding) -> Result<(), DecodeError> {
-        let others =
-            holding.terms.locks.resources().iter().filter_map(|resource| self.store.occupants(resource));
-        if others
-            .map(|occupants| occupants.holdings()?.iter().next_back())
-            .any(|newest| newest.is_none_or(|newest| newest.token >= holding.token))
-        {
-            return Err(DecodeError::Meaningless {
-                what: "a token out of order",
-                found: holding.token.get(),
-            });
-        }
-        match holding.lease() {
-            Some(_) => self.enter_lease(holding),
-            None => self.put_holding(holding),
-        }
-        Ok(())
-    }
-
-    fn restore_session(&mut self, session: SessionRecord) -> Result<(), DecodeError> {
-        if self.store.session(session.id).is_some() {
-            return Err(DecodeError::Meaningless {
-                what: "a second session of one id",
-                found: session.id.get(),
-            });
-        }
-        self.store.set_session(session.id, Some(session));
-        Ok(())
-    }
-
-    fn restore_key(&mut self, key: KeyRecord) -> Result<(), DecodeError> {
-        if self.store.occupants(&key.name).is_some() {
-            return Err(DecodeError::Meaningless {
-                what: "a key whose name is taken",
-                found: key.token.get(),
-            });
-        }
-        self.store.set_key(&key.name.clone(), Some(&Arc::new(key)));
-        Ok(())
-    }
-
-    fn restore_waiter(&mut self, waiter: Waiter) -> Result<(), DecodeError> {
-        if self.store.request(&waiter.terms.request).is_some() {
-            return Err(DecodeError::Meaningless {
-                what: "a second place of one request",
-                found: waiter.place.get(),
-            });
-        }
-        self.put_waiter(waiter);
-        Ok(())
-    }
-}
-
-fn read_beginning(reader: &mut ByteReader<'_>) -> Result<(LockTable, RecordCounts), DecodeError> {
-    let migrations =
-        if reader.take_tag(SNAPSHOT_FORMAT) { read_migrations(reader)? } else { Migrations::default() };
-    let imports = if reader.take_tag(SNAPSHOT_FORMAT_WITH_IMPORTS) {
-        read_imports(reader)?
-    } else {
-        Imports::default()
-    };
-    let (mut found, mut time_of_day) = (reader.u8("snapshot format")?, None);
-    if found == SNAPSHOT_FORMAT_WITH_TIME_OF_DAY {
-        time_of_day = Some(TimeOfDay { us: reader.u64("time of day")?, read_at: reader.time()? });
-        found = reader.u8("snapshot format")?;
-    }
-    if !(SNAPSHOT_FORMAT_WITHOUT_SESSIONS..=SNAPSHOT_FORMAT_OF_CELL).contains(&found) {
-        return Err(DecodeError::UnknownFormat { what: "a snapshot", found, known: SNAPSHOT_FORMAT });
-    }
-    let mut head = Head {
-        has_had_sessions: found == SNAPSHOT_FORMAT_WITH_SESSIONS,
-        time_of_day,
-        imports: imports.into(),
-        migrations: migrations.into(),
-        ..read_head(reader)?
-    };
-    if found >= SNAPSHOT_FORMAT_WITH_LASTING_KEYS {
-        head.has_had_sessions = reader.one_of("use of sessions", &[false, true])?;
-        head.keys_without_end_max = reader.u64("policy")?;
-    }
-    if found == SNAPSHOT_FORMAT_OF_CELL {
-        head.federation = Some(read_federation(reader)?);
-    }
-    let access = AccessState::begin(reader.mode()?, reader.revision()?);
-    let mut counts = RecordCounts::default();
-    for count in &mut counts {
-        *count = reader.u64("number of records")?;
-    }
-    Ok((LockTable::of(head, access, RecordStore::default()), counts))
 }
