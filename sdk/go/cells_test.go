@@ -53,7 +53,7 @@ func TestInAFederation(t *testing.T) {
 	t.Run("AnyAddressServesAnyName", f.anyAddress)
 	t.Run("SeveralLocksAtOnceMustShareACell", f.several)
 	t.Run("ALockIsTransferredAndAdoptedInItsCell", f.transfer)
-	t.Run("AWaiterLivesThroughADrainAndNoJobIsSkipped", f.drain)
+	t.Run("ARequestThatAMoveRefusesIsRepeatedForItsWholeWait", f.drain)
 	t.Run("AStaleRouteIsReplaced", f.staleRoute)
 	t.Run("AWatchOverCellsBeginsAtTheCursorOfAListOrAnEvent", f.listThenWatch)
 	t.Run("OtherCellsServeAndRenewWhenTheHomeCellIsDead", f.deadHome)
@@ -92,17 +92,23 @@ func (f *federation) transfer(t *testing.T) {
 
 func (f *federation) drain(t *testing.T) {
 	const retryTimeout = 300 * time.Millisecond
-	holder := acquireIn(t, 1, f.client(t, 0), "eu/1")
-	client := connect(t, kunci.Config{Endpoints: f.addresses[:1]}, kunci.RetryTimeout(retryTimeout))
-	nothing := func(context.Context, *kunci.Lock) error { return nil }
-	waiter := async(func() error { return client.Do(background, "eu/1", nothing, long) })
-	awaitWaiters(t, client, "eu/1", 1)
+	// The move waits for a lease with a name that stays, and refuses further ones.
+	names := []string{"eu/1", "orders/42"}
+	holder, err := f.client(t, 0).AcquireAll(background, names, long)
+	equal(t, err, nil)
 	f.cells(t, "move eu us --no-wait")
-	awaitWaiters(t, client, "eu/1", 0)
+	client := f.client(t, 0, kunci.RetryTimeout(retryTimeout))
+	waiter := async(func() error {
+		lock, err := client.AcquireAll(background, names, long)
+		if err != nil {
+			return err
+		}
+		return lock.Release()
+	})
 
-	equal(t, is(t, errOf(client.RunOnce(background, "eu/job", 0, nothing)), kunci.ErrUnavailable).Code, "not_ready")
 	began := time.Now()
-	is(t, errOf(client.Acquire(background, "eu/2", kunci.Wait(3*retryTimeout))), kunci.ErrUnavailable)
+	refusal := is(t, errOf(client.AcquireAll(background, names, kunci.Wait(3*retryTimeout))), kunci.ErrUnavailable)
+	equal(t, refusal.Code, "not_ready")
 	equal(t, time.Since(began) >= 3*retryTimeout, true)
 
 	f.cells(t, "abort eu")

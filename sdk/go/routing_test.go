@@ -87,6 +87,13 @@ func TestARequestThatComesBackToACellIsNotCancelledThere(t *testing.T) {
 	equal(t, len(other.got("C")), 0)
 }
 
+func TestAJobIsNotSkippedWhileItsNameIsMoving(t *testing.T) {
+	home, _ := twoCells(t, script{"A": "E A KEY code=not_ready applied=no reason=moving retry_ms=20 TAG\n"})
+	client := home.client(kunci.Config{}, kunci.RetryTimeout(300*time.Millisecond))
+	nothing := func(context.Context, *kunci.Lock) error { return nil }
+	equal(t, is(t, errOf(client.RunOnce(background, "r", 0, nothing)), kunci.ErrUnavailable).Code, "not_ready")
+}
+
 func TestAHeldLockStaysWithItsCellAndARedirectIsNoLoss(t *testing.T) {
 	home, other := twoCells(t, script{})
 	other.follow(script{"H": otherWelcome, "N": redirect("N", "c1", home.address), "R": redirect("R", "c1", home.address)})

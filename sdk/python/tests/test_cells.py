@@ -22,7 +22,6 @@ from kunci_client import (
     Retry,
     Unavailable,
     Unreachable,
-    run_once,
 )
 from nodes import Node, serve
 from support import HOUR, LONG, SDK, called, on_loop, on_thread, python, until
@@ -152,28 +151,24 @@ async def test_a_cancel_goes_only_to_the_cell_of_its_waiter(
         assert sum(line.startswith("C ") for line in sent) == 1
 
 
-def test_a_waiter_lives_through_a_drain_and_a_job_is_not_skipped(
+def test_a_request_that_a_move_refuses_is_repeated_for_its_whole_wait(
     cells: list[Node], sent: list[str]
 ) -> None:
+    # The move waits for a lease with a name that stays, and refuses further ones.
+    names = ["drained/1", "stays"]
     with Client(cells[1].endpoint, retry_timeout=0.3) as client:
-        with client.lock("drained/1", ttl=HOUR):
-            limited = on_thread(lambda: cell_of(client, "drained/1"))
-            unlimited = on_thread(lambda: client.acquire("drained/1").release())
-            until(lambda: client.status("drained/1").queue_length == 2)
+        with client.lock_all(names, ttl=HOUR):
             call(cells[0], "/cells/move", {"namespace": "drained", "to": "us"})
-            until(lambda: client.status("drained/1").queue_length == 0)
-            job = run_once("drained/job", client=client)(lambda: None)
-            for attempt, limit in (
-                (job, 0.3),
-                (lambda: client.acquire("drained/2", wait=0.6), 0.6),
-            ):
+            limited = on_thread(lambda: client.acquire_all(names, wait=LONG).release())
+            unlimited = on_thread(lambda: client.acquire_all(names).release())
+            for wait, limit in ((0.1, 0.3), (0.6, 0.6)):
                 began_at = time.monotonic()
                 with pytest.raises(Unavailable, match="moving") as caught:
-                    attempt()
+                    client.acquire_all(["drained/2", "stays"], wait=wait)
                 assert time.monotonic() - began_at >= limit
                 assert caught.value.certainty is Certainty.NOT_APPLIED
-        call(cells[0], "/cells/abort", {"namespace": "drained"})
-        assert (limited.result(LONG), unlimited.result(LONG)) == (0, None)
+            call(cells[0], "/cells/abort", {"namespace": "drained"})
+        assert (limited.result(LONG), unlimited.result(LONG)) == (None, None)
     waits = [float(line.split()[3]) for line in sent if line.startswith("A drained/1 ")]
     assert [wait for wait in waits if wait][-1] < LONG - 0.5
 

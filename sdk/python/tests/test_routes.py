@@ -6,11 +6,13 @@ from contextlib import AbstractContextManager
 
 import pytest
 
-from kunci_client import Certainty, Client, Unavailable, Unreachable
+from kunci_client import Certainty, Client, Unavailable, Unreachable, run_once
 from kunci_client import _wire as wire
 from kunci_client._engine.routes import NAMESPACES_MAX, Routes, slot_of
 from support import until
 from test_broken_servers import server
+
+MOVING = "E A r code=not_ready applied=no reason=moving retry_ms=250 TAG\n"
 
 
 def redirect(op: str, cluster: str, members: str = "", slots: str = "0-1023") -> str:
@@ -87,16 +89,24 @@ def test_the_route_to_an_unreachable_cell_is_forgotten() -> None:
 def test_an_unanswered_acquire_stays_unknown_after_other_cells_have_answered(
     sent: list[str],
 ) -> None:
-    moving = "E A r code=not_ready applied=no reason=moving retry_ms=250 TAG\n"
     with (
         cell("b", A=lambda _: None) as other,
-        cell("a", Q=redirect("Q", "b", other), A=moving) as home,
+        cell("a", Q=redirect("Q", "b", other), A=MOVING) as home,
         Client(home, retry_timeout=0) as client,
         pytest.raises(Unavailable) as caught,
     ):
         client.status("r")
         client.try_acquire("r")
     assert (caught.value.certainty, sent[-1][0]) == (Certainty.UNKNOWN, "C")
+
+
+def test_a_job_is_not_skipped_while_its_name_is_moving() -> None:
+    with (
+        cell("a", A=MOVING) as home,
+        Client(home, retry_timeout=0) as client,
+        pytest.raises(Unavailable, match="not_ready"),
+    ):
+        run_once("r", client=client)(lambda: None)()
 
 
 def test_a_lock_stays_with_its_cell_and_a_redirect_does_not_end_it(

@@ -24,7 +24,7 @@ test("in a federation", async (t) => {
     "a second call costs no redirect, and a stale route costs no error": remembersRoutes,
     "a lease is transferred and adopted in its cell, and several locks must share one": staysInOneCell,
     "a job's atLeastMs is checked in the cell of its name": checksAtLeast,
-    "a waiter lives through a drain, and a job isn't skipped for it": outlivesDrain,
+    "a request that a move refuses is repeated for its whole wait": outlivesDrain,
     "a watch continues from the cursor of a list or of an event": watchesFromCursor,
     "without the home cell, the locks of the others are kept and acquired": outlivesHome,
   };
@@ -82,17 +82,17 @@ async function checksAtLeast(t: TestContext, { cells }: Federation): Promise<voi
 
 async function outlivesDrain(t: TestContext, { cells, kunci }: Federation): Promise<void> {
   const client = await connectFor(t, cells[0].endpoint)({ retryTimeoutMs: 300 });
-  const first = await client.acquire("eu/busy");
-  const waiter = client.acquire("eu/busy", { waitMs: 60_000 });
-  await untilQueue(client, "eu/busy", 1);
-  await kunci("cells move eu cell-2 --no-wait");
-  await untilQueue(client, "eu/busy", 0);
+  // The move waits for a lease with a name that stays, and refuses further ones.
+  const names = ["drained/1", "stays"];
+  const first = await client.acquireAll(names);
+  await kunci("cells move drained cell-2 --no-wait");
+  const waiter = client.acquireAll(names, { waitMs: 60_000 });
 
-  const job = lockedJob("eu/job", { client }, () => {});
-  await assert.rejects(job(), { kind: "unavailable", code: "not_ready", message: /mov/ });
-  await assert.rejects(client.acquire("eu/job", { waitMs: 100 }), { kind: "unavailable" });
+  const moving = { kind: "unavailable", code: "not_ready", message: /mov/ };
+  await assert.rejects(client.acquireAll(names, { waitMs: 600 }), moving);
+  await kunci("cells abort drained");
+  await untilQueue(client, "drained/1", 1);
   await first.release();
-  await kunci("cells abort eu");
 
   await using second = await waiter;
   assert.ok(second.token > first.token);

@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { Routes, slotOf } from "../src/engine/routes.js";
+import { lockedJob } from "../src/index.js";
 import { fakeNode, GRANT, type Heard, type Script } from "./support/fake-node.js";
 import { until } from "./support/helpers.js";
 
@@ -68,6 +69,12 @@ test("a lost answer stays unknown through a move, and is cancelled in its own ce
   await client.close();
   assert.deepEqual([home.heard("C").length, other.heard("R").length], [0, 1]);
   await until(() => other.sockets.size === 0);
+});
+
+test("a job isn't skipped while its name is moving", async (t) => {
+  const home = await cell(t, "c1", { A: ({ answer }) => answer("E", MOVING) });
+  const job = lockedJob("r", { client: await home.client({ retryTimeoutMs: 0 }) }, () => {});
+  await assert.rejects(job(), { kind: "unavailable", code: "not_ready" });
 });
 
 test("a lock stays with its cell when a renewal or its release is redirected, or its route changes", async (t) => {

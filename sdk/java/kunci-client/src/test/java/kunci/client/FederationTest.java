@@ -1,7 +1,6 @@
 package kunci.client;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
-import static kunci.client.FakeNode.eventually;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
@@ -108,21 +107,21 @@ class FederationTest {
 
   @Test
   void aWaiterLivesThroughADrainAndNoJobIsSkipped() throws Exception {
-    HeldLock holder = acquireIn(1, at(0), "eu/1");
+    // The move waits for a lease with a name that stays, and refuses further ones.
+    List<String> names = List.of("eu/1", "orders/42");
+    HeldLock holder = at(0).locks(names).ttl(HOUR).acquire();
     Client client =
         connect(Client.builder().retryTimeout(Duration.ofMillis(300)), addresses.get(0));
-    var waiter = client.lock("eu/1").ttl(HOUR).acquireAsync();
-    eventually(() -> client.status("eu/1").queueLength() == 1);
     cells("move eu us --no-wait");
+    var waiter = client.locks(names).ttl(HOUR).acquireAsync();
     try {
-      eventually(() -> client.status("eu/1").queueLength() == 0);
       var error =
-          assertThrows(KunciException.class, () -> client.lock("eu/job").runOnce(HOUR, lock -> {}));
+          assertThrows(KunciException.class, () -> client.locks(names).runOnce(HOUR, lock -> {}));
       assertEquals(Optional.of("not_ready"), error.code());
       long began = Loop.now();
       error =
           assertThrows(
-              KunciException.class, client.lock("eu/2").waitUpTo(Duration.ofSeconds(1))::acquire);
+              KunciException.class, client.locks(names).waitUpTo(Duration.ofSeconds(1))::acquire);
       assertEquals(ErrorKind.UNAVAILABLE, error.kind());
       assertTrue(Loop.now() - began >= Nanos.SECOND);
     } finally {
