@@ -2,7 +2,6 @@
 
 use super::ScenarioChecker;
 use crate::driver::Driver;
-use crate::nodes::endpoints;
 use crate::operator::{CERT_FILE, KEY_FILE, TOKEN_FILE};
 use crate::proxy;
 use crate::script::ScriptStep;
@@ -53,9 +52,11 @@ impl<'a> ScenarioChecker<'a> {
             }
         };
         let (mut command, mut variables) = (format!("connect owner={letter}"), Vec::new());
+        let scheme = if option("http") == Some("true") { "http://" } else { "" };
+        let endpoints: Vec<_> = addresses.iter().map(|address| format!("{scheme}{address}")).collect();
         match option("environment") {
-            Some("all") => variables.push(("KUNCI_ENDPOINTS", endpoints(&addresses))),
-            _ => command += &format!(" endpoints={}", endpoints(&addresses)),
+            Some("all") => variables.push(("KUNCI_ENDPOINTS", endpoints.join(","))),
+            _ => command += &format!(" endpoints={}", endpoints.join(",")),
         }
         for ((field, variable), name) in
             files(option("with").unwrap_or(if is_secure { "token" } else { "no_tls" }))?
