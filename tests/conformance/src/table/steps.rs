@@ -5,7 +5,8 @@
 //! - `for WORD…` limits it to holders with these ways and traits, and `quick WORD…` chooses those for CI. `!` negates.
 //! - `each VALUE…` makes one disturbance for each value of `{each}`.
 //! - `cluster` with `three`, `cells`, `access` or `false-time` replaces the one plain node.
-//! - `set FIELD=VALUE…` applies to all later programs. `holder=NAME` starts another holder's program.
+//! - `set FIELD=VALUE…` applies to all later programs. `holder=NAME` starts another holder's program, and `cell=N`
+//!   gives a program the address of that cell in place of the root's.
 //! - `holds A` and `waits A` start a program, and wait for its work or its request.
 //! - `finishes A` completes its work. `turn A` first waits for the lock, and accepts `done`.
 //! - `kill`, `pause` and `resume` reach all of a program's processes, and `signal` only the first. `signals` sends each

@@ -93,11 +93,12 @@ impl<'a> HolderTrial<'a> {
         let proxy = LineProxy::start(self.nodes.addresses, None)?;
         proxy.change(|faults| faults.clone_from(&self.faults));
         let options = self.nodes.options;
-        let known = &proxy.addresses()[..if options.has_cells { 1 } else { options.size() }];
         let directory = self.nodes.file(name);
         let driver = std::env::current_exe()?.with_file_name("rust-driver");
         let mut fields = self.fields.clone();
         set_fields(&mut fields, own)?;
+        let cell = fields.get("cell").map_or(Ok(0), |number| number.parse())?;
+        let known = &proxy.addresses()[cell..][..if options.has_cells { 1 } else { options.size() }];
         let kind = fields.get("holder").unwrap_or(&self.holder.name);
         let holder = self
             .table
