@@ -9,9 +9,11 @@ import { expect, screens, test as base } from "./fixtures/test";
 const ROW = ".rows .body .row";
 
 const test = base.extend<{ cells: Cluster }>({
-  cells: async ({}, use) => {
+  cells: async ({ page }, use) => {
     const cells = await Cluster.startCells();
     await use(cells);
+    // An open page would log its failed polls as errors.
+    await page.close();
     await cells.stop();
   },
 });
@@ -77,13 +79,15 @@ async function endSession(page: Page, cells: Cluster): Promise<void> {
   await page.getByRole("button", { name: "Close" }).click();
 }
 
+/** The move waits for the lock that was taken together with a name that stays, and not for reports/daily. */
 async function showMove(page: Page, cells: Cluster): Promise<void> {
+  await cells.call("POST", "/acquire", { clientId: "cron-5", resources: ["reports/weekly", "stock/count"], leaseDurationMs: 600_000 });
   await cells.call("POST", "/cells/move", { namespace: "reports", to: "cell-1" });
   await page.keyboard.press("8");
   await expect(page.locator("[data-cell] .state")).toHaveText(["serving", "serving", "serving"]);
   const move = page.getByRole("region", { name: "Move of reports" });
   await expect(move).toContainText("reports from root to cell-1 draining It waits for 1 lock.");
-  await expect(move.locator(ROW)).toHaveText([/^reports\/dailycron-2/]);
+  await expect(move.locator(ROW)).toHaveText([/^reports\/weekly.*cron-5/]);
   await expect(page.locator(".placements .body .row")).toContainText(["billingallcell-1", "orders0-511cell-2"]);
   await expect(page.locator(".banner")).toContainText("1 namespace is moving");
   await screens(page, "cells");

@@ -104,7 +104,7 @@ function federationFindings(): Finding[] {
   const moving = new Set(federation.value.answer?.body.moves.map((move) => move.namespace)).size;
   if (moving > 0) {
     const what = moving === 1 ? "1 namespace is" : `${moving} namespaces are`;
-    found.push({ level: "warn", text: `${what} moving between cells. The locks that move aren't granted meanwhile.` });
+    found.push({ level: "warn", text: `${what} moving between cells.` });
   }
   return found;
 }

@@ -101,6 +101,8 @@ function MoveSection({ move, sentAt }: { move: Move; sentAt: number }) {
 
 function Progress({ move: { phase, held, holders, remainingMs = 0 }, sentAt }: { move: Move; sentAt: number }) {
   switch (phase) {
+    case "copying":
+      return <>The source still serves these locks.</>;
     case "draining": {
       const locks = held === 1 ? "1 lock" : `${held >= HELD_MAX ? "at least " : ""}${count(held)} locks`;
       return <>{`It waits for ${locks}${holders.length < held ? ` (${holders.length} shown)` : ""}.`}</>;
@@ -112,7 +114,7 @@ function Progress({ move: { phase, held, holders, remainingMs = 0 }, sentAt }: {
         </>
       );
     case "sealed":
-      return <>It waits for the target to take over.</>;
+      return <>Requests wait until the target has taken over.</>;
     case "aborting":
       return <>It waits for the target to decide about the abort.</>;
     default:
