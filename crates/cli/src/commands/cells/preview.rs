@@ -52,7 +52,7 @@ pub(super) async fn lines(
     }
     if has_keys {
         lines.push(
-            "a Redis lock can't be extended at the old address, and Redisson and node-redlock don't tell its holder in time"
+            "a Redis lock can't be extended at the old address, and node-redlock tells its holder late"
                 .to_owned(),
         );
     }
@@ -72,7 +72,7 @@ fn contents(
 
 fn obstacles(preview: &MovePreviewBody) -> String {
     let text = format!(
-        "it first waits for {} that can't move, and refuses new ones: keys of etcd leases, ephemeral znodes, and locks that were \
+        "it first waits for {} that can't move, and refuses new ones: keys of etcd leases, ephemeral znodes, locks of Redisson, and locks that were \
          taken together with a name that stays",
         preview.held
     );

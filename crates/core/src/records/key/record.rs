@@ -32,7 +32,25 @@ pub(crate) enum KeyEnd {
     Never,
 }
 
+impl KeyEnd {
+    /// Whether a key with this end and value can't move, because its holder wouldn't learn that it is no longer extended. That is
+    /// so in a session, and for a hash with a TTL, which is a lock of Redisson.
+    pub(crate) fn is_tied_to_cell(self, value: &KeyValue) -> bool {
+        match self {
+            Self::Session(_) => true,
+            Self::Time(_) => {
+                value.form() == ValueForm::Hash && !ValueTag::of(value).has(ValueTag::WITHOUT_TTL)
+            }
+            Self::Never => false,
+        }
+    }
+}
+
 impl KeyRecord {
+    pub(crate) fn is_tied_to_cell(&self) -> bool {
+        self.end.is_tied_to_cell(&self.value)
+    }
+
     pub(crate) fn session(&self) -> Option<SessionId> {
         match self.end {
             KeyEnd::Session(id) => Some(id),

@@ -126,8 +126,8 @@ impl LockTable {
         self.check_cell_of_key(name)
     }
 
-    /// Checks that a key may be given to a session. Its client keeps the session at this cell alone, so the key can't move.
-    pub(crate) fn check_cell_of_key_in_session(&self, name: &ResourceName) -> Result<(), KeyRefusal> {
+    /// Checks that a key may be made that can't move.
+    pub(crate) fn check_cell_of_tied_key(&self, name: &ResourceName) -> Result<(), KeyRefusal> {
         if self.head.is_frozen(name) {
             return self.check_cell_of_key(name);
         }

@@ -145,8 +145,8 @@ impl View<'_> {
                     let Some(end) = self.end_of(put, before, caller, &mut endless)? else {
                         return Ok(KeyDecision::Unchanged(KeyReply::UnknownSession));
                     };
-                    if matches!(end, KeyEnd::Session(_)) && before.and_then(KeyRecord::session).is_none() {
-                        self.check_cell_of_key_in_session(&put.name)?;
+                    if end.is_tied_to_cell(&put.value) && !before.is_some_and(KeyRecord::is_tied_to_cell) {
+                        self.check_cell_of_tied_key(&put.name)?;
                     }
                     if branch.ends.insert(&put.name, end).is_some() {
                         return Err(KeyRefusal::WrittenTwice(put.name.clone()));

@@ -54,6 +54,9 @@ impl LockTable {
 
     /// The next names of a sealed shard that have to be unbound before its first part is sent.
     pub fn bound_names(&self, shard: &Shard, after: Option<&ResourceName>) -> NamePage {
+        if self.session_lease_count() == 0 && self.waiter_count() == 0 {
+            return NamePage { names: Vec::new(), next: None };
+        }
         self.page(&shard.namespace, after, |name| {
             shard.contains(name)
                 && (self.holdings_at(name).any(|holding| holding.session().is_some())

@@ -11,7 +11,7 @@ use kunci_types::{ResourceName, slot_of};
 const OBSTACLES_MAX: usize = 1_000;
 /// A shard with more records than this moves in pieces, to keep each pause short.
 const PIECE_RECORDS: usize = 5_000;
-const PIECES_MAX: usize = 48;
+const PIECES_MAX: usize = 16;
 
 /// What a shard has. It is read page by page, and so isn't of one instant.
 #[derive(Debug, Default)]
@@ -23,10 +23,11 @@ pub struct ShardSurvey {
     pub keys: u64,
     /// Whether the namespace has znodes.
     pub has_znodes: bool,
-    /// Names that can't move: of requests that also have a name outside the shard, and of keys that an etcd or ZooKeeper session
-    /// keeps. No new one arises once a move has begun.
+    /// Names that can't move: of requests that also have a name outside the shard, and of keys that are tied to this cell.
+    /// No new one arises once a move has begun.
     pub obstacles: Vec<ResourceName>,
-    has_several: bool,
+    /// Whether it has a request for several locks.
+    pub has_several: bool,
     records_by_slot: BTreeMap<u16, usize>,
 }
 
@@ -70,7 +71,7 @@ impl LockTable {
         survey.has_znodes |= self.has_znodes_in(&shard.namespace);
         for name in page.names {
             let key = self.store.key(&name).filter(|key| !key.is_channel() || key.session().is_some());
-            let mut is_obstacle = key.is_some_and(|key| key.session().is_some());
+            let mut is_obstacle = key.is_some_and(|key| key.is_tied_to_cell());
             survey.keys += u64::from(key.is_some());
             if shard.contains(&name) {
                 *survey.records_by_slot.entry(slot_of(name.as_str())).or_default() += self.weight_of(&name);
@@ -104,7 +105,7 @@ mod tests {
 
         assert_eq!(survey(4).cuts(), [0; 0]);
         assert_eq!(survey(20).cuts(), [250, 500, 750, 1_000]);
-        assert_eq!(survey(2_000).cuts().len(), PIECES_MAX);
+        assert_eq!(survey(2_000).cuts().len(), PIECES_MAX - 1);
         assert_eq!(ShardSurvey { keys: 1, ..survey(100) }.cuts(), [0; 0]);
         assert_eq!(ShardSurvey { has_several: true, ..survey(100) }.cuts(), [0; 0]);
     }

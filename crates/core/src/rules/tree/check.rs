@@ -86,7 +86,7 @@ impl View<'_> {
             match (change, znode.stat.session) {
                 (_, None) => {}
                 (ZnodeChange::Created, Some(_)) => {
-                    self.check_cell_of_key_in_session(name)?;
+                    self.check_cell_of_tied_key(name)?;
                     self.check_claim(znode, writer.session)?;
                     keys.push(name.clone());
                 }

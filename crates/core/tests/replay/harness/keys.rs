@@ -104,12 +104,14 @@ fn selection(word: &str) -> KeySelection {
     }
 }
 
-/// The value `signal` is a list, `state` and `exempt` have those tags, `large` has 2 KiB, and one that begins with `#` is a counter that only grows.
+/// The value `signal` is a list, `hash` a hash, `state` and `exempt` have those tags, `large` has 2 KiB,
+/// and one that begins with `#` is a counter that only grows.
 pub(super) fn value(text: &str) -> KeyValue {
     let plain = |bytes: &[u8]| KeyValue::from_log(ValueForm::Plain, bytes);
     match (text, text.strip_prefix('#')) {
         ("signal", _) => KeyValue::from_log(ValueForm::List, text.as_bytes()),
         ("exempt", _) => ValueTag::EXEMPT.on(KeyValue::from_log(ValueForm::List, text.as_bytes())),
+        ("hash", _) => KeyValue::from_log(ValueForm::Hash, text.as_bytes()),
         ("state", _) => ValueTag::STATE.on(plain(text.as_bytes())),
         ("large", _) => plain(&[b'x'; 2_048]),
         (_, Some(number)) => ValueTag::COUNTER.with(ValueTag::ONLY_GROWS).on(plain(number.as_bytes())),

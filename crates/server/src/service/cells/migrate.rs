@@ -10,7 +10,7 @@ use kunci_core::cell::{
     CellNumber, MigrationCommand, Move, MovePhase, NamePage, OutcomeCursor, PartCursor, Shard, ShardSurvey,
 };
 use kunci_process::{now, since, sleep, timeout};
-use kunci_types::{ResourceName, Revision};
+use kunci_types::{ResourceName, Revision, SlotRange};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{MutexGuard, PoisonError};
 use std::time::Duration;
@@ -57,11 +57,11 @@ impl Service {
     async fn drive(&self, series: MoveSeries) -> MoveSeries {
         let is_its =
             |one: &&Move| one.live.is_some() && (&one.shard.namespace, one.to) == (&series.0, series.1);
-        let (mut sent, mut failures) = (OutcomeCursor::default(), 0);
+        let (mut sent, mut free_up_to, mut failures) = (OutcomeCursor::default(), Revision::ZERO, 0);
         while let Some(one) = self.federation().and_then(|view| view.moves.iter().find(is_its).cloned()) {
             let started = now();
             let step = match one.phase {
-                MovePhase::Copying(began) => self.prepare(&one, began, &mut sent).await,
+                MovePhase::Copying(began) => self.prepare(&one, began, &mut sent, &mut free_up_to).await,
                 _ => self.send_sealed(&one, &mut sent).await,
             };
             failures = if step.is_ok() { 0 } else { failures + 1 };
@@ -78,15 +78,26 @@ impl Service {
         series
     }
 
-    /// Copies the outcomes ahead, and seals unless the move has to wait.
+    /// Copies the outcomes ahead, and seals unless the move has to wait. Nothing holds up the moves of this namespace that began
+    /// up to `free_up_to`, so one survey serves all pieces of a range.
     async fn prepare(
         &self,
         one: &Move,
         began: Revision,
         sent: &mut OutcomeCursor,
+        free_up_to: &mut Revision,
     ) -> Result<(), Box<Problem>> {
         let started = now();
-        let obstacles = self.survey(&one.shard).await.obstacles;
+        let mut obstacles = Vec::new();
+        if began > *free_up_to {
+            let before = self.local_revision();
+            let all = self.survey(&Shard { slots: SlotRange::ALL, ..one.shard.clone() }).await;
+            if all.obstacles.is_empty() && !all.has_several {
+                *free_up_to = before;
+            } else {
+                obstacles = self.survey(&one.shard).await.obstacles;
+            }
+        }
         let (is_free, took) = (obstacles.is_empty(), since(started));
         self.obstacles().insert(began, obstacles);
         if is_free && self.replica.local_view(LockTable::may_seal).value {

@@ -10,6 +10,8 @@ use std::time::Duration;
 
 /// The pause after a change or a failure, and between two looks at the feature level.
 const AGAIN_AFTER: Duration = Duration::from_secs(1);
+/// How long a discard waits for the further moves of this cell.
+const MOVES_WITHIN: Duration = Duration::from_secs(20);
 
 impl Service {
     /// Looks at each placed namespace once, and again whenever it has moved. It never returns while the replica runs.
@@ -27,7 +29,14 @@ impl Service {
             if changed.is_err() {
                 return;
             }
-            // Right after a move the requests that have waited for it need the processor.
+            // One walk serves all pieces of a range. Right after them, the requests that have waited need the processor.
+            drop(
+                timeout(
+                    MOVES_WITHIN,
+                    changes.wait_for(|view| view.as_ref().is_none_or(|view| view.moves.is_empty())),
+                )
+                .await,
+            );
             sleep(AGAIN_AFTER).await;
         }
     }
