@@ -1,9 +1,9 @@
 //! Tests fencing on real servers: a worker that was stopped for longer than its lease wakes up and writes late. With the fence
 //! its write is refused and the data is intact; without it, the newer holder's work is lost.
 //!
-//! `round` has the steps of one such trial, `readers` the same with shared locks, `moves` the same across two cells, and
-//! `target` the traits of a protected resource. Each kind of resource has its own file. `cargo xtask zombie` runs the tests;
-//! they need the servers' programs, but not root.
+//! `round` has the steps of one such trial, `readers` the same with shared locks, `moves` the same across two cells, `growth`
+//! while cells are added and removed, and `target` the traits of a protected resource. Each kind of resource has its own file.
+//! `cargo xtask zombie` runs the tests; they need the servers' programs, but not root.
 #![expect(
     clippy::unwrap_used,
     clippy::expect_used,
@@ -15,6 +15,7 @@
 
 mod cluster;
 mod file;
+mod growth;
 mod moves;
 mod mysql;
 mod postgres;

@@ -9,35 +9,31 @@ use std::sync::{RwLock, mpsc};
 
 const ROUNDS: usize = 8;
 /// A token's remainder of this is the number of its cell.
-const CELLS_MAX: u64 = 64;
+pub(crate) const CELLS_MAX: u64 = 64;
 
-/// Guarantees S2 and S9 across a move. Each B asks during the move, and waits until the target has taken over.
+/// Guarantees S2 and S9 across a move.
 #[test]
 fn a_late_write_is_refused_after_its_namespace_has_moved_to_another_cell() {
     let directory = tempfile::Builder::new().prefix("kunci-zombie-").tempdir().unwrap();
     let cells = Cluster::two_cells(directory.path());
     let store = Redis::start(directory.path());
-    cells.command("policy retryWindowMs=10s");
     cells.command("cells assign probe cell-1");
     let mut live = Worker::start(&Order::new(&cells, &store, "moved/live", "C", Fence::On));
     live.granted();
     live.looked();
 
-    let (outcomes, target_before) = rounds_around(&cells, &store, || {
+    let (outcomes, target_before) = rounds_around(&cells, &store, "round", || {
         let target_before = cells.next_token();
-        cells.command("cells move moved cell-1 --no-wait");
+        cells.command("cells move moved cell-1");
         // The stopped holders' leases end meanwhile.
         std::thread::sleep(TTL);
-        live.tell("C's work during the drain");
+        live.tell("C's work after the move");
         assert_eq!(live.wrote(), Ok(()));
-        assert_ne!(live.looked(), "Lost", "a holder that renews keeps its lock during the drain");
+        assert_ne!(live.looked(), "Lost", "a holder that renews keeps its lock");
         live.end();
         target_before
     });
 
-    let (control, fenced) = outcomes.split_first().unwrap();
-    assert!(control.is_lost(), "without the fence nothing is lost, so this shows nothing:\n{control}");
-    fenced.iter().for_each(Outcome::check);
     let source_last = outcomes.iter().map(|outcome| outcome.older).max().unwrap();
     assert!(
         target_before + CELLS_MAX < source_last,
@@ -50,8 +46,14 @@ fn a_late_write_is_refused_after_its_namespace_has_moved_to_another_cell() {
     }
 }
 
-/// Runs all rounds at once, the first without the fence. Calls `between` when every A is stopped and no B has started.
-fn rounds_around<R>(cells: &Cluster, store: &Redis, between: impl FnOnce() -> R) -> (Vec<Outcome>, R) {
+/// Runs and checks all rounds at once, the first without the fence. Calls `between` when every A is stopped and no B has
+/// started.
+pub(crate) fn rounds_around<R>(
+    cells: &Cluster,
+    store: &Redis,
+    name: &str,
+    between: impl FnOnce() -> R,
+) -> (Vec<Outcome>, R) {
     // Unlike a barrier, these two leave no thread waiting when another one panics.
     let (running, all_stopped) = mpsc::channel::<()>();
     let gate = &RwLock::new(());
@@ -65,12 +67,16 @@ fn rounds_around<R>(cells: &Cluster, store: &Redis, between: impl FnOnce() -> R)
                 cells
             };
             let fence = if round == 0 { Fence::Off } else { Fence::On };
-            scope.spawn(move || play_over(of_b, cells, store, &format!("moved/round-{round}"), fence))
+            scope.spawn(move || play_over(of_b, cells, store, &format!("moved/{name}-{round}"), fence))
         };
         let rounds: Vec<_> = (0..=ROUNDS).map(start).collect();
         all_stopped.recv().unwrap_err();
         let result = between();
         drop(closed);
-        (rounds.into_iter().map(|round| round.join().unwrap()).collect(), result)
+        let outcomes: Vec<_> = rounds.into_iter().map(|round| round.join().unwrap()).collect();
+        let (control, fenced) = outcomes.split_first().unwrap();
+        assert!(control.is_lost(), "without the fence nothing is lost, so this shows nothing:\n{control}");
+        fenced.iter().for_each(Outcome::check);
+        (outcomes, result)
     })
 }
