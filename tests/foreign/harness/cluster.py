@@ -1,7 +1,9 @@
-"""kunci nodes that a test can kill, or cut off from their peers while clients still reach them."""
+"""kunci nodes that a test can kill, or cut off from their peers while clients still reach them, and processes of clients."""
 
 import json
 import os
+import queue
+import signal
 import socket
 import subprocess
 import threading
@@ -18,6 +20,44 @@ def kunci(*arguments):
 
 def background(work, *arguments):
     threading.Thread(target=work, args=arguments, daemon=True).start()
+
+
+class Actor:
+    """Controls a client that takes orders as zookeeper/own/java/Actor.java does."""
+
+    def __init__(self, argv):
+        self.process = subprocess.Popen(argv, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+        self.answers, self.events = queue.Queue(), {}
+        background(self.listen)
+
+    def listen(self):
+        for line in self.process.stdout:
+            when, _, what = line.strip().partition(" ")
+            if when == "=":
+                self.answers.put(what)
+            else:
+                self.events.setdefault(what, int(when) / 1e9)
+
+    def tell(self, order):
+        print(order, file=self.process.stdin, flush=True)
+
+    def answer(self):
+        return self.answers.get(timeout=45)
+
+    def ask(self, order):
+        self.tell(order)
+        return self.answer()
+
+    def pause(self):
+        self.process.send_signal(signal.SIGSTOP)
+        os.waitpid(self.process.pid, os.WUNTRACED)
+
+    def resume(self):
+        self.process.send_signal(signal.SIGCONT)
+
+    def hears(self, event):
+        """Waits for an event. Returns when it first came, on the machine's monotonic clock."""
+        return until(event, lambda: self.events.get(event), 45)
 
 
 class Node(Server):

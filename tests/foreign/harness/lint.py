@@ -7,7 +7,7 @@ sys.dont_write_bytecode = True
 from room import FOREIGN, Failed, Room  # noqa: E402
 
 PATHS = ["zookeeper", "redis/own", "redis/own_suites.py", "redis/go/actor", "etcd/python/test_edges.py", "harness/cluster.py"]
-PATHS += ["cutover", "../fairness", "../holders", "../../bench/zookeeper"]
+PATHS += ["cells", "cutover", "../fairness", "../holders", "../../bench/zookeeper"]
 RUFF = ["-m", "ruff", "check", "--isolated", "--no-cache", "--target-version=py311", "--output-format=concise"]
 RUFF += ["--select=B,C4,E,F,PIE,RET,RUF,SIM,UP,W", "--line-length=140"]
 # The two that are left out warn about other people's jars.
@@ -26,7 +26,9 @@ def main() -> None:
     fairness = FOREIGN.parent / "fairness"
     mypy = [str(room.venv(fairness / "requirements-mypy.txt")), "-m", "mypy", "--config-file"]
     room.call([*mypy, str(fairness / "mypy.ini")])
-    room.call([*mypy, str(FOREIGN / "cutover/mypy.ini"), "--python-executable", str(room.venv(FOREIGN / "requirements/cutover.txt"))])
+    clients = ["--python-executable", str(room.venv(FOREIGN / "requirements/cutover.txt"))]
+    for suite in ("cutover", "cells"):
+        room.call([*mypy, str(FOREIGN / "cutover/mypy.ini"), *clients, str(FOREIGN / suite)])
     for project in {file.parent for file in files("*.java")}:
         own = project / "pom.xml"
         room.maven(project, *JAVAC, pom=own if own.exists() else FOREIGN / "zookeeper/java/pom.xml")

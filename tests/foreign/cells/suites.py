@@ -1,0 +1,20 @@
+"""What Redis, etcd and ZooKeeper clients see when their namespace moves. The tests start their own cells, and need KUNCI_BIN."""
+
+import shlex
+from pathlib import Path
+
+from room import FOREIGN, Room
+from suite import Run, Suite, Target
+
+HERE = Path(__file__).resolve().parent
+PYTEST = ["-m", "pytest", "-p", "foreign_outcomes", "-p", "no:cacheprovider", "--tb=short"]
+
+
+def run(room: Room, _target: Target) -> Run:
+    redisson = room.maven(FOREIGN / "redis/own/java")[:-1]
+    curator = room.maven(FOREIGN / "zookeeper/own/java", pom=FOREIGN / "zookeeper/java/pom.xml")[:-1]
+    programs = {"FOREIGN_REDISSON": shlex.join([*redisson, "RedissonInDatabase"]), "FOREIGN_CURATOR": shlex.join([*curator, "Actor"])}
+    return Run([str(room.venv(FOREIGN / "requirements/cutover.txt")), *PYTEST], HERE, programs)
+
+
+SUITES = [Suite("cells", "keys, watches and waiters of a namespace that moves", run, 22, seconds_max=900, needs=("mvn", "etcdctl"))]
