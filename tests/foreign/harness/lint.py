@@ -1,13 +1,13 @@
-"""Lints the suites and programs in PATHS: ruff, mypy, javac's warnings, gofmt, and the syntax of the scripts."""
+"""Lints the suites and programs in PATHS: ruff, mypy, javac's warnings, go vet, gofmt, and the syntax of the scripts."""
 
 import sys
 
 sys.dont_write_bytecode = True
 
-from room import FOREIGN, Failed, Room  # noqa: E402
+from room import FOREIGN, GO, Failed, Room  # noqa: E402
 
 PATHS = ["zookeeper", "redis/own", "redis/own_suites.py", "redis/go/actor", "etcd/python/test_edges.py", "harness/cluster.py"]
-PATHS += ["cells", "cutover", "../fairness", "../holders", "../../bench/zookeeper"]
+PATHS += ["cells", "cutover", "../fairness", "../holders", "../../bench/zookeeper", "../../bench/cells/moves"]
 RUFF = ["-m", "ruff", "check", "--isolated", "--no-cache", "--target-version=py311", "--output-format=concise"]
 RUFF += ["--select=B,C4,E,F,PIE,RET,RUF,SIM,UP,W", "--line-length=140"]
 # The two that are left out warn about other people's jars.
@@ -32,6 +32,7 @@ def main() -> None:
     for project in {file.parent for file in files("*.java")}:
         own = project / "pom.xml"
         room.maven(project, *JAVAC, pom=own if own.exists() else FOREIGN / "zookeeper/java/pom.xml")
+    room.call(["go", "vet", "."], cwd=FOREIGN / "../../bench/cells/moves", env=GO)
     for pattern, check in (("*.[cm]js", ["node", "--check"]), ("*.sh", ["bash", "-n"]), ("*.go", GOFMT)):
         for file in files(pattern):
             room.call([*check, str(file)])
