@@ -118,27 +118,28 @@ def test_the_waiters_of_redisson_get_an_error(cells: Cells, clients: Clients, na
     # Only the waiters of a fair lock have a channel each.
     await_watches(cells.root, len(kinds) + 1)
 
-    cells.command(f"cells move {namespace} eu")
+    cells.begin_waiting_move(namespace)
+    for kind in LOCKS:
+        redisson.tell(f"release {kind} jobs/{kind}")
+    cells.await_move()
 
-    for _ in kinds * 2:
-        assert re.search(MOVED, redisson.answer())
+    errors = [answer for answer in (redisson.answer() for _ in kinds * 2 + LOCKS) if answer != "OK"]
+    assert len(errors) == len(kinds * 2) and all(re.search(MOVED, error) for error in errors), errors
     assert IN_EU in redisson.ask("wait plain jobs/plain")
 
 
 def test_redisson_unlocks_while_the_move_waits(cells: Cells, clients: Clients) -> None:
-    redisson, obstacle = clients.redisson(cells.root, 4), clients.kazoo(cells.root)
-    obstacle.create("/db4/obstacle/ephemeral", ephemeral=True, makepath=True)
+    redisson = clients.redisson(cells.root, 4)
     assert {redisson.ask(f"take {kind} {kind}") for kind in LOCKS} == {"OK"}
     cells.begin_waiting_move("db4")
 
-    for verb in ("release", "take", "release"):
-        assert {redisson.ask(f"{verb} {kind} {kind}") for kind in LOCKS} == {"OK"}
+    assert re.search(MOVED, redisson.ask("take plain other"))
+    assert {redisson.ask(f"release {kind} {kind}") for kind in LOCKS} == {"OK"}
 
-    obstacle.stop()
     cells.await_move()
     successor = clients.redisson(cells.eu, 4)
     assert {successor.ask(f"take {kind} {kind}") for kind in LOCKS} == {"OK"}
-    assert clients.redis(cells.eu, 4).get("redisson_lock_token:{fenced}") == "3"
+    assert clients.redis(cells.eu, 4).get("redisson_lock_token:{fenced}") == "2"
 
 
 def test_a_restored_cell_drops_the_keys_and_znodes_of_a_namespace_that_has_left(own_cells: Cells, clients: Clients, tmp_path: Path) -> None:
