@@ -187,7 +187,8 @@ async fn a_wait_ends_with_its_right() {
 
     put(&node, "roles/a", json!({"rules": []})).await;
 
-    assert_eq!(a.answer().await, "", "the connection ends");
+    let answer = a.answer().await;
+    assert!(answer.starts_with("-NOPERM "), "{answer}");
     node.stop().await;
 }
 
