@@ -12,7 +12,7 @@ resources:
 images:
   # Add `newName` with the name under which you have pushed the image to your registry.
   - name: kunci
-    newTag: 0.1.0
+    newTag: 0.2.0
 
 # The names stay the same when the content changes, because nodes reload certificates without a restart.
 generatorOptions:
