@@ -1,56 +1,103 @@
-//! Builds `kunci` as it is shipped: static, the same bytes wherever it is built, and with its symbols in a file beside it.
+//! Builds `kunci` as it is shipped, for any platform and without a trace of the machine that built it.
 
+use crate::platform::Platform;
 use crate::repo::Repo;
-use crate::{programs, run};
-use anyhow::{Context, ensure};
+use crate::{programs, run, tools};
+use anyhow::Context;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// With musl the program needs nothing of the machine but its kernel.
-const TARGET: &str = "x86_64-unknown-linux-musl";
-
-/// The file beside a build that names the commit it was built from.
+/// The file beside a program that names the commit it was built from.
 pub(crate) const COMMIT_FILE: &str = "commit";
 
-/// Builds the release and puts `kunci` and `kunci.debug` into `target/shipped`.
-pub(crate) fn run(repo: &Repo) -> anyhow::Result<()> {
-    let directory = build(repo.root(), &repo.target())?;
-    for name in ["kunci", "kunci.debug"] {
-        let mib = fs::metadata(directory.join(name)).context("look at what was made")?.len() >> 20;
-        println!("{}: {mib} MiB", directory.join(name).display());
+/// The pins of the cross compiler, and the symbols of Apple's frameworks.
+const CROSS: &str = "packaging/cross";
+
+/// The oldest macOS that the program starts on.
+const MACOS_MIN: &str = "13.0";
+
+/// Builds for these platforms into `target/shipped`.
+pub(crate) fn run(repo: &Repo, platforms: &[Platform]) -> anyhow::Result<()> {
+    let shipped = build(repo.root(), &repo.target(), platforms)?;
+    for program in platforms.iter().map(|&platform| program(&shipped, platform)) {
+        let mib = fs::metadata(&program).context("look at what was made")?.len() >> 20;
+        println!("{}: {mib} MiB", program.display());
     }
     Ok(())
 }
 
-/// Builds the checkout in `source`, and returns the directory below `target` that has the result.
-pub(crate) fn build(source: &Path, target: &Path) -> anyhow::Result<PathBuf> {
-    programs::provide_all(&["c++", "musl-gcc", "make"])?;
-    let ask = |words: &[&str]| run::line_in(source, words);
-    let libraries = ask(&["rustc", "--print", "target-libdir", "--target", TARGET])?;
-    ensure!(Path::new(&libraries).exists(), "Rust lacks a target: run `rustup target add {TARGET}`");
+/// The program of a platform in a result of [`build`].
+pub(crate) fn program(shipped: &Path, platform: Platform) -> PathBuf {
+    shipped.join(platform.name()).join("kunci")
+}
 
+/// Builds the checkout in `source`. Returns a directory below `target`, which has one for each platform.
+pub(crate) fn build(source: &Path, target: &Path, platforms: &[Platform]) -> anyhow::Result<PathBuf> {
+    let is_clean = run::line_in(source, &["git", "status", "--porcelain"])?.is_empty();
+    let commit = run::line_in(source, &["git", "rev-parse", "HEAD"])?;
+    let commit = format!("{commit}{}\n", if is_clean { "" } else { " with changes" });
+    let shipped = target.join("shipped");
+    for &platform in platforms {
+        let built = compile(source, target, platform)?;
+        let directory = shipped.join(platform.name());
+        drop(fs::remove_dir_all(&directory));
+        fs::create_dir_all(&directory).with_context(|| format!("make {}", directory.display()))?;
+        match platform {
+            Platform::LinuxX86 => split("objcopy", &built, &directory)?,
+            Platform::LinuxArm => split("aarch64-linux-gnu-objcopy", &built, &directory)?,
+            // The linker has signed it, so it stays as it is, with the names of its functions.
+            Platform::MacosArm => {
+                _ = fs::copy(&built, program(&shipped, platform)).context("copy the program")?
+            }
+        }
+        fs::write(directory.join(COMMIT_FILE), &commit).context("note the commit")?;
+    }
+    Ok(shipped)
+}
+
+fn compile(source: &Path, target: &Path, platform: Platform) -> anyhow::Result<PathBuf> {
+    platform.provide_target(source)?;
     let renamed = renamed_directories(source, target)?;
     let maps = || renamed.iter().map(|(directory, name)| format!("{}={name}", directory.display()));
     let mut for_rust: Vec<_> = maps().map(|map| format!("--remap-path-prefix={map}")).collect();
-    for_rust.push(format!("-Lnative={}", cxx_library(source, target)?.display()));
     // Both flags are needed: GCC 12 passes only `-fdebug-prefix-map` on to the assembler.
     let for_c: Vec<_> =
         maps().map(|map| format!("-ffile-prefix-map={map} -fdebug-prefix-map={map}")).collect();
-    let mut cargo = Command::new("cargo");
-    cargo.args(["build", "--profile", "dist", "--locked", "--target", TARGET, "--package", "kunci-cli"]);
-    cargo.env("CARGO_ENCODED_RUSTFLAGS", for_rust.join("\x1f")).env("CFLAGS", for_c.join(" "));
-    cargo.env(format!("CXX_{TARGET}"), "c++").env("CXXFLAGS", for_c.join(" "));
-    cargo.env("SOURCE_DATE_EPOCH", ask(&["git", "log", "-1", "--format=%ct"])?).env("CARGO_INCREMENTAL", "0");
+
+    let mut cargo = match platform {
+        Platform::LinuxX86 => {
+            programs::provide_all(&["c++", "musl-gcc", "make"])?;
+            for_rust.push(format!("-Lnative={}", cxx_library(source, target)?.display()));
+            let mut cargo = Command::new("cargo");
+            cargo.env(format!("CXX_{}", platform.target()), "c++");
+            cargo
+        }
+        Platform::LinuxArm => cross_cargo(source, target)?,
+        Platform::MacosArm => {
+            for_rust.push(format!("-Lframework={}", source.join(CROSS).display()));
+            // There the lines would stay in the object files, which aren't shipped.
+            for_rust.extend(["-Cdebuginfo=0", "-Clink-arg=-Wl,-S"].map(str::to_owned));
+            cross_cargo(source, target)?
+        }
+    };
+    cargo.args(["build", "--profile", "dist", "--locked", "--keep-going", "--package", "kunci-cli"]);
+    cargo.args(["--target", platform.target()]).env("CARGO_ENCODED_RUSTFLAGS", for_rust.join("\x1f"));
+    cargo.env("CFLAGS", for_c.join(" ")).env("CXXFLAGS", for_c.join(" "));
+    // Not the commit's time: C code isn't compiled again for each commit, and would keep an earlier one's.
+    cargo.env("SOURCE_DATE_EPOCH", "0").env("CARGO_INCREMENTAL", "0");
     cargo.env("CARGO_TARGET_DIR", target).current_dir(source);
     run::shown(cargo)?;
+    Ok(target.join(platform.target()).join("dist/kunci"))
+}
 
-    let directory = target.join("shipped");
-    split(&target.join(TARGET).join("dist/kunci"), &directory)?;
-    let changes = if ask(&["git", "status", "--porcelain"])?.is_empty() { "" } else { " with changes" };
-    let commit = ask(&["git", "rev-parse", "HEAD"])?;
-    fs::write(directory.join(COMMIT_FILE), format!("{commit}{changes}\n")).context("note the commit")?;
-    Ok(directory)
+/// Cargo with Zig as its C compiler and linker.
+pub(crate) fn cross_cargo(source: &Path, target: &Path) -> anyhow::Result<Command> {
+    let tools = tools::python(&source.join(CROSS), &target.join("cross"))?;
+    let mut cargo = Command::new(tools.join("cargo-zigbuild"));
+    cargo.env("CARGO_ZIGBUILD_PYTHON_PATH", tools.join("python")).env("MACOSX_DEPLOYMENT_TARGET", MACOS_MIN);
+    cargo.env_remove("SDKROOT").current_dir(source);
+    Ok(cargo)
 }
 
 /// Makes the C++ library that Luau needs, and returns its directory. Debian has none for musl, but the parts of its own that Luau
@@ -89,25 +136,16 @@ fn renamed_directories(source: &Path, target: &Path) -> anyhow::Result<[(PathBuf
 
 /// Writes a program without its symbols into `directory`, and those into `NAME.debug` beside it. Debuggers, and the program itself
 /// when it panics, find them there by the link that the program keeps.
-pub(crate) fn split(program: &Path, directory: &Path) -> anyhow::Result<[PathBuf; 2]> {
+pub(crate) fn split(objcopy: &str, program: &Path, directory: &Path) -> anyhow::Result<()> {
+    programs::provide_all(&[objcopy])?;
     let name = program.file_name().context("a program has a name")?;
     fs::create_dir_all(directory).with_context(|| format!("make {}", directory.display()))?;
     let (stripped, symbols) = (directory.join(name), directory.join(name).with_extension("debug"));
-    objcopy(&["--only-keep-debug".as_ref(), program.as_os_str(), symbols.as_os_str()], directory)?;
-    let link = format!("--add-gnu-debuglink={}", symbols.display());
-    objcopy(&["--strip-all".as_ref(), link.as_ref(), program.as_os_str(), stripped.as_os_str()], directory)?;
-    Ok([stripped, symbols])
-}
-
-/// Writes a program without its symbols to `directory/kunci`, and keeps them nowhere.
-pub(crate) fn strip(program: &Path, directory: &Path) -> anyhow::Result<()> {
-    fs::create_dir_all(directory).with_context(|| format!("make {}", directory.display()))?;
-    objcopy(&["--strip-all".as_ref(), program.as_os_str(), "kunci".as_ref()], directory)
-}
-
-fn objcopy(arguments: &[&std::ffi::OsStr], directory: &Path) -> anyhow::Result<()> {
-    programs::provide_all(&["objcopy"])?;
-    let mut command = Command::new("objcopy");
-    command.args(arguments).current_dir(directory);
-    run::shown(command)
+    let copy = |flags: &[&str], to: &Path| {
+        let mut command = Command::new(objcopy);
+        command.args(flags).args([program, to]).current_dir(directory);
+        run::shown(command)
+    };
+    copy(&["--only-keep-debug"], &symbols)?;
+    copy(&["--strip-all", &format!("--add-gnu-debuglink={}", symbols.display())], &stripped)
 }

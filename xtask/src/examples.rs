@@ -20,7 +20,7 @@ pub(crate) fn run(repo: &Repo) -> anyhow::Result<()> {
     let built = repo.target().join("debug");
     // Run `kunci` as it is shipped, with its symbols in a separate file.
     let split = repo.target().join("examples");
-    dist::split(&built.join("kunci"), &split)?;
+    dist::split("objcopy", &built.join("kunci"), &split)?;
     let directories = [split, built.join("examples")].into_iter().chain(std::env::split_paths(&own));
     let path = std::env::join_paths(directories).context("put what was built on the PATH")?;
 

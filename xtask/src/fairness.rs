@@ -1,7 +1,8 @@
 //! Runs the table of calls in `tests/fairness` against the builds that users get.
 
+use crate::platform::Platform;
 use crate::repo::Repo;
-use crate::{foreign, programs, run};
+use crate::{dist, foreign, programs, run};
 
 /// With any of these arguments the script starts no `kunci`.
 const WITHOUT_KUNCI: [&str; 3] = ["--check", "--help", "-h"];
@@ -18,10 +19,11 @@ pub(crate) fn run(repo: &Repo, arguments: &[String]) -> anyhow::Result<()> {
     {
         return run::shown(script());
     }
-    for profile in ["release", "dist"] {
-        run::cargo(repo, &["build", "--profile", profile, "--locked", "--package", "kunci-cli"])?;
+    run::cargo(repo, &["build", "--release", "--locked", "--package", "kunci-cli"])?;
+    let shipped = dist::build(repo.root(), &repo.target(), &[Platform::LinuxX86])?;
+    for kunci in [repo.target().join("release/kunci"), dist::program(&shipped, Platform::LinuxX86)] {
         let mut command = script();
-        command.env("KUNCI_BIN", repo.target().join(profile).join("kunci"));
+        command.env("KUNCI_BIN", kunci);
         run::shown(command)?;
     }
     Ok(())

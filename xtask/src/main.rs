@@ -23,6 +23,7 @@ mod links;
 mod openapi;
 mod packages;
 mod passed;
+mod platform;
 mod programs;
 mod recipes;
 mod release;
@@ -40,6 +41,7 @@ mod ui;
 mod upgrade;
 mod zombie;
 
+use crate::platform::Platform;
 use crate::repo::Repo;
 use anyhow::Context as _;
 use clap::{Parser, Subcommand};
@@ -221,19 +223,24 @@ enum Task {
         #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
         arguments: Vec<String>,
     },
-    /// Build `kunci` as it is shipped, into target/shipped: static, and without its symbols, which are in kunci.debug beside it.
+    /// Build `kunci` as it is shipped, into target/shipped/PLATFORM.
     ///
-    /// Keep both files of a release: a backtrace has names and lines only where kunci.debug is beside kunci.
-    Dist,
-    /// Pack the `kunci` of the tests as deb, image and archive, and run every command of docs/install.md with them.
+    /// For Linux it is static, and a backtrace has names and lines only where kunci.debug is beside it.
+    Dist {
+        /// What to build for.
+        #[arg(value_name = "PLATFORM", default_value = "linux-x86_64")]
+        platforms: Vec<Platform>,
+    },
+    /// Build and pack `kunci` for all platforms, install each package, and run the commands of the pages with it.
     ///
-    /// Needs root, for namespaces in which it boots systemd and runs the containers. The machine itself isn't changed.
+    /// Run `cargo xtask sdk` and `cargo xtask site` first. Needs root, for namespaces in which it boots systemd and runs the
+    /// containers. The machine itself isn't changed.
     Packages {
-        /// Pack this program instead of building one.
-        #[arg(long, value_name = "FILE")]
-        program: Option<PathBuf>,
-        /// Only these checks.
-        #[arg(value_name = "PART", value_parser = ["files", "debian", "containers", "kubernetes", "mending"])]
+        /// Take this result of `cargo xtask dist`, and build no program.
+        #[arg(long, value_name = "DIRECTORY")]
+        built: Option<PathBuf>,
+        /// Only these checks, which tests/packages/check lists.
+        #[arg(value_name = "PART")]
         parts: Vec<String>,
     },
     /// Build, check and sign all that goes out with a release, into target/releases. Nothing is published.
@@ -314,8 +321,8 @@ fn perform(task: &Task) -> anyhow::Result<()> {
         Task::Conformance { arguments } => sdk::conformance(&repo, arguments),
         Task::Foreign { arguments } => foreign::run(&repo, arguments),
         Task::Fairness { arguments } => fairness::run(&repo, arguments),
-        Task::Dist => dist::run(&repo),
-        Task::Packages { program, parts } => packages::run(&repo, program.as_deref(), parts),
+        Task::Dist { platforms } => dist::run(&repo, platforms),
+        Task::Packages { built, parts } => packages::run(&repo, built.as_deref(), parts),
         Task::Release(args) => release::run(&repo, args),
         Task::Semver { install: true } => semver::provide_checker(&repo).map(drop),
         Task::Semver { install: false } => semver::run(&repo),

@@ -4,11 +4,11 @@
 //! must fit those answers.
 
 use crate::repo::Repo;
-use crate::{programs, run};
+use crate::{programs, run, tools};
 use anyhow::{Context, bail};
 use std::fs;
 use std::net::TcpListener;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::{Child, Command, Stdio};
 
 /// What schemathesis says when Python 3.11 counted the depth of its own C code wrongly while it compiled a strategy. It comes by
@@ -19,10 +19,10 @@ const TRIES_MAX: usize = 3;
 
 /// Runs all three checks: the validator, the calls and the generated types.
 pub(crate) fn run(repo: &Repo) -> anyhow::Result<()> {
-    programs::provide_all(&["/usr/lib/*/ensurepip", "curl", "node", "npm"])?;
+    programs::provide_all(&["curl", "node", "npm"])?;
     let (config, work) = (repo.root().join("tests/openapi"), repo.target().join("openapi"));
     fs::create_dir_all(&work).with_context(|| format!("make {}", work.display()))?;
-    let tools = python(&config, &work)?;
+    let tools = tools::python(&config, &work)?;
     let document = repo.root().join("docs/openapi.json");
     run::shown(tool(&tools, "openapi-spec-validator", &[&document]))?;
 
@@ -58,26 +58,6 @@ fn unless_python_fails(command: impl Fn() -> Command) -> anyhow::Result<()> {
         println!("==> once more: that was a fault of Python's");
     }
     run::shown(command())
-}
-
-/// The directory of the Python programs, exactly those that `requirements.txt` pins.
-pub(crate) fn python(config: &Path, work: &Path) -> anyhow::Result<PathBuf> {
-    let (wanted, venv) = (config.join("requirements.txt"), work.join("python"));
-    let (tools, installed) = (venv.join("bin"), venv.join("requirements.txt"));
-    let pinned = fs::read(&wanted).with_context(|| format!("read {}", wanted.display()))?;
-    if fs::read(&installed).is_ok_and(|installed| installed == pinned) {
-        return Ok(tools);
-    }
-    let mut make = Command::new("python3");
-    make.args(["-m", "venv", "--clear"]).arg(&venv);
-    run::shown(make).context("Debian keeps this part of Python apart: run `apt-get install python3-venv`")?;
-    let mut install = tool(&tools, "pip", &[]);
-    install
-        .args(["install", "--quiet", "--disable-pip-version-check", "--no-deps", "--requirement"])
-        .arg(&wanted);
-    run::shown(install)?;
-    fs::write(&installed, pinned).with_context(|| format!("write {}", installed.display()))?;
-    Ok(tools)
 }
 
 fn tool(tools: &Path, name: &str, arguments: &[&Path]) -> Command {

@@ -1,10 +1,11 @@
-//! Packs a program as deb, image and archive, and checks those by running them.
+//! Packs the programs and the libraries, and checks the packages by installing and running them.
 //!
 //! The packages are defined in `packaging/`, and the checks in `tests/packages/`.
 
+use crate::platform::Platform;
 use crate::repo::Repo;
 use crate::tools::Tool;
-use crate::{dist, openapi, programs, run};
+use crate::{dist, programs, release, run, tools};
 use anyhow::{Context, ensure};
 use std::ffi::OsString;
 use std::path::Path;
@@ -34,18 +35,17 @@ const TOOLS: [Tool; 2] = [
     Tool { program: "docker-compose", package: "docker-compose", version: "5.5.1", fallback_crate: None },
 ];
 
-/// The step of `ci --full`: packs `program`, or else the `kunci` of the tests, and runs these parts of the checks, or else all.
-pub(crate) fn run(repo: &Repo, program: Option<&Path>, parts: &[String]) -> anyhow::Result<()> {
+/// The step of `ci --full`: packs what is in `built`, or else new builds, and runs these parts of the checks, or else all.
+pub(crate) fn run(repo: &Repo, built: Option<&Path>, parts: &[String]) -> anyhow::Result<()> {
     let scripts = Scripts::provide(repo)?;
-    let program = match program {
-        Some(program) => program.canonicalize().with_context(|| format!("find {}", program.display()))?,
-        None => run::build_kunci(repo).map(|()| repo.target().join("debug/kunci"))?,
+    let shipped = match built {
+        Some(built) => built.canonicalize().with_context(|| format!("find {}", built.display()))?,
+        None => dist::build(repo.root(), &repo.target(), &Platform::ALL)?,
     };
-    let work = repo.target().join("packages");
-    let (stripped, packed) = (work.join("program"), work.join("packed"));
-    dist::strip(&program, &stripped)?;
+    let packed = repo.target().join("packages/packed");
     drop(std::fs::remove_dir_all(&packed));
-    run::shown(scripts.command("packaging/pack", &[&stripped, &packed, Path::new("--quick")]))?;
+    run::shown(scripts.command("packaging/pack", &[&shipped, &packed]))?;
+    scripts.gather(&packed).context("`cargo xtask sdk` and `cargo xtask site` build what is gathered")?;
     scripts.seal(&packed, THROWAWAY_KEY)?;
     let mut check = scripts.check(&packed);
     check.args(parts);
@@ -66,7 +66,7 @@ impl<'repo> Scripts<'repo> {
         programs::provide_all(&PROGRAMS)?;
         let (tests, work) = (repo.root().join("tests/packages"), repo.target().join("packages"));
         // The Python directory must be first on the `PATH`, where `tests/packages/machine.sh` looks for it.
-        let mut directories = vec![openapi::python(&tests, &work)?];
+        let mut directories = vec![tools::python(&tests, &work)?];
         for tool in TOOLS {
             directories.extend(tool.provide(repo)?.parent().map(Path::to_owned));
         }
@@ -80,6 +80,13 @@ impl<'repo> Scripts<'repo> {
         let mut command = Command::new(self.repo.root().join(script));
         command.args(arguments).env("PATH", &self.path).current_dir(self.repo.root()).stdin(Stdio::null());
         command
+    }
+
+    /// Copies the libraries and the site, as they were last built, into a directory.
+    pub(crate) fn gather(&self, directory: &Path) -> anyhow::Result<()> {
+        let mut gather = self.command("packaging/gather", &[&self.repo.target(), directory]);
+        gather.arg(env!("CARGO_PKG_VERSION")).args(release::CRATES);
+        run::shown(gather)
     }
 
     /// Writes and signs the checksums of a directory.

@@ -2,7 +2,7 @@
 
 use crate::repo::Repo;
 use crate::tools::Tool;
-use crate::{openapi, programs, run};
+use crate::{programs, run, tools};
 use anyhow::Context;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -22,10 +22,10 @@ const SECONDS_MAX: &str = "600";
 
 /// Installs what is missing, and runs the tests with these names, or all.
 pub(crate) fn run(repo: &Repo, names: &[String]) -> anyhow::Result<()> {
-    programs::provide_all(&["/usr/lib/*/ensurepip", "npm", "rsync"])?;
+    programs::provide_all(&["npm", "rsync"])?;
     let (tests, work) = (repo.root().join("tests/recipes"), repo.target().join("recipes"));
     fs::create_dir_all(&work).with_context(|| format!("make {}", work.display()))?;
-    let python = openapi::python(&tests, &work)?;
+    let python = tools::python(&tests, &work)?;
     let mut directories = vec![repo.target().join("debug"), python.clone(), from_npm(&tests, &work)?];
     for [program, package, version] in TOOLS {
         let program = Tool { program, package, version, fallback_crate: None }.provide(repo)?;

@@ -1,6 +1,7 @@
 //! Builds, checks and signs all files of a release in one directory. It publishes nothing, and tags no commit.
 
 use crate::packages::{Scripts, THROWAWAY_KEY};
+use crate::platform::Platform;
 use crate::repo::Repo;
 use crate::{dist, passed, run, sdk, site};
 use anyhow::{Context, ensure};
@@ -14,12 +15,16 @@ pub(crate) const BASELINE: &str = "16a694699891060ba7338deefffbc21a94cde0fe";
 pub(crate) const CRATES: [&str; 6] =
     ["kunci-types", "kunci-process", "kunci-api", "kunci-tls", "kunci-client", "kunci-fence"];
 
+/// The platforms whose program a release builds in two places, to see that the bytes are equal.
+const BUILT_TWICE: [Platform; 1] = [Platform::LinuxX86];
+
 /// What the program is built from, as git takes it.
-const SOURCES: [&str; 8] = [
+const SOURCES: [&str; 9] = [
     "Cargo.lock",
     "Cargo.toml",
     "rust-toolchain.toml",
     ".cargo",
+    "packaging/cross",
     "ui/dist",
     "crates",
     ":(exclude,glob)crates/*/tests/**",
@@ -36,7 +41,8 @@ pub(crate) struct ReleaseArgs {
     /// `soak`.
     #[arg(long, conflicts_with = "key")]
     rehearse: bool,
-    /// Take two results of `cargo xtask dist`, such as those of two machines, and don't build the program.
+    /// Take two results of `cargo xtask dist`, such as those of two machines, and build no program. The first has all
+    /// platforms.
     #[arg(long, num_args = 2, value_name = "DIRECTORY")]
     built: Vec<PathBuf>,
 }
@@ -61,17 +67,23 @@ pub(crate) fn run(repo: &Repo, args: &ReleaseArgs) -> anyhow::Result<()> {
         drop(fs::remove_dir_all(directory));
     }
 
-    println!("==> the program, twice");
+    println!("==> the programs");
     let [first, second] = match &args.built[..] {
-        [first, second] => [take(repo, first)?, take(repo, second)?],
-        _ => [build(repo, &work.join("first"))?, build(repo, &work.join("second/build"))?],
+        [first, second] => [take(repo, first, &Platform::ALL)?, take(repo, second, &BUILT_TWICE)?],
+        _ => [
+            dist::build(repo.root(), &repo.target(), &Platform::ALL)?,
+            build_again(repo, &work.join("second"))?,
+        ],
     };
     ensure!(first != second, "both builds are {}: expected two directories", first.display());
-    compare(repo, &first.join("kunci"), &second.join("kunci")).context("the build isn't reproducible")?;
+    for platform in BUILT_TWICE {
+        compare(repo, &dist::program(&first, platform), &dist::program(&second, platform))
+            .context("the build isn't reproducible")?;
+    }
 
     println!("==> the packages, twice");
     run::shown(scripts.command("packaging/pack", &[&first, &unchecked]))?;
-    run::shown(scripts.command("packaging/pack", &[&second, &again]))?;
+    run::shown(scripts.command("packaging/pack", &[&first, &again]))?;
     compare(repo, &unchecked, &again).context("the packages aren't reproducible")?;
     fs::remove_dir_all(&again).context("remove the second set of packages")?;
 
@@ -79,11 +91,10 @@ pub(crate) fn run(repo: &Repo, args: &ReleaseArgs) -> anyhow::Result<()> {
     // Each crate is built from its packed form, against the packed forms of the others.
     let packages = CRATES.iter().flat_map(|name| ["--package", name]);
     run::cargo(repo, &["package", "--locked"].into_iter().chain(packages).collect::<Vec<_>>())?;
-    sdk::check_against(repo, &first.join("kunci"), &[])?;
-    site::run_with(repo, &first.join("kunci"))?;
-    let mut gather = scripts.command("packaging/gather", &[&repo.target(), &unchecked]);
-    gather.arg(version).args(CRATES);
-    run::shown(gather)?;
+    let kunci = dist::program(&first, Platform::LinuxX86);
+    sdk::check_against(repo, &kunci, &[])?;
+    site::run_with(repo, &kunci)?;
+    scripts.gather(&unchecked)?;
 
     println!("==> the signatures and the checks");
     scripts.seal(&unchecked, args.key.as_deref().unwrap_or(THROWAWAY_KEY))?;
@@ -96,19 +107,21 @@ pub(crate) fn run(repo: &Repo, args: &ReleaseArgs) -> anyhow::Result<()> {
 }
 
 /// Builds the commit in a separate checkout. The checkout is kept, so the next release compiles only what has changed.
-fn build(repo: &Repo, checkout: &Path) -> anyhow::Result<PathBuf> {
+fn build_again(repo: &Repo, checkout: &Path) -> anyhow::Result<PathBuf> {
     run::check_out(repo, "HEAD", checkout)?;
-    dist::build(checkout, &checkout.join("target"))
+    dist::build(checkout, &checkout.join("target"), &BUILT_TWICE)
 }
 
-/// A build from elsewhere, if its sources are those of this commit.
-fn take(repo: &Repo, directory: &Path) -> anyhow::Result<PathBuf> {
-    let file = directory.join(dist::COMMIT_FILE);
-    let commit = fs::read_to_string(&file).with_context(|| format!("read {}", file.display()))?;
-    let commit = commit.trim();
-    ensure!(!commit.contains(' '), "{} was built from {commit}", directory.display());
-    let changed = git(repo, &[&["diff", "--name-only", commit, "HEAD", "--"], &SOURCES[..]].concat())?;
-    ensure!(changed.is_empty(), "{} was built from {commit}; changed since:\n{changed}", directory.display());
+/// A build from elsewhere, if it has these platforms, and their sources are those of this commit.
+fn take(repo: &Repo, directory: &Path, platforms: &[Platform]) -> anyhow::Result<PathBuf> {
+    for built in platforms.iter().map(|platform| directory.join(platform.name())) {
+        let file = built.join(dist::COMMIT_FILE);
+        let commit = fs::read_to_string(&file).with_context(|| format!("read {}", file.display()))?;
+        let commit = commit.trim();
+        ensure!(!commit.contains(' '), "{} was built from {commit}", built.display());
+        let changed = git(repo, &[&["diff", "--name-only", commit, "HEAD", "--"], &SOURCES[..]].concat())?;
+        ensure!(changed.is_empty(), "{} was built from {commit}; changed since:\n{changed}", built.display());
+    }
     directory.canonicalize().with_context(|| format!("find {}", directory.display()))
 }
 

@@ -1,7 +1,7 @@
-//! Installs pinned programs from conda-forge.
+//! Installs pinned programs from conda-forge and PyPI.
 
 use crate::repo::Repo;
-use crate::run;
+use crate::{programs, run};
 use anyhow::{Context, bail, ensure};
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -58,4 +58,26 @@ impl Tool {
         command.arg(directory).arg(name);
         Ok(command)
     }
+}
+
+/// The directory of the Python programs, exactly those that `requirements.txt` pins.
+pub(crate) fn python(config: &Path, work: &Path) -> anyhow::Result<PathBuf> {
+    let (wanted, venv) = (config.join("requirements.txt"), work.join("python"));
+    let (tools, installed) = (venv.join("bin"), venv.join("requirements.txt"));
+    let pinned = fs::read(&wanted).with_context(|| format!("read {}", wanted.display()))?;
+    if fs::read(&installed).is_ok_and(|installed| installed == pinned) {
+        return Ok(tools);
+    }
+    programs::provide_all(&["/usr/lib/*/ensurepip"])?;
+    let mut make = Command::new("python3");
+    make.args(["-m", "venv", "--clear"]).arg(&venv);
+    run::shown(make)?;
+    let mut install = Command::new(tools.join("pip"));
+    install
+        .args(["install", "--quiet", "--disable-pip-version-check", "--no-deps", "--requirement"])
+        .arg(&wanted)
+        .stdin(Stdio::null());
+    run::shown(install)?;
+    fs::write(&installed, pinned).with_context(|| format!("write {}", installed.display()))?;
+    Ok(tools)
 }
