@@ -1,3 +1,4 @@
+# Generated from the Helm chart by deploy/helm/make-manifests.
 # Forms the cluster, adds missing nodes, and lets a node that lost its data replace its old membership.
 apiVersion: batch/v1
 kind: Job
@@ -43,4 +44,4 @@ spec:
             - { name: secrets, mountPath: /etc/kunci, readOnly: true }
       volumes:
         - name: secrets
-          secret: { secretName: kunci-admin, defaultMode: 0440 }
+          secret: { secretName: "kunci-admin", defaultMode: 0440 }

@@ -1,3 +1,15 @@
+# Generated from the Helm chart by deploy/helm/make-manifests.
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: kunci
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: kunci
+      app.kubernetes.io/component: node
+---
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -28,9 +40,9 @@ spec:
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: { type: RuntimeDefault }
       terminationGracePeriodSeconds: 30
-      # Remove this rule if your Kubernetes cluster has fewer than three machines.
       affinity:
         podAntiAffinity:
+          # Remove this rule if your Kubernetes cluster has fewer machines than kunci has nodes.
           requiredDuringSchedulingIgnoredDuringExecution:
             - topologyKey: kubernetes.io/hostname
               labelSelector: { matchLabels: *labels }
@@ -80,8 +92,11 @@ spec:
               sleep: { seconds: 5 }
           # No CPU limit: a throttled leader misses its heartbeats.
           resources:
-            requests: { cpu: 500m, memory: 512Mi }
-            limits: { memory: 2Gi }
+            limits:
+              memory: 2Gi
+            requests:
+              cpu: 500m
+              memory: 512Mi
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
@@ -91,7 +106,7 @@ spec:
             - { name: secrets, mountPath: /etc/kunci, readOnly: true }
       volumes:
         - name: secrets
-          secret: { secretName: kunci-nodes, defaultMode: 0440 }
+          secret: { secretName: "kunci-nodes", defaultMode: 0440 }
   volumeClaimTemplates:
     - metadata:
         name: data
@@ -99,14 +114,3 @@ spec:
         accessModes: [ReadWriteOnce]
         resources:
           requests: { storage: 8Gi }
----
-apiVersion: policy/v1
-kind: PodDisruptionBudget
-metadata:
-  name: kunci
-spec:
-  maxUnavailable: 1
-  selector:
-    matchLabels:
-      app.kubernetes.io/name: kunci
-      app.kubernetes.io/component: node

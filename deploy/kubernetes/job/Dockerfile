@@ -1,3 +1,3 @@
-# kunci is one static file, so it runs in any image for x86-64 Linux. Put your job's image in the place of Debian's.
+# kunci is one static file, so it runs in any Linux image. Put your job's image in the place of Debian's.
 FROM debian:12-slim
 COPY --from=kunci:0.2.0 /usr/bin/kunci /usr/bin/kunci

@@ -1,3 +1,4 @@
+# Generated from the Helm chart by deploy/helm/make-manifests.
 apiVersion: batch/v1
 kind: CronJob
 metadata:
@@ -25,7 +26,7 @@ spec:
               image: kunci
               args:
                 - cluster
-                - mend
+                - repair
                 - --access-token-file=/etc/kunci/admin.token
                 - --after=5m
               env:
@@ -44,4 +45,4 @@ spec:
                 - { name: secrets, mountPath: /etc/kunci, readOnly: true }
           volumes:
             - name: secrets
-              secret: { secretName: kunci-admin, defaultMode: 0440 }
+              secret: { secretName: "kunci-admin", defaultMode: 0440 }
