@@ -1,7 +1,8 @@
 //! Runs the steps of CI, and reports the time of each.
 
+use crate::passed::Passed;
 use crate::repo::Repo;
-use crate::{passed, run, sim};
+use crate::{run, sim};
 use anyhow::{Context, ensure};
 use std::fs;
 use std::process::{Command, Stdio};
@@ -35,22 +36,27 @@ const WAITING: [&str; 9] = [
 ];
 
 /// The steps that have no timeouts, and so can use the processor time that [`WAITING`] leaves.
-const LINTERS: [&str; 6] = [
+const LINTERS: [&str; 7] = [
     "python3 tests/foreign/harness/lint.py",
     "cargo xtask site",
     "cargo xtask deny",
     "cargo xtask clippy",
+    "cargo xtask macos",
     "cargo xtask docs",
     "cargo xtask semver",
 ];
 
 /// What `--full` adds.
-const FULL_STEPS: [&str; 20] = [
+const FULL_STEPS: [&str; 23] = [
+    "cargo xtask macos --all",
+    "cargo test --locked --no-fail-fast --features kunci-cli/portable",
     "cargo xtask system model exhaustive::",
     sim::MORE_SEEDS,
     "cargo xtask sim --cells --seeds 10..150",
     "cargo xtask system long-faults",
     "cargo xtask upgrade",
+    // The first release.
+    "cargo xtask upgrade 16a69469",
     "cargo xtask zombie --without-fence --expect-loss",
     "cargo xtask conformance worker",
     "cargo xtask conformance --sessions",
@@ -89,17 +95,39 @@ pub(crate) fn run(repo: &Repo) -> anyhow::Result<()> {
     close(&outcomes)
 }
 
-/// Runs every step alone, with the tests' bounds on latency checked.
+/// Runs every step alone, with the tests' bounds on latency checked. Skips those that have passed for this content.
 pub(crate) fn run_full(repo: &Repo) -> anyhow::Result<()> {
-    let steps = after_first().map(|step| format!("KUNCI_CHECK_LATENCY=1 {step}"));
-    passed::record(repo, passed::FULL, || run_steps(repo, &FIRST, &steps.collect::<Vec<_>>()))
+    resume(repo, &Passed::of(repo), &FIRST, after_first())
 }
 
-/// Runs shell commands: `first`, and if they pass, all of `steps`.
-pub(crate) fn run_steps(repo: &Repo, first: &[&str], steps: &[impl AsRef<str>]) -> anyhow::Result<()> {
+/// Fails unless every step of `ci --full` has passed for this content.
+pub(crate) fn require_full(repo: &Repo) -> anyhow::Result<()> {
+    Passed::of(repo).require("ci --full", after_first())
+}
+
+/// Runs shell commands, and goes on after a failure.
+pub(crate) fn run_steps(repo: &Repo, steps: &[impl AsRef<str>]) -> anyhow::Result<()> {
+    close(&run_each(repo, steps))
+}
+
+/// Runs `first`, and if they pass, those of `steps` that haven't passed yet.
+fn resume<'step>(
+    repo: &Repo,
+    passed: &Passed,
+    first: &[&str],
+    steps: impl IntoIterator<Item = &'step str>,
+) -> anyhow::Result<()> {
     let mut outcomes = run_each(repo, first);
-    if have_passed(&outcomes) {
-        outcomes.extend(run_each(repo, steps));
+    if !have_passed(&outcomes) {
+        return close(&outcomes);
+    }
+    for step in steps {
+        if passed.has(step)? {
+            println!("==> passed before: {step}");
+            continue;
+        }
+        let command = format!("KUNCI_CHECK_LATENCY=1 {step}");
+        outcomes.push(timed(&command, || passed.record(step, || run::shown(shell(repo, &command)))));
     }
     close(&outcomes)
 }
@@ -182,6 +210,7 @@ fn processor_time_of_children() -> anyhow::Result<Duration> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::passed::tests::checkout;
     use clap::{CommandFactory as _, Parser as _};
 
     /// Tasks that check nothing, or that run other tasks.
@@ -207,10 +236,24 @@ mod tests {
     fn a_run_goes_on_after_a_failure_and_names_each_step_that_failed() {
         let repo = Repo::find().unwrap();
 
-        let error = run_steps(&repo, &["true"], &["exit 3", "true", "false"]).unwrap_err().to_string();
+        let error = run_steps(&repo, &["exit 3", "true", "false"]).unwrap_err().to_string();
 
         assert!(error.ends_with(":\nexit 3\nfalse"), "{error}");
-        assert!(run_steps(&repo, &["true"], &["true"]).is_ok());
+        assert!(run_steps(&repo, &["true"]).is_ok());
+    }
+
+    #[test]
+    fn a_second_run_repeats_only_what_has_not_passed() {
+        let ((_directory, passed), work) = (checkout(), tempfile::tempdir().unwrap());
+        let log = work.path().join("log");
+        // The second step passes only once the third has run.
+        let steps = ["echo a >>LOG", "echo b >>LOG; grep -q c LOG", "echo c >>LOG"]
+            .map(|step| step.replace("LOG", log.to_str().unwrap()));
+        let run = || resume(&Repo::find().unwrap(), &passed, &[], steps.iter().map(String::as_str));
+
+        assert_eq!([run().is_ok(), run().is_ok(), run().is_ok()], [false, true, true]);
+
+        assert_eq!(fs::read_to_string(log).unwrap(), "a\nb\nc\nb\n");
     }
 
     #[test]
@@ -224,7 +267,9 @@ mod tests {
 
     #[test]
     fn a_failure_of_the_first_steps_ends_the_run() {
-        let error = run_steps(&Repo::find().unwrap(), &["false"], &["exit 3"]).unwrap_err().to_string();
+        let (_directory, passed) = checkout();
+
+        let error = resume(&Repo::find().unwrap(), &passed, &["false"], ["exit 3"]).unwrap_err().to_string();
 
         assert!(error.ends_with(":\nfalse"), "{error}");
     }

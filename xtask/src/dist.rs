@@ -91,9 +91,14 @@ fn compile(source: &Path, target: &Path, platform: Platform) -> anyhow::Result<P
     Ok(target.join(platform.target()).join("dist/kunci"))
 }
 
+/// The directory of cargo-zigbuild, and of the Python that has Zig.
+pub(crate) fn cross_tools(source: &Path, target: &Path) -> anyhow::Result<PathBuf> {
+    tools::python(&source.join(CROSS), &target.join("cross"))
+}
+
 /// Cargo with Zig as its C compiler and linker.
 pub(crate) fn cross_cargo(source: &Path, target: &Path) -> anyhow::Result<Command> {
-    let tools = tools::python(&source.join(CROSS), &target.join("cross"))?;
+    let tools = cross_tools(source, target)?;
     let mut cargo = Command::new(tools.join("cargo-zigbuild"));
     cargo.env("CARGO_ZIGBUILD_PYTHON_PATH", tools.join("python")).env("MACOSX_DEPLOYMENT_TARGET", MACOS_MIN);
     cargo.env_remove("SDKROOT").current_dir(source);

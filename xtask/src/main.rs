@@ -20,6 +20,7 @@ mod fuzz;
 mod growth;
 mod layers;
 mod links;
+mod macos;
 mod openapi;
 mod packages;
 mod passed;
@@ -63,6 +64,8 @@ enum Task {
     /// Run the steps of CI. Prints the time of each, and how to run a failed one alone.
     Ci {
         /// Also run the long steps, and check the tests' bounds on latency. A release requires it.
+        ///
+        /// Skips each step that has passed for the commit's content. To run all again, delete target/passed.txt.
         #[arg(long)]
         full: bool,
     },
@@ -81,6 +84,12 @@ enum Task {
     Layers,
     /// Run clippy over every target of every crate; any warning fails.
     Clippy,
+    /// Run clippy over kunci-process as it is compiled for macOS.
+    Macos {
+        /// Over the whole program, with Zig as the C compiler.
+        #[arg(long)]
+        all: bool,
+    },
     /// Build the API documentation with warnings denied, and follow every relative link in every Markdown file.
     Docs,
     /// Build the documentation as a web site, into target/site, and follow every link and image in it.
@@ -142,7 +151,7 @@ enum Task {
     ///
     /// Builds that release first, into target/before.
     Upgrade {
-        /// The tag of the earlier release, such as v0.1.0, or any other commit.
+        /// The tag of the earlier release, such as v0.2.0, or any other commit.
         #[arg(value_name = "TAG", default_value = release::BASELINE)]
         from: String,
     },
@@ -299,6 +308,7 @@ fn perform(task: &Task) -> anyhow::Result<()> {
                 &[&["clippy", "--locked", "--keep-going"], &all[..], &["--", "-D", "warnings"]].concat(),
             )
         }
+        Task::Macos { all } => macos::run(&repo, *all),
         Task::Site => site::run(&repo),
         Task::Docs => docs::run(&repo),
         Task::System { suite, arguments } => system::run(&repo, *suite, arguments),

@@ -8,7 +8,7 @@ use crate::tools::Tool;
 use crate::{dist, programs, release, run, tools};
 use anyhow::{Context, ensure};
 use std::ffi::OsString;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 /// The key name that makes `packaging/seal` generate a temporary key, and delete it afterwards.
@@ -57,6 +57,7 @@ pub(crate) fn run(repo: &Repo, built: Option<&Path>, parts: &[String]) -> anyhow
 pub(crate) struct Scripts<'repo> {
     repo: &'repo Repo,
     path: OsString,
+    cross_tools: PathBuf,
 }
 
 impl<'repo> Scripts<'repo> {
@@ -72,13 +73,15 @@ impl<'repo> Scripts<'repo> {
         }
         directories.extend(std::env::split_paths(&std::env::var_os("PATH").unwrap_or_default()));
         directories.extend(["/usr/sbin".into(), "/sbin".into()]);
-        Ok(Self { repo, path: std::env::join_paths(directories).context("put the tools on the PATH")? })
+        let path = std::env::join_paths(directories).context("put the tools on the PATH")?;
+        Ok(Self { repo, path, cross_tools: dist::cross_tools(repo.root(), &repo.target())? })
     }
 
     /// The script at this path from the root, ready to run.
     pub(crate) fn command(&self, script: &str, arguments: &[&Path]) -> Command {
         let mut command = Command::new(self.repo.root().join(script));
-        command.args(arguments).env("PATH", &self.path).current_dir(self.repo.root()).stdin(Stdio::null());
+        command.env("PATH", &self.path).env("CROSS_TOOLS", &self.cross_tools);
+        command.args(arguments).current_dir(self.repo.root()).stdin(Stdio::null());
         command
     }
 

@@ -3,13 +3,13 @@
 use crate::packages::{Scripts, THROWAWAY_KEY};
 use crate::platform::Platform;
 use crate::repo::Repo;
-use crate::{dist, passed, run, sdk, site};
+use crate::{ci, dist, run, sdk, site, soak};
 use anyhow::{Context, ensure};
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// The commit that counts as the first release: programs and data of its time keep working.
-pub(crate) const BASELINE: &str = "16a694699891060ba7338deefffbc21a94cde0fe";
+/// The last release: its programs and data keep working.
+pub(crate) const BASELINE: &str = "1f8f2c38d56617a3194d2096aae4f7924800c55d";
 
 /// The libraries for users, and the crates that they depend on.
 pub(crate) const CRATES: [&str; 6] =
@@ -58,7 +58,8 @@ pub(crate) fn run(repo: &Repo, args: &ReleaseArgs) -> anyhow::Result<()> {
     if !args.rehearse {
         let changelog = fs::read_to_string(repo.root().join("CHANGELOG.md")).context("read CHANGELOG.md")?;
         ensure!(is_released(&changelog, version), "CHANGELOG.md needs the heading `## {version} (DATE)`");
-        passed::require_all(repo)?;
+        ci::require_full(repo)?;
+        soak::require(repo)?;
     }
     let scripts = Scripts::provide(repo)?;
     let work = repo.target().join("releases");

@@ -1,6 +1,8 @@
 //! Checks with cargo-semver-checks that the published crates still have the interface of the last release.
+//!
+//! That passed this check against the one before, so it has the interfaces of all earlier ones.
 
-use crate::release::CRATES;
+use crate::release::{BASELINE, CRATES};
 use crate::repo::Repo;
 use crate::run;
 use anyhow::{Context, ensure};
@@ -10,9 +12,6 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
-
-/// The last release. It passed this check against the one before, so it has the interfaces of all earlier ones.
-const BASELINE: &str = "1f8f2c38d56617a3194d2096aae4f7924800c55d";
 
 /// The `links` key of aws-lc-sys in the lock file of [`BASELINE`].
 const BASELINE_C_LIBRARY: &str = "aws_lc_0_47_0";
@@ -30,7 +29,7 @@ pub(crate) fn run(repo: &Repo) -> anyhow::Result<()> {
     run::check_out(repo, BASELINE, &sources)
         .context("a shallow clone lacks the last release: run `git fetch --unshallow`")?;
     let (features_before, features_now) = (features(repo, &sources)?, features(repo, repo.root())?);
-    let now = document_working_tree(repo, &features_now)?;
+    let now = document_working_tree(repo, &(&features_before & &features_now))?;
     let before = document_baseline(repo, &sources)?;
     let checker = provide_checker(repo)?;
 
