@@ -1,10 +1,11 @@
 """Lists what is in the program: as CycloneDX for machines, and with the texts of the licences for people.
 
-Usage: sbom.py PROGRAM SBOM NOTICES. The crates are those that cargo resolves for the shipped build, without macros and build
+Usage: sbom.py PLATFORM PROGRAM SBOM NOTICES. The crates are those that cargo resolves for the shipped build, without macros and build
 scripts, of which no code ships.
 """
 
 import hashlib
+import importlib.metadata
 import json
 import os
 import re
@@ -15,7 +16,12 @@ import uuid
 from datetime import UTC, datetime
 from pathlib import Path
 
-TARGET = "x86_64-unknown-linux-musl"
+TARGETS = {
+    "linux-x86_64": "x86_64-unknown-linux-musl",
+    "linux-aarch64": "aarch64-unknown-linux-musl",
+    "macos-aarch64": "aarch64-apple-darwin",
+}
+LLVM_LICENCE = "Apache-2.0 WITH LLVM-exception"
 ROOT = "kunci-cli"
 LICENCE_FILE = re.compile(r"(licen[cs]e|copying|copyright|notice)", re.IGNORECASE)
 # Crates that carry another project's C code: its name, its directory in the crate, and its licence.
@@ -29,10 +35,10 @@ def output(*command: str) -> str:
     return subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True).stdout
 
 
-def shipped_crates() -> dict[tuple[str, str], set[tuple[str, str]]]:
+def shipped_crates(target: str) -> dict[tuple[str, str], set[tuple[str, str]]]:
     """Each crate with those it depends on. `cargo metadata` would mix in the features of tests."""
     tree = output(
-        *f"cargo tree --quiet --locked --package {ROOT} --target {TARGET}".split(),
+        *f"cargo tree --quiet --locked --package {ROOT} --target {target}".split(),
         *"--edges normal,no-proc-macro --prefix depth --format {p}".split(),
     )
     crates, path = {}, []
@@ -66,12 +72,10 @@ def carried_version(name: str, crate_version: str, directory: Path) -> str:
     return re.search(r'AWSLC_VERSION_NUMBER_STRING "(.+)"', header)[1]
 
 
-def musl_version() -> str | None:
-    """The version of the C library that rustup ships with the target. A machine without the target builds no release."""
-    directory = output("rustc", "--print", "target-libdir", "--target", TARGET).strip()
+def musl_version(target: str) -> str:
+    """The version of the C library that rustup ships with the target."""
+    directory = output("rustc", "--print", "target-libdir", "--target", target).strip()
     library = Path(directory, "self-contained/libc.a")
-    if not library.exists():
-        return None
     member = subprocess.run(["ar", "p", library, "version.lo"], check=True, stdout=subprocess.PIPE).stdout
     return re.search(rb"(1\.\d+\.\d+)\0", member)[1].decode()
 
@@ -81,14 +85,14 @@ def licence_texts(directory: Path) -> list[str]:
     return [file.read_text(errors="replace").strip() for file in files]
 
 
-def collect() -> tuple[list[dict], dict[str, list[str]], list[tuple[str, list[str]]]]:
+def collect(target: str) -> tuple[list[dict], dict[str, list[str]], list[tuple[str, list[str]]]]:
     """The components, what each depends on, and the notices of those that aren't ours."""
-    metadata = json.loads(output(*f"cargo metadata --quiet --locked --format-version 1 --filter-platform {TARGET}".split()))
+    metadata = json.loads(output(*f"cargo metadata --quiet --locked --format-version 1 --filter-platform {target}".split()))
     packages = {(package["name"], package["version"]): package for package in metadata["packages"]}
     locked = tomllib.loads(Path("Cargo.lock").read_text())["package"]
     checksums = {(entry["name"], entry["version"]): entry.get("checksum") for entry in locked}
     components, edges, notices = [], {}, []
-    for crate, needs in sorted(shipped_crates().items()):
+    for crate, needs in sorted(shipped_crates(target).items()):
         package = packages[crate]
         directory = Path(package["manifest_path"]).parent
         components.append(component(purl(crate), *crate, package["license"]))
@@ -124,6 +128,21 @@ def dashboard() -> list[dict]:
     return components
 
 
+def linked_libraries(platform: str) -> list[tuple[dict, str | None]]:
+    """What the compilers link into the program, each with the text of its licence if that asks for a notice."""
+    apache, musl = (Path(file).read_text().strip() for file in ("LICENSE-APACHE", "/usr/share/doc/musl/copyright"))
+    rust = (foreign("rust-std", output("rustc", "--version").split()[1], "MIT OR Apache-2.0"), apache)
+    unwind = (foreign("llvm-libunwind", None, LLVM_LICENCE), apache)
+    if platform == "linux-x86_64":
+        cxx = foreign("libstdc++", output("c++", "-dumpfullversion").strip(), "GPL-3.0-or-later WITH GCC-exception-3.1")
+        return [rust, unwind, (foreign("musl", musl_version(TARGETS[platform]), "MIT"), musl), (cxx, None)]
+    # Zig brings its own copies of the C and C++ libraries, so its version stands for theirs.
+    zig = importlib.metadata.distribution("ziglang")
+    own = (foreign("zig", zig.version, "MIT"), zig.locate_file("ziglang/LICENSE").read_text().strip())
+    of_zig = [rust, own, (foreign("llvm-libcxx", None, LLVM_LICENCE), apache)]
+    return of_zig if platform == "macos-aarch64" else [*of_zig, unwind, (foreign("musl", None, "MIT"), musl)]
+
+
 def write_notices(path: Path, notices: list[tuple[str, list[str]]]) -> None:
     """Each licence text once, below the names of all components that use it."""
     users: dict[str, list[str]] = {}
@@ -134,26 +153,17 @@ def write_notices(path: Path, notices: list[tuple[str, list[str]]]) -> None:
     path.write_text("\n\n".join(["The program kunci contains this work of others.", *parts]) + "\n")
 
 
-def main(program: Path, sbom: Path, notices_file: Path) -> None:
-    components, edges, notices = collect()
+def main(platform: str, program: Path, sbom: Path, notices_file: Path) -> None:
+    components, edges, notices = collect(TARGETS[platform])
     root = next(one for one in components if one["name"] == ROOT)
     components.remove(root)
     digest = hashlib.sha256(program.read_bytes()).hexdigest()
     root |= {"type": "application", "name": "kunci", "hashes": [{"alg": "SHA-256", "content": digest}]}
 
-    rust = output("rustc", "--version").split()[1]
-    runtime = [
-        foreign("rust-std", rust, "MIT OR Apache-2.0"),
-        foreign("llvm-libunwind", None, "Apache-2.0 WITH LLVM-exception"),
-        foreign("musl", musl_version(), "MIT"),
-        foreign("libstdc++", output("c++", "-dumpfullversion").strip(), "GPL-3.0-or-later WITH GCC-exception-3.1"),
-        *dashboard(),
-    ]
+    linked = linked_libraries(platform)
+    runtime = [*(one for one, _ in linked), *dashboard()]
     edges[root["bom-ref"]] += [one["bom-ref"] for one in runtime]
-    apache = Path("LICENSE-APACHE").read_text().strip()
-    notices.append((f"Rust's standard library {rust} (MIT OR Apache-2.0)", [apache]))
-    notices.append(("LLVM's libunwind (Apache-2.0 WITH LLVM-exception)", [apache]))
-    notices.append(("musl (MIT)", [Path("/usr/share/doc/musl/copyright").read_text().strip()]))
+    notices += [(f"{one['name']} ({one['licenses'][0]['expression']})", [text]) for one, text in linked if text]
     notices.append(("The dashboard's libraries", [Path("ui/dist/ui/licenses.txt").read_text().strip()]))
     write_notices(notices_file, notices)
 
@@ -171,4 +181,4 @@ def main(program: Path, sbom: Path, notices_file: Path) -> None:
 
 
 if __name__ == "__main__":
-    main(*map(Path, sys.argv[1:]))
+    main(sys.argv[1], *map(Path, sys.argv[2:]))

@@ -16,7 +16,7 @@ block() {
     awk -v fence='```'"$1" -v n="$2" '/^```/ { inside = $0 == fence && ++seen == n; next } inside' "$repo/crates/client/README.md"
 }
 
-cargo package --locked --no-verify --allow-dirty --package=kunci-{types,process,api,tls,client}
+cargo package --locked --no-verify --allow-dirty --package=kunci-{types,process,api,tls,client,fence}
 # The checkout may be shallow, or have changes that aren't committed.
 rm -rf "$KUNCI_REPO"
 git init --quiet "$KUNCI_REPO"

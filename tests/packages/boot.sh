@@ -47,10 +47,8 @@ rm -f usr/sbin/policy-rc.d etc/dpkg/dpkg.cfg.d/* usr/local/bin/kunci
 # A database of dpkg and apt that has only what the package depends on. The machine's own may change while this runs.
 for directory in var/lib/{dpkg,apt} var/cache/apt etc/apt; do mount -t tmpfs -o mode=755 tmpfs "$directory"; done
 mkdir -p var/lib/dpkg/{info,updates} var/lib/apt/lists etc/apt/{apt.conf,preferences,sources.list}.d
-for package in adduser libc6 libgcc-s1 libstdc++6; do
-    printf 'Package: %s\nStatus: install ok installed\nVersion: 1\nArchitecture: all\nMaintainer: -\nDescription: -\n\n' "$package"
-    printf '%s\n' /etc /lib /lib/systemd{,/system} /usr{,/bin,/share{,/doc,/man{,/man1}}} >"var/lib/dpkg/info/$package.list"
-done >var/lib/dpkg/status
+printf 'Package: adduser\nStatus: install ok installed\nVersion: 1\nArchitecture: all\nMaintainer: -\nDescription: -\n\n' >var/lib/dpkg/status
+printf '%s\n' /etc /lib /lib/systemd{,/system} /usr{,/bin,/share{,/doc,/man{,/man1}}} >var/lib/dpkg/info/adduser.list
 
 cat >etc/systemd/system/scenario.service <<END
 [Unit]

@@ -6,7 +6,7 @@ has_changed() { [[ $(unit "$1") != "$2" ]]; }
 journal_has() { journalctl --sync && journalctl --unit "$1" | grep "$2"; }
 token() { kunci exec tokens --retry-timeout 1m -- printenv KUNCI_FENCING_TOKEN; }
 cd "$SANDBOX"
-ln -s "$PACKAGES"/*.deb .
+ln -s "$PACKAGES"/*_amd64.deb .
 
 echo "installing starts nothing"
 dpkg --install ./*.deb
