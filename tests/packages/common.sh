@@ -1,4 +1,4 @@
-# What the scenarios share: running a section of docs/install.md, and waiting.
+# What the scenarios share: running a section of a page of the docs, and waiting.
 set -eEuo pipefail
 trap 'echo "error: line $LINENO of ${BASH_SOURCE[0]##*/} failed: $BASH_COMMAND" >&2' ERR
 unset "${!KUNCI_@}"
@@ -20,27 +20,27 @@ eventually() {
 }
 
 is() { [[ $1 == "$2" ]] || fail "expected '$2', found '$1'"; }
+has_said() { [[ $(tr -s ' ' <"$1") == *${2//…/*}* ]]; }
 is_held() { [[ $(kunci status "$1" --json) == *'"holder":"me"'* ]]; }
 
+# page HEADING [FILE]     FILE is a path from the repository's root, by default docs/install.md
 # Runs the commands below a heading, up to the next one, in this shell. Each line of output that the page shows has to be in what the
-# command wrote, with … for any text.
+# command wrote, with … for any text. A command that ends in & goes on in the background, and its lines are waited for.
 page() {
-    local lines line said= pattern
+    local file=${2:-docs/install.md} lines line said patience
     mapfile -t lines < <(awk -v wanted="$1" '
         /^#+ / && !block { here = (substr($0, index($0, " ") + 1) == wanted) }
         /^```/ { block = ($0 == "```console"); next }
-        here && block' "$REPO/docs/install.md")
-    ((${#lines[@]} > 0)) || fail "docs/install.md has no commands below '$1'"
+        here && block' "$REPO/$file")
+    ((${#lines[@]} > 0)) || fail "$file has no commands below '$1'"
     for line in "${lines[@]}"; do
         if [[ $line == '$ '* ]]; then
             echo "[$SECONDS s] $line"
-            # A stand-in that goes on in the background returns once it is ready.
-            line=${line#$ } line=${line% &}
-            eval "$line" >"$SANDBOX/said" 2>&1 </dev/null || fail "'$line' failed: $(<"$SANDBOX/said")"
-            said=$(tr -s ' ' <"$SANDBOX/said")
+            line=${line#$ } said=$SANDBOX/said patience=()
+            [[ $line != *' &' ]] || said=$(mktemp "$said.XXXXXX") patience=(eventually)
+            eval "$line" >"$said" 2>&1 </dev/null || fail "'$line' failed: $(<"$said")"
         else
-            pattern="*${line//…/*}*"
-            [[ $said == $pattern ]] || fail "expected '$line', found: $said"
+            ("${patience[@]}" has_said "$said" "$line") || fail "expected '$line', found: $(<"$said")"
         fi
     done
 }

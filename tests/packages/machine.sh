@@ -1,19 +1,71 @@
-# A machine with the stand-ins for docker and kubectl, a network for containers with its name server, and the release's files.
+# A machine with podman, the release's files and an installed kunci. A scenario sources this first, because it starts the scenario again.
 source "$REPO/tests/packages/common.sh"
-trap '(($? == 0)) || tail -n 30 "$SANDBOX"/containers/*/log' EXIT
 
-mkdir "$SANDBOX"/{downloads,names,upper,scratch}
-mount -t overlay overlay -o "lowerdir=/usr/local,upperdir=$SANDBOX/upper,workdir=$SANDBOX/scratch" /usr/local
-mount -t tmpfs tmpfs /run
-export PATH=$REPO/tests/packages/stand-ins:${PATH%%:*}:/usr/local/bin:$PATH HOME=$SANDBOX
-unset DOCKER_HOST DOCKER_CONFIG
+hierarchies=$(findmnt --types cgroup,cgroup2 --noheadings --raw --output TARGET,FSTYPE,FS-OPTIONS)
 
+# Outside: podman leaves control groups behind, so the scenario gets a group below ours in each hierarchy, and sees only those.
+if [[ ${1:-} != inside ]]; then
+    groups=()
+    trap 'for group in "${groups[@]}"; do eventually find "$group" -depth -type d -delete; done' EXIT
+    while read -r hierarchy type _; do
+        ours=$(grep -rlsx --include=cgroup.procs $$ "$hierarchy" || true)
+        [[ -n $ours ]] || fail "podman needs control groups, and this process is in none below '$hierarchy'"
+        ours=${ours%/*}
+        groups+=("$(mktemp --directory "$ours/kunci-packages-XXXXXX")")
+        [[ $type == cgroup2 || ! -e $ours/cpuset.cpus ]] || cp "$ours"/cpuset.{cpus,mems} "${groups[-1]}"
+    done <<<"$hierarchies"
+    (
+        for group in "${groups[@]}"; do echo "$BASHPID" >"$group/cgroup.procs"; done
+        exec unshare --cgroup --pid --mount --ipc --fork --kill-child --mount-proc bash -c 'bash "$0" inside; exit' "$0"
+    ) || exit
+    exit
+fi
+
+while read -r hierarchy type options; do
+    umount "$hierarchy"
+    mount -t "$type" -o "$options" "$type" "$hierarchy"
+done <<<"$hierarchies"
+
+# podman also writes to these places, whatever its settings say.
+for directory in /etc /usr/local /var/lib; do
+    layer=$SANDBOX/layers/${directory##*/}
+    mkdir -p "$layer"/{upper,scratch}
+    mount -t overlay overlay -o "lowerdir=$directory,upperdir=$layer/upper,workdir=$layer/scratch" "$directory"
+done
+mount -t tmpfs -o mode=755 tmpfs /run
+mount -t tmpfs tmpfs /dev/shm
 ip link set lo up
-# Without an address of its own, a bridge changes it as containers come and go, and the others lose their name server for a minute.
-ip link add containers address 02:00:00:00:00:01 type bridge
-ip address add 10.77.0.1/16 dev containers
-ip link set containers up
-python3 "$REPO/tests/packages/stand-ins/names.py" &
+
+mkdir "$SANDBOX"/{downloads,tmp}
+unset "${!DOCKER_@}" "${!CONTAINER_@}" XDG_{RUNTIME_DIR,CONFIG_HOME,CACHE_HOME}
+export PATH=${PATH%%:*}:/usr/local/bin:$PATH HOME=$SANDBOX TMPDIR=$SANDBOX/tmp
+# No systemd runs here to repeat health checks, so the scenarios run them.
+export DISABLE_HC_SYSTEMD=true
+export CONTAINERS_CONF=$SANDBOX/containers.conf CONTAINERS_STORAGE_CONF=$SANDBOX/storage.conf
+cat >"$CONTAINERS_CONF" <<END
+[containers]
+# podman's own limits are higher than root may set on some machines.
+default_ulimits = ["nofile=1024:1024", "nproc=1024:1024"]
+pids_limit = 0
+http_proxy = false
+log_driver = "k8s-file"
+[network]
+network_backend = "netavark"
+network_config_dir = "$SANDBOX/networks"
+[engine]
+runtime = "runc"
+cgroup_manager = "cgroupfs"
+events_logger = "file"
+END
+cat >"$CONTAINERS_STORAGE_CONF" <<END
+[storage]
+driver = "overlay"
+graphroot = "$SANDBOX/storage"
+runroot = "/run/containers/storage"
+END
+
+container_logs() { podman ps --all --quiet | xargs --no-run-if-empty --max-args=1 podman logs --names --tail 30; }
+trap '(($? == 0)) || container_logs' EXIT
 
 cd "$SANDBOX/downloads"
 ln -s "$PACKAGES"/*.tar* .
