@@ -1,21 +1,79 @@
-"""Copies an image's archive without the random names of the container that buildah made it in: `steady_image.py FROM TO`."""
+"""Joins buildah's images into one reproducible multi-platform archive: `steady_image.py NAME:TAG TO FROM…`.
 
+The archive is an OCI layout. Its manifests have Docker's format, because OCI's has no health check. Docker's classic image store
+ignores the layout and reads `manifest.json`, which can give a name to only one image: the first.
+"""
+
+import gzip
 import hashlib
 import io
 import json
 import sys
 import tarfile
+from typing import Any
 
-with tarfile.open(sys.argv[1]) as source, tarfile.open(sys.argv[2], "w") as target:
-    [manifest] = json.load(source.extractfile("manifest.json"))
-    config = json.load(source.extractfile(manifest["Config"]))
+Json = dict[str, Any]
+
+INDEX = "application/vnd.oci.image.index.v1+json"
+MANIFEST = "application/vnd.docker.distribution.manifest.v2+json"
+CONFIG = "application/vnd.docker.container.image.v1+json"
+LAYER = "application/vnd.docker.image.rootfs.diff.tar.gzip"
+
+
+def encode(value: object) -> bytes:
+    return json.dumps(value).encode()
+
+
+def read(archive: tarfile.TarFile, name: str) -> bytes:
+    file = archive.extractfile(name)
+    assert file is not None, f"{name} isn't a file"
+    return file.read()
+
+
+def blob_path(descriptor: Json) -> str:
+    return f"blobs/{descriptor['digest'].replace(':', '/')}"
+
+
+def add_blob(files: dict[str, bytes], media_type: str, content: bytes) -> Json:
+    """Returns the blob's descriptor."""
+    descriptor = {"mediaType": media_type, "digest": f"sha256:{hashlib.sha256(content).hexdigest()}", "size": len(content)}
+    files[blob_path(descriptor)] = content
+    return descriptor
+
+
+def add_image(files: dict[str, bytes], path: str) -> Json:
+    """Returns the descriptor of the image's manifest."""
+    with tarfile.open(path) as source:
+        [entry] = json.loads(read(source, "manifest.json"))
+        config = json.loads(read(source, entry["Config"]))
+        layers = [add_blob(files, LAYER, gzip.compress(read(source, layer), compresslevel=6, mtime=0)) for layer in entry["Layers"]]
+    # These have the random name of the container that buildah made the image in.
     del config["container"], config["container_config"], config["config"]["Hostname"]
-    text = json.dumps(config).encode()
-    manifest["Config"] = f"{hashlib.sha256(text).hexdigest()}.json"
+    manifest = {"schemaVersion": 2, "mediaType": MANIFEST, "config": add_blob(files, CONFIG, encode(config)), "layers": layers}
+    return add_blob(files, MANIFEST, encode(manifest)) | {"platform": {key: config[key] for key in ("os", "architecture")}}
 
-    files = {layer: source.extractfile(layer).read() for layer in manifest["Layers"]}
-    files |= {manifest["Config"]: text, "manifest.json": json.dumps([manifest]).encode()}
-    for name, content in files.items():
-        entry = tarfile.TarInfo(name)
-        entry.size = len(content)
-        target.addfile(entry, io.BytesIO(content))
+
+def index_of(manifests: list[Json]) -> bytes:
+    return encode({"schemaVersion": 2, "mediaType": INDEX, "manifests": manifests})
+
+
+def main(name: str, target: str, *sources: str) -> None:
+    files = {"oci-layout": encode({"imageLayoutVersion": "1.0.0"})}
+    images = [add_image(files, source) for source in sources]
+    # Engines expand a name without a registry in this way when they look it up.
+    names = dict.fromkeys(["io.containerd.image.name", "org.opencontainers.image.ref.name"], f"docker.io/library/{name}")
+    files["index.json"] = index_of([add_blob(files, INDEX, index_of(images)) | {"annotations": names}])
+
+    first = json.loads(files[blob_path(images[0])])
+    layers = [blob_path(layer) for layer in first["layers"]]
+    files["manifest.json"] = encode([{"Config": blob_path(first["config"]), "RepoTags": [name], "Layers": layers}])
+
+    with tarfile.open(target, "w") as archive:
+        for path, content in files.items():
+            entry = tarfile.TarInfo(path)
+            entry.size = len(content)
+            archive.addfile(entry, io.BytesIO(content))
+
+
+if __name__ == "__main__":
+    main(*sys.argv[1:])

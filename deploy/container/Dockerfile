@@ -2,7 +2,9 @@
 #   docker build --tag kunci:0.2.0 - <kunci-0.2.0-image-tree.tar.gz
 FROM scratch
 COPY etc/ /etc/
-COPY usr/ /usr/
+# A builder that knows no platforms leaves this empty: give it --build-arg TARGETARCH=arm64 on ARM.
+ARG TARGETARCH
+COPY platforms/${TARGETARCH:-amd64}/ /usr/
 # A new volume takes the owner of the directory that it is mounted on.
 COPY --chown=65532:65532 writable/ /
 
