@@ -1,0 +1,49 @@
+"""Packs the programs for npm: a package for each platform, and one with the command `kunci` that has those as optional dependencies.
+
+Usage: npm.py PROGRAMS OUT VERSION. It writes OUT/npm. Equal input gives equal bytes.
+"""
+
+import json
+import subprocess
+from pathlib import Path
+from tempfile import TemporaryDirectory
+
+from programs import LICENCE, LICENCE_FILES, NAME, REPO, SUMMARY, arguments, install, write
+
+# Node's `process.platform` and `process.arch`, from which the launcher and sdk/typescript derive a package's name.
+PLATFORMS = {
+    "linux-x86_64": ("linux", "x64"),
+    "linux-aarch64": ("linux", "arm64"),
+    "macos-aarch64": ("darwin", "arm64"),
+}
+LAUNCHER = REPO / "packaging/npm/kunci.bin"
+
+
+def pack(manifest: dict[str, object], program: Path, licences: list[Path], out: Path) -> None:
+    with TemporaryDirectory() as stage:
+        root = Path(stage, "package")
+        install(program, root / "bin", 0o755)
+        for file in licences:
+            install(file, root)
+        # Without `preferUnplugged`, Yarn leaves a package in a zip file, where no program can run.
+        write(root / "package.json", json.dumps({**manifest, "license": LICENCE, "preferUnplugged": True}, indent=2))
+        options = ["--offline", "--no-update-notifier", "--loglevel=warn", f"--cache={stage}/cache", f"--pack-destination={out}"]
+        subprocess.run(["npm", "pack", *options], cwd=root, check=True)
+
+
+def main() -> None:
+    builds, out, version = arguments(PLATFORMS)
+    (out / "npm").mkdir(parents=True, exist_ok=True)
+    common: dict[str, object] = {"name": NAME, "version": version, "description": SUMMARY}
+    # Only what is packed here is named, because npm would ask its registry for any other package.
+    packed: dict[str, str] = {}
+    for build in builds:
+        system, cpu = PLATFORMS[build.platform]
+        name = f"{NAME}-{system}-{cpu}"
+        pack({**common, "name": name, "os": [system], "cpu": [cpu]}, build.program, [*LICENCE_FILES, build.notices], out / "npm")
+        packed[name] = version
+    pack({**common, "bin": {"kunci": f"bin/{LAUNCHER.name}"}, "optionalDependencies": packed}, LAUNCHER, LICENCE_FILES, out / "npm")
+
+
+if __name__ == "__main__":
+    main()
