@@ -23,7 +23,7 @@ impl ProcessIdentity {
     /// The caller's process.
     ///
     /// # Errors
-    /// An I/O error if `/proc/self/stat` can't be read, and `Unsupported` in a simulated process.
+    /// An I/O error if `/proc/self/stat` can't be read, and `Unsupported` in a simulated process and on macOS.
     pub fn current() -> io::Result<Self> {
         read("self").map(|(identity, _)| identity)
     }
@@ -49,6 +49,9 @@ impl ProcessIdentity {
 fn read(pid: &str) -> io::Result<(ProcessIdentity, u32)> {
     if current::look(|_| ()).is_some() {
         return Err(io::Error::new(io::ErrorKind::Unsupported, "a simulated process has no process id"));
+    }
+    if cfg!(not(target_os = "linux")) {
+        return Err(io::Error::new(io::ErrorKind::Unsupported, "a process can be a guardian only on Linux"));
     }
     let path = format!("/proc/{pid}/stat");
     // A program's name needn't be UTF-8.

@@ -2,13 +2,19 @@
 //!
 //! It is the machine's clock or that of a simulated process, and it never goes back.
 
+mod polling;
 mod system;
+#[cfg(all(target_os = "linux", not(feature = "portable")))]
+mod timerfd;
 
 use crate::moment::Moment;
 use crate::process::Process;
 use crate::process::current;
 use crate::time::Sleep;
-use system::SystemAlarm;
+#[cfg(any(not(target_os = "linux"), feature = "portable"))]
+use polling::PollingAlarm as SystemAlarm;
+#[cfg(all(target_os = "linux", not(feature = "portable")))]
+use timerfd::SystemAlarm;
 
 /// The time of the caller's boot clock.
 pub fn boot_now() -> Moment {
@@ -42,7 +48,7 @@ impl BootClock {
     }
 }
 
-/// A timer of a boot clock. Outside a simulation it holds a file descriptor, so it is made once and set many times.
+/// A timer of a boot clock. Outside a simulation it may hold a file descriptor, so it is made once and set many times.
 #[derive(Debug)]
 pub struct Alarm(AlarmKind);
 

@@ -6,7 +6,10 @@
 //! Only syncs take time. The system's files block their thread for it, so such work runs on other threads (`work`); on
 //! a simulated disk the task waits, and simulated time passes.
 
+mod priority;
+#[cfg(all(target_os = "linux", not(feature = "portable")))]
 mod removal;
+mod sync;
 mod system;
 
 use std::io;
@@ -50,9 +53,6 @@ pub async fn work<T: Send + 'static>(
     crate::blocking(move || at_once(work)).await.map_err(io::Error::other)?
 }
 
-/// The nice value of background threads: on a busy machine they get about a tenth of what others get.
-const BACKGROUND_NICE: i32 = 10;
-
 /// As [`work`], for long work that no call waits for: other threads of the node, and of other programs, go first.
 ///
 /// # Errors
@@ -66,9 +66,8 @@ pub async fn background_work<T: Send + 'static>(
     }
     let (done, outcome) = oneshot::channel();
     let run = move || {
-        // A thread can't raise its priority again without privileges, so this one isn't from a pool. On Linux a
-        // priority belongs to a thread, and 0 is the current one.
-        if let Err(error) = rustix::process::setpriority_process(None, BACKGROUND_NICE) {
+        // A thread can't raise its priority again without privileges, so this one isn't from a pool.
+        if let Err(error) = priority::lower_for_this_thread() {
             tracing::debug!(%error, "could not let other threads go first");
         }
         // The caller may have stopped waiting.

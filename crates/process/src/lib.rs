@@ -25,6 +25,7 @@ mod slots;
 mod stream;
 mod system_clocks;
 mod task_thread;
+mod tcp;
 mod time;
 
 pub use ancestors::ProcessIdentity;
@@ -42,6 +43,7 @@ pub use random::{fill_random, random_u64};
 pub use slots::{NoSlot, SharedSlots, Slot};
 pub use stream::{BoxedStream, ByteStream, Keepalive, Readiness, SimulatedStream, Stream};
 pub use task_thread::TaskThread;
+pub use tcp::set_tcp_user_timeout;
 pub use time::{
     Elapsed, Interval, Sleep, Timeout, interval, now, raw_now, since, since_1970, sleep, sleep_until,
     timeout, timeout_at, wall_now, wall_time,

@@ -1,5 +1,6 @@
 //! One end of a TCP connection or a simulated one. It buffers nothing.
 
+use crate::tcp;
 use rustix::net::{RecvFlags, Shutdown, recv, shutdown, sockopt};
 use std::fmt;
 use std::future::poll_fn;
@@ -132,8 +133,8 @@ impl Stream {
             sockopt::set_socket_keepalive(stream, true)?;
             sockopt::set_tcp_keepidle(stream, keepalive.after)?;
             sockopt::set_tcp_keepintvl(stream, keepalive.every)?;
-            // With this option Linux limits the probes by their time, and not by their count.
-            sockopt::set_tcp_user_timeout(stream, keepalive.unacknowledged_ms)?;
+            tcp::limit_probes(stream, keepalive.after, keepalive.every, keepalive.unacknowledged_ms)?;
+            tcp::set_tcp_user_timeout(stream, keepalive.unacknowledged_ms)?;
         }
         Ok(())
     }
@@ -209,9 +210,7 @@ impl Stream {
     /// Waits until the peer has closed its side or the stream has failed, also while bytes that came before are unread.
     pub async fn closed_by_peer(&self) {
         match &self.kind {
-            // While bytes are unread, waiting for readability can't detect the close. So this waits for urgent data:
-            // nobody sends any, and tokio also reports it as ready when the peer has closed its side.
-            StreamKind::Tcp(stream) => drop(stream.ready(Interest::PRIORITY).await),
+            StreamKind::Tcp(stream) => tcp::closed_by_peer(stream).await,
             StreamKind::Simulated(stream) => {
                 if let Some(stream) = stream.readiness() {
                     poll_fn(|cx| stream.poll_closed_by_peer(cx)).await;

@@ -5,10 +5,9 @@
 use crate::clock::ClockKind;
 use crate::process::{Process, current};
 use crate::system_clocks;
-use crate::system_clocks::system_wall_now;
+use crate::system_clocks::{SystemClock, system_wall_now};
 use kunci_types::WallTime;
 use pin_project_lite::pin_project;
-use rustix::time::ClockId;
 use std::fmt;
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
@@ -28,7 +27,7 @@ pub fn now() -> Instant {
 
 /// The time since a fixed instant, by the clock that no time daemon slews. It stands still during suspend.
 pub fn raw_now() -> Duration {
-    current::look(Process::raw_now).unwrap_or_else(|| system_clocks::read(ClockId::MonotonicRaw))
+    current::look(Process::raw_now).unwrap_or_else(|| system_clocks::read(SystemClock::Raw))
 }
 
 /// The process's wall clock. It may jump in both directions, so nothing about a lock is decided by it.

@@ -216,9 +216,16 @@ fn end_on_panic() {
 /// Each connection is an open file, and the usual default limit is too low for that.
 pub fn raise_open_files_max() {
     let limit = getrlimit(Resource::Nofile);
-    if let Err(error) = setrlimit(Resource::Nofile, Rlimit { current: limit.maximum, ..limit }) {
+    if let Err(error) = setrlimit(Resource::Nofile, Rlimit { current: raised_open_files_max(limit), ..limit })
+    {
         tracing::debug!(%error, "the limit of open files stays as it is");
     }
+}
+
+/// The hard limit is infinite only on macOS, whose setrlimit(2) says to ask for `OPEN_MAX` then.
+fn raised_open_files_max(limit: Rlimit) -> Option<u64> {
+    const OPEN_MAX: u64 = 10_240;
+    limit.maximum.or(limit.current.map(|current| current.max(OPEN_MAX)))
 }
 
 #[cfg(test)]
@@ -231,6 +238,15 @@ mod tests {
     use kunci_replica::{Member, PeerEndpoint, PeerSecurity, ReplicaConfig};
     use std::net::SocketAddr;
     use std::time::Duration;
+
+    #[test]
+    fn the_limit_of_open_files_is_raised_to_a_finite_number_and_never_lowered() {
+        let raised = |current, maximum| raised_open_files_max(Rlimit { current, maximum });
+        assert_eq!(raised(Some(1_024), Some(524_288)), Some(524_288));
+        assert_eq!(raised(Some(256), None), Some(10_240));
+        assert_eq!(raised(Some(50_000), None), Some(50_000));
+        assert_eq!(raised(None, None), None);
+    }
 
     #[tokio::test(start_paused = true)]
     async fn a_node_that_waits_for_a_cluster_takes_up_a_new_certificate() {

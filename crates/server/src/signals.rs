@@ -81,7 +81,7 @@ impl Signals {
     /// Whether the terminal was closed since the last call. It is true only once, because the shell and the system may both send
     /// HUP.
     fn take_terminal_loss(&mut self) -> bool {
-        let is_lost = self.has_terminal && !is_terminal_there();
+        let is_lost = self.has_terminal && is_terminal_closed();
         self.has_terminal &= !is_lost;
         is_lost
     }
@@ -91,10 +91,23 @@ fn is_terminal_there() -> bool {
     std::fs::File::open("/dev/tty").is_ok()
 }
 
+fn is_terminal_closed() -> bool {
+    if cfg!(all(target_os = "linux", not(feature = "portable"))) {
+        return !is_terminal_there();
+    }
+    // On macOS a closed terminal can be opened until its shell has ended, but even an empty write fails: see `cttyopen` and
+    // `ptswrite` in the kernel's source.
+    let terminal = std::fs::File::options().write(true).open("/dev/tty");
+    !terminal.is_ok_and(|terminal| rustix::io::retry_on_intr(|| rustix::io::write(&terminal, &[])).is_ok())
+}
+
 /// Whether this process was started with HUP ignored; false if the system doesn't tell.
+#[expect(unsafe_code, reason = "rustix can't read a signal's action")]
 fn ignores_hangup() -> bool {
-    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
-    let ignored = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
-    let ignored = ignored.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok());
-    ignored.is_some_and(|mask| mask & 1 == 1)
+    // SAFETY: Zeros are a valid `sigaction`. Without a new action, the call only writes the current one to it.
+    unsafe {
+        let mut action: libc::sigaction = std::mem::zeroed();
+        libc::sigaction(libc::SIGHUP, std::ptr::null(), &raw mut action) == 0
+            && action.sa_sigaction == libc::SIG_IGN
+    }
 }

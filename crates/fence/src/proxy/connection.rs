@@ -80,7 +80,7 @@ pub(super) async fn serve(
     let _ = stream.set_nodelay(true);
     // A TCP user timeout: without it, a client that stops reading an answer would keep its connection for ever.
     let unread_ms = u32::try_from(front.settings.times.stall.as_millis()).unwrap_or(u32::MAX);
-    let _ = rustix::net::sockopt::set_tcp_user_timeout(&stream, unread_ms);
+    let _ = kunci_process::set_tcp_user_timeout(&stream, unread_ms);
     let limits = front.settings.limits;
     let service = service_fn(|request: Request<Incoming>| {
         let front = Arc::clone(&front);

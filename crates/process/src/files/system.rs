@@ -2,6 +2,7 @@
 //!
 //! No other account may read new files, whatever the umask. A sync blocks its thread, and is done when it returns.
 
+use super::sync;
 use crate::host::files::{Access, FileLock, FileLockGuard, Files, OpenFile, Synced};
 use std::collections::BTreeSet;
 use std::fs::{self, DirBuilder, File, OpenOptions, Permissions, TryLockError};
@@ -82,6 +83,13 @@ impl Files for SystemFiles {
         fs::rename(from, to)
     }
 
+    #[cfg(any(not(target_os = "linux"), feature = "portable"))]
+    fn remove(&self, path: &Path) -> io::Result<()> {
+        // Without file leases nothing tells whether the file still has a reader, so it can't be freed in steps.
+        fs::remove_file(path)
+    }
+
+    #[cfg(all(target_os = "linux", not(feature = "portable")))]
     fn remove(&self, path: &Path) -> io::Result<()> {
         super::removal::remove(path)
     }
@@ -135,7 +143,7 @@ impl Files for SystemFiles {
 }
 
 fn sync_directory(directory: &Path) -> io::Result<()> {
-    File::open(directory)?.sync_all()
+    sync::all(&File::open(directory)?)
 }
 
 /// The ancestors of `directory`, both by the path as given and by the path with symbolic links resolved.
@@ -190,11 +198,11 @@ impl OpenFile for SystemFile {
     }
 
     fn sync_data(&self) -> Synced {
-        Box::pin(ready(self.0.sync_data()))
+        Box::pin(ready(sync::data(&self.0)))
     }
 
     fn sync_all(&self) -> Synced {
-        Box::pin(ready(self.0.sync_all()))
+        Box::pin(ready(sync::all(&self.0)))
     }
 }
 

@@ -6,10 +6,8 @@ use super::ordinary::{OrdinaryRuns, RunsByFile};
 use super::reduce;
 use kunci_process::files;
 use kunci_replica::ClusterId;
-use rustix::fs::{Advice, fadvise};
 use std::fs::{self, DirBuilder, File, OpenOptions, Permissions};
 use std::io::{self, Write as _};
-use std::num::NonZeroU64;
 use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 
@@ -20,6 +18,7 @@ const PREFIX: &str = "audit-";
 /// over 100 ms.
 pub(super) const UNSYNCED_BYTES_MAX: u64 = 1 << 20;
 /// Only the end of a file stays in the page cache. Reusing pages is much cheaper than getting new ones in a virtual machine.
+#[cfg(target_os = "linux")]
 const CACHED_BYTES: u64 = 4 << 20;
 const SUFFIX: &str = ".jsonl";
 /// The prefix, before the cluster id, of a directory with the files of another cluster.
@@ -148,8 +147,9 @@ impl Current {
     pub(super) fn sync(&mut self) -> io::Result<()> {
         self.unsynced = 0;
         self.file.sync_data()?;
-        if let Some(older) = NonZeroU64::new(self.bytes.saturating_sub(CACHED_BYTES)) {
-            fadvise(&self.file, 0, Some(older), Advice::DontNeed).ok();
+        #[cfg(target_os = "linux")]
+        if let Some(older) = std::num::NonZeroU64::new(self.bytes.saturating_sub(CACHED_BYTES)) {
+            rustix::fs::fadvise(&self.file, 0, Some(older), rustix::fs::Advice::DontNeed).ok();
         }
         Ok(())
     }

@@ -1,6 +1,5 @@
-//! Reads the metrics of this process from `/proc`. What can't be read is left out.
+//! Reads the metrics of this process from `/proc`, or from `proc_pidinfo` on macOS. What can't be read is left out.
 
-use rustix::param::{clock_ticks_per_second, page_size};
 use rustix::process::{Resource, getrlimit};
 use std::fs;
 
@@ -12,14 +11,46 @@ pub(super) struct ProcessReadings {
     pub(super) cpu_ms: u64,
     pub(super) resident_bytes: u64,
     pub(super) virtual_bytes: u64,
-    pub(super) swapped_bytes: u64,
+    /// `None` on macOS.
+    pub(super) swapped_bytes: Option<u64>,
     pub(super) threads: u64,
     pub(super) open_files: u64,
     pub(super) open_files_max: u64,
 }
 
 impl ProcessReadings {
+    /// The fields are those of `<sys/proc_info.h>`.
+    #[cfg(target_os = "macos")]
+    #[expect(unsafe_code, reason = "rustix has no `proc_pidinfo`")]
     pub(super) fn read() -> Option<Self> {
+        use rustix::time::{ClockId, clock_gettime};
+
+        let pid = std::process::id().cast_signed();
+        let size = i32::try_from(size_of::<libc::proc_taskallinfo>()).ok()?;
+        // SAFETY: The struct consists of integers, and the call writes at most `size` bytes to it.
+        let info = unsafe {
+            let mut info: libc::proc_taskallinfo = std::mem::zeroed();
+            let written = libc::proc_pidinfo(pid, libc::PROC_PIDTASKALLINFO, 0, (&raw mut info).cast(), size);
+            (written == size).then_some(info)?
+        };
+        // The times in `info` are in ticks, whose length depends on the processor.
+        let cpu = std::time::Duration::try_from(clock_gettime(ClockId::ProcessCPUTime)).ok()?;
+        Some(Self {
+            started_ms: info.pbsd.pbi_start_tvsec * 1_000 + info.pbsd.pbi_start_tvusec / 1_000,
+            cpu_ms: u64::try_from(cpu.as_millis()).ok()?,
+            resident_bytes: info.ptinfo.pti_resident_size,
+            virtual_bytes: info.ptinfo.pti_virtual_size,
+            swapped_bytes: None,
+            threads: u64::try_from(info.ptinfo.pti_threadnum).ok()?,
+            open_files: u64::try_from(fs::read_dir("/dev/fd").ok()?.count()).unwrap_or(0),
+            open_files_max: getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX),
+        })
+    }
+
+    #[cfg(target_os = "linux")]
+    pub(super) fn read() -> Option<Self> {
+        use rustix::param::{clock_ticks_per_second, page_size};
+
         let stat = fs::read_to_string("/proc/self/stat").ok()?;
         let system = fs::read_to_string("/proc/stat").ok()?;
         let booted_s: u64 =
@@ -34,7 +65,7 @@ impl ProcessReadings {
             cpu_ms: ms(number(14)?.saturating_add(number(15)?)),
             resident_bytes: number(24)?.saturating_mul(u64::try_from(page_size()).unwrap_or(0)),
             virtual_bytes: number(23)?,
-            swapped_bytes: swapped_bytes(&fs::read_to_string("/proc/self/status").ok()?),
+            swapped_bytes: Some(swapped_bytes(&fs::read_to_string("/proc/self/status").ok()?)),
             threads: number(20)?,
             open_files: u64::try_from(fs::read_dir("/proc/self/fd").ok()?.count()).unwrap_or(0),
             open_files_max: getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX),
@@ -43,6 +74,7 @@ impl ProcessReadings {
 }
 
 /// A system without swap has no such line.
+#[cfg(any(target_os = "linux", test))]
 fn swapped_bytes(status: &str) -> u64 {
     let kib = status
         .lines()

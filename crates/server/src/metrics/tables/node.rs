@@ -74,7 +74,7 @@ const ROWS: &[Row] = &[
         from.process.iter().for_each(|process| out.one(process.virtual_bytes));
     }),
     Row::gauge("kunci_swapped_bytes", &[], "Memory of the process that is swapped out.", |from, out| {
-        from.process.iter().for_each(|process| out.one(process.swapped_bytes));
+        from.process.iter().filter_map(|process| process.swapped_bytes).for_each(|bytes| out.one(bytes));
     }),
     Row::gauge("process_threads", &[], "Threads of the process.", |from, out| {
         from.process.iter().for_each(|process| out.one(process.threads));
