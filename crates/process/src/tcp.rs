@@ -68,7 +68,7 @@ pub(crate) async fn closed_by_peer(stream: &TcpStream) {
 
     while stream.ready(Interest::READABLE).await.is_ok_and(|ready| !ready.is_read_closed()) {
         // Any wake-up of the task ends the pause, so that a task that also reads sees the close before the last bytes.
-        let mut pause = std::pin::pin!(crate::sleep(LOOK_EVERY));
+        let mut pause = std::pin::pin!(tokio::time::sleep(LOOK_EVERY));
         if futures::poll!(&mut pause).is_pending() {
             futures::pending!();
         }
@@ -78,8 +78,8 @@ pub(crate) async fn closed_by_peer(stream: &TcpStream) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::timeout;
     use tokio::io::AsyncWriteExt as _;
+    use tokio::time::timeout;
 
     async fn connection() -> (TcpStream, TcpStream) {
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
