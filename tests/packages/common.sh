@@ -27,7 +27,7 @@ is_held() { [[ $(kunci status "$1" --json) == *'"holder":"me"'* ]]; }
 # Runs the commands below a heading, up to the next one, in this shell. Each line of output that the page shows has to be in what the
 # command wrote, with … for any text. A command that ends in & goes on in the background, and its lines are waited for.
 page() {
-    local file=${2:-docs/install.md} lines line said patience
+    local file=${2:-docs/install.md} lines line said retry
     mapfile -t lines < <(awk -v wanted="$1" '
         /^#+ / && !block { here = (substr($0, index($0, " ") + 1) == wanted) }
         /^```/ { block = ($0 == "```console"); next }
@@ -36,11 +36,11 @@ page() {
     for line in "${lines[@]}"; do
         if [[ $line == '$ '* ]]; then
             echo "[$SECONDS s] $line"
-            line=${line#$ } said=$SANDBOX/said patience=()
-            [[ $line != *' &' ]] || said=$(mktemp "$said.XXXXXX") patience=(eventually)
+            line=${line#$ } said=$SANDBOX/said retry=()
+            [[ $line != *' &' ]] || said=$(mktemp "$said.XXXXXX") retry=(eventually)
             eval "$line" >"$said" 2>&1 </dev/null || fail "'$line' failed: $(<"$said")"
         else
-            ("${patience[@]}" has_said "$said" "$line") || fail "expected '$line', found: $(<"$said")"
+            ("${retry[@]}" has_said "$said" "$line") || fail "expected '$line', found: $(<"$said")"
         fi
     done
 }

@@ -16,6 +16,7 @@ if [[ ${1:-} != inside ]]; then
     done <<<"$hierarchies"
     (
         for group in "${groups[@]}"; do echo "$BASHPID" >"$group/cgroup.procs"; done
+        # shellcheck disable=SC2016
         exec unshare --cgroup --pid --mount --ipc --fork --kill-child --mount-proc bash -c 'bash "$0" inside; exit' "$0"
     ) || exit
     exit
@@ -26,12 +27,18 @@ while read -r hierarchy type options; do
     mount -t "$type" -o "$options" "$type" "$hierarchy"
 done <<<"$hierarchies"
 
-# podman also writes to these places, whatever its settings say.
-for directory in /etc /usr/local /var/lib; do
-    layer=$SANDBOX/layers/${directory##*/}
-    mkdir -p "$layer"/{upper,scratch}
-    mount -t overlay overlay -o "lowerdir=$directory,upperdir=$layer/upper,workdir=$layer/scratch" "$directory"
-done
+# What is written to these directories from now on stays in the sandbox.
+overlay() {
+    local directory layer
+    for directory; do
+        layer=$SANDBOX/layers$directory
+        mkdir -p "$layer"/{upper,scratch}
+        mount -t overlay overlay -o "lowerdir=$directory,upperdir=$layer/upper,workdir=$layer/scratch" "$directory"
+    done
+}
+
+# podman writes to most of these places, whatever its settings say.
+overlay /etc /usr/local /var/lib
 mount -t tmpfs -o mode=755 tmpfs /run
 mount -t tmpfs tmpfs /dev/shm
 ip link set lo up
@@ -63,6 +70,9 @@ driver = "overlay"
 graphroot = "$SANDBOX/storage"
 runroot = "/run/containers/storage"
 END
+
+# is_in_image IMAGE PROGRAM
+is_in_image() { cmp "$(podman image mount "$1")/usr/bin/kunci" "$2"; }
 
 container_logs() { podman ps --all --quiet | xargs --no-run-if-empty --max-args=1 podman logs --names --tail 30; }
 trap '(($? == 0)) || container_logs' EXIT
