@@ -144,7 +144,7 @@ def test_the_clock_counts_a_suspend_even_after_a_time_daemon_has_slowed_it() -> 
 
 def test_the_package_has_its_types_and_licences_and_no_dependencies() -> None:
     package = metadata.distribution("kunci-client")
-    assert not package.requires
+    assert all('; extra == "testing" and (' in needed for needed in package.requires or [])
     assert resources.files("kunci_client").joinpath("py.typed").is_file()
     for name in ("LICENSE-MIT", "LICENSE-APACHE"):
         assert package.read_text(f"licenses/{name}") == (DOCS.parent / name).read_text()

@@ -7,6 +7,7 @@ import { createInterface } from "node:readline";
 import { json } from "node:stream/consumers";
 import { messageOf } from "../errors.js";
 import { keepAlive, TimeLimit } from "../timers.js";
+import { packagedProgram } from "./program.js";
 import type { TestServerOptions } from "./types.js";
 
 /** The limit of every step. It is generous, because the machines that run tests are often overloaded. */
@@ -30,7 +31,8 @@ export class ServerProcess {
     this.greeting = greeting;
   }
 
-  static async start({ binary = process.env.KUNCI_BIN || "kunci", access }: TestServerOptions): Promise<ServerProcess> {
+  static async start(options: TestServerOptions): Promise<ServerProcess> {
+    const { binary = process.env.KUNCI_BIN || packagedProgram() || "kunci", access } = options;
     const child = spawn(binary, access ? ["test-server", "--access"] : ["test-server"]);
     try {
       const greeting: Greeting = JSON.parse(await inTime("its first line", firstLine(child)));
@@ -40,7 +42,9 @@ export class ServerProcess {
       return new ServerProcess(child, greeting);
     } catch (cause) {
       child.kill("SIGKILL");
-      const advice = "set KUNCI_BIN to the program kunci, or put it on the PATH";
+      const advice =
+        "set KUNCI_BIN to the program kunci, or put it on the PATH, or install kunci-cli with its optional " +
+        "dependencies (for Linux on x86-64 and ARM64, and macOS on ARM64)";
       throw new Error(`start \`${binary} test-server\`: ${messageOf(cause)}; ${advice}`, { cause });
     }
   }

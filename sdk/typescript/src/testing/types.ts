@@ -2,7 +2,7 @@
 
 /** The options of a test server. */
 export interface TestServerOptions {
-  /** The path of the program `kunci`. The default is the environment variable `KUNCI_BIN`, and then `PATH`. */
+  /** The path of the program `kunci`. The default is the variable `KUNCI_BIN`, then the package `kunci-cli`, then `PATH`. */
   readonly binary?: string | undefined;
   /** Whether the server requires an access token. Its own clients send one. */
   readonly access?: boolean | undefined;

@@ -10,6 +10,8 @@ from contextlib import closing
 from typing import Any
 from urllib.parse import urlsplit
 
+from ._program import packaged_program
+
 # The limit of each step. It is long, because machines that run tests are often busy.
 WITHIN = 60.0
 _FIRST_LINE_BYTES_MAX = 4_096
@@ -23,9 +25,12 @@ class TestServerError(Exception):
 
 class ServerProcess:
     def __init__(self, arguments: list[str]) -> None:
-        name = os.environ.get("KUNCI_BIN") or "kunci"
+        name = os.environ.get("KUNCI_BIN") or packaged_program() or "kunci"
         if (program := shutil.which(name)) is None:
-            raise TestServerError(f"found no program {name!r}: set KUNCI_BIN, or put kunci on PATH")
+            raise TestServerError(
+                f"found no program {name!r}: set KUNCI_BIN, or put kunci on PATH; the extra "
+                "kunci-client[testing] has it for Linux on x86-64 and ARM64, and macOS on ARM64"
+            )
         # The server ends when its input does, so it doesn't outlive a test that is killed. In a
         # session of its own, it outlives a Ctrl-C until the test has cleaned up.
         self._process = subprocess.Popen(

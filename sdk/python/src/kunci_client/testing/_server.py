@@ -47,7 +47,7 @@ class TestServer:
     __test__ = False
 
     def __init__(self, *, access: bool = False) -> None:
-        """Starts the program that `KUNCI_BIN` names, or else `kunci` from `PATH`.
+        """Starts `kunci` from `KUNCI_BIN`, or else from the extra `testing`, or else from `PATH`.
 
         Args:
             access: Whether the server requires its `access_token`.
