@@ -71,9 +71,12 @@ final class BootClock implements Clock {
   }
 
   private static Clock system() {
+    LongSupplier wall = () -> System.currentTimeMillis() * Nanos.MILLI;
+    if (System.getProperty("os.name", "").startsWith("Mac")) {
+      return new MacClock(System::nanoTime, wall);
+    }
     try {
-      return new BootClock(
-          System::nanoTime, () -> System.currentTimeMillis() * Nanos.MILLI, BootClock::uptime);
+      return new BootClock(System::nanoTime, wall, BootClock::uptime);
     } catch (NoSuchElementException e) {
       Workers.logger()
           .log(

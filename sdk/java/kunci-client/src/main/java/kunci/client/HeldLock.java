@@ -15,7 +15,7 @@ import java.util.function.Consumer;
  * off for longer than the lease lasts. Call {@link #check} before each step, and send {@link
  * #token} with each write, so that the protected resource can refuse an earlier holder.
  *
- * <p>Only on Linux does the client's clock count the time during a suspend.
+ * <p>Only on Linux and macOS does the client's clock count the time during a suspend.
  *
  * <p>A lock that becomes garbage without a release is still renewed, because its work may go on.
  * The client logs a warning.
