@@ -44,8 +44,8 @@ def system_clock() -> Clock:
         raw = partial(time.clock_gettime_ns, time.CLOCK_MONOTONIC_RAW)
         return FasterClock(boot, raw).now
     if sys.platform == "darwin":
-        # This one counts a suspend there, and `time.monotonic` doesn't.
-        return partial(time.clock_gettime_ns, time.CLOCK_MONOTONIC)
+        # There this one counts a suspend, and no time daemon slows it: see clock_gettime(3).
+        return partial(time.clock_gettime_ns, time.CLOCK_MONOTONIC_RAW)
     if sys.platform != "win32":
         warn("this system's clock may stand still in a suspend: a lost lock may seem held then")
     return time.monotonic_ns
