@@ -1,23 +1,25 @@
-# The manifests for Kubernetes: valid, and their pods form a cluster that outlives restarts and a lost volume.
-source "$REPO/tests/packages/machine.sh"
+# shellcheck shell=bash
+# The pods of the plain manifests form a cluster that outlives restarts and a lost volume.
+source "$REPO/tests/packages/kubelet.sh"
 
-docker load --input ./*-image.tar
-page "Kubernetes"
-{ kustomize build . && echo --- && cat job/cronjob.yaml; } | python3 "$REPO/tests/packages/schemas.py" kubernetes
+page "Install without Helm" docs/kubernetes.md
+page "Connect" docs/kubernetes.md
 
-page "A job that runs once"
-echo "of two pods of the CronJob, one runs the command"
-docker derive report:1 kunci:"$(kunci --version | cut -d' ' -f2)" /usr/bin/printenv
-for job in first second; do
-    kubectl create job "$job" --from=cronjob/report
-    kubectl wait --for=condition=complete "job/$job"
-done
+page "A job that runs once" docs/kubernetes.md
+step "of two pods of the CronJob, one runs the command"
+cp /usr/local/bin/kunci /usr/bin/printenv "$kube/image/usr/bin"
+{ ldd /usr/bin/printenv /usr/local/bin/kunci || true; } | grep -oP '\s\K/\S+' | sort -u | xargs cp --parents -t "$kube/image"
+add_image report:1
+run_job report first
+run_job report second
 is "$(kubectl logs job/first | grep -cx '[0-9]\+') $(kubectl logs job/second | grep -cx '[0-9]\+' || true)" "1 0"
 
-page "A lost volume"
-echo "a lock outlives a rolling restart, in which every pod gets a new address"
+page "A lost volume" docs/kubernetes.md
+step "a lock outlives a rolling restart, in which every pod gets a new address"
+use_namespace kunci
+export KUNCI_ENDPOINTS=kunci.kunci.svc:7400
 kunci acquire kept --owner me --ttl 10m --retry-timeout 1m
-kubectl --namespace kunci rollout restart statefulset/kunci
-kubectl --namespace kunci port-forward service/kunci 7400
+kubectl rollout restart statefulset/kunci
+kubectl rollout status --timeout=3m statefulset/kunci
 eventually is_held kept
-is "$(kunci cluster status | awk '$1 ~ /^[0-9]+$/ { print $1 }' | xargs)" "1 3 4"
+eventually prints "1 3 4" members

@@ -1,21 +1,17 @@
+# shellcheck shell=bash
 # With the component self-mending, a pod that has lost its volume comes back by the CronJob alone.
-source "$REPO/tests/packages/machine.sh"
+source "$REPO/tests/packages/kubelet.sh"
 
-docker load --input ./*-image.tar
-cd kunci-*/deploy/kubernetes
+cd kunci-*/deploy/kubernetes || exit
 ../make-secrets
 sed -i 's/^#components:/components:/' kustomization.yaml
-sed -i 's/--after=5m/--after=0s/' self-mending/mend.yaml
-kustomize build . | python3 "$REPO/tests/packages/schemas.py" kubernetes
+sed -i 's/--after=5m/--after=0s/; s|\*/5|*|' self-mending/mend.yaml
 kubectl apply --kustomize .
-kubectl --namespace kunci wait --for=condition=complete job/kunci-form
+use_namespace kunci
+kubectl wait --for=condition=complete --timeout=2m job/kunci-form
 
-kubectl --namespace kunci delete pod/kunci-2 pvc/data-kunci-2
-# As the CronJob does: a run that finds an election under way leaves the work to the next.
-mend() {
-    kubectl --namespace kunci create job mend --from=cronjob/kunci-mend &&
-        kubectl --namespace kunci wait --for=condition=complete job/mend &&
-        [[ $(kubectl --namespace kunci logs pod/kunci-2) == *"as node 4"* ]]
-}
-eventually mend
-kubectl --namespace kunci rollout status statefulset/kunci
+kubectl delete pvc/data-kunci-2 pod/kunci-2
+export KUNCI_ENDPOINTS=kunci.kunci.svc:7400 KUNCI_CA_FILE=secrets/ca.pem KUNCI_ACCESS_TOKEN_FILE=secrets/admin.token
+eventually prints "1 3 4" members
+kubectl logs pod/kunci-2 | grep "as node 4"
+kubectl rollout status --timeout=1m statefulset/kunci

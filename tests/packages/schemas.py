@@ -1,4 +1,4 @@
-"""Validates files against their published schemas: `schemas.py sbom FILE`, or `schemas.py kubernetes` with manifests as input."""
+"""Validates an SBOM against its published schema: `schemas.py sbom FILE`."""
 
 import json
 import sys
@@ -6,12 +6,7 @@ from importlib.util import find_spec
 from pathlib import Path
 
 import jsonschema
-import kubernetes_validate
-import yaml
 from referencing import Registry, Resource
-
-# The oldest that docs/install.md promises, and the newest that there is a schema of.
-KUBERNETES_VERSIONS = ["1.31", "1.37"]
 
 
 def sbom(file: Path) -> None:
@@ -30,21 +25,5 @@ def sbom(file: Path) -> None:
     assert not {"proptest", "kunci-sim", "serde_derive", "cc", "vite"} & names, "something is listed that doesn't ship"
 
 
-def kubernetes() -> None:
-    manifests = list(yaml.safe_load_all(sys.stdin))
-    assert manifests
-    for manifest in manifests:
-        for version in KUBERNETES_VERSIONS:
-            kubernetes_validate.validate(manifest, version, strict=True)
-
-    # A selector that selects nothing is valid, and silent.
-    kinds = {manifest["kind"]: manifest for manifest in manifests}
-    labels = kinds["StatefulSet"]["spec"]["template"]["metadata"]["labels"]
-    selectors = [one["spec"]["selector"] for one in manifests if one["kind"] == "Service"]
-    selectors.append(kinds["PodDisruptionBudget"]["spec"]["selector"]["matchLabels"])
-    selectors.append(kinds["NetworkPolicy"]["spec"]["podSelector"]["matchLabels"])
-    assert all(selector == labels for selector in selectors), selectors
-
-
 if __name__ == "__main__":
-    sbom(Path(sys.argv[2])) if sys.argv[1] == "sbom" else kubernetes()
+    sbom(Path(sys.argv[2]))

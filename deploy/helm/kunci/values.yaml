@@ -76,8 +76,9 @@ backup:
 restore:
   # A path in `backup.claim`.
   file: ""
-  # The flags of `kunci backup restore`. Empty or 0: their defaults.
+  # How long the restored cluster grants nothing. Empty: as `kunci backup restore` decides.
   closeFor: ""
+  # The fencing tokens of a new cluster are larger than this, with or without a file.
   tokenFloor: 0
 
 metrics:

@@ -37,6 +37,9 @@ spec:
             - --access-token-file=/etc/kunci/{{ if $once }}$(TOKEN){{ else if $always }}node.token{{ else }}admin.token{{ end }}
             - --admin-token-file=/etc/kunci/admin.token
             - --retry-timeout=5m
+            {{- with int64 .Values.restore.tokenFloor }}
+            - --token-floor={{ . }}
+            {{- end }}
           env:
             {{- if $once }}
             - { name: TOKEN, valueFrom: { configMapKeyRef: { name: {{ $name }}-form, key: token } } }

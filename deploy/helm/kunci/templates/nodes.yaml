@@ -65,6 +65,9 @@ spec:
             - name: KUNCI_ZONE
               valueFrom: { fieldRef: { fieldPath: "metadata.labels['topology.kubernetes.io/zone']" } }
             {{- range $variable, $value := omit $env "KUNCI_LOG_FORMAT" }}
+            {{- if regexMatch "^(POD|NAMESPACE|KUNCI_(DATA|LISTEN|PEER|ZONE|ADVERTISE(_PEER)?|(TLS|PEER)_(CA|CERT|KEY)|NODE_TOKEN_FILE))$" $variable }}
+            {{- fail (printf "env has %s, which the chart decides; remove it" $variable) }}
+            {{- end }}
             - { name: {{ $variable }}, value: {{ kindIs "string" $value | ternary $value (toJson $value) | quote }} }
             {{- end }}
           ports:
