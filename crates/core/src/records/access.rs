@@ -205,14 +205,15 @@ impl AccessState {
         scope: &ResourceScope,
     ) -> Option<(&RoleName, ResourceScope)> {
         let record = self.caller(caller)?;
-        record.roles.iter().find_map(|role| {
-            if let Some(rights) = built_in(role) {
-                return rights.contains(right).then(|| (role, ResourceScope::everything()));
-            }
-            let rules = self.roles.get(role)?;
-            let rule = rules.iter().find(|rule| rule.allows(right, scope))?;
-            Some((role, rule.scope.clone()))
-        })
+        record.roles.iter().find_map(|role| Some((role, self.rule_of(role, right, scope)?)))
+    }
+
+    /// The scope of the rule by which a role allows a right.
+    fn rule_of(&self, role: &RoleName, right: AccessRight, scope: &ResourceScope) -> Option<ResourceScope> {
+        if let Some(rights) = built_in(role) {
+            return rights.contains(right).then(ResourceScope::everything);
+        }
+        self.roles.get(role)?.iter().find(|rule| rule.allows(right, scope)).map(|rule| rule.scope.clone())
     }
 
     /// The scopes in which a caller has a right.

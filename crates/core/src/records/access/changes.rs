@@ -2,7 +2,7 @@
 
 use super::{AccessState, TokenCounts};
 use crate::records::command::AccessChange;
-use alloc::collections::BTreeSet;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use kunci_types::{
@@ -127,12 +127,19 @@ impl AccessState {
 
     /// Whether some caller may change the access rules and has a credential that doesn't expire.
     pub(crate) fn has_admin(&self) -> bool {
-        self.callers.into_iter().any(|(name, record)| {
-            let everything = ResourceScope::everything();
-            let lasts = || self.tokens().any(|(_, token)| token.caller == *name && token.ends_at.is_none());
-            self.rule_for(name, AccessRight::Access, &everything).is_some()
-                && (!record.identities.is_empty() || lasts())
-        })
+        let (everything, mut judged) = (ResourceScope::everything(), BTreeMap::new());
+        let allows = |role| self.rule_of(role, AccessRight::Access, &everything).is_some();
+        let mut admins = self.callers().filter(|&(_, record)| {
+            record.roles.iter().any(|role| *judged.entry(role).or_insert_with(|| allows(role)))
+        });
+        // The first usually has such a credential, which saves looking for the others.
+        self.has_lasting_credential(&admins.by_ref().take(1).collect())
+            || self.has_lasting_credential(&admins.collect())
+    }
+
+    fn has_lasting_credential(&self, callers: &BTreeMap<&CallerName, &CallerRecord>) -> bool {
+        callers.values().any(|record| !record.identities.is_empty())
+            || self.tokens().any(|(_, token)| token.ends_at.is_none() && callers.contains_key(&token.caller))
     }
 
     /// The same state, with the derived maps rebuilt.
