@@ -6,7 +6,7 @@ use crate::state_machine::Machine;
 use crate::state_machine::pending_calls::WaitingCall;
 use kunci_core::LARGE_REQUEST_NAMES;
 use kunci_core::cell::CellCommand;
-use kunci_core::command::{ChangeAccess, Command};
+use kunci_core::command::{ChangeAccess, Command, OpenResources};
 use kunci_core::key::KeyRequest;
 use kunci_core::reply::Reply;
 use kunci_types::Origin;
@@ -78,12 +78,16 @@ impl Proposal {
         parts
     }
 
-    /// Adds the weight that depends on the state: the names that a request looks at, and the leases that end with a session.
+    /// Adds the weight that depends on the state: the names that a request looks at, the leases that end with a session, and the
+    /// queues that may move when a closure ends.
     pub(crate) fn weigh_state(&mut self, machine: &Machine) {
         for command in self.commands.iter().filter(|command| !command.is_renewal()) {
             let names = match command {
                 Command::Keys(asked) => machine.view(|state| state.table.names_looked_at(&asked.request)),
                 Command::Session(command) => machine.view(|state| state.table.records_ended_by(command)),
+                Command::Open(OpenResources::Closure { .. }) => {
+                    machine.view(|state| state.table.contended_count() as usize)
+                }
                 _ => 0,
             };
             // A large request may look at many more names than are counted.
