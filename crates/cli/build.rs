@@ -1,4 +1,6 @@
 //! Links `kunci` with the options that make it smaller, where the linker and the C library have them.
+//!
+//! Also sets `cfg(portable)`, which selects the code that needs no system call of Linux.
 
 use std::env;
 use std::fs;
@@ -12,6 +14,12 @@ const FOLD: &str = "-Wl,--icf=all";
 
 fn main() {
     println!("cargo::rerun-if-changed=build.rs");
+    println!("cargo::rustc-check-cfg=cfg(portable)");
+    if env::var_os("CARGO_FEATURE_PORTABLE").is_some()
+        || env::var("CARGO_CFG_TARGET_OS").is_ok_and(|os| os != "linux")
+    {
+        println!("cargo::rustc-cfg=portable");
+    }
     let is_release = env::var("PROFILE").is_ok_and(|profile| profile == "release");
     for option in [PACK].into_iter().chain(is_release.then_some(FOLD)) {
         if a_program_runs_with(option) == Some(true) {

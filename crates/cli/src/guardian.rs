@@ -45,9 +45,12 @@ or a watchdog also NotifyAccess=all. Leave KillMode out if the program sends MAI
 The exit code is the program's, or 128 plus the signal that ended it, even if the cluster can't be
 reached. 126 and 127 mean that it couldn't be started.";
 
+const NEEDS_LINUX: &str = "`kunci guard` needs Linux: this system can't prove that all processes of a program have exited; \
+    use `kunci exec`, or run the program without a guardian, so that its locks end by their TTL";
+
 /// `kunci guard`.
 #[derive(Debug, Args)]
-#[command(after_help = HELP)]
+#[command(after_help = if cfg!(portable) { format!("{NEEDS_LINUX}.\n\n{HELP}") } else { HELP.to_owned() })]
 pub(crate) struct GuardArgs {
     /// Store this run's secret in a file, for a later --end.
     #[arg(long, value_name = "FILE")]
@@ -72,6 +75,9 @@ pub(crate) async fn run(args: &GuardArgs, output: &Output) -> Result<Exit, Failu
     let calls = target.calls(args.retry_timeout)?;
     if let Some(path) = &args.end {
         return end_from_file(path, &calls, args, output).await;
+    }
+    if cfg!(portable) {
+        return Err(Failure::usage(format!("{NEEDS_LINUX}; nothing was started")));
     }
     let signals = AllSignals::catch().map_err(|error| Failure::usage(format!("catch signals: {error}")))?;
     let secret = draw_secret().map_err(|error| Failure::usage(format!("draw a secret: {error}")))?;

@@ -3,6 +3,7 @@
 //! No escape sequence in other people's text reaches a terminal.
 
 use crate::exit::{Exit, Failure};
+use crate::signals::despite_background;
 use kunci_types::{Escaped, Quoted, Visible};
 use rustix::event::{PollFd, PollFlags, poll};
 use rustix::time::Timespec;
@@ -90,11 +91,14 @@ impl Output {
     fn say_within(&self, seconds: i64, text: &str) {
         let stderr = io::stderr();
         let mut ready = [PollFd::new(&stderr, PollFlags::OUT)];
+        // macOS answers NVAL for a device that it can't poll, such as /dev/tty.
         let is_writable = poll(&mut ready, Some(&Timespec { tv_sec: seconds, tv_nsec: 0 })).is_ok()
-            && ready.iter().any(|stderr| stderr.revents().contains(PollFlags::OUT));
+            && ready.iter().any(|stderr| stderr.revents().intersects(PollFlags::OUT | PollFlags::NVAL));
         if is_writable {
             // If standard error is closed, the message can't be reported anywhere.
-            let _ = stderr.lock().write_all(format!("kunci: {}\n", visible_lines(text)).as_bytes());
+            let _ = despite_background(|| {
+                stderr.lock().write_all(format!("kunci: {}\n", visible_lines(text)).as_bytes())
+            });
         }
     }
 

@@ -39,6 +39,9 @@ pub(crate) fn run(args: ServerArgs) -> Result<Exit, Failure> {
     stderr::start().map_err(|error| {
         Failure::new(Exit::Refused, format!("start the thread that writes log lines: {error}"))
     })?;
+    crate::parent::watch_if_asked().map_err(|error| {
+        Failure::new(Exit::Refused, format!("start the thread that watches dev-cluster: {error}"))
+    })?;
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .enable_all()
         .build()

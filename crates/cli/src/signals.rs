@@ -2,11 +2,14 @@
 
 mod all;
 mod inherited;
+#[cfg_attr(portable, path = "signals/queue_portable.rs")]
 mod queue;
+mod set;
 
 pub(crate) use all::{AllSignals, is_fatal, is_harmless, is_stopping};
 pub(crate) use inherited::Inherited;
-pub(crate) use queue::{Caught, SignalOrigin, SignalQueue, SignalSet};
+pub(crate) use queue::SignalQueue;
+pub(crate) use set::{Caught, SignalOrigin, SignalSet};
 
 use inherited::was_ignored;
 use rustix::process::Signal;
@@ -49,6 +52,12 @@ impl Signals {
 pub(crate) fn ignore(signal: Signal) {
     // SAFETY: ignoring a signal runs no code.
     let _ = unsafe { libc::signal(signal.as_raw(), libc::SIG_IGN) };
+}
+
+/// Runs `work`, which writes to the terminal or changes it, so that it succeeds in the background too. With a handler for TTOU,
+/// the system would repeat the call and the signal without end.
+pub(crate) fn despite_background<T>(work: impl FnOnce() -> T) -> T {
+    if cfg!(portable) { SignalSet::of([Signal::TTOU]).blocked_during(work) } else { work() }
 }
 
 /// Stops this process as Ctrl-Z does, until it is continued. The system doesn't stop it if no shell with job control could

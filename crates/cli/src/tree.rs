@@ -2,12 +2,16 @@
 //!
 //! This process, the *wrapper*, starts a *reaper*, and that starts the command. When one of the two dies, the other kills every
 //! descendant. When both die at once, the kernel kills what `tripwire` names.
+//!
+//! macOS has neither a subreaper nor a tripwire. There the command always has its own process group: see `groups` and `terminal`.
 
 mod channel;
 mod family;
+mod groups;
 mod launch;
 pub(crate) mod reaper;
 mod systemd;
+mod terminal;
 mod tripwire;
 
 pub(crate) use channel::CommandEnd;
@@ -20,6 +24,7 @@ use crate::proc;
 use crate::signals::{Inherited, is_harmless, is_stopping};
 use channel::{LaunchOrder, ProcessGroup, ReaperChannel, ReaperReport};
 use family::Family;
+use groups::KnownGroups;
 use kunci_api::secret_text;
 use kunci_process::Moment;
 use kunci_types::SessionSecret;
@@ -27,6 +32,7 @@ use rustix::io::Errno;
 use rustix::process::{Pid, Signal, WaitOptions, getpid, kill_process, test_kill_process, waitpid};
 use std::ffi::OsString;
 use std::io;
+use terminal::LentTerminal;
 use tripwire::Tripwire;
 
 /// What a command is run for.
@@ -56,6 +62,7 @@ pub(crate) struct Tree {
     tripwire: Tripwire,
     family: Family,
     place: ProcessGroup,
+    terminal: Option<LentTerminal>,
     /// Children that we had before the command, such as `tee` in `exec kunci exec … > >(tee log)`.
     others: Vec<Pid>,
     stopped_by: Option<Signal>,
@@ -72,12 +79,17 @@ impl Tree {
         purpose: TreePurpose<'_>,
     ) -> io::Result<Self> {
         // If the reaper dies, its children become ours.
-        adopt_orphans()?;
+        adopt_orphans().map_err(|error| {
+            io::Error::other(format!("become a subreaper: {error}; under qemu-user, use a newer version"))
+        })?;
         let before =
             if bury_ended() { proc::descendants(getpid(), &[]).unwrap_or_default() } else { Vec::new() };
         let own = proc::own().ok();
-        let place =
-            if own.is_some_and(|own| own.has_terminal) { ProcessGroup::Shared } else { ProcessGroup::New };
+        let place = if !cfg!(portable) && own.is_some_and(|own| own.has_terminal) {
+            ProcessGroup::Shared
+        } else {
+            ProcessGroup::New
+        };
         let (place, kill_at, guard) = match purpose {
             TreePurpose::Locked(kill_at) => (place, Some(kill_at.since_beginning()), None),
             TreePurpose::Guarded(guard) => (place, None, Some(secret_text(guard))),
@@ -88,7 +100,12 @@ impl Tree {
             .map_err(|error| io::Error::other(format!("run kunci again as its reaper: {error}")))?;
         let wrapper = getpid().as_raw_pid();
         channel.send(&[LaunchOrder { command: command.to_vec(), wrapper, place, inherited, kill_at, guard }]);
-        let (command, group) = match channel.wait() {
+        let mut report = channel.wait();
+        if let Some(ReaperReport::Starting { command, group }) = report {
+            // If the reaper has died just now, the command may run, and the first look kills it.
+            report = channel.read().or(Some(ReaperReport::Started { command, group }));
+        }
+        let (command, group) = match report {
             Some(ReaperReport::Started { command, group }) => (Pid::from_raw(command), Pid::from_raw(group)),
             Some(ReaperReport::Failed(errno)) => return Err(io::Error::from_raw_os_error(errno)),
             Some(ReaperReport::Overdue) => {
@@ -107,6 +124,10 @@ impl Tree {
             tripwire: Tripwire::over(command, group),
             family: Family::new(reaper, command, group, own.and_then(|own| own.session)),
             place,
+            terminal: LentTerminal::between(
+                own.and_then(|own| own.group),
+                group.filter(|_| place == ProcessGroup::New),
+            ),
             others,
             stopped_by: None,
             killed: None,
@@ -116,7 +137,7 @@ impl Tree {
 
     /// Whether it shares a terminal with us.
     pub(crate) fn has_terminal(&self) -> bool {
-        self.place == ProcessGroup::Shared
+        self.place == ProcessGroup::Shared || self.terminal.is_some()
     }
 
     /// The command's process id.
@@ -137,6 +158,9 @@ impl Tree {
     /// Sends a signal to every process but daemons. Returns the system's error if it refused to signal any of them.
     pub(crate) fn signal(&mut self, signal: Signal) -> Result<(), Errno> {
         self.look();
+        if signal == Signal::CONT {
+            self.terminal.iter().for_each(LentTerminal::lend_if_interactive);
+        }
         if self.has_descendants { self.family.signal(signal) } else { Ok(()) }
     }
 
@@ -176,7 +200,10 @@ impl Tree {
 
     /// If the command was stopped since the last call and still is, the signal by which the wrapper should stop too.
     pub(crate) fn take_stop(&mut self) -> Option<Signal> {
-        self.stopped_by.take().filter(|_| proc::of(self.command()).is_ok_and(|command| command.is_stopped))
+        self.stopped_by
+            .take()
+            .filter(|_| proc::of(self.command()).is_ok_and(|command| command.is_stopped))
+            .filter(|signal| !self.terminal.as_ref().is_some_and(|terminal| terminal.resolve_stop(*signal)))
     }
 
     /// Returns when [`Self::look`] may find something new. May be dropped and called again.
@@ -197,16 +224,20 @@ impl Tree {
                 }
                 ReaperReport::Ended(end) => self.family.ended = Some(end),
                 ReaperReport::AllExited => self.has_descendants = false,
-                ReaperReport::Overdue => self.killed = Some(KillCause::Overdue),
-                ReaperReport::Started { .. } | ReaperReport::Failed(_) => {}
+                ReaperReport::Overdue => {
+                    self.killed = Some(KillCause::Overdue);
+                    self.family.groups.iter().for_each(KnownGroups::forget_if_old);
+                }
+                ReaperReport::Starting { .. } | ReaperReport::Started { .. } | ReaperReport::Failed(_) => {}
             }
         }
         if self.channel.is_closed() && self.has_descendants {
-            self.has_descendants = !family::kill_descendants(&self.others);
             self.family.adopt(std::mem::take(&mut self.others));
+            self.has_descendants = !self.family.kill_with_daemons();
             self.family.ended.get_or_insert(CommandEnd::Signal(Signal::KILL.as_raw()));
             self.killed.get_or_insert(KillCause::ReaperDied);
         }
+        self.family.update_groups();
         // A stopped reaper would report nothing.
         if let Ok(Some((_, status))) = waitpid(Some(self.reaper), WaitOptions::NOHANG | WaitOptions::UNTRACED)
             && status.stopped()

@@ -18,6 +18,10 @@ use tokio_util::sync::CancellationToken;
 
 /// Puts load on a cluster, and prints the figures.
 pub(crate) fn run(args: &BenchArgs, output: &Output) -> Result<Exit, Failure> {
+    if cfg!(portable) {
+        // macOS starts with a limit of 256, and each connection takes one.
+        kunci_server::node::raise_open_files_max();
+    }
     let target = args.cluster.target()?.for_locks(args.best_effort);
     let builder = target.builder()?;
     let endpoints = endpoints(target)?;

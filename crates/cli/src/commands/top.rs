@@ -35,7 +35,9 @@ pub(crate) async fn run(args: &TopArgs, output: &Output) -> Result<Exit, Failure
     let target = target.with(&args.security);
     let model = Model::new(&target.urls(), args.prefix.as_deref().unwrap_or_default(), args.every);
     let is_dumb = std::env::var_os("TERM").is_none_or(|term| term.is_empty() || term == "dumb");
-    if args.once || args.json || is_dumb || !std::io::stdout().is_terminal() {
+    // Keys would then come from /dev/tty, which macOS can't poll.
+    let lacks_keys = cfg!(target_os = "macos") && !std::io::stdin().is_terminal();
+    if args.once || args.json || is_dumb || lacks_keys || !std::io::stdout().is_terminal() {
         return once(model, &target, output).await;
     }
     live::run(model, target, args.every).await

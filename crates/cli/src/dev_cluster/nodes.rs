@@ -3,21 +3,20 @@
 use super::layout::{Layout, NodeLayout};
 use crate::exit::{Exit, Failure};
 use crate::output::Output;
-use crate::parent::die_with;
+use crate::parent::{PARENT_VARIABLE, die_with};
 use crate::serving::next_stop;
 use kunci_server::signals::Signals;
 use rustix::io::Errno;
-use rustix::process::{Pid, PidfdFlags, Signal, getpid, pidfd_open, pidfd_send_signal};
+use rustix::process::{Pid, Signal, getpid, kill_process};
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io;
-use std::os::fd::OwnedFd;
 use std::os::unix::process::ExitStatusExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{ExitStatus, Stdio};
 use std::time::Duration;
 use tokio::process::Command;
-use tokio::task::JoinSet;
+use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::sleep;
 
 /// How long a node may take to stop. It needs less to hand over leadership, send its last answers and close its log.
@@ -33,8 +32,8 @@ pub(super) struct Nodes {
 #[derive(Debug)]
 struct Running {
     id: u32,
-    /// A pidfd: it refers to this process, and never to a later one with the same id.
-    handle: OwnedFd,
+    /// The task that collects the process. It runs on this thread, so the id names the node until the task has finished.
+    waiting: AbortHandle,
     pid_file: PathBuf,
 }
 
@@ -60,14 +59,11 @@ impl Nodes {
         command.stdout(log.try_clone().map_err(|error| failed("open its log", &error))?).stderr(log);
         let mut child = command.spawn().map_err(|error| failed("start the process", &error))?;
         let id = child.id().unwrap_or_default();
-        let pid = i32::try_from(id).ok().and_then(Pid::from_raw);
-        let handle = pid.ok_or(Errno::SRCH).and_then(|pid| pidfd_open(pid, PidfdFlags::empty()));
-        let handle = handle.map_err(|error| failed("hold on to the process", &error.into()))?;
         let pid_file = node.pid_file();
         write_whole(&pid_file, &format!("{id}\n")).map_err(|error| failed("write its pid file", &error))?;
-        self.running.insert(node.index, Running { id, handle, pid_file });
         let index = node.index;
-        self.ends.spawn(async move { (index, child.wait().await) });
+        let waiting = self.ends.spawn(async move { (index, child.wait().await) });
+        self.running.insert(index, Running { id, waiting, pid_file });
         Ok(())
     }
 
@@ -124,7 +120,8 @@ impl Nodes {
 
     fn signal(&self, signal: Signal, output: &Output) {
         for (index, running) in &self.running {
-            match pidfd_send_signal(&running.handle, signal) {
+            let id = Pid::from_raw(running.id.cast_signed()).filter(|_| !running.waiting.is_finished());
+            match id.map_or(Ok(()), |id| kill_process(id, signal)) {
                 // A node that has just ended needs no signal.
                 Ok(()) | Err(Errno::SRCH) => {}
                 Err(why) => output.say(&format!("can't signal node {index}, process {}: {why}", running.id)),
@@ -155,6 +152,7 @@ fn command(node: &NodeLayout) -> io::Result<Command> {
     // terminal and from dev-cluster.
     command.process_group(0);
     let parent = getpid();
+    command.envs(cfg!(portable).then(|| (PARENT_VARIABLE, parent.to_string())));
     let before_exec = move || die_with(parent);
     #[expect(unsafe_code, reason = "the parent-death signal can only be set by the child itself")]
     // SAFETY: `die_with` makes system calls alone: it allocates nothing, takes no lock, and touches no memory of other

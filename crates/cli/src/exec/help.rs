@@ -15,6 +15,31 @@ Exit codes: the command's own, or 128 + the signal that ended it; and of exec it
     };
 }
 
+#[cfg(not(portable))]
+macro_rules! differences {
+    () => {
+        ""
+    };
+}
+
+#[cfg(portable)]
+macro_rules! differences {
+    () => {
+        "
+
+On macOS these exceptions apply to all of the above:
+- What is ended is the command's process group and the descendants of its members. A process that
+  leaves the group may escape if its parent ends within about a second.
+- If this process and its reaper get KILL at once, nothing ends the command. `killall -9 kunci`
+  may reach both.
+- The command has its own process group on a terminal too. It gets the terminal at once if that is
+  its input and its output is no pipe. Otherwise it gets it at its first use, and that one call
+  may fail as interrupted. While it has the terminal, a script around exec gets neither input
+  nor Ctrl-C.
+- CHLD, PIPE and XFSZ aren't passed on."
+    };
+}
+
 /// The exit codes, for `-h`.
 pub(crate) const CODES: &str = codes!();
 
@@ -87,5 +112,6 @@ What can't be promised:
 - A full queue, or another count of the policy, isn't waited for: the exit code is 77.
 - A daemon isn't followed: a process in a session of its own (setsid) whose parent has ended.
 - A command that takes other rights (sudo, set-user-ID) can be out of reach for our signals. That is
-  said as soon as it is so; when the lock is lost, such a command may run on beside the next holder."
+  said as soon as it is so; when the lock is lost, such a command may run on beside the next holder.",
+    differences!()
 );

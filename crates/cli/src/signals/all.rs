@@ -1,8 +1,8 @@
 //! Catches every signal that can be caught, so that none stops or ends this process while work under its lock goes on.
 
 use super::inherited::Inherited;
-use super::queue::{Caught, SignalOrigin, SignalQueue, SignalSet};
-use super::raise;
+use super::queue::{SignalQueue, raise_uncaught};
+use super::set::{Caught, SignalOrigin, SignalSet};
 use crate::orphans::bury_ended;
 use rustix::process::Signal;
 use std::io;
@@ -20,7 +20,7 @@ pub(crate) struct AllSignals {
 impl AllSignals {
     /// Catches them from now on. Call it before any other thread starts.
     ///
-    /// TTOU is blocked like the others, so this process can write to its terminal from the background.
+    /// On Linux TTOU is blocked like the others, so this process can write to its terminal from the background.
     pub(crate) fn catch() -> io::Result<Self> {
         Self::catch_except(&[])
     }
@@ -84,8 +84,7 @@ impl AllSignals {
     pub(crate) fn stop(&self, signal: Signal) -> bool {
         let is_continued = || SignalSet::pending().contains(Signal::CONT);
         if self.caught.contains(signal) && !is_continued() {
-            raise(signal);
-            SignalSet::of([signal]).mask(libc::SIG_UNBLOCK).mask(libc::SIG_SETMASK);
+            raise_uncaught(signal);
         }
         is_continued()
     }
@@ -98,6 +97,11 @@ pub(crate) fn is_stopping(signal: Signal) -> bool {
 
 /// Whether the signal has no effect on a process that doesn't catch it.
 pub(crate) fn is_harmless(signal: Signal) -> bool {
+    // INFO is Ctrl-T.
+    #[cfg(target_os = "macos")]
+    if matches!(signal, Signal::INFO | Signal::IO) {
+        return true;
+    }
     matches!(signal, Signal::CHILD | Signal::URG | Signal::WINCH)
 }
 

@@ -1,7 +1,7 @@
 //! Remembers the signals that were ignored or blocked when this process started, and restores that state in a child.
 
 use super::ignore;
-use super::queue::SignalSet;
+use super::set::SignalSet;
 use rustix::process::Signal;
 use serde::{Deserialize, Serialize};
 use std::mem::MaybeUninit;
@@ -12,7 +12,8 @@ static IGNORED: AtomicU64 = AtomicU64::new(0);
 
 #[expect(unsafe_code, reason = "the standard library ignores PIPE before `main`, whatever it was before")]
 // SAFETY: the loader calls the functions in this section once, before `main` and before there are other threads.
-#[unsafe(link_section = ".init_array")]
+#[cfg_attr(target_os = "linux", unsafe(link_section = ".init_array"))]
+#[cfg_attr(target_os = "macos", unsafe(link_section = "__DATA,__mod_init_func,mod_init_funcs"))]
 #[used]
 static LOOK: extern "C" fn() = look;
 

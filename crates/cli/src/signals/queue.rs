@@ -3,33 +3,17 @@
 //! No handler runs, so a real fault still ends this process, while a SEGV that another process sent is only read. The system
 //! calls are made directly, because musl hides the signal that other programs know as RTMIN.
 
+use super::set::{Caught, SignalOrigin, SignalSet, numbered};
 use rustix::process::Signal;
-use serde::{Deserialize, Serialize};
 use std::io;
 use std::os::fd::{AsRawFd as _, FromRawFd as _, OwnedFd, RawFd};
 use tokio::io::Interest;
 use tokio::io::unix::AsyncFd;
 
-/// A set of signals in the kernel's form: the lowest bit is signal 1.
-#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-pub(crate) struct SignalSet(pub(super) u64);
+/// The highest number of a signal.
+pub(super) const SIGNAL_MAX: u32 = 64;
 
 impl SignalSet {
-    /// Every signal. The kernel leaves KILL and STOP out where they can't apply.
-    pub(crate) const ALL: Self = Self(u64::MAX);
-
-    pub(super) fn of(signals: impl IntoIterator<Item = Signal>) -> Self {
-        Self(signals.into_iter().fold(0, |bits, signal| bits | (1 << (signal.as_raw() - 1))))
-    }
-
-    pub(super) fn contains(self, signal: Signal) -> bool {
-        self.0 & Self::of([signal]).0 != 0
-    }
-
-    pub(super) fn signals(self) -> impl Iterator<Item = Signal> {
-        (1..=u64::BITS).filter_map(numbered).filter(move |signal| self.contains(*signal))
-    }
-
     /// The blocked signals that have arrived and weren't read yet.
     #[expect(unsafe_code, reason = "rustix leaves signal masks to the C library")]
     pub(super) fn pending() -> Self {
@@ -37,11 +21,6 @@ impl SignalSet {
         // SAFETY: the kernel writes as many bytes as `bits` has.
         unsafe { libc::syscall(libc::SYS_rt_sigpending, &raw mut bits, size_of::<u64>()) };
         Self(bits)
-    }
-
-    /// Blocks these signals too in the calling thread, and returns the mask that it had.
-    pub(crate) fn block(self) -> Self {
-        self.mask(libc::SIG_BLOCK)
     }
 
     /// Changes the calling thread's mask by `SIG_BLOCK`, `SIG_UNBLOCK` or `SIG_SETMASK`, and returns the mask that it had.
@@ -56,29 +35,10 @@ impl SignalSet {
     }
 }
 
-#[expect(unsafe_code, reason = "rustix has no names for real-time signals")]
-fn numbered(number: u32) -> Option<Signal> {
-    // SAFETY: the number is a signal's. The C library reserves some for cancelling threads, for timer threads and for changing
-    // the user, and this program does none of these.
-    (1..=u64::BITS).contains(&number).then(|| unsafe { Signal::from_raw_unchecked(number.cast_signed()) })
-}
-
-/// Where a signal came from.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum SignalOrigin {
-    /// The terminal, which signals a whole process group.
-    Terminal,
-    /// This process's own affairs: a child has changed, or a write has failed.
-    Own,
-    /// Another process, a timer or a limit.
-    Outside,
-}
-
-/// A signal that has arrived.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Caught {
-    pub(crate) signal: Signal,
-    pub(crate) origin: SignalOrigin,
+/// Lets a queued signal have its default effect on this process, once.
+pub(super) fn raise_uncaught(signal: Signal) {
+    super::raise(signal);
+    SignalSet::of([signal]).mask(libc::SIG_UNBLOCK).mask(libc::SIG_SETMASK);
 }
 
 /// The signals that have arrived. They stay blocked when this is dropped.

@@ -53,6 +53,8 @@ pub(crate) enum CommandEnd {
 /// What the reaper has seen or done.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) enum ReaperReport {
+    /// The command is about to run in this group. It is sent only where the wrapper wouldn't get the reaper's orphans.
+    Starting { command: RawPid, group: RawPid },
     /// The command runs. `group` is 0 if it shares the wrapper's.
     Started { command: RawPid, group: RawPid },
     /// The command couldn't be started, with this error number.
@@ -100,11 +102,16 @@ impl ReaperChannel {
 
     /// Blocks until the next message; `None` if the other process has ended.
     pub(super) fn wait<T: DeserializeOwned>(&mut self) -> Option<T> {
-        let mut line = String::new();
-        let message = self.lines.read_line(&mut line).ok().and_then(|_| serde_json::from_str(&line).ok());
+        let message = self.read();
         self.is_closed = message.is_none();
-        self.was_read.set(true);
         message
+    }
+
+    /// The same, but leaves it to a later call to note the other process's end.
+    pub(super) fn read<T: DeserializeOwned>(&mut self) -> Option<T> {
+        let mut line = String::new();
+        self.was_read.set(true);
+        self.lines.read_line(&mut line).ok().and_then(|_| serde_json::from_str(&line).ok())
     }
 
     /// A message that has arrived already.

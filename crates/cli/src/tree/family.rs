@@ -1,6 +1,7 @@
 //! Finds the processes of a command by their descent, and signals them.
 
 use super::channel::CommandEnd;
+use super::groups::KnownGroups;
 use crate::orphans::bury_ended;
 use crate::proc::{self, ProcessInfo};
 use crate::signals::is_harmless;
@@ -32,12 +33,23 @@ pub(super) struct Family {
     /// The wrapper's session, the command's own, and those that living processes had started when they were signalled, as `su -c`
     /// does. `None` is a session from outside our PID namespace.
     sessions: Vec<Option<Pid>>,
+    /// `None` on Linux, where orphans stay descendants of `root`.
+    pub(super) groups: Option<KnownGroups>,
 }
 
 impl Family {
     /// The family of a command that `root` has started in `session`.
     pub(super) fn new(root: Pid, command: Pid, group: Option<Pid>, session: Option<Pid>) -> Self {
-        Self { command, ended: None, group, root, others: Vec::new(), sessions: vec![session, Some(command)] }
+        let groups = cfg!(portable).then(|| KnownGroups::new(command, group));
+        Self {
+            command,
+            ended: None,
+            group,
+            root,
+            others: Vec::new(),
+            sessions: vec![session, Some(command)],
+            groups,
+        }
     }
 
     /// Looks among the descendants of this process from now on, except `others`.
@@ -45,9 +57,44 @@ impl Family {
         (self.root, self.others) = (getpid(), others);
     }
 
+    fn descendants(&self) -> io::Result<Vec<ProcessInfo>> {
+        match &self.groups {
+            Some(groups) => groups.descendants(self.root, &self.others),
+            None => proc::descendants(self.root, &self.others),
+        }
+    }
+
+    /// Brings the known groups up to date, if that is due.
+    pub(super) fn update_groups(&self) {
+        if self.groups.as_ref().is_some_and(KnownGroups::is_stale) {
+            drop(self.descendants());
+        }
+    }
+
+    /// Kills every process, daemons too. This process must be the root. Returns whether none is left.
+    pub(super) fn kill_with_daemons(&mut self) -> bool {
+        if self.groups.is_none() {
+            return kill_descendants(&self.others);
+        }
+        let give_up_at = boot_now().plus(KILL_MAX);
+        while boot_now() < give_up_at {
+            // A process that we may not signal makes the result `false`.
+            let _ = self.signal(Signal::KILL);
+            let Ok(alive) = self.descendants() else { break };
+            if alive.is_empty() {
+                return true;
+            }
+            for process in alive {
+                let _ = kill_process(process.id, Signal::KILL);
+            }
+            std::thread::sleep(KILL_EVERY);
+        }
+        false
+    }
+
     /// The processes that run, parents first.
     pub(super) fn alive(&self) -> io::Result<Vec<ProcessInfo>> {
-        let mut all = proc::descendants(self.root, &self.others)?;
+        let mut all = self.descendants()?;
         all.retain(|process| self.sessions.contains(&process.session));
         Ok(all)
     }
@@ -55,7 +102,7 @@ impl Family {
     /// Adds the sessions that children of living processes have started, and returns the processes that run. Call it before a
     /// signal: once that has ended the parents, their children would look like daemons.
     pub(super) fn follow_new_sessions(&mut self) -> Vec<ProcessInfo> {
-        let mut all = proc::descendants(self.root, &self.others).unwrap_or_default();
+        let mut all = self.descendants().unwrap_or_default();
         loop {
             let is_followed = |process: &ProcessInfo| self.sessions.contains(&process.session);
             let followed: HashSet<_> =
@@ -80,7 +127,11 @@ impl Family {
                 || self.ended.is_none() && getpgid(Some(self.command)) == Ok(*group)
         });
         let mut result = match group {
-            Some(group) => is_sent(kill_process_group(group, signal)),
+            Some(group) => match kill_process_group(group, signal) {
+                // macOS says this of a group whose members have all just ended. A real refusal shows below.
+                Err(Errno::PERM) if cfg!(portable) => Ok(()),
+                sent => is_sent(sent),
+            },
             // Without /proc only the command is known.
             None if alive.is_empty() && self.ended.is_none() => is_sent(kill_process(self.command, signal)),
             None => Ok(()),

@@ -41,8 +41,7 @@ pub(super) fn prepare(order: &LaunchOrder) -> io::Result<(Family, Gate)> {
     }
     adopt_orphans()?;
     let (reaper, session) = (getpid(), proc::own().ok().and_then(|own| own.session));
-    let (gate, mut inside) = UnixStream::pair()?;
-    let child = fork(move || {
+    let (child, gate) = fork(move |mut inside| {
         let Err(error) = become_command(command, order, reaper, &mut inside);
         let _ = inside.write_all(&error_number(&error).to_ne_bytes());
     })?;
@@ -57,18 +56,21 @@ pub(super) fn error_number(error: &io::Error) -> i32 {
 
 /// Takes the reaper out of the wrapper's process group, so that it survives KILL to that. Returns the child's new group.
 fn place(child: Pid, place: ProcessGroup) -> io::Result<Option<Pid>> {
-    let leader = match place {
+    let (leader, lifeline) = match place {
         // The kernel takes a parent in another group of the same session for a shell with job control. It would then let Ctrl-Z
         // stop the group even where nobody can continue it.
         ProcessGroup::Shared => return Ok(setsid().map(|_| None)?),
-        // This process only lends the group its id, which it keeps until it is collected.
-        ProcessGroup::New => fork(|| {})?,
-        ProcessGroup::Hook => child,
+        // This process only lends the group its id. It lives until its socket closes: macOS can't move an ended process.
+        ProcessGroup::New => {
+            fork(|mut socket| drop(socket.read_exact(&mut [0]))).map(|(id, socket)| (id, Some(socket)))?
+        }
+        ProcessGroup::Hook => (child, None),
     };
     setpgid(None, None)?;
     setpgid(Some(leader), Some(leader))?;
     if leader != child {
         setpgid(Some(child), Some(leader))?;
+        drop(lifeline);
         waitpid(Some(leader), WaitOptions::empty())?;
     }
     Ok(Some(leader))
@@ -100,15 +102,17 @@ fn become_command(
     Err(command.exec())
 }
 
-/// Runs `life` in a new process, which then exits.
+/// Runs `life` in a new process, which then exits. Each of the two processes gets one end of a socket.
 #[expect(unsafe_code, reason = "the parent has to act between fork and exec")]
-fn fork(life: impl FnOnce()) -> io::Result<Pid> {
+fn fork(life: impl FnOnce(UnixStream)) -> io::Result<(Pid, UnixStream)> {
+    let (ours, theirs) = UnixStream::pair()?;
     // SAFETY: the reaper has one thread, so no lock is held in the child, and that may run any code.
     let id = unsafe { libc::fork() };
     if id == 0 {
-        life();
+        drop(ours);
+        life(theirs);
         // SAFETY: it ends the process, without running what belongs to the parent.
         unsafe { libc::_exit(127) }
     }
-    Pid::from_raw(id.max(0)).ok_or_else(io::Error::last_os_error)
+    Ok((Pid::from_raw(id.max(0)).ok_or_else(io::Error::last_os_error)?, ours))
 }

@@ -1,11 +1,13 @@
 //! The reaper: the process between a wrapper and its command.
 //!
-//! It gets the command's orphans, so all processes of the command stay its descendants, whatever user or session they take. It
+//! On Linux it gets the command's orphans, so all processes of the command stay its descendants, whatever user or session they take. It
 //! kills them when the wrapper dies, or lets the lease's deadline come. It never talks to the cluster.
 
-use super::channel::{CommandEnd, LaunchOrder, ReaperChannel, ReaperReport};
-use super::family::{Family, kill_descendants};
+use super::channel::{CommandEnd, LaunchOrder, ProcessGroup, ReaperChannel, ReaperReport};
+use super::family::Family;
+use super::groups::UPDATE_EVERY;
 use super::launch;
+use super::terminal::LentTerminal;
 use crate::environment::Environment;
 use crate::signals::{Caught, SignalOrigin, SignalQueue, SignalSet, is_stopping};
 use crate::{core_dump, proc};
@@ -68,16 +70,26 @@ async fn run(socket: UnixStream) -> io::Result<()> {
     let order: LaunchOrder = channel.wait().ok_or(io::ErrorKind::UnexpectedEof)?;
     let kill_at = order.kill_at.map(Moment::at);
     let report = |error: &io::Error| channel.send(&[ReaperReport::Failed(launch::error_number(error))]);
-    let (family, gate) = launch::prepare(&order).inspect_err(report)?;
+    let wrapper_group = proc::own().ok().and_then(|own| own.group);
+    let (family, gate) = SignalSet::ALL.blocked_during(|| launch::prepare(&order)).inspect_err(report)?;
     if kill_at.is_some_and(|at| boot_now() >= at) {
         channel.send(&[ReaperReport::Overdue]);
         return Ok(());
     }
-    gate.open().inspect_err(report)?;
-    channel.send(&[ReaperReport::Started {
-        command: family.command.as_raw_pid(),
-        group: Pid::as_raw(family.group),
-    }]);
+    let (command, group) = (family.command.as_raw_pid(), Pid::as_raw(family.group));
+    if cfg!(portable) {
+        channel.send(&[ReaperReport::Starting { command, group }]);
+    }
+    let terminal =
+        LentTerminal::between(wrapper_group, family.group.filter(|_| order.place == ProcessGroup::New));
+    terminal.iter().for_each(LentTerminal::lend_if_interactive);
+    if let Err(error) = gate.open() {
+        // The wrapper may exit as soon as it has the report, so its group needs the terminal back first.
+        drop(terminal);
+        report(&error);
+        return Err(error);
+    }
+    channel.send(&[ReaperReport::Started { command, group }]);
     Reaper { wrapper: order.wrapper, channel, signals, family, kill_at }.watch().await;
     Ok(())
 }
@@ -102,7 +114,7 @@ impl Reaper {
             }
             if self.channel.is_closed() {
                 // Daemons too: the command may have died with the wrapper, and its children then look like daemons.
-                kill_descendants(&[]);
+                self.family.kill_with_daemons();
                 return;
             }
             if self.kill_at.take_if(|at| now >= *at).is_some() {
@@ -110,7 +122,9 @@ impl Reaper {
                 // The wrapper finds and reports survivors when it continues.
                 let _ = self.family.signal(Signal::KILL);
             }
+            self.family.update_groups();
             tokio::select! {
+                () = tokio::time::sleep(UPDATE_EVERY), if cfg!(portable) => {}
                 caught = self.signals.next() => self.pass_up(caught),
                 () = self.channel.readable() => {}
                 () = alarm.ring_at(self.kill_at.unwrap_or(now)), if self.kill_at.is_some() => {}
@@ -118,7 +132,7 @@ impl Reaper {
         }
     }
 
-    /// Collects ended children, and reports what happened to the command. Returns whether any child is left.
+    /// Collects ended children, and reports what happened to the command. Returns whether any descendant may be left.
     fn collect(&mut self) -> bool {
         let mut reports = Vec::new();
         let has_children = loop {
@@ -139,7 +153,8 @@ impl Reaper {
                 }
                 Ok(Some(_)) | Err(Errno::INTR) => {}
                 Ok(None) => break true,
-                Err(_) => break false,
+                // Without a subreaper, orphans may be left. The reaper then stays until the wrapper ends it.
+                Err(_) => break cfg!(portable),
             }
         };
         reports.extend((!has_children).then_some(ReaperReport::AllExited));

@@ -17,6 +17,10 @@ impl Tripwire {
     /// Covers the command, the group that was made for it, and a group that it starts itself. Errors are ignored: the command
     /// may have ended already, and the reaper doesn't depend on this.
     pub(super) fn over(command: Pid, group: Option<Pid>) -> Self {
+        if cfg!(portable) {
+            // Only Linux lets a program choose the signal.
+            return Self(Vec::new());
+        }
         let groups = group.into_iter().chain([command]).map(|group| -group.as_raw_pid());
         Self(groups.chain([command.as_raw_pid()]).filter_map(armed_pair).flatten().collect())
     }

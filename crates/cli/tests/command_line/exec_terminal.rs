@@ -229,6 +229,10 @@ fn jobs_of_an_interactive_shell_under_a_lock_are_ended_with_it() {
     until("it holds", || !fake.is_free());
     session.press(&format!("trap '' HUP; sleep 1000 & echo $! >> {}\n", file.display()));
     let job = pids(&file, 1)[0];
+    if cfg!(portable) {
+        // A new group has to be seen before its parent ends.
+        std::thread::sleep(Duration::from_millis(1500));
+    }
     session.press("exit\n");
     until("the lock is given back", || {
         let is_free = fake.is_free();
@@ -277,6 +281,7 @@ fn closing_the_terminal_ends_the_command_and_releases_the_lock() {
 }
 
 #[test]
+#[cfg_attr(portable, ignore = "`kunci guard` needs Linux")]
 fn a_guardian_stops_and_goes_on_with_its_program() {
     let (fake, directory) = (Fake::start(), tempfile::tempdir().unwrap());
     let (file, word) = (directory.path().join("pids"), directory.path().join("word"));
@@ -300,6 +305,7 @@ fn a_guardian_stops_and_goes_on_with_its_program() {
 
 /// The command dies together with the wrapper, so its child looks like a daemon.
 #[test]
+#[cfg_attr(portable, ignore = "only a subreaper finds every daemon")]
 fn kill_to_the_job_ends_a_child_in_another_session() {
     let (fake, directory) = (Fake::start(), tempfile::tempdir().unwrap());
     let file = directory.path().join("pids");
@@ -309,4 +315,35 @@ fn kill_to_the_job_ends_a_child_in_another_session() {
     session.press("\n");
     assert_eq!(finish(session.leader).code, None);
     until("the child is dead", || !is_alive(child));
+}
+
+/// Fields 5 and 8 of `stat` are the process's group and the terminal's.
+#[test]
+fn the_command_starts_in_the_foreground_and_its_script_reads_the_terminal_afterwards() {
+    let script =
+        r#"$kunci exec r -- sh -c 'set -- $(cat /proc/$$/stat); test $5 = $8' && read code && exit $code"#;
+    let fake = Fake::start();
+    let mut session = Session::lead(&fake, &["sh", "-c", script]);
+    session.press("7\n");
+    assert_eq!(finish(session.leader).code, Some(7));
+}
+
+#[test]
+fn ctrl_z_stops_the_script_around_the_wrapper_too() {
+    let (fake, directory) = (Fake::start(), tempfile::tempdir().unwrap());
+    let (script, file) = (directory.path().join("script"), directory.path().join("pids"));
+    let lines = format!(
+        "echo $$ >> {0}; $kunci exec r -- sh -c 'echo $$ >> {0}; {PRINT_WRAPPER} >> {0}; read x; exit $x'; echo $? >> {0}",
+        file.display()
+    );
+    std::fs::write(&script, lines).unwrap();
+    let mut session = Session::shell(&fake);
+    session.press(&format!("sh {}\n", script.display()));
+    let all = pids(&file, 3);
+    session.press("\x1a");
+    until("all are stopped", || all.iter().all(|pid| state(*pid) == Some('T')));
+    session.press("fg\n");
+    session.press("7\n");
+    assert_eq!(pids(&file, 4)[3], 7);
+    hang_up(session);
 }

@@ -16,7 +16,8 @@ fn elect(server: &Server, directory: &Path, on_gain: &str) -> Child {
 #[test]
 fn a_leader_steps_down_before_a_signal_ends_it() {
     let server = Server::start();
-    for number in [libc::SIGABRT, libc::SIGSEGV, libc::SIGXCPU, 34, 64] {
+    let real_time = [34, 64].into_iter().filter(|_| !cfg!(portable));
+    for number in [libc::SIGABRT, libc::SIGSEGV, libc::SIGXCPU].into_iter().chain(real_time) {
         let directory = tempfile::tempdir().unwrap();
         let sidecar = elect(&server, directory.path(), "echo $$ >> pids");
         pids(&directory.path().join("pids"), 1);

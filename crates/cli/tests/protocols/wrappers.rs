@@ -7,7 +7,7 @@ use std::process::{Child, Command};
 use tempfile::TempDir;
 
 /// The lock is shared, so that the lease of a killed wrapper keeps nobody waiting.
-const WRAPPERS: [&str; 2] = ["exec r --shared", "guard"];
+const WRAPPERS: &[&str] = if cfg!(portable) { &["exec r --shared"] } else { &["exec r --shared", "guard"] };
 
 /// A wrapper without a terminal, which leads its process group. Its bash script runs in a directory of its own.
 struct Wrapped {
@@ -50,11 +50,13 @@ fn until_dead(what: &str, processes: &[u32]) {
 fn every_signal_that_can_be_caught_reaches_the_command() {
     let server = Server::start();
     // bash runs a trap for CHLD only when a child has ended. The C library keeps 32 and 33 for itself.
-    let all =
-        (1..=64).filter(|number| ![libc::SIGKILL, libc::SIGSTOP, libc::SIGCHLD, 32, 33].contains(number));
+    let (last, kept) = if cfg!(portable) { (31, [libc::SIGPIPE, libc::SIGXFSZ]) } else { (64, [32, 33]) };
+    let all = (1..=last).filter(|number| {
+        ![libc::SIGKILL, libc::SIGSTOP, libc::SIGCHLD].contains(number) && !kept.contains(number)
+    });
     let traps: String = all.clone().map(|number| format!("trap ': > got-{number}' {number}; ")).collect();
     let script = format!(
-        "mkfifo idle; {traps} echo $$ >> pids; until [ -e got-64 ] || ((SECONDS > 60)); do read -t 0.01 <> idle; done; exit 7"
+        "mkfifo idle; {traps} echo $$ >> pids; until [ -e got-{last} ] || ((SECONDS > 60)); do read -t 0.01 <> idle; done; exit 7"
     );
     for wrapper in WRAPPERS {
         let wrapped = Wrapped::start(&server, wrapper, &script);
@@ -82,6 +84,7 @@ fn a_fatal_signal_during_the_wait_leaves_no_waiter() {
 }
 
 #[test]
+#[cfg_attr(portable, ignore = "only a subreaper finds every daemon")]
 fn kill_to_the_wrapper_its_group_or_its_reaper_ends_every_descendant() {
     let server = Server::start();
     let script = format!(
@@ -101,6 +104,7 @@ fn kill_to_the_wrapper_its_group_or_its_reaper_ends_every_descendant() {
 
 /// `setpriv` clears the parent-death signal, as a change of user does.
 #[test]
+#[cfg_attr(portable, ignore = "only Linux has the tripwire")]
 fn kill_to_wrapper_and_reaper_at_once_ends_the_commands_group() {
     let server = Server::start();
     // The signal comes back only once the wrapper has finished the start.
@@ -169,6 +173,9 @@ fn supervisor() -> String {
 fn a_supervisor_stops_its_own_workers_and_then_what_it_left_gets_term() {
     let server = Server::start();
     for (wrapper, code) in [("guard", "7\n"), ("exec r --signal-to command", "7\n"), ("exec r", "143\n")] {
+        if cfg!(portable) && wrapper == "guard" {
+            continue;
+        }
         let wrapped = Wrapped::start(&server, wrapper, &supervisor());
         let all = wrapped.numbers("pids", 3);
         signal(wrapped.process.id(), "TERM");
@@ -203,4 +210,40 @@ fn the_command_inherits_no_descriptor_of_the_wrapper() {
     let server = Server::start();
     let without = Command::new("ls").arg("/proc/self/fd").output().unwrap().stdout;
     assert_eq!(run(&mut wrap(&server, "exec r", &["ls", "/proc/self/fd"])).stdout.as_bytes(), without);
+}
+
+#[test]
+fn kill_to_exec_or_its_reaper_ends_orphans_in_the_commands_group_and_children_outside_it() {
+    let server = Server::start();
+    let script = format!("echo $PPID >> pids; ({SLEEPER} &); setsid {SLEEPER} & exec {SLEEPER}");
+    for (victim, code) in [(0, None), (1, Some(137))] {
+        let wrapped = Wrapped::start(&server, "exec r --shared", &script);
+        let all = wrapped.numbers("pids", 4);
+        signal([wrapped.process.id(), all[0]][victim], "KILL");
+        until_dead("all are dead", &all);
+        assert_eq!(finish(wrapped.process).code, code);
+    }
+}
+
+#[test]
+fn the_orphan_of_an_ended_command_is_dead_before_the_lease_of_a_stopped_exec_ends() {
+    let server = Server::start();
+    let script = format!("{SLEEPER} & until [ -e stop ]; do sleep 0.01; done");
+    let wrapped = Wrapped::start(&server, "exec r --ttl 3s", &script);
+    let orphan = wrapped.numbers("pids", 1)[0];
+    signal(wrapped.process.id(), "STOP");
+    std::fs::write(wrapped.directory.path().join("stop"), "").unwrap();
+    until("the lease has ended", || server.is_free("r"));
+    let has_survived = is_alive(orphan);
+    signal(wrapped.process.id(), "CONT");
+    assert_eq!((finish(wrapped.process).code, has_survived), (Some(76), false));
+}
+
+#[test]
+#[cfg(portable)]
+fn guard_refuses_before_it_writes_or_starts_anything() {
+    let wrapped = Wrapped::start(&Server::start(), "guard --file secret", ": > started");
+    let ran = finish(wrapped.process);
+    assert!(ran.code == Some(2) && ran.stderr.contains("`kunci guard` needs Linux"), "{ran:?}");
+    assert_eq!(std::fs::read_dir(&wrapped.directory).unwrap().count(), 0);
 }

@@ -6,9 +6,9 @@ use crate::output::Output;
 use crate::serving::{ignore_terminal_output_stop, next_stop};
 use clap::Args;
 use kunci_fence::proxy::{LogFormat, Proxy, ProxyEnd, ProxySettings, StartError};
+use kunci_server::node::raise_open_files_max;
 use kunci_server::signals::Signals;
 use kunci_server::stderr::{self, Stderr};
-use rustix::process::{Resource, getrlimit, setrlimit};
 use std::io::IsTerminal as _;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -46,7 +46,7 @@ pub(crate) struct ProxyArgs {
 pub(crate) fn run(args: &ProxyArgs, output: &Output) -> Result<Exit, Failure> {
     let settings = ProxySettings::read(&args.config).map_err(|error| Failure::usage(error.to_string()))?;
     begin_log(settings.log_format())?;
-    allow_more_files();
+    raise_open_files_max();
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .enable_all()
         .build()
@@ -91,14 +91,6 @@ fn not_started(error: &StartError) -> Failure {
         StartError::Report(_) => Failure::usage(error.to_string()),
         _ => Failure::new(Exit::Refused, error.to_string()),
     }
-}
-
-/// Raises the limit on open files. Each request takes two sockets, and the usual limit is 1,024. If the system refuses,
-/// connections beyond the limit wait.
-fn allow_more_files() {
-    let mut files = getrlimit(Resource::Nofile);
-    files.current = files.maximum;
-    let _ = setrlimit(Resource::Nofile, files);
 }
 
 /// Starts logging to standard error. A slow reader of the log doesn't block any request.
