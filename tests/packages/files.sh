@@ -1,4 +1,4 @@
-# What can be checked without running a node: signatures, lintian, the SBOM, and that the page and the scripts are in order.
+# What can be checked without running a node: signatures, lintian, the SBOM, and that the commands of the pages are run.
 source "$REPO/tests/packages/common.sh"
 
 cd "$PACKAGES"
@@ -30,9 +30,7 @@ for platform in linux-x86_64 linux-aarch64 macos-aarch64; do
 done
 
 cd "$REPO"
-awk '/^#+ / { heading = substr($0, index($0, " ") + 1) } /^```console/ { print heading }' docs/install.md | while read -r heading; do
-    grep -qF "page \"$heading\"" tests/packages/*.sh || fail "no scenario runs the commands below '$heading' of docs/install.md"
-done
-ruff=(--no-cache --config tests/packages/ruff.toml packaging tests/packages tests/packages/stand-ins/{docker,kubectl})
-ruff format --check "${ruff[@]}"
-ruff check "${ruff[@]}"
+awk '/^#+ / { heading = substr($0, index($0, " ") + 1) } /^```console/ { print FILENAME, heading }' docs/{install,kubernetes}.md |
+    while read -r file heading; do
+        grep -qF "page \"$heading\"" tests/packages/*.sh || fail "no scenario runs the commands below '$heading' of $file"
+    done

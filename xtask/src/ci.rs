@@ -36,8 +36,9 @@ const WAITING: [&str; 9] = [
 ];
 
 /// The steps that have no timeouts, and so can use the processor time that [`WAITING`] leaves.
-const LINTERS: [&str; 7] = [
+const LINTERS: [&str; 8] = [
     "python3 tests/foreign/harness/lint.py",
+    "cargo xtask packages --lint",
     "cargo xtask site",
     "cargo xtask deny",
     "cargo xtask clippy",

@@ -248,6 +248,9 @@ enum Task {
         /// Take this result of `cargo xtask dist`, and build no program.
         #[arg(long, value_name = "DIRECTORY")]
         built: Option<PathBuf>,
+        /// Only lint the scripts and the chart, which takes seconds.
+        #[arg(long, exclusive = true)]
+        lint: bool,
         /// Only these checks, which tests/packages/check lists.
         #[arg(value_name = "PART")]
         parts: Vec<String>,
@@ -332,7 +335,8 @@ fn perform(task: &Task) -> anyhow::Result<()> {
         Task::Foreign { arguments } => foreign::run(&repo, arguments),
         Task::Fairness { arguments } => fairness::run(&repo, arguments),
         Task::Dist { platforms } => dist::run(&repo, platforms),
-        Task::Packages { built, parts } => packages::run(&repo, built.as_deref(), parts),
+        Task::Packages { lint: true, .. } => packages::lint(&repo),
+        Task::Packages { built, parts, .. } => packages::run(&repo, built.as_deref(), parts),
         Task::Release(args) => release::run(&repo, args),
         Task::Semver { install: true } => semver::provide_checker(&repo).map(drop),
         Task::Semver { install: false } => semver::run(&repo),

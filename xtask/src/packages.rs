@@ -14,26 +14,67 @@ use std::process::{Command, Stdio};
 /// The key name that makes `packaging/seal` generate a temporary key, and delete it afterwards.
 pub(crate) const THROWAWAY_KEY: &str = "throwaway";
 
-const PROGRAMS: [&str; 13] = [
-    "/usr/lib/*/ensurepip",
+const PROGRAMS: [&str; 32] = [
+    "/usr/lib/cni/bridge",
+    "/usr/lib/podman/aardvark-dns",
+    "/usr/lib/podman/netavark",
     "/usr/sbin/adduser",
+    "/usr/share/doc/busybox-static",
+    "aarch64-linux-gnu-objcopy",
     "buildah",
+    "catatonit",
+    "containerd",
+    "curl",
+    "etcd",
     "gpg",
     "gpg-agent",
     "gpgv",
     "ip",
+    "iptables",
+    "jq",
     "lintian",
     "mount",
     "musl-gcc",
+    "mvn",
+    "node",
+    "npm",
     "nsenter",
+    "openssl",
+    "podman",
+    "promtool",
+    "qemu-aarch64-static",
+    "redis-server",
+    "runc",
     "socat",
     "systemd-analyze",
 ];
 
-const TOOLS: [Tool; 2] = [
-    Tool { program: "kustomize", package: "kustomize", version: "5.8.1", fallback_crate: None },
+const HELM: Tool =
+    Tool { program: "helm", package: "kubernetes-helm", version: "4.2.0", fallback_crate: None };
+
+const TOOLS: [Tool; 7] = [
+    HELM,
+    Tool { program: "kube-apiserver", package: "kubernetes-server", version: "1.34.3", fallback_crate: None },
+    Tool { program: "kubectl", package: "kubernetes-client", version: "1.34.3", fallback_crate: None },
+    Tool { program: "coredns", package: "coredns", version: "1.8.4", fallback_crate: None },
     Tool { program: "docker-compose", package: "docker-compose", version: "5.5.1", fallback_crate: None },
+    Tool { program: "crane", package: "crane", version: "0.21.6", fallback_crate: None },
+    // Debian's qemu lacks PR_SET_CHILD_SUBREAPER, which `kunci exec` needs.
+    Tool {
+        program: "qemu-execve-aarch64",
+        package: "qemu-execve-aarch64",
+        version: "10.2.2",
+        fallback_crate: None,
+    },
 ];
+
+/// Lints the scripts, and compares the manifests with the chart.
+pub(crate) fn lint(repo: &Repo) -> anyhow::Result<()> {
+    programs::provide_all(&["shellcheck"])?;
+    let mut command = Command::new(repo.root().join("tests/packages/lint"));
+    command.env("PATH", path_with(repo, &[HELM])?).stdin(Stdio::null());
+    run::shown(command)
+}
 
 /// The step of `ci --full`: packs what is in `built`, or else new builds, and runs these parts of the checks, or else all.
 pub(crate) fn run(repo: &Repo, built: Option<&Path>, parts: &[String]) -> anyhow::Result<()> {
@@ -65,15 +106,7 @@ impl<'repo> Scripts<'repo> {
     pub(crate) fn provide(repo: &'repo Repo) -> anyhow::Result<Self> {
         ensure!(programs::is_root(), "packages are checked in namespaces of their own: run this as root");
         programs::provide_all(&PROGRAMS)?;
-        let (tests, work) = (repo.root().join("tests/packages"), repo.target().join("packages"));
-        // The Python directory must be first on the `PATH`, where `tests/packages/machine.sh` looks for it.
-        let mut directories = vec![tools::python(&tests, &work)?];
-        for tool in TOOLS {
-            directories.extend(tool.provide(repo)?.parent().map(Path::to_owned));
-        }
-        directories.extend(std::env::split_paths(&std::env::var_os("PATH").unwrap_or_default()));
-        directories.extend(["/usr/sbin".into(), "/sbin".into()]);
-        let path = std::env::join_paths(directories).context("put the tools on the PATH")?;
+        let path = path_with(repo, &TOOLS)?;
         Ok(Self { repo, path, cross_tools: dist::cross_tools(repo.root(), &repo.target())? })
     }
 
@@ -101,4 +134,17 @@ impl<'repo> Scripts<'repo> {
     pub(crate) fn check(&self, directory: &Path) -> Command {
         self.command("tests/packages/check", &[directory, &self.repo.target().join("packages/checks")])
     }
+}
+
+/// The `PATH` with the Python tools and these, which are installed first.
+fn path_with(repo: &Repo, pinned: &[Tool]) -> anyhow::Result<OsString> {
+    let (tests, work) = (repo.root().join("tests/packages"), repo.target().join("packages"));
+    // The Python directory must be first on the `PATH`, where `tests/packages/machine.sh` looks for it.
+    let mut directories = vec![tools::python(&tests, &work)?];
+    for tool in pinned {
+        directories.extend(tool.provide(repo)?.parent().map(Path::to_owned));
+    }
+    directories.extend(std::env::split_paths(&std::env::var_os("PATH").unwrap_or_default()));
+    directories.extend(["/usr/sbin".into(), "/sbin".into()]);
+    std::env::join_paths(directories).context("put the tools on the PATH")
 }
