@@ -46,7 +46,8 @@ clean_up() {
     trap - EXIT
     # Only what this script started: its writers, then its node.
     local writer
-    for writer in "${pids[@]}"; do kill "$writer" 2>/dev/null || true; done
+    # The bash of macOS takes an empty array for an unset one.
+    for writer in ${pids[@]+"${pids[@]}"}; do kill "$writer" 2>/dev/null || true; done
     [[ -z $node ]] || kill -9 "$node" 2>/dev/null || true
     wait 2>/dev/null || true
     rm -rf "$directory"
