@@ -57,7 +57,7 @@ check_program() {
     [[ $1 == linux-aarch64 ]] || return 0
     if command -v qemu-aarch64-static; then
         start_node qemu-aarch64-static "$2"
-        is "$(qemu-aarch64-static "$2" exec emulated -- printenv KUNCI_FENCING_TOKEN)" 1
+        is "$(qemu-aarch64-static "$2" acquire emulated | sed -n 1p)" "emulated is yours"
         stop_node
     else
         echo "warning: the program for $1 wasn't run: install qemu-user-static"
