@@ -9,8 +9,8 @@ use std::process::Command;
 /// Pages for those who work on kunci: they name flags and variables of cargo, and of tests.
 const OF_DEVELOPERS: [&str; 4] = ["developing.md", "testing.md", "benchmarks.md", "conformance.md"];
 /// Names on the pages that don't belong to the program: variables of the build and of fixtures, errors of scripts in
-/// Redis, an example's flag, flags of xtask and rustc.
-const OF_OTHERS: [&str; 8] = [
+/// Redis, an example's flag, flags of xtask, rustc and installers.
+const OF_OTHERS: [&str; 11] = [
     "KUNCI_BIN",
     "KUNCI_BLESS",
     "KUNCI_BROKEN",
@@ -19,6 +19,9 @@ const OF_OTHERS: [&str; 8] = [
     "--without-lock",
     "--write",
     "--cfg",
+    "--format",
+    "--no-deps",
+    "--omit",
 ];
 /// Manual pages don't show aliases. `command_line::aliases` tests that these work.
 const ALIASES: [&str; 5] = ["--agreement", "--audit-folder", "--doors", "--folder", "--patience"];
