@@ -32,6 +32,9 @@ def before_call(context, case, kwargs):
         count, total = case.body.get("permits"), case.body.get("permitsOf")
         if type(count) is int and type(total) is int and 1 <= total < count <= PERMITS_MAX:
             case.body["permits"], case.body["permitsOf"] = total, count
+        # Nor that a range of slots ascends.
+        if isinstance(slots := case.body.get("slots"), str) and re.fullmatch("[0-9]{1,4}-[0-9]{1,4}", slots):
+            case.body["slots"] = "-".join(sorted(slots.split("-"), key=int))
         # After a maintenance block of everything, no acquire would be granted any more.
         if case.path == "/closures/{id}" and case.body.get("prefix") == "":
             case.body["prefix"] = "closed/"

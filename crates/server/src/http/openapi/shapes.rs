@@ -19,6 +19,12 @@ const ADDRESS: &str = r"^([A-Za-z0-9._-]{1,253}|\[[0-9a-f:.]+\]):([1-9][0-9]{0,3
 const TIME: &str = r"^([0-9]{1,15}|(19[7-9][0-9]|[2-8][0-9]{3})-(0[1-9]|1[0-2])-(0[1-9]|1[0-9]|2[0-8])T([01][0-9]|2[0-3]):[0-5][0-9]:[0-5][0-9](\.[0-9]{1,9})?Z)$";
 /// 1 to 16 hexadecimal digits, not beginning with zero.
 const SESSION_ID: &str = "^[1-9a-f][0-9a-f]{0,15}$";
+/// The name of a cell.
+const CELL: &str = "^[a-z0-9][a-z0-9-]{0,31}$";
+/// The beginning of a name, up to its first slash. It may be empty.
+const NAMESPACE: &str = r"^([^/\x00-\x20\x7f-\xa0][^/\x00-\x1f\x7f-\x9f]*)?$";
+/// 0 to 1023.
+const SLOT: &str = "([0-9]{1,3}|10[01][0-9]|102[0-3])";
 /// Base64 with padding.
 const BASE64: &str = "^([A-Za-z0-9+/]{4})*([A-Za-z0-9+/][AQgw]==|[A-Za-z0-9+/]{2}[AEIMQUYcgkosw048]=)?$";
 /// The largest integer that every JSON parser reads exactly.
@@ -68,6 +74,9 @@ pub(super) fn complete(document: &mut Value) {
                     parameter["schema"]["type"] = kind;
                 }
                 shape(&name, &mut parameter["schema"]);
+                if matches!(name.as_str(), "from" | "to") {
+                    parameter["schema"]["pattern"] = TIME.into();
+                }
                 if name == "kind" {
                     let kinds = kunci_api::audit_kinds().join("|");
                     parameter["schema"]["pattern"] = format!("^({kinds})(,({kinds}))*$").into();
@@ -91,6 +100,22 @@ pub(super) fn complete(document: &mut Value) {
     complete_import(document);
     complete_status(document);
     complete_cluster(document);
+    complete_cells(document);
+}
+
+/// Adds the forms of cells' names, namespaces and ranges of slots.
+fn complete_cells(document: &mut Value) {
+    let schemas = &mut document["components"]["schemas"];
+    for field in ["name", "rootName"] {
+        schemas["AddCellRequest"]["properties"][field]["pattern"] = CELL.into();
+    }
+    for request in ["MoveRequest", "AbortMoveRequest"] {
+        extend(
+            &mut schemas[request]["properties"]["namespace"],
+            json!({ "maxLength": 256, "pattern": NAMESPACE }),
+        );
+    }
+    schemas["MoveRequest"]["properties"]["slots"]["pattern"] = format!("^{SLOT}(-{SLOT})?$").into();
 }
 
 /// Adds the fields of `ClusterStatusBody` to the schema that generated clients know.
@@ -106,6 +131,8 @@ fn complete_cluster(document: &mut Value) {
 fn complete_import(document: &mut Value) {
     let schemas = &mut document["components"]["schemas"];
     schemas["Base64Bytes"]["pattern"] = BASE64.into();
+    items(schemas["ImportItem"].get_mut("oneOf"))
+        .for_each(|kind| kind["additionalProperties"] = false.into());
     let lease = &mut schemas["EtcdItem"]["properties"]["attachedTo"];
     lease["description"] = lease["oneOf"][0]["description"].clone();
     schemas["RedisItem"]["properties"]["database"]["maximum"] = 15.into();
@@ -151,7 +178,7 @@ fn complete_kinds(document: &mut Value) {
     }
     schemas["CloseRequest"]["oneOf"] = prefix_or_resource();
     schemas["CloseRequest"]["properties"]["prefix"]["pattern"] = PREFIX.into();
-    // These fields are names. Elsewhere `id` is the number of an access token, and `to` a time.
+    // These fields are names. Elsewhere `id` is the number of an access token, and `to` a cell or a node.
     for (body, field) in [("ClosureBody", "id"), ("EventBody", "to"), ("AuditRecord", "to")] {
         extend(&mut schemas[body]["properties"][field], name(128));
     }
@@ -274,11 +301,10 @@ fn shape(name: &str, schema: &mut Value) {
         }
         "identities" => json!({ "items": { "type": "string", "maxLength": 512, "pattern": IDENTITY } }),
         "peer" if is_text => json!({ "pattern": ADDRESS }),
-        "from" | "to" if is_text => json!({ "pattern": TIME }),
         "before" if is_text => json!({ "pattern": r"^[0-9]{1,19}\.([0-9]{1,9}|4294967295)$" }),
         "permits" | "permitsOf" => json!({ "minimum": 1, "maximum": Permits::TOTAL_MAX }),
         "fencingToken" | "fenceEpoch" | "token" | "current" => json!({ "minimum": 1, "maximum": NUMBER_MAX }),
-        "nodeId" | "to" | "lifetimeMs" => json!({ "minimum": 1 }),
+        "nodeId" | "to" | "lifetimeMs" if !is_text => json!({ "minimum": 1 }),
         "revision" | "policyRevision" | "replaces" | "after" | "Last-Event-ID" if !is_text => {
             json!({ "maximum": NUMBER_MAX })
         }
