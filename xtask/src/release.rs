@@ -19,11 +19,12 @@ pub(crate) const CRATES: [&str; 6] =
 const BUILT_TWICE: [Platform; 1] = [Platform::LinuxX86];
 
 /// What the program is built from, as git takes it.
-const SOURCES: [&str; 9] = [
+const SOURCES: [&str; 10] = [
     "Cargo.lock",
     "Cargo.toml",
     "rust-toolchain.toml",
     ".cargo",
+    "docs/openapi.json",
     "packaging/cross",
     "ui/dist",
     "crates",
