@@ -45,12 +45,12 @@ or a watchdog also NotifyAccess=all. Leave KillMode out if the program sends MAI
 The exit code is the program's, or 128 plus the signal that ended it, even if the cluster can't be
 reached. 126 and 127 mean that it couldn't be started.";
 
-const NEEDS_LINUX: &str = "`kunci guard` needs Linux: this system can't prove that all processes of a program have exited; \
+const NEEDS_LINUX: &str = "a guardian needs Linux: this system can't prove that all processes of a program have exited; \
     use `kunci exec`, or run the program without a guardian, so that its locks end by their TTL";
 
 /// `kunci guard`.
 #[derive(Debug, Args)]
-#[command(after_help = if cfg!(portable) { format!("{NEEDS_LINUX}.\n\n{HELP}") } else { HELP.to_owned() })]
+#[command(after_help = if cfg!(portable) { format!("Note: {NEEDS_LINUX}.\n\n{HELP}") } else { HELP.to_owned() })]
 pub(crate) struct GuardArgs {
     /// Store this run's secret in a file, for a later --end.
     #[arg(long, value_name = "FILE")]

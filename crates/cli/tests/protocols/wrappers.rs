@@ -244,6 +244,6 @@ fn the_orphan_of_an_ended_command_is_dead_before_the_lease_of_a_stopped_exec_end
 fn guard_refuses_before_it_writes_or_starts_anything() {
     let wrapped = Wrapped::start(&Server::start(), "guard --file secret", ": > started");
     let ran = finish(wrapped.process);
-    assert!(ran.code == Some(2) && ran.stderr.contains("`kunci guard` needs Linux"), "{ran:?}");
+    assert!(ran.code == Some(2) && ran.stderr.contains("a guardian needs Linux"), "{ran:?}");
     assert_eq!(std::fs::read_dir(&wrapped.directory).unwrap().count(), 0);
 }
