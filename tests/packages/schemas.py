@@ -21,7 +21,8 @@ def sbom(file: Path) -> None:
     named = {reference for entry in document["dependencies"] for reference in entry["dependsOn"]}
     assert named == {one["bom-ref"] for one in document["components"]}, "a component that nothing needs, or the reverse"
     names = {one["name"] for one in components}
-    assert {"openraft", "rustls", "mimalloc", "aws-lc", "musl", "luau", "preact"} <= names, "something that ships is missing"
+    assert {"openraft", "rustls", "mimalloc", "aws-lc", "luau", "preact"} <= names, "something that ships is missing"
+    assert ("musl" in names) == ("-linux-" in file.name), "only the programs for Linux have their C library in them"
     assert not {"proptest", "kunci-sim", "serde_derive", "cc", "vite"} & names, "something is listed that doesn't ship"
 
 
