@@ -48,7 +48,7 @@ pub(crate) fn build(source: &Path, target: &Path, platforms: &[Platform]) -> any
             Platform::LinuxArm => split("aarch64-linux-gnu-objcopy", &built, &directory)?,
             // The linker has signed it, so it stays as it is, with the names of its functions.
             Platform::MacosArm => {
-                _ = fs::copy(&built, program(&shipped, platform)).context("copy the program")?
+                fs::copy(&built, program(&shipped, platform)).context("copy the program")?;
             }
         }
         fs::write(directory.join(COMMIT_FILE), &commit).context("note the commit")?;
