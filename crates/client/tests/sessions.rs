@@ -68,8 +68,12 @@ fn a_lease_that_somebody_else_released_is_found_in_a_list_of_several_pages() {
         for endpoint in both_protocols(&address) {
             let clock = MovableClock::default();
             let client = builder().clock(clock.clone()).connect([endpoint]).await?;
-            let acquires = (0..250).map(|number| client.lock(format!("r{number}")).ttl(TTL).acquire());
-            let mut locks = try_join_all(acquires).await?;
+            // All at once, they could take an unoptimised node on a busy machine longer than the retry timeout.
+            let mut locks = Vec::new();
+            for batch in 0..10 {
+                let acquires = (0..25).map(|at| client.lock(format!("r{batch}-{at}")).ttl(TTL).acquire());
+                locks.extend(try_join_all(acquires).await?);
+            }
             locks.sort_by_key(HeldLock::grant_token);
             assert_eq!(lease_counts(&client).await, [250]);
 
