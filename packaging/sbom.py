@@ -135,7 +135,8 @@ def linked_libraries(platform: str) -> list[tuple[dict, str | None]]:
     unwind = (foreign("llvm-libunwind", None, LLVM_LICENCE), apache)
     if platform == "linux-x86_64":
         cxx = foreign("libstdc++", output("c++", "-dumpfullversion").strip(), "GPL-3.0-or-later WITH GCC-exception-3.1")
-        return [rust, unwind, (foreign("musl", musl_version(TARGETS[platform]), "MIT"), musl), (cxx, None)]
+        memory = (foreign("llvm-libc", None, LLVM_LICENCE), apache)
+        return [rust, unwind, memory, (foreign("musl", musl_version(TARGETS[platform]), "MIT"), musl), (cxx, None)]
     # Zig brings its own copies of the C and C++ libraries, so its version stands for theirs.
     zig = importlib.metadata.distribution("ziglang")
     own = (foreign("zig", zig.version, "MIT"), zig.locate_file("ziglang/LICENSE").read_text().strip())

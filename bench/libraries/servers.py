@@ -16,7 +16,7 @@ from pathlib import Path
 
 TARGET = Path(__file__).resolve().parents[2] / "target"
 BUILT = TARGET / "libraries"
-KUNCI_BIN = os.environ.get("KUNCI_BIN", TARGET / "dist/kunci")
+KUNCI_BIN = os.environ.get("KUNCI_BIN", TARGET / "shipped/linux-x86_64/kunci")
 ETCD_BIN = os.environ.get("ETCD_BIN", BUILT / "go/etcd")
 ZOOKEEPER_JAVA = ("java", "-Xmx512m", "-cp", os.environ.get("ZOOKEEPER_CLASSPATH", "/usr/share/java/zookeeper.jar"))
 START_SECONDS_MAX = 120

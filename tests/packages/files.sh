@@ -23,7 +23,10 @@ for platform in linux-x86_64 linux-aarch64 macos-aarch64; do
     tar -xzf ./*-"$platform".tar.gz -C "$SANDBOX" --strip-components 2 --wildcards '*/bin/kunci'
     is "$(sha256sum <"$SANDBOX/kunci")" "$digest  -"
     case $platform in
-    linux-x86_64) check_linux "$platform" amd64 "$SANDBOX/kunci" ;;
+    linux-x86_64)
+        check_linux "$platform" amd64 "$SANDBOX/kunci"
+        grep -q '__llvm_libc.*6memcmp' <(nm "$SANDBOX/kunci.debug") || fail "the program has musl's slow memcmp"
+        ;;
     linux-aarch64) check_linux "$platform" arm64 "$SANDBOX/kunci" ;;
     macos-aarch64) python3 "$REPO/tests/packages/macho.py" "$SANDBOX/kunci" ;;
     esac

@@ -1,7 +1,8 @@
 //! Builds and runs `bench/peers`, which measures kunci beside etcd, ZooKeeper and Redis.
 
+use crate::platform::Platform;
 use crate::repo::Repo;
-use crate::{programs, run};
+use crate::{dist, programs, run};
 use std::process::Command;
 
 /// Builds everything optimised, and runs it with `arguments`. `KUNCI_BIN` names a `kunci` to take instead of building one.
@@ -22,8 +23,7 @@ pub(crate) fn run(repo: &Repo, arguments: &[String]) -> anyhow::Result<()> {
     let kunci = if let Some(given) = std::env::var_os("KUNCI_BIN") {
         std::path::absolute(given)?
     } else {
-        run::cargo(repo, &["build", "--profile", "dist", "--locked", "--package", "kunci-cli"])?;
-        repo.target().join("dist/kunci")
+        dist::program(&dist::build(repo.root(), &repo.target(), &[Platform::LinuxX86])?, Platform::LinuxX86)
     };
 
     let mut command = cargo_in_peers(repo);

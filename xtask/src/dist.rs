@@ -14,6 +14,9 @@ pub(crate) const COMMIT_FILE: &str = "commit";
 /// The pins of the cross compiler, and the symbols of Apple's frameworks.
 const CROSS: &str = "packaging/cross";
 
+/// LLVM's C library, where Debian installs it.
+const LLVM_LIBC: &str = "/usr/lib/llvm-19/lib/libllvmlibc.a";
+
 /// The oldest macOS that the program starts on.
 const MACOS_MIN: &str = "13.0";
 
@@ -65,10 +68,14 @@ fn compile(source: &Path, target: &Path, platform: Platform) -> anyhow::Result<P
     let for_c: Vec<_> =
         maps().map(|map| format!("-ffile-prefix-map={map} -fdebug-prefix-map={map}")).collect();
 
+    let mut for_program = Vec::new();
     let mut cargo = match platform {
         Platform::LinuxX86 => {
-            programs::provide_all(&["c++", "musl-gcc", "make"])?;
-            for_rust.push(format!("-Lnative={}", cxx_library(source, target)?.display()));
+            programs::provide_all(&["c++", "musl-gcc", "make", LLVM_LIBC])?;
+            let libraries = cxx_library(source, target)?;
+            memory_library(&libraries)?;
+            for_rust.push(format!("-Lnative={}", libraries.display()));
+            for_program.push("-lstatic:+whole-archive=memory");
             let mut cargo = Command::new("cargo");
             cargo.env(format!("CXX_{}", platform.target()), "c++");
             cargo
@@ -81,8 +88,9 @@ fn compile(source: &Path, target: &Path, platform: Platform) -> anyhow::Result<P
             cross_cargo(source, target)?
         }
     };
-    cargo.args(["build", "--profile", "dist", "--locked", "--keep-going", "--package", "kunci-cli"]);
-    cargo.args(["--target", platform.target()]).env("CARGO_ENCODED_RUSTFLAGS", for_rust.join("\x1f"));
+    cargo.args(["rustc", "--profile", "dist", "--locked", "--keep-going", "--package", "kunci-cli"]);
+    cargo.args(["--bin", "kunci", "--target", platform.target(), "--"]).args(for_program);
+    cargo.env("CARGO_ENCODED_RUSTFLAGS", for_rust.join("\x1f"));
     cargo.env("CFLAGS", for_c.join(" ")).env("CXXFLAGS", for_c.join(" "));
     // Not the commit's time: C code isn't compiled again for each commit, and would keep an earlier one's.
     cargo.env("SOURCE_DATE_EPOCH", "0").env("CARGO_INCREMENTAL", "0");
@@ -116,6 +124,17 @@ fn cxx_library(source: &Path, target: &Path) -> anyhow::Result<PathBuf> {
     run::line_in(&directory, &["musl-gcc", "-c", "-fPIC", "glibc.c"])?;
     run::line_in(&directory, &["ar", "rsD", "libstdc++.a", "glibc.o"])?;
     Ok(directory)
+}
+
+/// Makes a library of LLVM's memory functions, which replace musl's. Those compare byte by byte and are slow to start a copy, so
+/// that with long names they take half the time of applying an entry.
+fn memory_library(directory: &Path) -> anyhow::Result<()> {
+    for function in ["bcmp", "memcmp", "memcpy", "memmove", "memset"] {
+        let object = format!("{function}.cpp.o");
+        run::line_in(directory, &["ar", "x", LLVM_LIBC, &object])?;
+        run::line_in(directory, &["ar", "rsD", "libmemory.a", &object])?;
+    }
+    Ok(())
 }
 
 /// The directories of this machine that compilers would write into the program, each with the name that they write instead. Of
