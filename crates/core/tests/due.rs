@@ -2,8 +2,8 @@
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 use kunci_core::command::{
-    Acquire, CloseResources, Command, Entry, ForceRelease, OpenResources, Proof, Release, Renew, Renewal,
-    RequestIdFrom, SetPolicy, Transfer,
+    Acquire, CloseResources, Command, Entry, ForceRelease, OpenResources, Proof, RaiseFeatureLevel, Release,
+    Renew, Renewal, RequestIdFrom, SetPolicy, Transfer,
 };
 use kunci_core::event::{EventKind, ResourceChange};
 use kunci_core::reply::{
@@ -144,6 +144,23 @@ fn leases_that_end_together_end_over_several_entries_in_order() {
     for left in [DUE_PER_ENTRY_MAX + 10, 10, 0] {
         at(&mut table, TTL_MS + window_ms, Vec::new());
         assert_eq!(table.request_count(), left as u64);
+    }
+}
+
+#[test]
+fn from_level_7_an_entry_with_few_commands_ends_fewer_leases() {
+    let before = held(DUE_PER_ENTRY_MAX + 1);
+    for (level, commands, ended) in
+        [(6, 0, 4_096), (7, 0, 1_024), (7, 256, 1_024), (7, 512, 2_048), (7, 2_048, 4_096)]
+    {
+        let mut table = before.clone();
+        at(&mut table, 0, vec![Command::RaiseFeatureLevel(RaiseFeatureLevel { level })]);
+        let others = (10_000..10_000 + commands).map(|number| acquire(number, name(number), Wait::Try));
+        assert_eq!(
+            expired(&at(&mut table, TTL_MS, others.collect())),
+            ended,
+            "level {level}, {commands} commands"
+        );
     }
 }
 

@@ -25,6 +25,7 @@ use crate::maps::READ_AHEAD;
 use crate::records::command::{Command, Entry};
 use crate::records::reply::{AppliedEntry, Placed, Reply};
 use crate::rules::effects::Effects;
+use crate::state::budget::due_max_of;
 use crate::state::table::LockTable;
 use alloc::vec::Vec;
 use kunci_types::{Caller, Origin, RequestId};
@@ -37,13 +38,14 @@ impl LockTable {
     /// such as expiries, up to [`DUE_PER_ENTRY_MAX`](crate::DUE_PER_ENTRY_MAX). The other commands follow in order of arrival.
     pub fn apply(&mut self, entry: &Entry) -> AppliedEntry {
         self.head.now = self.head.now.max(entry.now);
-        let mut effects = Effects::of(entry.commands.len(), self.due_max);
+        let due_max = due_max_of(&entry.commands, self.feature_level()).min(self.due_max);
+        let mut effects = Effects::of(entry.commands.len(), due_max);
         let commands = entry.commands.iter().enumerate();
         let early = commands.clone().filter(|(_, command)| comes_before_time(command));
         let early: Vec<_> = early
             .map(|(at, command)| self.step(&mut effects, command, entry.provenance.origin(at)))
             .collect();
-        self.apply_due(&mut effects);
+        self.apply_due(&mut effects, due_max);
         let mut is_behind = self.is_behind();
         let (mut early, mut replies) = (early.into_iter(), Vec::with_capacity(entry.commands.len()));
         for (at, command) in commands {

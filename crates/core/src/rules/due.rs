@@ -60,8 +60,8 @@ impl LockTable {
         Some(self.store.records().outcomes.oldest_end()?.plus_ms(self.head.policy.retry_window_ms))
     }
 
-    pub(crate) fn apply_due(&mut self, effects: &mut Effects) {
-        let (now, mut budget) = (self.now(), DueBudget::of(self.due_max));
+    pub(crate) fn apply_due(&mut self, effects: &mut Effects, due_max: usize) {
+        let (now, mut budget) = (self.now(), DueBudget::of(due_max));
         self.give_grace(&mut budget);
         self.end_return_period(effects, &mut budget);
         while let Some(((at, _), terms)) = self.store.index().waits.first_key_value()

@@ -1,5 +1,8 @@
 //! Limits the work that the passing of time causes in one log entry, such as expiries, so that it doesn't delay commands.
 
+use crate::records::command::Command;
+use crate::records::key::Transaction;
+
 /// The most changes that the passing of time may cause in one entry.
 ///
 /// These count together: leases that get the failover grace, waiters that are checked after a leader change, waits, leases,
@@ -9,6 +12,25 @@
 /// The value is at least twice the number of commands in the largest entry, so that expiries keep up with new leases. It must be equal on
 /// every replica.
 pub const DUE_PER_ENTRY_MAX: usize = 4_096;
+
+/// From this feature level on, an entry with few commands makes fewer changes, because a renewal may wait for three entries.
+const LEVEL_OF_SHORT_ENTRIES: u32 = 7;
+/// The limit of such an entry.
+const DUE_PER_SHORT_ENTRY_MAX: usize = 1_024;
+/// Twice what an acquire causes: its lease expires, and its request is forgotten.
+const DUE_PER_OPERATION: usize = 4;
+
+/// The limit for an entry with these commands.
+pub(crate) fn due_max_of(commands: &[Command], feature_level: u32) -> usize {
+    if feature_level < LEVEL_OF_SHORT_ENTRIES {
+        return DUE_PER_ENTRY_MAX;
+    }
+    let operations = commands.iter().map(|command| match command {
+        Command::Keys(asked) => asked.request.transaction().map_or(1, Transaction::size),
+        _ => 1,
+    });
+    (DUE_PER_OPERATION * operations.sum::<usize>()).clamp(DUE_PER_SHORT_ENTRY_MAX, DUE_PER_ENTRY_MAX)
+}
 
 /// How many changes may still be made in this entry.
 pub(crate) struct DueBudget(usize);
