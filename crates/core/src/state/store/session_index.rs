@@ -9,8 +9,8 @@ use core::ops::Bound::{self, Excluded, Unbounded};
 use kunci_types::{FencingToken, ResourceName, Revision, SecretHash, SessionId};
 use triomphe::Arc;
 
-/// The sessions that have each hash. Two have the same secret only after a merge.
-type ByHash = BTreeMap<SecretHash, BTreeSet<SessionId>>;
+/// The sessions that have each hash. Two have the same secret only after a merge. `None` only begins a search.
+type ByHash = BTreeSet<(SecretHash, Option<SessionId>)>;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct SessionIndex {
@@ -36,11 +36,7 @@ impl SessionIndex {
             [(&mut self.by_secret, Some(native.secret)), (&mut self.by_guard, native.guard)]
         {
             let Some(hash) = hash else { continue };
-            let ids = sessions.entry(hash).or_default();
-            delta.add(ids, id);
-            if ids.is_empty() {
-                sessions.remove(&hash);
-            }
+            delta.add(sessions, (hash, Some(id)));
         }
     }
 
@@ -65,11 +61,11 @@ impl SessionIndex {
     }
 
     pub(crate) fn with_secret(&self, secret: SecretHash) -> Option<SessionId> {
-        self.by_secret.get(&secret)?.first().copied()
+        with_hash(&self.by_secret, secret).next()
     }
 
     pub(crate) fn with_guard(&self, guard: SecretHash) -> impl Iterator<Item = SessionId> {
-        self.by_guard.get(&guard).into_iter().flatten().copied()
+        with_hash(&self.by_guard, guard)
     }
 
     pub(crate) fn leases_of(
@@ -89,6 +85,10 @@ impl SessionIndex {
     pub(crate) fn counts_of(&self, id: SessionId) -> (usize, usize) {
         (self.leases.get(&id).map_or(0, BTreeMap::len), self.waiters.get(&id).map_or(0, BTreeMap::len))
     }
+}
+
+fn with_hash(sessions: &ByHash, hash: SecretHash) -> impl Iterator<Item = SessionId> {
+    sessions.range((hash, None)..).map_while(move |(own, id)| id.filter(|_| *own == hash))
 }
 
 fn from<T>(after: Option<T>) -> (Bound<T>, Bound<T>) {
