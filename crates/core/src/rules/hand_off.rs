@@ -1,6 +1,7 @@
 //! The hand-off: after every change that may free a resource, its waiters are granted in queue order until one can't be.
 
 use crate::broken::broken;
+use crate::records::key::KeyView;
 use crate::records::key::tree::LEVEL_OF_RECIPES;
 use crate::records::reply::AcquireReply;
 use crate::records::session::SessionEnding;
@@ -37,6 +38,22 @@ impl LockTable {
             .filter(|_| self.feature_level() >= LEVEL_OF_RECIPES)
             .map(ResourceName::from_log);
         [name, parent].into_iter().chain(semaphore).map(|name| self.hand_off(effects, &name.into())).sum()
+    }
+
+    /// As [`Self::hand_off`], for deleted keys in order of name. There may be thousands, and mostly nobody waits for any.
+    pub(crate) fn hand_off_deleted(&mut self, effects: &mut Effects, keys: &[KeyView]) {
+        let Some((first, last)) = keys.first().zip(keys.last()) else { return };
+        if self.next_awaited(Bound::Included(&first.name)).is_some_and(|name| *name <= last.name) {
+            keys.iter().for_each(|key| _ = self.hand_off(effects, &key.name.clone().into()));
+        }
+    }
+
+    /// The first resource from a bound on that has a queue or a gate.
+    fn next_awaited(&self, from: Bound<&ResourceName>) -> Option<&ResourceName> {
+        let (index, rest) = (self.store.index(), (from, Bound::Unbounded));
+        let queued = index.queues.range::<ResourceName, _>(rest).next().map(|(resource, _)| resource);
+        let gated = index.tree.gated.range::<ResourceName, _>(rest).next().map(|(resource, _)| resource);
+        queued.into_iter().chain(gated).min()
     }
 
     /// Serves one queue, and adds to `further` the other resources whose queues have changed by that.
@@ -96,10 +113,7 @@ impl LockTable {
     pub(crate) fn continue_hand_offs(&mut self, effects: &mut Effects) {
         let Some(mut from) = self.head.pending_hand_off.clone().map(Bound::Included) else { return };
         loop {
-            let (index, rest) = (self.store.index(), (from, Bound::Unbounded));
-            let queued = index.queues.range(rest.clone()).next().map(|(resource, _)| resource);
-            let gated = index.tree.gated.range(rest).next().map(|(resource, _)| resource);
-            self.head.pending_hand_off = queued.into_iter().chain(gated).min().cloned();
+            self.head.pending_hand_off = self.next_awaited(from.as_ref()).cloned();
             let Some(resource) = self.head.pending_hand_off.clone().filter(|_| effects.hand_offs.take())
             else {
                 return;

@@ -107,7 +107,7 @@ impl RecordStore {
             let (_, Occupants::Key(old)) = self.records.resources.at_mut(slot) else {
                 broken("I1: a key is set where a lease is")
             };
-            self.index.replace_key(Some(old), new.map(|new| &**new));
+            self.index.replace_key(Some(old), new);
             match new {
                 Some(new) => old.clone_from(new),
                 None => self.remove_resource(slot),
@@ -224,7 +224,6 @@ impl RecordStore {
     /// A copy for reading keys and these znodes. Indexes can't be shared, so it finds keys in the trie of names.
     pub(crate) fn frozen<'a>(&self, znodes: impl Iterator<Item = &'a ResourceName>) -> Self {
         let mut frozen = Self { records: self.records.clone(), is_frozen: true, ..Self::default() };
-        frozen.index.usage.large_values = self.index.usage.large_values;
         let parents = znodes.flat_map(|name| [name.as_str(), parent_of(name.as_str())]);
         for (parent, gates) in parents.filter_map(|parent| self.index.tree.gates.get_key_value(parent)) {
             frozen.index.tree.gates.entry(parent.clone()).or_insert_with(|| gates.clone());
@@ -236,15 +235,16 @@ impl RecordStore {
     pub(crate) fn etcd_keys<'a>(
         &'a self,
         prefix: &'a str,
-    ) -> Box<dyn Iterator<Item = (&'a ResourceName, FencingToken)> + 'a> {
+    ) -> Box<dyn Iterator<Item = &'a Arc<KeyRecord>> + 'a> {
         let is_under = move |name: &ResourceName| name.as_str().starts_with(prefix);
         if self.is_frozen {
             let names = self.records.occupied_from(prefix).take_while(move |(name, _)| is_under(name));
-            let keys = names.filter_map(|(_, occupants)| occupants.key()).filter(|key| key.is_of_etcd());
-            return Box::new(keys.map(|key| (&key.name, key.token)));
+            return Box::new(
+                names.filter_map(|(_, occupants)| occupants.key()).filter(|key| key.is_of_etcd()),
+            );
         }
         let keys = self.index.keys.of_etcd.range::<str, _>((Bound::Included(prefix), Bound::Unbounded));
-        Box::new(keys.take_while(move |(name, _)| is_under(name)).map(|(name, token)| (name, *token)))
+        Box::new(keys.take_while(move |(name, _)| is_under(name)).map(|(_, key)| key))
     }
 
     /// Whether the indexes are those that the records derive; O(n log n).
@@ -431,7 +431,8 @@ impl StoredRecords {
     fn derive_index(&self) -> Index {
         let mut index = Index::default();
         self.all_holdings().for_each(|holding| index.replace_holding(None, Some(holding)));
-        self.all_keys().for_each(|key| index.replace_key(None, Some(key)));
+        let keys = self.occupied_from("").filter_map(|(_, occupants)| occupants.key());
+        keys.for_each(|key| index.replace_key(None, Some(key)));
         self.all_sessions().for_each(|session| index.replace_session(None, Some(session)));
         self.znodes.written().for_each(|znode| index.replace_znode(None, Some(znode)));
         self.requests.iter().for_each(|(_, record)| index.request(record, Delta::In));

@@ -10,7 +10,7 @@ use crate::rules::key::change::KeyEnding;
 use crate::rules::key::decide::{Branch, KeyDecision};
 use crate::state::table::LockTable;
 use alloc::vec::Vec;
-use kunci_types::{ClientAddress, Origin, ResourceName};
+use kunci_types::{ClientAddress, Origin};
 
 impl LockTable {
     pub(super) fn ask_keys(
@@ -58,21 +58,18 @@ impl LockTable {
                 }
                 KeyOperation::Delete(keys) => {
                     let result = self.view().range(&KeyRange::of(keys.clone()));
-                    for key in &result.keys {
-                        self.end_key(effects, &key.name, KeyEnding::Released);
-                    }
+                    self.delete_keys(effects, &result.keys);
                     result
                 }
             });
         }
         // Grant freed names to waiters only after all operations. Otherwise a later operation could find a lease that didn't
         // exist when the request was checked.
-        let mut hand_off = |name: &ResourceName| _ = self.hand_off(effects, &name.clone().into());
         for (operation, result) in branch.operations.iter().zip(&results) {
             match operation {
                 KeyOperation::Range(_) => {}
-                KeyOperation::Put(put) => hand_off(&put.name),
-                KeyOperation::Delete(_) => result.keys.iter().for_each(|key| hand_off(&key.name)),
+                KeyOperation::Put(put) => _ = self.hand_off(effects, &put.name.clone().into()),
+                KeyOperation::Delete(_) => self.hand_off_deleted(effects, &result.keys),
             }
         }
         TransactionOutcome { succeeded: branch.succeeded, results }

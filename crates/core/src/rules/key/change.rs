@@ -3,7 +3,7 @@
 use crate::broken::broken;
 use crate::records::event::{EventKind, KeyChange, KeyStates, Requester, ResourceChange, Span, SpanOf};
 use crate::records::key::record::{KeyEnd, KeyRecord};
-use crate::records::key::{KeyRequest, KeySelection, Put, RANGE_NAMES_MAX};
+use crate::records::key::{KeyRequest, KeySelection, KeyView, Put, RANGE_NAMES_MAX};
 use crate::records::session_record::{SessionKind, SessionRecord};
 use crate::records::znode::acl::ChangeAcls;
 use crate::records::znode::{Znode, ZnodeChange};
@@ -68,7 +68,23 @@ impl LockTable {
     /// Ends a key. The caller must then serve the waiters for its name.
     pub(crate) fn end_key(&mut self, effects: &mut Effects, name: &ResourceName, ending: KeyEnding<'_>) {
         let Some(key) = self.store.key(name).cloned() else { broken("I10: a key ends that isn't there") };
-        let token = key.token;
+        self.store.set_key(name, None);
+        self.end_removed_key(effects, key, ending);
+    }
+
+    /// As [`Self::end_key`], for the keys of a delete.
+    pub(crate) fn delete_keys(&mut self, effects: &mut Effects, keys: &[KeyView]) {
+        if let [key] = keys {
+            return self.end_key(effects, &key.name, KeyEnding::Released);
+        }
+        effects.events.reserve(keys.len());
+        for key in self.store.remove_keys(keys.iter().map(|key| &key.name)) {
+            self.end_removed_key(effects, key, KeyEnding::Released);
+        }
+    }
+
+    fn end_removed_key(&mut self, effects: &mut Effects, key: Arc<KeyRecord>, ending: KeyEnding<'_>) {
+        let (name, token) = (&key.name, key.token);
         let (how, change) = match ending {
             KeyEnding::Released => (LeaseEnd::Released, ResourceChange::Released { token, closed_ms: None }),
             KeyEnding::Expired => (LeaseEnd::Expired, ResourceChange::Expired { token }),
@@ -77,7 +93,6 @@ impl LockTable {
             }
         };
         let held = Span { ms: self.now().ms_since(key.created_at), of: SpanOf::Lease(how) };
-        self.store.set_key(name, None);
         let (acls, mut gate) = (self.acls_of_key(&key), None);
         if key.is_znode() {
             gate = self.store.records().znodes.get(name.as_str()).and_then(Znode::gate);

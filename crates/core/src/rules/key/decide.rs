@@ -127,15 +127,16 @@ impl View<'_> {
                     if let Some(name) = branch.ends.keys().find(|name| scope.contains(name)) {
                         return Err(KeyRefusal::WrittenTwice((*name).clone()));
                     }
-                    for (name, _) in self.selected(keys) {
-                        self.check_write(name, origin.caller.as_ref())?;
-                        deleted.insert(name);
+                    for key in self.selected(keys) {
+                        self.check_write(key.name, key.record, origin.caller.as_ref())?;
+                        // Tokens compare faster than names.
+                        deleted.insert((key.token, key.name));
                     }
                 }
                 KeyOperation::Put(put) => {
                     let (stored, caller) =
                         (self.store.key(&put.name).map(|key| &**key), origin.caller.as_ref());
-                    let before = stored.filter(|_| !deleted.contains(&put.name));
+                    let before = stored.filter(|key| !deleted.contains(&(key.token, &key.name)));
                     // A release may put a key that wakes waiters, and a drain must let it through.
                     if before.is_none_or(|key| key.value.form().is_signal()) && !put.value.form().is_signal()
                     {
@@ -188,8 +189,13 @@ impl View<'_> {
     }
 
     /// Whether the caller may change or delete the key with this name. Refuses if the name has no key.
-    fn check_write(&self, name: &ResourceName, caller: Option<&CallerName>) -> Result<(), KeyRefusal> {
-        let key = self.store.key(name).filter(|key| !key.is_znode());
+    fn check_write(
+        &self,
+        name: &ResourceName,
+        key: Option<&KeyRecord>,
+        caller: Option<&CallerName>,
+    ) -> Result<(), KeyRefusal> {
+        let key = key.filter(|key| !key.is_znode());
         self.check_owner(key.ok_or_else(|| self.blocked(name))?, caller)
     }
 
@@ -216,7 +222,7 @@ impl View<'_> {
     ) -> Result<(), KeyRefusal> {
         let name = &put.name;
         match before {
-            Some(_) => self.check_write(name, caller),
+            Some(_) => self.check_write(name, before, caller),
             None if self.has_room_for_key(name) => Ok(()),
             None if self.is_exempt(put) && self.is_free_for_key(name) => Ok(()),
             None => Err(self.blocked(name)),

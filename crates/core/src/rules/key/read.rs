@@ -16,8 +16,26 @@ use alloc::vec::Vec;
 use core::cmp::{Ordering, Reverse};
 use kunci_types::{CallerName, FencingToken, KeyValue, LockMode, ResourceName, SessionId};
 
-/// A name that a selection looks at, and the token of its key if that is selected.
-pub(crate) type Candidate<'a> = (&'a ResourceName, Option<FencingToken>);
+/// A name that a selection looks at, and what it selects there.
+pub(crate) type Candidate<'a> = (&'a ResourceName, Option<SelectedKey<'a>>);
+
+/// A selected key, or a lease that is shown as one.
+pub(crate) struct SelectedKey<'a> {
+    pub(crate) name: &'a ResourceName,
+    pub(crate) token: FencingToken,
+    /// `None` for a lease.
+    pub(crate) record: Option<&'a KeyRecord>,
+}
+
+impl<'a> SelectedKey<'a> {
+    fn of(key: &'a KeyRecord) -> Self {
+        Self { name: &key.name, token: key.token, record: Some(key) }
+    }
+
+    fn among(name: &'a ResourceName, occupants: &'a Occupants) -> Option<Self> {
+        Some(Self { name, token: occupants.token()?, record: occupants.key().map(|key| &**key) })
+    }
+}
 
 impl<'a> View<'a> {
     /// The key or the lease that has this name.
@@ -83,14 +101,15 @@ impl<'a> View<'a> {
         let (store, head) = (&self.table().store, &self.table().head);
         let (mut one, mut many) = (None, None::<Box<dyn Iterator<Item = Candidate<'a>> + 'a>>);
         match keys {
-            KeySelection::One(name) => one = Some((name, store.occupants(name).and_then(Occupants::token))),
+            KeySelection::One(name) => {
+                one = Some((name, store.occupants(name).and_then(|all| SelectedKey::among(name, all))));
+            }
             KeySelection::OfEtcd(prefix) => {
                 let needs_session = self.feature_level() < LEVEL_OF_LASTING_KEYS;
-                let has_session = |name| store.key(name).is_some_and(|key| key.session().is_some());
                 let keys =
-                    store.etcd_keys(prefix).filter(move |(name, _)| !needs_session || has_session(*name));
+                    store.etcd_keys(prefix).filter(move |key| !needs_session || key.session().is_some());
                 many = Some(Box::new(
-                    keys.map(|(name, token)| (name, Some(token).filter(|_| !head.is_frozen(name)))),
+                    keys.map(|key| (&key.name, (!head.is_frozen(&key.name)).then(|| SelectedKey::of(key)))),
                 ));
             }
             KeySelection::WithoutSession(prefix) => {
@@ -102,7 +121,7 @@ impl<'a> View<'a> {
                         occupants
                             .key()
                             .filter(|key| key.session().is_none() && !head.is_key_frozen(key))
-                            .map(|key| key.token),
+                            .map(|key| SelectedKey::of(key)),
                     )
                 })));
             }
@@ -116,10 +135,9 @@ impl<'a> View<'a> {
         selections: impl Iterator<Item = &'a KeySelection>,
         max: usize,
     ) -> usize {
-        let has_large_values = self.store.index().usage.large_values > 0;
         let mut count = 0;
-        for (name, token) in selections.flat_map(|keys| self.candidates(keys)) {
-            let key = token.filter(|_| has_large_values).and_then(|_| self.store.key(name));
+        for (_, selected) in selections.flat_map(|keys| self.candidates(keys)) {
+            let key = selected.and_then(|key| key.record);
             count += key.map_or(1, |key| key.value.as_bytes().len().div_ceil(KeyValue::BYTES_MAX).max(1));
             if count > max {
                 break;
@@ -128,12 +146,9 @@ impl<'a> View<'a> {
         count
     }
 
-    /// The names and tokens of the selected keys, in order of name.
-    pub(crate) fn selected(
-        &self,
-        keys: &'a KeySelection,
-    ) -> impl Iterator<Item = (&'a ResourceName, FencingToken)> + use<'a> {
-        self.candidates(keys).filter_map(|(name, token)| Some((name, token?)))
+    /// The selected keys, in order of name.
+    pub(crate) fn selected(&self, keys: &'a KeySelection) -> impl Iterator<Item = SelectedKey<'a>> + use<'a> {
+        self.candidates(keys).filter_map(|(_, selected)| selected)
     }
 
     /// Reads a range.
@@ -143,18 +158,20 @@ impl<'a> View<'a> {
             return OperationResult { count: keys.len() as u64, keys };
         }
         let mut found: Vec<_> =
-            self.selected(&range.keys).filter(|(_, token)| range.created.contains(&token.get())).collect();
+            self.selected(&range.keys).filter(|key| range.created.contains(&key.token.get())).collect();
         let count = found.len() as u64;
         let limit = range.limit.and_then(|limit| usize::try_from(limit).ok()).unwrap_or(usize::MAX);
         match range.order {
             KeyOrder::Name => {}
             KeyOrder::NameDescending => found.reverse(),
-            KeyOrder::OldestFirst => keep_first(&mut found, limit, |(_, token)| *token),
-            KeyOrder::NewestFirst => keep_first(&mut found, limit, |(_, token)| Reverse(*token)),
+            KeyOrder::OldestFirst => keep_first(&mut found, limit, |key| key.token),
+            KeyOrder::NewestFirst => keep_first(&mut found, limit, |key| Reverse(key.token)),
         }
-        let view =
-            |name| self.key(name).unwrap_or_else(|| broken("I8: the index has a key that isn't there"));
-        OperationResult { keys: found.into_iter().take(limit).map(|(name, _)| view(name)).collect(), count }
+        let view = |key: &SelectedKey<'_>| match key.record {
+            Some(record) => self.key_view(record),
+            None => self.key(key.name).unwrap_or_else(|| broken("I8: a selected lease isn't there")),
+        };
+        OperationResult { keys: found.iter().take(limit).map(view).collect(), count }
     }
 }
 

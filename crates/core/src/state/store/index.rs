@@ -80,8 +80,8 @@ impl Index {
     }
 
     /// Updates the indexes for a changed key. Most changes leave its usage as it is.
-    pub(super) fn replace_key(&mut self, old: Option<&KeyRecord>, new: Option<&KeyRecord>) {
-        let same_usage = old.map(KeyUsage::of) == new.map(KeyUsage::of);
+    pub(super) fn replace_key(&mut self, old: Option<&Arc<KeyRecord>>, new: Option<&Arc<KeyRecord>>) {
+        let same_usage = old.zip(new).is_some_and(|(old, new)| KeyUsage::of(old) == KeyUsage::of(new));
         for (key, delta) in [(old, Delta::Out), (new, Delta::In)] {
             let Some(key) = key else { continue };
             if let KeyEnd::Time(countdown) = key.end {

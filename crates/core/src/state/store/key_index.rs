@@ -4,12 +4,13 @@ use super::usage::Delta;
 use crate::records::key::record::KeyRecord;
 use crate::records::session_record::SessionRecord;
 use alloc::collections::{BTreeMap, BTreeSet};
-use kunci_types::{ClusterTime, FencingToken, ResourceName, SessionId};
+use kunci_types::{ClusterTime, ResourceName, SessionId};
+use triomphe::Arc;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct KeyIndex {
-    /// The keys of etcd clients: a range finds them without looking at any lease.
-    pub(crate) of_etcd: BTreeMap<ResourceName, FencingToken>,
+    /// The keys of etcd clients: a range finds them without looking at any lease, or searching for each.
+    pub(crate) of_etcd: BTreeMap<ResourceName, Arc<KeyRecord>>,
     /// The keys of each session that has any.
     pub(crate) of_session: BTreeMap<SessionId, BTreeSet<ResourceName>>,
     /// When each session must be looked at.
@@ -17,9 +18,9 @@ pub(crate) struct KeyIndex {
 }
 
 impl KeyIndex {
-    pub(super) fn key(&mut self, key: &KeyRecord, delta: Delta) {
+    pub(super) fn key(&mut self, key: &Arc<KeyRecord>, delta: Delta) {
         if key.is_of_etcd() {
-            delta.set(&mut self.of_etcd, key.name.clone(), &key.token);
+            delta.set(&mut self.of_etcd, key.name.clone(), key);
         }
         let Some(id) = key.session() else { return };
         let names = self.of_session.entry(id).or_default();

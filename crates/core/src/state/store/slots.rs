@@ -1,11 +1,15 @@
 //! Stores the records of resources and current requests in numbered slots without gaps, and finds a record's slot by a hash.
 
 use super::{RecordStore, StoredRecords};
+use crate::broken::broken;
 use crate::maps::{TagIndex, Tagged};
 use crate::records::holding::Occupants;
+use crate::records::key::record::KeyRecord;
 use crate::records::request::RequestRecord;
 use crate::records::request_key::RequestKey;
+use alloc::vec::Vec;
 use kunci_types::ResourceName;
+use triomphe::Arc;
 use twox_hash::XxHash3_64;
 
 /// The segments are large, so that the list of them stays in the caches, and half empty, so that most searches take one step.
@@ -62,6 +66,24 @@ impl RecordStore {
                 true
             });
         }
+    }
+
+    /// Removes keys, and returns them in the same order. It frees the last slot first, so that none of them has to fill a gap.
+    pub(crate) fn remove_keys<'a>(
+        &mut self,
+        names: impl Iterator<Item = &'a ResourceName>,
+    ) -> Vec<Arc<KeyRecord>> {
+        let find = |name| {
+            let slot = self.slot_of_resource(name)?;
+            Some((slot, self.records.resources.at(slot).1.key()?.clone()))
+        };
+        let found =
+            names.map(|name| find(name).unwrap_or_else(|| broken("I10: a key ends that isn't there")));
+        let (mut slots, keys): (Vec<_>, Vec<_>) = found.unzip();
+        keys.iter().for_each(|key| self.index.replace_key(Some(key), None));
+        slots.sort_unstable();
+        slots.into_iter().rev().for_each(|slot| self.remove_resource(slot));
+        keys
     }
 
     pub(super) fn slot_of_request(&self, request: &RequestKey) -> Option<u32> {

@@ -125,8 +125,8 @@ impl LockTable {
         // `0` is the character after `/`.
         let (first, after) = (format!("{queue}/"), format!("{queue}0"));
         let under = (Bound::Included(first.as_str()), Bound::Excluded(after.as_str()));
-        let names = self.store.index().keys.of_etcd.range::<str, _>(under);
-        names.filter_map(|(name, _)| self.store.key(name)).filter(move |key| key.queue() == Some(queue))
+        let keys = self.store.index().keys.of_etcd.range::<str, _>(under);
+        keys.map(|(_, key)| key).filter(move |key| key.queue() == Some(queue))
     }
 
     fn merges_turns(&self) -> bool {
