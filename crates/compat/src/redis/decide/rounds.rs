@@ -105,10 +105,11 @@ impl<'a> Rounds<'a> {
             (self.time, self.context.time_of_day) = (Some(reading), reading.time);
             return Ok(false);
         }
-        let is_worth_a_try = self.knowledge.trust == GuessUse::Writes
+        let may_count = self.knowledge.trust == GuessUse::Writes
             && has_time
-            && !(footprint.is_timed || has_too_many(footprint))
-            && !answers.iter().any(|answer| matches!(answer, RedisAnswer::Error(_)));
+            && !(footprint.is_timed || has_too_many(footprint));
+        let is_worth_a_try =
+            may_count && !answers.iter().any(|answer| matches!(answer, RedisAnswer::Error(_)));
         let names = || footprint.looked.keys().cloned().collect::<Vec<_>>();
         let (outcome, at) = match (is_certain, footprint.written.is_empty()) {
             (true, true) => return Ok(true),
@@ -126,7 +127,9 @@ impl<'a> Rounds<'a> {
         };
         self.knowledge.learn(names(), outcome.results);
         self.revision = Some(at);
-        Ok(is_worth_a_try && footprint.written.is_empty() && self.knowledge.confirms(footprint))
+        // A script that has used up its budget would only do so again, after all the other long scripts of its caller.
+        let is_final = is_worth_a_try || (may_count && footprint.is_over_budget);
+        Ok(is_final && footprint.written.is_empty() && self.knowledge.confirms(footprint))
     }
 
     /// Whether the run had a time of day that is good for what it did.

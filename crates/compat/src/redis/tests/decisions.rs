@@ -43,6 +43,19 @@ async fn a_stale_guess_costs_a_round_and_changes_no_answer() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_script_is_refused_as_endless_only_if_it_is_so_in_the_real_state() {
+    let script = "if redis.call('get', KEYS[1]) == 'spin' then while true do end end return 1";
+    let node = FakeNode::default();
+    let mut client = node.connect();
+    client.ask("SET k spin").await;
+    assert!(client.eval(script, "1 k").await.contains("the script takes more than"));
+    let before = node.fixture().keys.clone();
+    client.ask("SET k stop").await;
+    node.fixture().stale = Some(before);
+    assert_eq!(client.eval(script, "1 k").await, ":1");
+}
+
+#[tokio::test(start_paused = true)]
 async fn after_many_right_guesses_only_the_first_wrong_one_costs_a_read() {
     let node = FakeNode::default();
     let mut client = node.connect();
