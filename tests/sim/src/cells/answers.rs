@@ -152,7 +152,7 @@ impl<'a> AnswerCheck<'a> {
         self.sim.counts().add_cell_step(FederationStep::PolicyConfirmed);
         let (place, _) = self.ledger.clusters.iter().find(|(_, cluster)| {
             let is_cell = cluster.policies_us.values().any(|at_us| *at_us < call.began_us)
-                && cluster.lost_us.is_none_or(|at_us| at_us > call.ended_us);
+                && cluster.removed_us.or(cluster.lost_us).is_none_or(|at_us| at_us > call.ended_us);
             is_cell && !cluster.policies_us.range(revision..).any(|(_, at_us)| *at_us <= call.ended_us)
         })?;
         Some(("cell_policy", format!("cluster {place} lacks the confirmed policy of revision {revision}")))

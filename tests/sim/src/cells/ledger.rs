@@ -10,6 +10,7 @@ use crate::invariants::asked_mode;
 use crate::report::FederationStep;
 use crate::simulation::Simulation;
 use crate::workload::now_us;
+use kunci_core::cell::CellStanding;
 use kunci_core::event::{Event, EventKind, Requester, ResourceChange};
 use kunci_core::reply::{AppliedEntry, Reply};
 use kunci_core::{LockTable, RequestKey};
@@ -67,6 +68,7 @@ pub(super) struct ClusterRecord {
     /// Since when it has had each revision of the policy, in µs.
     pub(super) policies_us: BTreeMap<u64, u64>,
     pub(super) lost_us: Option<u64>,
+    pub(super) removed_us: Option<u64>,
     awaits_confirmation: bool,
     /// In a restored cell: until when a lease can last that the lost cell granted just before the confirmation, in µs.
     closed_until_us: u64,
@@ -142,6 +144,9 @@ impl CellLedger {
         (record.applied, record.now_ms) = (index, table.now().as_ms());
         if std::mem::replace(&mut record.awaits_confirmation, table.awaits_confirmation()) {
             record.closed_until_us = now_us(sim) + TTL_MS_MAX * 1_000;
+        }
+        if table.federation().is_some_and(|view| view.standing_of(view.me) == CellStanding::Removed) {
+            record.removed_us.get_or_insert(now_us(sim));
         }
         record.policy.clone_from(table.policy());
         record.policies_us.entry(table.policy_revision().get()).or_insert(now_us(sim));
