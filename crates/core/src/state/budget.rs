@@ -25,9 +25,9 @@ pub(crate) fn due_max_of(commands: &[Command], feature_level: u32) -> usize {
     if feature_level < LEVEL_OF_SHORT_ENTRIES {
         return DUE_PER_ENTRY_MAX;
     }
-    let operations = commands.iter().map(|command| match command {
-        Command::Keys(asked) => asked.request.transaction().map_or(1, Transaction::size),
-        _ => 1,
+    let operations = commands.iter().map(|command| {
+        let Command::Keys(asked) = command else { return 1 };
+        asked.request.transaction().map_or(1, Transaction::size)
     });
     (DUE_PER_OPERATION * operations.sum::<usize>()).clamp(DUE_PER_SHORT_ENTRY_MAX, DUE_PER_ENTRY_MAX)
 }
