@@ -19,6 +19,8 @@ const WEIGHT_MAX: usize = 131_072;
 const REPLAY_WAIT_MAX: Duration = Duration::from_secs(2);
 /// The interval between checks for free space in the queue.
 const ROOM_EVERY: Duration = Duration::from_millis(1);
+/// An entry of this weight takes long to apply, and about as long to record.
+const LARGE_ENTRY_WEIGHT: usize = 8_192;
 
 /// An input of the writer.
 #[derive(Debug)]
@@ -229,6 +231,12 @@ impl Queue {
         }
     }
 
+    /// Whether the input is a large entry, and the writer has time to spare.
+    pub(super) fn should_postpone(&self, input: &AuditInput) -> bool {
+        matches!(input, AuditInput::Seen(seen) if weight_of(seen) >= LARGE_ENTRY_WEIGHT)
+            && self.weight() < LARGE_ENTRY_WEIGHT
+    }
+
     /// Sleeps, unless or until the queue is closed.
     pub(super) fn sleep(&self, time: Duration) {
         let waiting = self.waiting();
@@ -280,6 +288,7 @@ fn weight_of(seen: &ObservedEntry) -> usize {
 mod tests {
     use super::super::denial_budget::PER_CLIENT_MAX;
     use super::*;
+    use kunci_core::command::{Command, Entry};
     use kunci_types::{ClusterTime, Origin};
     use std::collections::BTreeSet;
 
@@ -290,6 +299,20 @@ mod tests {
 
     fn next(queue: &Queue) -> QueueItem {
         queue.next(Duration::ZERO)
+    }
+
+    #[test]
+    fn only_a_large_entry_without_a_backlog_is_postponed() {
+        let of_weight = |weight| {
+            let entry = Entry::new(ClusterTime::START, vec![Command::TakeOver; weight]);
+            let what = ObservedContent::Commands { entry, replies: vec![], events: vec![], sessions: vec![] };
+            ObservedEntry { what, ..members(LogIndex::new(1)) }
+        };
+        let queue = Queue::default();
+        let postpones = |weight| queue.should_postpone(&AuditInput::Seen(Box::new(of_weight(weight))));
+        assert_eq!([LARGE_ENTRY_WEIGHT - 1, LARGE_ENTRY_WEIGHT].map(postpones), [false, true]);
+        queue.push_seen(of_weight(LARGE_ENTRY_WEIGHT));
+        assert!(!postpones(LARGE_ENTRY_WEIGHT));
     }
 
     #[test]

@@ -20,6 +20,8 @@ const BLOCK_BYTES: usize = 128 << 10;
 /// How long the writer lets records gather after it has emptied the queue. Each write costs two context switches, which matters
 /// at a thousand entries a second.
 const GATHER_FOR: Duration = Duration::from_millis(20);
+/// How long the writer leaves the processors to the requests that a large entry has held up.
+const AFTER_LARGE_ENTRY: Duration = Duration::from_millis(100);
 /// How long the writer waits for something to do, at most.
 const LOOK_EVERY: Duration = Duration::from_millis(500);
 /// The pause after a failed write.
@@ -87,6 +89,9 @@ impl AuditWriter {
             let mut is_all = true;
             match self.queue.next(if self.lines.is_empty() { LOOK_EVERY } else { Duration::ZERO }) {
                 QueueItem::Said(missing, said) => {
+                    if self.queue.should_postpone(&said) {
+                        self.queue.sleep(AFTER_LARGE_ENTRY);
+                    }
                     self.gap_of(missing);
                     self.said(said);
                     if self.lines.len() < BLOCK_BYTES {
