@@ -12,6 +12,8 @@ use tokio::sync::watch;
 
 /// How many events the ring keeps: a minute of 1,000 events a second, at some 20 MiB.
 const EVENTS_MAX: usize = 65_536;
+/// A ring that outgrows this gets its whole capacity, because each doubling copies it while the next entry waits.
+const SMALL_RING_EVENTS: usize = 1_024;
 /// How many bytes of key values the ring's events may hold together.
 const VALUE_BYTES_MAX: usize = 16 << 20;
 /// How many events a history looks at under the lock, for which the next entry may wait.
@@ -74,6 +76,10 @@ impl Events {
     pub(crate) fn add(&self, events: &[Event]) {
         let Some(newest) = events.last().map(|event| event.revision) else { return };
         let mut ring = self.ring();
+        let length = ring.events.len();
+        if length + events.len() > SMALL_RING_EVENTS {
+            ring.events.reserve_exact(EVENTS_MAX - length);
+        }
         for event in events {
             ring.value_bytes += event.value_bytes();
             while (ring.events.len() == EVENTS_MAX || ring.value_bytes > VALUE_BYTES_MAX)
@@ -194,6 +200,15 @@ impl Watch {
             }
         }
     }
+
+    /// Appends at most `max` events that are there already. A reader that was too slow gets none, and [`Self::next`] tells it so.
+    pub fn take_ready(&mut self, into: &mut Vec<Event>, max: usize) {
+        let ring = self.events.ring();
+        if self.after >= ring.after {
+            let ready = ring.events.range(ring.place_after(self.after)..).take(max);
+            into.extend(ready.inspect(|event| self.after = event.revision).cloned());
+        }
+    }
 }
 
 #[cfg(test)]
@@ -216,6 +231,17 @@ mod tests {
         tokio::task::yield_now().await;
         events.add(&[event(3)]);
         assert_eq!(later.await.unwrap().unwrap().unwrap().revision.get(), 3);
+    }
+
+    #[test]
+    fn ready_events_are_taken_once_and_in_order() {
+        let events = Events::new(Revision::ZERO);
+        events.add(&[1, 2, 5, 6].map(event));
+        let (mut watch, mut ready) = (events.watch(Revision::new(1)).unwrap(), Vec::new());
+        for length in [2, 3, 3] {
+            watch.take_ready(&mut ready, 2);
+            assert_eq!(ready, [2, 5, 6].map(event)[..length]);
+        }
     }
 
     #[tokio::test]
@@ -250,6 +276,9 @@ mod tests {
         let mut slow = events.watch(None).unwrap();
         events.add(&Vec::from_iter((1..=EVENTS_MAX as u64 + 5).map(event)));
         let compacted = Compacted { oldest: Revision::new(5).unwrap() };
+        let mut ready = Vec::new();
+        slow.take_ready(&mut ready, 1);
+        assert_eq!(ready, []);
         assert_eq!(slow.next().await.unwrap().unwrap_err(), compacted);
         assert_eq!(events.watch(Revision::new(4)).unwrap_err(), compacted);
         assert!(events.watch(Revision::new(5)).is_ok());

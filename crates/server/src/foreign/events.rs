@@ -2,7 +2,6 @@
 
 use crate::routing::KeyRoute;
 use crate::service::Service;
-use futures::FutureExt as _;
 use kunci_compat::zookeeper::TreeWatchers;
 use kunci_core::event::Event;
 use kunci_types::Revision;
@@ -40,8 +39,8 @@ pub(super) async fn dispatch<S: EventSink>(route: &KeyRoute, sink: &S) {
         while sink.wants_events() {
             let Some(next) = events.next().await else { return };
             let Ok(first) = next else { break };
-            let further = std::iter::from_fn(|| events.next().now_or_never()??.ok());
-            ready.extend(std::iter::once(first).chain(further).take(S::EVENTS_AT_ONCE));
+            ready.push(first);
+            events.take_ready(&mut ready, S::EVENTS_AT_ONCE - 1);
             sink.deliver(service, &ready);
             ready.clear();
             tokio::task::consume_budget().await;
