@@ -43,6 +43,8 @@ class Holder:
         self.clients = [Client(CONNECTIONS[wire](port, token, TTL_MS), number, Group({})) for number in range(LOCKS)]
         self.tasks: list[asyncio.Task[None]] = []
         self.latencies_ms: list[float] = []
+        # When the slowest renewal was planned, and when it ended.
+        self.slowest = (0.0, 0.0)
         self.faults: list[str] = []
         self.is_over = asyncio.Event()
         self.end = math.inf
@@ -68,6 +70,7 @@ class Holder:
             except FAILURES as failure:
                 self.faults = self.faults or [f"a renewal over {self.wire} failed: {reason(failure)}"]
             self.latencies_ms.append(1000 * (time.monotonic() - planned))
+            self.slowest = max(self.slowest, (planned, time.monotonic()), key=lambda span: span[1] - span[0])
             planned += LOCKS * EVERY_SECONDS
 
     async def stop(self) -> None:

@@ -4,14 +4,16 @@ import asyncio
 import gc
 import multiprocessing
 import time
-from collections import deque
+from collections import Counter, deque
 from collections.abc import Sequence
 from contextlib import ExitStack
 from pathlib import Path
+from typing import Literal
 
 import load
 import uvloop
 from client import FAILURES, reason
+from disk import DiskProbe
 from holder import STAND_INS, TTL_SECONDS, Holder
 from load import Report
 from nodes import AccessMode, Nodes, memory_share
@@ -20,6 +22,9 @@ from table import ROWS
 
 P99_MS_MAX = 100
 MEMORY_SHARE_MAX = 0.6
+RUNS_OF_ROW_MAX = 3
+
+Verdict = Literal["ok", "FAIL", "disk"]
 
 
 class Runner:
@@ -66,7 +71,7 @@ class Runner:
         self.is_fit = False
         return report
 
-    async def passes(self, row: Row) -> bool:
+    async def judge(self, row: Row, disk: DiskProbe, may_repeat: bool) -> Verdict:
         began, target = time.monotonic(), self.nodes.target_of("holder")
         wire = STAND_INS.get(row.wire, row.wire)
         holders = [Holder("native", target.ports[0], target.token), Holder(wire, target.ports[1], target.token)]
@@ -76,23 +81,33 @@ class Runner:
         self.is_fit = self.is_fit and is_quiet and not faults
         faults += report.faults + [fault for holder in holders for fault in holder.faults]
         leader, follower = (holder.percentile_ms(99) for holder in holders)
+        verdict: Verdict = "FAIL" if faults else "ok"
         if not (leader < P99_MS_MAX and follower < P99_MS_MAX):
+            has_stalled = all(disk.has_stalled(*holder.slowest) for holder in holders if holder.percentile_ms(99) >= P99_MS_MAX)
+            verdict = "disk" if may_repeat and has_stalled and not faults else "FAIL"
+            self.is_fit = self.is_fit and verdict != "disk"
             faults.append(f"p99 isn't under {P99_MS_MAX} ms")
         slowest = max(holder.percentile_ms(100) for holder in holders)
         figures = f"{report.calls_per_second:9.1f} {report.overloaded:8} {leader:8.1f} {follower:8.1f} {slowest:8.1f}"
-        verdict = f"FAIL {row.name} -- {'; '.join(faults)}" if faults else f"ok   {row.name}"
-        print(f"{figures} {time.monotonic() - began:7.1f}  {verdict}", flush=True)
-        return not faults
+        reasons = f" -- {'; '.join(faults)}" if faults else ""
+        print(f"{figures} {time.monotonic() - began:7.1f}  {verdict:4} {row.name}{reasons}", flush=True)
+        return verdict
 
 
 def failures(rows: Sequence[Row], logs: Path, program: Path, mode: AccessMode, connections: int, seconds: float) -> int:
     gc.freeze()
     print("                    renewals' p99, ms  slowest\n  calls/s  refused   leader follower       ms seconds", flush=True)
-    waiting, failed = deque(rows), 0
+    waiting, failed, disk = deque(rows), 0, DiskProbe(logs)
+    runs: Counter[str] = Counter()
     with asyncio.Runner(loop_factory=uvloop.new_event_loop) as loop:
         while waiting:
             with ExitStack() as stack:
                 runner = Runner(stack, Nodes(logs, program, mode), connections, seconds)
                 while waiting and runner.is_fit:
-                    failed += not loop.run(runner.passes(waiting.popleft()))
+                    row = waiting.popleft()
+                    runs[row.name] += 1
+                    verdict = loop.run(runner.judge(row, disk, may_repeat=runs[row.name] < RUNS_OF_ROW_MAX))
+                    failed += verdict == "FAIL"
+                    if verdict == "disk":
+                        waiting.appendleft(row)
     return failed
