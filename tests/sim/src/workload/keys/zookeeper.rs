@@ -37,9 +37,9 @@ async fn work_in(session: &mut ZnodeSession<'_>) -> Option<()> {
             0..28 => lock(session).await?,
             28..34 => session.idle(session.now_us() + 4_000_000, |_| false).await?,
             // The client stalls, and may lose its session.
-            34..37 => session.client.pause(3_000, 8_000).await,
+            34..38 => session.client.pause(4_000, 8_000).await,
             // With an access token, the caller may pass every ACL.
-            37..40 if access::token(session.client.link.sim()).is_none() => break_acl(session).await?,
+            38..41 if access::token(session.client.link.sim()).is_none() => break_acl(session).await?,
             _ => watch_and_change(session).await?,
         }
     }
