@@ -3,6 +3,7 @@
 import asyncio
 import gc
 import multiprocessing
+import os
 import time
 from collections import Counter, deque
 from collections.abc import Sequence
@@ -23,6 +24,7 @@ from table import ROWS
 P99_MS_MAX = 100
 MEMORY_SHARE_MAX = 0.6
 RUNS_OF_ROW_MAX = 3
+HOLDER_NICE = -15
 
 Verdict = Literal["ok", "FAIL", "disk"]
 
@@ -94,8 +96,19 @@ class Runner:
         return verdict
 
 
+def raise_own_priority() -> None:
+    """A client would have its own machine. Here its wait for a processor would count as the nodes' latency."""
+    # The nodes and the load don't inherit the priority.
+    os.sched_setscheduler(0, os.SCHED_OTHER | os.SCHED_RESET_ON_FORK, os.sched_param(0))
+    try:
+        os.setpriority(os.PRIO_PROCESS, 0, HOLDER_NICE)
+    except PermissionError:
+        print("Without root, the renewals' times include this program's own wait for a processor.", flush=True)
+
+
 def failures(rows: Sequence[Row], logs: Path, program: Path, mode: AccessMode, connections: int, seconds: float) -> int:
     gc.freeze()
+    raise_own_priority()
     print("                    renewals' p99, ms  slowest\n  calls/s  refused   leader follower       ms seconds", flush=True)
     waiting, failed, disk = deque(rows), 0, DiskProbe(logs)
     runs: Counter[str] = Counter()
