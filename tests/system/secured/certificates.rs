@@ -1,7 +1,7 @@
 //! Renewing certificates, changing their authorities, and the mistakes that both allow.
 
 use super::advice::runbook;
-use super::site::{HOSTS, Site, has, recipe, server};
+use super::site::{HOSTS, Site, days_later, has, recipe, server};
 use kunci_harness::console::Step;
 
 /// The serial number of the certificate that a node shows its clients.
@@ -43,7 +43,7 @@ fn a_renewal_keeps_names_and_locks_and_cures_certificates_that_end() {
     });
 
     site.nodes.clear();
-    site.done("faketime -f -2d kunci cert renew --days 1 && send");
+    site.done(&days_later(-2, "kunci cert renew --days 1 && send"));
     site.copy_as_told(&site.follow(&site.run_on("db1", &server("db1")).1, "kunci cert renew"));
     HOSTS.iter().for_each(|host| site.start(host));
     site.until_healthy(3);
@@ -59,7 +59,7 @@ fn a_node_keeps_its_certificate_if_the_new_one_would_cut_clients_off() {
         ("cd same; kunci cert node 2", "doesn't cover db2", "kunci cert node"),
         ("cd other; kunci cert node 2 --host db2", "isn't made by the CA", "kunci cert renew"),
         (
-            "cd same; faketime -f +2d kunci cert node 2 --host db2 --replace",
+            &format!("cd same; {}", days_later(2, "kunci cert node 2 --host db2 --replace")),
             "is valid only in",
             "kunci cert renew",
         ),
@@ -164,7 +164,7 @@ fn client_certificates_are_turned_on_under_a_held_lock_and_an_expired_one_is_nam
     site.done("kunci access caller put ana --role admin --identity uri:urn:kunci:caller:ana");
     let holder = site.spawn(&client("ana", "exec job --ttl 6s --grace 100ms -- sh -c 'echo holding; cat'"));
     holder.until_said("holding");
-    site.done("faketime -f -2d kunci cert client ana --replace --days 1");
+    site.done(&days_later(-2, "kunci cert client ana --replace --days 1"));
     // This ends the holder's connections at once, as the expiry of the certificate that it has shown would.
     site.done("for host in db1 db2 db3; do scp ca.pem $host:$host/clients-ca.pem; done");
     site.reload();

@@ -1,7 +1,7 @@
 //! Forming a cluster, replacing its nodes, and bringing it back after a loss.
 
 use super::advice::{messages, root, runbook};
-use super::site::{HOSTS, Site, has, recipe, server, until};
+use super::site::{HOSTS, Site, days_later, has, recipe, server, until};
 
 const AS_NEW: &str = "--expect-data=false --wait-for-cluster";
 
@@ -101,8 +101,7 @@ fn a_backup_is_saved_and_restored_with_expect_data_and_other_ids() {
     let mut site = Site::formed("restore");
     site.done("kunci acquire held --ttl 10m; kunci exec done --at-least 10m -- true");
     site.nodes.clear();
-    let later = "env LD_PRELOAD=$(faketime -m now printenv LD_PRELOAD) FAKETIME=+2d DONT_FAKE_MONOTONIC=1";
-    HOSTS.iter().for_each(|host| site.start_as(host, &format!("{later} {}", server(host))));
+    HOSTS.iter().for_each(|host| site.start_as(host, &days_later(2, &server(host))));
     site.follow(&site.fault("no backup was saved"), "kunci backup save backup; scp backup db2:");
     site.until_cured("no backup");
 

@@ -76,6 +76,14 @@ pub(super) fn until<T: std::fmt::Debug>(
     }
 }
 
+/// The command with its wall clock shifted by so many days.
+///
+/// The program `faketime` won't do: it fails if a killed process with the same id has left its semaphore behind.
+pub(super) fn days_later(days: i32, command: &str) -> String {
+    let library = "'/usr/$LIB/faketime/libfaketimeMT.so.1'";
+    format!("env LD_PRELOAD={library} FAKETIME={days:+}d FAKETIME_DONT_FAKE_MONOTONIC=1 {command}")
+}
+
 #[track_caller]
 pub(super) fn has(said: &str, part: &str) {
     assert!(said.contains(part), "{part:?} isn't in:\n{said}");
