@@ -24,6 +24,9 @@ use std::path::{Path, PathBuf};
 use tokio::sync::Semaphore;
 use trial::HolderTrial;
 
+/// How often a library's own server is tried for a promise that broke with kunci. Many break in a race between two timers.
+const ORIGINAL_RUNS_MAX: usize = 10;
+
 #[derive(Args)]
 pub(crate) struct TableArguments {
     /// Run only the cells of every CI run.
@@ -135,11 +138,15 @@ impl TableRun {
         let outcome = HolderTrial::run(self, &mut permit, cluster, &row.steps, holder, &log).await;
         let broken = broken_promise(&outcome);
         let original = holder.original().filter(|_| row.works_with_any_server());
+        let runs = if broken.is_some() { ORIGINAL_RUNS_MAX } else { usize::from(self.always_runs_originals) };
         let mut broken_by_original = None;
-        if original.is_some() && (broken.is_some() || self.always_runs_originals) {
+        for _ in (0..runs).filter(|_| original.is_some()) {
             let (cluster, log) = (ClusterOptions { original, ..cluster }, log.of("its own server"));
             broken_by_original =
                 broken_promise(&HolderTrial::run(self, &mut permit, cluster, &row.steps, holder, &log).await);
+            if broken_by_original == broken {
+                break;
+            }
         }
         // No sentence excuses what the library's own server does better.
         let limit = broken.filter(|_| original.is_none()).and_then(|broken| holder.limit(&row.name, broken));
