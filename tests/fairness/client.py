@@ -109,6 +109,9 @@ class Client:
             elif OVERLOADED.match(text):
                 self.group.overloaded += 1
                 was_overloaded = True
+                # A refusal is the last answer to a subscription, however many channels are left.
+                if step.calls[0] in ("SUBSCRIBE", "PSUBSCRIBE"):
+                    break
             elif not re.match(step.also, text):
                 shown = re.sub(r"(.)\1{15,}", r"\1…", text)[:300]
                 sizes = f" of {step.size} bytes, not {size}" if size < step.size else ""

@@ -233,7 +233,7 @@ TRACK = command("CLIENT TRACKING ON BCAST PREFIX tracked/", OK)
 MESSAGE_ROWS = [
     repeated(f"PUBLISH {CHANNELS[0]} {VALUE}", NUMBER),
     *(
-        Row(command(begin, r"\*3 ", *CHANNELS, answers=1024), command(end, r"\*3 ", answers=1024))
+        Row(command(begin, r"\*3 ", *CHANNELS, answers=1024), command(end, r"\*3 ", *CHANNELS, answers=1024))
         for begin, end in (("SUBSCRIBE", "UNSUBSCRIBE"), ("PSUBSCRIBE", "PUNSUBSCRIBE"))
     ),
     Row(
