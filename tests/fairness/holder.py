@@ -79,3 +79,7 @@ class Holder:
         self.is_over.set()
         await asyncio.gather(*self.tasks)
         await asyncio.gather(*(client.connection.close() for client in self.clients))
+
+    def percentile_ms(self, percent: int) -> float:
+        ordered = sorted(self.latencies_ms)
+        return ordered[math.ceil(len(ordered) * percent / 100) - 1] if ordered else math.nan

@@ -2,14 +2,12 @@
 
 import asyncio
 import gc
-import math
 import multiprocessing
 import os
 import time
-from collections import deque
+from collections import Counter, deque
 from collections.abc import Sequence
 from contextlib import ExitStack
-from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Literal
 
@@ -25,37 +23,10 @@ from table import ROWS
 
 P99_MS_MAX = 100
 MEMORY_SHARE_MAX = 0.6
-DISK_STALLS_MAX = 2
-RUNS_AFTER_MISS = 5
+RUNS_OF_ROW_MAX = 3
 HOLDER_NICE = -15
 
-Verdict = Literal["ok", "FAIL", "more", "disk"]
-
-
-def percentile(values: Sequence[float], percent: int) -> float:
-    return sorted(values)[math.ceil(len(values) * percent / 100) - 1] if values else math.inf
-
-
-@dataclass
-class RowRuns:
-    """A row, and the renewals of its runs at the leader and at the follower."""
-
-    row: Row
-    latencies_ms: list[list[float]] = field(default_factory=lambda: [[], []])
-    runs: int = 0
-    disk_stalls: int = 0
-
-    def add(self, holders: Sequence[Holder], disk: DiskProbe) -> Verdict:
-        late = [holder for holder in holders if percentile(holder.latencies_ms, 99) >= P99_MS_MAX]
-        if late and self.disk_stalls < DISK_STALLS_MAX and all(disk.has_stalled(*holder.slowest) for holder in late):
-            self.disk_stalls += 1
-            return "disk"
-        self.runs += 1
-        for latencies, holder in zip(self.latencies_ms, holders, strict=True):
-            latencies += holder.latencies_ms
-        if self.runs < RUNS_AFTER_MISS and (late or self.runs > 1):
-            return "more"
-        return "ok" if all(percentile(latencies, 99) < P99_MS_MAX for latencies in self.latencies_ms) else "FAIL"
+Verdict = Literal["ok", "FAIL", "disk"]
 
 
 class Runner:
@@ -102,8 +73,8 @@ class Runner:
         self.is_fit = False
         return report
 
-    async def judge(self, runs: RowRuns, disk: DiskProbe) -> Verdict:
-        row, began, target = runs.row, time.monotonic(), self.nodes.target_of("holder")
+    async def judge(self, row: Row, disk: DiskProbe, may_repeat: bool) -> Verdict:
+        began, target = time.monotonic(), self.nodes.target_of("holder")
         wire = STAND_INS.get(row.wire, row.wire)
         holders = [Holder("native", target.ports[0], target.token), Holder(wire, target.ports[1], target.token)]
         report = await self.measure(row, holders)
@@ -111,13 +82,14 @@ class Runner:
         faults = self.nodes.leadership_faults() if self.nodes.process_ids else []
         self.is_fit = self.is_fit and is_quiet and not faults
         faults += report.faults + [fault for holder in holders for fault in holder.faults]
-        verdict = "FAIL" if faults else runs.add(holders, disk)
-        self.is_fit = self.is_fit and verdict != "disk"
-        shown = [holder.latencies_ms for holder in holders] if faults or verdict == "disk" else runs.latencies_ms
-        leader, follower = (percentile(latencies, 99) for latencies in shown)
-        if max(leader, follower) >= P99_MS_MAX:
+        leader, follower = (holder.percentile_ms(99) for holder in holders)
+        verdict: Verdict = "FAIL" if faults else "ok"
+        if not (leader < P99_MS_MAX and follower < P99_MS_MAX):
+            has_stalled = all(disk.has_stalled(*holder.slowest) for holder in holders if holder.percentile_ms(99) >= P99_MS_MAX)
+            verdict = "disk" if may_repeat and has_stalled and not faults else "FAIL"
+            self.is_fit = self.is_fit and verdict != "disk"
             faults.append(f"p99 isn't under {P99_MS_MAX} ms")
-        slowest = max(percentile(latencies, 100) for latencies in shown)
+        slowest = max(holder.percentile_ms(100) for holder in holders)
         figures = f"{report.calls_per_second:9.1f} {report.overloaded:8} {leader:8.1f} {follower:8.1f} {slowest:8.1f}"
         reasons = f" -- {'; '.join(faults)}" if faults else ""
         print(f"{figures} {time.monotonic() - began:7.1f}  {verdict:4} {row.name}{reasons}", flush=True)
@@ -138,14 +110,17 @@ def failures(rows: Sequence[Row], logs: Path, program: Path, mode: AccessMode, c
     gc.freeze()
     raise_own_priority()
     print("                    renewals' p99, ms  slowest\n  calls/s  refused   leader follower       ms seconds", flush=True)
-    waiting, failed, disk = deque(map(RowRuns, rows)), 0, DiskProbe(logs)
+    waiting, failed, disk = deque(rows), 0, DiskProbe(logs)
+    runs: Counter[str] = Counter()
     with asyncio.Runner(loop_factory=uvloop.new_event_loop) as loop:
         while waiting:
             with ExitStack() as stack:
                 runner = Runner(stack, Nodes(logs, program, mode), connections, seconds)
                 while waiting and runner.is_fit:
-                    verdict = loop.run(runner.judge(waiting[0], disk))
+                    row = waiting.popleft()
+                    runs[row.name] += 1
+                    verdict = loop.run(runner.judge(row, disk, may_repeat=runs[row.name] < RUNS_OF_ROW_MAX))
                     failed += verdict == "FAIL"
-                    if verdict in ("ok", "FAIL"):
-                        waiting.popleft()
+                    if verdict == "disk":
+                        waiting.appendleft(row)
     return failed
