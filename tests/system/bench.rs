@@ -21,7 +21,9 @@ impl Target {
     }
 
     fn bench(&self, words: &str) -> Child {
-        let mut command = Command::new(kunci_harness::program());
+        let mut command = Command::new("env");
+        // Tests that a script starts with `&` ignore SIGINT, and the bench would inherit that.
+        command.arg("--default-signal").arg(kunci_harness::program());
         command.arg("bench").args(words.split_whitespace());
         if !words.contains("--endpoints") {
             command.args(["--endpoints", &self.node.http().to_string()]);
