@@ -1,14 +1,17 @@
 //! Describes the machine of the benchmark: its cores, and the time of a sync on its disk.
 
 use anyhow::Context;
-use std::io::Write;
+use std::io::{self, Write};
+use std::os::unix::fs::FileExt as _;
 use std::path::Path;
+use std::sync::mpsc;
 use std::time::{Duration, Instant};
 
 /// The number of timed syncs. Their median is reported.
 const SYNCS: usize = 500;
 /// What is written before each sync: about a small log entry.
 const BYTES: [u8; 512] = [7; 512];
+const PROBE_EVERY: Duration = Duration::from_millis(10);
 
 /// The median time of an appended record with its `fdatasync`.
 pub(crate) fn sync_time(directory: &Path) -> anyhow::Result<Duration> {
@@ -22,6 +25,31 @@ pub(crate) fn sync_time(directory: &Path) -> anyhow::Result<Duration> {
     }
     times.sort_unstable();
     Ok(times[SYNCS / 2])
+}
+
+/// Syncs a small file of its own until it is dropped, to show when the disk stalls.
+pub(crate) struct DiskProbe(mpsc::Receiver<io::Result<Duration>>);
+
+impl DiskProbe {
+    pub(crate) fn start(directory: &Path) -> anyhow::Result<Self> {
+        let file = tempfile::tempfile_in(directory).context("create a file")?;
+        let sync = move || {
+            let begun = Instant::now();
+            file.write_all_at(&BYTES, 0).and_then(|()| file.sync_data()).map(|()| begun.elapsed())
+        };
+        let (sender, times) = mpsc::channel();
+        std::thread::spawn(move || {
+            while sender.send(sync()).is_ok() {
+                std::thread::sleep(PROBE_EVERY);
+            }
+        });
+        Ok(Self(times))
+    }
+
+    /// The time of the slowest sync that has ended since the last call.
+    pub(crate) fn take_slowest(&self) -> anyhow::Result<Duration> {
+        self.0.try_iter().try_fold(Duration::ZERO, |most, time| Ok(most.max(time.context("probe the disk")?)))
+    }
 }
 
 /// The numbers of the cores that this thread may use.

@@ -182,7 +182,9 @@ fn chosen_workloads(args: &Args) -> anyhow::Result<Vec<Workload>> {
 async fn steady(args: &Args, found: &[(Contender, String)], parts: u32) -> anyhow::Result<String> {
     let (part, mut report) = (Duration::from_secs(args.seconds), String::new());
     for (contender, version) in found {
-        let load = async |system: &mut dyn System| load::steady::run(system, parts, part, args.rate).await;
+        let load = async |system: &mut dyn System| {
+            load::steady::run(system, &args.disk, parts, part, args.rate).await
+        };
         let table =
             with_system(args, *contender, None, part * parts, load).await.context(contender.name(args))?;
         report += &format!("**{}** ({version})\n\n{table}\n", contender.name(args));

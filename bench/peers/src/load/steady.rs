@@ -2,18 +2,21 @@
 
 use super::{Measured, WARM_UP, latencies, note};
 use crate::driver::System;
+use crate::machine::DiskProbe;
 use crate::table::short;
 use crate::usage::Usage;
 use anyhow::Context;
 use hdrhistogram::Histogram;
+use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until};
 
 const CALLERS: usize = 512;
-const HEAD: &str = "| until s | cycles a second | acquire p50 ms | p99 ms | slowest ms | CPU-µs of all servers an operation | \
-                    of the callers | MiB of each server | the most so far |\n| ---: | ---: | ---: | ---: | ---: | ---: | ---: | ---: | ---: |\n";
+const HEAD: &str = "| until s | cycles a second | acquire p50 ms | p99 ms | slowest ms | slowest sync of a probe, ms | \
+                    CPU-µs of all servers an operation | of the callers | MiB of each server | the most so far |\n\
+                    | ---: | ---: | ---: | ---: | ---: | ---: | ---: | ---: | ---: | ---: |\n";
 
 /// Runs for `parts` periods of length `part`. Returns a table with a row for each part, and shows each row when it is known. A
 /// cycle counts in the part in which it ends. With a `rate`, cycles begin at fixed times.
@@ -21,6 +24,7 @@ const HEAD: &str = "| until s | cycles a second | acquire p50 ms | p99 ms | slow
 /// The callers' work is the same in each part, so their processor time tells how the machine's own speed has changed.
 pub(crate) async fn run(
     system: &mut dyn System,
+    disk: &Path,
     parts: u32,
     part: Duration,
     rate: Option<u32>,
@@ -51,6 +55,7 @@ pub(crate) async fn run(
     let begin = Instant::now() + WARM_UP;
     sleep_until(begin).await;
     take(&noted)?;
+    let probe = DiskProbe::start(disk)?;
     let (mut before, mut table) = (system.servers().usage()?, HEAD.to_owned());
     let mut own_before = Usage::own()?;
     eprint!("{table}");
@@ -68,7 +73,8 @@ pub(crate) async fn run(
         let [cpu_us, own_us] =
             [&run, &own_run].map(|run| run.each(|used| used.processors).map(|cycle| cycle * 1e6 / 2.0));
         let slowest_ms = Some(super::ms(acquires.max()));
-        let figures = [run.per_second, Some(run.p50_ms), run.p99_ms, slowest_ms, cpu_us, own_us];
+        let sync_ms = Some(probe.take_slowest()?.as_secs_f64() * 1_000.0);
+        let figures = [run.per_second, Some(run.p50_ms), run.p99_ms, slowest_ms, sync_ms, cpu_us, own_us];
         let figures = figures.map(|figure| figure.map(short).unwrap_or_default());
         let row = format!("| {} | {} | {} |\n", until.as_secs(), figures.join(" | "), memory.join(" | "));
         eprint!("{row}");
