@@ -7,13 +7,13 @@ use rustix::event::{PollFd, PollFlags, poll};
 use std::fs::File;
 use std::io::{self, Read, Write};
 use std::net::{TcpListener, TcpStream};
+use std::os::unix::fs::FileExt as _;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
 const REQUESTS: usize = 2_000;
 /// About the size of an entry with one command.
 const RECORD: [u8; 200] = [7; 200];
-const BLOCK_BYTES: u64 = 4_096;
 
 /// The median time of a request.
 pub(crate) fn request_time(directory: &Path) -> anyhow::Result<Duration> {
@@ -79,24 +79,18 @@ fn connection() -> io::Result<[TcpStream; 2]> {
     Ok(ends)
 }
 
-/// A file that is padded to whole blocks, so that most syncs leave its length alone.
-struct Log {
-    file: File,
-    bytes: u64,
-}
+/// A file of zeros, which the records overwrite.
+struct Log(File);
 
 impl Log {
     fn new(directory: &Path) -> io::Result<Self> {
-        Ok(Self { file: tempfile::tempfile_in(directory)?, bytes: 0 })
+        let file = tempfile::tempfile_in(directory)?;
+        file.write_all_at(&vec![0; REQUESTS * RECORD.len()], 0)?;
+        Ok(Self(file))
     }
 
     fn append(&mut self) -> io::Result<()> {
-        let padded = self.bytes.next_multiple_of(BLOCK_BYTES);
-        self.file.write_all(&RECORD)?;
-        self.bytes += RECORD.len() as u64;
-        if self.bytes > padded {
-            self.file.set_len(padded + BLOCK_BYTES)?;
-        }
-        self.file.sync_data()
+        self.0.write_all(&RECORD)?;
+        self.0.sync_data()
     }
 }

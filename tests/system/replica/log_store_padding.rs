@@ -5,6 +5,7 @@ use kunci_replica::data_directory::DirectoryError;
 use kunci_replica::log_store::{LogOptions, LogStore};
 use openraft::storage::RaftLogStorage;
 use std::fs;
+use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 
 fn lengths(directory: &Path) -> Vec<u64> {
@@ -28,6 +29,44 @@ async fn only_the_last_file_of_an_open_log_is_padded_and_a_start_cuts_that_witho
 
     assert_eq!((cut, lengths(killed.path())), (vec![], closed));
     assert_eq!((texts(&mut log).await.len(), log.lost_entry().unwrap()), (12, None));
+}
+
+#[tokio::test]
+async fn short_writes_overwrite_written_zeros_and_a_long_one_gets_none() {
+    let directory = tempfile::tempdir().unwrap();
+    let (mut log, _) = LogStore::open(directory.path(), &LogOptions::default()).await.unwrap();
+    let mut seen = Vec::new();
+    for index in 1..=30 {
+        append(&mut log, [entry(index, &"x".repeat(10_000))]).await.unwrap();
+        seen.extend(lengths(directory.path()));
+    }
+    seen.dedup();
+    assert_eq!(seen, [256 << 10, 512 << 10]);
+    let sectors = fs::metadata(&log_files(directory.path())[0]).unwrap().blocks();
+    assert!(sectors >= 1_024, "the padding is a hole: the file has {sectors} sectors");
+
+    let killed = copy_of(directory.path());
+    let (mut again, cut) = LogStore::open(killed.path(), &LogOptions::default()).await.unwrap();
+    assert_eq!((cut, texts(&mut again).await.len(), again.lost_entry().unwrap()), (vec![], 30, None));
+
+    append(&mut log, [entry(31, &"x".repeat(300_000))]).await.unwrap();
+    assert_eq!(lengths(directory.path()), [log.bytes_on_disk().unwrap()]);
+}
+
+#[tokio::test]
+async fn synced_records_that_have_become_padding_again_count_as_lost() {
+    let directory = tempfile::tempdir().unwrap();
+    let (mut log, _) = LogStore::open(directory.path(), &LogOptions::default()).await.unwrap();
+    append(&mut log, [entry(1, "text")]).await.unwrap();
+    let file = log_files(directory.path()).remove(0);
+    let before = fs::read(&file).unwrap();
+    append(&mut log, [entry(2, &"x".repeat(10_000))]).await.unwrap();
+    drop(log);
+    fs::write(&file, before).unwrap();
+
+    let (log, _) = LogStore::open(directory.path(), &LogOptions::default()).await.unwrap();
+
+    assert_eq!(log.lost_entry().unwrap().map(|lost| lost.index), Some(2));
 }
 
 /// Returns a log directory as a killed node leaves it, and the offsets at which its last record begins and ends. That record is

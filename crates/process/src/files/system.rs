@@ -181,7 +181,10 @@ impl OpenFile for SystemFile {
     }
 
     fn pad(&self, bytes: u64) -> io::Result<()> {
-        self.0.set_len(bytes)
+        // `set_len` and `fallocate` would leave the file system work to do at the first write into each block.
+        let length = self.bytes()?;
+        let zeros = usize::try_from(bytes.saturating_sub(length)).map_err(io::Error::other)?;
+        self.0.write_all_at(&vec![0; zeros], length)
     }
 
     fn write_at_start(&self, bytes: &[u8]) -> io::Result<()> {

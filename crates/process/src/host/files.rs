@@ -107,10 +107,10 @@ pub trait OpenFile: fmt::Debug + Send + Sync {
     /// The I/O error of the file system. A part of the bytes may have been written.
     fn append(&self, bytes: &[u8]) -> io::Result<()>;
     /// Extends the file to `bytes`, with zeros that the next appends through this handle write over. Their syncs
-    /// are then cheaper, since the length stays the same.
+    /// are then cheaper, since the file keeps its length and its blocks.
     ///
     /// # Errors
-    /// The I/O error of the file system.
+    /// The I/O error of the file system. A part of the zeros may have been written.
     fn pad(&self, bytes: u64) -> io::Result<()>;
     /// Overwrites the first few bytes of the file. After a crash the file has either the new or the old ones.
     ///

@@ -126,7 +126,7 @@ impl DirectoryTree {
 
     /// Bytes of all files.
     pub(super) fn bytes(&self) -> u64 {
-        self.files().map(|(_, file)| content::lock(file).bytes().len() as u64).sum()
+        self.files().map(|(_, file)| content::lock(file).length() as u64).sum()
     }
 
     /// How many changes of a directory aren't on the disk.

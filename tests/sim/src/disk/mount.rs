@@ -242,7 +242,7 @@ impl OpenFile for MountedFile {
         let mut content = content::lock(&self.content);
         // The padding is already allocated to the file, so overwriting it needs no free space.
         let padding = content.length() - content.bytes().len();
-        let fits = usize::try_from(free).unwrap_or(usize::MAX).max(padding).min(bytes.len());
+        let fits = usize::try_from(free).unwrap_or(usize::MAX).saturating_add(padding).min(bytes.len());
         content.append(&bytes[..fits]);
         drop(content);
         let is_full = fits < bytes.len();
@@ -253,9 +253,14 @@ impl OpenFile for MountedFile {
     }
 
     fn pad(&self, bytes: u64) -> io::Result<()> {
-        drop(self.mount.state()?);
-        content::lock(&self.content).pad(usize::try_from(bytes).map_err(io::Error::other)?);
-        Ok(())
+        let mut state = self.mount.state()?;
+        let free = state.room.map_or(u64::MAX, |room| room.saturating_sub(state.names.bytes()));
+        let mut content = content::lock(&self.content);
+        let fits = bytes.min(free.saturating_add(content.length() as u64));
+        content.pad(usize::try_from(fits).map_err(io::Error::other)?);
+        let is_full = fits < bytes;
+        state.counts.full_writes += u64::from(is_full);
+        if is_full { Err(io::Error::from_raw_os_error(libc::ENOSPC)) } else { Ok(()) }
     }
 
     fn write_at_start(&self, bytes: &[u8]) -> io::Result<()> {

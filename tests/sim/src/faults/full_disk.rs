@@ -13,7 +13,7 @@ const STOPS_WITHIN: Duration = Duration::from_secs(5);
 /// A disk has little or no free space for a while.
 pub(super) async fn fill(sim: Simulation, mut random: Seeded) -> bool {
     let Some(claimed) = sim.claim(&mut random) else { return false };
-    // With less than 64 MiB free a node grants no new locks. A few log entries use up the smaller sizes.
+    // With less than 64 MiB free a node grants no new locks. The log's next padding uses up the smaller sizes.
     let free = *random.pick(&[0, 700, 5_000, 60 << 20]).unwrap_or(&0);
     let set = |free: Option<u64>| {
         sim.with_machine(&claimed.name, |machine| {

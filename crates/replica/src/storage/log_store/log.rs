@@ -81,7 +81,7 @@ impl Log {
             return Err(damage(first, 0, "the file before it is missing, and wasn't purged".to_owned()));
         }
         let end = SyncedEnd::at(current.end, content.ends, lost);
-        let writer = LogWriter::start(disk, directory, files.last(), end).await?;
+        let writer = LogWriter::start(disk, directory, files.last(), end, options).await?;
         let (disk, directory, options) = (Arc::clone(disk), directory.to_owned(), options.clone());
         let mut log = Self { disk, directory, options, content, full, current, lost, writer, member: None };
         if files.is_empty() {

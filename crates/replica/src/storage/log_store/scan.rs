@@ -3,7 +3,7 @@
 //! The kind of error alone doesn't tell them apart: a damaged type or length can make an acknowledged entry run past the end
 //! of its file, and a crash can leave a record half written and half zero.
 //!
-//! - *padding*: zeros from the last record to the end of its block, as a writer leaves them that was killed. They are cut.
+//! - *padding*: zeros from the last record to the end of a block, as a writer leaves them that was killed. They are cut.
 //! - *unfinished*: the log ends in the middle of the record, in nothing or in zeros, or a sector of the record is zeros.
 //!   That is what a power cut leaves of a write that wasn't synced: a file's length reaches the disk before its bytes, and
 //!   those in any order, so whole records may follow. None of it was acknowledged, because that needs all of it on disk. It
@@ -263,7 +263,7 @@ fn record_bytes(bytes: &[u8]) -> io::Result<usize> {
 fn classify_end(file: &[u8], at: usize, synced: Option<usize>) -> FileEnd {
     let tail = &file[at..];
     if is_zeros(tail) {
-        let is_padding = at > 0 && (at as u64).next_multiple_of(BLOCK_BYTES) == file.len() as u64;
+        let is_padding = at > 0 && (file.len() as u64).is_multiple_of(BLOCK_BYTES);
         return if is_padding { FileEnd::Padded } else { FileEnd::Unfinished };
     }
     let written = without_unwritten_end(tail);

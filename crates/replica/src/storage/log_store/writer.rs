@@ -4,13 +4,13 @@
 //! removed only after the record of its purge is on disk. The writer stops at the first failure, because a system may report a
 //! failed sync only once and then drop the bytes.
 //!
-//! The last file is padded with zeros to the end of its 4 KiB block, and later records overwrite the zeros. A sync that
-//! changes a file's length must write that length too, so padding makes most syncs faster. Setting the whole length in advance
-//! would gain little more, because each new block must still be allocated. The cost is that zeros at the end don't prove an
-//! unfinished write, so `scan` examines the bytes before them.
+//! The last file is padded with zeros, and later records overwrite them. A sync that changes a file's length, or gives it a
+//! new block, must write the file system's own records too. With padding, only one sync of many does. The cost is that zeros
+//! at the end don't prove an unfinished write, so `scan` examines the bytes before them.
 
 mod thread;
 
+use super::LogOptions;
 use super::scan::{BLOCK_BYTES, LogFile};
 use super::synced_mark::{SyncedEnd, SyncedMark};
 use crate::storage::data_directory::{DirectoryError, doing, sync_directory};
@@ -22,6 +22,13 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use thread::WriterThread;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::sync::watch;
+
+/// A full file was padded this often. The entry that begins a step waits for its zeros, so a step must be small.
+const PADDING_STEPS: u64 = 16;
+/// The largest step, however large a file may get.
+const PADDING_BYTES_MAX: u64 = 256 << 10;
+/// A write of this length isn't padded: writing its bytes twice would cost more than its sync gains.
+const LONG_WRITE_BYTES: usize = 64 << 10;
 
 pub(super) enum WriterCommand {
     /// Append these bytes, and sync. The `SyncedEnd` is the log's end afterwards.
@@ -85,6 +92,7 @@ impl LogWriter {
         directory: &Path,
         last: Option<&LogFile>,
         end: SyncedEnd,
+        options: &LogOptions,
     ) -> Result<Self, DirectoryError> {
         let mark = SyncedMark::begin(&**disk, directory, end).await?;
         let current = LogFile::at(directory, last.map_or(0, |last| last.start));
@@ -102,6 +110,7 @@ impl LogWriter {
             current,
             file,
             padded_to: 0,
+            padding_step: padding_step(options),
             mark,
             written: Arc::clone(&written),
             commands,
@@ -143,6 +152,7 @@ struct Writing {
     file: Arc<dyn OpenFile>,
     /// The length to which the file was last padded.
     padded_to: u64,
+    padding_step: u64,
     mark: SyncedMark,
     written: Arc<AtomicU64>,
     commands: UnboundedReceiver<WriterCommand>,
@@ -206,9 +216,8 @@ impl Writing {
         if !bytes.is_empty() {
             self.file.append(bytes).map_err(doing("write log file", &self.current.path))?;
             self.written.store(end, Ordering::Release);
-            // Pad only after a short write. After a long one, the next write is unlikely to fit into the rest of the block.
-            if self.file_bytes() > self.padded_to && is_short(bytes) {
-                self.padded_to = self.file_bytes().next_multiple_of(BLOCK_BYTES);
+            if self.file_bytes() > self.padded_to && bytes.len() < LONG_WRITE_BYTES {
+                self.padded_to = self.file_bytes().next_multiple_of(self.padding_step);
                 self.file.pad(self.padded_to).map_err(doing("pad log file", &self.current.path))?;
             }
             self.file.sync_data().await.map_err(doing("sync log file", &self.current.path))?;
@@ -231,8 +240,9 @@ impl Writing {
     }
 }
 
-fn is_short(write: &[u8]) -> bool {
-    (write.len() as u64) < BLOCK_BYTES
+/// The last file is padded to a multiple of this.
+fn padding_step(options: &LogOptions) -> u64 {
+    (options.file_bytes_max as u64 / PADDING_STEPS).clamp(1, PADDING_BYTES_MAX).next_multiple_of(BLOCK_BYTES)
 }
 
 /// Creates a file, and syncs its name to disk.
