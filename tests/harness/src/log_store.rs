@@ -45,7 +45,7 @@ pub fn vote(term: u64) -> Vote {
 
 /// Small files, so that a few entries fill several, and no cache, so that entries are read from them.
 pub fn small_files() -> LogOptions {
-    LogOptions { file_bytes_max: 64 << 10, file_records_max: 6, cache_bytes_max: 0, ..LogOptions::default() }
+    LogOptions { file_bytes_max: 64 << 10, file_records_max: 6, cache_bytes_max: 0 }
 }
 
 pub async fn append(log: &mut LogStore, entries: impl IntoIterator<Item = Entry>) -> io::Result<()> {
