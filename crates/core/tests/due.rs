@@ -2,10 +2,11 @@
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 use kunci_core::command::{
-    Acquire, CloseResources, Command, Entry, ForceRelease, OpenResources, Proof, RaiseFeatureLevel, Release,
-    Renew, Renewal, RequestIdFrom, SetPolicy, Transfer,
+    Acquire, AskKeys, CloseResources, Command, Entry, ForceRelease, OpenResources, Proof, RaiseFeatureLevel,
+    Release, Renew, Renewal, RequestIdFrom, SetPolicy, Transfer,
 };
 use kunci_core::event::{EventKind, ResourceChange};
+use kunci_core::key::{KeyOperation, KeyRequest, KeySelection, Transaction};
 use kunci_core::reply::{
     AcquireRefusal, AcquireReply, AppliedEntry, ForceReleaseReply, HoldLimit, LeaseEnd, NotHolder, Obstacle,
     ReleaseReply, RenewReply, Reply, TransferReply,
@@ -162,6 +163,16 @@ fn from_level_7_an_entry_with_few_commands_ends_fewer_leases() {
             "level {level}, {commands} commands"
         );
     }
+}
+
+#[test]
+fn each_operation_of_a_transaction_lets_its_entry_end_more_leases() {
+    let (mut table, owner) = (held(DUE_PER_ENTRY_MAX), Owner::from_log("w"));
+    at(&mut table, 0, vec![Command::RaiseFeatureLevel(RaiseFeatureLevel { level: 7 })]);
+    let then = (10_000..10_064).map(|number| KeyOperation::Delete(KeySelection::One(name(number)))).collect();
+    let transaction = Transaction { owner, compares: Vec::new(), then, otherwise: Vec::new() };
+    let asked = AskKeys { caller: None, request: KeyRequest::Transact(transaction) };
+    assert_eq!(expired(&at(&mut table, TTL_MS, vec![Command::Keys(asked); 8])), 2_048);
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! The store of all holdings, keys, sessions and requests, with their indexes.
 //!
 //! Only this module changes them. Each kind of record has one `set_…` function, which removes the old record from the indexes and
-//! adds the new one, so the indexes always match the records.
+//! adds the new one, so the indexes always match the records. `remove_keys` does the same for many keys.
 //!
 //! A holding is a lease, or the delay that keeps its resources closed afterwards. An outcome is the record of an ended request;
 //! outcomes are removed only by age.
