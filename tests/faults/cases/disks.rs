@@ -191,8 +191,8 @@ fn a_full_disk_stops_one_node_and_loses_nothing() {
     pause(3_000);
     let gap = scene.await_grant_ms(full_us);
     assert_latency!(gap < 10_000, "the others go on after {gap} ms");
-    // It stops at the first entry that doesn't fit. Free space in the last block of its log file may delay that.
-    let ended = scene.testbed.node(full).wait(Duration::from_secs(20));
+    // It stops once the load has used up the padding of its log.
+    let ended = scene.testbed.node(full).wait(HANGS_AFTER);
     let words = scene.testbed.node(full).words();
     let status = ended.unwrap_or_else(|| panic!("node {full} goes on without any room:\n{words}"));
     assert_eq!(status.code(), Some(70), "{words}");

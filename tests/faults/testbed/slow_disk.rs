@@ -1,14 +1,14 @@
 //! A disk that is slow, or fails: the node's own syncs are held back or refused by `strace`.
 //!
-//! Only the log's thread is traced, so the rest of the node, including its heartbeats, runs at full speed.
+//! Only the threads that sync the log are traced, so that the node serves its clients at full speed.
 
 use std::fs::File;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
-/// The thread that writes and syncs the log.
-const LOG_THREAD: &str = "log-writer";
+/// The threads that sync the log. A follower uses its replication thread while syncs are quick.
+const LOG_THREADS: [&str; 2] = ["log-writer", "replication"];
 
 /// What a sync does.
 #[derive(Clone, Copy, Debug)]
@@ -27,22 +27,26 @@ pub(crate) struct SlowDisk {
 impl SlowDisk {
     /// Injects the fault into the log syncs of a process. The output of `strace` goes to `log`.
     pub(super) fn of(process: u32, fault: DiskFault, log: &Path) -> Self {
-        let thread = log_thread(process).expect("the node has no thread that syncs the log");
+        let threads = log_threads(process);
+        assert!(!threads.is_empty(), "the node has no thread that syncs the log");
         let inject = match fault {
             DiskFault::Slow(by) => format!("inject=fdatasync,fsync:delay_enter={}", by.as_micros()),
             DiskFault::Fails => "inject=fdatasync,fsync:error=EIO".to_owned(),
         };
         let words = File::options().create(true).append(true).open(log).unwrap();
         let mut tracer = Command::new("strace");
-        tracer.args(["-p", &thread.to_string(), "-e", "trace=fdatasync,fsync", "-e", &inject]);
+        for thread in &threads {
+            tracer.arg("-p").arg(thread.file_name().unwrap());
+        }
+        tracer.args(["-e", "trace=fdatasync,fsync", "-e", &inject]);
         let tracer = tracer.stdin(Stdio::null()).stdout(Stdio::null()).stderr(words).spawn().unwrap();
-        let traced = Path::new("/proc").join(process.to_string()).join("task").join(thread.to_string());
-        let is_traced = || match std::fs::read_to_string(traced.join("status")) {
-            Ok(status) => (!status.contains("TracerPid:\t0\n")).then_some(()),
+        let is_traced = |thread: &PathBuf| match std::fs::read_to_string(thread.join("status")) {
+            Ok(status) => !status.contains("TracerPid:\t0\n"),
             // The node was traced, and exited at its first failed sync.
-            Err(_) => Some(()),
+            Err(_) => true,
         };
-        crate::clock::wait_for(Duration::from_secs(5), is_traced).expect("strace doesn't attach to the node");
+        crate::clock::wait_for(Duration::from_secs(5), || threads.iter().all(is_traced).then_some(()))
+            .expect("strace doesn't attach to the node");
         Self { tracer }
     }
 }
@@ -56,11 +60,11 @@ impl Drop for SlowDisk {
     }
 }
 
-fn log_thread(process: u32) -> Option<u32> {
-    let tasks = std::fs::read_dir(Path::new("/proc").join(process.to_string()).join("task")).ok()?;
-    let is_it = |task: &std::path::PathBuf| {
-        std::fs::read_to_string(task.join("comm")).is_ok_and(|name| name.trim() == LOG_THREAD)
+/// The directories of these threads in `/proc`.
+fn log_threads(process: u32) -> Vec<PathBuf> {
+    let tasks = std::fs::read_dir(format!("/proc/{process}/task")).expect("the node doesn't run");
+    let syncs = |task: &PathBuf| {
+        std::fs::read_to_string(task.join("comm")).is_ok_and(|name| LOG_THREADS.contains(&name.trim()))
     };
-    let task = tasks.flatten().map(|task| task.path()).find(is_it)?;
-    task.file_name()?.to_str()?.parse().ok()
+    tasks.flatten().map(|task| task.path()).filter(syncs).collect()
 }
