@@ -26,8 +26,14 @@ pub(super) fn guaranteed_until_us(
     until.max()
 }
 
-/// The shortest time on this machine's clock in which the cluster's clock can move by `ms`.
+/// The shortest time on this machine's clock in which the cluster's clock can move by `ms`. That clock counts whole milliseconds,
+/// and its first step may come at once.
 pub(super) fn at_least_us(ms: u64) -> u64 {
+    steps_us(ms.saturating_sub(1))
+}
+
+/// The shortest time on this machine's clock from one step of the cluster's clock to the one that is `ms` later.
+pub(super) fn steps_us(ms: u64) -> u64 {
     let real_us = ms * 1_000;
     real_us - real_us * RATE_ERROR_PPM / 1_000_000
 }

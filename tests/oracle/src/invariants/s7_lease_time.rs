@@ -5,7 +5,7 @@
 use super::Breach;
 use super::facts::{Fact, HistoryFacts};
 use super::leases::GrantedLease;
-use super::lifetime::{at_least_us, guaranteed_until_us, possible_ends};
+use super::lifetime::{at_least_us, guaranteed_until_us, possible_ends, steps_us};
 use crate::history::{Operation, ParsedAnswer, Position, RecordedCall};
 
 pub(super) fn check(facts: &HistoryFacts<'_>) -> Vec<Breach> {
@@ -42,7 +42,7 @@ fn holds_until_us(facts: &HistoryFacts<'_>, lease: &GrantedLease<'_>, fact: &Fac
     // Include answers at the fact's own log position: the lease may have been granted there.
     let next = Position { place: fact.at.place.saturating_add(1), ..fact.at };
     let mut until_us =
-        guaranteed_until_us(facts, lease, next).map_or(0, |until_us| until_us + at_least_us(lease.delay_ms));
+        guaranteed_until_us(facts, lease, next).map_or(0, |until_us| until_us + steps_us(lease.delay_ms));
     let mut answers = lease.releases.iter().filter_map(|release| release.answer());
     if answers.any(|answer| answer.body["released"] == true) {
         // The lease was released, so it didn't expire.
@@ -83,6 +83,17 @@ mod tests {
         script.at(100, 1_300).grant_after_wait("r", "b", 2, (12, 0));
 
         assert_eq!(check(&HistoryFacts::read(&script.calls())).len(), 1);
+    }
+
+    #[test]
+    fn a_grant_may_be_early_by_one_step_of_the_clusters_clock_and_no_more() {
+        for (delay_ms, granted_ms, breaches) in [(0, 998, 1), (0, 999, 0), (500, 1_498, 1), (500, 1_499, 0)] {
+            let mut script = Script::new();
+            script.at(0, 10).grant_with_delay("r", ("a", 1), delay_ms, (10, 0));
+            script.at(100, granted_ms).grant_after_wait("r", "b", 2, (12, 0));
+
+            assert_eq!(check(&HistoryFacts::read(&script.calls())).len(), breaches, "at {granted_ms} ms");
+        }
     }
 
     /// A read shows a lease with no time left while the entry that ends it is in flight. The lock-delay counts from that entry's
