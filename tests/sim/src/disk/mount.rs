@@ -33,6 +33,12 @@ enum SyncTarget {
 }
 
 impl Mount {
+    /// The bytes that still fit on the disk.
+    fn free(&self) -> io::Result<u64> {
+        let state = self.state()?;
+        Ok(state.room.map_or(u64::MAX, |room| room.saturating_sub(state.names.bytes())))
+    }
+
     pub(super) fn new(disk: Disk, number: u64) -> Self {
         Self { disk, number }
     }
@@ -205,8 +211,7 @@ impl Files for Mount {
     }
 
     fn free_bytes(&self, _directory: &Path) -> io::Result<u64> {
-        let state = self.state()?;
-        Ok(state.room.map_or(u64::MAX, |room| room.saturating_sub(state.names.bytes())))
+        self.free()
     }
 }
 
@@ -237,8 +242,8 @@ impl OpenFile for MountedFile {
     }
 
     fn append(&self, bytes: &[u8]) -> io::Result<()> {
+        let free = self.mount.free()?;
         let mut state = self.mount.state()?;
-        let free = state.room.map_or(u64::MAX, |room| room.saturating_sub(state.names.bytes()));
         let mut content = content::lock(&self.content);
         // The padding is already allocated to the file, so overwriting it needs no free space.
         let padding = content.length() - content.bytes().len();
@@ -253,8 +258,8 @@ impl OpenFile for MountedFile {
     }
 
     fn pad(&self, bytes: u64) -> io::Result<()> {
+        let free = self.mount.free()?;
         let mut state = self.mount.state()?;
-        let free = state.room.map_or(u64::MAX, |room| room.saturating_sub(state.names.bytes()));
         let mut content = content::lock(&self.content);
         let fits = bytes.min(free.saturating_add(content.length() as u64));
         content.pad(usize::try_from(fits).map_err(io::Error::other)?);
