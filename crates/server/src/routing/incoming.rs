@@ -169,7 +169,7 @@ async fn answer(
         request.extensions_mut().insert(FromCell(PassedOn { drawn }));
     }
     let address = client.map(ClientAddress::from);
-    let delay = Some(clock::passed_on(request.headers_mut(), &routing.stalls));
+    let delay = clock::passed_on(request.headers_mut(), &routing.stalls);
     let source = CallSource { address, credentials, delay };
     // The requests in a batch have clients of their own.
     let payer = routing.service.get().filter(|_| address.is_some()).map(|service| service.payer(&source));

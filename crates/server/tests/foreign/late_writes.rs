@@ -116,3 +116,26 @@ async fn a_connection_that_is_full_of_late_writes_is_closed() {
     assert_eq!(busy.answer().await, "");
     assert_eq!(node.redis().await.say("GET n").await, "$-1");
 }
+
+#[tokio::test]
+async fn a_late_script_over_many_hashes_extends_them_and_shortens_none() {
+    let node = WholeNode::start().await;
+    let (mut extending, mut shortening) = (node.redis().await, node.redis().await);
+    // Together they are too large for one transaction.
+    for key in 1..=40 {
+        let script = format!(
+            "EVAL redis.call('hset','h{key}','a',string.rep('x',15000))return(redis.call('expire','h{key}',100)) 0"
+        );
+        assert_eq!(extending.say(&script).await, ":1");
+    }
+    let expire_all =
+        |seconds| format!("EVAL for\tn=1,40\tdo\tredis.call('pexpire','h'..n,{seconds}000)end\treturn(1) 0");
+
+    extending.send(&expire_all(200)).await;
+    shortening.send(&expire_all(1)).await;
+    stall(OVER_THE_BOUND);
+
+    assert_eq!([extending.answer().await, shortening.answer().await], [":1", ""]);
+    let left = node.redis().await.say("TTL h1").await;
+    assert!(left[1..].parse::<i64>().unwrap() > 100, "{left}");
+}

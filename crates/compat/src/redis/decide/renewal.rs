@@ -52,14 +52,15 @@ impl KeyUser {
     ) -> Result<Decided, OutcomeLost> {
         let (mut done, mut refusal, mut revision) = (BTreeSet::new(), None, None);
         for _ in 0..RUNS_MAX {
-            let (answers, footprint) = self.run(job, &mut NameKnowledge::new(&*self.keys), context).await;
+            let mut knowledge = NameKnowledge::new(&*self.keys);
+            let (answers, footprint) = self.run(job, &mut knowledge, context).await;
             if !is_renewal(&footprint) {
                 break;
             }
             let mut is_complete = true;
             for parts in split(&footprint, &done, size).chunks(PARTS_AT_ONCE) {
                 let writes: Vec<_> = parts.iter().map(|part| self.write(part)).collect();
-                self.keys.allow_late(true);
+                self.keys.allow_late(!parts.iter().any(|part| knowledge.may_shorten(part)));
                 let outcomes = join_all(writes).await;
                 self.keys.allow_late(false);
                 for (written, part) in outcomes.into_iter().zip(parts) {
@@ -69,6 +70,8 @@ impl KeyUser {
                             revision.get_or_insert(at);
                         }
                         Ok(_) => is_complete = false,
+                        // As with any late script, the client repeats it on a new connection.
+                        Err(problem) if problem.is_late() => return Err(OutcomeLost),
                         Err(problem) => {
                             let fault = CommandFault::of(&problem).ok_or(OutcomeLost)?;
                             if is_passing(&problem) {

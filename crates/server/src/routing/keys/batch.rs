@@ -65,6 +65,8 @@ struct BatchGroup {
     /// The network and credentials of a request that isn't small. The answers of a batch share a stream, where one caller's long
     /// ones would hold up the renewals of others.
     client: Option<(Option<ClientNetwork>, Vec<String>)>,
+    /// Whether the protocol has exempted them from the check for late writes. A batch has one delay for all its writes.
+    may_be_late: bool,
 }
 
 /// The requests that wait for the next batches.
@@ -89,12 +91,14 @@ pub(super) async fn forward(
     size: RequestSize,
     turn: &CallerTurn,
 ) -> Forwarded {
+    let may_be_late = from.delay.is_none();
     let from = &CallSource { delay: late::delay_of_keys(request, from).cloned(), ..from.clone() };
     let request = Bytes::from(request.encode());
     if request.len() <= BATCHED_BYTES_MAX && !matches!(size, RequestSize::Large(_)) {
         let client =
             || (from.address.map(ClientNetwork::of), credentials::texts_of(&from.credentials).collect());
-        let group = BatchGroup { leader: node_id, client: (size == RequestSize::Medium).then(client) };
+        let group =
+            BatchGroup { leader: node_id, client: (size == RequestSize::Medium).then(client), may_be_late };
         let (answer, answered) = oneshot::channel();
         let waiting = WaitingRequest { request: request.clone(), from: from.clone(), end, answer };
         if routing.key_batches.push(group, waiting) == 1 {

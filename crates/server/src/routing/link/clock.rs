@@ -62,16 +62,17 @@ impl ReceiverClock {
     }
 }
 
-/// Takes the delay out of a call that has just arrived. That of a call without one begins here.
-pub(in crate::routing) fn passed_on(call: &mut HeaderMap, stalls: &StallClock) -> RequestDelay {
-    let since_ms = take_ms(call, &DELAYED_SINCE);
+/// Takes the delay out of a call that has just arrived. A call without one may be late.
+pub(in crate::routing) fn passed_on(call: &mut HeaderMap, stalls: &StallClock) -> Option<RequestDelay> {
+    let since_ms = take_ms(call, &DELAYED_SINCE)?;
     #[cfg(kunci_inject)]
-    let since_ms =
-        since_ms.filter(|_| !kunci_replica::injected::is(kunci_replica::injected::Bug::LinkDelayForgotten));
-    stalls.delay_after(|| {
-        let ms = since_ms.and_then(|since_ms| now_ms().saturating_sub(since_ms).try_into().ok());
-        Duration::from_millis(ms.unwrap_or(0))
-    })
+    if kunci_replica::injected::is(kunci_replica::injected::Bug::LinkDelayForgotten) {
+        return None;
+    }
+    Some(
+        stalls
+            .delay_after(|| Duration::from_millis(now_ms().saturating_sub(since_ms).try_into().unwrap_or(0))),
+    )
 }
 
 /// Shows this node's clock in a response.
@@ -119,7 +120,7 @@ mod tests {
         assert!(headers.is_empty(), "a client would see the clock");
         sender.enter(|| clock.pass_on(Some(&stalls.delay_after(|| ms(300))), &mut headers));
         advance(ms(500)).await;
-        receiver.enter(|| passed_on(&mut headers, &stalls).so_far())
+        receiver.enter(|| passed_on(&mut headers, &stalls).unwrap().so_far())
     }
 
     #[tokio::test(start_paused = true)]

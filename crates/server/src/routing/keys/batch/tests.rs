@@ -37,8 +37,16 @@ async fn ask(follower: &Routing, session: u64) -> Option<u64> {
 }
 
 async fn ask_as(follower: &Routing, session: u64, from: &CallSource, size: RequestSize) -> Option<u64> {
-    let request = KeyRequest::KeepAlive(SessionId::new(session).unwrap());
-    match forward(follower, (LEADER, end()), &request, from, size, &CallerTurn::default()).await {
+    revision_of(follower, &KeyRequest::KeepAlive(SessionId::new(session).unwrap()), from, size).await
+}
+
+async fn revision_of(
+    follower: &Routing,
+    request: &KeyRequest,
+    from: &CallSource,
+    size: RequestSize,
+) -> Option<u64> {
+    match forward(follower, (LEADER, end()), request, from, size, &CallerTurn::default()).await {
         Forwarded::Answered(answer) => Some(answer.unwrap().revision.get()),
         Forwarded::Lost => None,
         Forwarded::NotSent => panic!("not sent"),
@@ -102,4 +110,28 @@ async fn only_small_requests_share_a_batch_with_those_of_other_callers() {
     let firsts = join_all(asked.map(|(session, from, size)| ask_as(&follower, session, from, size))).await;
 
     assert_eq!(firsts, [1, 2, 3, 2, 1, 3].map(Some));
+}
+
+/// The leader answers each request with the revision 2 if its batch has a delay, and otherwise with 1.
+#[tokio::test]
+async fn a_write_that_may_be_late_does_not_share_the_delay_of_others() {
+    let leader = async |from: CallSource, body: Bytes| {
+        let count = postcard::from_bytes::<Vec<BatchedRequest<'_>>>(&body).unwrap().len();
+        let revision = SessionId::new(1 + u64::from(from.delay.is_some())).unwrap();
+        let answer = &echo(&KeyRequest::KeepAlive(revision).encode());
+        let encoded =
+            |number| postcard::to_allocvec(&BatchedAnswer { number, is_problem: false, answer }).unwrap();
+        (0..count).flat_map(encoded).collect::<Vec<u8>>()
+    };
+    let follower = follower_of(Router::new().route(PATH, post(leader))).await;
+    let exempt = CallSource::default();
+    let checked =
+        CallSource { delay: Some(follower.stalls.delay_after(|| Duration::ZERO)), ..exempt.clone() };
+    let write = KeyRequest::EndSession(SessionId::new(1).unwrap());
+
+    let sources = [&checked, &exempt, &checked, &exempt];
+    let revisions =
+        join_all(sources.map(|from| revision_of(&follower, &write, from, RequestSize::Small))).await;
+
+    assert_eq!(revisions, [2, 1, 2, 1].map(Some));
 }
