@@ -153,12 +153,8 @@ enum Task {
     },
     /// Upgrade real nodes under load from an earlier release to this build, and run a day's operations on them.
     ///
-    /// Builds that release first, into target/before.
-    Upgrade {
-        /// The tag of the earlier release, such as v0.2.0, or any other commit.
-        #[arg(value_name = "TAG", default_value = release::BASELINE)]
-        from: String,
-    },
+    /// Builds that release first, into target/before. The clone must have its commit.
+    Upgrade(upgrade::UpgradeArgs),
     /// Compare the cost of each command on tables of 1,000 and 1,000,000 resources, and fail if it more than doubles.
     ///
     /// Instructions are counted under valgrind, so a busy machine changes nothing. Takes about two minutes.
@@ -345,7 +341,7 @@ fn perform(task: &Task) -> anyhow::Result<()> {
         Task::Zombie { expect_loss: true, .. } => zombie::check(),
         Task::Zombie { without_fence: false, only, .. } => zombie::run(&repo, only.as_deref()),
         Task::Zombie { without_fence: true, only, .. } => zombie::run_without_fence(&repo, only.as_deref()),
-        Task::Upgrade { from } => upgrade::run(&repo, from),
+        Task::Upgrade(args) => upgrade::run(&repo, args),
         Task::BenchPeers { arguments } => bench_peers::run(&repo, arguments),
         Task::Growth => growth::run(&repo),
         Task::Examples => examples::run(&repo),

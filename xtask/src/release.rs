@@ -9,7 +9,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 /// The last release: its programs and data keep working.
-pub(crate) const BASELINE: &str = "1f8f2c38d56617a3194d2096aae4f7924800c55d";
+pub(crate) const BASELINE: &str = "6f1c723b1bb3c305ae9e11b8b026bdfab3a6d7b1";
 
 /// The libraries for users, and the crates that they depend on.
 pub(crate) const CRATES: [&str; 6] =

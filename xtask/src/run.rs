@@ -60,13 +60,22 @@ pub(crate) fn line_in(directory: &std::path::Path, words: &[&str]) -> anyhow::Re
     Ok(captured(command)?.trim_end().to_owned())
 }
 
+/// The full id of a commit or a tag.
+pub(crate) fn commit_id(checkout: &std::path::Path, commit: &str) -> anyhow::Result<String> {
+    let name = format!("{commit}^{{commit}}");
+    match line_in(checkout, &["git", "rev-parse", "--quiet", "--verify", "--end-of-options", &name]) {
+        Ok(id) => Ok(id),
+        Err(_) if line_in(checkout, &["git", "rev-parse", "--is-shallow-repository"])? == "true" => {
+            bail!("this clone is shallow, and doesn't have the commit {commit}: run `git fetch --unshallow`")
+        }
+        Err(_) => bail!("this clone has no commit or tag {commit}: CHANGELOG.md lists the releases"),
+    }
+}
+
 /// Makes `directory` a checkout of a commit of this repository. Files that stay the same keep their times, so cargo compiles only
 /// what has changed since the last one.
 pub(crate) fn check_out(repo: &Repo, commit: &str, directory: &std::path::Path) -> anyhow::Result<()> {
-    let id = line_in(
-        repo.root(),
-        &["git", "rev-parse", "--verify", "--end-of-options", &format!("{commit}^{{commit}}")],
-    )?;
+    let id = commit_id(repo.root(), commit)?;
     std::fs::create_dir_all(directory).with_context(|| format!("make {}", directory.display()))?;
     line_in(directory, &["git", "init", "--quiet"])?;
     line_in(directory, &["git", "fetch", "--quiet", &repo.root().to_string_lossy(), &id])?;

@@ -26,8 +26,7 @@ const RUSTDOC_FLAGS: &str = "-Z unstable-options --output-format=json --document
 /// Fails when a program that compiled against [`BASELINE`] might not compile against the working tree.
 pub(crate) fn run(repo: &Repo) -> anyhow::Result<()> {
     let sources = repo.target().join("semver/sources");
-    run::check_out(repo, BASELINE, &sources)
-        .context("a shallow clone lacks the last release: run `git fetch --unshallow`")?;
+    run::check_out(repo, BASELINE, &sources)?;
     let (features_before, features_now) = (features(repo, &sources)?, features(repo, repo.root())?);
     let now = document_working_tree(repo, &(&features_before & &features_now))?;
     let before = document_baseline(repo, &sources)?;

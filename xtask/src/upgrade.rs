@@ -1,28 +1,74 @@
 //! Builds an earlier release, and tests the upgrade of real nodes from it. The steps are in tests/faults/cases/day.rs.
 
 use crate::repo::Repo;
-use crate::{run, system};
+use crate::{release, run, system};
 use anyhow::Context;
-use std::path::PathBuf;
-use std::process::Command;
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
 
-/// Runs a rolling upgrade and a day's operations, beginning with a build of `from`: a tag, or any other commit.
-pub(crate) fn run(repo: &Repo, from: &str) -> anyhow::Result<()> {
+/// The one test of `--rolling`.
+pub(crate) const ROLLING: &str = "a_rolling_upgrade_and_its_way_back";
+
+/// Which upgrade is tested.
+#[derive(clap::Args)]
+pub(crate) struct UpgradeArgs {
+    /// The tag of the earlier release, such as v0.2.0, or any other commit.
+    #[arg(value_name = "TAG", default_value = release::BASELINE)]
+    from: String,
+    /// Run only the rolling upgrade, without the day's operations.
+    #[arg(long)]
+    rolling: bool,
+    /// Only build the earlier release, and print the path of its program.
+    #[arg(long, conflicts_with = "rolling")]
+    build_only: bool,
+}
+
+/// Runs a rolling upgrade and a day's operations, beginning with a build of the earlier release.
+pub(crate) fn run(repo: &Repo, args: &UpgradeArgs) -> anyhow::Result<()> {
+    let before = build(repo, &args.from)?;
+    if args.build_only {
+        println!("{}", before.display());
+        return Ok(());
+    }
     let mut command = system::with_nodes(repo, "--test faults")?;
-    command.arg(system::UPGRADE_FAULTS).env("KUNCI_BEFORE", build(repo, from)?);
+    command.arg(if args.rolling { ROLLING } else { system::UPGRADE_FAULTS }).env("KUNCI_BEFORE", before);
     run::shown(command)
 }
 
-fn build(repo: &Repo, commit: &str) -> anyhow::Result<PathBuf> {
+/// Returns the `kunci` of a commit or a tag, in the profile `dev`. It is built once, and kept in `target/before/COMMIT`.
+pub(crate) fn build(repo: &Repo, commit: &str) -> anyhow::Result<PathBuf> {
+    let id = run::commit_id(repo.root(), commit)?;
     let directory = repo.target().join("before");
-    let sources = directory.join("sources");
-    run::check_out(repo, commit, &sources).context("`git tag` lists the releases")?;
+    let (sources, kept) = (directory.join("sources"), directory.join(&id));
+    let program = kept.join("kunci");
+    if !program.is_file() {
+        run::check_out(repo, &id, &sources)?;
+        compile(repo, &sources, &directory)?;
+        // A copy that is interrupted must not pass for the program.
+        let partial = program.with_extension("partial");
+        fs::create_dir_all(&kept)
+            .and_then(|()| fs::copy(directory.join("debug/kunci"), &partial))
+            .and_then(|_| fs::rename(&partial, &program))
+            .with_context(|| format!("write {}", program.display()))?;
+    }
+    Ok(program)
+}
+
+/// Builds `debug/kunci` in `output`, with the third-party crates that `cargo test` has compiled for the working tree.
+fn compile(repo: &Repo, sources: &Path, output: &Path) -> anyhow::Result<()> {
+    // With an example among the targets, those crates have the features that they have in `cargo test`.
+    let examples = sources.join("crates/cli/examples");
+    fs::create_dir_all(&examples)
+        .and_then(|()| fs::write(examples.join("empty.rs"), "fn main() {}\n"))
+        .with_context(|| format!("write an example into {}", examples.display()))?;
     let mut cargo = Command::new("cargo");
-    cargo
-        .args(["build", "--locked", "--package", "kunci-cli", "--target-dir"])
-        .arg(&directory)
-        .current_dir(&sources);
+    cargo.args(["build", "--locked", "--bin", "kunci", "--example", "empty"]);
+    cargo.env("CARGO_BUILD_BUILD_DIR", repo.target()).env("CARGO_TARGET_DIR", output);
+    // Cargo would give the crates of both trees the same file names, and take one for the other. A wrapper, even one that does
+    // nothing, gives other names to the members of the workspace, and to no other crate.
+    cargo.env("RUSTC_WORKSPACE_WRAPPER", "/usr/bin/env");
     cargo.env("CARGO_PROFILE_DEV_DEBUG", "false").env("CARGO_INCREMENTAL", "0");
-    run::shown(cargo)?;
-    Ok(directory.join("debug/kunci"))
+    cargo.current_dir(sources).stdin(Stdio::null());
+    run::shown(cargo)
 }
