@@ -12,7 +12,7 @@ import (
 	"kunci.example/kunci-client/internal/wire"
 )
 
-// cellsMax is far above the 64 cells of a federation, because a restored cell has a new cluster id.
+// cellsMax bounds the cells that aren't replaced. A federation has at most 64.
 const cellsMax = 256
 
 // A cell is a client's state for one cluster. Cells share no queue or limit, so a dead one delays no other.
@@ -21,12 +21,18 @@ type cell struct {
 	pool    *links.Pool
 	keeper  *keeper
 	waiting chan struct{} // has an element for each acquire that may wait at the cluster
+
+	name string // empty until a redirect has named it; guarded by cells.mu
+	// replaced says that another cluster has taken its place. It then connects only for a call, such as a renewal.
+	replaced atomic.Bool
 }
 
 func newCell(client *Client, config links.Config) *cell {
 	c := &cell{Client: client, waiting: make(chan struct{}, waitingMax)}
 	c.keeper = newKeeper(c)
 	config.Ended, config.NewLeader = c.keeper.ended, c.keeper.hurry
+	config.Connected = func() { c.cells.connected() }
+	config.SkipsRetry = func(address string) bool { return c.cells.skipsRetry(c, address) }
 	c.pool = links.NewPool(config)
 	return c
 }
@@ -63,7 +69,7 @@ func (cs *cells) find(resource string) (_ *cell, routed bool) {
 	cs.mu.Lock()
 	owner := cs.routes.Find(resource)
 	cs.mu.Unlock()
-	if owner != nil {
+	if owner != nil && !owner.replaced.Load() {
 		return owner, true
 	}
 	return cs.best(nil), false
@@ -73,7 +79,7 @@ func (cs *cells) find(resource string) (_ *cell, routed bool) {
 func (cs *cells) best(leftOut []*cell) (best *cell) {
 	bestRank := 0
 	for _, c := range cs.all() {
-		if slices.Contains(leftOut, c) {
+		if c.replaced.Load() || slices.Contains(leftOut, c) {
 			continue
 		}
 		if rank := c.pool.Rank(); rank == 0 {
@@ -91,6 +97,7 @@ func (cs *cells) learn(resource string, to *wire.Redirect) *cell {
 	defer cs.mu.Unlock()
 	owner := cs.open(to.Cluster, func(p *links.Pool) { p.Refresh(to.Addresses) })
 	if owner != nil {
+		owner.name = to.Name
 		cs.routes.Learn(resource, to.First, to.Last, owner)
 	}
 	return owner
@@ -113,7 +120,8 @@ func (cs *cells) open(cluster string, addAddresses func(*links.Pool)) *cell {
 	known := cs.all()
 	i := slices.IndexFunc(known, func(c *cell) bool { return c.pool.Cluster() == cluster })
 	if i < 0 {
-		if i = len(known); i >= cellsMax {
+		current := slices.DeleteFunc(slices.Clone(known), func(c *cell) bool { return c.replaced.Load() })
+		if i = len(known); len(current) >= cellsMax {
 			return nil
 		}
 		config := cs.config
@@ -123,6 +131,45 @@ func (cs *cells) open(cluster string, addAddresses func(*links.Pool)) *cell {
 	addAddresses(known[i].pool)
 	cs.known.Store(&known)
 	return known[i]
+}
+
+// connected looks for the cells that a new connection shows to be replaced, or to be back.
+func (cs *cells) connected() {
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	for _, c := range cs.all()[1:] {
+		cs.updateReplaced(c)
+	}
+}
+
+// skipsRetry reports whether a cell should leave an address alone until a call needs it. The home cell is never given
+// up, because its endpoints are how the client finds the next restored cluster.
+func (cs *cells) skipsRetry(c *cell, address string) bool {
+	if c == cs.home {
+		return slices.ContainsFunc(cs.all()[1:], func(other *cell) bool { return other.pool.IsConnectedAt(address) })
+	}
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	cs.updateReplaced(c)
+	return c.replaced.Load()
+}
+
+// updateReplaced takes only connections as proof, because a node that lags may still redirect to the old cluster. The
+// caller holds the mutex.
+func (cs *cells) updateReplaced(c *cell) {
+	c.replaced.Store(!c.pool.IsConnected() && (c.replaced.Load() || slices.ContainsFunc(cs.all(), c.hasLostPlaceTo)))
+}
+
+// hasLostPlaceTo reports whether the other cell is connected under this one's name. While a name is unknown, an address
+// decides.
+func (c *cell) hasLostPlaceTo(other *cell) bool {
+	if other == c || !other.pool.IsConnected() {
+		return false
+	}
+	if c.name != "" && other.name != "" {
+		return c.name == other.name
+	}
+	return other.pool.IsConnectedAtAnyOf(c.pool)
 }
 
 func (cs *cells) wake() {

@@ -18,8 +18,10 @@ const (
 )
 
 func redirect(op, cluster, address string) string {
-	return "E " + op + " KEY code=other_cluster applied=no reason=wrong_cell detail=elsewhere cell=x cluster=" + cluster +
-		" slots=0-1023 members=" + address + " TAG\n"
+	// The clusters eu.1 and eu.2 are the cell eu before and after a restore.
+	name, _, _ := strings.Cut(cluster, ".")
+	return "E " + op + " KEY code=other_cluster applied=no reason=wrong_cell detail=elsewhere cell=" + name +
+		" cluster=" + cluster + " slots=0-1023 members=" + address + " TAG\n"
 }
 
 // twoCells returns a home cell that redirects each acquire, and the other cell.
@@ -121,4 +123,52 @@ func TestAHomeCellThatIsRestoredAtItsAddressServesAgain(t *testing.T) {
 	is(t, errOf(client.Acquire(background, "r")), kunci.ErrUnreachable)
 	home.follow(script{"H": otherWelcome})
 	eventually(t, "a lock is granted", func() bool { return errOf(client.Acquire(background, "r", long)) == nil })
+}
+
+func welcomeOf(cluster string) string { return strings.Replace(homeWelcome, "c1", cluster, 1) }
+
+// become restarts the node as another cluster.
+func (n *node) become(cluster string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.follow(script{"H": welcomeOf(cluster)})
+	for _, conn := range n.conns {
+		conn.Close()
+	}
+}
+
+func TestAReplacedCellLosesItsRoutesAndIsConnectedOnlyForACall(t *testing.T) {
+	t.Parallel()
+	old, restored := startNode(t, script{"H": welcomeOf("eu.1")}), startNode(t, script{"H": welcomeOf("eu.2")})
+	home, client := scripted(t, script{"H": welcomeOf("root.1")})
+	for _, cluster := range []string{"root.2", "root.3"} {
+		home.become(cluster)
+		eventually(t, "the restored home answers", func() bool { return errOf(client.Status(background, "r")) == nil })
+	}
+	redirectTo := func(cluster string, n *node) {
+		home.follow(script{"H": welcomeOf("root.3"), "A": redirect("A", cluster, n.address)})
+	}
+	redirectTo("eu.1", old)
+	lock := acquire(t, client, "a/1")
+	old.become("stranger")
+	redirectTo("eu.2", restored)
+	acquire(t, client, "b/1")
+
+	// A broken connection is tried every 3 s. On a slow machine, the first pauses may still see an earlier try.
+	hellos := func() int { return len(home.got("H")) + len(old.got("H")) }
+	for pauses, before := 0, -1; before != hellos(); pauses++ {
+		if pauses == 8 {
+			t.Fatal("the client goes on connecting to replaced cells")
+		}
+		before = hellos()
+		time.Sleep(3500 * time.Millisecond)
+	}
+	acquire(t, client, "a/2")
+
+	// A late redirect to the old cluster leaves the routes to the new one alone.
+	redirectTo("eu.1", old)
+	is(t, errOf(client.Acquire(background, "c/1")), kunci.ErrUnreachable)
+	acquire(t, client, "b/2")
+	old.become("eu.1")
+	equal(t, lock.Release(), nil)
 }

@@ -1,8 +1,9 @@
 """The cache of routes, and cells that disagree or fail in ways that real ones rarely do."""
 
 import socket
+import time
 from collections.abc import Callable
-from contextlib import AbstractContextManager
+from contextlib import AbstractContextManager, suppress
 
 import pytest
 
@@ -10,13 +11,15 @@ from kunci_client import Certainty, Client, Unavailable, Unreachable, run_once
 from kunci_client import _wire as wire
 from kunci_client._engine.routes import NAMESPACES_MAX, Routes, slot_of
 from support import until
-from test_broken_servers import server
+from test_broken_servers import USUAL, server
 
 MOVING = "E A r code=not_ready applied=no reason=moving retry_ms=250 TAG\n"
 
 
 def redirect(op: str, cluster: str, members: str = "", slots: str = "0-1023") -> str:
-    cell = f"cell={cluster} cluster={cluster} slots={slots} members={members}"
+    # The clusters eu.1 and eu.2 are the cell eu before and after a restore.
+    name, _, _ = cluster.partition(".")
+    cell = f"cell={name} cluster={cluster} slots={slots} members={members}"
     return f"E {op} r code=other_cluster applied=no reason=wrong_cell detail=gone {cell} TAG\n"
 
 
@@ -149,3 +152,52 @@ def test_a_cell_without_a_leader_redirects_a_client_with_sessions() -> None:
         client.lock("r") as lock,
     ):
         assert lock.token == 7
+
+
+def test_a_late_redirect_to_a_replaced_cell_leaves_the_routes_to_the_new_one() -> None:
+    def late(members: str) -> str:
+        return redirect("A", "eu.1", members).replace("A r", "A late")
+
+    with (
+        cell("eu.2") as other,
+        cell("a", Q=redirect("Q", "eu.2", other), A=late(other)) as home,
+        Client(home) as client,
+    ):
+        client.status("r")
+        with pytest.raises(Unreachable):
+            client.acquire("late")
+        assert client._core._open_engine().cells.route("r") is not None
+        client.acquire("r").release()
+
+
+def test_the_former_clusters_of_a_restored_home_are_not_connected_again(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr("kunci_client._engine.link._RETRY_EVERY", 0.02)
+    cluster, connections = "root.1", list[socket.socket]()
+
+    def serve(connection: socket.socket) -> None:
+        connections.append(connection)
+        connection.sendall(f"W H version=3 cluster={cluster} federation=f #0\n".encode())
+        with connection.makefile() as lines:
+            for op, *_, tag in map(str.split, lines):
+                connection.sendall(USUAL[op].replace("TAG", tag).encode())
+
+    def is_granted() -> bool:
+        with suppress(Unreachable), client.lock("r"):
+            return True
+        return False
+
+    def is_quiet() -> bool:
+        before = len(connections)
+        time.sleep(0.5)
+        return len(connections) == before
+
+    with server(H=serve) as home, Client(home) as client:
+        for number in (2, 3):
+            cluster = f"root.{number}"
+            for connection in connections.copy():
+                with suppress(OSError):
+                    connection.shutdown(socket.SHUT_RDWR)
+            until(is_granted)
+        assert any(is_quiet() for _ in range(60))

@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { Routes, slotOf } from "../src/engine/routes.js";
 import { lockedJob } from "../src/index.js";
 import { fakeNode, GRANT, type Heard, type Script } from "./support/fake-node.js";
@@ -14,7 +15,20 @@ function cell(t: TestContext, id: string, script: Script = {}) {
 }
 
 function redirect({ answer }: Heard, id: string, { endpoint }: { endpoint: string }): void {
-  answer("E", `code=other_cluster applied=no reason=wrong_cell cluster=${id} slots=0-1023 members=${endpoint}`);
+  // The clusters eu.1 and eu.2 are the cell eu before and after a restore.
+  const owner = `cell=${id.split(".")[0]} cluster=${id}`;
+  answer("E", `code=other_cluster applied=no reason=wrong_cell ${owner} slots=0-1023 members=${endpoint}`);
+}
+
+/** A node that `become` restarts as another cluster. */
+async function restorable(t: TestContext, first: string, script: Script = {}) {
+  let id = first;
+  const node = await fakeNode(t, { H: ({ answer }) => answer("W", `version=3 cluster=${id} federation=f`), ...script });
+  const become = (next: string) => {
+    id = next;
+    for (const socket of node.sockets) socket.destroy();
+  };
+  return { ...node, become };
 }
 
 test("a name has the slot that the server gives it", () => {
@@ -107,4 +121,41 @@ test("a name without a route is asked at another cell when the home can't decide
   await client.status("known");
   for (const _ of [1, 2]) await client.with("r", {}, () => {});
   assert.deepEqual([home.heard("A").length, other.heard("A").length], [1, 2]);
+});
+
+test("a replaced cell loses its routes, and is connected only for a call", async (t) => {
+  const old = await restorable(t, "eu.1", { A: ({ answer }) => answer("A", GRANT.replace("30000", "3600000")) });
+  const restored = await cell(t, "eu.2");
+  let owner = { id: "eu.1", endpoint: old.endpoint };
+  const home = await restorable(t, "root.1", { A: (heard) => redirect(heard, owner.id, owner) });
+  const client = await home.client();
+  const start = owner;
+  // This redirect has no address, so the client knows no other cell while the home is restored.
+  owner = { id: "none", endpoint: "" };
+  for (const id of ["root.2", "root.3"]) {
+    home.become(id);
+    const asked = home.heard("A").length;
+    while (home.heard("A").length === asked) await client.tryAcquire(id).catch(() => sleep(20));
+  }
+  owner = start;
+  const lock = await client.acquire("a/1", { ttlMs: 3_600_000 });
+  old.become("stranger");
+  owner = { id: "eu.2", endpoint: restored.endpoint };
+  await client.with("b/1", {}, () => {});
+
+  // A broken connection is tried every 3 s. On a slow machine, the first pauses may still see an earlier try.
+  const hellos = () => home.heard("H").length + old.heard("H").length;
+  for (let pauses = 0, before = -1; before !== hellos(); pauses++) {
+    assert.ok(pauses < 8, "the client goes on connecting to replaced cells");
+    before = hellos();
+    await sleep(3_500);
+  }
+  await client.with("a/2", {}, () => {});
+
+  // A late redirect to the old cluster leaves the routes to the new one alone.
+  owner = start;
+  await assert.rejects(client.tryAcquire("c/1"), { kind: "unreachable" });
+  await client.with("b/2", {}, () => {});
+  old.become("eu.1");
+  await lock.release();
 });

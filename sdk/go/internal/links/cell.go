@@ -30,6 +30,28 @@ func (p *Pool) Rank() int {
 	}
 }
 
+// IsConnected reports whether any link has a connection.
+func (p *Pool) IsConnected() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return slices.ContainsFunc(p.links, func(l *link) bool { return l.conn != nil })
+}
+
+// IsConnectedAt reports whether a link to the address has a connection.
+func (p *Pool) IsConnectedAt(address string) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return slices.ContainsFunc(p.links, func(l *link) bool { return l.conn != nil && l.address == address })
+}
+
+// IsConnectedAtAnyOf reports whether the pool has a connection to an address of the other pool.
+func (p *Pool) IsConnectedAtAnyOf(other *Pool) bool {
+	other.mu.Lock()
+	links := slices.Clone(other.links)
+	other.mu.Unlock()
+	return slices.ContainsFunc(links, func(l *link) bool { return p.IsConnectedAt(l.address) })
+}
+
 // AddEndpoint connects to an address that the program has given.
 func (p *Pool) AddEndpoint(address string) {
 	p.mu.Lock()

@@ -89,6 +89,8 @@ func (l *link) open(ctx context.Context) (*conn, error) {
 	c, err := l.adopt(s)
 	if err != nil {
 		s.socket.Close()
+	} else if connected := l.pool.config.Connected; connected != nil {
+		connected()
 	}
 	if err == errOtherCell {
 		l.pool.config.OtherCell(s.welcome.Cluster, l.address)
@@ -165,7 +167,8 @@ func (l *link) rest() bool {
 		case <-l.ctx.Done():
 			return false
 		case <-ticker.C:
-			over = true
+			skips := l.pool.config.SkipsRetry
+			over = skips == nil || !skips(l.address)
 		case <-l.wanted:
 		}
 		l.pool.mu.Lock()

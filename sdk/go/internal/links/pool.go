@@ -29,6 +29,10 @@ type Config struct {
 	Cluster   string                        // the only cluster that may answer; empty for any at the given addresses
 	OtherCell func(cluster, address string) // gets a given address that belongs to another cell of the federation
 
+	// These two may be nil, and are called without the pool's mutex.
+	Connected  func()                    // is called when a link has a new connection
+	SkipsRetry func(address string) bool // reports whether only a call should connect to the address for now
+
 	BestEffort bool // acquires may go to a cluster without a quorum
 	Discover   bool // connect to the members that nodes list
 }

@@ -11,6 +11,7 @@ const slots = 1024
 
 // A Redirect names the cell that owns some slots of a namespace.
 type Redirect struct {
+	Name        string // a restored cell has its old name and a new cluster id
 	Cluster     string
 	First, Last int      // both included
 	Addresses   []string // at least one
@@ -42,5 +43,5 @@ func (p *parser) redirect() *Redirect {
 	}
 	first, last := p.whole("slots", from), p.whole("slots", to)
 	p.check(first <= last && last < slots, "slots")
-	return &Redirect{cluster, int(first), int(last), addresses}
+	return &Redirect{p.text("cell"), cluster, int(first), int(last), addresses}
 }

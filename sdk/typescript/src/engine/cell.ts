@@ -41,6 +41,10 @@ export class Cell {
   readonly leases: Leases;
   readonly sessions: Sessions;
   readonly keeper: Keeper;
+  /** Its name in the federation, once a redirect has named it. */
+  name: string | undefined;
+  /** Whether another cluster has taken its place. It then connects only for a call, such as a renewal. */
+  isReplaced = false;
   readonly #background = new Tasks();
   readonly #reports: LeaseEnded[] = [];
   #isStopped = false;

@@ -3,13 +3,16 @@
 import type { Clock } from "../clock.js";
 import { AccessToken } from "../links/access-token.js";
 import { type Address, parseAddress } from "../links/endpoints.js";
-import type { SharedByCells } from "../links/links.js";
+import type { Links, SharedByCells } from "../links/links.js";
 import { Tls } from "../links/tls.js";
 import type { Welcome } from "../wire/answer.js";
 import type { Redirect } from "../wire/refusal.js";
 import { Cell } from "./cell.js";
 import type { Settings } from "./engine.js";
 import { CELLS_MAX, Routes } from "./routes.js";
+
+/** The most cells that aren't replaced. A federation has at most 64. */
+const CURRENT_MAX = 255;
 
 export class Cells {
   /** The cell of the first endpoint that answered. */
@@ -28,6 +31,10 @@ export class Cells {
       tls: settings.tls && new Tls(settings.tls),
       accessToken: new AccessToken(settings),
       takeIfOtherCell: (address, welcome) => this.#takeIfOtherCell(address, welcome),
+      connected: () => {
+        for (const cell of this.all) this.#updateReplaced(cell);
+      },
+      skipsRetry: (links, address) => this.#skipsRetry(links, address),
       homeReplaced: () => {
         this.#known.splice(1);
         this.routes.clear();
@@ -46,26 +53,43 @@ export class Cells {
 
   /** Returns a cell that may answer in place of those that have failed. */
   substitute(failed: ReadonlyMap<Cell, unknown>): Cell | undefined {
-    const others = this.#known.filter((cell) => !failed.has(cell));
+    const others = this.#known.filter((cell) => !cell.isReplaced && !failed.has(cell));
     return others.find((cell) => cell.links.has("up")) ?? others.find((cell) => cell.links.has("connecting"));
   }
 
   routed(resource: string): Cell | undefined {
     const index = this.routes.find(resource);
-    return index === undefined ? undefined : this.all[index];
+    const cell = index === undefined ? undefined : this.all[index];
+    return cell?.isReplaced ? undefined : cell;
   }
 
   /** Notes the route, and returns its cell, unless the client can't connect to that. */
-  follow(resource: string, { cluster, members, slots }: Redirect): Cell | undefined {
+  follow(resource: string, { name, cluster, members, slots }: Redirect): Cell | undefined {
     const addresses = members.flatMap((text) => parseAddress(text) ?? []);
     const cell = this.#connect(cluster, addresses);
-    if (cell) this.routes.learn(resource, cell.index, slots);
+    if (!cell) return undefined;
+    cell.name = name;
+    this.routes.learn(resource, cell.index, slots);
     return cell;
   }
 
   async stop(): Promise<void> {
     this.#isStopped = true;
     await Promise.all(this.all.map((cell) => cell.stop()));
+  }
+
+  /** The home is never given up, because its endpoints are how the client finds the next restored cluster. */
+  #skipsRetry(links: Links, address: Address): boolean {
+    if (links === this.home.links) return this.#known.slice(1).some((cell) => cell.links.isConnectedTo(address));
+    const cell = this.all.find((any) => any.links === links);
+    if (cell) this.#updateReplaced(cell);
+    return cell?.isReplaced ?? false;
+  }
+
+  /** Only connections count as proof, because a node that lags may still redirect to the old cluster. */
+  #updateReplaced(cell: Cell): void {
+    if (cell === this.home || cell.links.isConnected) cell.isReplaced = false;
+    else cell.isReplaced ||= !this.#known.includes(cell) || this.#known.some((other) => hasPlaceOf(other, cell));
   }
 
   #takeIfOtherCell(address: Address, { cluster, federation }: Welcome): boolean {
@@ -81,7 +105,8 @@ export class Cells {
     if (this.#isStopped) return undefined;
     let cell = this.#known.find(({ links }) => links.cluster.id === cluster);
     if (!cell) {
-      if (addresses.length === 0 || this.all.length >= CELLS_MAX) return undefined;
+      const current = this.all.filter(({ isReplaced }) => !isReplaced);
+      if (addresses.length === 0 || current.length >= CURRENT_MAX || this.all.length >= CELLS_MAX) return undefined;
       cell = new Cell(this.all.length, { ...this.home.settings, addresses: [], cluster }, this.#shared);
       this.all.push(cell);
       this.#known.push(cell);
@@ -89,4 +114,11 @@ export class Cells {
     cell.links.refresh(addresses);
     return cell;
   }
+}
+
+/** Returns whether a cell is connected under the name of `old`. While a name is unknown, an address decides. */
+function hasPlaceOf({ name, links }: Cell, old: Cell): boolean {
+  if (!links.isConnected) return false;
+  if (name !== undefined && old.name !== undefined) return name === old.name;
+  return old.links.nodes.addresses.some((address) => links.isConnectedTo(address));
 }

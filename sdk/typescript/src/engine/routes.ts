@@ -3,14 +3,14 @@
 import { SLOT_COUNT, type Slots } from "../wire/refusal.js";
 
 const NAMESPACES_MAX = 4_096;
-/** A route takes one byte, and this value means that there is none. */
-export const CELLS_MAX = 255;
+/** A route takes two bytes, and this value means that there is none. */
+export const CELLS_MAX = 65_535;
 const NO_ROUTE = CELLS_MAX;
 const CRC_POLYNOMIAL = 0xedb88320;
 
 export class Routes {
   /** For each namespace, the index of the cell of each slot. */
-  readonly #owners = new Map<string, Uint8Array>();
+  readonly #owners = new Map<string, Uint16Array>();
 
   find(resource: string): number | undefined {
     if (this.#owners.size === 0) return undefined;
@@ -24,7 +24,7 @@ export class Routes {
     let owners = this.#owners.get(namespace);
     if (!owners) {
       if (this.#owners.size >= NAMESPACES_MAX) this.clear();
-      owners = new Uint8Array(SLOT_COUNT).fill(NO_ROUTE);
+      owners = new Uint16Array(SLOT_COUNT).fill(NO_ROUTE);
       this.#owners.set(namespace, owners);
     }
     if (slots) owners.fill(cell, slots.first, slots.last + 1);

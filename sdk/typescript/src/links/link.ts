@@ -31,6 +31,10 @@ export interface LinkContext {
   readonly cluster: ClusterView;
   /** Returns whether the node is of another cell of the federation, whose own links then get the address. */
   takeIfOtherCell(address: Address, welcome: Welcome): boolean;
+  /** Returns whether only a call should connect to the address for now, because another cluster has taken over. */
+  skipsRetry(address: Address): boolean;
+  /** A link has a new connection. */
+  connected(): void;
   /** A link has come up or gone down. */
   changed(): void;
   leaseEnded(ended: LeaseEnded): void;
@@ -238,6 +242,7 @@ export class Link {
     this.#welcome = welcome;
     this.#opening = this.#broken = this.#announcement = undefined;
     replaced?.retire();
+    this.#context.connected();
     this.#planFlush();
     this.#context.changed();
   }
@@ -278,7 +283,14 @@ export class Link {
 
   #rest(why: string): void {
     this.why = why;
-    if (!this.#opening && !this.isOfOtherCell) this.#retry = startTimer(RETRY_EVERY_MS, () => void this.#open());
+    if (!this.#opening && !this.isOfOtherCell) this.#planRetry();
     this.#context.changed();
+  }
+
+  #planRetry(): void {
+    this.#retry = startTimer(RETRY_EVERY_MS, () => {
+      if (this.#context.skipsRetry(this.address)) this.#planRetry();
+      else void this.#open();
+    });
   }
 }

@@ -26,10 +26,12 @@ export interface LinkSettings extends AccessTokenSource {
 }
 
 /** What the connections to all cells have in common. */
-export interface SharedByCells extends Pick<LinkContext, "tls" | "accessToken" | "takeIfOtherCell"> {
+export interface SharedByCells extends Pick<LinkContext, "tls" | "accessToken" | "takeIfOtherCell" | "connected"> {
   readonly clock: Clock;
   /** The endpoints lead to another cluster than before, which is no cell of the same federation. */
   homeReplaced(): void;
+  /** See {@link LinkContext.skipsRetry}. */
+  skipsRetry(links: Links, address: Address): boolean;
 }
 
 /** Where a client can reach its cluster. */
@@ -65,6 +67,8 @@ export class Links {
       tls: shared.tls,
       accessToken: shared.accessToken,
       takeIfOtherCell: (address, welcome) => this.#isHome && shared.takeIfOtherCell(address, welcome),
+      connected: shared.connected,
+      skipsRetry: (address) => shared.skipsRetry(this, address),
       allowsBestEffort,
       cluster: this.cluster,
       changed: () => {
@@ -89,6 +93,14 @@ export class Links {
     const ranked = this.#usable.toSorted((one, other) => this.#rank(one) - this.#rank(other));
     const distinct = new Map(ranked.map(({ address }) => [address.text, address]));
     return { addresses: [...distinct.values()], cluster: this.cluster.id };
+  }
+
+  get isConnected(): boolean {
+    return this.#usable.some((link) => link.isConnected);
+  }
+
+  isConnectedTo({ text }: Address): boolean {
+    return this.#usable.some((link) => link.isConnected && link.address.text === text);
   }
 
   has(health: Health): boolean {

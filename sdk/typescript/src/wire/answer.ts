@@ -251,5 +251,5 @@ function redirect(fields: Fields): Redirect | undefined {
   const [, from, to = from] = /^(\d+)(?:-(\d+))?$/.exec(fields.text("slots")) ?? [];
   const slots = { first: Number(from), last: Number(to) };
   if (!(slots.first <= slots.last && slots.last < SLOT_COUNT)) return malformed("slots");
-  return { cluster, slots, members: fields.list("members") };
+  return { name: fields.textIf("cell"), cluster, slots, members: fields.list("members") };
 }

@@ -17,6 +17,8 @@ export interface Slots {
 
 /** The cell that owns a name, and with it these slots of its namespace. */
 export interface Redirect {
+  /** A restored cell has its old name and a new cluster id. */
+  readonly name: string | undefined;
   readonly cluster: string;
   readonly slots: Slots;
   readonly members: readonly string[];

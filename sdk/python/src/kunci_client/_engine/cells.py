@@ -27,6 +27,7 @@ class Cell:
         self.links: Links = Links(
             settings, engine.reactor, self.keeper.on_ended, self.keeper.hurry, identity
         )
+        self.links.view.skips_retry = lambda address: engine.cells.skips_retry(self, address)
         self.sessions = Sessions(engine, self, settings) if settings.sessions else None
         self.name: str | None = None
         # Another cluster has taken its place, so it gets no new requests.
@@ -37,6 +38,12 @@ class Cell:
     def is_in_use(self) -> bool:
         keeper = self.keeper
         return bool(self.requests or keeper.leases or keeper.sessions or self.links.view.links_up)
+
+    def has_place_of(self, old: "Cell") -> bool:
+        """Says whether it is connected under that cell's name, or without names at its address."""
+        if self.name and old.name:
+            return self.name == old.name and self.links.view.links_up > 0
+        return any(map(self.links.is_connected_to, old.links.view.addresses))
 
     def close(self) -> asyncio.Future[list[BaseException | None]]:
         self.keeper.stop_timer()
@@ -98,8 +105,10 @@ class Cells:
         cell = self._find_or_add(owner.cluster)
         cell.name = owner.name
         for cluster, other in list(self._others.items()):
-            # A restored cell has its old name and a new cluster id.
-            other.is_replaced |= other is not cell and other.name == owner.name
+            # A restored cell has its old name and a new cluster id. A connected one stays, because
+            # a node that lags may still redirect to the old cluster.
+            if other is not cell and other.name == owner.name and not other.links.view.links_up:
+                other.is_replaced = True
             if other.is_replaced and not other.is_in_use():
                 self._others.pop(cluster).close()
         # Endpoints that work are enough, and the members may be unreachable from here.
@@ -114,6 +123,16 @@ class Cells:
             return False
         self._find_or_add(cluster).links.add([address])
         return True
+
+    def skips_retry(self, cell: Cell, address: str) -> bool:
+        """Notes if a cell is replaced, and says whether only a call should connect it for now."""
+        if cell is self.home:
+            # It is never given up, because its endpoints lead to the next restored cluster.
+            return any(other.links.is_connected_to(address) for other in self._others.values())
+        if cell.links.view.links_up:
+            return False
+        cell.is_replaced = cell.is_replaced or any(other.has_place_of(cell) for other in self.all())
+        return cell.is_replaced
 
     def leave(self) -> None:
         for cell in self._others.values():

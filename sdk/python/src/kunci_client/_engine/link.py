@@ -172,9 +172,12 @@ class Link:
 
     async def _rest(self) -> None:
         self._view.link_settled.set()
-        with suppress(TimeoutError):
-            async with asyncio.timeout(None if self.is_of_other_cell else _RETRY_EVERY):
-                await self._wanted.wait()
+        while True:
+            with suppress(TimeoutError):
+                async with asyncio.timeout(None if self.is_of_other_cell else _RETRY_EVERY):
+                    await self._wanted.wait()
+            if self._wanted.is_set() or not self._view.skips_retry(self.address):
+                return
 
     async def _serve(self, connection: Connection) -> str:
         """Carries calls until there is no connection any more, and returns the reason."""

@@ -63,6 +63,9 @@ class Links:
     def is_up(self) -> bool:
         return any(link.health() is Health.UP for link in self._all())
 
+    def is_connected_to(self, address: str) -> bool:
+        return any(link.is_connected() and link.address == address for link in self._all())
+
     def has_old_node(self) -> bool:
         return any(link.is_old() for link in self.usable())
 

@@ -40,6 +40,8 @@ class ClusterView:
         # This is called when there is a new list of members, and when a connection has ended.
         self.on_change = on_change
         self.on_announcement = on_announcement
+        # This says whether only a call should connect to an address for now.
+        self.skips_retry: Callable[[str], bool] = lambda _: False
         # The announcement with the largest term.
         self.announcement: wire.Announcement | None = None
         self.members: list[str] = []

@@ -91,7 +91,8 @@ sealed interface Answer {
   record Moved(String leader) implements Answer {}
 
   /** The cell that owns these slots of a namespace, both included. It has at least one address. */
-  record Redirect(String cluster, int first, int last, List<Endpoint> addresses) {}
+  record Redirect(
+      Optional<String> name, String cluster, int first, int last, List<Endpoint> addresses) {}
 
   record Welcome(
       long version,

@@ -202,7 +202,8 @@ record AnswerLine(OptionalLong tag, Answer answer) {
       if (first > last || last >= Routes.SLOTS) {
         throw bad("slots");
       }
-      return Optional.of(new Answer.Redirect(cluster, (int) first, (int) last, members));
+      return Optional.of(
+          new Answer.Redirect(textIfAny("cell"), cluster, (int) first, (int) last, members));
     }
 
     List<Long> tokens() throws ProtocolException {

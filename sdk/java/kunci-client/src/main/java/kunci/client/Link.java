@@ -193,6 +193,7 @@ final class Link {
     wasUp = true;
     needsNewToken = false;
     cell.links.view.up(this);
+    cell.core.cells.connected();
     changed(silent);
   }
 
@@ -235,7 +236,8 @@ final class Link {
    * Another cell's address matters again only if a new cluster may have replaced the federation.
    */
   private void retry() {
-    if (isOfOtherCell && cell.links.isAnyUp()) {
+    boolean isUnwanted = queued().isEmpty() && cell.core.cells.skipsRetry(cell, endpoint);
+    if (isUnwanted || (isOfOtherCell && cell.links.isAnyUp())) {
       retry.ringAfter(RETRY_EVERY);
     } else {
       connect();

@@ -75,6 +75,18 @@ final class Links {
     return links.stream().anyMatch(link -> link.health() == Link.Health.UP);
   }
 
+  boolean isConnected() {
+    return links.stream().anyMatch(Link::isConnected);
+  }
+
+  boolean isConnectedTo(Endpoint address) {
+    return links.stream().anyMatch(link -> link.isConnected() && link.endpoint.equals(address));
+  }
+
+  boolean isConnectedToAnyOf(Links others) {
+    return others.links.stream().anyMatch(link -> isConnectedTo(link.endpoint));
+  }
+
   Reach reach() {
     if (isAnyUp()) {
       return Reach.CONNECTED;

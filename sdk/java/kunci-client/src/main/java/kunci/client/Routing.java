@@ -39,7 +39,7 @@ final class Routing {
 
   void beginAnew() {
     Cell owner = core.cells.routes.find(resource);
-    isRouted = owner != null;
+    isRouted = owner != null && !owner.isReplaced;
     cell = isRouted ? owner : core.cells.best();
     forgetFailures();
   }

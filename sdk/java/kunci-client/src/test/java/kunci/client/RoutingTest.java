@@ -173,6 +173,50 @@ class RoutingTest {
     }
   }
 
+  @Test
+  void aReplacedCellLosesItsRoutesAndIsConnectedOnlyForACall() throws Exception {
+    ofOther.put('H', welcome("eu-1"));
+    ofHome.put('A', redirect("eu-1", other));
+    try (FakeNode restored = following(Map.of('H', welcome("eu-2")));
+        Client client = Client.connect(home.endpoint())) {
+      for (String cluster : List.of("root-2", "root-3")) {
+        ofHome.put('H', welcome(cluster));
+        home.sockets.forEach(Loop::closeQuietly);
+        eventually(() -> isAnswered(client));
+      }
+      HeldLock lock = client.lock("a/1").ttl(HOUR).acquire();
+      ofOther.put('H', welcome("stranger"));
+      other.sockets.forEach(Loop::closeQuietly);
+      ofHome.put('A', redirect("eu-2", restored));
+      client.lock("b/1").ttl(HOUR).acquire().release();
+
+      // A broken connection is tried every 3 s. The first pauses may still see an earlier try.
+      long before = -1;
+      for (int pauses = 0; before != home.count("H") + other.count("H"); pauses++) {
+        assertTrue(pauses < 8, "the client goes on connecting to replaced cells");
+        before = home.count("H") + other.count("H");
+        Thread.sleep(3_500);
+      }
+      client.lock("a/2").ttl(HOUR).acquire().release();
+
+      // A late redirect to the old cluster leaves the routes to the new one alone.
+      ofHome.put('A', redirect("eu-1", other));
+      assertThrows(KunciException.class, client.lock("c/1")::acquire);
+      client.lock("b/2").ttl(HOUR).acquire().release();
+      ofOther.put('H', welcome("eu-1"));
+      lock.release();
+    }
+  }
+
+  private static boolean isAnswered(Client client) {
+    try {
+      client.status("r");
+      return true;
+    } catch (KunciException unreachable) {
+      return false;
+    }
+  }
+
   private static FakeNode following(Map<Character, String> answers) throws IOException {
     return new FakeNode(
         line -> {
@@ -185,9 +229,12 @@ class RoutingTest {
     return "W H version=3 federation=f cluster=" + cluster;
   }
 
+  /** The clusters eu-1 and eu-2 are the cell eu before and after a restore. */
   private static String redirect(String cluster, FakeNode node) {
     return "E OP r code=other_cluster applied=no reason=wrong_cell slots=0-1023 cluster="
         + cluster
+        + " cell="
+        + cluster.split("-")[0]
         + " members="
         + node.endpoint();
   }
