@@ -137,7 +137,12 @@ impl ClientCells {
     /// The next cell to ask in place of those that have `failed`. Connected cells come first, and among equals the home cell.
     fn other_than(&self, failed: &[Arc<CellClient>]) -> Option<Arc<CellClient>> {
         let mut learned = self.learned();
-        for (cluster, addresses) in self.home.links.other_cells() {
+        let reached = self.home.links.other_cells();
+        // A cell without a name is known only by its addresses. After a restore, those lead to a new cluster.
+        learned.others.retain(|cluster, cell| {
+            cell.name.get().is_some() || reached.contains_key(cluster) || cell.links.are_up()
+        });
+        for (cluster, addresses) in reached {
             self.open(&mut learned, &cluster, &addresses);
         }
         let all = std::iter::once(&self.home).chain(learned.others.values());

@@ -257,3 +257,21 @@ async fn a_late_redirect_counts() {
     a.fixture().delay = SECOND * 3 / 2;
     assert!(client.status("b/r").await.is_ok());
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_root_that_is_restored_again_and_again_gets_no_more_connections() {
+    let (_cells, [a, ..], client) = federation().await;
+    let mut connects = Vec::new();
+    for restore in 0..8 {
+        a.fixture().cluster = format!("restored-{restore}");
+        a.fixture().owners.clear();
+        a.cut_all();
+        sleep(10 * SECOND).await;
+        client.lock("a/r").try_acquire().await.unwrap().release().await.unwrap();
+
+        let before = a.connects();
+        sleep(60 * SECOND).await;
+        connects.push(a.connects() - before);
+    }
+    assert!(connects[7] < connects[0] + 20, "{connects:?}");
+}
