@@ -147,7 +147,12 @@ func (c *cell) requestHere(ctx context.Context, p plan, open openRequests) (lock
 		lock, err = c.handOut(ctx, &p, reply)
 	}
 	if err == nil {
-		delete(open, c)
+		// No cell may get a cancel now. One from which the name has moved would answer it with this very grant.
+		for asked := range open {
+			if delete(open, asked); asked != c {
+				asked.leaveRoom(p.Try)
+			}
+		}
 	} else if err.Certainty == Unknown || tries.certainty == Unknown {
 		// Even after a refusal, an earlier try without an answer may still reach a node.
 		open[c] = p.session

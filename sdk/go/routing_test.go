@@ -89,6 +89,19 @@ func TestARequestThatComesBackToACellIsNotCancelledThere(t *testing.T) {
 	equal(t, len(other.got("C")), 0)
 }
 
+// The first cell would pass the cancel on to the owner, and answer it with the caller's grant.
+func TestARequestThatAnotherCellHasGrantedIsNotCancelled(t *testing.T) {
+	home, other := twoCells(t, script{"A": "E A KEY code=outcome_unknown applied=unknown TAG\n"})
+	client := home.client(kunci.Config{}, kunci.RetryTimeout(limit))
+	result := async(func() error { return errOf(client.Acquire(background, "r", long)) })
+	other.await("A", 1)
+	home.follow(script{"H": homeWelcome})
+	other.follow(script{"H": otherWelcome, "A": redirect("A", "c1", home.address), "C": lateGrant})
+	equal(t, receive(t, result), nil)
+	client.Close()
+	equal(t, len(other.got("C"))+len(other.got("R")), 0)
+}
+
 func TestAJobIsNotSkippedWhileItsNameIsMoving(t *testing.T) {
 	home, _ := twoCells(t, script{"A": "E A KEY code=not_ready applied=no reason=moving retry_ms=20 TAG\n"})
 	client := home.client(kunci.Config{}, kunci.RetryTimeout(300*time.Millisecond))

@@ -264,7 +264,8 @@ final class Acquisition {
   }
 
   private void handOut(HeldLock lock) {
-    unsettled.remove(cell);
+    // A cell from which the name has moved would answer a cancel with this very grant.
+    unsettled.clear();
     closeRequest();
     if (!result.complete(lock)) {
       lock.discard();

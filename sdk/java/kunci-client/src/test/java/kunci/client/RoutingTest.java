@@ -137,6 +137,21 @@ class RoutingTest {
     assertEquals(0, other.count("C"));
   }
 
+  /** The first cell would pass the cancel on to the owner, and answer with the caller's grant. */
+  @Test
+  void aRequestThatAnotherCellHasGrantedIsNotCancelled() throws Exception {
+    ofOther.put('A', "E A r code=outcome_unknown applied=unknown");
+    try (Client client = Client.builder().retryTimeout(HOUR).connect(home.endpoint())) {
+      var lock = client.lock("r").acquireAsync();
+      eventually(() -> other.count("A") > 1);
+      ofHome.remove('A');
+      ofOther.put('C', FakeNode.usual("A"));
+      ofOther.put('A', redirect("one", home));
+      lock.get().release();
+    }
+    assertEquals(0, other.count("C") + other.count("R"));
+  }
+
   @Test
   void aHeldLockStaysWithItsCellAndARedirectIsNoLoss() throws Exception {
     ofOther.putAll(Map.of('N', redirect("one", home), 'R', redirect("one", home)));
