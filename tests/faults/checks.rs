@@ -1,8 +1,10 @@
 //! Checks a history of recorded calls with `kunci_oracle`, and fails the test with a readable list of violations.
 
-use kunci_harness::assert_latency;
 use kunci_oracle::{ParsedAnswer, RecordedCall, Summary, check_history, falsify};
 use std::collections::BTreeMap;
+
+/// A history tests the checks if it can be corrupted in each way at so many places.
+const PLACES_MIN: usize = 5;
 
 /// Checks everything. Fails with a list of the violations, up to a page of them.
 pub(crate) fn expect_clean(calls: &[RecordedCall], seed: u64) -> Summary {
@@ -34,9 +36,8 @@ pub(crate) fn expect_no_token_twice(calls: &[RecordedCall]) {
 pub(crate) fn expect_falsifications_found(calls: &[RecordedCall]) {
     for falsification in falsify(calls) {
         println!("{}: caught {} of {}", falsification.what, falsification.caught, falsification.tried);
-        assert!(falsification.tried > 0, "{}: the history has no place for it", falsification.what);
-        assert_latency!(
-            falsification.tried >= 5,
+        assert!(
+            falsification.tried >= PLACES_MIN,
             "{}: the history has only {} places for it",
             falsification.what,
             falsification.tried

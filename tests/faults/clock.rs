@@ -21,6 +21,11 @@ pub(crate) fn since(at_us: u64) -> Duration {
     Duration::from_micros(now_us().saturating_sub(at_us))
 }
 
+/// So many milliseconds.
+pub(crate) fn ms(count: u64) -> Duration {
+    Duration::from_millis(count)
+}
+
 /// Blocks this thread.
 pub(crate) fn pause(ms: u64) {
     std::thread::sleep(Duration::from_millis(ms));
@@ -46,6 +51,6 @@ pub(crate) fn wait_in_time<T>(within: Duration, ask: impl FnMut() -> Option<T>) 
     let begun = now_us();
     let answer = wait_for(within.max(HANGS_AFTER), ask)?;
     let took = since(begun);
-    assert_latency!(took <= within, "it took {took:?}, expected at most {within:?}");
+    assert_latency!(took, within);
     Some(answer)
 }

@@ -133,8 +133,8 @@ fn a_snapshot_of_100_000_held_resources_never_holds_up_apply_for_5_ms() {
     let limit = Duration::from_millis(5);
     let taken = rounds.iter().map(|(taken, _)| *taken).min().unwrap();
     let slowest = rounds.iter().map(|(_, slowest)| *slowest).min().unwrap();
-    assert_latency!(taken < limit, "a snapshot took {taken:?}: expected less than {limit:?}");
-    assert_latency!(slowest < limit, "an apply took {slowest:?}: expected less than {limit:?}");
+    assert_latency!(taken, limit);
+    assert_latency!(slowest, limit);
     table.check();
 }
 

@@ -287,7 +287,7 @@ fn a_full_disk_under_the_audit_log_stalls_no_lock() {
         assert_eq!(status, 200, "{grant}");
         tokens.push(grant["fencingToken"].as_u64().unwrap());
     }
-    assert_latency!(slowest < Duration::from_secs(2), "{slowest:?}");
+    assert_latency!(slowest, Duration::from_secs(2));
     until("the node says that it can't write", || {
         node.words().contains("can't write the audit log").then_some(())
     });

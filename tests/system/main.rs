@@ -8,6 +8,7 @@ mod callers;
 mod cluster;
 mod command_line;
 mod crash;
+mod death_watch;
 mod deploy;
 mod etcd_protocol;
 mod fence_proxy;

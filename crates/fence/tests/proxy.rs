@@ -149,9 +149,5 @@ async fn the_admin_port_answers_once_and_hangs_up() {
     stream.read_to_string(&mut answer).await.unwrap();
 
     assert!(answer.starts_with("HTTP/1.1 200") && answer.ends_with("ok\n"), "{answer}");
-    assert_latency!(
-        begun.elapsed() < Duration::from_secs(4),
-        "before its limit on heads: {:?}",
-        begun.elapsed()
-    );
+    assert_latency!(begun.elapsed(), Duration::from_secs(4), "hanging up before its limit on heads");
 }

@@ -215,7 +215,7 @@ async fn a_leader_that_lost_its_quorum_refuses_at_once() {
     let asked = Instant::now();
     assert_eq!(grant(&leader.replica, 2).await, Err(Refusal::NoQuorum));
     assert_eq!(held(&leader.replica).await, Err(Refusal::NoQuorum));
-    assert_latency!(asked.elapsed() < Duration::from_millis(50));
+    assert_latency!(asked.elapsed(), Duration::from_millis(50));
 
     let elsewhere = cluster.led().await;
     assert_ne!(elsewhere.replica.node_id(), leader.replica.node_id());

@@ -269,7 +269,7 @@ async fn a_lease_ends_by_time_and_the_next_waiter_is_granted() {
     assert!(matches!(final_reply(waiter).await, AcquireReply::Granted(_)));
     let took = begun.elapsed();
     assert!(took >= Duration::from_millis(950), "{took:?}");
-    assert_latency!(took < Duration::from_millis(2_000), "{took:?}");
+    assert_latency!(took, Duration::from_millis(2_000));
     assert!(matches!(release(&replica, held).await, ReleaseReply::NotHolder(_)));
     replica.stop().await;
 }

@@ -80,7 +80,7 @@ async fn who_says_nothing_is_gone_in_time_and_holds_nobody_up() {
     for connection in &mut silent {
         connection.closed().await;
     }
-    assert_latency!(began.elapsed() < Duration::from_secs(3), "{:?}", began.elapsed());
+    assert_latency!(began.elapsed(), Duration::from_secs(3));
     node.stop().await;
 }
 

@@ -31,7 +31,7 @@ async fn half_a_head_is_closed_after_its_time_however_slowly_it_goes_on() {
     let began = Instant::now();
     silent.closed().await;
     half.closed().await;
-    assert_latency!(began.elapsed() < Duration::from_millis(1_100), "{:?}", began.elapsed());
+    assert_latency!(began.elapsed(), Duration::from_millis(1_100));
 
     // A byte now and then doesn't extend the time limit for a head, not even in a connection's second request.
     let mut slow = node.connect().await;
@@ -45,7 +45,7 @@ async fn half_a_head_is_closed_after_its_time_however_slowly_it_goes_on() {
         }
         sleep(Duration::from_millis(50)).await;
     };
-    assert_latency!(closed < Duration::from_millis(1_100), "{closed:?}");
+    assert_latency!(closed, Duration::from_millis(1_100));
     node.stop().await;
 }
 

@@ -334,7 +334,7 @@ async fn a_silent_link_ends_its_calls_at_both_ends() {
     assert!(ended.is(503, "outcome_unknown"), "{}", ended.text);
     assert_eq!(ended.body["requestId"].as_str().map(str::len), Some(22));
     first.attached("r", 1).await;
-    assert_latency!(began.elapsed() < Duration::from_secs(2), "{:?}", began.elapsed());
+    assert_latency!(began.elapsed(), Duration::from_secs(2));
     // A call that doesn't use the dead link keeps waiting.
     assert!(timeout(Duration::from_millis(200), c.reply()).await.is_err());
 
@@ -350,7 +350,7 @@ async fn a_silent_link_ends_its_calls_at_both_ends() {
         assert_eq!((&refused.body["applied"], &refused.body["acquired"]), (&json!("no"), &json!(false)));
         assert!(refused.headers.contains_key("retry-after") && !refused.headers.contains_key("kunci-leader"));
     }
-    assert_latency!(fastest < Duration::from_millis(200), "{fastest:?}");
+    assert_latency!(fastest, Duration::from_millis(200));
     assert!(second.get("/readyz").await.status == 503 && second.get("/livez").await.status == 200);
     assert_eq!(second.get("/cluster").await.body["leader"], Value::Null);
     assert_eq!(third.acquire("q", "a").await.status, 200);
@@ -371,14 +371,14 @@ async fn a_leader_that_is_cut_off_is_replaced_and_nobody_hangs() {
     let read = async {
         let read = second.get("/locks/r").await;
         assert!(read.body["holder"] == "a" || read.body["applied"] == "no", "{}", read.text);
-        assert_latency!(began.elapsed() < Duration::from_millis(1_800), "{:?}", began.elapsed());
+        assert_latency!(began.elapsed(), Duration::from_millis(1_800));
     };
     let renew = json!({"leaseId": grant.body["leaseId"]});
     let renewing = async {
         loop {
             let asked = Instant::now();
             let reply = second.post("/locks/r/renew", renew.clone()).await;
-            assert_latency!(asked.elapsed() < Duration::from_millis(1_800), "{:?}", asked.elapsed());
+            assert_latency!(asked.elapsed(), Duration::from_millis(1_800));
             if reply.status == 200 {
                 break reply;
             }
@@ -402,7 +402,7 @@ async fn a_leader_that_is_cut_off_is_replaced_and_nobody_hangs() {
     let asked = Instant::now();
     let refused = first.acquire("x", "a").await;
     assert!(refused.is(503, "no_quorum") || refused.is(503, "no_leader"), "{}", refused.text);
-    assert_latency!(asked.elapsed() < Duration::from_secs(1), "{:?}", asked.elapsed());
+    assert_latency!(asked.elapsed(), Duration::from_secs(1));
 }
 
 /// A leader that stops gracefully transfers leadership first, and no request fails meanwhile.
@@ -449,7 +449,7 @@ async fn a_graceful_stop_of_the_leader_fails_no_request() {
     };
     let (a, b, c, ()) = tokio::join!(busy(&first, "a"), busy(&second, "b"), busy(&third, "c"), stop);
     for slowest in [a, b, c] {
-        assert_latency!(slowest < Duration::from_secs(1), "{slowest:?}");
+        assert_latency!(slowest, Duration::from_secs(1));
     }
     first.stop().await;
     assert_eq!(second.acquire("r", "a").await.status, 200);

@@ -332,7 +332,7 @@ async fn a_held_call_tells_the_holder_that_his_lease_has_ended() {
     };
     let ((ended, notified_at), forced_at) = tokio::join!(ended, forced);
     assert!(ended.is(409, "lease_ended") && ended.body["reason"] == "forced", "{}", ended.text);
-    assert_latency!(notified_at.saturating_duration_since(forced_at) < Duration::from_millis(400));
+    assert_latency!(notified_at.saturating_duration_since(forced_at), Duration::from_millis(400));
     // A client with a wrong lease id learns nothing.
     let unknown = node.post("/locks/r/ended", json!({ "leaseId": "A".repeat(22) })).await;
     assert!(unknown.is(409, "not_holder"), "{}", unknown.text);

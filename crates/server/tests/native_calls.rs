@@ -134,7 +134,7 @@ async fn a_wait_of_zero_is_bounded_by_the_policy() {
     let mut client = node.connect().await;
     let began = Instant::now();
     assert!(client.ask("A k 30 try").await.starts_with("H A k"));
-    assert_latency!(began.elapsed() < Duration::from_millis(500));
+    assert_latency!(began.elapsed(), Duration::from_millis(500));
     let timed_out = client.ask("A k 30 0 req=r").await;
     assert_eq!(gist(&timed_out), "T A k req=r");
     assert!(began.elapsed() >= Duration::from_millis(700), "{:?}", began.elapsed());
@@ -153,7 +153,7 @@ async fn a_wait_ends_in_its_time_with_a_result_of_its_own() {
     assert_eq!(gist(&client.ask("A k 30 0.8 req=r #4").await), "T A k req=r #4");
     let took = began.elapsed();
     assert!(took >= Duration::from_millis(800), "{took:?}");
-    assert_latency!(took < Duration::from_millis(1_800), "{took:?}");
+    assert_latency!(took, Duration::from_millis(1_800));
     node.stop().await;
 }
 
@@ -225,7 +225,7 @@ async fn without_a_leader_a_request_is_held_for_a_moment_and_then_refused() {
     let refused = client.ask("A k 30 try req=r").await;
     assert!(refused.starts_with("E A k code=no_quorum applied=no retry_ms=500"), "{refused}");
     assert_eq!(field(&refused, "req"), "r");
-    assert_latency!(began.elapsed() < Duration::from_millis(600), "{:?}", began.elapsed());
+    assert_latency!(began.elapsed(), Duration::from_millis(600));
     assert!(client.ask("P").await.starts_with("P P at="));
     leader.stop().await;
 }

@@ -7,7 +7,6 @@ use std::time::Duration;
 use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::net::TcpStream;
 use tokio::time::Instant;
-use tokio_util::sync::CancellationToken;
 
 /// Makes a caller with this JSON as its record, and returns its access token.
 pub(super) async fn make_caller(address: SocketAddr, name: &str, record: &str) -> AccessToken {
@@ -52,15 +51,15 @@ impl CallerConnection {
     }
 }
 
-/// Acquires one lock after the other until `ended`, and returns how long each took. Each has to be granted.
+/// Acquires one lock after the other until their number `is_enough`, and returns how long each took. Each has to be granted.
 pub(super) async fn ask_quietly(
     address: SocketAddr,
     token: AccessToken,
-    ended: CancellationToken,
+    is_enough: impl Fn(usize) -> bool,
 ) -> Vec<Duration> {
     let mut connection = CallerConnection::open(address, &token).await;
     let mut took = Vec::new();
-    while !ended.is_cancelled() {
+    while !is_enough(took.len()) {
         let began = Instant::now();
         let answer = connection.ask(&format!("A quiet/{} 600 try\n", now_us())).await;
         assert!(answer.starts_with("A A quiet/"), "{answer}");

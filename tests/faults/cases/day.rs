@@ -3,7 +3,7 @@
 //! `cargo xtask upgrade` runs these with the release before; otherwise both releases are this build.
 
 use super::scene::Scene;
-use crate::clock::{now_us, pause, wait_for};
+use crate::clock::{now_us, pause, since, wait_for};
 use crate::run::Run;
 use crate::testbed::{Testbed, programs};
 use kunci_oracle::History;
@@ -38,10 +38,19 @@ fn kunci(scene: &Scene, nodes: usize, words: &str) {
     assert!(try_kunci(scene, nodes, words).status.success(), "kunci {words}");
 }
 
+/// Repeats a command that is refused while a node lags, as an operator does. On a busy machine, a node may lag at any time.
+fn insist(scene: &Scene, nodes: usize, words: &str) {
+    let began_us = now_us();
+    while !try_kunci(scene, nodes, words).status.success() {
+        assert!(since(began_us) < 2 * WITHIN, "kunci {words}");
+        pause(200);
+    }
+}
+
 /// Starts the nodes from `first` on, and makes all up to `last` voters.
 fn form(scene: &mut Scene, first: usize, last: usize) {
     (first..=last).for_each(|number| scene.testbed.node(number).start());
-    kunci(scene, last, "cluster form --open --retry-timeout 30s");
+    insist(scene, last, "cluster form --open --retry-timeout 30s");
 }
 
 fn restart_with(scene: &mut Scene, number: usize, program: PathBuf) {
@@ -55,12 +64,12 @@ fn restart_with(scene: &mut Scene, number: usize, program: PathBuf) {
 fn upgrade(scene: &mut Scene) {
     let count = scene.testbed.count();
     restart_with(scene, 1, programs::kunci());
-    kunci(scene, count, "cluster transfer 1 --retry-timeout 30s");
-    kunci(scene, count, "cluster status");
+    insist(scene, count, "cluster transfer 1 --retry-timeout 30s");
+    insist(scene, count, "cluster status");
     pause(300);
     restart_with(scene, 1, programs::kunci_before());
     (1..=count).for_each(|number| restart_with(scene, number, programs::kunci()));
-    kunci(scene, count, "cluster raise-level --yes --retry-timeout 30s");
+    insist(scene, count, "cluster raise-level --yes --retry-timeout 30s");
     pause(300);
 }
 

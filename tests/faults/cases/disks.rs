@@ -3,7 +3,7 @@
 use super::asking::{Ask, acquire, answer, client, release};
 use super::scene::Scene;
 use crate::client::Caller;
-use crate::clock::{HANGS_AFTER, now_us, pause, wait_in_time};
+use crate::clock::{HANGS_AFTER, ms, now_us, pause, wait_in_time};
 use crate::testbed::DiskFault;
 use kunci_harness::assert_latency;
 use kunci_oracle::{ParsedAnswer, RecordedAnswer};
@@ -12,8 +12,9 @@ use std::time::Duration;
 /// A follower whose syncs take 300 ms delays nobody, because the other two nodes are a quorum.
 #[test]
 fn a_slow_disk_of_one_follower_slows_nobody_down() {
-    let mut scene = Scene::busy("a_slow_disk_of_one_follower_slows_nobody_down", 3);
-    let (leader, before) = (scene.testbed.leader(), scene.takeovers());
+    let mut scene = Scene::on_small_disks("a_slow_disk_of_one_follower_slows_nobody_down");
+    scene.load();
+    let (leader, watch) = (scene.testbed.leader(), scene.watch_elections());
     let slow = scene.testbed.others(leader)[0];
     let since_us = now_us();
     {
@@ -22,14 +23,13 @@ fn a_slow_disk_of_one_follower_slows_nobody_down() {
     }
     let gap = scene.longest_gap_ms(since_us);
     println!("longest time without a grant: {gap} ms");
-    assert_latency!(gap < 500, "{gap} ms without a grant");
+    assert_latency!(ms(gap), ms(500));
     {
         // A cluster that waited for this disk would grant nothing before the deadline.
         let _hung = scene.testbed.node(slow).spoil_disk(DiskFault::Slow(2 * HANGS_AFTER));
         scene.expect_service();
     }
-    let after = (scene.testbed.leader(), scene.takeovers());
-    assert_latency!(after == (leader, before), "there was an election: {after:?}");
+    scene.expect_elections_at_most(0, &watch);
     pause(1_000);
     let (tally, _) = scene.close();
     tally.expect_nothing_noticed();
@@ -80,7 +80,7 @@ fn a_failed_sync_stops_the_node_and_not_the_cluster() {
         assert_eq!(status.code(), Some(70), "{words}");
         pause(1_000);
         let gap = scene.await_grant_ms(since_us);
-        assert_latency!(gap < 1_500, "the others go on after {gap} ms");
+        assert_latency!(ms(gap), ms(1_500));
         scene.expect_service();
         scene.testbed.revive(bad);
         pause(500);
@@ -92,7 +92,8 @@ fn a_failed_sync_stops_the_node_and_not_the_cluster() {
 /// A leader whose disk hangs while its heartbeats continue gives up leadership.
 #[test]
 fn a_leader_whose_disk_hangs_gives_way() {
-    let mut scene = Scene::busy("a_leader_whose_disk_hangs_gives_way", 3);
+    let mut scene = Scene::on_small_disks("a_leader_whose_disk_hangs_gives_way");
+    scene.load();
     let leader = scene.testbed.leader();
     let hung_us = now_us();
     let hung = scene.testbed.node(leader).spoil_disk(DiskFault::Slow(Duration::from_secs(60)));
@@ -102,7 +103,7 @@ fn a_leader_whose_disk_hangs_gives_way() {
     pause(1_500);
     let gap = scene.longest_gap_ms(hung_us);
     println!("node {next} leads; longest time without a grant: {gap} ms");
-    assert_latency!(gap < 6_000, "{gap} ms without a grant");
+    assert_latency!(ms(gap), ms(6_000));
     scene.expect_service();
     drop(hung);
     pause(2_000);
@@ -126,7 +127,7 @@ fn a_leader_with_a_low_disk_gives_way() {
     pause(3_000);
     assert_ne!(scene.testbed.leader(), low, "the lead went back to the node with the low disk");
     let gap = scene.longest_gap_ms(since_us);
-    assert_latency!(gap < 1_500, "{gap} ms without a grant");
+    assert_latency!(ms(gap), ms(1_500));
     scene.expect_service();
     let (tally, _) = scene.close();
     assert_eq!(tally.unsettled, 0, "{tally:?}");
@@ -190,7 +191,7 @@ fn a_full_disk_stops_one_node_and_loses_nothing() {
     assert!(next.is_some(), "node {full} still leads without any room");
     pause(3_000);
     let gap = scene.await_grant_ms(full_us);
-    assert_latency!(gap < 10_000, "the others go on after {gap} ms");
+    assert_latency!(ms(gap), ms(10_000));
     // It stops once the load has used up the padding of its log.
     let ended = scene.testbed.node(full).wait(HANGS_AFTER);
     let words = scene.testbed.node(full).words();

@@ -1,7 +1,7 @@
 //! Faults of all kinds, chosen by the seed.
 
 use super::scene::Scene;
-use crate::clock::{now_us, pause, since};
+use crate::clock::{ms, now_us, pause, since};
 use crate::testbed::{CutDirection, DiskFault, Testbed};
 use kunci_harness::assert_latency;
 use kunci_oracle::Random;
@@ -33,7 +33,7 @@ fn no_mixture_of_faults_breaks_a_promise() {
     pause(3_000);
     let next = scene.await_grant_ms(mended_us);
     println!("from the last repair to the next grant: {next} ms");
-    assert_latency!(next < 2_500, "{next} ms");
+    assert_latency!(ms(next), ms(2_500));
     let (tally, _) = scene.close();
     assert_eq!(tally.unsettled, 0, "{tally:?}");
 }

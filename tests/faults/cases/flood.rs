@@ -3,12 +3,15 @@
 use super::asking::{Ask, acquire, client, keep};
 use super::callers::{ask_quietly, make_caller};
 use super::scene::Scene;
+use crate::clock::HANGS_AFTER;
 use crate::run::Run;
 use crate::testbed::{DiskFault, Testbed};
 use kunci_harness::assert_latency;
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::net::SocketAddr;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::net::TcpStream;
@@ -35,6 +38,8 @@ const REFUSED_WITHIN: Duration = Duration::from_secs(2);
 
 /// The longest acquire of the quiet caller, which sends one request at a time. The flood must not queue ahead of it.
 const QUIET_WITHIN: Duration = Duration::from_secs(2);
+/// The flood also lasts until the quiet caller has had so many grants.
+const QUIET_GRANTS_MIN: usize = 6;
 
 /// Requests that exceed the bound of the queue are refused at once, with a time after which to retry, over both protocols. No
 /// request is lost, no holder loses its lease, and other callers aren't slowed down.
@@ -43,12 +48,13 @@ fn a_flood_is_refused_and_takes_nobodys_lease() {
     let run = Run::begin("a_flood_is_refused_and_takes_nobodys_lease");
     let mut testbed = Testbed::prepare(&run, 3);
     for number in 1..=3 {
+        testbed.give_disk(number, 512);
         testbed.node(number).set(&["--queued-commands-max", QUEUED_MAX]);
         testbed.node(number).start();
     }
     testbed.form(3);
     let mut scene = Scene::of(run, testbed);
-    let (leader, before) = (scene.testbed.leader(), scene.takeovers());
+    let (leader, watch) = (scene.testbed.leader(), scene.watch_elections());
     let holders: Vec<_> = (0..HOLDERS)
         .map(|number| {
             let (addresses, history) = (scene.testbed.addresses(), scene.run.history.clone());
@@ -78,15 +84,9 @@ fn a_flood_is_refused_and_takes_nobodys_lease() {
     assert_eq!(refused + decided, seen.asked, "{seen:?}");
     let (took, head) = seen.over_http.as_ref().unwrap_or_else(|| panic!("HTTP refuses nothing: {seen:?}"));
     assert!(head.contains("\r\nretry-after: 1\r\n"), "{head}");
-    assert_latency!(*took < REFUSED_WITHIN, "refused after {took:?}");
-    assert!(!seen.quiet.is_empty(), "the quiet caller wasn't served");
-    assert_latency!(
-        seen.quiet.len() > 5 && seen.quiet.iter().all(|took| *took < QUIET_WITHIN),
-        "{:?}",
-        seen.quiet
-    );
-    let after = (scene.testbed.leader(), scene.takeovers());
-    assert_latency!(after == (leader, before), "there was an election: {after:?}");
+    assert_latency!(*took, REFUSED_WITHIN);
+    assert_latency!(*seen.quiet.iter().max().unwrap(), QUIET_WITHIN);
+    scene.expect_elections_at_most(0, &watch);
     scene.close();
 }
 
@@ -117,13 +117,22 @@ async fn flood(address: SocketAddr) -> FloodAnswers {
     };
     (0..CONNECTIONS).for_each(|_| drop(flood.spawn(ask())));
     let ended = CancellationToken::new();
-    let quiet = tokio::spawn(ask_quietly(address, quiet, ended.clone()));
+    let served = Arc::new(AtomicUsize::new(0));
+    let quiet = tokio::spawn(ask_quietly(address, quiet, {
+        let (served, ended) = (Arc::clone(&served), ended.clone());
+        move |grants| {
+            served.store(grants, Ordering::Relaxed);
+            ended.is_cancelled()
+        }
+    }));
     let mut over_http = JoinSet::new();
     over_http.spawn(refused_over_http(address));
     let mut seen = FloodAnswers::default();
     while let Some(answers) = flood.join_next().await {
         seen.asked += REQUESTS;
-        if began.elapsed() < FLOODS_FOR {
+        let is_served = served.load(Ordering::Relaxed) >= QUIET_GRANTS_MIN;
+        assert!(is_served || began.elapsed() < 2 * HANGS_AFTER, "the flood starves the quiet caller");
+        if began.elapsed() < FLOODS_FOR || !is_served {
             flood.spawn(ask());
         }
         answers

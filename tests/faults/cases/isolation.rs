@@ -2,14 +2,14 @@
 
 use super::asking::{Ask, acquire, answer, client};
 use super::scene::Scene;
-use crate::clock::{now_us, pause, since};
+use crate::clock::{HANGS_AFTER, ms, now_us, pause, since, wait_in_time};
 use crate::testbed::CutDirection;
 use kunci_harness::assert_latency;
 use kunci_oracle::{Operation, ParsedAnswer};
 use std::time::Duration;
 
 /// How long a node without a quorum may take to refuse a request.
-const AT_ONCE_MS: u64 = 300;
+const AT_ONCE: Duration = Duration::from_millis(300);
 
 /// A leader that lost its quorum acknowledges no more renewals. A holder that reaches only this node passes its own deadline
 /// before anybody else gets the lock, and soon after the partition its requests are refused at once.
@@ -48,8 +48,7 @@ fn an_isolated_leader_acknowledges_nothing() {
             );
             if asked_us > cut_us + 2_000_000 {
                 let answer = answer.expect("an isolated leader answers");
-                let took_ms = since(asked_us).as_millis();
-                assert_latency!(took_ms <= u128::from(AT_ONCE_MS), "refused after {took_ms} ms: {answer:?}");
+                assert_latency!(since(asked_us), AT_ONCE, "{answer:?}");
                 assert!(
                     ["no_quorum", "no_leader"].contains(&answer.code().unwrap_or_default()),
                     "{answer:?}"
@@ -76,25 +75,26 @@ fn a_minority_refuses_at_once_and_the_majority_goes_on() {
     let alone = others[0];
     let cut_us = now_us();
     scene.testbed.network().isolate(alone, &scene.testbed.others(alone));
-    pause(2_000);
+    let knows = || scene.testbed.ask(alone, "GET", "/readyz", None).filter(|(status, _)| *status == 503);
+    wait_in_time(Duration::from_secs(2), knows).expect("a node without a quorum isn't ready");
+    std::thread::sleep(Duration::from_secs(2).saturating_sub(since(cut_us)));
     let (addresses, history) = (scene.testbed.addresses(), scene.run.history.clone());
     scene.testbed.inside(move || async move {
-        let mut caller = client(1, &addresses, &history);
+        let mut caller = client(1, &addresses, &history).with_timeout(HANGS_AFTER);
         let ask = Ask { resource: "minority/r", owner: "a", ttl_ms: 2_000, wait_ms: 0 };
         let waits = Ask { resource: "minority/s", wait_ms: 5_000, ..ask };
         let read = Operation::Status { resource: "minority/r".to_owned() };
         for op in [ask.op(), waits.op(), read].iter().cycle().take(30) {
             let asked_us = now_us();
             let answer = answer(caller.at(alone, op).await).expect("a node without a quorum answers");
-            let took_ms = since(asked_us).as_millis();
             assert_eq!(answer.status, 503, "{answer:?}");
             assert!(["no_quorum", "no_leader"].contains(&answer.code().unwrap_or_default()), "{answer:?}");
-            assert_latency!(took_ms <= u128::from(AT_ONCE_MS), "refused after {took_ms} ms: {answer:?}");
+            assert_latency!(since(asked_us), AT_ONCE, "{answer:?}");
         }
     });
     let gap = scene.longest_gap_ms(cut_us);
     println!("longest time without a grant: {gap} ms");
-    assert_latency!(gap < 1_000, "the majority stopped for {gap} ms");
+    assert_latency!(ms(gap), ms(1_000));
     scene.expect_service();
     scene.testbed.network().heal();
     pause(1_000);
@@ -117,7 +117,7 @@ fn isolation_heals_without_a_leader_change() {
     assert_eq!(scene.takeovers(), before, "there was an election");
     let gap = scene.longest_gap_ms(healed_us);
     println!("longest time without a grant after the cut: {gap} ms");
-    assert_latency!(gap < 500, "{gap} ms without a grant");
+    assert_latency!(ms(gap), ms(500));
     scene.expect_service();
     scene.testbed.wait_ready(alone);
     scene.close();
@@ -142,7 +142,7 @@ fn three_lonely_nodes_acknowledge_nothing() {
     pause(2_500);
     let next = scene.await_grant_ms(healed_us);
     println!("from the end of the cut to the next grant: {next} ms");
-    assert_latency!(next < 2_000, "{next} ms");
+    assert_latency!(ms(next), ms(2_000));
     let (tally, _) = scene.close();
     assert_eq!(tally.unsettled, 0, "{tally:?}");
 }
@@ -151,7 +151,8 @@ fn three_lonely_nodes_acknowledge_nothing() {
 /// leader after a bounded number of elections, and clients are served all the time.
 #[test]
 fn a_partial_cut_leaves_a_stable_leader() {
-    let mut scene = Scene::busy("a_partial_cut_leaves_a_stable_leader", 3);
+    let mut scene = Scene::on_small_disks("a_partial_cut_leaves_a_stable_leader");
+    scene.load();
     let leader = scene.testbed.leader();
     let blind = scene.testbed.others(leader)[0];
     for (from, to, way) in [
@@ -159,28 +160,28 @@ fn a_partial_cut_leaves_a_stable_leader() {
         (leader, blind, CutDirection::There),
         (blind, leader, CutDirection::There),
     ] {
-        let before = scene.takeovers();
+        let watch = scene.watch_elections();
         scene.testbed.network().cut(from, to, way);
         let cut_us = now_us();
         pause(5_000);
-        let (elections, gap) = (scene.takeovers() - before, scene.longest_gap_ms(cut_us));
-        println!("cut {from} to {to}, {way:?}: {elections} elections, longest time without a grant {gap} ms");
-        assert!(elections <= 2, "{elections} elections in 5 s");
-        assert_latency!(gap < 2_000, "{gap} ms without a grant");
+        let gap = scene.longest_gap_ms(cut_us);
+        println!("cut {from} to {to}, {way:?}: longest time without a grant {gap} ms");
+        scene.expect_elections_at_most(2, &watch);
+        assert_latency!(ms(gap), ms(2_000));
         scene.expect_service();
         scene.testbed.network().heal();
         pause(1_500);
     }
 
-    let (leader, before) = (scene.testbed.leader(), scene.takeovers());
+    let (leader, watch) = (scene.testbed.leader(), scene.watch_elections());
     let weak = scene.testbed.others(leader)[0];
     scene.testbed.network().lose(leader, weak, 30);
     let lossy_us = now_us();
     pause(8_000);
-    let (elections, gap) = (scene.takeovers() - before, scene.longest_gap_ms(lossy_us));
-    println!("30 % loss: {elections} elections, longest time without a grant {gap} ms");
-    assert!(elections <= 3, "{elections} elections in 8 s");
-    assert_latency!(gap < 2_500, "{gap} ms without a grant");
+    let gap = scene.longest_gap_ms(lossy_us);
+    println!("30 % loss: longest time without a grant {gap} ms");
+    scene.expect_elections_at_most(3, &watch);
+    assert_latency!(ms(gap), ms(2_500));
     scene.expect_service();
     scene.testbed.network().heal();
     pause(1_000);
@@ -206,24 +207,24 @@ fn a_node_that_only_sends_changes_no_leader() {
     println!("longest time without a grant: {gap} ms");
     assert_eq!(scene.takeovers(), before, "there was an election");
     assert_eq!(scene.testbed.leader(), leader);
-    assert_latency!(gap < 1_000, "{gap} ms without a grant");
+    assert_latency!(ms(gap), ms(1_000));
     scene.close();
 }
 
 /// Clients skip the nodes that they can't reach, and continue with the others.
 #[test]
 fn clients_that_lose_the_leader_are_served_through_the_others() {
-    let mut scene = Scene::busy("clients_that_lose_the_leader_are_served_through_the_others", 3);
-    let (leader, before) = (scene.testbed.leader(), scene.takeovers());
+    let mut scene = Scene::on_small_disks("clients_that_lose_the_leader_are_served_through_the_others");
+    scene.load();
+    let (leader, watch) = (scene.testbed.leader(), scene.watch_elections());
     scene.testbed.network().cut_clients(leader);
     let cut_us = now_us();
     pause(4_000);
     let gap = scene.longest_gap_ms(cut_us);
     println!("longest time without a grant: {gap} ms");
-    assert_latency!(gap < 1_500, "{gap} ms without a grant");
+    assert_latency!(ms(gap), ms(1_500));
     scene.expect_service();
-    let after = scene.takeovers();
-    assert_latency!(after == before, "clients have no say in who leads");
+    scene.expect_elections_at_most(0, &watch);
     scene.testbed.network().heal();
     pause(500);
     let calls = scene.run.history.calls();

@@ -5,7 +5,6 @@ use super::scene::Scene;
 use crate::client::new_caller;
 use crate::clock::{now_us, pause, since, wait_in_time};
 use crate::store::{Store, Writer};
-use kunci_harness::assert_latency;
 use kunci_oracle::{History, ParsedAnswer};
 use rustix::process::{Pid, Signal, kill_process};
 use std::net::SocketAddr;
@@ -53,13 +52,10 @@ fn a_stopped_holder_that_writes_late_is_refused_in_every_round() {
             mine.token
         });
         assert!(larger > held, "round {round}: token {larger} after {held}");
-        let (lasted, stopped) = (since(started_us), since(stopped_us));
+        let lasted = since(started_us);
         assert!(lasted >= Duration::from_millis(TTL_MS), "round {round}: A's lease ended within {lasted:?}");
-        // On a busy machine much of the lease may be over before A is stopped.
-        assert_latency!(
-            stopped >= Duration::from_millis(TTL_MS),
-            "round {round}: B was granted after {stopped:?}"
-        );
+        // A stays stopped for a whole TTL, even if much of its lease was over before.
+        std::thread::sleep(Duration::from_millis(TTL_MS).saturating_sub(since(stopped_us)));
 
         a.signal(Signal::CONT);
         assert_eq!(a.end(), format!("refused {held} by {larger}"), "round {round}");

@@ -2,7 +2,7 @@
 
 use super::asking::{Ask, acquire, client, keep};
 use super::scene::Scene;
-use crate::clock::{now_us, pause, since};
+use crate::clock::{HANGS_AFTER, ms, now_us, pause, since};
 use kunci_harness::assert_latency;
 use kunci_oracle::ParsedAnswer;
 use std::time::Duration;
@@ -14,7 +14,7 @@ use tokio::time::sleep;
 #[test]
 fn an_election_ends_no_live_lease() {
     const TTL_MS: u64 = 5_000;
-    let mut scene = Scene::quiet("an_election_ends_no_live_lease", 3);
+    let mut scene = Scene::on_small_disks("an_election_ends_no_live_lease");
     let (addresses, history) = (scene.testbed.addresses(), scene.run.history.clone());
     let holders: Vec<_> = (0..10_u64)
         .map(|number| {
@@ -63,7 +63,7 @@ fn an_election_ends_no_live_lease() {
     println!("everybody was served {took:?} after the nodes came back");
     // The 3 s beyond the TTL cover an election and the 250 ms in which a free lock must reach its waiter. The
     // failover grace is at most the TTL.
-    assert_latency!(took < Duration::from_millis(TTL_MS + 3_000), "{took:?}");
+    assert_latency!(took, Duration::from_millis(TTL_MS + 3_000));
     scene.close();
 }
 
@@ -74,7 +74,7 @@ fn many_leader_changes_give_a_dead_holder_one_grace() {
     const TTL_MS: u64 = 4_000;
     const CHANGES: u64 = 5;
     const CHANGES_MAX: u64 = 20;
-    let mut scene = Scene::quiet("many_leader_changes_give_a_dead_holder_one_grace", 3);
+    let mut scene = Scene::on_small_disks("many_leader_changes_give_a_dead_holder_one_grace");
     let (addresses, history) = (scene.testbed.addresses(), scene.run.history.clone());
     let ask = Ask { resource: "c17/r", owner: "a", ttl_ms: TTL_MS, wait_ms: 0 };
     let begun_us = now_us();
@@ -104,7 +104,7 @@ fn many_leader_changes_give_a_dead_holder_one_grace() {
     println!("B was granted after {took_ms} ms, with at least {CHANGES} leader changes");
     // TTL, one failover grace of at most the TTL, and a second for each change.
     assert!(took_ms >= TTL_MS, "{took_ms} ms");
-    assert_latency!(took_ms <= 2 * TTL_MS + CHANGES * 1_000, "{took_ms} ms");
+    assert_latency!(ms(took_ms), ms(2 * TTL_MS + CHANGES * 1_000));
     scene.close();
 }
 
@@ -128,7 +128,8 @@ fn remaining_time_is_sane_through_every_leader_change() {
                 let status = kunci_oracle::Operation::Status { resource: "c21/r".to_owned() };
                 let begun_us = now_us();
                 let (mut answered, mut refused) = (0, 0);
-                while since(begun_us) < Duration::from_secs(12) {
+                while since(begun_us) < Duration::from_secs(12) || answered <= 100 {
+                    assert!(since(begun_us) < 2 * HANGS_AFTER, "node {node} gave only {answered} answers");
                     for op in [&status, &mine.renew()] {
                         match super::asking::answer(caller.at(node, op).await) {
                             Some(answer) if answer.status == 200 => {
@@ -138,6 +139,9 @@ fn remaining_time_is_sane_through_every_leader_change() {
                                     Ok(ParsedAnswer::Status { .. } | ParsedAnswer::Renewed { .. })
                                 ));
                                 answered += 1;
+                                if answered == 101 {
+                                    assert_latency!(since(begun_us), Duration::from_secs(12));
+                                }
                             }
                             Some(answer) => {
                                 assert_eq!(answer.status, 503, "{answer:?}");
@@ -153,8 +157,7 @@ fn remaining_time_is_sane_through_every_leader_change() {
         })
         .collect();
     let mut changes = 0;
-    let begun_us = now_us();
-    while since(begun_us) < Duration::from_millis(11_000) {
+    while !polls.iter().all(std::thread::JoinHandle::is_finished) {
         pause(150);
         let node = changes % 3 + 1;
         scene.testbed.ask(node, "POST", "/cluster/transfer", Some(serde_json::json!({})));
@@ -162,7 +165,5 @@ fn remaining_time_is_sane_through_every_leader_change() {
     }
     let seen: Vec<(u64, u64)> = polls.into_iter().map(|poll| poll.join().unwrap()).collect();
     println!("{changes} hand-overs; answers and refusals at each node: {seen:?}");
-    assert!(seen.iter().all(|(answered, _)| *answered > 0), "{seen:?}");
-    assert_latency!(seen.iter().all(|(answered, _)| *answered > 100), "{seen:?}");
     scene.close();
 }

@@ -2,7 +2,7 @@
 
 use super::asking::{Ask, acquire, client, status};
 use super::scene::Scene;
-use crate::clock::{now_us, pause, wait_for, wait_in_time};
+use crate::clock::{ms, now_us, pause, wait_for, wait_in_time};
 use crate::run::Run;
 use crate::testbed::Testbed;
 use kunci_harness::assert_latency;
@@ -33,7 +33,7 @@ fn a_member_that_lost_its_disk_is_replaced_under_load() {
     scene.testbed.wait_ready(lost);
     let gap = scene.longest_gap_ms(replaced_us);
     println!("longest time without a grant: {gap} ms");
-    assert_latency!(gap < 1_000, "{gap} ms without a grant");
+    assert_latency!(ms(gap), ms(1_000));
     scene.expect_service();
 
     // The new member counts: without the old leader, it and the third node are the quorum.
@@ -198,7 +198,7 @@ fn adding_a_wrong_address_interrupts_nothing() {
         assert_eq!(answer["code"], "peer_unreachable", "{answer}");
     }
     let gap = scene.longest_gap_ms(since_us);
-    assert_latency!(gap < 500, "{gap} ms without a grant");
+    assert_latency!(ms(gap), ms(500));
     scene.expect_service();
     let (_, cluster) = scene.testbed.ask(leader, "GET", "/cluster", None).unwrap();
     assert_eq!(cluster["nodes"].as_array().map(Vec::len), Some(3), "{cluster}");
@@ -219,7 +219,7 @@ fn a_removed_node_left_running_disturbs_nobody() {
     assert_eq!(scene.takeovers(), before, "there was an election");
     let gap = scene.longest_gap_ms(since_us);
     println!("longest time without a grant: {gap} ms");
-    assert_latency!(gap < 500, "{gap} ms without a grant");
+    assert_latency!(ms(gap), ms(500));
     scene.expect_service();
     assert!(scene.testbed.member(leader, id).is_none(), "member {id} is still there");
     scene.close();
@@ -240,7 +240,7 @@ fn a_node_that_restarts_in_a_loop_disturbs_nobody() {
     assert_eq!(scene.testbed.leader(), leader);
     let gap = scene.longest_gap_ms(since_us);
     println!("longest time without a grant: {gap} ms");
-    assert_latency!(gap < 500, "{gap} ms without a grant");
+    assert_latency!(ms(gap), ms(500));
     scene.expect_service();
     scene.testbed.wait_ready(weak);
     scene.close();
@@ -263,7 +263,7 @@ fn a_slow_newcomer_joins_without_holding_anybody_up() {
     let id = scene.testbed.add(leader, 4);
     let gap = scene.longest_gap_ms(since_us);
     println!("node 4 is member {id}; longest time without a grant: {gap} ms");
-    assert_latency!(gap < 1_000, "{gap} ms without a grant");
+    assert_latency!(ms(gap), ms(1_000));
     scene.expect_service();
     scene.testbed.network().heal();
     scene.close();

@@ -2,10 +2,12 @@
 
 use super::callers::{CallerConnection, ask_quietly, make_caller};
 use super::scene::Scene;
-use crate::clock::now_us;
+use crate::clock::{HANGS_AFTER, now_us, since};
 use kunci_api::AccessToken;
 use kunci_harness::assert_latency;
 use std::net::SocketAddr;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
@@ -18,6 +20,8 @@ const CLIENTS: usize = 64;
 /// The test alternates between times with and without the flood, so that one pause of the machine doesn't skew the comparison.
 const ROUNDS: usize = 5;
 const ROUND: Duration = Duration::from_millis(1_500);
+/// A round beside the flood also lasts until so many of its requests were over the quota.
+const REFUSED_MIN: usize = 10 * CLIENTS;
 /// The p99 beside the flood may be twice that without it, and this much more: the flood's own clients share the processors.
 const NOISE: Duration = Duration::from_millis(10);
 
@@ -33,37 +37,43 @@ fn a_caller_over_its_quota_slows_no_other_and_keeps_its_own_lease() {
         let loud = loud.clone();
         move || hold(address, loud)
     });
-    let p99 = || {
+    let p99 = |refused| {
         let quiet = quiet.clone();
-        scene.testbed.inside(move || p99_of_a_round(address, quiet))
+        scene.testbed.inside(move || p99_of_a_round(address, quiet, refused))
     };
-    let (mut alone, mut beside, mut refused) = (Vec::new(), Vec::new(), 0);
+    let (mut alone, mut beside) = (Vec::new(), Vec::new());
     for _ in 0..ROUNDS {
-        alone.push(p99());
+        alone.push(p99(None));
+        let refused = Arc::new(AtomicUsize::new(0));
+        let counter = Arc::clone(&refused);
         let ended = CancellationToken::new();
         let (loud, lease, until) = (loud.clone(), lease.clone(), ended.clone());
-        let flood = scene.testbed.begin_inside(move || flood(address, loud, lease, until));
-        beside.push(p99());
+        let flood = scene.testbed.begin_inside(move || flood(address, loud, lease, until, counter));
+        beside.push(p99(Some(refused)));
         ended.cancel();
-        refused += flood.join().unwrap();
+        flood.join().unwrap();
     }
     alone.sort_unstable();
     beside.sort_unstable();
-    println!("p99 alone: {alone:?}\np99 beside the flood: {beside:?}\nrefused: {refused}");
+    println!("p99 alone: {alone:?}\np99 beside the flood: {beside:?}");
 
-    assert!(refused > 0, "the flood is over its quota");
-    assert_latency!(refused > 10 * CLIENTS * ROUNDS, "the flood is far over its quota");
-    assert_latency!(beside[ROUNDS / 2] < 2 * alone[ROUNDS / 2] + NOISE, "the flood slows the quiet caller");
+    assert_latency!(beside[ROUNDS / 2], 2 * alone[ROUNDS / 2] + NOISE, "the flood slows the quiet caller");
 }
 
-async fn p99_of_a_round(address: SocketAddr, token: AccessToken) -> Duration {
+async fn p99_of_a_round(
+    address: SocketAddr,
+    token: AccessToken,
+    refused: Option<Arc<AtomicUsize>>,
+) -> Duration {
     // The flood's clients connect meanwhile, and use up the burst that the quota allows.
     sleep(ROUND / 5).await;
-    let ended = CancellationToken::new();
-    let asking = tokio::spawn(ask_quietly(address, token, ended.clone()));
-    sleep(ROUND).await;
-    ended.cancel();
-    let mut took = asking.await.unwrap();
+    let began_us = now_us();
+    let is_enough = |grants| {
+        let is_flooded = refused.as_ref().is_none_or(|count| count.load(Ordering::Relaxed) > REFUSED_MIN);
+        assert!(is_flooded || since(began_us) < HANGS_AFTER, "the flood isn't over its quota: {refused:?}");
+        is_flooded && grants > 0 && since(began_us) >= ROUND
+    };
+    let mut took = ask_quietly(address, token, is_enough).await;
     took.sort_unstable();
     took[took.len() * 99 / 100]
 }
@@ -74,19 +84,23 @@ async fn hold(address: SocketAddr, token: AccessToken) -> String {
     grant.split(' ').find_map(|field| field.strip_prefix("lease=")).expect(&grant).to_owned()
 }
 
-/// Floods until `ended`, and renews the lease meanwhile. Returns the number of requests that were over the quota.
-async fn flood(address: SocketAddr, token: AccessToken, lease: String, ended: CancellationToken) -> usize {
+/// Floods until `ended`, and renews the lease meanwhile. Counts the requests that were over the quota in `refused`.
+async fn flood(
+    address: SocketAddr,
+    token: AccessToken,
+    lease: String,
+    ended: CancellationToken,
+    refused: Arc<AtomicUsize>,
+) {
     let mut clients = JoinSet::new();
     for client in 0..CLIENTS {
-        let (token, ended) = (token.clone(), ended.clone());
+        let (token, ended, refused) = (token.clone(), ended.clone(), Arc::clone(&refused));
         clients.spawn(async move {
             let mut connection = CallerConnection::open(address, &token).await;
-            let mut refused = 0;
             while !ended.is_cancelled() {
                 let answer = connection.ask(&format!("A loud/{client}-{} 600 try\n", now_us())).await;
-                refused += usize::from(answer.contains("code=rate_limited"));
+                refused.fetch_add(usize::from(answer.contains("code=rate_limited")), Ordering::Relaxed);
             }
-            refused
         });
     }
     let mut holder = CallerConnection::open(address, &token).await;
@@ -95,5 +109,5 @@ async fn flood(address: SocketAddr, token: AccessToken, lease: String, ended: Ca
         assert!(answer.starts_with("N N "), "{answer}");
         sleep(ROUND / 10).await;
     }
-    clients.join_all().await.into_iter().sum()
+    clients.join_all().await;
 }

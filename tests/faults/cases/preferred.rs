@@ -1,7 +1,7 @@
 //! A node that is preferred as leader.
 
 use super::scene::Scene;
-use crate::clock::{now_us, pause, wait_for};
+use crate::clock::{ms, now_us, pause, wait_for};
 use crate::run::Run;
 use crate::testbed::Testbed;
 use kunci_harness::assert_latency;
@@ -31,7 +31,7 @@ fn the_lead_goes_to_the_preferred_node_and_returns_to_it() {
     leads_in_the_end(&scene, 3);
     let gap = scene.longest_gap_ms(back_us);
     println!("longest time without a grant while the lead returned: {gap} ms");
-    assert_latency!(gap < 500, "{gap} ms without a grant");
+    assert_latency!(ms(gap), ms(500));
     scene.expect_service();
     let before = scene.takeovers();
     pause(4_000);

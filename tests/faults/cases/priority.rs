@@ -5,7 +5,7 @@
 use super::asking::{Ask, Mine, acquire, client, status};
 use super::scene::Scene;
 use crate::client::Caller;
-use crate::clock::{now_us, pause, since, wait_in_time};
+use crate::clock::{HANGS_AFTER, now_us, pause, since, wait_in_time};
 use kunci_harness::assert_latency;
 use serde_json::json;
 use std::time::Duration;
@@ -30,7 +30,7 @@ fn take(scene: &Scene, number: usize, resource: &'static str) -> Mine {
         acquire(caller, Ask { resource, owner: &owner, ttl_ms: 120_000, wait_ms: 0 }).await
     });
     println!("node {number} granted {resource} after {:?}", since(began_us));
-    assert_latency!(since(began_us) < WITHIN, "node {number} served after {:?}", since(began_us));
+    assert_latency!(since(began_us), WITHIN, "the grant at node {number}");
     mine
 }
 
@@ -120,7 +120,9 @@ fn a_rolling_restart_by_priority_loses_nothing_and_fails_no_request() {
     let kept = take(&scene, 1, "kept");
     for number in 1..=3 {
         pause(300);
-        assert!(scene.testbed.node(number).stop(WITHIN).success());
+        let stopped_us = now_us();
+        assert!(scene.testbed.node(number).stop(HANGS_AFTER).success());
+        assert_latency!(since(stopped_us), WITHIN);
         scene.testbed.node(number).start();
         scene.testbed.wait_in_sync(number);
         expect_only_leader(&scene, 1);

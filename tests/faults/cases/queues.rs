@@ -2,7 +2,7 @@
 
 use super::asking::{Ask, acquire, client, release};
 use super::scene::Scene;
-use crate::clock::{HANGS_AFTER, pause, since, wait_for, wait_in_time};
+use crate::clock::{HANGS_AFTER, now_us, pause, since, wait_for, wait_in_time};
 use kunci_harness::assert_latency;
 use kunci_oracle::{Operation, ParsedAnswer, RecordedOutcome};
 use std::io::Write as _;
@@ -68,10 +68,26 @@ fn expect_queue(scene: &Scene, expected: &[(&str, bool)]) {
         let waiters = queue(scene);
         waiters.iter().map(|(owner, attached)| (owner.as_str(), *attached)).eq(expected.iter().copied())
     };
-    let is_in_time = is_so();
-    assert_latency!(is_in_time, "the queue isn't {expected:?} in time");
-    let has_come = is_in_time || wait_for(HANGS_AFTER, || is_so().then_some(())).is_some();
-    assert!(has_come, "the queue is {:?}, expected {expected:?}", queue(scene));
+    let asked_us = now_us();
+    if !is_so() {
+        let has_come = wait_for(HANGS_AFTER, || is_so().then_some(())).is_some();
+        assert!(has_come, "the queue is {:?}, expected {expected:?}", queue(scene));
+        assert_latency!(since(asked_us), Duration::ZERO, "the delay until the queue was {expected:?}");
+    }
+}
+
+/// Waits at a node for half a second and hangs up. On a slow machine it does so again, until the request is in the queue.
+fn hang_up(scene: &Scene, node: usize, ask: Ask<'static>) {
+    let queued = wait_for(HANGS_AFTER, || {
+        let (addresses, history) = (scene.testbed.addresses(), scene.run.history.clone());
+        scene.testbed.inside(move || async move {
+            let mut caller = client(2, &addresses, &history);
+            caller.at(node, &Operation::Status { resource: RESOURCE.to_owned() }).await;
+            drop(caller.once_within(&ask.op(), Duration::from_millis(500)).await);
+        });
+        queue(scene).into_iter().find(|(owner, _)| owner == ask.owner)
+    });
+    assert!(queued.is_some(), "{} has no place after it hung up", ask.owner);
 }
 
 fn hold(scene: &Scene) -> super::asking::Mine {
@@ -90,23 +106,15 @@ fn let_go(scene: &Scene, addresses: Vec<SocketAddr>, mine: super::asking::Mine) 
 /// delayed.
 #[test]
 fn a_waiter_keeps_its_place_when_it_moves_to_another_node() {
-    let mut scene = Scene::quiet("a_waiter_keeps_its_place_when_it_moves_to_another_node", 3);
+    let mut scene = Scene::steady("a_waiter_keeps_its_place_when_it_moves_to_another_node");
     let mine = hold(&scene);
-    let (addresses, history) = (scene.testbed.addresses(), scene.run.history.clone());
-    let b = scene.testbed.begin_inside(move || async move {
-        let mut caller = client(2, &addresses, &history);
-        caller.at(1, &Operation::Status { resource: RESOURCE.to_owned() }).await;
-        // Its one call is cut off after a second, and comes back two seconds later at another node.
-        drop(caller.once_within(&ask("b").op(), Duration::from_millis(1_000)).await);
-        tokio::time::sleep(Duration::from_millis(2_000)).await;
-        caller.at(2, &ask("b").op()).await
-    });
-    wait_queue(&scene, &["b"]);
+    hang_up(&scene, 1, ask("b"));
     let c = wait_at(&scene, 3, "c", 3);
     wait_queue(&scene, &["b", "c"]);
     pause(1_500);
     expect_queue(&scene, &[("b", false), ("c", true)]);
-    pause(2_000);
+    let b = wait_at(&scene, 2, "b", 2);
+    pause(500);
     expect_queue(&scene, &[("b", true), ("c", true)]);
 
     let_go(&scene, scene.testbed.addresses(), mine);
@@ -124,7 +132,7 @@ fn a_waiter_keeps_its_place_when_it_moves_to_another_node() {
 /// one gets the grant.
 #[test]
 fn the_newer_of_two_calls_of_one_request_gets_the_answer() {
-    let mut scene = Scene::quiet("the_newer_of_two_calls_of_one_request_gets_the_answer", 3);
+    let mut scene = Scene::steady("the_newer_of_two_calls_of_one_request_gets_the_answer");
     let mine = hold(&scene);
     let older = wait_at(&scene, 2, "b", 1);
     wait_queue(&scene, &["b"]);
@@ -134,10 +142,10 @@ fn the_newer_of_two_calls_of_one_request_gets_the_answer() {
     };
     assert_eq!(refused.code, "superseded");
     wait_queue(&scene, &["b"]);
-    let begun_us = crate::clock::now_us();
+    let begun_us = now_us();
     let_go(&scene, scene.testbed.addresses(), mine);
     token("b", newer.join().unwrap());
-    assert_latency!(since(begun_us) < Duration::from_millis(500), "the grant took {:?}", since(begun_us));
+    assert_latency!(since(begun_us), Duration::from_millis(500));
     scene.close();
 }
 
@@ -175,26 +183,20 @@ fn waiters_keep_their_places_when_the_leader_dies() {
 /// dropped after the grace period.
 #[test]
 fn a_waiter_that_hangs_up_at_a_follower_holds_nobody_up() {
-    let mut scene = Scene::quiet("a_waiter_that_hangs_up_at_a_follower_holds_nobody_up", 3);
+    let mut scene = Scene::steady("a_waiter_that_hangs_up_at_a_follower_holds_nobody_up");
     let mine = hold(&scene);
     let leader = scene.testbed.leader();
     let follower = scene.testbed.others(leader)[0];
-    let (addresses, history) = (scene.testbed.addresses(), scene.run.history.clone());
-    scene.testbed.inside(move || async move {
-        let mut caller = client(2, &addresses, &history);
-        caller.at(follower, &Operation::Status { resource: RESOURCE.to_owned() }).await;
-        // With this long TTL, a wrong grant to the gone waiter would make the next waiter time out.
-        let gone = Ask { ttl_ms: 600_000, ..ask("gone") };
-        drop(caller.once_within(&gone.op(), Duration::from_millis(500)).await);
-    });
+    // With this long TTL, a wrong grant to the gone waiter would make the next waiter time out.
+    hang_up(&scene, follower, Ask { ttl_ms: 600_000, ..ask("gone") });
     let c = wait_at(&scene, 3, "c", follower);
     wait_queue(&scene, &["gone", "c"]);
     pause(300);
     expect_queue(&scene, &[("gone", false), ("c", true)]);
-    let begun_us = crate::clock::now_us();
+    let begun_us = now_us();
     let_go(&scene, scene.testbed.addresses(), mine);
     token("c", c.join().unwrap());
-    assert_latency!(since(begun_us) < Duration::from_millis(500), "the grant took {:?}", since(begun_us));
+    assert_latency!(since(begun_us), Duration::from_millis(500));
     scene.close();
 }
 
@@ -214,7 +216,7 @@ fn wait_natively(scene: &mut Scene, node: usize, owner: &str, ttl_s: u64) -> Tcp
 /// which takes at most 20 s.
 #[test]
 fn a_waiter_whose_host_vanishes_holds_nobody_up_for_long() {
-    let mut scene = Scene::quiet("a_waiter_whose_host_vanishes_holds_nobody_up_for_long", 3);
+    let mut scene = Scene::steady("a_waiter_whose_host_vanishes_holds_nobody_up_for_long");
     let leader = scene.testbed.leader();
     let follower = scene.testbed.others(leader)[0];
     // Only those who wait at the leader vanish; the others are served through a follower.
@@ -243,7 +245,7 @@ fn a_waiter_whose_host_vanishes_holds_nobody_up_for_long() {
     let c = waiter(&scene, 2, "c");
     is_queue(&scene, &[("gone", true), ("c", true)], soon);
     scene.testbed.network().cut_clients(leader);
-    let begun_us = crate::clock::now_us();
+    let begun_us = now_us();
     let_go(&scene, through.clone(), mine);
     let mine = c.join().unwrap();
     let held_up = since(begun_us);
@@ -252,7 +254,7 @@ fn a_waiter_whose_host_vanishes_holds_nobody_up_for_long() {
         held_up > Duration::from_millis(2_900),
         "{held_up:?}: the grant was to go to the one who vanished"
     );
-    assert_latency!(held_up < Duration::from_millis(4_500), "{held_up:?}, for a lease of 3 s");
+    assert_latency!(held_up, Duration::from_millis(4_500));
     scene.testbed.network().heal();
     drop(gone);
 
@@ -265,14 +267,14 @@ fn a_waiter_whose_host_vanishes_holds_nobody_up_for_long() {
     let d = waiter(&scene, 3, "d");
     is_queue(&scene, &[("gone-too", true), ("d", true)], soon);
     scene.testbed.network().cut_clients(leader);
-    let begun_us = crate::clock::now_us();
+    let begun_us = now_us();
     is_queue(&scene, &[("gone-too", false), ("d", true)], Duration::from_secs(25));
     println!("found to be dead after {:?}", since(begun_us));
-    assert_latency!(since(begun_us) < Duration::from_millis(20_500), "{:?}, within 20 s", since(begun_us));
-    let begun_us = crate::clock::now_us();
+    assert_latency!(since(begun_us), Duration::from_millis(20_500));
+    let begun_us = now_us();
     let_go(&scene, through.clone(), mine);
     let mine = d.join().unwrap();
-    assert_latency!(since(begun_us) < Duration::from_millis(1_000), "held up for {:?}", since(begun_us));
+    assert_latency!(since(begun_us), Duration::from_millis(1_000));
     let_go(&scene, through.clone(), mine);
     drop(gone);
     scene.testbed.network().heal();

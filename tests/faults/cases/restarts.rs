@@ -2,7 +2,7 @@
 
 use super::asking::{Ask, Mine, acquire, client, keep, release, status};
 use super::scene::Scene;
-use crate::clock::{now_us, pause};
+use crate::clock::{ms, now_us, pause};
 use kunci_harness::assert_latency;
 use kunci_oracle::{Operation, ParsedAnswer};
 use std::time::Duration;
@@ -30,8 +30,8 @@ fn a_rolling_restart_is_noticed_by_nobody() {
     println!("longest time without a grant while a leader stopped, more than usual, in ms: {gaps:?}");
     let (tally, _) = scene.close();
     tally.expect_nothing_noticed();
-    assert_latency!(gaps[2] <= GAP_MS_MAX + RETRY_MS, "{gaps:?}");
-    assert_latency!(gaps[4] <= 500, "{gaps:?}");
+    assert_latency!(ms(gaps[2]), ms(GAP_MS_MAX + RETRY_MS), "{gaps:?}");
+    assert_latency!(ms(gaps[4]), ms(500), "{gaps:?}");
 }
 
 /// Restarts a node, by default the leader. Returns how much longer than usual the gap between grants was.
@@ -97,28 +97,30 @@ fn a_power_cut_for_all_loses_nothing() {
 /// Leadership is transferred repeatedly under load. No acknowledged operation is lost, and no request fails permanently.
 #[test]
 fn a_hundred_hand_overs_lose_nothing() {
-    let mut scene = Scene::busy("a_hundred_hand_overs_lose_nothing", 3);
+    const EVERY_MS: u64 = 100;
+    let mut scene = Scene::on_small_disks("a_hundred_hand_overs_lose_nothing");
+    scene.load();
     let begun_us = now_us();
     let addresses = scene.testbed.addresses();
     let (taken, refused) = scene.testbed.inside(move || async move {
         let (mut taken, mut refused) = (0, Vec::new());
-        for turn in 0..100 {
-            let address = addresses[turn % addresses.len()];
+        while taken < 100 && refused.len() < 500 {
+            let address = addresses[(taken + refused.len()) % addresses.len()];
             match crate::client::ask_node(address, "POST", "/cluster/transfer", Some(&serde_json::json!({})))
                 .await
             {
                 Some((200, _)) => taken += 1,
                 other => refused.push(other),
             }
-            tokio::time::sleep(Duration::from_millis(100)).await;
+            tokio::time::sleep(Duration::from_millis(EVERY_MS)).await;
         }
         (taken, refused)
     });
     let gap = scene.longest_gap_ms(begun_us);
     println!("{taken} hand-overs; longest time without a grant {gap} ms; refused: {:?}", refused.first());
-    assert!(taken > 0, "no hand-over was taken: {refused:?}");
-    assert_latency!(taken >= 80, "only {taken} of 100 hand-overs were taken: {refused:?}");
-    assert_latency!(gap < 1_000, "{gap} ms without a grant");
+    assert_eq!(taken, 100, "{refused:?}");
+    assert_latency!(ms(EVERY_MS * refused.len() as u64), ms(2_500), "the wait after {refused:?}");
+    assert_latency!(ms(gap), ms(1_000));
     scene.expect_service();
     let (tally, _) = scene.close();
     tally.expect_nothing_noticed();

@@ -5,8 +5,10 @@ use crate::clock::{HANGS_AFTER, now_us, pause, since, wait_for};
 use crate::run::Run;
 use crate::testbed::Testbed;
 use crate::workload::{Happened, Kinds, Plan, Prober, Tally, Workload};
+use kunci_harness::stalls::StallWatch;
 use kunci_oracle::{Operation, ParsedAnswer, RecordedCall, Summary};
 use std::time::Duration;
+use tokio::time::Instant;
 
 /// The minimum number of times that each kind of lock occurs in a history of all kinds.
 const EACH_KIND_MIN: u64 = 5;
@@ -14,6 +16,15 @@ const EACH_KIND_MIN: u64 = 5;
 const EACH_KIND_WITHIN: Duration = Duration::from_secs(60);
 /// A priority cluster must grant at least this many acquires after its last fault.
 const GRANTS_MIN: usize = 20;
+/// A shorter stall of the machine explains no election. It is half of the silence after which a follower stands for one.
+const ELECTION_STALL_MIN: Duration = Duration::from_millis(250);
+
+/// The start of a time in which elections are counted.
+pub(super) struct ElectionWatch {
+    began_at: Instant,
+    takeovers: usize,
+    stalls: StallWatch,
+}
 
 /// The nodes, the clients and the history. The fields are in the order in which they must be dropped.
 pub(super) struct Scene {
@@ -32,10 +43,11 @@ impl Scene {
         Self::of(run, testbed)
     }
 
-    /// A priority cluster under a light load.
+    /// A priority cluster under a light load, with its disks in memory.
     pub(super) fn by_priority(name: &'static str, nodes: usize, preempt_ms: &str) -> Self {
         let run = Run::begin(name);
         let mut testbed = Testbed::prepare(&run, nodes);
+        (1..=nodes).for_each(|number| testbed.give_disk(number, 192));
         testbed.start_by_priority(preempt_ms);
         let mut scene = Self::of(run, testbed);
         scene.load_lightly();
@@ -50,10 +62,20 @@ impl Scene {
     /// Three nodes, each with a disk of 192 MiB in memory. For tests of a full disk, and for measurements that other users of
     /// this machine's disk would disturb.
     pub(super) fn on_small_disks(name: &'static str) -> Self {
+        Self::on_small_disks_with(name, &[])
+    }
+
+    /// Three nodes whose leader outlasts the stalls of a busy machine. For tests that an election would spoil.
+    pub(super) fn steady(name: &'static str) -> Self {
+        Self::on_small_disks_with(name, &["--election-timeout-ms", "2000"])
+    }
+
+    fn on_small_disks_with(name: &'static str, settings: &[&str]) -> Self {
         let run = Run::begin(name);
         let mut testbed = Testbed::prepare(&run, 3);
         for number in 1..=3 {
             testbed.give_disk(number, 192);
+            testbed.node(number).set(settings);
             testbed.node(number).start();
         }
         testbed.form(3);
@@ -152,7 +174,7 @@ impl Scene {
     }
 
     /// The acquires that began after an instant and were granted.
-    fn grants_after(&self, after_us: u64) -> Vec<RecordedCall> {
+    pub(super) fn grants_after(&self, after_us: u64) -> Vec<RecordedCall> {
         let mut calls = self.run.history.calls();
         calls.retain(|call| {
             call.began_us > after_us
@@ -181,6 +203,23 @@ impl Scene {
         at.extend([since_us, until_us]);
         at.sort_unstable();
         at.windows(2).map(|pair| (pair[1] - pair[0]) / 1_000).max().unwrap_or_default()
+    }
+
+    /// Begins to count elections.
+    pub(super) fn watch_elections(&mut self) -> ElectionWatch {
+        ElectionWatch { began_at: Instant::now(), stalls: StallWatch::start(), takeovers: self.takeovers() }
+    }
+
+    /// Fails if there were more elections since `watch` began. Each long stall of the machine allows one more.
+    #[track_caller]
+    pub(super) fn expect_elections_at_most(&mut self, allowed: usize, watch: &ElectionWatch) {
+        // An election that is under way counts too.
+        self.testbed.leader();
+        let elections = self.takeovers() - watch.takeovers;
+        let mut stalls = watch.stalls.within(&(watch.began_at..Instant::now()));
+        stalls.retain(|stall| *stall >= ELECTION_STALL_MIN);
+        println!("{elections} elections; stalls of the machine: {stalls:?}");
+        assert!(elections <= allowed + stalls.len(), "{elections} elections, expected at most {allowed}");
     }
 
     /// How often any node said that it took over as leader.

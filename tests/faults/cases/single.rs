@@ -2,7 +2,7 @@
 
 use super::scene::Scene;
 use crate::checks;
-use crate::clock::pause;
+use crate::clock::{HANGS_AFTER, ms, now_us, pause, since, wait_for, wait_in_time};
 use kunci_harness::assert_latency;
 use std::time::Duration;
 
@@ -11,15 +11,22 @@ use std::time::Duration;
 #[test]
 fn a_node_without_faults_keeps_its_promises() {
     let mut scene = Scene::busy("a_node_without_faults_keeps_its_promises", 1);
-    pause(6_000);
+    let began_us = now_us();
+    let has_granted = |count| (scene.grants_after(0).len() > count).then_some(());
+    wait_in_time(Duration::from_secs(6), || has_granted(100)).expect("the node grants 100 locks");
+    std::thread::sleep(Duration::from_secs(6).saturating_sub(since(began_us)));
+    // A slow machine needs longer for a history that can be corrupted in every way.
+    wait_for(2 * HANGS_AFTER, || has_granted(400)).expect("the node grants 400 locks");
     let tally = scene.rest();
     tally.expect_nothing_noticed();
     let hand_overs = kunci_oracle::hand_overs(&scene.run.history.calls());
     println!("{hand_overs:?}");
     // An expired lock must reach its waiter within 250 ms (L1). The other 150 ms are for the response on a busy machine.
-    assert_latency!(hand_overs.iter().all(|hand_over| hand_over.delay_ms <= 250 + 150), "{hand_overs:?}");
+    for hand_over in &hand_overs {
+        assert_latency!(ms(hand_over.delay_ms), ms(250 + 150), "{hand_over:?}");
+    }
     let (_, summary) = scene.close();
-    assert_latency!(summary.grants > 100, "{summary:?}");
+    assert!(summary.grants > 100, "{summary:?}");
     checks::expect_falsifications_found(&scene.run.history.calls());
 }
 

@@ -36,8 +36,8 @@ const FILES: u64 = 8_192;
 /// If nobody gets a lock for this long, the cluster is down. Failover time is measured elsewhere, since here the nodes share two
 /// cores with a thousand clients.
 const GAP_MAX: Duration = Duration::from_secs(20);
-/// If a thousand clients get fewer locks per second than this, the deaths of nodes don't explain it.
-const LOCKS_PER_SECOND_MIN: u64 = 5;
+/// If a thousand clients get their locks further apart than this, the deaths of nodes don't explain it.
+const MEAN_GAP_MAX: Duration = Duration::from_millis(200);
 /// The memory limit in MiB. A few hundred leases and a thousand connections need less.
 const MEMORY_MAX_MIB: u64 = 512;
 
@@ -82,10 +82,10 @@ fn a_thousand_clients_outlive_every_node_and_leave_nothing_behind() {
 
     let violations = shared.beliefs.violations();
     assert!(violations.is_empty(), "{}: {:#?}", violations.len(), &violations[..violations.len().min(20)]);
-    assert_latency!(seen.deaths >= 3, "each node was to die once: {}", seen.deaths);
+    assert!(seen.deaths >= 3, "each node was to die once: {}", seen.deaths);
     let had = numbers.of("locks had");
-    assert!(seen.deaths > 0 && had > 0, "{} deaths, {had} locks", seen.deaths);
-    assert_latency!(had >= LOCKS_PER_SECOND_MIN * long.as_secs(), "only {had} locks were had in {long:?}");
+    assert!(had > 0, "nobody got a lock");
+    assert_latency!(long / u32::try_from(had).unwrap(), MEAN_GAP_MAX, "the mean time between two grants");
     assert!(numbers.longest_gap < GAP_MAX, "nobody got a lock for {:?}", numbers.longest_gap);
     count.expect_no_storm(had, seen.held_max);
     assert!(own_after.files <= own_before.files + 8, "clients: {own_before} before, {own_after} after");

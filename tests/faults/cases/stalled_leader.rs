@@ -1,7 +1,7 @@
 //! The leader stands still for longer than leases last, and then goes on as if nothing had happened.
 
 use super::scene::Scene;
-use crate::clock::{now_us, pause};
+use crate::clock::{ms, now_us, pause};
 use kunci_harness::assert_latency;
 
 /// A paused leader is replaced. When it wakes up, it acknowledges nothing as leader and serves no stale state. This tests the
@@ -18,7 +18,7 @@ fn a_leader_that_was_stopped_for_longer_than_a_lease_comes_back_as_a_follower() 
         pause(3_500);
         let served = scene.await_grant_ms(paused_us);
         println!("from the stall to the next grant: {served} ms");
-        assert_latency!(served < 1_500, "{served} ms");
+        assert_latency!(ms(served), ms(1_500));
         assert_ne!(scene.testbed.leader(), leader);
         scene.testbed.node(leader).go_on();
         pause(1_000);

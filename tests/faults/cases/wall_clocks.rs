@@ -2,7 +2,7 @@
 
 use super::asking::{Ask, acquire, client};
 use super::scene::Scene;
-use crate::clock::{now_us, pause, since};
+use crate::clock::{ms, now_us, pause, since};
 use crate::run::Run;
 use crate::testbed::{FalseTime, Testbed};
 use kunci_harness::assert_latency;
@@ -57,11 +57,13 @@ fn a_wall_clock_step_moves_no_lease() {
     let lasted_ms = u64::try_from(since(begun_us).as_millis()).unwrap();
     println!("a lease of {TTL_MS} ms went on to the next after {lasted_ms} ms");
     assert!(lasted_ms >= TTL_MS, "{lasted_ms} ms");
-    assert_latency!(lasted_ms < TTL_MS + 600, "{lasted_ms} ms");
+    assert_latency!(ms(lasted_ms), ms(TTL_MS + 600));
 
     let hand_overs = kunci_oracle::hand_overs(&scene.run.history.calls());
     println!("{hand_overs:?}");
-    assert_latency!(hand_overs.iter().all(|hand_over| hand_over.delay_ms < 600), "{hand_overs:?}");
+    for hand_over in &hand_overs {
+        assert_latency!(ms(hand_over.delay_ms), ms(600), "{hand_over:?}");
+    }
     clocks[leader - 1].jump(DAY_S);
     scene.testbed.node(leader).kill();
     pause(2_500);

@@ -3,6 +3,8 @@
 use super::Plan;
 use super::kinds::{Kinds, Wanted};
 use crate::client::{Caller, new_caller};
+use crate::clock::{now_us, since};
+use kunci_client::unstable::safety_margin;
 use kunci_harness::assert_latency;
 use kunci_oracle::Random;
 use kunci_oracle::{AskedMode, History, Operation, ParsedAnswer};
@@ -19,8 +21,10 @@ pub(crate) struct Tally {
     pub(crate) jobs: u64,
     /// Calls that stayed undecided after all retries.
     pub(crate) unsettled: u64,
-    /// Leases that were lost although they were renewed in time.
+    /// Leases whose renewal was refused while their holder could still rely on them.
     pub(crate) lost: u64,
+    /// Of the leases that ran out because no renewal got through, the longest time from the holder's deadline to the refusal.
+    overdue_max: Option<Duration>,
 }
 
 impl Tally {
@@ -28,13 +32,17 @@ impl Tally {
         self.jobs += other.jobs;
         self.unsettled += other.unsettled;
         self.lost += other.lost;
+        self.overdue_max = self.overdue_max.max(other.overdue_max);
     }
 
-    /// Every call was decided. No lease was lost either, unless the machine was too busy for leases of a second.
+    /// Every call was decided, and no lease ended before its time. On an idle machine, every renewal was quick enough too.
     #[track_caller]
     pub(crate) fn expect_nothing_noticed(self) {
         assert_eq!(self.unsettled, 0, "{self:?}");
-        assert_latency!(self.lost == 0, "{self:?}");
+        assert_eq!(self.lost, 0, "{self:?}");
+        if let Some(overdue) = self.overdue_max {
+            assert_latency!(overdue, Duration::ZERO, "a renewal, counted from its holder's deadline");
+        }
     }
 }
 
@@ -133,6 +141,7 @@ impl Worker {
     async fn hold(&mut self, wanted: &Wanted) {
         let op = self.acquire(wanted);
         let Operation::Acquire { ttl_ms, .. } = op else { return };
+        let asked_us = now_us();
         self.lose_answer(&op, 6_000).await;
         let Some(ParsedAnswer::Granted { lease, .. }) = self.settle(&op, TRIES).await else { return };
         let mut mine = Mine { resource: self.any_of(wanted), lease, ttl_ms };
@@ -151,7 +160,7 @@ impl Worker {
         let is_brief = self.mixes_in(60);
         match self.random.between(0, 99) {
             0..4 if !is_brief => self.forget(&mine).await,
-            4..20 if !is_brief => self.keep(&mine).await,
+            4..20 if !is_brief => self.keep(&mine, asked_us).await,
             _ => {
                 let ms = self.random.between(0, 60);
                 sleep(Duration::from_millis(ms)).await;
@@ -187,17 +196,22 @@ impl Worker {
         Mine { lease, ..mine }
     }
 
-    /// Keeps the lease for a while by renewing it up to four times.
-    async fn keep(&mut self, mine: &Mine) {
+    /// Keeps the lease for a while by renewing it up to four times. Its TTL began at `sure_from_us` or later.
+    async fn keep(&mut self, mine: &Mine, mut sure_from_us: u64) {
+        let ttl = Duration::from_millis(mine.ttl_ms);
         for _ in 0..self.random.between(1, 4) {
             sleep(Duration::from_millis(mine.ttl_ms / 3)).await;
             let renew = Operation::Renew { resource: mine.resource.clone(), lease: mine.lease.clone() };
             // This timeout leaves time to try three nodes before the lease expires.
             let within = Duration::from_millis(mine.ttl_ms / 5);
+            let asked_us = now_us();
             match self.caller.settle_within(&renew, 20, within).await {
-                Some((ParsedAnswer::Renewed { .. }, _)) | None => {}
+                Some((ParsedAnswer::Renewed { .. }, _)) => sure_from_us = asked_us,
+                None => {}
                 Some(_) => {
-                    self.tally.lost += 1;
+                    let overdue = (since(sure_from_us) + safety_margin(ttl)).checked_sub(ttl);
+                    self.tally.lost += u64::from(overdue.is_none());
+                    self.tally.overdue_max = self.tally.overdue_max.max(overdue);
                     return;
                 }
             }

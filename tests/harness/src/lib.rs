@@ -35,6 +35,8 @@ pub mod replica;
 pub mod replica_cluster;
 pub mod server;
 pub mod small_disk;
+#[cfg(target_os = "linux")]
+pub mod stalls;
 #[cfg(feature = "replica")]
 pub mod stopped_node;
 

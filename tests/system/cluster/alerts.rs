@@ -71,7 +71,7 @@ impl Prometheus {
     fn fires(&self, alert: &str, since: Instant) {
         until(&format!("{alert} fires"), || self.firing().iter().any(|firing| firing == alert).then_some(()));
         let took = since.elapsed();
-        assert_latency!(took < FIRES_WITHIN, "{alert} fires after {took:?}");
+        assert_latency!(took, FIRES_WITHIN, "{alert}");
     }
 }
 

@@ -62,7 +62,7 @@ fn the_death_of_a_leader_is_seen_within_five_seconds() {
     let gone = format!("node {} ({}) is unreachable", leader + 1, dev.http(leader));
     contains(&mut top, &[&gone, "leads since", "orders/1  worker-7"]);
     let took = killed_at.elapsed();
-    assert_latency!(took < SEEN_WITHIN, "seen after {took:?}\n{}", top.screen());
+    assert_latency!(took, SEEN_WITHIN, "{}", top.screen());
 
     top.press("q");
     let status = until("top ends", || top.ended());
@@ -106,14 +106,14 @@ fn a_hot_queue_and_a_stopped_holder_are_seen_within_five_seconds() {
         writeln!(waiting, "A hot 30 600 owner=w{number}").unwrap();
     }
     contains(&mut top, &["waiting 200", "hot  "]);
-    assert_latency!(filled_at.elapsed() < SEEN_WITHIN, "seen after {:?}", filled_at.elapsed());
+    assert_latency!(filled_at.elapsed(), SEEN_WITHIN);
 
     top.press("3");
     let mut holder = TcpStream::connect(native).unwrap();
     let stopped_at = Instant::now();
     writeln!(holder, "A mine 6 try owner=stopped").unwrap();
     contains(&mut top, &["mine  ", "stopped"]);
-    assert_latency!(stopped_at.elapsed() < SEEN_WITHIN, "seen after {:?}", stopped_at.elapsed());
+    assert_latency!(stopped_at.elapsed(), SEEN_WITHIN);
 }
 
 #[test]

@@ -106,7 +106,7 @@ fn a_node_whose_log_nobody_reads_serves_and_stops() {
     let mut granted = [0; 4];
     native.read_exact(&mut granted).unwrap();
     assert_eq!(&granted, b"A A ");
-    assert_latency!(asked_at.elapsed() < ANSWERED_WITHIN, "{:?}", asked_at.elapsed());
+    assert_latency!(asked_at.elapsed(), ANSWERED_WITHIN);
     assert_eq!(node.stop().code(), Some(0));
 }
 

@@ -1,6 +1,6 @@
 //! `kunci exec`: the lock is lost, or nearly. The "wrapper" is the `kunci exec` process, and the "group" its command's processes.
 
-use kunci_harness::assert_latency;
+use crate::death_watch::DeathWatch;
 use kunci_harness::fake::commands::{Supervised, deaf_pair, exec, finish, is_alive, pids, run, until};
 use kunci_harness::fake::{Fake, NodeCondition};
 use std::path::Path;
@@ -17,6 +17,7 @@ fn sleeper(file: &Path) -> String {
 /// The server keeps the lease until its TTL after the last renewal that it saw; the group is dead before.
 #[test]
 fn when_the_server_falls_silent_the_whole_group_is_dead_before_the_lease_ends() {
+    let watch = DeathWatch::begin();
     for (number, pair) in PAIRS.into_iter().enumerate() {
         for weather in [NodeCondition::Silent, NodeCondition::Broken, NodeCondition::NoQuorum] {
             let fake = Fake::start();
@@ -27,12 +28,9 @@ fn when_the_server_falls_silent_the_whole_group_is_dead_before_the_lease_ends() 
                 state.weather = weather;
                 state.held.as_ref().unwrap().renewed_at
             };
-            running.until_dead();
+            let case = format!("{number} {weather:?}");
+            watch.expect_dead_before(renewed_at + Duration::from_secs(1), &case, || running.is_alive());
             let lasted = renewed_at.elapsed();
-            assert_latency!(
-                lasted < Duration::from_secs(1),
-                "{number} {weather:?}: dead {lasted:?} after the renewal"
-            );
             // The first renewal that fails, a third of the TTL after the last good one, ends nothing yet.
             assert!(
                 lasted > Duration::from_millis(450),
@@ -88,6 +86,7 @@ fn after_the_server_has_ended_the_lease_nothing_is_released() {
 
 #[test]
 fn nobody_who_leaves_standard_error_unread_keeps_the_group_alive_past_the_deadline() {
+    let watch = DeathWatch::begin();
     let fake = Fake::start();
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("pids");
@@ -99,8 +98,7 @@ fn nobody_who_leaves_standard_error_unread_keeps_the_group_alive_past_the_deadli
     until("it renews", || fake.requests("renew").len() >= 2);
     fake.set(NodeCondition::Silent);
     let renewed_at = fake.state().held.as_ref().unwrap().renewed_at;
-    until("it is dead", || !is_alive(command));
-    assert_latency!(renewed_at.elapsed() < Duration::from_secs(1), "dead after {:?}", renewed_at.elapsed());
+    watch.expect_dead_before(renewed_at + Duration::from_secs(1), "a full pipe", || is_alive(command));
     // Now the pipe is read, and the wrapper can write its message.
     drop(wrapper.stderr.take());
     assert_eq!(finish(wrapper).code, Some(76));

@@ -106,7 +106,7 @@ fn an_older_write_that_stalls_in_the_middle_is_cut_off_when_a_newer_one_waits() 
     upstream.wait_came("/stalls");
     let begun = Instant::now();
     assert_eq!(put(proxy.address(), "/x", "r", 2).status, 200);
-    assert_latency!(begun.elapsed() < Duration::from_secs(8), "{:?}", begun.elapsed());
+    assert_latency!(begun.elapsed(), Duration::from_secs(8));
     // The old holder wakes up.
     drop(older.write_all(b"56789"));
     let answer = String::from_utf8_lossy(&rest(&mut older)).into_owned();

@@ -59,11 +59,7 @@ fn a_proxy_that_is_asked_to_stop_lets_what_is_on_the_way_end_and_leaves_no_doubt
     let proxy = Proxy::start(directory.path(), upstream.address(), TIMES);
     let begun = Instant::now();
     assert_eq!(put(proxy.address(), "/x", "r", 2).status, 200);
-    assert_latency!(
-        begun.elapsed() < Duration::from_millis(2_000),
-        "nothing to wait for: {:?}",
-        begun.elapsed()
-    );
+    assert_latency!(begun.elapsed(), Duration::from_millis(2_000), "a write with nothing to wait for");
     assert_eq!(put(proxy.address(), "/x", "r", 1).status, 409);
     assert_eq!(upstream.tokens(), [1, 2]);
 }

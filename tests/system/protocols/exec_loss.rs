@@ -1,5 +1,6 @@
 //! `kunci exec` over the native protocol: the lock is lost, or nearly.
 
+use crate::death_watch::DeathWatch;
 use kunci_harness::assert_latency;
 use kunci_harness::server::{Server, Supervised, deaf_pair, exec, finish, kunci, signal, until};
 use std::time::Duration;
@@ -41,15 +42,21 @@ fn a_forced_release_is_heard_long_before_the_next_renewal() {
 /// The server keeps the lease for one TTL after the last renewal that it saw. The command's process group is dead before that.
 #[test]
 fn when_the_node_falls_silent_or_dies_the_whole_group_is_dead_before_the_lease_ends() {
+    let watch = DeathWatch::begin();
     for ending in ["STOP", "KILL"] {
         let server = Server::start();
         let running = Supervised::start(deaf_pair, |script| exec(&server, "r", "--ttl 2s", script));
-        std::thread::sleep(Duration::from_millis(1_000));
+        // The node ends just after a renewal, so that the lease ends only a moment before the time that is compared.
+        let remaining_ms = || server.status("r")["remainingMs"].as_u64().unwrap();
+        let mut last_ms = remaining_ms();
+        until("it renews", || {
+            let before_ms = std::mem::replace(&mut last_ms, remaining_ms());
+            last_ms > before_ms
+        });
         let last_seen = Instant::now();
         signal(server.pid(), ending);
-        running.until_dead();
+        watch.expect_dead_before(Instant::now() + Duration::from_secs(2), ending, || running.is_alive());
         let lasted = last_seen.elapsed();
-        assert_latency!(lasted < Duration::from_secs(2), "{ending}: dead after {lasted:?}");
         // The first renewal that fails, a third of the TTL after the last good one, ends nothing yet.
         assert!(lasted > Duration::from_millis(450), "{ending}: dead after {lasted:?} already");
         let ran = finish(running.wrapper);
@@ -59,18 +66,17 @@ fn when_the_node_falls_silent_or_dies_the_whole_group_is_dead_before_the_lease_e
     }
 }
 
-/// If `kunci exec` is paused past its lease's deadline, its command is dead when it wakes up, and it harms no successor.
+/// If `kunci exec` is paused past its lease's deadline, its command is dead before a successor has the lock.
 #[test]
 fn after_a_pause_past_the_lease_the_command_is_dead_at_once_and_the_successor_keeps_the_lock() {
+    let watch = DeathWatch::begin();
     let server = Server::start();
     let running = Supervised::start(deaf_pair, |script| exec(&server, "r", "--ttl 1s", script));
     signal(running.wrapper.id(), "STOP");
     until("the lease has ended", || server.is_free("r"));
     server.hold("--ttl 1m --owner other");
-    let resumed_at = Instant::now();
+    watch.expect_dead_before(Instant::now(), "the successor's grant", || running.is_alive());
     signal(running.wrapper.id(), "CONT");
-    running.until_dead();
-    assert_latency!(resumed_at.elapsed() < Duration::from_millis(500), "took {:?}", resumed_at.elapsed());
     let ran = finish(running.wrapper);
     assert_eq!(ran.code, Some(76), "{ran:?}");
     assert!(ran.stderr.contains("this process didn't run until its deadline had passed"), "{ran:?}");
@@ -100,5 +106,5 @@ fn a_release_that_nobody_hears_does_not_hide_the_commands_code() {
     let ran = finish(running);
     assert_eq!(ran.code, Some(3), "{ran:?}");
     assert!(ran.stderr.contains("release r: ") && ran.stderr.contains("its lease ends by itself"), "{ran:?}");
-    assert_latency!(began_at.elapsed() < Duration::from_secs(8), "took {:?}", began_at.elapsed());
+    assert_latency!(began_at.elapsed(), Duration::from_secs(8));
 }

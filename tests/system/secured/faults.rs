@@ -23,7 +23,7 @@ fn a_dead_follower_a_full_disk_and_logged_errors_are_reported_by_another_node() 
     let said = site.follow(runbook("KunciNodeDown"), status);
     assert!(!said.lines().any(|line| line.starts_with("3 ") && line.contains(" yes ")), "{said}");
     let dead = until("it is unhealthy", || third(&site), |node| node["healthy"] == false);
-    assert_latency!(killed_at.elapsed() < Duration::from_secs(1), "{:?}", killed_at.elapsed());
+    assert_latency!(killed_at.elapsed(), Duration::from_secs(1));
     assert_ne!(dead["appliedIndex"], 0);
 
     let disk = SmallDisk::mount(&site.directory("db3"), 600 << 10);

@@ -410,14 +410,14 @@ async fn waits_streams_and_connections_end_within_a_second_of_losing_their_right
     assert!(ended.is(403, "forbidden") && ended.body["requestId"] == "w", "{}", ended.text);
     stream.read_until("event: forbidden").await;
     native.read_until("code=forbidden").await;
-    assert_latency!(began.elapsed() < Duration::from_secs(1), "{:?}", began.elapsed());
+    assert_latency!(began.elapsed(), Duration::from_secs(1));
 
     let gone = format!("/access/tokens/{}", token("jobs").id());
     call_as(nodes[0].address, "root", "DELETE", &gone, &Value::Null).await;
     let began = Instant::now();
     native.read_until("E ? code=unauthenticated").await;
     native.closed().await;
-    assert_latency!(began.elapsed() < Duration::from_secs(2), "{:?}", began.elapsed());
+    assert_latency!(began.elapsed(), Duration::from_secs(2));
 }
 
 #[tokio::test]

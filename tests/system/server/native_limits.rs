@@ -85,14 +85,15 @@ async fn half_a_line_is_closed_after_its_time_however_slowly_it_goes_on() {
     let node = Node::start_with(short()).await;
     let mut client = node.connect().await;
     let began = Instant::now();
-    for byte in b"A orders/42 30 60 req=1" {
-        if client.stream.write_all(&[*byte]).await.is_err() {
-            break;
-        }
+    let mut line = b"A orders/".iter().chain(&[b'4'; 400]);
+    while let Some(byte) = line.next()
+        && client.stream.write_all(&[*byte]).await.is_ok()
+    {
         sleep(Duration::from_millis(50)).await;
     }
+    assert!(line.next().is_some(), "the connection stayed open for as long as the line went on");
     assert_eq!(client.hear_all().await, [""; 0]);
-    assert_latency!(began.elapsed() < Duration::from_millis(1_900), "{:?}", began.elapsed());
+    assert_latency!(began.elapsed(), Duration::from_millis(1_900));
     node.stop().await;
 }
 

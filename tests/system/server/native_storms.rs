@@ -115,12 +115,12 @@ async fn leases_end_together(leader: &Node, round: &str) {
     }
     let newest = format!("{dead}/{}", DEAD - 1);
     until("the last lease has ended", async || !leader.is_held(&newest).await).await;
-    assert_latency!(due.elapsed() < ENDED_WITHIN, "leases ended {:?} after they were due", due.elapsed());
+    assert_latency!(due.elapsed(), ENDED_WITHIN);
 
     stop.cancel();
     let (live, new) = (live.await.unwrap(), new.await.unwrap());
-    assert_latency!(live < ANSWERED_WITHIN, "renewing took {live:?} while leases ended");
-    assert_latency!(new < ANSWERED_WITHIN, "an acquire took {new:?} while leases ended");
+    assert_latency!(live, ANSWERED_WITHIN, "a renewal while leases ended");
+    assert_latency!(new, ANSWERED_WITHIN, "an acquire while leases ended");
 }
 
 /// Mass expiry, first under the original leader and then under a new one.

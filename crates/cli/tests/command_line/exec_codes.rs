@@ -76,7 +76,7 @@ fn a_release_that_fails_takes_5_s_at_most_and_does_not_hide_the_commands_code() 
     let ran = kunci_harness::fake::commands::finish(running);
     assert_eq!(ran.code, Some(3), "{ran:?}");
     assert!(ran.stderr.contains("release r: no majority"), "{ran:?}");
-    assert_latency!(began_at.elapsed().as_secs_f64() < 6.5, "took {:?}", began_at.elapsed());
+    assert_latency!(began_at.elapsed(), std::time::Duration::from_millis(6_500));
 }
 
 /// A lease of which half may be over is renewed before the command starts.

@@ -1,7 +1,6 @@
 //! Counts the renewals per second in the bytes that clients send, without changing them, and checks their schedule.
 
 use crate::clock::now_us;
-use kunci_harness::assert_latency;
 use kunci_process::{Network, SimulatedNetwork, SimulatedStream, Stream};
 use std::fmt;
 use std::io;
@@ -39,7 +38,7 @@ impl Count {
         let allowed = (self.due * 1.5) as u64 + 2 * had + 1_000;
         assert!(self.sent <= allowed, "{} renewals were sent, {allowed} can be explained", self.sent);
         let allowed = 4 * held_max as u64 + 200;
-        assert_latency!(self.peak <= allowed, "{} in one second, for {held_max} locks at most", self.peak);
+        assert!(self.peak <= allowed, "{} in one second, for {held_max} locks at most", self.peak);
     }
 }
 

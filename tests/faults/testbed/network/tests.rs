@@ -74,5 +74,5 @@ fn a_lossy_link_loses_about_what_it_should_and_a_slow_one_takes_its_time() {
     let (_, slow) = send(&network, (1, 2), 40, 1_000);
     assert_eq!(arrived, 40);
     assert!(slow > Duration::from_millis(100), "{slow:?}");
-    assert_latency!(slow > quick + Duration::from_millis(100), "{slow:?} after {quick:?}");
+    assert_latency!(quick, slow.saturating_sub(Duration::from_millis(100)), "the link at its full speed");
 }

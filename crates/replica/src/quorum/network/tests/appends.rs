@@ -139,7 +139,8 @@ async fn followers_note_that_they_hear_the_leader_and_answer_pulses() {
     let cluster = Cluster::start().await;
     let leader = cluster.leader().await;
     for other in cluster.others(leader) {
-        assert_latency!(other.host.roster.silent_for(leader.id).unwrap() < Duration::from_millis(500));
+        until("it has heard the leader", || other.host.roster.silent_for(leader.id).is_some()).await;
+        assert_latency!(other.host.roster.silent_for(leader.id).unwrap(), Duration::from_millis(500));
         let report = crate::members::member_report::MemberReport::default();
         let reports =
             other.peer_requests.report(leader.id, "", &report, Duration::from_secs(1)).await.unwrap();

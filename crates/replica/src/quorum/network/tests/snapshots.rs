@@ -314,7 +314,7 @@ async fn the_sender_gives_up_a_member_that_is_silent_for_two_seconds() {
     assert!(matches!(sent, Err(StreamingError::Unreachable(_))), "{sent:?}");
     let took = begun.elapsed();
     assert!(took > Duration::from_secs(2), "{took:?}");
-    assert_latency!(took < Duration::from_secs(4), "{took:?}");
+    assert_latency!(took, Duration::from_secs(4));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -354,5 +354,5 @@ async fn a_transfer_that_is_not_wanted_any_more_ends_at_once() {
     let sending = send(&fixture.net, vote(RaftTerm::new(5), 2), &fixture.snapshot, cancel);
     let (sent, _other_end) = tokio::join!(sending, accept(&mut fixture.taken));
     assert!(matches!(sent, Err(StreamingError::Closed(_))), "{sent:?}");
-    assert_latency!(begun.elapsed() < Duration::from_secs(1));
+    assert_latency!(begun.elapsed(), Duration::from_secs(1));
 }

@@ -6,9 +6,11 @@ use kunci_harness::assert_latency;
 use kunci_types::{LogIndex, NodeId};
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 const ELECTION_TIMEOUT_MS: u64 = 20_000;
+/// The second in turn stands for election too if the first needs longer than this.
+const TURN: Duration = Duration::from_millis(60);
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_leader_whose_process_has_ended_is_followed_by_another_at_once() {
@@ -27,13 +29,17 @@ async fn is_followed_at_once(accepts: usize) {
     cluster.all_applied(LogIndex::new(index)).await;
     let term = cluster.node(leader).term();
     let ended = cluster.nodes.remove(cluster.nodes.iter().position(|node| node.id == leader).unwrap());
+    let ended_at = Instant::now();
     ended.end(&cluster.net, accepts).await;
 
     let others: Vec<NodeId> = cluster.nodes.iter().map(|node| node.id).collect();
     let next = timeout(Duration::from_millis(ELECTION_TIMEOUT_MS / 2), cluster.leader_among(&others)).await;
     let next = next.expect("they waited for an election timeout");
-    // The second stands too if the first needs more than 60 ms.
-    assert_latency!((next.id, next.term()) == (others[0], term + 1), "not the first in turn, or not at once");
+    if (next.id, next.term()) != (others[0], term + 1) {
+        let took = ended_at.elapsed();
+        assert!(took >= TURN, "node {:?} leads out of turn, after {took:?}", next.id);
+        assert_latency!(took, TURN, "the election of the first in turn");
+    }
     next.write(Vec::new()).await;
 }
 
