@@ -14,6 +14,7 @@ mod deny;
 mod dist;
 mod docs;
 mod examples;
+mod failed;
 mod fairness;
 mod foreign;
 mod fuzz;
@@ -30,12 +31,15 @@ mod programs;
 mod recipes;
 mod release;
 mod repo;
+mod resume;
 mod run;
 mod sdk;
 mod semver;
+mod shipped;
 mod sim;
 mod site;
 mod soak;
+mod steps;
 mod system;
 mod tags;
 mod tidy;
@@ -67,7 +71,8 @@ enum Task {
     Ci {
         /// Also run the long steps, and check the tests' bounds on latency. A release requires it.
         ///
-        /// Skips each step that has passed for the commit's content. To run all again, delete target/passed.txt.
+        /// Skips each step that has passed for the commit's content. To run all again, delete target/passed.txt. A step that has
+        /// failed runs first, and stays failed until the content changes.
         #[arg(long)]
         full: bool,
     },
@@ -79,7 +84,8 @@ enum Task {
         #[arg(long)]
         check: bool,
     },
-    /// Check the rules that rustfmt and clippy don't: names, file sizes, headers, and the purity of the core.
+    /// Check the rules that rustfmt and clippy don't: names, file sizes, headers, the purity of the core, and a test in
+    /// CI for each guarantee.
     ///
     /// Each finding is one line, `file:line: what was found and what to do`. Files over 400 lines (without their tests) are
     /// listed, and those over 600 fail. Clippy limits functions to 70 lines: see clippy.toml.
@@ -125,15 +131,15 @@ enum Task {
     /// Run the simulator. Without arguments, run what CI runs. `cargo xtask sim --help` lists its options.
     #[command(disable_help_flag = true)]
     Sim {
-        /// Arguments for the simulator, such as a seed.
+        /// Arguments for the simulator, such as a seed. `--build-only` builds it and the system tests, and runs nothing.
         #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
         arguments: Vec<String>,
     },
     /// Run the simulator and the other random tests with new seeds, and say how to replay what fails. A release requires it.
     ///
-    /// Needs root, and the drivers that `cargo xtask sdk` builds.
+    /// First replays the seeds that have failed or were interrupted. Needs root, and the tools of `cargo xtask sdk`.
     Soak {
-        /// How many hours to simulate, all seeds together. Fewer than the default don't count for a release.
+        /// About how many hours to simulate, all seeds together. Fewer than the default don't count for a release.
         #[arg(default_value_t = soak::HOURS)]
         hours: f64,
     },
@@ -240,6 +246,14 @@ enum Task {
         /// What to build for.
         #[arg(value_name = "PLATFORM", default_value = "linux-x86_64")]
         platforms: Vec<Platform>,
+    },
+    /// Build `kunci` as it is shipped, and run another task against it: `cargo xtask shipped system faults`, for example.
+    ///
+    /// The program is static, so the few system and fault tests that preload a library into it are left out.
+    Shipped {
+        /// The task and its arguments.
+        #[arg(required = true, trailing_var_arg = true, allow_hyphen_values = true)]
+        task: Vec<String>,
     },
     /// Make one package for this machine, into target/packaged. Needs Python 3.11, and no root, key or cross compiler.
     ///
@@ -355,6 +369,7 @@ fn perform(task: &Task) -> anyhow::Result<()> {
         Task::Foreign { arguments } => foreign::run(&repo, arguments),
         Task::Fairness { arguments } => fairness::run(&repo, arguments),
         Task::Dist { platforms } => dist::run(&repo, platforms),
+        Task::Shipped { task } => shipped::run(&repo, task),
         Task::Package { kind, program } => native_package::run(&repo, *kind, program.as_deref()),
         Task::Packages { from_clone: true, parts, .. } => packages::check_from_clone(&repo, parts),
         Task::Packages { lint: true, .. } => packages::lint(&repo),

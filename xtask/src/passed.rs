@@ -1,7 +1,9 @@
 //! Records which long checks have passed for the commit's content, so that a run can be resumed and a release can require them.
 
+use crate::failed::{CheckEvent, Failures};
 use crate::repo::Repo;
 use crate::run;
+use crate::steps::Interrupted;
 use anyhow::{Context, ensure};
 use std::collections::BTreeSet;
 use std::fs;
@@ -9,7 +11,7 @@ use std::path::{Path, PathBuf};
 
 /// The record of a checkout: a file with the id of a git tree, and then a line for each check that has passed for it.
 ///
-/// It has one tree only, because a check may use what an earlier one has left in `target`.
+/// It has one tree only, because a check may use what an earlier one has left in `target`. [`Failures`] are kept for all trees.
 pub(crate) struct Passed {
     checkout: PathBuf,
     file: PathBuf,
@@ -24,27 +26,66 @@ impl Passed {
         Self { checkout: checkout.to_owned(), file: target.join("passed.txt") }
     }
 
-    /// Whether the last run of this check was for the present content, and passed.
+    /// Whether the last run of this check was for the present content and passed, and no run for that content has failed.
     pub(crate) fn has(&self, check: &str) -> anyhow::Result<bool> {
-        Ok(self.tree()?.is_some_and(|tree| self.read(&tree).contains(check)))
+        let failures = self.failures()?;
+        Ok(self.tree()?.is_some_and(|tree| self.read(&tree).contains(check) && !failures.has(&tree, check)))
     }
 
-    /// Runs a check. It counts if it passes, and the checkout has the same committed content before and after.
-    pub(crate) fn record(
+    /// Takes back the last pass of a check that is about to run. Its name is the shell command that runs it.
+    pub(crate) fn begin<'a>(&'a self, check: &'a str) -> anyhow::Result<BegunCheck<'a>> {
+        let content = self.content()?;
+        self.update(&content, |checks| checks.remove(check))?;
+        Ok(BegunCheck { passed: self, check, content })
+    }
+
+    /// The same, for a command that has a random seed in it. Until it has passed, `cargo xtask soak` replays it first.
+    pub(crate) fn begin_seeded<'a>(&'a self, command: &'a str) -> anyhow::Result<BegunCheck<'a>> {
+        let begun = self.begin(command)?;
+        Failures::note(&self.checkout, CheckEvent::Seeded, &begun.content, command)?;
+        Ok(begun)
+    }
+
+    /// Records `result` if it is a failure. An interruption is none.
+    pub(crate) fn note_failure(
         &self,
+        content: &str,
         check: &str,
-        work: impl FnOnce() -> anyhow::Result<()>,
+        result: &anyhow::Result<()>,
     ) -> anyhow::Result<()> {
-        let before = self.tree()?;
-        self.update(before.as_deref().unwrap_or_default(), |checks| checks.remove(check))?;
-        work()?;
-        match self.tree()? {
-            Some(after) if before.as_ref() == Some(&after) => {
-                self.update(&after, |checks| checks.insert(check.to_owned()))?;
+        match result {
+            Err(error) if !error.is::<Interrupted>() => {
+                Failures::note(&self.checkout, CheckEvent::Failed, content, check)
             }
-            _ => println!("not recorded as passed: the checkout has changes, or changed meanwhile"),
+            _ => Ok(()),
         }
+    }
+
+    pub(crate) fn failures(&self) -> anyhow::Result<Failures> {
+        Failures::read(&self.checkout)
+    }
+
+    /// Fails if a check has failed for the present content, or a failed seed hasn't passed since.
+    pub(crate) fn require_no_failure(&self) -> anyhow::Result<()> {
+        let failed = self.failures()?.against(&self.content()?);
+        ensure!(
+            failed.is_empty(),
+            "these checks have failed; commit a fix, and let `cargo xtask ci --full` and `cargo xtask soak` \
+             replay them:\n{}",
+            failed.join("\n")
+        );
         Ok(())
+    }
+
+    /// The id of the tree that a commit of all files would have.
+    pub(crate) fn content(&self) -> anyhow::Result<String> {
+        // An index of its own leaves alone what the user has staged.
+        const SCRIPT: &str = r#"export GIT_INDEX_FILE="$1.index.$$"; trap 'rm -f "$GIT_INDEX_FILE"' EXIT
+            git read-tree HEAD && git add --all && git write-tree"#;
+        match self.tree()? {
+            Some(tree) => Ok(tree),
+            None => run::line_in(&self.checkout, &["sh", "-c", SCRIPT, "sh", &self.file.to_string_lossy()]),
+        }
     }
 
     /// Fails unless all these checks of `cargo xtask TASK` have passed.
@@ -53,6 +94,7 @@ impl Passed {
         task: &str,
         checks: impl IntoIterator<Item = &'check str>,
     ) -> anyhow::Result<()> {
+        self.require_no_failure()?;
         let passed = self.read(&self.tree()?.context("the checkout has changes: commit them")?);
         let missing: Vec<_> = checks.into_iter().filter(|check| !passed.contains(*check)).collect();
         ensure!(
@@ -87,9 +129,42 @@ impl Passed {
     }
 }
 
+/// A check that is running. If it is dropped or the process ends, the check has neither passed nor failed.
+pub(crate) struct BegunCheck<'a> {
+    passed: &'a Passed,
+    check: &'a str,
+    content: String,
+}
+
+impl BegunCheck<'_> {
+    /// Records the result, and returns it. A pass becomes an error if the check has failed before for this content. A pass counts
+    /// if the checkout still has that content, and it is committed.
+    pub(crate) fn end(self, result: anyhow::Result<()>) -> anyhow::Result<()> {
+        let Self { passed, check, content } = self;
+        passed.note_failure(&content, check, &result)?;
+        result?;
+        ensure!(
+            !passed.failures()?.has(&content, check),
+            "it passed now, but has failed before for the same content: find the cause, and commit a fix"
+        );
+        if passed.tree()?.as_ref() != Some(&content) {
+            println!("not recorded as passed: the checkout has changes, or changed meanwhile");
+            return Ok(());
+        }
+        Failures::note(&passed.checkout, CheckEvent::Passed, &content, check)?;
+        passed.update(&content, |checks| checks.insert(check.to_owned()))
+    }
+}
+
 #[cfg(test)]
 pub(crate) mod tests {
     use super::*;
+
+    impl Passed {
+        fn record(&self, check: &str, work: impl FnOnce() -> anyhow::Result<()>) -> anyhow::Result<()> {
+            self.begin(check)?.end(work())
+        }
+    }
 
     /// A repository of one commit, and its record.
     pub(crate) fn checkout() -> (tempfile::TempDir, Passed) {
@@ -100,7 +175,7 @@ pub(crate) mod tests {
         (directory, passed)
     }
 
-    fn commit(passed: &Passed, content: &str) {
+    pub(crate) fn commit(passed: &Passed, content: &str) {
         fs::write(passed.checkout.join("file"), content).unwrap();
         let script = "git add file && git -c user.name=test -c user.email=test@example.com commit --quiet \
                       --allow-empty --no-gpg-sign --message test";
@@ -129,6 +204,37 @@ pub(crate) mod tests {
         passed.record("one", || anyhow::bail!("failed")).unwrap_err();
 
         assert!(!passed.has("one").unwrap() && passed.has("two").unwrap());
+    }
+
+    #[test]
+    fn no_later_pass_clears_a_failure_for_its_content() {
+        let (directory, passed) = checkout();
+        passed.record("one", || anyhow::bail!("failed")).unwrap_err();
+
+        passed.record("one", || Ok(())).unwrap_err();
+        fs::write(directory.path().join("file"), "changed").unwrap();
+        passed.record("one", || Ok(())).unwrap();
+        commit(&passed, "second");
+        passed.record("one", || Ok(())).unwrap();
+        passed.require("all", ["one"]).unwrap();
+        commit(&passed, "first");
+        passed.record("one", || Ok(())).unwrap_err();
+
+        let error = passed.require("all", []).unwrap_err().to_string();
+        assert!(error.contains("have failed") && error.ends_with(":\none"), "{error}");
+    }
+
+    #[test]
+    fn a_failure_with_uncommitted_changes_counts_for_their_commit_only() {
+        let (directory, passed) = checkout();
+        fs::write(directory.path().join("file"), "second").unwrap();
+
+        passed.record("one", || anyhow::bail!("failed")).unwrap_err();
+
+        commit(&passed, "first");
+        assert!(passed.require_no_failure().is_ok());
+        commit(&passed, "second");
+        assert!(passed.require_no_failure().is_err());
     }
 
     #[test]

@@ -1,6 +1,7 @@
 //! Prepares a release, and builds, checks and signs all its files in one directory. It publishes nothing.
 
 use crate::packages::{Scripts, THROWAWAY_KEY};
+use crate::passed::Passed;
 use crate::platform::Platform;
 use crate::repo::Repo;
 use crate::{ci, dist, programs, run, sdk, site, soak, tags};
@@ -61,6 +62,7 @@ pub(crate) fn run(repo: &Repo, args: &ReleaseArgs) -> anyhow::Result<()> {
         "a release is made from a commit, and these files differ from it:\n{changes}"
     );
     if let Some(tag) = &args.tag {
+        Passed::of(repo).require_no_failure()?;
         tags::require(repo.root(), version, tag)?;
     } else if !args.rehearse {
         require_ready(repo, version)?;
@@ -139,6 +141,7 @@ pub(crate) fn sign(repo: &Repo) -> anyhow::Result<()> {
 
 /// Fails unless the changelog dates this version, and the long checks have passed here for the commit's content.
 fn require_ready(repo: &Repo, version: &str) -> anyhow::Result<()> {
+    Passed::of(repo).require_no_failure()?;
     let changelog = fs::read_to_string(repo.root().join("CHANGELOG.md")).context("read CHANGELOG.md")?;
     ensure!(is_released(&changelog, version), "CHANGELOG.md needs the heading `## {version} (DATE)`");
     ci::require_full(repo)?;

@@ -44,6 +44,11 @@ impl Repo {
         }
     }
 
+    /// This program, as `cargo xtask` has built it.
+    pub(crate) fn xtask(&self) -> PathBuf {
+        self.target().join("debug/xtask")
+    }
+
     /// Every UTF-8 file, sorted by path.
     pub(crate) fn text_files(&self) -> anyhow::Result<Vec<TextFile>> {
         let mut files = Vec::new();

@@ -27,12 +27,14 @@ pub(crate) const MORE_SEEDS: &str = "cargo xtask sim --seeds 300..1000 --check-c
 
 /// Builds the simulator and runs it with `arguments`; with none, what CI does.
 pub(crate) fn run(repo: &Repo, arguments: &[String]) -> anyhow::Result<()> {
-    if arguments.is_empty() {
-        // Also build the programs that later steps of CI run. Built one by one, each would leave a core idle at its end.
+    if arguments == ["--build-only"] {
+        // All programs of this profile that CI runs. Built one by one, each would leave a core idle at its end.
         let mut all = cargo(repo, "build");
         all.arg("--bins")
             .args(["model", "system", "zombie", "faults"].iter().flat_map(|name| ["--test", name]));
-        run::shown(all)?;
+        return run::shown(all);
+    }
+    if arguments.is_empty() {
         return CHECKS.into_iter().chain(SEEDS).try_for_each(|check| simulate(repo, check));
     }
     simulate(repo, arguments)

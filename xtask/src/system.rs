@@ -1,14 +1,15 @@
 //! Runs the tests that `cargo test` doesn't: those that need root, other servers or much time, and those of the test tools.
 
 use crate::repo::Repo;
-use crate::{programs, run, sim};
+use crate::{programs, run, shipped, sim};
 use std::process::Command;
 
-/// The test tools. With kunci-cli among them, all dependencies have the features that they have in `cargo test`, and aren't
-/// compiled again.
-const TOOLS: [&str; 7] = [
+/// The test tools. With kunci-cli and kunci-fence among them, all crates have the features that they have in `cargo test`, and
+/// aren't compiled again.
+const TOOLS: [&str; 8] = [
     "kunci-cli",
     "kunci-conformance",
+    "kunci-fence",
     "kunci-harness",
     "kunci-oracle",
     "kunci-sim",
@@ -19,8 +20,9 @@ const TOOLS: [&str; 7] = [
 const TOOL_TARGETS: &str =
     "--lib --bin kunci-conformance --bin kunci-sim --bin xtask --test simulator --test threads";
 
-/// The fault tests of every CI run, by a part of their names: one or two for each kind of fault.
-const SHORT_FAULTS: [&str; 14] = [
+/// The fault tests of every CI run, by a part of their names: one or two for each kind of fault, and all that
+/// docs/guarantees.md names.
+const SHORT_FAULTS: &[&str] = &[
     "no_mixture_of_faults",
     "a_stopped_holder_that_writes_late",
     "a_leader_that_was_stopped",
@@ -35,7 +37,31 @@ const SHORT_FAULTS: [&str; 14] = [
     "waiters_keep_their_places_when_the_leader_dies",
     "a_node_that_is_killed_again_and_again",
     "cuts_are_one_way_or_both",
+    "a_hundred_hand_overs",
+    "a_minority_refuses",
+    "the_newer_of_two_calls",
+    "a_waiter_keeps_its_place",
+    "a_waiter_that_hangs_up",
+    "a_waiter_whose_host_vanishes",
+    "many_leader_changes",
+    "an_election_ends_no_live_lease",
+    "a_killed_leader_is_followed",
+    "a_partial_cut",
+    "a_rolling_restart_is_noticed",
+    "a_leader_whose_disk_hangs",
+    "an_emptied_node_never_leads",
+    "a_rolling_restart_by_priority",
+    "the_first_living_node",
 ];
+
+/// The fault tests of the long run, which no suite has.
+const LONG_RUN: &str = "long_run::";
+
+/// The step that tests the crates that ship.
+pub(crate) const CARGO_TEST: &str = "cargo test --locked --no-fail-fast";
+
+/// The step that runs tests/model without its largest search. Its last word is a part of that test's name.
+pub(crate) const SHORT_MODEL: &str = "cargo xtask system model --skip every_history_within";
 
 /// The fault tests that `cargo xtask upgrade` runs.
 pub(crate) const UPGRADE_FAULTS: &str = "cases::day::";
@@ -45,7 +71,7 @@ pub(crate) const UPGRADE_FAULTS: &str = "cases::day::";
 pub(crate) enum Suite {
     /// tests/system and tests/zombie: the fence in real stores, proxies, full disks, the commands of the pages.
     System,
-    /// The short tests of tests/faults: one or two for each kind of fault.
+    /// The short tests of tests/faults: one or two for each kind of fault, and those of the guarantees.
     Faults,
     /// The other tests of tests/faults.
     LongFaults,
@@ -68,13 +94,28 @@ pub(crate) fn run(repo: &Repo, suite: Suite, arguments: &[String]) -> anyhow::Re
         }
     };
     match (suite, arguments) {
-        (Suite::Faults, []) => command.args(SHORT_FAULTS),
-        (Suite::LongFaults, []) => {
-            command.args(SHORT_FAULTS.iter().chain([&UPGRADE_FAULTS]).flat_map(|name| ["--skip", name]))
-        }
+        (Suite::Faults, []) => command.args(SHORT_FAULTS).args(["--skip", LONG_RUN]),
+        (Suite::LongFaults, []) => command
+            .args(SHORT_FAULTS.iter().chain([&UPGRADE_FAULTS, &LONG_RUN]).flat_map(|name| ["--skip", name])),
         _ => command.args(arguments),
     };
+    if shipped::is_under_test() {
+        command.args(shipped::PRELOADING_TESTS.iter().flat_map(|name| ["--skip", name]));
+    }
     run::shown(command)
+}
+
+/// The short step that runs the test `name` of this file, if there is one.
+pub(crate) fn step_of(path: &str, name: &str) -> Option<&'static str> {
+    match path.split('/').collect::<Vec<_>>()[..] {
+        ["crates", _, "src" | "tests", ..] => Some(CARGO_TEST),
+        ["tests", "system" | "zombie", ..] => Some("cargo xtask system"),
+        ["tests", "model", ..] => (!name.contains(SHORT_MODEL.rsplit(' ').next()?)).then_some(SHORT_MODEL),
+        ["tests", "faults", "cases", ..] => {
+            SHORT_FAULTS.iter().any(|part| name.contains(part)).then_some("cargo xtask system faults")
+        }
+        _ => None,
+    }
 }
 
 /// The command that runs these targets against an optimised `kunci`. Builds that, and installs the programs that tests start.
@@ -98,15 +139,13 @@ mod tests {
 
     /// A test that was renamed would leave CI unnoticed.
     #[test]
-    fn each_short_fault_test_exists() {
+    fn each_test_that_is_chosen_by_its_name_exists() {
         let files = Repo::find().unwrap().text_files().unwrap();
-        let sources: String = files
-            .into_iter()
-            .filter(|file| file.path.starts_with("tests/faults/"))
-            .map(|file| file.text)
-            .collect();
-        for name in SHORT_FAULTS {
-            assert!(sources.contains(&format!("fn {name}")), "{name}");
+        for (directory, names) in [("tests/faults/", SHORT_FAULTS), ("tests/", &shipped::PRELOADING_TESTS)] {
+            for start in names.iter().map(|name| format!("fn {name}")) {
+                let mut sources = files.iter().filter(|file| file.path.starts_with(directory));
+                assert!(sources.any(|file| file.text.contains(&start)), "{start}");
+            }
         }
     }
 

@@ -5,6 +5,7 @@ mod clippy_files;
 mod consensus;
 mod names;
 mod old_words;
+mod promises;
 mod pure;
 mod size;
 mod source;
@@ -53,6 +54,7 @@ fn findings(files: &[TextFile]) -> Vec<Finding> {
     let mut findings = clippy_files::findings(files);
     findings.extend(circles::findings(files));
     findings.extend(names::findings(files));
+    findings.extend(promises::findings(files));
     findings.extend(test_modules::findings(files));
     for file in files {
         findings.extend(text::findings(file));

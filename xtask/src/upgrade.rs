@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 /// The one test of `--rolling`.
-pub(crate) const ROLLING: &str = "a_rolling_upgrade_and_its_way_back";
+const ROLLING: &str = "a_rolling_upgrade_and_its_way_back";
 
 /// Which upgrade is tested.
 #[derive(clap::Args)]
@@ -71,4 +71,31 @@ fn compile(repo: &Repo, sources: &Path, output: &Path) -> anyhow::Result<()> {
     cargo.env("CARGO_PROFILE_DEV_DEBUG", "false").env("CARGO_INCREMENTAL", "0");
     cargo.current_dir(sources).stdin(Stdio::null());
     run::shown(cargo)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::passed::tests::{checkout, commit};
+
+    /// A test that was renamed would leave CI unnoticed.
+    #[test]
+    fn the_rolling_upgrade_is_a_test() {
+        let tests = fs::read_to_string(Repo::find().unwrap().root().join("tests/faults/cases/day.rs"));
+
+        assert!(tests.unwrap().contains(&format!("#[test]\nfn {ROLLING}")));
+    }
+
+    #[test]
+    fn a_shallow_clone_is_told_how_to_get_the_earlier_release() {
+        let (directory, passed) = checkout();
+        let first = run::commit_id(directory.path(), "HEAD").unwrap();
+        commit(&passed, "second");
+        run::line_in(directory.path(), &["git", "clone", "--quiet", "--no-local", "--depth=1", ".", "clone"])
+            .unwrap();
+
+        let error = run::commit_id(&directory.path().join("clone"), &first).unwrap_err().to_string();
+
+        assert!(error.ends_with("run `git fetch --unshallow`"), "{error}");
+    }
 }

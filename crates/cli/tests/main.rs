@@ -3,7 +3,6 @@
 mod cluster;
 mod command_line;
 mod fence_report;
-mod guarantees;
 mod pages;
 mod protocols;
 mod reference;

@@ -1,0 +1,175 @@
+//! Checks that each promise of docs/guarantees.md names a test, and that CI runs every test that the page names.
+//!
+//! The tests that two other pages name only have to exist.
+
+use super::Finding;
+use crate::repo::TextFile;
+use crate::{ci, system};
+
+const GUARANTEES: &str = "docs/guarantees.md";
+
+/// The pages, each with a number of tests that it exceeds. Fewer would mean that links have a form that isn't checked.
+const PAGES: [(&str, usize); 3] = [(GUARANTEES, 70), ("docs/clients.md", 30), ("docs/security.md", 8)];
+
+/// The promises that other pages and the code refer to.
+const NUMBERED: &str = "S1 S2 S3 S4 S5 S6 S7 S8 S9 S10 S11 L1 L2 L3 L4";
+
+/// The sections that promise nothing themselves. Every other section needs a test.
+const WITHOUT_PROMISE: [&str; 5] = ["Guarantees", "Safety", "Liveness", "Time", "What isn't tested"];
+
+/// The sections in which each item of the list is a promise.
+const LISTS: [&str; 2] = ["Ways to hold a lock", "Other promises"];
+
+/// A test of kunci-core replays every file in this directory.
+const TRANSCRIPTS: &str = "crates/core/tests/transcripts/";
+
+/// The scenarios of the renewer, which every library plays.
+const PLAYS: &str = "docs/renewer.txt";
+
+const TASK: &str = "cargo xtask ";
+
+pub(super) fn findings(files: &[TextFile]) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    for (path, count_min) in PAGES {
+        let Some(page) = files.iter().find(|file| file.path == path) else { continue };
+        let mut found = bad_links(page, files);
+        let count = named_tests(&page.text).count();
+        if count <= count_min {
+            found.push((1, format!("only {count} tests are named: link each as [`name`](../file.rs)")));
+        }
+        if path == GUARANTEES {
+            found.extend(untested(&page.text));
+            let lacks = |id: &&str| page.text.matches(&format!("\n### {id} ")).count() != 1;
+            found.extend(NUMBERED.split(' ').filter(lacks).map(|id| (1, format!("give {id} one section"))));
+        }
+        findings.extend(found.into_iter().map(|(line, text)| Finding { path: path.to_owned(), line, text }));
+    }
+    findings
+}
+
+/// The links to tests, each as its text and the path of its file from the root.
+fn named_tests(text: &str) -> impl Iterator<Item = (&str, String)> {
+    text.split("[`").skip(1).filter_map(|link| {
+        let (name, rest) = link.split_once('`')?;
+        let (file, _) = rest.strip_prefix("](")?.split_once([')', '#'])?;
+        let path = file.strip_prefix("../").map_or_else(|| format!("docs/{file}"), str::to_owned);
+        let is_test = path.ends_with(".rs") || path.starts_with(TRANSCRIPTS) || path == PLAYS;
+        (is_test || name.starts_with(TASK)).then_some((name, path))
+    })
+}
+
+/// The promises that name no test, by their lines.
+fn untested(page: &str) -> Vec<(usize, String)> {
+    let mut promises = Vec::new();
+    let mut section = "";
+    for (number, line) in (1..).zip(page.lines()) {
+        if line.starts_with('#') {
+            section = line.trim_start_matches(['#', ' ']);
+            promises.push((number, WITHOUT_PROMISE.contains(&section) || LISTS.contains(&section)));
+        } else if LISTS.contains(&section) && line.starts_with("- ") {
+            promises.push((number, false));
+        }
+        if let Some((_, is_tested)) = promises.last_mut() {
+            *is_tested |= named_tests(line).next().is_some();
+        }
+    }
+    let advice = "this promise names no test: link one that CI runs, as [`name`](../file.rs)";
+    promises
+        .into_iter()
+        .filter(|(_, is_tested)| !is_tested)
+        .map(|(line, _)| (line, advice.to_owned()))
+        .collect()
+}
+
+fn bad_links(page: &TextFile, files: &[TextFile]) -> Vec<(usize, String)> {
+    let mut found = Vec::new();
+    for (number, line) in (1..).zip(page.text.lines()) {
+        for (name, path) in named_tests(line) {
+            match is_run_by_ci(name, &path, files) {
+                None => found.push((number, format!("{path} has no test `{name}`: correct the link"))),
+                Some(false) if page.path == GUARANTEES => {
+                    let advice = "add it to the lists of xtask/src/ci.rs or system.rs, or name another test";
+                    found.push((number, format!("CI doesn't run `{name}`: {advice}")));
+                }
+                Some(_) => {}
+            }
+        }
+    }
+    found
+}
+
+/// `None` if there is no such test.
+fn is_run_by_ci(name: &str, path: &str, files: &[TextFile]) -> Option<bool> {
+    if name.starts_with(TASK) {
+        return Some(ci::has_step(name));
+    }
+    let text = &files.iter().find(|file| file.path == path)?.text;
+    if path == PLAYS {
+        return text.contains(&format!("\nplay {name}\n")).then_some(true);
+    }
+    if path.starts_with(TRANSCRIPTS) {
+        return Some(ci::has_step(system::CARGO_TEST));
+    }
+    let (before, _) = text.split_once(&format!("fn {name}("))?;
+    let above = before.rsplit('\n').skip(1).map(str::trim);
+    let attributes: Vec<_> =
+        above.take_while(|line| !line.is_empty() && !line.ends_with(['{', '}'])).collect();
+    let has = |start: &str| attributes.iter().any(|line| line.starts_with(start));
+    let may_be_off = has("#[ignore") || has("#[cfg") || !is_declared(path, files);
+    (has("#[test]") || has("#[tokio::test"))
+        .then(|| !may_be_off && system::step_of(path, name).is_some_and(ci::has_step))
+}
+
+/// Whether the parent of this file names it as a module.
+fn is_declared(path: &str, files: &[TextFile]) -> bool {
+    let module = path.trim_end_matches(".rs").trim_end_matches("/mod");
+    let Some((directory, name)) = module.rsplit_once('/') else { return false };
+    let is_parent = |file: &&TextFile| {
+        matches!(file.path.strip_prefix(directory), Some(".rs" | "/mod.rs" | "/main.rs" | "/lib.rs"))
+    };
+    let declaration = format!("mod {name};");
+    let mut lines = files.iter().filter(is_parent).flat_map(|file| file.text.lines());
+    lines.any(|line| line.ends_with(&declaration) && !line.starts_with("//"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn file(path: &str, text: &str) -> TextFile {
+        TextFile { path: path.to_owned(), text: text.to_owned() }
+    }
+
+    #[test]
+    fn a_section_or_an_item_without_a_test_is_found() {
+        let page = "## Safety\n### S1 A\n[`a`](../a.rs)\n### S12 B\n[`b`](b.md)\n\
+                    ## Other promises\n- **C**\n- **D**\n  [`d`](../d.rs)\n";
+
+        let lines: Vec<_> = untested(page).into_iter().map(|(line, _)| line).collect();
+
+        assert_eq!(lines, [4, 7]);
+    }
+
+    #[test]
+    fn only_a_test_that_a_step_of_ci_runs_may_be_named() {
+        let tests = "#[test]\nfn a_full_disk() {}\nfn helper() {}\n#[test]\nfn long() {}\n\
+                     #[ignore]\n#[test]\nfn a_failed_sync() {}\n";
+        let (disks, stray) = ("tests/faults/cases/disks.rs", "tests/faults/cases/stray.rs");
+        let files = [file("tests/faults/cases.rs", "mod disks;\n"), file(disks, tests), file(stray, tests)];
+
+        for (name, path, expected) in [
+            ("a_full_disk", disks, None),
+            ("a_full_disk", stray, Some("CI doesn't run")),
+            ("long", disks, Some("CI doesn't run")),
+            ("a_failed_sync", disks, Some("CI doesn't run")),
+            ("helper", disks, Some("has no test")),
+            ("gone", disks, Some("has no test")),
+            ("cargo xtask sim", "README.md", None),
+            ("cargo xtask fuzz", "README.md", Some("CI doesn't run")),
+        ] {
+            let found = bad_links(&file(GUARANTEES, &format!("[`{name}`](../{path})")), &files);
+            assert_eq!(found.is_empty(), expected.is_none(), "{name}: {found:?}");
+            assert!(found.iter().all(|(_, text)| text.contains(expected.unwrap())), "{name}: {found:?}");
+        }
+    }
+}
