@@ -2,19 +2,27 @@
 
 use kunci_harness::processes::until;
 use kunci_harness::stalls::StallWatch;
+use rustix::process::{Pid, setpriority_process};
+use std::fs;
+use std::path::PathBuf;
+use std::process::Child;
 use std::time::Duration;
 use tokio::time::Instant;
 
 /// `kunci exec` keeps its promise if the machine lets it run for so long before the lease ends.
 const KILL_TAKES: Duration = Duration::from_millis(100);
 
-/// Begin it before the wrapper starts, on the thread that starts the wrapper.
+/// Watches the command of one `kunci exec`.
 pub(crate) struct DeathWatch(StallWatch);
 
 impl DeathWatch {
-    /// Gives this thread, and all that it starts, precedence over the other tests.
-    pub(crate) fn begin() -> Self {
-        rustix::process::setpriority_process(None, -15).unwrap();
+    /// Gives the wrapper and its reaper precedence over the other tests. The command gets none, since it would starve them.
+    pub(crate) fn begin(wrapper: &Child) -> Self {
+        for thread in prefer(&wrapper.id().to_string()) {
+            for reaper in fs::read_to_string(thread.join("children")).unwrap_or_default().split_whitespace() {
+                prefer(reaper);
+            }
+        }
         Self(StallWatch::start())
     }
 
@@ -40,4 +48,16 @@ impl DeathWatch {
             alive_at - lease_ends_at
         );
     }
+}
+
+/// Raises the priority of each thread of a process, and returns their directories in `/proc`.
+fn prefer(process: &str) -> Vec<PathBuf> {
+    let mut directories = Vec::new();
+    for thread in fs::read_dir(format!("/proc/{process}/task")).into_iter().flatten().flatten() {
+        let id = Pid::from_raw(thread.file_name().to_string_lossy().parse().unwrap());
+        // The thread may have ended meanwhile.
+        setpriority_process(id, -15).ok();
+        directories.push(thread.path());
+    }
+    directories
 }

@@ -224,8 +224,8 @@ fn clients_that_lose_the_leader_are_served_through_the_others() {
     println!("longest time without a grant: {gap} ms");
     assert_latency!(ms(gap), ms(1_500));
     scene.expect_service();
-    scene.expect_elections_at_most(0, &watch);
     scene.testbed.network().heal();
+    scene.expect_elections_at_most(0, &watch);
     pause(500);
     let calls = scene.run.history.calls();
     let served =

@@ -17,11 +17,11 @@ fn sleeper(file: &Path) -> String {
 /// The server keeps the lease until its TTL after the last renewal that it saw; the group is dead before.
 #[test]
 fn when_the_server_falls_silent_the_whole_group_is_dead_before_the_lease_ends() {
-    let watch = DeathWatch::begin();
     for (number, pair) in PAIRS.into_iter().enumerate() {
         for weather in [NodeCondition::Silent, NodeCondition::Broken, NodeCondition::NoQuorum] {
             let fake = Fake::start();
             let running = Supervised::start(pair, |script| exec(&fake, "--ttl 1s", script));
+            let watch = DeathWatch::begin(&running.wrapper);
             until("it renews", || fake.requests("renew").len() >= 2);
             let renewed_at = {
                 let mut state = fake.state();
@@ -86,7 +86,6 @@ fn after_the_server_has_ended_the_lease_nothing_is_released() {
 
 #[test]
 fn nobody_who_leaves_standard_error_unread_keeps_the_group_alive_past_the_deadline() {
-    let watch = DeathWatch::begin();
     let fake = Fake::start();
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("pids");
@@ -95,6 +94,7 @@ fn nobody_who_leaves_standard_error_unread_keeps_the_group_alive_past_the_deadli
     let script = format!("head -c 1000000 /dev/zero >&2 & echo $$ >> {}; {deaf}", file.display());
     let mut wrapper = exec(&fake, "--ttl 1s", &script).spawn().unwrap();
     let command = pids(&file, 1)[0];
+    let watch = DeathWatch::begin(&wrapper);
     until("it renews", || fake.requests("renew").len() >= 2);
     fake.set(NodeCondition::Silent);
     let renewed_at = fake.state().held.as_ref().unwrap().renewed_at;

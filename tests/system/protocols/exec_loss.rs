@@ -42,10 +42,10 @@ fn a_forced_release_is_heard_long_before_the_next_renewal() {
 /// The server keeps the lease for one TTL after the last renewal that it saw. The command's process group is dead before that.
 #[test]
 fn when_the_node_falls_silent_or_dies_the_whole_group_is_dead_before_the_lease_ends() {
-    let watch = DeathWatch::begin();
     for ending in ["STOP", "KILL"] {
         let server = Server::start();
         let running = Supervised::start(deaf_pair, |script| exec(&server, "r", "--ttl 2s", script));
+        let watch = DeathWatch::begin(&running.wrapper);
         // The node ends just after a renewal, so that the lease ends only a moment before the time that is compared.
         let remaining_ms = || server.status("r")["remainingMs"].as_u64().unwrap();
         let mut last_ms = remaining_ms();
@@ -69,9 +69,9 @@ fn when_the_node_falls_silent_or_dies_the_whole_group_is_dead_before_the_lease_e
 /// If `kunci exec` is paused past its lease's deadline, its command is dead before a successor has the lock.
 #[test]
 fn after_a_pause_past_the_lease_the_command_is_dead_at_once_and_the_successor_keeps_the_lock() {
-    let watch = DeathWatch::begin();
     let server = Server::start();
     let running = Supervised::start(deaf_pair, |script| exec(&server, "r", "--ttl 1s", script));
+    let watch = DeathWatch::begin(&running.wrapper);
     signal(running.wrapper.id(), "STOP");
     until("the lease has ended", || server.is_free("r"));
     server.hold("--ttl 1m --owner other");
