@@ -10,7 +10,10 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 /// The files that are taken whole, below `crates/`.
-const FILES: [&str; 25] = [
+const FILES: [&str; 28] = [
+    "process/src/task_thread.rs",
+    "replica/src/storage/log_store/writer.rs",
+    "replica/src/storage/log_store/writer/thread.rs",
     "replica/src/state_machine/access_in_force.rs",
     "replica/src/requests/batcher.rs",
     "replica/src/replica/call.rs",
@@ -64,7 +67,8 @@ fn main() -> io::Result<()> {
 fn includable(text: &str) -> String {
     let lines = text.lines().take_while(|line| *line != "#[cfg(test)]");
     let changed = lines.map(|line| match line.trim_start_matches("pub(crate) ").strip_prefix("mod ") {
-        Some("clock_check;") => "\n".to_owned(),
+        // No test needs the first, and `main.rs` declares the second.
+        Some("clock_check;" | "thread;") => "\n".to_owned(),
         Some(child) if child.ends_with(';') => format!("use crate::{child}\n"),
         _ if line.starts_with("//!") => "\n".to_owned(),
         _ => format!(

@@ -4,29 +4,35 @@
 //! tasks, and `stand_ins` replaces the modules that need a disk or peers. The tests are in `of_*`.
 #![expect(clippy::unwrap_used, clippy::panic, reason = "a scenario fails by a panic")]
 
+mod disk;
 mod explore;
 mod node;
 mod of_audit;
 mod of_batcher;
 mod of_calls;
 mod of_events;
+mod of_log_writer;
+mod of_task_thread;
 mod races;
 mod scheduled;
 mod stalls;
 mod stand_ins;
+mod task_runtime;
 
+use ::kunci_replica::log_store::LogOptions;
 use ::kunci_replica::raft_types;
 use stand_ins::replication as mode;
 use stand_ins::*;
 
 /// Declares each file of the product as a module, in which `std`, `tokio` and `kunci_process` mean the versions in `scheduled`.
 macro_rules! product_modules {
-    ($($name:ident)*) => {$(
+    ($($name:ident $({ $child:ident })?)*) => {$(
         #[allow(dead_code, unused_imports, unreachable_pub, clippy::all, reason = "checked in its own crate")]
         mod $name {
             use crate::scheduled::{kunci_process, std, tokio};
             use crate::stand_ins::kunci_replica;
             include!(concat!(env!("OUT_DIR"), "/", stringify!($name), ".rs"));
+            $(product_modules! { $child })?
         }
     )*};
 }
@@ -34,7 +40,13 @@ macro_rules! product_modules {
 product_modules! {
     access_in_force batcher call clock events fair_queue holders keep_window late lead leadership log_answer observer
     own_entries pending_calls proposal read submit state_machine frozen_states snapshot_maker term
-    denial_budget queue
+    denial_budget queue writer { thread }
+}
+
+#[allow(dead_code, unreachable_pub, clippy::all, reason = "checked in its own crate")]
+mod task_thread {
+    use crate::task_runtime::{LocalCell as _, scheduled_local as thread_local, std, tokio};
+    include!(concat!(env!("OUT_DIR"), "/task_thread.rs"));
 }
 
 /// Metrics decide nothing, so their atomics stay the real ones, at which no thread is switched.

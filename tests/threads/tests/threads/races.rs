@@ -14,7 +14,7 @@ pub(crate) struct Race {
 }
 
 #[allow(dead_code, reason = "only the build script reads it")]
-pub(crate) const ALL: [Race; 10] = [
+pub(crate) const ALL: [Race; 20] = [
     REGISTERED_LATE,
     LATE_CALLS_NOT_ENDED,
     CALLS_ENDED_FIRST,
@@ -25,6 +25,16 @@ pub(crate) const ALL: [Race; 10] = [
     CHANGE_MARKED_LATE,
     WRITER_SLEEPS_LATE,
     GAP_TAKEN_LATE,
+    STANDBY_SLEEPS_LATE,
+    TAKES_OVER_LATE,
+    SECOND_CALL_ACCEPTED,
+    PLAN_ENDED_LATE,
+    BUSY_WRITER_NOT_WOKEN,
+    REFUSED_PLAN_KEPT,
+    EXECUTED_LATE,
+    JOINS_RUNNING_SYNC,
+    FAILURE_NOT_SHARED,
+    CLOSED_EARLY,
 ];
 
 pub(crate) const REGISTERED_LATE: Race = Race {
@@ -112,4 +122,85 @@ pub(crate) const GAP_TAKEN_LATE: Race = Race {
     file: "queue.rs",
     before: "let missing = std::mem::take(&mut waiting.missing);\n        match",
     code: "if INJECTED { drop(waiting); waiting = self.waiting(); }",
+};
+
+pub(crate) const STANDBY_SLEEPS_LATE: Race = Race {
+    name: "the standby lets go of the state before it sleeps",
+    file: "task_thread.rs",
+    before: "state.is_standby_asleep = true;",
+    code: "if INJECTED { drop(state); state = self.state(); }",
+};
+
+pub(crate) const TAKES_OVER_LATE: Race = Race {
+    name: "the standby lets go of the state before it takes the tasks",
+    file: "task_thread.rs",
+    before: "state.call = CallState::Overdue;",
+    code: "if INJECTED { drop(state); state = self.state(); }",
+};
+
+pub(crate) const SECOND_CALL_ACCEPTED: Race = Race {
+    name: "a call is accepted while an overdue one goes on",
+    file: "task_thread.rs",
+    before: "if is_free {",
+    code: "let is_free = is_free || (INJECTED && matches!(state.call, CallState::Overdue));",
+};
+
+pub(crate) const PLAN_ENDED_LATE: Race = Race {
+    name: "the replication thread counts as about to write until it has written",
+    file: "thread.rs",
+    before: "shared.is_planned.swap(false, Ordering::SeqCst);\n            if !shared",
+    code: "if INJECTED {
+        shared.drain(&mut shared.writing.lock().unwrap());
+        return shared.is_planned.store(false, Ordering::SeqCst);
+    }",
+};
+
+pub(crate) const BUSY_WRITER_NOT_WOKEN: Race = Race {
+    name: "a writer that has the lock is taken to see every command",
+    file: "thread.rs",
+    before: "writer.unpark();",
+    code: "if INJECTED { return; }",
+};
+
+pub(crate) const REFUSED_PLAN_KEPT: Race = Race {
+    name: "a plan stays although the replication thread has refused it",
+    file: "thread.rs",
+    before: "if !is_planned {",
+    code: "if INJECTED {} else",
+};
+
+pub(crate) const EXECUTED_LATE: Race = Race {
+    name: "the replication thread lets go of the writer between taking a command and executing it",
+    file: "thread.rs",
+    before: "if !shared.writing.try_lock()",
+    code: "if INJECTED {
+        let taken = shared.writing.lock().unwrap().as_mut().and_then(|writer| writer.commands.try_recv().ok());
+        if let (Some(command), Some(writer)) = (taken, shared.writing.lock().unwrap().as_mut()) {
+            at_once(writer.goes_on_after(command));
+        }
+    }",
+};
+
+pub(crate) const JOINS_RUNNING_SYNC: Race = Race {
+    name: "a write that arrives during a sync is acknowledged with it",
+    file: "writer.rs",
+    before: "waiters.drain(..).for_each(",
+    code: "if INJECTED && next.is_none() {
+        next = self.commands.try_recv().ok();
+        if let Some(WriterCommand::Write(_, _, waiter)) = &mut next { waiters.extend(waiter.take()); }
+    }",
+};
+
+pub(crate) const FAILURE_NOT_SHARED: Race = Race {
+    name: "a failure stops only the thread that has met it",
+    file: "thread.rs",
+    before: "*writing = None;\n                    }\n                    // One stall",
+    code: "if INJECTED && shuttle::thread::current().name() != Some(\"log-writer\") { return false; }",
+};
+
+pub(crate) const CLOSED_EARLY: Race = Race {
+    name: "closing leaves the last commands to the replication thread",
+    file: "thread.rs",
+    before: "drop(self.end.take()",
+    code: "if INJECTED && self.shared.is_planned.load(Ordering::SeqCst) { return; }",
 };

@@ -39,6 +39,8 @@ pub(crate) mod std {
     pub(crate) use ::std::*;
 
     pub(crate) mod thread {
+        pub(crate) use shuttle::thread::{Builder, JoinHandle, Thread, park};
+
         pub(crate) fn sleep(_: std::time::Duration) {
             shuttle::thread::yield_now();
         }
@@ -91,6 +93,11 @@ pub(crate) mod tokio {
             pub(crate) type Sender<T> = Switching<watch::Sender<T>>;
             pub(crate) type Receiver<T> = Switching<watch::Receiver<T>>;
 
+            pub(crate) fn channel<T>(value: T) -> (Sender<T>, Receiver<T>) {
+                let (sender, receiver) = watch::channel(value);
+                (Switching(sender), Switching(receiver))
+            }
+
             impl<T> Sender<T> {
                 pub(crate) fn new(value: T) -> Self {
                     Self(watch::Sender::new(value))
@@ -125,6 +132,7 @@ pub(crate) mod tokio {
 }
 
 pub(crate) mod kunci_process {
+    pub(crate) use crate::task_thread::TaskThread;
     pub(crate) use ::kunci_process::*;
     use ::tokio::time::Instant;
     use shuttle::future::JoinHandle;
@@ -137,8 +145,10 @@ pub(crate) mod kunci_process {
         static TASKS: RefCell<Vec<JoinHandle<()>>> = const { RefCell::new(Vec::new()) };
     }
 
-    /// Work with files, of which there are none here.
+    /// Work with files. Only the log's writer has any here.
     pub(crate) mod files {
+        pub(crate) use crate::disk::{Files, OpenFile};
+        pub(crate) use ::kunci_process::files::{Access, at_once};
         pub(crate) use background_work as work;
 
         pub(crate) async fn background_work<T>(_: &(), work: impl Future<Output = T>) -> T {

@@ -46,20 +46,23 @@ impl Scheduler for Stalls {
         current: Option<TaskId>,
         is_yielding: bool,
     ) -> Option<TaskId> {
-        if is_yielding {
+        // Shuttle also offers parked threads. To wake one without a cause would hide a lost wake-up.
+        let awake: Vec<_> =
+            runnable.iter().filter(|task| !task.can_spuriously_wakeup()).map(|task| task.id()).collect();
+        if is_yielding && current.is_some_and(|current| awake.contains(&current)) {
             // The thread is spinning until another thread has done something, so all stalls end.
             self.stalled.clear();
         } else if self.random.random_ratio(1, self.stall_every) {
             self.stalled.extend(current);
         }
-        self.stalled.retain(|stalled| runnable.iter().any(|task| task.id() == *stalled));
-        if self.stalled.len() == runnable.len() {
+        self.stalled.retain(|stalled| awake.contains(stalled));
+        if self.stalled.len() == awake.len() {
             let is_in_turn = !self.random.random_ratio(1, OUT_OF_TURN_EVERY);
-            let at = if is_in_turn { runnable.len() - 1 } else { self.random.random_range(..runnable.len()) };
+            let at = if is_in_turn { awake.len() - 1 } else { self.random.random_range(..awake.len()) };
             return Some(self.stalled.remove(at));
         }
-        let at = self.random.random_range(..runnable.len() - self.stalled.len());
-        runnable.iter().map(|task| task.id()).filter(|id| !self.stalled.contains(id)).nth(at)
+        let at = self.random.random_range(..awake.len() - self.stalled.len());
+        awake.into_iter().filter(|id| !self.stalled.contains(id)).nth(at)
     }
 
     fn next_u64(&mut self) -> u64 {

@@ -63,7 +63,58 @@ pub(crate) mod replication {
 }
 
 pub(crate) mod data_directory {
+    use crate::disk::Files;
+    pub(crate) use std::io::Error as DirectoryError;
+    use std::path::Path;
+
     pub(crate) const IF_NO_NODE_STARTS: &str = "there is no disk";
+
+    pub(crate) fn doing(_: &str, _: &Path) -> fn(DirectoryError) -> DirectoryError {
+        std::convert::identity
+    }
+
+    pub(crate) async fn sync_directory(_: &dyn Files, _: &Path) -> Result<(), DirectoryError> {
+        Ok(())
+    }
+}
+
+pub(crate) mod scan {
+    use std::path::{Path, PathBuf};
+
+    pub(crate) const BLOCK_BYTES: u64 = 512;
+
+    pub(crate) struct LogFile {
+        pub(crate) path: PathBuf,
+        pub(crate) start: u64,
+    }
+
+    impl LogFile {
+        pub(crate) fn at(directory: &Path, start: u64) -> Self {
+            Self { path: directory.join(start.to_string()), start }
+        }
+    }
+}
+
+/// The mark matters only after a crash, and no test here has one.
+pub(crate) mod synced_mark {
+    use crate::disk::Files;
+    use std::io;
+    use std::path::Path;
+
+    #[derive(Clone, Copy)]
+    pub(crate) struct SyncedEnd {
+        pub(crate) position: u64,
+    }
+
+    pub(crate) struct SyncedMark;
+
+    impl SyncedMark {
+        pub(crate) async fn begin(_: &dyn Files, _: &Path, _: SyncedEnd) -> io::Result<Self> {
+            Ok(Self)
+        }
+
+        pub(crate) fn note(&self, _: SyncedEnd) {}
+    }
 }
 
 pub(crate) mod replay {
