@@ -5,10 +5,10 @@ import math
 import time
 
 from client import CONNECTIONS, FAILURES, Client, Group, WrongAnswer, reason
+from excuses import Span
 from rows import Step, Wire
 from table import etcd, http, native, redis, zookeeper
 
-EVERY_SECONDS = 0.01
 # The locks take turns, each on its own connection. So a renewal that is within the bound delays no later one.
 LOCKS = 12
 TTL_SECONDS = 5
@@ -38,13 +38,12 @@ STAND_INS: dict[Wire, Wire] = {"native": "http", "word": "zookeeper"}
 class Holder:
     """Locks that are renewed through one protocol at one node."""
 
-    def __init__(self, wire: Wire, port: int, token: str) -> None:
-        self.wire = wire
+    def __init__(self, wire: Wire, port: int, token: str, every_seconds: float) -> None:
+        self.wire, self.every_seconds = wire, every_seconds
         self.clients = [Client(CONNECTIONS[wire](port, token, TTL_MS), number, Group({})) for number in range(LOCKS)]
         self.tasks: list[asyncio.Task[None]] = []
-        self.latencies_ms: list[float] = []
-        # When the slowest renewal was planned, and when it ended.
-        self.slowest = (0.0, 0.0)
+        # Each begins at its planned time.
+        self.renewals: list[Span] = []
         self.faults: list[str] = []
         self.is_over = asyncio.Event()
         self.end = math.inf
@@ -55,7 +54,7 @@ class Holder:
 
     def start(self) -> None:
         now = time.monotonic()
-        self.tasks = [asyncio.create_task(self.keep(client, now + turn * EVERY_SECONDS)) for turn, client in enumerate(self.clients)]
+        self.tasks = [asyncio.create_task(self.keep(client, now + turn * self.every_seconds)) for turn, client in enumerate(self.clients)]
 
     async def keep(self, client: Client, planned: float) -> None:
         over = asyncio.create_task(self.is_over.wait())
@@ -69,9 +68,8 @@ class Holder:
                         raise WrongAnswer("the node is overloaded or has no leader")
             except FAILURES as failure:
                 self.faults = self.faults or [f"a renewal over {self.wire} failed: {reason(failure)}"]
-            self.latencies_ms.append(1000 * (time.monotonic() - planned))
-            self.slowest = max(self.slowest, (planned, time.monotonic()), key=lambda span: span[1] - span[0])
-            planned += LOCKS * EVERY_SECONDS
+            self.renewals.append(Span(planned, time.monotonic()))
+            planned += LOCKS * self.every_seconds
 
     async def stop(self) -> None:
         """Waits for every renewal that was planned until now."""
@@ -79,7 +77,3 @@ class Holder:
         self.is_over.set()
         await asyncio.gather(*self.tasks)
         await asyncio.gather(*(client.connection.close() for client in self.clients))
-
-    def percentile_ms(self, percent: int) -> float:
-        ordered = sorted(self.latencies_ms)
-        return ordered[math.ceil(len(ordered) * percent / 100) - 1] if ordered else math.nan

@@ -51,7 +51,8 @@ class Nodes(Kunci):
             self.tokens[caller] = token
         self.ask(self.port, "/access/mode", {"mode": self.mode})
         until("the same term at all nodes", lambda: len(set(self.terms())) == 1)
-        self.first_terms, self.first_status = self.terms(), self.status()
+        self.first_terms = self.terms()
+        self.first_status = until("a leader", lambda: status if (status := self.status()).get("leader") is not None else None)
 
     def ask(self, port: int, path: str, put: Data = None) -> str:
         headers = {"Content-Type": "application/json"} | ({"Authorization": f"Bearer {self.tokens['runner']}"} if self.tokens else {})
@@ -63,8 +64,11 @@ class Nodes(Kunci):
     def status(self) -> Any:
         return json.loads(self.ask(self.port, "/cluster"))
 
-    def terms(self) -> list[str]:
-        return [re.findall(r"\nkunci_term (\d+)", self.ask(port, "/metrics"))[0] for port in self.ports]
+    def term(self, port: int) -> int:
+        return int(re.findall(r"\nkunci_term (\d+)", self.ask(port, "/metrics"))[0])
+
+    def terms(self) -> list[int]:
+        return [self.term(port) for port in self.ports]
 
     def target_of(self, caller: str) -> Target:
         (leader,) = (node for node in self.first_status["nodes"] if node["id"] == self.first_status["leader"])
@@ -75,12 +79,12 @@ class Nodes(Kunci):
 
     def leadership_faults(self) -> list[str]:
         try:
-            terms, leader = self.terms(), self.status()["leader"]
+            if (terms := self.terms()) != self.first_terms:
+                return [f"there was an election: term {self.first_terms[0]} became {max(terms)}"]
+            leader = self.status().get("leader")
         except OSError as error:
             return [f"a node doesn't say who leads: {error}"]
-        if (terms, leader) == (self.first_terms, self.first_status["leader"]):
-            return []
-        return [f"leader {self.first_status['leader']} of term {self.first_terms[0]} became {leader} of term {max(terms, key=int)}"]
+        return [] if leader == self.first_status["leader"] else [f"leader {self.first_status['leader']} became {leader}"]
 
     def become_quiet(self) -> bool:
         """Waits briefly until the nodes together use at most a fifth of a core."""

@@ -6,27 +6,30 @@ import multiprocessing
 import os
 import time
 from collections import Counter, deque
-from collections.abc import Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from contextlib import ExitStack
 from pathlib import Path
 from typing import Literal
 
 import load
+import probes
 import uvloop
 from client import FAILURES, reason
-from disk import DiskProbe
+from excuses import P99_MS_MAX, disk_explains, percentile_ms
 from holder import STAND_INS, TTL_SECONDS, Holder
 from load import Report
 from nodes import AccessMode, Nodes, memory_share
-from rows import Row
+from rows import Row, Wire
 from table import ROWS
 
-P99_MS_MAX = 100
+RENEW_EVERY_SECONDS = 0.01
 MEMORY_SHARE_MAX = 0.6
 RUNS_OF_ROW_MAX = 3
 HOLDER_NICE = -15
 
 Verdict = Literal["ok", "FAIL", "disk"]
+# What the control does after the load, while the holders still renew.
+Disturbance = Callable[[], Awaitable[None]]
 
 
 class Runner:
@@ -54,7 +57,7 @@ class Runner:
         report: Report = self.pipe.recv()
         return report
 
-    async def measure(self, row: Row, holders: Sequence[Holder]) -> Report:
+    async def measure(self, row: Row, holders: Sequence[Holder], disturb: Disturbance | None) -> Report:
         try:
             began = time.monotonic()
             report = await self.ask_load(row)
@@ -65,7 +68,10 @@ class Runner:
                 await asyncio.wait_for(asyncio.gather(*(holder.acquire() for holder in holders)), TTL_SECONDS)
                 for holder in holders:
                     holder.start()
-                return await self.ask_load(row)
+                report = await self.ask_load(row)
+                if disturb:
+                    await disturb()
+                return report
         except FAILURES as failure:
             report = Report([f"the row was given up: {reason(failure)}"])
         finally:
@@ -73,23 +79,33 @@ class Runner:
         self.is_fit = False
         return report
 
-    async def judge(self, row: Row, disk: DiskProbe, may_repeat: bool) -> Verdict:
-        began, target = time.monotonic(), self.nodes.target_of("holder")
-        wire = STAND_INS.get(row.wire, row.wire)
-        holders = [Holder("native", target.ports[0], target.token), Holder(wire, target.ports[1], target.token)]
-        report = await self.measure(row, holders)
+    def holders(self, row: Row, every_seconds: float) -> list[Holder]:
+        """One at the leader, and one at a follower."""
+        target = self.nodes.target_of("holder")
+        wires: list[Wire] = ["native", STAND_INS.get(row.wire, row.wire)]
+        return [Holder(wire, port, target.token, every_seconds) for wire, port in zip(wires, target.ports, strict=False)]
+
+    async def run(self, row: Row, holders: Sequence[Holder], disturb: Disturbance | None = None) -> Report:
+        """The report has every fault but a missed bound on latency."""
+        report = await self.measure(row, holders, disturb)
         is_quiet = self.nodes.become_quiet()
         faults = self.nodes.leadership_faults() if self.nodes.process_ids else []
         self.is_fit = self.is_fit and is_quiet and not faults
-        faults += report.faults + [fault for holder in holders for fault in holder.faults]
-        leader, follower = (holder.percentile_ms(99) for holder in holders)
+        report.faults = faults + report.faults + [fault for holder in holders for fault in holder.faults]
+        return report
+
+    async def judge(self, row: Row, disk: probes.Probe, may_repeat: bool) -> Verdict:
+        began, holders = time.monotonic(), self.holders(row, RENEW_EVERY_SECONDS)
+        report = await self.run(row, holders)
+        faults, stalls = report.faults, disk.take_stalls()
+        leader, follower = (percentile_ms(holder.renewals, 99) for holder in holders)
         verdict: Verdict = "FAIL" if faults else "ok"
         if not (leader < P99_MS_MAX and follower < P99_MS_MAX):
-            has_stalled = all(disk.has_stalled(*holder.slowest) for holder in holders if holder.percentile_ms(99) >= P99_MS_MAX)
-            verdict = "disk" if may_repeat and has_stalled and not faults else "FAIL"
+            is_explained = all(disk_explains(holder.renewals, stalls) for holder in holders)
+            verdict = "disk" if may_repeat and is_explained and not faults else "FAIL"
             self.is_fit = self.is_fit and verdict != "disk"
             faults.append(f"p99 isn't under {P99_MS_MAX} ms")
-        slowest = max(holder.percentile_ms(100) for holder in holders)
+        slowest = max(percentile_ms(holder.renewals, 100) for holder in holders)
         figures = f"{report.calls_per_second:9.1f} {report.overloaded:8} {leader:8.1f} {follower:8.1f} {slowest:8.1f}"
         reasons = f" -- {'; '.join(faults)}" if faults else ""
         print(f"{figures} {time.monotonic() - began:7.1f}  {verdict:4} {row.name}{reasons}", flush=True)
@@ -110,7 +126,7 @@ def failures(rows: Sequence[Row], logs: Path, program: Path, mode: AccessMode, c
     gc.freeze()
     raise_own_priority()
     print("                    renewals' p99, ms  slowest\n  calls/s  refused   leader follower       ms seconds", flush=True)
-    waiting, failed, disk = deque(rows), 0, DiskProbe(logs)
+    waiting, failed, disk = deque(rows), 0, probes.of_disk(logs)
     runs: Counter[str] = Counter()
     with asyncio.Runner(loop_factory=uvloop.new_event_loop) as loop:
         while waiting:

@@ -2,10 +2,10 @@
 
 use crate::platform::Platform;
 use crate::repo::Repo;
-use crate::{dist, foreign, programs, run};
+use crate::{dist, foreign, programs, run, sim};
 
 /// With any of these arguments the script starts no `kunci`.
-const WITHOUT_KUNCI: [&str; 3] = ["--check", "--help", "-h"];
+const WITHOUT_KUNCI: [&str; 2] = ["--help", "-h"];
 
 pub(crate) fn run(repo: &Repo, arguments: &[String]) -> anyhow::Result<()> {
     programs::provide_all(&["/usr/lib/*/ensurepip", "setpriv"])?;
@@ -18,6 +18,12 @@ pub(crate) fn run(repo: &Repo, arguments: &[String]) -> anyhow::Result<()> {
         || arguments.iter().any(|one| WITHOUT_KUNCI.contains(&one.as_str()))
     {
         return run::shown(script());
+    }
+    if arguments.iter().any(|one| one == "--check") {
+        // It judges no latency, so the build that CI already has will do.
+        let mut command = script();
+        command.env("KUNCI_BIN", sim::kunci(repo)?);
+        return run::shown(command);
     }
     run::cargo(repo, &["build", "--release", "--locked", "--package", "kunci-cli"])?;
     let shipped = dist::build(repo.root(), &repo.target(), &[Platform::LinuxX86])?;
