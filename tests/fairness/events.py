@@ -6,7 +6,7 @@ import shutil
 import tempfile
 import time
 from collections import deque
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from contextlib import ExitStack, suppress
 from functools import partial
 from pathlib import Path
@@ -15,6 +15,7 @@ import control
 import probes
 import uvloop
 from excuses import EventVerdict, Span, confirmed, machine_stood_still
+from load import Extent, Report
 from nodes import Nodes
 from room import Failed
 from rows import Row
@@ -33,11 +34,11 @@ DATA_BYTES_MAX = 1 << 30
 class EventCheck:
     """Keeps a cluster until a run on it has a fault."""
 
-    def __init__(self, stack: ExitStack, directory: Path, program: Path, connections: int, seconds: float) -> None:
+    def __init__(self, stack: ExitStack, directory: Path, program: Path, extent: Extent) -> None:
         self.probes = [probes.of_disk(directory), *probes.of_processors()]
         self.loop = stack.enter_context(asyncio.Runner(loop_factory=uvloop.new_event_loop))
         self.cluster = stack.enter_context(ExitStack())
-        self.start = lambda: Runner(self.cluster, Nodes(directory, program, "required"), connections, seconds)
+        self.start: Callable[[], Runner] = lambda: Runner(self.cluster, Nodes(directory, program, "required"), extent)
         self.runner: Runner | None = None
 
     def judge(self, row: Row, *, is_control: bool = False) -> EventVerdict:
@@ -46,17 +47,18 @@ class EventCheck:
             self.runner = self.runner or self.start()
             holders = self.runner.holders(row, RENEW_EVERY_SECONDS)
             disturb = partial(control.disturb, self.runner.nodes, holders[0]) if is_control else None
-            faults = self.loop.run(self.runner.run(row, holders, disturb)).faults
+            report = self.loop.run(self.runner.run(row, holders, disturb))
         except (Failed, OSError) as failure:
-            faults = [f"the cluster doesn't serve: {failure}"]
-        run = Span(began, time.monotonic())
+            report = Report([f"the cluster doesn't serve: {failure}"])
+        run, faults = Span(began, time.monotonic()), report.faults
         stalls = [stall for probe in self.probes for stall in probe.take_stalls()]
         if faults:
             self.cluster.close()
             self.runner = None
         has_passed = control.is_noticed(faults) if is_control else not faults
-        verdict: EventVerdict = "ok" if has_passed else "slow" if machine_stood_still(run, stalls) else "FAIL"
-        reasons = f" -- {'; '.join(faults)}" if faults else ""
+        is_slow = report.is_prepared_late or machine_stood_still(run, stalls)
+        verdict: EventVerdict = "ok" if has_passed else "slow" if is_slow else "FAIL"
+        reasons = f" -- {'; '.join(faults)}" if faults else " (the load had no answer yet)" if report.unanswered else ""
         print(f"{run.ended - began:5.1f} s  {verdict:4} {control.NAME if is_control else row.name}{reasons}", flush=True)
         return verdict
 
@@ -73,7 +75,7 @@ class EventCheck:
         return confirmed(partial(self.judge, control.ROW, is_control=True)) != "FAIL"
 
 
-def passes(rows: Sequence[Row], logs: Path, program: Path, connections: int, seconds: float) -> bool:
+def passes(rows: Sequence[Row], logs: Path, program: Path, extent: Extent) -> bool:
     with suppress(PermissionError):
         os.setpriority(os.PRIO_PROCESS, 0, NICE)
     # Other programs can stall a real disk for longer than an election timeout.
@@ -81,7 +83,7 @@ def passes(rows: Sequence[Row], logs: Path, program: Path, connections: int, sec
     with tempfile.TemporaryDirectory(prefix="kunci-fairness-", dir=MEMORY_DISK if has_room else logs) as directory:
         try:
             with ExitStack() as stack:
-                return EventCheck(stack, Path(directory), program, connections, seconds).passes(rows)
+                return EventCheck(stack, Path(directory), program, extent).passes(rows)
         finally:
             for log in Path(directory).glob("*.log"):
                 shutil.copy(log, logs)

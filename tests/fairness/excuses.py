@@ -12,7 +12,7 @@ FOREIGN_TRAFFIC_BYTES_MAX = 4_000_000
 # With the default election timeout, a leader survives a silence of this length.
 SILENCE_SECONDS = 0.5
 
-# A run is `slow` if it has failed on a machine that stood still.
+# A run is `slow` if it has failed on a machine that stood still, or if its filling took too long.
 EventVerdict = Literal["ok", "FAIL", "slow"]
 
 

@@ -17,9 +17,15 @@ from wires import Connection
 
 SESSION_MS = 3_600_000
 PREPARED_WITHIN_SECONDS = 90
-# How much longer a row may last until each of its steps has got the expected answer once.
-ANSWERED_WITHIN_SECONDS = 20
 DRAIN_SECONDS = 0.05
+
+
+@dataclass(frozen=True)
+class Extent:
+    connections: int
+    seconds: float
+    # How much longer a row may last until each of its steps has got the expected answer once.
+    answered_within_seconds: float = 20
 
 
 @dataclass
@@ -27,11 +33,13 @@ class Report:
     faults: list[str] = field(default_factory=list)
     calls_per_second: float = 0
     overloaded: int = 0
+    unanswered: list[str] = field(default_factory=list)
+    is_prepared_late: bool = False
 
 
 class Load:
-    def __init__(self, target: Target, connections: int, seconds: float) -> None:
-        self.target, self.connections, self.seconds = target, connections, seconds
+    def __init__(self, target: Target, extent: Extent) -> None:
+        self.target, self.extent = target, extent
         self.variables = dict(target.variables)
         # A filling's connections stay open, because its waiters and subscriptions end with them.
         self.filled: dict[Filling, list[Client]] = {}
@@ -80,7 +88,7 @@ class Load:
             if filling not in self.filled:
                 await self.fill(filling)
         self.group = Group(self.variables)
-        self.clients = [(client, row.steps) for client in await asyncio.gather(*map(set_up, range(self.connections)))]
+        self.clients = [(client, row.steps) for client in await asyncio.gather(*map(set_up, range(self.extent.connections)))]
         if row.beside:
             writer = await self.connect(row.beside[0].wire, 0, self.group)
             writer.encode_ahead(row.beside)
@@ -104,18 +112,19 @@ class Load:
 
         report, began, self.is_over = Report(), time.monotonic(), False
         tasks = [asyncio.create_task(self.repeat(client, steps, report)) for client, steps in self.clients]
-        await asyncio.sleep(self.seconds)
-        while unanswered() and not report.faults and time.monotonic() < began + self.seconds + ANSWERED_WITHIN_SECONDS:
+        await asyncio.sleep(self.extent.seconds)
+        deadline = began + self.extent.seconds + self.extent.answered_within_seconds
+        while unanswered() and not report.faults and time.monotonic() < deadline:
             await asyncio.sleep(0.01)
         self.is_over = True
         report.calls_per_second = sum(self.group.expected[step] for step in row.steps) / (time.monotonic() - began)
         done, busy = await asyncio.wait(tasks, timeout=DRAIN_SECONDS)
-        report.faults, report.overloaded = report.faults or unanswered(), self.group.overloaded
+        report.unanswered, report.overloaded = [] if report.faults else unanswered(), self.group.overloaded
         for task in busy:
             task.cancel()
         for task in done:
             task.result()
-        is_clean = not (row.setup or row.beside or report.faults or any(step.is_endless for step in row.steps))
+        is_clean = not (row.setup or row.beside or report.faults or report.unanswered or any(step.is_endless for step in row.steps))
         for number, (client, _) in enumerate(self.clients):
             if is_clean and tasks[number] in done:
                 self.idle[row.wire, number] = client.connection
@@ -130,14 +139,14 @@ class Load:
             try:
                 await asyncio.wait_for(self.prepare(row), PREPARED_WITHIN_SECONDS)
             except FAILURES as failure:
-                pipe.send(Report([f"preparing failed: {reason(failure)}"]))
+                pipe.send(Report([f"preparing failed: {reason(failure)}"], is_prepared_late=isinstance(failure, TimeoutError)))
                 continue
             pipe.send(Report())
             await asyncio.to_thread(pipe.recv)
             pipe.send(await self.run(row))
 
 
-def serve(pipe: Pipe, target: Target, connections: int, seconds: float) -> None:
+def serve(pipe: Pipe, target: Target, extent: Extent) -> None:
     os.nice(5)
     gc.freeze()
-    uvloop.run(Load(target, connections, seconds).obey(pipe))
+    uvloop.run(Load(target, extent).obey(pipe))

@@ -52,6 +52,7 @@ def main() -> None:
 
     # Only the virtual environment has the runner's libraries.
     import events
+    from load import Extent
     from runner import failures
 
     logs = room.new_run()
@@ -59,10 +60,10 @@ def main() -> None:
         print(f"every call is in one of the {len(ROWS)} rows", flush=True)
         if not unittest.main("test_excuses", argv=sys.argv[:1], exit=False).result.wasSuccessful():
             raise Failed("a test in test_excuses.py has failed")
-        if not events.passes(rows, logs, Path(program), options.connections, options.seconds):
+        if not events.passes(rows, logs, Path(program), Extent(options.connections, options.seconds, answered_within_seconds=2)):
             raise Failed(f"the last row has failed on two clusters; the nodes' logs are in {logs}")
         return
-    failed = failures(rows, logs, Path(program), "open" if options.open else "required", options.connections, options.seconds)
+    failed = failures(rows, logs, Path(program), "open" if options.open else "required", Extent(options.connections, options.seconds))
     print(f"{len(rows) - failed} of {len(rows)} rows pass; the nodes' logs are in {logs}")
     sys.exit(1 if failed else 0)
 

@@ -17,7 +17,7 @@ import uvloop
 from client import FAILURES, reason
 from excuses import P99_MS_MAX, disk_explains, percentile_ms
 from holder import STAND_INS, TTL_SECONDS, Holder
-from load import Report
+from load import Extent, Report
 from nodes import AccessMode, Nodes, memory_share
 from rows import Row, Wire
 from table import ROWS
@@ -35,11 +35,11 @@ Disturbance = Callable[[], Awaitable[None]]
 class Runner:
     """Runs rows on one cluster, until one of them leaves it unfit for the next."""
 
-    def __init__(self, stack: ExitStack, nodes: Nodes, connections: int, seconds: float) -> None:
+    def __init__(self, stack: ExitStack, nodes: Nodes, extent: Extent) -> None:
         stack.enter_context(nodes)
         self.nodes, self.is_fit = nodes, True
         self.pipe, theirs = multiprocessing.Pipe()
-        arguments = (theirs, nodes.target_of("load"), connections, seconds)
+        arguments = (theirs, nodes.target_of("load"), extent)
         self.load = multiprocessing.get_context("spawn").Process(target=load.serve, args=arguments)
         self.load.start()
         theirs.close()
@@ -86,7 +86,7 @@ class Runner:
         return [Holder(wire, port, target.token, every_seconds) for wire, port in zip(wires, target.ports, strict=False)]
 
     async def run(self, row: Row, holders: Sequence[Holder], disturb: Disturbance | None = None) -> Report:
-        """The report has every fault but a missed bound on latency."""
+        """The report's faults leave out slow renewals and unanswered steps."""
         report = await self.measure(row, holders, disturb)
         is_quiet = self.nodes.become_quiet()
         faults = self.nodes.leadership_faults() if self.nodes.process_ids else []
@@ -97,7 +97,7 @@ class Runner:
     async def judge(self, row: Row, disk: probes.Probe, may_repeat: bool) -> Verdict:
         began, holders = time.monotonic(), self.holders(row, RENEW_EVERY_SECONDS)
         report = await self.run(row, holders)
-        faults, stalls = report.faults, disk.take_stalls()
+        faults, stalls = report.faults + report.unanswered, disk.take_stalls()
         leader, follower = (percentile_ms(holder.renewals, 99) for holder in holders)
         verdict: Verdict = "FAIL" if faults else "ok"
         if not (leader < P99_MS_MAX and follower < P99_MS_MAX):
@@ -122,7 +122,7 @@ def raise_own_priority() -> None:
         print("Without root, the renewals' times include this program's own wait for a processor.", flush=True)
 
 
-def failures(rows: Sequence[Row], logs: Path, program: Path, mode: AccessMode, connections: int, seconds: float) -> int:
+def failures(rows: Sequence[Row], logs: Path, program: Path, mode: AccessMode, extent: Extent) -> int:
     gc.freeze()
     raise_own_priority()
     print("                    renewals' p99, ms  slowest\n  calls/s  refused   leader follower       ms seconds", flush=True)
@@ -131,7 +131,7 @@ def failures(rows: Sequence[Row], logs: Path, program: Path, mode: AccessMode, c
     with asyncio.Runner(loop_factory=uvloop.new_event_loop) as loop:
         while waiting:
             with ExitStack() as stack:
-                runner = Runner(stack, Nodes(logs, program, mode), connections, seconds)
+                runner = Runner(stack, Nodes(logs, program, mode), extent)
                 while waiting and runner.is_fit:
                     row = waiting.popleft()
                     runs[row.name] += 1
