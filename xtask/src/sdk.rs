@@ -1,10 +1,12 @@
 //! Checks the client libraries in `sdk/` with their `check.sh`, and runs the conformance scenarios with all libraries.
 
 use crate::repo::Repo;
+use crate::tools::Tool;
 use crate::{foreign, programs, run, sim};
 use anyhow::{Context, ensure};
 use std::ffi::OsStr;
-use std::path::Path;
+use std::fs;
+use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 /// The libraries whose source is in `sdk/`.
@@ -33,6 +35,10 @@ const INTEGRATION_SECONDS_MAX: &str = "1200";
 
 /// Ten scenarios run at once, since they mostly wait. `--room` loosens their time limits, for a machine that CI shares.
 const SCENARIOS: [&str; 5] = ["scenarios", "--jobs", "10", "--room", "6"];
+
+/// The tests of virtual threads need JDK 21 or later, which Debian 12 doesn't have.
+const NEWER_JDK: Tool =
+    Tool { program: "java", package: "openjdk", version: "21.0.10", fallback_crate: None };
 
 /// Runs the checks of these languages, or of all when none is named.
 pub(crate) fn check(repo: &Repo, only: &[String]) -> anyhow::Result<()> {
@@ -76,10 +82,28 @@ fn run_scripts(
         let mut command = Command::new("timeout");
         command.args(["--kill-after=10", seconds_max, "bash", &script]);
         command.env("KUNCI_BIN", kunci).current_dir(repo.root()).stdin(Stdio::null());
+        if script == "sdk/java/check.sh" && std::env::var_os("NEWER_JAVA_HOME").is_none() {
+            command.env("NEWER_JAVA_HOME", newer_jdk(repo)?);
+        }
         run::shown(command)
             .with_context(|| format!("to run only this again, add `{language}` to the command"))?;
     }
     Ok(())
+}
+
+/// The directory of a JDK with virtual threads: one of the machine's, or else [`NEWER_JDK`].
+fn newer_jdk(repo: &Repo) -> anyhow::Result<PathBuf> {
+    let installed = fs::read_dir("/usr/lib/jvm").into_iter().flatten().flatten().map(|entry| entry.path());
+    if let Some(jdk) = installed.filter(|jdk| java_version(jdk) >= Some(21)).min() {
+        return Ok(jdk);
+    }
+    let java = NEWER_JDK.provide(repo).context("install JDK 21, unless NEWER_JAVA_HOME names one")?;
+    Ok(java.ancestors().nth(2).context("java is in no directory")?.to_owned())
+}
+
+fn java_version(jdk: &Path) -> Option<u32> {
+    let release = fs::read_to_string(jdk.join("release")).ok()?;
+    release.split_once("JAVA_VERSION=\"")?.1.split(['.', '"', '-']).next()?.parse().ok()
 }
 
 /// Builds the harness and runs it with `arguments`. With none, or only `--sessions`, it runs the scenarios with all libraries.

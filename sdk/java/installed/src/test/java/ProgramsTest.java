@@ -4,7 +4,6 @@ import static org.junit.jupiter.api.Assertions.assertInstanceOf;
 import static org.junit.jupiter.api.Assertions.assertNotNull;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
-import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
 import java.io.File;
 import java.io.IOException;
@@ -167,11 +166,15 @@ class ProgramsTest {
   }
 
   private static Path newerJdk() throws IOException {
+    String given = System.getenv("NEWER_JAVA_HOME");
+    if (given != null) {
+      return Path.of(given);
+    }
     Optional<Path> jdk;
     try (Stream<Path> neighbours = Files.list(JDK.getParent())) {
       jdk = neighbours.filter(ProgramsTest::hasVirtualThreads).findFirst();
     }
-    assumeTrue(jdk.isPresent(), "no JDK 21 or later is installed beside this one");
+    assertTrue(jdk.isPresent(), "found no JDK 21 or later beside this one: set NEWER_JAVA_HOME");
     return jdk.get();
   }
 
