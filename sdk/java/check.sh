@@ -43,10 +43,16 @@ javadoc "${quick[@]/#/-J}" -quiet -Xdoclint:all,-missing -Werror -encoding UTF-8
     -cp "$libraries" -sourcepath "$(printf '%s\n' kunci-*/src/main/java | paste -sd: -)" -subpackages kunci \
     -exclude kunci.client.internal -d "$out/docs"
 
-javac "${quick[@]/#/-J}" -Xlint:all -Werror -encoding UTF-8 -d "$out/build/names" dev/Names.java
+javac "${quick[@]/#/-J}" -Xlint:all -Werror -encoding UTF-8 -d "$out/build/names" dev/*.java
 java "${quick[@]}" -cp "$out/build/names:$out/dist/*:$libraries" Names "$out"/dist/*.jar >"$out/names.txt"
 
 conformance/build.sh "$client" "$out"
 
+# integrations.sh runs the Spring holder and the integration tests. Here they are only compiled, for javac's warnings.
+javac "${quick[@]/#/-J}" -Xlint:all,-path,-classfile -Werror -proc:none -encoding UTF-8 -d "$out/build/spring" \
+    -cp "$out/driver-classes:$out/dist/*:$libraries" conformance/spring/*.java
+
 wait "$tests"
+# Two runs of Maven must not download into one repository at the same time.
+mvn -f integrations test-compile
 rm -rf "$scratch"

@@ -89,8 +89,9 @@ const TOOLS: [Tool; 7] = [
     },
 ];
 
-/// Lints the scripts and the workflow, and compares the manifests with the chart.
+/// Lints the Python scripts and the workflow, and compares the manifests with the chart.
 pub(crate) fn lint(repo: &Repo) -> anyhow::Result<()> {
+    // actionlint gives it the commands of the workflow.
     programs::provide_all(&["shellcheck"])?;
     let mut command = Command::new(repo.root().join("tests/packages/lint"));
     command.env("PATH", path_with(repo, &[ACTIONLINT, HELM])?).stdin(Stdio::null());

@@ -21,7 +21,7 @@ pub(crate) fn request_time(directory: &Path) -> anyhow::Result<Duration> {
     let ([to_first, first], [to_second, second]) = (connection()?, connection()?);
     std::thread::scope(move |scope| {
         // A thread that fails closes its connections, which ends the others.
-        scope.spawn(move || lead(served, [to_first, to_second], directory));
+        scope.spawn(move || lead(served, &[to_first, to_second], directory));
         for leader in [first, second] {
             scope.spawn(move || follow(leader, directory));
         }
@@ -37,7 +37,7 @@ pub(crate) fn request_time(directory: &Path) -> anyhow::Result<Duration> {
 }
 
 /// Responds to each request after its own sync and that of the faster follower.
-fn lead(mut client: TcpStream, followers: [TcpStream; 2], directory: &Path) -> io::Result<()> {
+fn lead(mut client: TcpStream, followers: &[TcpStream; 2], directory: &Path) -> io::Result<()> {
     let (mut log, mut synced) = (Log::new(directory)?, [0; 2]);
     for request in 1..=REQUESTS {
         client.read_exact(&mut [0])?;

@@ -1,46 +1,34 @@
-"""Lints the suites and programs in PATHS: ruff, mypy, javac's warnings, go vet, gofmt, and the syntax of the scripts."""
+"""Runs the linters of tests/lint on every source file that no other step lints. Arguments such as `ruff mypy` choose linters."""
 
 import sys
+import unittest
+from functools import partial
+from pathlib import Path
 
 sys.dont_write_bytecode = True
+sys.path.append(str(Path(__file__).resolve().parents[2] / "lint"))
 
-from room import FOREIGN, GO, Failed, Room  # noqa: E402
-
-PATHS = ["zookeeper", "redis/own", "redis/own_suites.py", "redis/go/actor", "etcd/python/test_edges.py", "harness/cluster.py"]
-PATHS += ["cells", "cutover", "proxy", "../fairness", "../holders", "../../bench/zookeeper", "../../bench/cells/moves"]
-PATHS += ["silent", "redis/go/kvtools", "redis/go/rueidisactor"]
-RUFF = ["-m", "ruff", "check", "--isolated", "--no-cache", "--target-version=py311", "--output-format=concise"]
-RUFF += ["--select=B,C4,E,F,PIE,RET,RUF,SIM,UP,W", "--line-length=140"]
-# The two that are left out warn about other people's jars.
-JAVAC = ["-Xlint:all,-path,-classfile", "-Werror"]
-GOFMT = ["sh", "-c", 'gofmt "$0" | diff "$0" -']
+from linters import RUNS, mypy  # noqa: E402
+from room import Failed, Room  # noqa: E402
+from sources import by_linter, older, tracked  # noqa: E402
 
 
-def files(pattern: str) -> list:
-    roots = [(FOREIGN / path).resolve() for path in PATHS]
-    return sorted(file for root in roots for file in [root, *root.rglob("*")] if file.match(pattern))
-
-
-def main() -> None:
-    room = Room()
-    room.call([str(room.venv(FOREIGN / "requirements/ruff.txt")), *RUFF, *map(str, files("*.py"))])
-    fairness = FOREIGN.parent / "fairness"
-    mypy = [str(room.venv(fairness / "requirements-mypy.txt")), "-m", "mypy", "--config-file"]
-    room.call([*mypy, str(fairness / "mypy.ini")])
-    clients = ["--python-executable", str(room.venv(FOREIGN / "requirements/cutover.txt"))]
-    for suite in ("cutover", "cells", "proxy", "silent"):
-        room.call([*mypy, str(FOREIGN / "cutover/mypy.ini"), *clients, str(FOREIGN / suite)])
-    for project in {file.parent for file in files("*.java")}:
-        own = project / "pom.xml"
-        room.maven(project, *JAVAC, pom=own if own.exists() else FOREIGN / "zookeeper/java/pom.xml")
-    room.call(["go", "vet", "."], cwd=FOREIGN / "../../bench/cells/moves", env=GO)
-    for pattern, check in (("*.[cm]js", ["node", "--check"]), ("*.sh", ["bash", "-n"]), ("*.go", GOFMT)):
-        for file in files(pattern):
-            room.call([*check, str(file)])
+def findings(chosen: list[str]) -> list[str]:
+    room, names = Room(), set(tracked())
+    found = [f"{name} is gone: remove it from tests/lint/older.txt" for name in sorted(older() - names)]
+    runs = {linter: partial(RUNS[linter], room, files) for linter, files in by_linter(names - older()).items()}
+    runs["mypy"] = partial(mypy, room)
+    if unknown := set(chosen) - set(runs):
+        return [f"found the arguments {sorted(unknown)}, expected some of {sorted(runs)}"]
+    for linter in chosen or runs:
+        try:
+            runs[linter]()
+        except Failed as failure:
+            found.append(str(failure))
+    if not chosen and not unittest.main("test_lint", exit=False).result.wasSuccessful():
+        found.append("a test in tests/lint/test_lint.py has failed")
+    return found
 
 
 if __name__ == "__main__":
-    try:
-        main()
-    except Failed as failure:
-        sys.exit(f"lint: {failure}")
+    sys.exit("\n".join(f"lint: {finding}" for finding in findings(sys.argv[1:])) or 0)

@@ -17,6 +17,7 @@ read -r -t 60 announcement <&"${server[0]}"
 [[ $announcement =~ \"endpoint\":\"([^\"]+) ]]
 mkfifo "$home/reports"
 trap 'rm "$home/reports"' EXIT
+# shellcheck disable=SC2094 # The file is a named pipe.
 {
     echo "hold way=once endpoints=${BASH_REMATCH[1]} owner=a key=r at_least=60000 finish=/"
     timeout 300 grep -m 1 '^ended' | grep ' ok$' >&2
