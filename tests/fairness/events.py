@@ -31,6 +31,12 @@ MEMORY_DISK = Path("/dev/shm")
 DATA_BYTES_MAX = 1 << 30
 
 
+async def run_row(runner: Runner, row: Row, *, is_control: bool) -> Report:
+    # A gRPC channel belongs to the event loop in which it is made.
+    holders = runner.holders(row, RENEW_EVERY_SECONDS)
+    return await runner.run(row, holders, partial(control.disturb, runner.nodes, holders[0]) if is_control else None)
+
+
 class EventCheck:
     """Keeps a cluster until a run on it has a fault."""
 
@@ -45,9 +51,7 @@ class EventCheck:
         began = time.monotonic()
         try:
             self.runner = self.runner or self.start()
-            holders = self.runner.holders(row, RENEW_EVERY_SECONDS)
-            disturb = partial(control.disturb, self.runner.nodes, holders[0]) if is_control else None
-            report = self.loop.run(self.runner.run(row, holders, disturb))
+            report = self.loop.run(run_row(self.runner, row, is_control=is_control))
         except (Failed, OSError) as failure:
             report = Report([f"the cluster doesn't serve: {failure}"])
         run, faults = Span(began, time.monotonic()), report.faults
