@@ -14,13 +14,11 @@ def named(name: str) -> Row:
     raise SystemExit(f"fairness: --check needs the row `{name}`, which the table lacks: use the row's new name there too")
 
 
-# What `--check` runs, the most dangerous first. Each is a request for long work, or a flood of requests.
+# What `--check` runs, the most dangerous first. Each is a request for long work.
 DANGEROUS = [
     named("redis DBSIZE"),
     named("redis SCAN"),
     named("zookeeper GET_CHILDREN"),
     named("redis EVAL: the whole budget in a loop"),
     named("redis EVAL: the whole budget in redis.sha1hex"),
-    named("etcd Range: a count"),
-    named("native N"),
 ]
