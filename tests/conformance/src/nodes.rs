@@ -15,8 +15,9 @@ use tokio::process::{Child, Command};
 /// The number of members. The node with index `i` has the id `i + 1`.
 pub(crate) const NODES: usize = 3;
 
-/// The addresses of a cluster: those of its first members, and then those of their replacements.
-pub(crate) const ADDRESSES: usize = 2 * NODES;
+/// The addresses of a cluster: those of its first members, and then those of their replacements. Replicated cells use all but
+/// the last, which is for a restored node.
+pub(crate) const ADDRESSES: usize = NODES * NODES + 1;
 
 /// Makes a process read the offset of its wall clock from a file. The dynamic linker expands `$LIB`.
 const FALSE_TIME: [(&str, &str); 4] = [
@@ -35,7 +36,7 @@ pub(crate) struct ClusterOptions {
     pub(crate) requires_access: bool,
     /// The nodes serve the Redis, etcd and ZooKeeper protocols too.
     pub(crate) has_all_protocols: bool,
-    /// A script that starts another server in place of the single node. It gets the host and the port.
+    /// A script of `tests/holders/originals`, which starts another server in place of each node.
     pub(crate) original: Option<&'static str>,
     /// Only the first member runs.
     pub(crate) is_single: bool,
@@ -45,13 +46,35 @@ pub(crate) struct ClusterOptions {
     pub(crate) is_priority: bool,
     /// Each node is a cell of a federation.
     pub(crate) has_cells: bool,
+    /// Each of those cells has two more nodes.
+    pub(crate) has_replicated_cells: bool,
     /// Every fencing token is larger than this.
     pub(crate) token_floor: u64,
 }
 
 impl ClusterOptions {
     pub(crate) fn size(self) -> usize {
-        if self.is_single { 1 } else { NODES }
+        if self.is_single {
+            1
+        } else if self.has_replicated_cells {
+            NODES * NODES
+        } else {
+            NODES
+        }
+    }
+
+    /// The same with three nodes in the cluster, or in each cell.
+    pub(crate) fn replicated(self) -> Self {
+        Self { is_single: false, has_replicated_cells: self.has_cells, ..self }
+    }
+
+    pub(crate) fn is_replicated(self) -> bool {
+        self.nodes_of_cell(0).count() > 1
+    }
+
+    /// The indexes of a cell's nodes, such as 1, 4 and 7. A lone cluster counts as cell 0.
+    pub(crate) fn nodes_of_cell(self, number: usize) -> impl Iterator<Item = usize> {
+        (number..self.size()).step_by(if self.has_cells { NODES } else { 1 })
     }
 }
 
@@ -72,7 +95,8 @@ impl NodeProcesses {
         let directory = fast_directory()?;
         // With a loopback address of its own, a node finds its ports free when it starts again.
         let host = random_host();
-        let addresses = [17400, 17410, 17420, 17430, 17440, 17450].map(|port| SocketAddr::from((host, port)));
+        let addresses = [17400, 17410, 17420, 17430, 17440, 17450, 17460, 17470, 17480, 17490]
+            .map(|port| SocketAddr::from((host, port)));
         let operator =
             ClusterOperator::new(kunci, directory.path(), &addresses[..options.size()], options.is_secure);
         if options.is_secure {
@@ -146,10 +170,11 @@ impl NodeProcesses {
         Ok(())
     }
 
-    /// Makes a cluster of each node with the command `form`, and joins them. Later commands go to the root.
+    /// Makes a cluster of each cell with the command `form`, and joins them. Later commands go to the root.
     async fn form_cells(&mut self, form: &str) -> anyhow::Result<()> {
         for number in (0..NODES).rev() {
-            self.operator.use_endpoints(&[self.addresses[number]]);
+            let own: Vec<_> = self.options.nodes_of_cell(number).map(|index| self.addresses[index]).collect();
+            self.operator.use_endpoints(&own);
             self.operator.insist(form).await?;
         }
         for number in 1..NODES {
@@ -162,7 +187,7 @@ impl NodeProcesses {
 
     /// Starts every node that doesn't run, and returns when all accept connections.
     pub(crate) async fn start_missing(&mut self) -> anyhow::Result<()> {
-        let members = self.members.into_iter().take(self.options.size());
+        let members = self.members.into_iter().chain(NODES..).take(self.options.size());
         for index in members.clone() {
             if self.processes[index].is_none() {
                 self.processes[index] = Some(self.start(index)?);
@@ -196,16 +221,28 @@ impl NodeProcesses {
         }
         let log = File::options().create(true).append(true).open(self.log(index))?;
         let mut command = self.operator.command(&arguments);
-        if let Some(script) = self.options.original {
-            command = Command::new("sh");
-            command.args(["-c", script, "sh", &address.ip().to_string(), &address.port().to_string()]);
-            command.current_dir(self.directory.path()).stdout(log.try_clone()?).kill_on_drop(true);
+        if self.options.original.is_some() {
+            command = self.original_command("start", index)?;
+            command.stdout(log.try_clone()?);
         }
         if self.options.has_false_time {
             fs::write(self.clock_file(index), "+0")?;
             command.envs(FALSE_TIME).env("FAKETIME_TIMESTAMP_FILE", self.clock_file(index));
         }
         command.stderr(log).spawn().context("start a node")
+    }
+
+    /// A call of the other server's script, in the directory of one member.
+    pub(crate) fn original_command(&self, verb: &str, index: usize) -> anyhow::Result<Command> {
+        let (address, directory) = (self.addresses[index], self.file(&format!("node-{index}")));
+        fs::create_dir_all(&directory)?;
+        let ports: Vec<_> =
+            self.addresses[..self.options.size()].iter().map(|one| one.port().to_string()).collect();
+        let mut command = Command::new("sh");
+        command.args(["-c", self.options.original.context("the nodes are kunci's")?, "sh", verb]);
+        command.args([address.ip().to_string(), address.port().to_string(), ports.join(" ")]);
+        command.current_dir(directory).kill_on_drop(true);
+        Ok(command)
     }
 
     /// Sets a node's wall clock off by so many seconds.
@@ -228,6 +265,28 @@ impl NodeProcesses {
             .run(&format!("backup restore backup --data node-{index} --close-for {close_for}"))
             .await?;
         self.processes[index] = Some(self.start(index)?);
+        Ok(())
+    }
+
+    /// Kills all nodes, restores the first one from the file `backup`, and adds the others to it without their data.
+    pub(crate) async fn restore_cluster(&mut self, close_for: &str) -> anyhow::Result<()> {
+        self.kill_cell(0).await?;
+        self.restore(0, close_for).await?;
+        let others = 1..self.options.size();
+        for index in others.clone() {
+            fs::remove_dir_all(self.file(&format!("node-{index}")))?;
+        }
+        self.start_missing().await?;
+        for index in others {
+            self.operator.insist(&format!("cluster add {}", self.peer(index))).await?;
+        }
+        Ok(())
+    }
+
+    pub(crate) async fn kill_cell(&mut self, number: usize) -> anyhow::Result<()> {
+        for index in self.options.nodes_of_cell(number) {
+            self.kill(index).await?;
+        }
         Ok(())
     }
 

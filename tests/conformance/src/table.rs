@@ -1,39 +1,41 @@
 //! Runs every holder under every disturbance, and prints the table. `tests/holders/README.md` explains it.
 
+mod cell;
+mod comparison;
 mod disturbance;
 mod exhaustion;
+mod hearing;
 mod holder;
 mod judge;
+mod limits;
+mod original;
 mod processes;
 mod program;
 mod reports;
+mod results;
 pub(crate) mod search;
+mod stalls;
 mod steps;
 mod surroundings;
 mod trial;
 pub(crate) mod turns;
 
-use crate::log::SharedLog;
-use crate::nodes::{ClusterOptions, NodeProcesses};
 use anyhow::{Context, ensure};
+use cell::{CellVerdict, TableCell};
 use clap::Args;
-use disturbance::Disturbance;
 use futures::future::join_all;
 use holder::HolderKind;
-use judge::{BrokenPromise, HolderPromise};
 use rustix::process::{Resource, Rlimit, geteuid, setrlimit};
+use stalls::StallWitness;
 use std::fs;
+use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 use tokio::sync::Semaphore;
-use trial::HolderTrial;
-
-/// How often a library's own server is tried for a promise that broke with kunci. Many break in a race between two timers.
-const ORIGINAL_RUNS_MAX: usize = 10;
 
 #[derive(Args)]
 pub(crate) struct TableArguments {
-    /// Run only the cells of every CI run.
+    /// Run only the cells of every CI run, on one node unless the disturbance asks for more.
     #[arg(long)]
     quick: bool,
     /// Run only the holders with this text in their name. May be repeated.
@@ -45,39 +47,43 @@ pub(crate) struct TableArguments {
     /// Run only the holders with this way or trait, or with `!` without it. May be repeated.
     #[arg(long, value_name = "WORD")]
     with: Vec<String>,
-    /// Run the foreign libraries against their own servers in every cell, not only where they fail against kunci.
+    /// Run only the cells that have stated limits.
     #[arg(long)]
-    originals: bool,
-    /// How many cells are run at a time.
-    #[arg(long, value_name = "N", default_value = "12")]
+    limits: bool,
+    /// Run only so many of the chosen cells.
+    #[arg(long, value_name = "N")]
+    sample: Option<usize>,
+    /// Decides the sample.
+    #[arg(long, default_value = "0")]
+    seed: u64,
+    /// Print the chosen cells and their counts, and run none.
+    #[arg(long)]
+    list: bool,
+    /// How often a cell is run at most, to show that its limit is needed or that the library's own server fails alike.
+    #[arg(long, value_name = "N", default_value = "20")]
+    runs: NonZeroUsize,
+    /// The file that gets the result of each cell.
+    #[arg(long, value_name = "FILE", default_value = "target/holders/results.txt")]
+    record: PathBuf,
+    /// How many cells are run at a time: 12 with `--quick`, unless given. A cell with nine nodes counts as three.
+    #[arg(long, value_name = "N", default_value = "8", default_value_if("quick", "true", "12"))]
     jobs: NonZeroUsize,
     /// The directory with the libraries' built drivers.
     #[arg(long, value_name = "DIR", default_value = "target/sdk")]
     sdk: PathBuf,
 }
 
-/// The result of one cell.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum CellVerdict {
-    Passed,
-    /// A promise was broken in a way that the holder's page states.
-    Limit,
-    /// A promise was broken, and is broken with the library's own server too.
-    AsOriginal,
-    /// A promise is broken only with the library's own server.
-    BetterThanOriginal,
-    Failed,
-    /// The disturbance needs something that the holder doesn't have.
-    NotRun,
+impl TableArguments {
+    fn chooses(&self, cell: &TableCell<'_>) -> bool {
+        let is_named =
+            |texts: &[String], name: &str| texts.is_empty() || texts.iter().any(|text| name.contains(text));
+        is_named(&self.holder, &cell.holder.name)
+            && is_named(&self.only, &cell.row.name)
+            && self.with.iter().all(|word| cell.holder.has(word))
+            && (!self.quick || (cell.holder.has("!slow") && cell.row.is_quick_for(cell.holder)))
+            && (!self.limits || cell.limits().next().is_some())
+    }
 }
-
-const MARKS: [(CellVerdict, char, &str); 5] = [
-    (CellVerdict::Passed, '.', "passed"),
-    (CellVerdict::BetterThanOriginal, '+', "passed, and failed with the library's own server"),
-    (CellVerdict::AsOriginal, '=', "failed as with the library's own server"),
-    (CellVerdict::Limit, 'L', "stated limits"),
-    (CellVerdict::Failed, 'F', "failed"),
-];
 
 /// What all cells share.
 struct TableRun {
@@ -85,44 +91,44 @@ struct TableRun {
     sdk: PathBuf,
     /// All holders, since a disturbance may start any of them.
     holders: Vec<HolderKind>,
-    always_runs_originals: bool,
+    witness: StallWitness,
     /// A permit for each cell that may run.
     jobs: Semaphore,
+    jobs_max: NonZeroUsize,
     preloads: tempfile::TempDir,
 }
 
 pub(crate) async fn run(kunci: &Path, arguments: &TableArguments) -> anyhow::Result<()> {
-    let is_chosen =
-        |texts: &[String], name: &str| texts.is_empty() || texts.iter().any(|text| name.contains(text));
-    let (mut holders, mut rows) = (holder::read_all()?, disturbance::read_all()?);
-    holders.retain(|holder| {
-        is_chosen(&arguments.holder, &holder.name) && !(arguments.quick && holder.has("slow"))
-    });
-    holders.retain(|holder| arguments.with.iter().all(|word| holder.has(word)));
-    let applies = |row: &Disturbance, holder: &HolderKind| {
-        row.applies_to(holder) && (!arguments.quick || row.is_quick_for(holder))
-    };
-    rows.retain(|row| {
-        is_chosen(&arguments.only, &row.name) && holders.iter().any(|holder| applies(row, holder))
-    });
-    ensure!(!rows.is_empty(), "no cell has these names; see tests/holders");
-
-    let table = TableRun {
-        always_runs_originals: arguments.originals,
-        ..TableRun::new(kunci, &arguments.sdk, arguments.jobs)?
-    };
-    let cells = rows.iter().flat_map(|row| holders.iter().map(move |holder| (row, holder)));
-    let verdicts = join_all(cells.map(async |(row, holder)| {
-        if applies(row, holder) { table.run_cell(row, holder).await } else { CellVerdict::NotRun }
-    }))
-    .await;
-
-    print_table(&rows, &holders, &verdicts);
-    for (verdict, mark, meaning) in MARKS {
-        println!("{mark} {:4} {meaning}", verdicts.iter().filter(|found| **found == verdict).count());
+    let (table, rows) = (TableRun::new(kunci, &arguments.sdk, arguments.jobs)?, disturbance::read_all()?);
+    let mut cells = Vec::new();
+    for row in &rows {
+        let cluster = if arguments.quick { row.cluster } else { row.cluster.replicated() };
+        let holders = table.holders.iter().filter(|holder| row.applies_to(holder));
+        cells.extend(holders.map(|holder| TableCell::new(row, holder, cluster)));
     }
+    let total = cells.len();
+    cells.retain(|cell| arguments.chooses(cell));
+    let mut places: Vec<_> =
+        cells.iter().map(|cell| place_in_sample(arguments.seed, &cell.title())).collect();
+    places.sort_unstable();
+    if let Some(end) = arguments.sample.and_then(|count| places.get(count)) {
+        cells.retain(|cell| place_in_sample(arguments.seed, &cell.title()) < *end);
+    }
+    ensure!(!cells.is_empty(), "no cell has these names; see tests/holders");
+    if arguments.list {
+        cells.iter().for_each(|cell| println!("{}", cell.title()));
+        println!("{}", results::coverage(&cells));
+        return Ok(());
+    }
+
+    join_all(cells.iter_mut().map(|cell| cell.run(&table, arguments.runs.get()))).await;
+
+    let summary = results::summary(&cells, total);
+    results::print_table(&table.holders, &cells);
+    println!("{summary}");
+    results::record(&arguments.record, kunci, &summary, &cells)?;
     ensure!(
-        !verdicts.contains(&CellVerdict::Failed),
+        cells.iter().all(|cell| cell.verdict != CellVerdict::Failed),
         "run one cell with `table --holder NAME --only 'a part of the disturbance'`"
     );
     Ok(())
@@ -140,67 +146,17 @@ impl TableRun {
             kunci: kunci.to_owned(),
             sdk: std::path::absolute(sdk)?,
             holders: holder::read_all()?,
-            always_runs_originals: false,
+            witness: StallWitness::start(),
             jobs: Semaphore::new(jobs.get()),
+            jobs_max: jobs,
             preloads: surroundings::build_preloads()?,
         })
     }
-
-    async fn run_cell(&self, row: &Disturbance, holder: &HolderKind) -> CellVerdict {
-        let mut permit = self.jobs.acquire().await.ok();
-        let (title, log) = (format!("{}: {}", holder.name, row.name), SharedLog::new());
-        let cluster = ClusterOptions { has_all_protocols: true, ..row.cluster };
-        let mut run = async |cluster, log: &SharedLog| {
-            let nodes = NodeProcesses::form(&self.kunci, cluster).await?;
-            HolderTrial::new(self, nodes, holder, log)?.follow(&mut permit, &row.steps).await
-        };
-        let outcome = run(cluster, &log).await;
-        let broken = broken_promise(&outcome);
-        let original = holder.original().filter(|_| row.works_with_any_server());
-        let runs = if broken.is_some() { ORIGINAL_RUNS_MAX } else { usize::from(self.always_runs_originals) };
-        let mut broken_by_original = None;
-        for _ in (0..runs).filter(|_| original.is_some()) {
-            let (cluster, log) = (ClusterOptions { original, ..cluster }, log.of("its own server"));
-            broken_by_original = broken_promise(&run(cluster, &log).await);
-            if broken_by_original == broken {
-                break;
-            }
-        }
-        // No sentence excuses what the library's own server does better.
-        let limit = broken.filter(|_| original.is_none()).and_then(|broken| holder.limit(&row.name, broken));
-        match (outcome, limit) {
-            (Ok(()), _) if broken_by_original.is_some() => CellVerdict::BetterThanOriginal,
-            (Ok(()), _) => CellVerdict::Passed,
-            (Err(error), _) if broken_by_original.is_some() && broken_by_original == broken => {
-                println!("as with its own server  {title}: {error:#}");
-                CellVerdict::AsOriginal
-            }
-            (Err(_), Some(sentence)) => {
-                println!("limit  {title}: {sentence}");
-                CellVerdict::Limit
-            }
-            (Err(error), None) => {
-                println!("FAILED {title}: {error:#}\n{log}");
-                CellVerdict::Failed
-            }
-        }
-    }
 }
 
-fn broken_promise(outcome: &anyhow::Result<()>) -> Option<HolderPromise> {
-    Some(outcome.as_ref().err()?.downcast_ref::<BrokenPromise>()?.promise)
-}
-
-fn print_table(rows: &[Disturbance], holders: &[HolderKind], verdicts: &[CellVerdict]) {
-    for (column, holder) in holders.iter().enumerate() {
-        println!("{}{}", "| ".repeat(column), holder.name);
-    }
-    let mark = |found: &CellVerdict| {
-        [MARKS.iter().find(|(verdict, ..)| verdict == found).map_or(' ', |(_, mark, _)| *mark), ' ']
-    };
-    for (row, verdicts) in rows.iter().zip(verdicts.chunks(holders.len())) {
-        println!("{} {}", verdicts.iter().flat_map(mark).collect::<String>(), row.name);
-    }
+/// The place depends only on the title, so one cell or fault more doesn't change the rest of a sample.
+fn place_in_sample(seed: u64, title: &str) -> u64 {
+    BuildHasherDefault::<DefaultHasher>::new().hash_one((seed, title))
 }
 
 fn repository() -> PathBuf {

@@ -25,6 +25,7 @@ def commands(room: Room) -> dict[str, list[object]]:
         "redis-py": python("redis-py", "redis_holder.py"),
         "etcd-python": python("etcd3", "etcd_holder.py"),
         "kazoo": python("kazoo", "kazoo_holder.py"),
+        "delete-oldest-znode": python("kazoo", "delete_oldest_znode.py"),
         "ioredis": node("redis", "redlock.cjs"),
         "etcd-node": node("etcd", "etcd.cjs"),
         "redisson": [*java, "RedissonHolder"],

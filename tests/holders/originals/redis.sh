@@ -1,3 +1,11 @@
 #!/bin/sh
-# Starts Redis at a host and a port, with its defaults.
-exec redis-server --bind "$1" --port "$2"
+# Runs Redis with its defaults. The arguments are a verb, a host and a port.
+set -e
+case $1 in
+start) exec redis-server --bind "$2" --port "$3" ;;
+leads) redis-cli -h "$2" -p "$3" ping | grep -q PONG ;;
+force-release) redis-cli -h "$2" -p "$3" del "${key:?}" | grep -qx 1 ;;
+backup) redis-cli -h "$2" -p "$3" save && mv dump.rdb backup ;;
+restore) mv backup dump.rdb ;;
+*) exit 2 ;;
+esac

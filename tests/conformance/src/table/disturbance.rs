@@ -4,6 +4,7 @@ use super::holder::HolderKind;
 use super::parse_files;
 use crate::nodes::ClusterOptions;
 use anyhow::{Context, bail};
+use std::collections::BTreeSet;
 
 /// Something that happens to a holder, as steps that work for every holder.
 #[derive(Clone, Default)]
@@ -14,6 +15,8 @@ pub(super) struct Disturbance {
     /// What a holder must have for this to be in every CI run.
     quick: Option<Vec<String>>,
     pub(super) cluster: ClusterOptions,
+    /// The failures that the judge has to find in a control.
+    pub(super) breaks: BTreeSet<String>,
     pub(super) steps: Vec<String>,
 }
 
@@ -44,6 +47,7 @@ impl Disturbance {
         for line in lines {
             match &line.split(' ').collect::<Vec<_>>()[..] {
                 ["each", ..] => {}
+                ["breaks", failure @ ..] => row.breaks.extend([failure.join(" ")]),
                 ["for", needs @ ..] => row.needs = owned(needs),
                 ["quick", needs @ ..] => row.quick = Some(owned(needs)),
                 ["cluster", "three"] => row.cluster.is_single = false,
@@ -62,13 +66,13 @@ impl Disturbance {
             && holder.only.as_ref().is_none_or(|only| only.iter().any(|start| self.name.starts_with(start)))
     }
 
-    /// Whether it concerns only programs of one holder and their network.
-    pub(super) fn works_with_any_server(&self) -> bool {
-        let needs_kunci = |step: &String| {
-            step.contains(" holder=")
-                || ["kunci ", "force-release", "refused "].iter().any(|start| step.starts_with(start))
-        };
-        self.cluster.is_single && !self.cluster.requires_access && !self.steps.iter().any(needs_kunci)
+    /// Whether one of its steps has this text in it.
+    pub(super) fn has_step(&self, text: &str) -> bool {
+        self.steps.iter().any(|step| step.contains(text))
+    }
+
+    pub(super) fn is_control(&self) -> bool {
+        !self.breaks.is_empty()
     }
 
     pub(super) fn is_quick_for(&self, holder: &HolderKind) -> bool {

@@ -1,8 +1,8 @@
 //! Reads the holders, which are the columns of the table, from `tests/holders/*.toml`.
 
-use super::judge::HolderPromise;
+use super::limits::StatedLimit;
 use super::parse_files;
-use anyhow::Context;
+use anyhow::{Context, ensure};
 use serde::Deserialize;
 use std::collections::BTreeMap;
 
@@ -38,30 +38,24 @@ pub(super) struct HolderKind {
     #[serde(default)]
     pub(super) retry_codes: Vec<i32>,
     #[serde(default)]
-    limits: Vec<StatedLimit>,
-}
-
-/// A promise that a holder doesn't keep under some disturbances.
-#[derive(Clone, Deserialize)]
-#[serde(deny_unknown_fields)]
-struct StatedLimit {
-    /// The beginnings of their names.
-    #[serde(default)]
-    disturbances: Vec<String>,
-    /// Faults of the search. Each is a list of texts that its name has.
-    #[serde(default)]
-    faults: Vec<Vec<String>>,
-    breaks: HolderPromise,
-    page: String,
-    sentence: String,
+    pub(super) limits: Vec<StatedLimit>,
 }
 
 pub(super) fn read_all() -> anyhow::Result<Vec<HolderKind>> {
     let holders = parse_files("tests/holders", "toml", |stem, text| {
         let holder: HolderKind = toml::from_str(text)?;
+        for way in holder.limits.iter().flat_map(|limit| limit.ways.iter().flatten()) {
+            ensure!(
+                holder.ways.contains(way),
+                "a limit has the way `{way}`, expected one of {:?}",
+                holder.ways
+            );
+        }
         let of_way = |way: &String| {
             let name = if holder.ways.len() == 1 { stem.to_owned() } else { format!("{stem}/{way}") };
-            HolderKind { name, way: way.clone(), ..holder.clone() }
+            let mut limits = holder.limits.clone();
+            limits.retain(|limit| limit.ways.as_ref().is_none_or(|ways| ways.contains(way)));
+            HolderKind { name, way: way.clone(), limits, ..holder.clone() }
         };
         Ok(holder.ways.iter().map(of_way).collect())
     })?;
@@ -88,41 +82,12 @@ impl HolderKind {
     pub(super) fn original(&self) -> Option<&'static str> {
         ORIGINALS.iter().find(|(protocol, _)| self.has(protocol)).map(|(_, script)| *script)
     }
-
-    /// The sentence of its page that excuses a broken promise.
-    pub(super) fn limit(&self, disturbance: &str, broken: HolderPromise) -> Option<&str> {
-        let excuses = |limit: &&StatedLimit| {
-            limit.breaks == broken
-                && (limit.disturbances.iter().any(|start| disturbance.starts_with(start))
-                    || limit.faults.iter().any(|texts| texts.iter().all(|text| disturbance.contains(text))))
-                && limit.is_on_its_page()
-        };
-        self.limits.iter().find(excuses).map(|limit| limit.sentence.as_str())
-    }
-}
-
-impl StatedLimit {
-    fn is_on_its_page(&self) -> bool {
-        let page = std::fs::read_to_string(super::repository().join(&self.page)).unwrap_or_default();
-        page.split_whitespace().collect::<Vec<_>>().join(" ").contains(&self.sentence)
-    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::table::disturbance;
-
-    #[test]
-    fn each_limit_is_on_its_page_and_names_disturbances_that_exist() {
-        let rows = disturbance::read_all().unwrap();
-        for limit in read_all().unwrap().iter().flat_map(|holder| &holder.limits) {
-            assert!(limit.is_on_its_page(), "{} lacks: {}", limit.page, limit.sentence);
-            for start in &limit.disturbances {
-                assert!(rows.iter().any(|row| row.name.starts_with(start)), "{start}");
-            }
-        }
-    }
 
     #[test]
     fn each_disturbance_applies_to_some_holder() {

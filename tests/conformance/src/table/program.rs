@@ -12,6 +12,7 @@ use rustix::process::Signal;
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{BufRead as _, BufReader, Write as _};
+use std::ops::Range;
 use std::os::unix::fs::FileExt as _;
 use std::os::unix::process::CommandExt as _;
 use std::path::PathBuf;
@@ -33,6 +34,10 @@ pub(super) struct HolderProgram<'a> {
     pub(super) fields: ProgramFields,
     pub(super) proxy: LineProxy,
     pub(super) reports: ProgramReports,
+    /// The times from a signal that stops it until `CONT`.
+    pub(super) pauses: Vec<Range<Duration>>,
+    /// The time from the loss of its lease to the next grant, once that has been read from the history.
+    pub(super) closed_for: Option<Duration>,
     /// Its user id, if it has the field `own_user`.
     pub(super) user: Option<u32>,
     directory: PathBuf,
@@ -66,6 +71,8 @@ impl<'a> HolderProgram<'a> {
             fields,
             proxy,
             reports,
+            pauses: Vec::new(),
+            closed_for: None,
             user,
             directory,
             process,
@@ -81,7 +88,9 @@ impl<'a> HolderProgram<'a> {
     fn spawn(&mut self) -> anyhow::Result<()> {
         let append = |name| File::options().append(true).open(self.directory.join(name));
         let mut command = shell(&self.fields, self.user);
-        command.args(["-c", &self.holder.command]).current_dir(&self.directory).process_group(0);
+        let script =
+            format!("{}\n{}", self.fields.get("sabotage").map_or("", String::as_str), self.holder.command);
+        command.args(["-c", &script]).current_dir(&self.directory).process_group(0);
         command.envs(&self.fields).env("directory", &self.directory);
         command.stdin(Stdio::piped()).stdout(append("reports")?).stderr(append("errors")?);
         let process = self.process.insert(command.spawn().context("start sh")?);
@@ -114,7 +123,7 @@ impl<'a> HolderProgram<'a> {
             }
             (Some(0), None) => ProgramEnd::Done,
             (Some(0), Some(_)) => ProgramEnd::Ok,
-            _ => ProgramEnd::Error("exit".to_owned()),
+            (code, _) => ProgramEnd::Exit(code),
         };
         self.log.note(&exit.to_string());
         self.reports.end(now, end);
@@ -128,9 +137,14 @@ impl<'a> HolderProgram<'a> {
     }
 
     /// Sends a signal, by its name, to the process that was started: the wrapper, if there is one.
-    pub(super) fn signal(&self, name: &str) -> anyhow::Result<()> {
+    pub(super) fn signal(&mut self, name: &str) -> anyhow::Result<()> {
         let pid = self.first_process()?;
         let sent = Command::new("sh").args(["-c", &format!("kill -s {name} {pid}")]).status()?;
+        match name {
+            "STOP" | "TSTP" | "TTIN" | "TTOU" => self.record_signal(Signal::STOP),
+            "CONT" => self.record_signal(Signal::CONT),
+            _ => {}
+        }
         sent.success().then_some(()).with_context(|| format!("send the signal {name}"))
     }
 
@@ -176,8 +190,19 @@ impl<'a> HolderProgram<'a> {
     }
 
     /// Sends a signal to all its processes, and returns their number.
-    pub(super) fn signal_all(&self, signal: Signal) -> usize {
-        self.processes().iter().filter(|process| process.signal(signal)).count()
+    pub(super) fn signal_all(&mut self, signal: Signal) -> usize {
+        let count = self.processes().iter().filter(|process| process.signal(signal)).count();
+        self.record_signal(signal);
+        count
+    }
+
+    fn record_signal(&mut self, signal: Signal) {
+        let now = monotonic_now();
+        if signal == Signal::STOP {
+            self.pauses.push(now..Duration::MAX);
+        } else if signal == Signal::CONT {
+            self.pauses.iter_mut().for_each(|pause| pause.end = pause.end.min(now));
+        }
     }
 }
 

@@ -9,6 +9,7 @@
 //! - `ended T ok`, `ended T done` (a skip) or `ended T error KIND` comes when the call returns. Otherwise the exit code counts.
 
 use rustix::time::{ClockId, clock_gettime};
+use std::fmt;
 use std::time::Duration;
 
 #[derive(Default)]
@@ -23,6 +24,8 @@ pub(super) struct ProgramReports {
     /// When the work was complete.
     pub(super) finished: Option<Duration>,
     pub(super) ended: Option<(Duration, ProgramEnd)>,
+    /// What followed the kind in its report of an error.
+    pub(super) message: String,
     /// Whether a call has returned after the death of the library's thread.
     pub(super) was_answered: bool,
 }
@@ -34,8 +37,22 @@ pub(super) enum ProgramEnd {
     Ok,
     /// The job was skipped, because it is done.
     Done,
-    /// An error of this kind. A process that fails without a report has the kind `exit`.
+    /// An error of this kind.
     Error(String),
+    /// The process failed without a report, with this exit code or by a signal.
+    Exit(Option<i32>),
+}
+
+impl fmt::Display for ProgramEnd {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Ok => write!(f, "reported a success"),
+            Self::Done => write!(f, "skipped its job"),
+            Self::Error(kind) => write!(f, "ended with the error {}", kind.trim_end_matches(':')),
+            Self::Exit(Some(code)) => write!(f, "exited with {code}"),
+            Self::Exit(None) => write!(f, "was killed"),
+        }
+    }
 }
 
 impl ProgramReports {
@@ -55,7 +72,10 @@ impl ProgramReports {
             ("answered", _) => self.was_answered = true,
             ("ended", ["ok"]) => self.end(at, ProgramEnd::Ok),
             ("ended", ["done"]) => self.end(at, ProgramEnd::Done),
-            ("ended", ["error", kind, ..]) => self.end(at, ProgramEnd::Error((*kind).to_owned())),
+            ("ended", ["error", kind, message @ ..]) if self.ended.is_none() => {
+                self.message = message.join(" ");
+                self.end(at, ProgramEnd::Error((*kind).to_owned()));
+            }
             _ => {}
         }
     }

@@ -9,9 +9,9 @@ pub(super) use tracer::WrapperTracer;
 
 use super::disturbance::{self, Disturbance};
 use super::holder::HolderKind;
-use super::judge::HolderPromise;
+use super::judge::{self, BrokenPromise, HolderPromise};
 use super::trial::HolderTrial;
-use super::{TableRun, broken_promise};
+use super::{TableRun, place_in_sample};
 use crate::log::SharedLog;
 use crate::nodes::{ClusterOptions, NodeProcesses};
 use anyhow::{Context, ensure};
@@ -19,8 +19,8 @@ use calls::{CallFault, TracedCall};
 use clap::Args;
 use futures::future::try_join_all;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
+use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
-use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 use std::num::NonZeroUsize;
 use std::path::Path;
 use tracer::{CallInjection, ProcessRole, ThreadTrace};
@@ -82,6 +82,8 @@ struct SearchCase<'a> {
     holder: &'a HolderKind,
     scenario: &'a Disturbance,
     is_holders_first: bool,
+    /// The failures that limits have excused, each with the title of its fault.
+    excused: RefCell<Vec<(String, BrokenPromise)>>,
 }
 
 pub(crate) async fn run(kunci: &Path, arguments: &SearchArguments) -> anyhow::Result<()> {
@@ -97,6 +99,7 @@ pub(crate) async fn run(kunci: &Path, arguments: &SearchArguments) -> anyhow::Re
             holder,
             scenario,
             is_holders_first: index == 0,
+            excused: RefCell::default(),
         }));
     }
     cases.retain(|case| case.scenario.name.contains(&arguments.scenario));
@@ -113,10 +116,7 @@ pub(crate) async fn run(kunci: &Path, arguments: &SearchArguments) -> anyhow::Re
         faults.iter().for_each(|(title, ..)| println!("{title}"));
         return Ok(());
     }
-    // A fault's place depends only on its own name, so one call more in a recording doesn't change the rest of the sample.
-    faults.sort_by_cached_key(|(title, ..)| {
-        BuildHasherDefault::<DefaultHasher>::new().hash_one((arguments.seed, title))
-    });
+    faults.sort_by_cached_key(|(title, ..)| place_in_sample(arguments.seed, title));
     let count = arguments.sample.unwrap_or(usize::MAX).min(faults.len());
     println!("trying {count} of {} faults, with seed {}", faults.len(), arguments.seed);
 
@@ -138,6 +138,22 @@ pub(crate) async fn run(kunci: &Path, arguments: &SearchArguments) -> anyhow::Re
         counts.get(&SearchVerdict::NotInjected) != Some(&count),
         "no fault was injected; try fewer --jobs"
     );
+    let has_tried_all = count == faults.len() && arguments.scenario.is_empty() && arguments.only == [""];
+    if has_tried_all { require_needed_limits(&cases) } else { Ok(()) }
+}
+
+fn require_needed_limits(cases: &[SearchCase<'_>]) -> anyhow::Result<()> {
+    for own in cases.chunk_by(|one, next| one.holder.name == next.holder.name) {
+        let excused: Vec<_> = own.iter().flat_map(|case| case.excused.take()).collect();
+        for limit in own[0].holder.limits.iter().filter(|limit| limit.is_of_search()) {
+            ensure!(
+                excused.iter().any(|(title, broken)| limit.names_fault(title) && limit.excuses(broken)),
+                "no fault showed the limit `{}` of {}: correct or remove it",
+                limit.failure,
+                own[0].holder.name
+            );
+        }
+    }
     Ok(())
 }
 
@@ -146,14 +162,14 @@ impl SearchCase<'_> {
         format!("{}: {}", self.holder.name, self.scenario.name)
     }
 
-    async fn run(&self, tracer: &WrapperTracer, log: &SharedLog) -> anyhow::Result<()> {
+    async fn run(&self, tracer: &WrapperTracer, log: &SharedLog) -> anyhow::Result<Vec<BrokenPromise>> {
         let mut permit = self.table.jobs.acquire().await.ok();
         let mut trial = HolderTrial::new(self.table, self.nodes.share()?, self.holder, log)?;
         trial.fields.insert("key".to_owned(), format!("r/{}", rand::random::<u64>()));
         trial.tracer = Some(tracer);
         tokio::select! {
             outcome = trial.follow(&mut permit, &self.scenario.steps) => outcome,
-            failure = tracer.admit() => failure,
+            failure = tracer.admit() => failure.map(|()| Vec::new()),
         }
     }
 
@@ -163,13 +179,15 @@ impl SearchCase<'_> {
         loop {
             let (tracer, log) = (WrapperTracer::new(None)?, SharedLog::new());
             let outcome = self.run(&tracer, &log).await;
-            match broken_promise(&outcome) {
-                Some(HolderPromise::Keep | HolderPromise::Turn) if attempts < ATTEMPTS_MAX => attempts += 1,
-                _ => {
-                    outcome.with_context(|| format!("{}, without a fault:\n{log}", self.title()))?;
-                    return Ok(tracer.traces());
-                }
+            let title = || format!("{}, without a fault:\n{log}", self.title());
+            let broken = outcome.with_context(title)?;
+            if broken.is_empty() {
+                return Ok(tracer.traces());
             }
+            let may_be_load =
+                broken.iter().all(|one| matches!(one.promise, HolderPromise::Keep | HolderPromise::Turn));
+            ensure!(may_be_load && attempts < ATTEMPTS_MAX, "{}{}", title(), judge::list(&broken));
+            attempts += 1;
         }
     }
 
@@ -231,29 +249,35 @@ impl SearchCase<'_> {
         let (tracer, log) = (WrapperTracer::new(Some(injection.clone()))?, SharedLog::new());
         let outcome = self.run(&tracer, &log).await;
         let injected = tracer.injected();
-        let broken = broken_promise(&outcome);
-        let limit = broken.and_then(|broken| self.holder.limit(title, broken));
-        Ok(match (outcome, limit) {
-            (Ok(()), _) if injected.is_empty() => SearchVerdict::NotInjected,
-            (Ok(()), _) if injected.iter().any(|call| call.subject == injection.call.subject) => {
-                SearchVerdict::Passed
+        let limit = |broken: &BrokenPromise| {
+            self.holder.limits.iter().find(|limit| limit.names_fault(title) && limit.excuses(broken))
+        };
+        let failure = match outcome {
+            // The recording has passed without a fault, so a missed turn means a busy machine. An overlap is never excused in this way.
+            Ok(broken)
+                if injected.is_empty() && broken.iter().all(|one| one.promise == HolderPromise::Turn) =>
+            {
+                return Ok(SearchVerdict::NotInjected);
             }
-            (Ok(()), _) => SearchVerdict::PassedElsewhere,
-            // The recording has passed without a fault, so the machine is too busy. An overlap is never excused in this way.
-            (Err(_), _) if injected.is_empty() && broken == Some(HolderPromise::Turn) => {
-                SearchVerdict::NotInjected
+            Ok(broken) if broken.is_empty() => {
+                let is_exact = injected.iter().any(|call| call.subject == injection.call.subject);
+                return Ok(if is_exact { SearchVerdict::Passed } else { SearchVerdict::PassedElsewhere });
             }
-            (Err(_), Some(sentence)) => {
-                println!("limit  {title} {sentence}");
-                SearchVerdict::Limit
+            Ok(broken) if !injected.is_empty() && broken.iter().all(|one| limit(one).is_some()) => {
+                broken
+                    .iter()
+                    .filter_map(limit)
+                    .for_each(|limit| println!("limit  {title} {}", limit.sentence));
+                self.excused.borrow_mut().extend(broken.into_iter().map(|one| (title.to_owned(), one)));
+                return Ok(SearchVerdict::Limit);
             }
-            (Err(error), None) => {
-                injected.iter().for_each(|call| log.of("strace").note(&call.line));
-                let (holder, scenario) = (&self.holder.name, &self.scenario.name);
-                println!("FAILED {title} {error:#}");
-                println!("  search --holder {holder} --scenario '{scenario}' --only '{injection}'\n{log}");
-                SearchVerdict::Failed
-            }
-        })
+            Ok(broken) => judge::list(&broken),
+            Err(error) => format!("{error:#}"),
+        };
+        injected.iter().for_each(|call| log.of("strace").note(&call.line));
+        let (holder, scenario) = (&self.holder.name, &self.scenario.name);
+        println!("FAILED {title} {failure}");
+        println!("  search --holder {holder} --scenario '{scenario}' --only '{injection}'\n{log}");
+        Ok(SearchVerdict::Failed)
     }
 }

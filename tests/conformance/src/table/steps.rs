@@ -4,12 +4,17 @@
 //!
 //! - `for WORD…` limits it to holders with these ways and traits, and `quick WORD…` chooses those for CI. `!` negates.
 //! - `each VALUE…` makes one disturbance for each value of `{each}`.
-//! - `cluster` with `three`, `cells`, `access` or `false-time` replaces the one plain node.
+//! - `cluster` with `three`, `cells`, `access` or `false-time` replaces the one plain node of `--quick`. Without `--quick`,
+//!   each cluster and each cell has three nodes.
+//! - `breaks PROMISE: FAILURE` makes it a control, in which the judge has to find exactly these failures.
 //! - `set FIELD=VALUE…` applies to all later programs. `holder=NAME` starts another holder's program, and `cell=N`
 //!   gives a program the address of that cell in place of the root's.
 //! - `with FIELD TEXT…` gives the next program a field whose value is the rest of the line, without encoding.
 //! - `holds A` and `waits A` start a program, and wait for its work or its request.
 //! - `finishes A` completes its work. `turn A` first waits for the lock, and accepts `done`.
+//! - `works-on A` waits for work even if the program has ended, and `queued` until the resource has a waiter.
+//! - `run-for SECONDS` is a `sleep` that doesn't count stalls of the machine.
+//! - `backup` saves the cluster. `restore CLOSED` kills it, and makes a new one from that backup.
 //! - `kill`, `pause` and `resume` reach all of a program's processes, and `signal` only the first. `signals` sends each
 //!   signal to whichever program works.
 //! - `exhaust A` with `threads`, `descriptors` or `memory` lowers a limit of a program that has `own_user=true`.
@@ -22,7 +27,8 @@ use super::judge::{BrokenPromise, HolderPromise};
 use super::reports::{ProgramEnd, monotonic_now};
 use super::trial::{HolderTrial, encoded_key, set_fields};
 use crate::proxy::LinkFaults;
-use anyhow::Context;
+use crate::wait::{SETUP_WITHIN, until_ok};
+use anyhow::{Context, ensure};
 use rustix::process::Signal;
 use std::time::Duration;
 
@@ -47,6 +53,12 @@ impl HolderTrial<'_> {
                 self.sleep(SETTLES_WITHIN).await
             }
             ["works", name] => self.expect_work(name).await,
+            ["works-on", name] => {
+                let now = monotonic_now();
+                self.expect(name, HolderPromise::Keep, |reports| reports.has_worked_after(now)).await
+            }
+            ["run-for", seconds] => self.run_for(Duration::from_secs(seconds.parse()?)).await,
+            ["queued"] => self.expect_waiter().await,
             ["finishes", name] => self.finish(name).await,
             ["turn", name] => self.expect_turn(name).await,
             ["turn-or-refused", name] => match self.expect_refusal(name, "invalid").await {
@@ -72,7 +84,7 @@ impl HolderTrial<'_> {
             }
             ["fails", name] => {
                 self.expect_by_end(name, HolderPromise::Done, |reports| {
-                    matches!(reports.outcome(), Some(ProgramEnd::Error(_)))
+                    matches!(reports.outcome(), Some(ProgramEnd::Error(_) | ProgramEnd::Exit(_)))
                 })
                 .await
             }
@@ -82,13 +94,13 @@ impl HolderTrial<'_> {
 
     async fn fault_step(&mut self, words: &[&str]) -> anyhow::Result<()> {
         match *words {
-            ["restart", name] => self.restart(name),
+            ["restart", name] => self.program_mut(name)?.restart(),
             ["own-clock", name, clock, seconds] => self.program(name)?.set_clock(clock, seconds.parse()?),
             ["exhaust", name, resource] => exhaust(self.program(name)?, resource).await,
             ["create", name, file] => self.program(name)?.create(file),
-            ["signal", name, signal] => self.program(name)?.signal(signal),
+            ["signal", name, signal] => self.program_mut(name)?.signal(signal),
             ["signal-if-running", name, signal] => {
-                let program = self.program(name)?;
+                let program = self.program_mut(name)?;
                 program.signal(signal).or_else(|error| program.first_process().map_or(Ok(()), |_| Err(error)))
             }
             ["signals", ref signals @ ..] => self.send_each(signals).await,
@@ -108,7 +120,17 @@ impl HolderTrial<'_> {
     }
 
     async fn cluster_step(&mut self, words: &[&str]) -> anyhow::Result<()> {
+        let is_original = self.nodes.options.original.is_some();
         match *words {
+            [verb @ ("force-release" | "backup")] if is_original => self.ask_original(verb, 0).await,
+            ["restore", _] if is_original => {
+                self.nodes.kill(0).await?;
+                self.ask_original("restore", 0).await?;
+                self.nodes.start_missing().await
+            }
+            ["backup"] => self.nodes.operator.insist("backup save backup").await.map(drop),
+            ["restore", close_for] => self.nodes.restore_cluster(close_for).await,
+            ["kill-cell", number] => self.nodes.kill_cell(number.parse()?).await,
             ["kunci", ref arguments @ ..] => {
                 let mut arguments = arguments.join(" ");
                 for (index, address) in self.nodes.addresses.iter().enumerate() {
@@ -127,7 +149,7 @@ impl HolderTrial<'_> {
             ["wall-clock", node, seconds] => {
                 self.nodes.set_wall_clock(self.node_index(node).await?, seconds.parse()?)
             }
-            ["restore", node, close_for] => self.nodes.restore(node.parse()?, close_for).await,
+            ["restore-node", node, close_for] => self.nodes.restore(node.parse()?, close_for).await,
             _ => self.search_step(words).await,
         }
     }
@@ -152,11 +174,37 @@ impl HolderTrial<'_> {
     }
 
     async fn node_index(&self, word: &str) -> anyhow::Result<usize> {
-        if word == "leader" { self.nodes.operator.leader().await } else { Ok(word.parse()?) }
+        match word {
+            _ if self.nodes.options.is_single => Ok(0),
+            "leader" if self.nodes.options.original.is_some() => self.original_leader().await,
+            "leader" => self.nodes.operator.leader().await,
+            _ => Ok(word.parse()?),
+        }
     }
 
-    fn signal_all(&self, name: &str, signal: Signal) -> anyhow::Result<()> {
-        self.program(name)?.signal_all(signal);
+    async fn run_for(&mut self, time: Duration) -> anyhow::Result<()> {
+        let since = monotonic_now();
+        loop {
+            self.sleep(SETTLES_WITHIN).await?;
+            let span = since..monotonic_now();
+            if self.table.witness.stalls().running_time(span) >= time {
+                return Ok(());
+            }
+        }
+    }
+
+    async fn expect_waiter(&mut self) -> anyhow::Result<()> {
+        until_ok(SETUP_WITHIN, async || {
+            self.update()?;
+            let status = self.nodes.operator.status(&encoded_key(&self.fields)).await?;
+            ensure!(status["queueLength"].as_u64() > Some(0), "found {status}, expected a waiter");
+            Ok(())
+        })
+        .await
+    }
+
+    fn signal_all(&mut self, name: &str, signal: Signal) -> anyhow::Result<()> {
+        self.program_mut(name)?.signal_all(signal);
         Ok(())
     }
 
@@ -171,11 +219,14 @@ impl HolderTrial<'_> {
         self.expect(name, promise, |reports| reports.started.is_some() || reports.ended.is_some()).await?;
         let reports = &self.program(name)?.reports;
         let how = match reports.outcome() {
-            _ if reports.started.is_some() => format!("{name} has started its work"),
-            Some(ProgramEnd::Error(found)) if found == kind || self.holder.has("!library") => return Ok(()),
-            other => format!("{name} has ended with {other:?}, expected the error {kind}"),
+            Some(end) if reports.started.is_none() => match end {
+                ProgramEnd::Error(found) if found == kind => return Ok(()),
+                ProgramEnd::Error(_) | ProgramEnd::Exit(_) if self.holder.has("!library") => return Ok(()),
+                _ => format!("{name} {end}, expected the error {kind}"),
+            },
+            _ => format!("{name} has started its work"),
         };
-        Err(BrokenPromise { promise, how }.into())
+        Err(BrokenPromise::new(promise, how).into())
     }
 
     /// Sends each signal to the program that works, while another one waits. A program that survives gets the next signal too.
@@ -186,7 +237,7 @@ impl HolderTrial<'_> {
         self.start(&waiter, &[]).await?;
         for signal in signals {
             self.log.note(&format!("{signal} to {holder}"));
-            self.program(&holder)?.signal(signal)?;
+            self.program_mut(&holder)?.signal(signal)?;
             if self.keeps_working(&holder, &waiter).await? {
                 continue;
             }

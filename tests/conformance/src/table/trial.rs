@@ -1,8 +1,8 @@
-//! One cell of the table: a cluster, the programs of one holder, and the waits for their reports.
+//! One run of a cell: a cluster, the programs of one holder, and the waits for their reports.
 
 use super::TableRun;
 use super::holder::HolderKind;
-use super::judge::{self, BrokenPromise, HeldMode, HolderPromise, JudgedProgram};
+use super::judge::{BrokenPromise, HolderPromise};
 use super::program::{HolderProgram, ProgramFields};
 use super::reports::{ProgramEnd, ProgramReports, monotonic_now};
 use super::search::WrapperTracer;
@@ -11,7 +11,7 @@ use crate::nodes::{NodeProcesses, endpoints, random_host};
 use crate::operator::TOKEN_FILE;
 use crate::proxy::{LineProxy, LinkFaults};
 use crate::wait::until_ok;
-use anyhow::Context;
+use anyhow::{Context, anyhow};
 use percent_encoding::{NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -22,14 +22,14 @@ use tokio::time::{Instant, sleep};
 const REPORT_WITHIN: Duration = Duration::from_secs(45);
 const READ_EVERY: Duration = Duration::from_millis(50);
 /// How long a program works in its turn, so that other work beside it shows.
-const TURN: Duration = Duration::from_millis(400);
+pub(super) const TURN: Duration = Duration::from_millis(400);
 /// A cell that sleeps for longer lets another one run.
 const LONG_SLEEP: Duration = Duration::from_secs(60);
 const USUAL_FIELDS: [&str; 4] = ["key=r/job", "ttl=3000", "delay=0", "at_least=3600000"];
 
 pub(super) struct HolderTrial<'a> {
     /// Declared before the nodes, so that the programs end before their directory is removed.
-    programs: BTreeMap<String, HolderProgram<'a>>,
+    pub(super) programs: BTreeMap<String, HolderProgram<'a>>,
     pub(super) nodes: NodeProcesses,
     pub(super) holder: &'a HolderKind,
     /// The fields and the network of the programs that start from now on.
@@ -38,7 +38,7 @@ pub(super) struct HolderTrial<'a> {
     /// Further fields for the next program alone.
     pub(super) next_fields: ProgramFields,
     pub(super) tracer: Option<&'a WrapperTracer>,
-    table: &'a TableRun,
+    pub(super) table: &'a TableRun,
     pub(super) log: &'a SharedLog,
 }
 
@@ -55,12 +55,31 @@ impl<'a> HolderTrial<'a> {
         Ok(trial)
     }
 
-    /// Takes the steps, and asks the judge after each one.
+    /// Takes the steps, also after a wait has failed, and returns all broken promises. An error means that a step couldn't be
+    /// taken, which nothing excuses. The log then has the promises that were broken until there.
     pub(super) async fn follow(
         &mut self,
         permit: &mut Option<SemaphorePermit<'_>>,
         steps: &[String],
+    ) -> anyhow::Result<Vec<BrokenPromise>> {
+        let mut broken = Vec::new();
+        let taken = self.take_steps(permit, steps, &mut broken).await;
+        for judged in self.judge().await? {
+            self.log.note(&judged.to_string());
+            broken.push(judged);
+        }
+        taken.map(|()| broken)
+    }
+
+    async fn take_steps(
+        &mut self,
+        permit: &mut Option<SemaphorePermit<'_>>,
+        steps: &[String],
+        broken: &mut Vec<BrokenPromise>,
     ) -> anyhow::Result<()> {
+        if self.nodes.options.original.is_some() {
+            self.original_leader().await?;
+        }
         for step in steps {
             if step.strip_prefix("sleep ").and_then(|seconds| seconds.parse().ok())
                 > Some(LONG_SLEEP.as_secs())
@@ -68,31 +87,18 @@ impl<'a> HolderTrial<'a> {
                 *permit = None;
             }
             self.log.note(step);
-            let outcome = self.step(&step.split(' ').collect::<Vec<_>>()).await;
-            // A wait that has failed is often only the result of what the judge finds.
-            self.judge().and(outcome).with_context(|| format!("`{step}`"))?;
+            if let Err(error) = self.step(&step.split(' ').collect::<Vec<_>>()).await {
+                let failure: BrokenPromise = error.downcast().with_context(|| format!("`{step}`"))?;
+                self.log.note(&failure.to_string());
+                if !broken.iter().any(|earlier| earlier.is_like(&failure)) {
+                    broken.push(failure);
+                }
+            }
         }
-        Ok(())
+        self.read_lock_delays().await
     }
 
-    fn judge(&mut self) -> anyhow::Result<()> {
-        self.update()?;
-        let mut by_resource: BTreeMap<_, Vec<_>> = BTreeMap::new();
-        for (name, program) in &self.programs {
-            let delay_ms = if program.holder.has("delay") { program.fields["delay"].parse()? } else { 0 };
-            by_resource.entry(&program.fields["key"]).or_default().push(JudgedProgram {
-                name,
-                reports: &program.reports,
-                stated_time: program.holder.has("!ends_work").then_some(Duration::from_millis(delay_ms)),
-                runs_once: program.holder.has("once"),
-                is_job: program.holder.has("job"),
-                mode: program.fields.get("mode").map_or(Ok(HeldMode::Exclusive), |mode| mode.parse())?,
-            });
-        }
-        Ok(by_resource.values().try_for_each(|programs| judge::check(programs))?)
-    }
-
-    fn update(&mut self) -> anyhow::Result<()> {
+    pub(super) fn update(&mut self) -> anyhow::Result<()> {
         self.programs.values_mut().try_for_each(HolderProgram::update)
     }
 
@@ -100,8 +106,8 @@ impl<'a> HolderTrial<'a> {
         self.programs.get(name).with_context(|| format!("no program {name} was started"))
     }
 
-    pub(super) fn restart(&mut self, name: &str) -> anyhow::Result<()> {
-        self.programs.get_mut(name).with_context(|| format!("no program {name} was started"))?.restart()
+    pub(super) fn program_mut(&mut self, name: &str) -> anyhow::Result<&mut HolderProgram<'a>> {
+        self.programs.get_mut(name).with_context(|| format!("no program {name} was started"))
     }
 
     /// Starts a program with these further fields, and waits until it asks for the lock.
@@ -115,7 +121,7 @@ impl<'a> HolderTrial<'a> {
         fields.append(&mut self.next_fields);
         set_fields(&mut fields, own)?;
         let cell = fields.get("cell").map_or(Ok(0), |number| number.parse())?;
-        let known = &proxy.addresses()[cell..][..if options.has_cells { 1 } else { options.size() }];
+        let known: Vec<_> = options.nodes_of_cell(cell).map(|index| proxy.addresses()[index]).collect();
         let kind = fields.get("holder").unwrap_or(&self.holder.name);
         let holder = self
             .table
@@ -126,7 +132,7 @@ impl<'a> HolderTrial<'a> {
         let mut given = vec![
             ("way", holder.way.clone()),
             ("owner", name.to_owned()),
-            ("endpoints", endpoints(known)),
+            ("endpoints", endpoints(&known)),
             ("listen", format!("{}:17500", random_host())),
             ("finish", directory.join("finish").display().to_string()),
             ("kunci", self.table.kunci.display().to_string()),
@@ -148,7 +154,11 @@ impl<'a> HolderTrial<'a> {
         }
         let program = HolderProgram::start(holder, fields, directory, proxy, self.log.of(name))?;
         self.programs.insert(name.to_owned(), program);
-        self.expect(name, HolderPromise::Turn, |reports| reports.has_asked || reports.ended.is_some()).await
+        let asked = self
+            .expect(name, HolderPromise::Turn, |reports| reports.has_asked || reports.ended.is_some())
+            .await;
+        // Only the text is passed on, so that no limit and no other server excuses a program that never ran.
+        asked.map_err(|error| anyhow!("{name} hasn't asked for its lock; try fewer --jobs: {error}"))
     }
 
     /// Waits until a program's reports meet a condition.
@@ -161,11 +171,8 @@ impl<'a> HolderTrial<'a> {
         let deadline = Instant::now() + REPORT_WITHIN;
         while !is_met(&self.program(name)?.reports) {
             if Instant::now() > deadline {
-                return Err(BrokenPromise {
-                    promise,
-                    how: format!("{name} still waits after {REPORT_WITHIN:?}"),
-                }
-                .into());
+                let broken = BrokenPromise::new(promise, format!("{name} still waits"));
+                return Err(broken.with_detail(format!("after {REPORT_WITHIN:?}")).into());
             }
             self.sleep(READ_EVERY).await?;
         }
@@ -182,7 +189,9 @@ impl<'a> HolderTrial<'a> {
         self.expect(name, promise, |reports| is_met(reports) || reports.ended.is_some()).await?;
         let reports = &self.program(name)?.reports;
         match reports.outcome().filter(|_| !is_met(reports)) {
-            Some(end) => Err(BrokenPromise { promise, how: format!("{name} has ended with {end:?}") }.into()),
+            Some(end) => Err(BrokenPromise::new(promise, format!("{name} {end}"))
+                .with_detail(reports.message.clone())
+                .into()),
             None => Ok(()),
         }
     }
@@ -237,7 +246,7 @@ impl<'a> HolderTrial<'a> {
             None => status["held"] == true && self.programs.values().all(|one| one.reports.ended.is_some()),
         };
         match still_holds {
-            true => Err(BrokenPromise { promise, how: format!("{name} has ended, and still holds") }.into()),
+            true => Err(BrokenPromise::new(promise, format!("{name} has ended, and still holds")).into()),
             false => Ok(()),
         }
     }

@@ -1,11 +1,13 @@
 //! Judges programs that another test has run, and that have taken one lock many times. Each `started` begins a turn.
 
-use super::judge::{HeldMode, JudgedProgram, check};
+use super::judge::{HeldMode, JudgedProgram, check, list};
 use super::reports::ProgramReports;
-use anyhow::Context as _;
+use super::stalls::MachineStalls;
+use anyhow::{Context as _, ensure};
 use std::path::PathBuf;
+use std::time::Duration;
 
-/// Being told of a loss excuses no work here.
+/// Neither a pause nor the notice of a loss excuses work here.
 pub(crate) fn judge(files: &[PathBuf]) -> anyhow::Result<()> {
     let mut turns = Vec::new();
     for file in files {
@@ -17,13 +19,20 @@ pub(crate) fn judge(files: &[PathBuf]) -> anyhow::Result<()> {
             turns.last_mut().into_iter().for_each(|(_, reports)| reports.add(line));
         }
     }
+    let stalls = MachineStalls::default();
     let programs = turns.iter().map(|(name, reports)| JudgedProgram {
         name,
         reports,
-        stated_time: None,
+        pauses: &[],
+        stalls: &stalls,
+        lock_delay: Duration::ZERO,
+        closed_for: None,
+        ends_work: true,
         runs_once: false,
         is_job: false,
         mode: HeldMode::Exclusive,
     });
-    Ok(check(&programs.collect::<Vec<_>>())?)
+    let broken = check(&programs.collect::<Vec<_>>());
+    ensure!(broken.is_empty(), "{}", list(&broken));
+    Ok(())
 }
