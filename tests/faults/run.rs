@@ -18,6 +18,8 @@ pub(crate) struct Run {
     name: &'static str,
     seed: u64,
     directory: PathBuf,
+    /// The command that repeats it.
+    pub(crate) again: String,
     pub(crate) history: History,
     /// Keeps other tests from running. It is the last field, so that it is dropped after everything else.
     _turn: MutexGuard<'static, ()>,
@@ -36,7 +38,8 @@ impl Run {
         let directory = runs().join(format!("run-{}-{name}", std::process::id()));
         std::fs::create_dir_all(&directory).unwrap();
         println!("{name}: seed {seed}");
-        Self { name, seed, directory, history: History::default(), _turn: turn }
+        let again = format!("KUNCI_FAULTS_SEED={seed} cargo xtask system faults {name}");
+        Self { name, seed, directory, again, history: History::default(), _turn: turn }
     }
 
     /// The seed of all random choices.
@@ -59,8 +62,7 @@ impl Run {
                 std::fs::copy(&path, kept.join(name))?;
             }
         }
-        let (seed, name) = (self.seed, self.name);
-        let again = format!("KUNCI_FAULTS_SEED={seed} cargo xtask system faults {name}");
+        let again = &self.again;
         std::fs::write(kept.join("again"), format!("{again}\n"))?;
         eprintln!(
             "kept {}: history.jsonl and the words of each node\nrun it again with: {again}",

@@ -1,3 +1,4 @@
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -24,6 +25,7 @@ final class Soak {
     SplittableRandom seeded = new SplittableRandom(command.number("seed"));
     for (int i = 0; i < command.number("clients"); i++) {
       Client.Builder builder = Client.builder().owner(command.text("owner") + "-" + i);
+      builder.ca(Path.of(command.text("ca"))).accessTokenFile(Path.of(command.text("token_file")));
       command.find("sessions").map("true"::equals).ifPresent(builder::sessions);
       SplittableRandom random = seeded.split();
       clients.add(

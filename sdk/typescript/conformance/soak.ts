@@ -13,7 +13,8 @@ export async function soak(command: Command): Promise<string> {
 
 async function repeat(command: Command, index: number, endsAt: number): Promise<void> {
   const owner = `${command.text("owner")}-${index}`;
-  const options = { endpoints: command.list("endpoints"), owner, sessions: command.flagIf("sessions") };
+  const access = { ca: command.text("ca"), accessTokenFile: command.text("token_file") };
+  const options = { endpoints: command.list("endpoints"), owner, sessions: command.flagIf("sessions"), ...access };
   const randomInt = seeded(`${command.text("seed")} ${index}`);
   let client: Client | undefined;
   while (performance.now() < endsAt) {

@@ -7,7 +7,7 @@ use tokio::time::Instant;
 
 const LINES_MAX: usize = 80;
 
-/// The last lines of one scenario or soak.
+/// The last lines of one scenario.
 #[derive(Clone)]
 pub(crate) struct SharedLog {
     lines: Arc<Mutex<VecDeque<String>>>,

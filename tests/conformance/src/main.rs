@@ -7,7 +7,6 @@
     reason = "a tool for people: its output is its product"
 )]
 
-mod belief;
 mod checker;
 mod driver;
 mod failover;
@@ -17,7 +16,6 @@ mod operator;
 mod proxy;
 mod scenarios;
 mod script;
-mod soak;
 mod table;
 mod wait;
 
@@ -46,8 +44,6 @@ struct HarnessArguments {
 enum HarnessTask {
     /// Run the scenarios of docs/conformance.txt with each driver, each against a cluster of its own.
     Scenarios(scenarios::ScenariosArguments),
-    /// Let the clients of all drivers compete for the same locks for a minute, while nodes and networks fail.
-    Soak(soak::SoakArguments),
     /// Measure the time from a SIGSTOP of the leader to the next grant: for each driver, the command line, and plain HTTP.
     Failover(failover::FailoverArguments),
     /// Run every way to hold a lock under every disturbance. This needs root.
@@ -78,7 +74,6 @@ async fn run(HarnessArguments { kunci, task }: HarnessArguments) -> anyhow::Resu
     let work = async {
         match task {
             HarnessTask::Scenarios(arguments) => scenarios::run(&kunci, &arguments).await,
-            HarnessTask::Soak(arguments) => soak::run(&kunci, &arguments).await,
             HarnessTask::Failover(arguments) => failover::run(&kunci, &arguments).await,
             HarnessTask::Judge { files } => table::turns::judge(&files),
             HarnessTask::Search(arguments) => table::search::run(&kunci, &arguments).await,

@@ -23,7 +23,7 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until};
 use traffic::ClientTraffic;
 
-/// The listen backlog. It is large because all clients of a soak test connect at the same moment.
+/// The listen backlog.
 const BACKLOG: u32 = 4_096;
 
 /// What is wrong with a network now.

@@ -7,12 +7,12 @@ mod beliefs;
 mod member;
 mod renewals;
 mod tally;
-mod vitals;
 
 use super::scene::Scene;
 use crate::clock::{now_us, pause, since, wait_for};
 use crate::run::Run;
 use crate::testbed::Testbed;
+use crate::vitals::Vitals;
 use beliefs::Beliefs;
 use kunci_client::Client;
 use kunci_harness::assert_latency;
@@ -24,7 +24,6 @@ use serde_json::json;
 use std::sync::Arc;
 use std::thread::JoinHandle;
 use std::time::Duration;
-use vitals::Vitals;
 
 /// How long it goes on unless `KUNCI_SOAK_SECONDS` says otherwise.
 const SECONDS: u64 = 60;

@@ -37,6 +37,19 @@ impl SmallDisk {
         std::fs::remove_file(self.ballast()).unwrap();
     }
 
+    /// How many KiB its files take.
+    pub(crate) fn used_kib(&self) -> u64 {
+        let state = rustix::fs::statvfs(&self.path).unwrap();
+        ((state.f_blocks - state.f_bfree) * state.f_frsize) >> 10
+    }
+
+    /// Changes its size, which is quicker than filling a large disk. Returns false if its files need more.
+    pub(crate) fn resize(&self, kibibytes: u64) -> bool {
+        let mut mount = Command::new("mount");
+        mount.args(["-o", &format!("remount,size={kibibytes}k")]).arg(&self.path);
+        mount.output().unwrap().status.success()
+    }
+
     fn ballast(&self) -> PathBuf {
         self.path.join("ballast")
     }

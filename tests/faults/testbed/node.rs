@@ -2,7 +2,7 @@
 //!
 //! It signals only the process that it started.
 
-use super::{DiskFault, FalseTime, SlowDisk, inside, programs};
+use super::{DiskFault, FalseTime, SlowDisk, inside, programs, slow_disk};
 use crate::clock::wait_for;
 use rustix::process::Signal;
 use std::fs::File;
@@ -23,6 +23,7 @@ pub(crate) struct Node {
     log: PathBuf,
     program: PathBuf,
     settings: Vec<String>,
+    certificates: Option<PathBuf>,
     clock: Option<FalseTime>,
     process: Option<Child>,
     is_paused: bool,
@@ -38,6 +39,7 @@ impl Node {
             log: directory.join(format!("node-{number}.log")),
             program: programs::kunci(),
             settings: Vec::new(),
+            certificates: None,
             clock: None,
             process: None,
             is_paused: false,
@@ -79,6 +81,11 @@ impl Node {
         self.settings = settings.iter().map(|setting| (*setting).to_owned()).collect();
     }
 
+    /// TLS and access control from the next start on, with the files that `kunci cert cluster` has made in this directory.
+    pub(crate) fn secure(&mut self, certificates: PathBuf) {
+        self.certificates = Some(certificates);
+    }
+
     /// Another program, from the next start on.
     pub(crate) fn set_program(&mut self, program: PathBuf) {
         self.program = program;
@@ -100,10 +107,13 @@ impl Node {
             variable.push(value);
             command.arg(variable);
         }
-        command
-            .arg(&self.program)
-            .args(["server", "--without-tls", "--without-access", "--data"])
-            .arg(&self.data);
+        command.arg(&self.program).args(["server", "--data"]).arg(&self.data);
+        match &self.certificates {
+            Some(directory) => {
+                command.current_dir(directory).arg(format!("--config={}/kunci.toml", self.address))
+            }
+            None => command.args(["--without-tls", "--without-access"]),
+        };
         for (setting, port) in [("--listen", LISTEN), ("--peer", PEER)] {
             command.arg(setting).arg(format!("{}:{port}", self.address));
         }
@@ -185,6 +195,11 @@ impl Node {
             let path = entry.path();
             drop(if path.is_dir() { std::fs::remove_dir_all(path) } else { std::fs::remove_file(path) });
         }
+    }
+
+    /// Whether it runs and has opened a log, as [`Self::spoil_disk`] requires.
+    pub(crate) fn has_log(&self) -> bool {
+        self.process_id().is_some_and(|process| !slow_disk::log_threads(process).is_empty())
     }
 
     /// Makes its log's disk slow or failing, until the returned value is dropped.

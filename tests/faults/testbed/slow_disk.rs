@@ -61,7 +61,7 @@ impl Drop for SlowDisk {
 }
 
 /// The directories of these threads in `/proc`.
-fn log_threads(process: u32) -> Vec<PathBuf> {
+pub(super) fn log_threads(process: u32) -> Vec<PathBuf> {
     let tasks = std::fs::read_dir(format!("/proc/{process}/task")).expect("the node doesn't run");
     let syncs = |task: &PathBuf| {
         std::fs::read_to_string(task.join("comm")).is_ok_and(|name| LOG_THREADS.contains(&name.trim()))

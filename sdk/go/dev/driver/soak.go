@@ -7,7 +7,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"time"
@@ -22,12 +21,14 @@ func soak(c command) error {
 	defer cancel()
 	return together(c.number("clients"), func(i int) error {
 		config := kunci.Config{Endpoints: c.list("endpoints"), Owner: fmt.Sprintf("%s-%d", c.text("owner"), i)}
+		config.CAFile, config.AccessTokenFile = c.text("ca"), c.text("token_file")
 		client, err := kunci.ConnectWith(ctx, config, c.clientOptions()...)
-		for errors.Is(err, kunci.ErrUnreachable) && sleep(ctx, pauseAfterError) == nil {
+		for err != nil && sleep(ctx, pauseAfterError) == nil {
 			client, err = kunci.ConnectWith(ctx, config, c.clientOptions()...)
 		}
 		if err != nil {
-			return err
+			// The time is over.
+			return nil
 		}
 		random := rand.New(rand.NewPCG(uint64(c.number("seed")), uint64(i)))
 		for ctx.Err() == nil {

@@ -15,6 +15,7 @@ pub(crate) async fn run(command: &DriverCommand) -> anyhow::Result<()> {
     let mut clients = JoinSet::new();
     for index in 0..command.text("clients")?.parse::<usize>()? {
         let builder = Client::builder().owner(format!("{}-{index}", command.text("owner")?));
+        let builder = builder.ca(command.text("ca")?).access_token_file(command.text("token_file")?);
         let builder = command.set_flag("sessions", builder, ClientBuilder::sessions)?;
         let client = builder.build(command.text("endpoints")?.split(','))?;
         clients.spawn(compete(client, keys, end, StdRng::from_rng(&mut seeds)));

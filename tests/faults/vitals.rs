@@ -5,14 +5,14 @@ use std::path::Path;
 
 /// The resource usage of one process at one time.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Vitals {
+pub(crate) struct Vitals {
     /// Memory that it has, in MiB.
-    pub(super) memory_mib: u64,
+    pub(crate) memory_mib: u64,
     /// Open files and sockets.
-    pub(super) files: usize,
-    pub(super) threads: u64,
+    pub(crate) files: usize,
+    pub(crate) threads: u64,
     /// CPU time since it started, in seconds.
-    pub(super) cpu_s: u64,
+    pub(crate) cpu_s: u64,
 }
 
 impl fmt::Display for Vitals {
@@ -24,7 +24,7 @@ impl fmt::Display for Vitals {
 
 impl Vitals {
     /// Measures that process. Returns `None` if it is gone.
-    pub(super) fn of(process: u32) -> Option<Self> {
+    pub(crate) fn of(process: u32) -> Option<Self> {
         let directory = Path::new("/proc").join(process.to_string());
         let status = std::fs::read_to_string(directory.join("status")).ok()?;
         let field = |name: &str| -> Option<u64> {
@@ -40,7 +40,7 @@ impl Vitals {
     }
 
     /// Measures this process.
-    pub(super) fn own() -> Self {
+    pub(crate) fn own() -> Self {
         Self::of(std::process::id()).unwrap_or_default()
     }
 }
