@@ -70,8 +70,8 @@ const FULL_STEPS: &[&str] = &[
     "cargo xtask zombie --without-fence --expect-loss",
     "cargo xtask conformance worker",
     "cargo xtask conformance --sessions",
-    "cargo xtask conformance soak",
-    "cargo xtask conformance soak --sessions",
+    "cargo xtask long-run --control",
+    "cargo xtask long-run --duration 600s --seed 1",
     "cargo xtask integrations",
     // These four preload a library into `kunci`, which the shipped program would ignore.
     "cargo xtask system faults a_node_forgives_a_jumping_clock",

@@ -21,6 +21,7 @@ mod fuzz;
 mod growth;
 mod layers;
 mod links;
+mod long_run;
 mod macos;
 mod native_package;
 mod openapi;
@@ -143,6 +144,10 @@ enum Task {
         #[arg(default_value_t = soak::HOURS)]
         hours: f64,
     },
+    /// Run three secured cells of the shipped program under faults and operations, and judge what their clients saw.
+    ///
+    /// Needs root, and the tools of `cargo xtask sdk`. KUNCI_BIN names another program to test. See docs/testing.md.
+    LongRun(long_run::LongRunArgs),
     /// Pause real holders until others have taken over their locks, then check that their late writes are refused.
     ///
     /// Runs twenty rounds each against PostgreSQL, MariaDB, Redis, a file and the HTTP proxy, with real servers and a cluster of three.
@@ -214,7 +219,7 @@ enum Task {
     },
     /// Test client libraries against real nodes under faults.
     ///
-    /// Without arguments, runs the scenarios with all five libraries; `soak` runs the soak test with them, and `table`
+    /// Without arguments, runs the scenarios with all five libraries; `table` runs
     /// every holder under every disturbance. `search` makes each system call of the wrappers fail.
     /// `cargo xtask conformance --help` lists the options, and docs/conformance.md explains the tests.
     #[command(disable_help_flag = true)]
@@ -351,6 +356,7 @@ fn perform(task: &Task) -> anyhow::Result<()> {
         Task::System { suite, arguments } => system::run(&repo, *suite, arguments),
         Task::Fuzz { seconds } => fuzz::run(&repo, *seconds),
         Task::Sim { arguments } => sim::run(&repo, arguments),
+        Task::LongRun(args) => long_run::run(&repo, args),
         Task::Soak { hours } => soak::run(&repo, *hours),
         Task::Zombie { expect_loss: true, .. } => zombie::check(),
         Task::Zombie { without_fence: false, only, .. } => zombie::run(&repo, only.as_deref()),

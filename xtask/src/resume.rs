@@ -11,7 +11,7 @@ pub(crate) const SITE: &str = "cargo xtask site";
 
 /// The steps that leave something in `target`, each with the tasks that use it. A replay must not test what another content left.
 const NEEDED_BY: [(&str, &[&str]); 2] =
-    [(SDK, &["compatibility", "conformance", "integrations", "packages"]), (SITE, &["packages"])];
+    [(SDK, &["compatibility", "conformance", "integrations", "long-run", "packages"]), (SITE, &["packages"])];
 
 /// Runs the steps of `ci --full`, with the tests' bounds on latency checked.
 pub(crate) fn fixed(repo: &Repo, passed: &Passed, steps: &[&str]) -> anyhow::Result<Vec<EndedStep>> {

@@ -16,7 +16,7 @@ pub(crate) const LANGUAGES: [&str; 4] = ["python", "typescript", "go", "java"];
 pub(crate) const CHECKED: [&str; 5] = ["python", "typescript", "go", "java", "rust"];
 
 /// The conformance drivers that the `check.sh` scripts build. Each uses its library as installed from the built package.
-const DRIVERS: [&str; 5] = [
+pub(crate) const DRIVERS: [&str; 5] = [
     "target/sdk/python/driver",
     "target/sdk/python/driver-asyncio",
     "target/sdk/typescript/driver",
@@ -24,7 +24,7 @@ const DRIVERS: [&str; 5] = [
     "target/sdk/java/driver",
 ];
 
-/// TypeScript with `renewOn: "worker"`. It stays out of the soak, where each of its clients would start a JavaScript engine.
+/// TypeScript with `renewOn: "worker"`. It stays out of the long run, where each of its clients would start a JavaScript engine.
 const WORKER_DRIVER: &str = "target/sdk/typescript/driver worker";
 
 /// A check that hangs must not take CI's whole time.
@@ -107,14 +107,13 @@ fn java_version(jdk: &Path) -> Option<u32> {
 }
 
 /// Builds the harness and runs it with `arguments`. With none, or only `--sessions`, it runs the scenarios with all libraries.
-/// `soak` takes all libraries too unless a driver is named, and `worker` runs the scenarios with [`WORKER_DRIVER`].
+/// `worker` runs the scenarios with [`WORKER_DRIVER`].
 pub(crate) fn conformance(repo: &Repo, arguments: &[String]) -> anyhow::Result<()> {
     let arguments: Vec<_> = arguments.iter().map(String::as_str).collect();
     let start = match arguments[..] {
         [] => SCENARIOS.to_vec(),
         ["worker"] => return harness(repo, &[&SCENARIOS[..], &[WORKER_DRIVER]].concat()),
         ["--sessions"] => [&SCENARIOS[..], &arguments, &[WORKER_DRIVER]].concat(),
-        ["soak"] | ["soak", "--sessions"] | ["soak", "--seed", _] => arguments,
         [task @ ("table" | "search"), ..] => {
             programs::provide_all(&["cc", "faketime", "mount", "prlimit", "setpriv", "strace", "unshare"])?;
             sim::build(repo, "rust-driver")?;

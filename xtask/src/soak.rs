@@ -40,7 +40,7 @@ fn seeded_steps(seed: u64, hours: f64) -> Vec<String> {
         format!("PROPTEST_RNG_SEED={seed} cargo xtask system model"),
         format!("PROPTEST_RNG_SEED={seed} cargo xtask system system oracle"),
         format!("KUNCI_FAULTS_SEED={seed} cargo xtask system faults everything:: soak::"),
-        format!("cargo xtask conformance soak --seed {seed}"),
+        format!("cargo xtask long-run --duration 3600s --seed {seed}"),
     ];
     batches.chain(others).collect()
 }

@@ -54,7 +54,7 @@ const SHORT_FAULTS: &[&str] = &[
     "the_first_living_node",
 ];
 
-/// The fault tests of the long run, which no suite has.
+/// The tests of the long run's judge. The run itself is marked as ignored.
 const LONG_RUN: &str = "long_run::";
 
 /// The step that tests the crates that ship.
@@ -94,7 +94,7 @@ pub(crate) fn run(repo: &Repo, suite: Suite, arguments: &[String]) -> anyhow::Re
         }
     };
     match (suite, arguments) {
-        (Suite::Faults, []) => command.args(SHORT_FAULTS).args(["--skip", LONG_RUN]),
+        (Suite::Faults, []) => command.args(SHORT_FAULTS).arg(LONG_RUN),
         (Suite::LongFaults, []) => command
             .args(SHORT_FAULTS.iter().chain([&UPGRADE_FAULTS, &LONG_RUN]).flat_map(|name| ["--skip", name])),
         _ => command.args(arguments),

@@ -1,6 +1,6 @@
 //! A thousand clients of `kunci-client` on three nodes, of which one after another is killed and started again.
 //!
-//! It runs for a minute; `KUNCI_SOAK_SECONDS` makes it last for hours, with no more memory. It checks only what is visible from
+//! It runs for a minute. It checks only what is visible from
 //! outside a client: the library's results, the bytes on the wire, and what the nodes and the kernel report.
 
 mod beliefs;
@@ -25,7 +25,7 @@ use std::sync::Arc;
 use std::thread::JoinHandle;
 use std::time::Duration;
 
-/// How long it goes on unless `KUNCI_SOAK_SECONDS` says otherwise.
+/// How long it goes on.
 const SECONDS: u64 = 60;
 const CLIENTS: u64 = 1_000;
 /// The number of client groups. Each group has its own thread and runtime.
@@ -48,10 +48,7 @@ fn a_thousand_clients_outlive_every_node_and_leave_nothing_behind() {
     let mut scene = Scene::quiet("a_thousand_clients_outlive_every_node_and_leave_nothing_behind", 3);
     let own_before = Vitals::own();
     let nodes_before = vitals(&mut scene.testbed);
-    let long = Duration::from_secs(match std::env::var("KUNCI_SOAK_SECONDS") {
-        Ok(text) => text.parse().expect("KUNCI_SOAK_SECONDS is a whole number"),
-        Err(_) => SECONDS,
-    });
+    let long = Duration::from_secs(SECONDS);
     let shared = Shared {
         endpoints: scene.testbed.endpoints(),
         seed: scene.run.seed(),

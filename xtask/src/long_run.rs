@@ -1,0 +1,95 @@
+//! Builds what the long run needs, and starts it. The run itself is tests/faults/long_run.rs.
+
+use crate::passed::Passed;
+use crate::platform::Platform;
+use crate::repo::Repo;
+use crate::{dist, programs, release, resume, run, sdk, sim, tools, upgrade};
+use anyhow::Context;
+use std::process::Command;
+
+const RUN: &str = "three_cells_keep_every_promise";
+const CONTROL: &str = "a_broken_holder_fails_the_run";
+
+#[derive(clap::Args)]
+pub(crate) struct LongRunArgs {
+    /// How long it runs, such as 600s, 45m or 4h. It takes at least the five minutes in which each operation is done once, and
+    /// needs about 35m to judge whether memory, descriptors and disk use level off.
+    #[arg(long, default_value = "1h", value_parser = seconds)]
+    duration: u64,
+    /// The seed of the faults, the operations and the clients' choices.
+    #[arg(long, value_name = "N", default_value_t = 1)]
+    seed: u64,
+    /// Add a broken holder, and succeed only if the judge convicts it.
+    #[arg(long, conflicts_with = "duration")]
+    control: bool,
+}
+
+pub(crate) fn run(repo: &Repo, &LongRunArgs { duration, seed, control }: &LongRunArgs) -> anyhow::Result<()> {
+    let passed = Passed::of(repo);
+    let mut test = prepare(repo, &passed)?;
+    test.env("KUNCI_FAULTS_SEED", seed.to_string()).env("KUNCI_LONG_RUN_SECONDS", duration.to_string());
+    test.arg(if control { CONTROL } else { RUN });
+    if control || std::env::var_os("KUNCI_BIN").is_some() {
+        return run::shown(test);
+    }
+    let step = format!("cargo xtask long-run --duration {duration}s --seed {seed}");
+    passed.begin_seeded(&step)?.end(run::shown(test))
+}
+
+/// Builds both releases and all clients. Returns the test program's command, which still lacks the name of a test.
+fn prepare(repo: &Repo, passed: &Passed) -> anyhow::Result<Command> {
+    programs::provide_for_system_tests()?;
+    programs::provide_all(&["/usr/share/zookeeper/bin/zkCli.sh"])?;
+    let before = upgrade::build(repo, release::BASELINE)?;
+    let kunci = match std::env::var_os("KUNCI_BIN") {
+        Some(given) => std::path::absolute(given)?,
+        None => dist::program(
+            &dist::build(repo.root(), &repo.target(), &[Platform::LinuxX86])?,
+            Platform::LinuxX86,
+        ),
+    };
+    if !passed.has(resume::SDK)? {
+        sdk::check(repo, &sdk::LANGUAGES.map(str::to_owned))?;
+    }
+    let named = |path: &str| (path.replace("target/sdk/", "").replace("/driver", ""), repo.root().join(path));
+    let drivers =
+        sdk::DRIVERS.map(named).into_iter().chain([("rust".to_owned(), sim::build(repo, "rust-driver")?)]);
+    let drivers: Vec<_> = drivers.map(|(name, path)| format!("{name}={}", path.display())).collect();
+    let python =
+        tools::python(&repo.root().join("tests/faults/long_run/protocols"), &repo.target().join("long-run"))?;
+
+    let mut test = sim::cargo(repo, "test");
+    test.args(["--test", "faults", "--", "--ignored", "--nocapture"]);
+    test.env("KUNCI_BIN", kunci).env("KUNCI_BEFORE", before);
+    test.env("KUNCI_DRIVERS", drivers.join("\n")).env("KUNCI_PYTHON", python.join("python"));
+    Ok(test)
+}
+
+fn seconds(text: &str) -> anyhow::Result<u64> {
+    let in_unit = |(unit, seconds): (char, u64)| {
+        Some(u64::from(text.strip_suffix(unit)?.parse::<u32>().ok()?) * seconds)
+    };
+    [('s', 1), ('m', 60), ('h', 3_600)]
+        .into_iter()
+        .find_map(in_unit)
+        .context("expected a whole number and s, m or h, such as 45m")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_duration_has_a_unit() {
+        let read = ["90s", "45m", "4h", "60", "1.5h"].map(|text| seconds(text).ok());
+        assert_eq!(read, [Some(90), Some(2_700), Some(14_400), None, None]);
+    }
+
+    /// With a name that matches no test, the command would succeed at once.
+    #[test]
+    fn the_run_and_its_control_are_tests() {
+        let tests =
+            std::fs::read_to_string(Repo::find().unwrap().root().join("tests/faults/long_run.rs")).unwrap();
+        assert!([RUN, CONTROL].iter().all(|name| tests.contains(&format!("fn {name}()"))));
+    }
+}
