@@ -13,7 +13,7 @@ const CONTROL: &str = "a_broken_holder_fails_the_run";
 #[derive(clap::Args)]
 pub(crate) struct LongRunArgs {
     /// How long it runs, such as 600s, 45m or 4h. It takes at least the five minutes in which each operation is done once, and
-    /// needs about 35m to judge whether memory, descriptors and disk use level off.
+    /// needs about 50m to judge whether memory, descriptors and disk use level off.
     #[arg(long, default_value = "1h", value_parser = seconds)]
     duration: u64,
     /// The seed of the faults, the operations and the clients' choices.

@@ -6,8 +6,8 @@ use crate::vitals::Vitals;
 use std::io::Write as _;
 
 const SAMPLE_EVERY_S: u64 = 5;
-/// A process that is younger is still filling its log and its buffers.
-const JUDGED_AFTER_S: u64 = 30 * 60;
+/// A process that is younger is still filling its buffers, above all that of the last 65,536 events.
+const JUDGED_AFTER_S: u64 = 45 * 60;
 
 /// What is measured, and the most that any process may have at any time.
 const MEASURES: [(&str, u64); 3] = [("MiB of memory", 512), ("descriptors", 512), ("MiB of disk", 512)];
