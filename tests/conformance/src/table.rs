@@ -44,6 +44,9 @@ pub(crate) struct TableArguments {
     /// Run only the disturbances with this text in their name. May be repeated.
     #[arg(long, value_name = "TEXT")]
     only: Vec<String>,
+    /// Leave out the disturbances with this text in their name. May be repeated.
+    #[arg(long, value_name = "TEXT")]
+    except: Vec<String>,
     /// Run only the holders with this way or trait, or with `!` without it. May be repeated.
     #[arg(long, value_name = "WORD")]
     with: Vec<String>,
@@ -79,6 +82,7 @@ impl TableArguments {
             |texts: &[String], name: &str| texts.is_empty() || texts.iter().any(|text| name.contains(text));
         is_named(&self.holder, &cell.holder.name)
             && is_named(&self.only, &cell.row.name)
+            && !self.except.iter().any(|text| cell.row.name.contains(text))
             && self.with.iter().all(|word| cell.holder.has(word))
             && (!self.quick || (cell.holder.has("!slow") && cell.row.is_quick_for(cell.holder)))
             && (!self.limits || cell.limits().next().is_some())
