@@ -8,6 +8,7 @@ use super::judge::CellLoss;
 use super::nemesis::pick;
 use crate::clock::{HANGS_AFTER, now_us};
 use crate::testbed::programs;
+use serde_json::Value;
 use std::time::Duration;
 
 /// The longest lease of any client, which is a ZooKeeper session.
@@ -162,7 +163,12 @@ fn replace_node(experiment: &mut Experiment, cell: CellName) {
     experiment.kunci(cell, &format!("cert add {host} --replaces {id} --dir {cell} --ca-dir ."));
     experiment.deployment.testbed.node(number).start();
     let peer = experiment.deployment.testbed.node(number).peer();
-    experiment.kunci(cell, &format!("cluster replace {id} {peer}"));
+    // Once the old member is gone, a repeat is refused.
+    experiment.until("the replacement", |experiment| {
+        let is_done = experiment.try_kunci(cell, &format!("cluster replace {id} {peer}"));
+        let is_new_voter = |member: &Value| member["id"] != id && member["role"] != "learner";
+        (is_done || experiment.deployment.members(cell).get(&number).is_some_and(is_new_voter)).then_some(())
+    });
     experiment.deployment.count("operation replacement of a node");
 }
 
