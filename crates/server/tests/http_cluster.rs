@@ -171,6 +171,27 @@ async fn a_node_that_was_taken_in_meanwhile_refuses_to_form_a_cluster() {
     replica.stop().await;
 }
 
+/// Its certificate names the id, so with another one it could never join.
+#[tokio::test]
+async fn a_node_that_misses_its_invitation_gets_the_same_id_at_the_repeat() {
+    let (member, mut new) = (Node::start().await, opening().await);
+    let body = json!({ "peer": new.me.peer });
+    let asked = async {
+        [member.post("/cluster/add", body.clone()).await, member.post("/cluster/add", body.clone()).await]
+    };
+    let invited = async {
+        drop(new.peers.invitation(&new.me, None).await);
+        let invited = new.peers.invitation(&new.me, None).await;
+        Replica::join(ReplicaConfig::new(new.data.path(), new.me.clone()), new.peers, invited).await.unwrap()
+    };
+
+    let ([first, repeat], replica) = tokio::join!(asked, invited);
+
+    assert!(first.is(503, "outcome_unknown"), "{}", first.text);
+    assert_eq!(repeat.body["nodeId"], 2, "{}", repeat.text);
+    replica.stop().await;
+}
+
 #[tokio::test]
 async fn the_cluster_tells_how_it_stands_on_every_node() {
     let nodes = three().await;

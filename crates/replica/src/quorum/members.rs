@@ -85,9 +85,10 @@ impl Quorum {
         let nodes = BTreeMap::from([(next_id, member)]);
         self.change(ChangeMembers::AddNodes(nodes)).await?;
         if let Err(refused) = self.invite(peer, next_id, named).await {
-            // Remove the learner again. That wastes its id, but is cheaper than keeping a member that may never join.
-            drop(self.change(ChangeMembers::RemoveNodes(BTreeSet::from([next_id]))).await);
-            return Err(refused);
+            // The learner stays, so that a repeat goes on with this id. The node's certificate names it, and the node may
+            // have taken it already.
+            tracing::warn!(node = next_id.get(), %refused, "a new learner hasn't confirmed that it has joined: repeat the command, or remove it");
+            return Err(Refusal::OutcomeUnknown.into());
         }
         tracing::info!(node = next_id.get(), %peer, ?replaces, "took in a new node, as a learner until it has caught up");
         Ok(Added { node_id: next_id, repeated: Repeated::No })
