@@ -9,8 +9,8 @@ use rustix::process::Signal;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-/// The exit code of a node whose disk has failed.
-const DISK_FAILED: i32 = 70;
+/// The exit codes of a node whose disk fails: before it has opened its data directory, and afterwards.
+const DISK_FAILED: [Option<i32>; 2] = [Some(1), Some(70)];
 /// A node may need this long to exit after its disk's fault has ended.
 const EXITS_WITHIN_US: u64 = 15_000_000;
 
@@ -142,7 +142,7 @@ impl Nemesis {
             let Some(status) = deployment.testbed.node(number).wait(Duration::ZERO) else { continue };
             let had_disk_fault = self.may_exit.remove(&number).is_some_and(|until| now_us() < until);
             assert!(
-                had_disk_fault && status.code() == Some(DISK_FAILED),
+                had_disk_fault && DISK_FAILED.contains(&status.code()),
                 "node {number} has ended with {status}"
             );
             deployment.note(&format!("node {number} has exited because of its disk"));
