@@ -6,8 +6,10 @@
 #![expect(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "a test fails by panicking")]
 
 mod cells;
+mod edges;
 pub(crate) mod harness;
 mod kept;
+mod merges;
 
 use harness::names::Names;
 use harness::{parse, reading, show};

@@ -2,6 +2,7 @@
 //!
 //! `! copy a b` keeps a table as it is, for a late report or a backup. `! restore a b REVISION CLOSE_FOR` makes a new cluster of it.
 
+mod edges;
 mod live;
 
 use super::harness::names::Names;
