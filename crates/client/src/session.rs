@@ -154,8 +154,8 @@ impl Session {
         (state.is_open, state.is_left) = (false, true);
     }
 
-    /// Notes that a lock was lost shortly before the hold limit of its lease. Its holder may still work, so the session
-    /// will expire instead of being ended, which would skip the lock-delay. Acquires go on using it.
+    /// Lets the session expire instead of being ended, because a holder may still work under a lease that it has no lock for.
+    /// That lock was lost shortly before its hold limit, or is held through another cell. Acquires go on using the session.
     pub(crate) fn forbid_end(&self) {
         self.state().is_left = true;
     }

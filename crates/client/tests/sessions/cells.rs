@@ -4,6 +4,9 @@ use super::{TTL, builder, is_held, keep_once, lease_counts, node, take, until};
 use kunci_api::{AddCellRequest, MoveRequest};
 use kunci_client::Client;
 use kunci_client::unstable::{Calls, MovableClock, PageRequest};
+use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::task::JoinSet;
 
 /// Runs a test with the address of a root cell. A second cell, `eu`, owns the namespace `eu`.
 fn with_two_cells(test: impl AsyncFnOnce(String)) {
@@ -58,5 +61,57 @@ fn a_forwarded_acquire_is_released_and_cancelled_in_its_own_cell() {
         assert!(first.history("eu/r").await.unwrap().iter().any(|event| event.kind == "cancelled"));
         lock.release().await.unwrap();
         assert!(!is_held(&first, "eu/r").await);
+    });
+}
+
+/// Passes connections on to `node`, and closes each one in place of a grant, once the namespace `m` has moved to `eu`.
+async fn lose_grants(listener: TcpListener, node: String) {
+    let mut connections = JoinSet::new();
+    loop {
+        let (mut from_client, mut to_client) = listener.accept().await.unwrap().0.into_split();
+        let (from_node, mut to_node) = TcpStream::connect(&node).await.unwrap().into_split();
+        let calls = Calls::of(&Client::builder().build([&node]).unwrap());
+        connections.spawn(async move { drop(tokio::io::copy(&mut from_client, &mut to_node).await) });
+        connections.spawn(async move {
+            let mut lines = BufReader::new(from_node).lines();
+            while let Ok(Some(line)) = lines.next_line().await {
+                if line.starts_with("A A ") {
+                    let (namespace, to) = ("m".to_owned(), "eu".to_owned());
+                    drop(
+                        calls
+                            .move_slots(&MoveRequest { namespace, slots: None, to, only_if_free: false })
+                            .await,
+                    );
+                    while !calls.cells().await.unwrap().moves.is_empty() {
+                        tokio::task::yield_now().await;
+                    }
+                    return;
+                }
+                drop(to_client.write_all(format!("{line}\n").as_bytes()).await);
+            }
+        });
+    }
+}
+
+#[test]
+fn a_grant_that_another_cell_has_repeated_outlasts_its_first_session() {
+    with_two_cells(async |root| {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let proxy = listener.local_addr().unwrap().to_string();
+        let _proxy = tokio::spawn(lose_grants(listener, root.clone()));
+        let client = builder().discover(false).connect([proxy]).await.unwrap();
+        let lock = client.lock("m/r").ttl(TTL).acquire().await.unwrap();
+        let observer = Client::connect([root]).await.unwrap();
+        let of_eu = Calls::of(&observer).in_cell("eu").list(&PageRequest::default()).await.unwrap();
+        assert_eq!(
+            (lock.token().get() % 64, of_eu.locks.len()),
+            (0, 1),
+            "the root has granted it, and it has moved"
+        );
+
+        lock.leave();
+        client.close().await;
+
+        assert!(is_held(&observer, "m/r").await);
     });
 }

@@ -31,6 +31,15 @@ struct AskedCell {
     may_have_request: bool,
 }
 
+impl AskedCell {
+    /// Another cell is asked next, and may repeat a grant that has moved there. The end of this session would release it.
+    fn forbid_end_if_in_doubt(&self) {
+        if let Some(session) = self.session.as_ref().filter(|_| self.may_have_request) {
+            session.forbid_end();
+        }
+    }
+}
+
 /// How and where an acquire was decided.
 pub(super) struct DecidedAcquire<'a> {
     pub(super) open: Open<'a>,
@@ -50,6 +59,7 @@ impl Open<'_> {
     /// Takes out what an earlier attempt in this cell has left.
     fn take(&mut self, cell: &Arc<CellClient>) -> Option<AskedCell> {
         self.earlier.extend(self.current.take());
+        self.earlier.iter().filter(|asked| asked.cell != *cell).for_each(AskedCell::forbid_end_if_in_doubt);
         let place = self.earlier.iter().rposition(|asked| asked.cell == *cell)?;
         Some(self.earlier.remove(place))
     }
@@ -125,6 +135,7 @@ impl<'a> AcquireLoop<'a> {
                 {
                     // HTTP forwards only an acquire without a session.
                     self.plan = SessionPlan::Outside;
+                    asked.forbid_end_if_in_doubt();
                     let single = AskedCell { cell, session: None, may_have_request: false };
                     open.earlier.extend(open.current.replace(single));
                 }
