@@ -135,3 +135,29 @@ fn descend(mut rest: Vec<ProcessInfo>, root: Pid, others: &[Pid], groups: &[Pid]
     found.retain(|process| process.is_alive);
     found
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::process::{Command, Stdio};
+
+    #[test]
+    fn a_child_is_a_descendant_unless_it_is_among_the_others() {
+        let mut child = Command::new("cat").stdin(Stdio::piped()).spawn().unwrap();
+        let id = Pid::from_child(&child);
+        let is_found =
+            |others: &[Pid]| descendants(getpid(), others).unwrap().iter().any(|found| found.id == id);
+
+        assert_eq!([is_found(&[]), is_found(&[id])], [true, false]);
+
+        child.wait().unwrap();
+    }
+
+    #[test]
+    fn an_orphan_is_found_by_its_group_when_the_root_has_no_child() {
+        let [root, group, id] = [2, 10, 11].map(|id| Pid::from_raw(id).unwrap());
+        let orphan = ProcessInfo { group: Some(group), ..ProcessInfo::hidden(id, Pid::INIT) };
+
+        assert_eq!(descend(vec![orphan], root, &[], &[group]), [orphan]);
+    }
+}

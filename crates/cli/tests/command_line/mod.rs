@@ -6,6 +6,7 @@
 mod acquire;
 mod aliases;
 mod exec_codes;
+mod exec_messages;
 mod exec_signals;
 mod exec_terminal;
 mod mistakes;

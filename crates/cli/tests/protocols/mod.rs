@@ -6,6 +6,7 @@
 mod acquire;
 mod careful;
 mod elect;
+mod elect_hooks;
 #[cfg(not(portable))]
 mod guard;
 mod test_server;

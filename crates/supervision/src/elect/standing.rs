@@ -167,3 +167,18 @@ impl Standing {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_another_holder_is_a_change_for_a_follower() {
+        let settings = GraceSettings::new(Duration::from_secs(30), None).unwrap();
+        let standing = Standing::new(ResourceName::parse("r").unwrap(), settings);
+        let follow =
+            |fencing_token| standing.follow(Some(KnownHolder { holder: "a".to_owned(), fencing_token }));
+
+        assert_eq!([1, 1, 2].map(follow), [true, false, true]);
+    }
+}

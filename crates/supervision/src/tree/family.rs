@@ -180,3 +180,40 @@ impl Family {
 pub(super) fn is_sent(sent: rustix::io::Result<()>) -> Result<(), Errno> {
     if sent == Err(Errno::SRCH) { Ok(()) } else { sent }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::io::{BufRead as _, BufReader, Write as _};
+    use std::process::{Command, Stdio};
+
+    /// The ended child may have started a process that the list lacks.
+    #[test]
+    #[cfg_attr(portable, ignore = "only Linux lists the children of a process")]
+    fn nothing_is_proven_while_an_ended_child_is_not_collected() {
+        let script = "sleep 60 & echo $!; setsid sh -c 'echo $$; exec sleep 60' & exec cat";
+        let mut shell = Command::new("sh");
+        let mut root =
+            shell.args(["-c", script]).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
+        let mut lines = BufReader::new(root.stdout.take().unwrap()).lines().map(Result::unwrap);
+        let [command, daemon] =
+            [(); 2].map(|()| Pid::from_raw(lines.next().unwrap().parse().unwrap()).unwrap());
+        // The echo shows that the shell has become `cat`, which collects no child.
+        writeln!(root.stdin.as_ref().unwrap()).unwrap();
+        lines.next().unwrap();
+        let mut family = Family::new(Pid::from_child(&root), command, None).unwrap();
+        kill_process(command, Signal::KILL).unwrap();
+        while proc::of(command).unwrap().is_alive {
+            std::thread::yield_now();
+        }
+        family.ended = Some(CommandEnd::Code(0));
+
+        let with_ended_child = family.only_daemons();
+        family.others.push(command);
+        let without_it = family.only_daemons().map(|daemons| daemons[0].id);
+
+        kill_process(daemon, Signal::KILL).unwrap();
+        root.wait().unwrap();
+        assert_eq!((with_ended_child, without_it), (None, Some(daemon)));
+    }
+}
