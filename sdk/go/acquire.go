@@ -87,10 +87,17 @@ func (c *Client) request(ctx context.Context, p plan) (lock *Lock, err *Error) {
 	defer open.takeBack(&p, drawn)
 	r, rest, began := c.route(p.Key), p, time.Now()
 	for {
-		if lock, err = r.cell.requestHere(ctx, rest, open); err == nil {
+		asked, sent := r.cell, rest
+		if lock, err = asked.requestHere(ctx, &sent, open); err == nil {
+			asked.keeper.leave(sent.session)
 			return lock, nil
 		}
 		pause, final := r.after(err, &p, time.Since(began))
+		if s := open[asked]; s != nil && final == nil {
+			// Another cell may repeat a grant of this session, whose end would then release the caller's lock.
+			asked.keeper.forbidEnd(s)
+		}
+		asked.keeper.leave(sent.session)
 		if final != nil {
 			if len(open) > 0 && (isOutage(final) || final.Code == "" && final.Kind != ErrLeaseEnded) {
 				final.Certainty = Unknown
@@ -120,13 +127,14 @@ func (open openRequests) takeBack(p *plan, drawn bool) {
 	}
 }
 
-// requestHere asks one cell, and notes in open whether that cell may still have the request.
-func (c *cell) requestHere(ctx context.Context, p plan, open openRequests) (lock *Lock, err *Error) {
+// requestHere asks one cell, and notes in open whether that cell may still have the request. The caller leaves the
+// session that it sets in the plan.
+func (c *cell) requestHere(ctx context.Context, p *plan, open openRequests) (lock *Lock, err *Error) {
 	if ctx.Err() != nil {
 		return nil, interrupted(ctx, NotApplied)
 	}
 	if _, hasRoom := open[c]; !hasRoom {
-		if err := c.roomToWait(ctx, &p); err != nil {
+		if err := c.roomToWait(ctx, p); err != nil {
 			return nil, err
 		}
 	}
@@ -135,16 +143,15 @@ func (c *cell) requestHere(ctx context.Context, p plan, open openRequests) (lock
 			c.leaveRoom(p.Try)
 		}
 	}()
-	if err := c.enterSession(ctx, &p); err != nil {
+	if err := c.enterSession(ctx, p); err != nil {
 		return nil, c.redirectOr(ctx, p.Key, err)
 	}
-	defer c.keeper.leave(p.session)
 	tries := newRetries(c.retryTimeout)
 	reply, err := c.decide(ctx, &p.Request, &tries)
 	if reply.Answer == links.BestEffortRefusal {
 		err = bestEffort(tries.certainty)
 	} else if err == nil {
-		lock, err = c.handOut(ctx, &p, reply)
+		lock, err = c.handOut(ctx, p, reply)
 	}
 	if err == nil {
 		// No cell may get a cancel now. One from which the name has moved would answer it with this very grant.

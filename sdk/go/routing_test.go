@@ -102,6 +102,22 @@ func TestARequestThatAnotherCellHasGrantedIsNotCancelled(t *testing.T) {
 	equal(t, len(other.got("C"))+len(other.got("R")), 0)
 }
 
+// The first cell may have granted the request, and would release that lease at the end of the session.
+func TestASessionIsNotEndedAfterItsUnansweredRequestHasGoneToAnotherCell(t *testing.T) {
+	const begun, ended = "B B session=a ttl_ms=3600000 age_ms=0 lost=0 TAG\n", "F F TAG\n"
+	home, other := twoCells(t, script{"B": begun, "A": "E A KEY code=outcome_unknown applied=unknown TAG\n"})
+	home.follow(script{"H": homeWelcome, "B": begun, "A": redirect("A", "c2", other.address)})
+	client := home.client(kunci.Config{}, kunci.RetryTimeout(limit), kunci.Sessions(true))
+	result := async(func() error { return errOf(client.Acquire(background, "r", long)) })
+	other.await("A", 1)
+	inSession := strings.Replace(grant, "TAG", "session=a end_age_ms=86400000 lost=0 TAG", 1)
+	home.follow(script{"H": homeWelcome, "A": inSession, "F": ended})
+	other.follow(script{"H": otherWelcome, "A": redirect("A", "c1", home.address), "F": ended})
+	equal(t, receive(t, result), nil)
+	client.Close()
+	equal(t, len(other.got("F"))+len(other.got("C")), 0)
+}
+
 func TestAJobIsNotSkippedWhileItsNameIsMoving(t *testing.T) {
 	home, _ := twoCells(t, script{"A": "E A KEY code=not_ready applied=no reason=moving retry_ms=20 TAG\n"})
 	client := home.client(kunci.Config{}, kunci.RetryTimeout(300*time.Millisecond))

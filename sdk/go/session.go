@@ -43,7 +43,9 @@ type session struct {
 	calls  int           // acquires, releases and transfers under way
 	usedAt time.Duration // when a lock or a call last left
 
-	metHoldLimit bool // one of its locks was lost at its hold limit
+	// mustExpire says that an end could release a lease whose work still runs, and skip its lock-delay. That is a lease
+	// whose lock was lost at its hold limit, or one that has moved and that the caller has got from another cell.
+	mustExpire bool
 }
 
 // name returns what a request needs to name the session, or nil if s is nil.
@@ -135,6 +137,13 @@ func (k *keeper) leave(s *session) {
 	defer k.mu.Unlock()
 	s.calls--
 	s.usedAt = k.cell.clock.Now()
+}
+
+// forbidEnd lets the session expire when it isn't needed any more.
+func (k *keeper) forbidEnd(s *session) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	s.mustExpire = true
 }
 
 // begin asks the cluster for the session, and has it kept from then on.
@@ -237,9 +246,7 @@ func (s *session) isUnused() bool { return len(s.locks) == 0 && s.calls == 0 }
 func (k *keeper) endSession(s *session) <-chan struct{} {
 	k.publish(k.renewer.End(s.key, string(ReasonReleased)))
 	tried := make(chan struct{})
-	// A lock is lost at its hold limit before its lease ends, and its work may still run. An end would release that
-	// lease and skip its lock-delay, so this session has to expire.
-	if s.metHoldLimit {
+	if s.mustExpire {
 		close(tried)
 		return tried
 	}

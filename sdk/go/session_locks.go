@@ -158,7 +158,7 @@ func (k *keeper) updateSession(s *session, facts renewer.Facts) {
 }
 
 func (s *session) remove(l *Lock) {
-	s.metHoldLimit = s.metHoldLimit || Reason(l.facts.Loss) == ReasonHoldLimit
+	s.mustExpire = s.mustExpire || Reason(l.facts.Loss) == ReasonHoldLimit
 	last := len(s.locks) - 1
 	moved := s.locks[last]
 	moved.place, s.locks[l.place] = l.place, moved

@@ -11,7 +11,7 @@ from kunci_client import Certainty, Client, Unavailable, Unreachable, run_once
 from kunci_client import _wire as wire
 from kunci_client._engine.routes import NAMESPACES_MAX, Routes, slot_of
 from support import until
-from test_broken_servers import USUAL, server
+from test_broken_servers import GRANT, USUAL, server
 
 MOVING = "E A r code=not_ready applied=no reason=moving retry_ms=250 TAG\n"
 
@@ -101,6 +101,21 @@ def test_an_unanswered_acquire_stays_unknown_after_other_cells_have_answered(
         client.status("r")
         client.try_acquire("r")
     assert (caught.value.certainty, sent[-1][0]) == (Certainty.UNKNOWN, "C")
+
+
+def test_a_session_is_not_ended_after_its_unanswered_request_has_gone_to_another_cell() -> None:
+    # The first cell may have granted the request, and would release that lease with the session.
+    begun = "B B session=a ttl_ms=3600000 age_ms=0 lost=0 TAG\n"
+    grant = GRANT.replace("TAG", "session=a end_age_ms=86400000 lost=0 TAG")
+    ends = list[socket.socket]()
+    with (
+        cell("b", B=begun, A=lambda _: None, F=ends.append, C=ends.append) as other,
+        cell("a", B=begun, A=grant, F="F F TAG\n", Q=redirect("Q", "b", other)) as home,
+        Client(home, sessions=True) as client,
+    ):
+        client.status("r")
+        client.acquire("r", ttl=3_600).release()
+    assert not ends
 
 
 def test_a_job_is_not_skipped_while_its_name_is_moving() -> None:

@@ -85,6 +85,29 @@ test("a lost answer stays unknown through a move, and is cancelled in its own ce
   await until(() => other.sockets.size === 0);
 });
 
+// The first cell may have granted the request, and would release that lease at the end of the session.
+test("a session isn't ended after its unanswered request has gone to another cell", async (t) => {
+  const sessions: Script = {
+    B: ({ socket, tag }) => socket.write(`B B session=a ttl_ms=3600000 age_ms=0 lost=0 ${tag}\n`),
+    F: ({ socket, tag }) => socket.write(`F F ${tag}\n`),
+  };
+  const other = await cell(t, "c2", {
+    ...sessions,
+    A: ({ answer }) => answer("A", `${GRANT} session=a end_age_ms=86400000 lost=0`),
+  });
+  let acquires = 0;
+  const home = await cell(t, "c1", {
+    ...sessions,
+    A: (heard) => (acquires++ === 0 ? heard.socket.destroy() : redirect(heard, "c2", other)),
+  });
+  const client = await home.client({ sessions: true });
+
+  await client.with("r", { ttlMs: 3_600_000 }, () => {});
+  await client.close();
+
+  assert.deepEqual([home.heard("F").length, home.heard("C").length], [0, 0]);
+});
+
 test("a job isn't skipped while its name is moving", async (t) => {
   const home = await cell(t, "c1", { A: ({ answer }) => answer("E", MOVING) });
   const job = lockedJob("r", { client: await home.client({ retryTimeoutMs: 0 }) }, () => {});

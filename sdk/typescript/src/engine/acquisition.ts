@@ -118,6 +118,7 @@ export class Acquisition {
     const round = new Round(links, request, answerWithinMs(wait));
     const retries = new Retries(settings.retryTimeoutMs);
     let isKeptOrReleased = false;
+    let mayGoElsewhere = false;
     try {
       const { outcome, sentAt } = await decide({ round, retries, wait, cancellation: this.#cancellation }, settings);
       if (outcome === BEST_EFFORT) return bestEffort(retries.certainty);
@@ -125,17 +126,24 @@ export class Acquisition {
       if (outcome.type === "refused") {
         const how = sessionEndingOf(outcome);
         if (how) session?.lose(how);
-        return NotHere.from(outcome) ?? errorOf(outcome);
+        const notHere = NotHere.from(outcome);
+        mayGoElsewhere = notHere !== undefined;
+        return notHere ?? errorOf(outcome);
       }
       if (outcome.type !== "granted") throw wrongAnswer();
       const lease = session ? this.#join(cell, outcome, session) : await this.#keep(cell, outcome, sentAt);
       isKeptOrReleased = session !== undefined || !(lease instanceof KunciError);
       return lease;
+    } catch (error) {
+      mayGoElsewhere = hasKind(error, "unreachable", "unavailable") && this.#cells.all.length > 1;
+      throw error;
     } finally {
       round.end();
       if (isKeptOrReleased) this.#inDoubt.clear();
       // Even after a refusal, an earlier try without an answer may still reach a server.
       else if (retries.certainty === "unknown") this.#inDoubt.set(cell, request);
+      // Another cell may repeat a grant of this session, whose end would then release the caller's lock.
+      if (mayGoElsewhere && retries.certainty === "unknown") session?.forbidEnd();
     }
   }
 

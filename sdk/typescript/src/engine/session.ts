@@ -50,7 +50,7 @@ export class Session implements Renewable, SessionFacts {
   /** The begin or keep from which the deadline is counted. */
   #term: SessionTerm;
   #acquireCount = 0;
-  #hadFinalLease = false;
+  #mustExpire = false;
   #usedAt: number;
 
   constructor(keeper: Keeper, { proof, timing, term }: Begun, onOver: () => void) {
@@ -93,7 +93,9 @@ export class Session implements Renewable, SessionFacts {
   }
 
   remove(lease: HeldLease): void {
-    this.#hadFinalLease ||= lease.facts.isFinal;
+    // A lock is lost at its hold limit before its lease ends, and its work may still run. An end would release that
+    // lease and skip its lock-delay, so this session has to expire.
+    if (lease.facts.isFinal) this.forbidEnd();
     this.#members.delete(lease);
     if (this.#members.size === 0) this.#usedAt = this.#now;
   }
@@ -103,13 +105,16 @@ export class Session implements Renewable, SessionFacts {
     this.#keeper.lose(this.key, how);
   }
 
+  /** Lets the session expire when it isn't needed any more. */
+  forbidEnd(): void {
+    this.#mustExpire = true;
+  }
+
   /** Ends a session that is unused. It tries once, and never rejects. */
   async end(withinMs: number = END_WITHIN_MS): Promise<void> {
     if (this.loss) return;
     this.lose("released");
-    // A lock is lost at its hold limit before its lease ends, and its work may still run. An end would release that
-    // lease and skip its lock-delay, so this session has to expire.
-    if (this.#hadFinalLease) return;
+    if (this.#mustExpire) return;
     const round = new Round(this.#links, { op: "F", session: this.proof }, Infinity);
     const cancellation = new Cancellation();
     const limit = new TimeLimit(Math.min(withinMs, END_WITHIN_MS), () => cancellation.cancel(timedOut()));

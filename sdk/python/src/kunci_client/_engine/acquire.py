@@ -233,11 +233,18 @@ class _Request:
             # After a try without an answer even a refusal isn't certain: that try may still arrive.
             if not is_refused or retries.certainty is Certainty.UNKNOWN:
                 self._to_cancel[cell] = session
+                if session and self._may_go_elsewhere(error):
+                    # Another cell may repeat a grant of this session, whose end would release it.
+                    session.must_expire = True
             raise
         finally:
             if session:
                 session.acquires -= 1
                 session.used_at = engine.clock()
+
+    def _may_go_elsewhere(self, error: BaseException) -> bool:
+        knows_others = len(self._engine.cells.all()) > 1
+        return isinstance(error, NotHere) or (isinstance(error, Unreachable) and knows_others)
 
     def _wait_left(self, cell: Cell) -> Wait | int:
         is_first = self._cells_asked == 1 and cell is self._engine.cells.home

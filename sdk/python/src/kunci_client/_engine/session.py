@@ -31,8 +31,8 @@ class Session:
     used_at: int
     leases: set["Lease"] = field(default_factory=set)
     acquires: int = 0
-    # The client has lost a lease that the server may still count, and whose work may go on. Ending
-    # the session would release that lease without its lock-delay.
+    # The server may count a lease whose work goes on: one that the client has lost, or has got from
+    # another cell. Ending the session would release that lease without its lock-delay.
     must_expire: bool = False
     _tasks: set[asyncio.Task[Any]] = field(default_factory=set)
 

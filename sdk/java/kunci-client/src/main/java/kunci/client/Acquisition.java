@@ -191,7 +191,7 @@ final class Acquisition {
   }
 
   private void takeDetour(Answer.Refused refusal) {
-    leaveCell();
+    leaveForDetour();
     routing
         .pauseAfter(refusal, wait, Loop.now() - startedAt)
         .ifPresentOrElse(detour::ringAfter, () -> failUndecided(routing.over(refusal, wait)));
@@ -201,10 +201,11 @@ final class Acquisition {
     if (error.certainty() == Certainty.UNKNOWN) {
       unsettled.put(cell, open);
     }
-    leaveCell();
     if (error.kind() == ErrorKind.UNREACHABLE && routing.avoid()) {
+      leaveForDetour();
       detour.ringAfter(0);
     } else {
+      leaveCell();
       routing.forgetRoute();
       failUndecided(error);
     }
@@ -320,6 +321,14 @@ final class Acquisition {
     leaveCell();
     unsettled.forEach((asked, request) -> Releases.takeBack(asked, wanted, request));
     unsettled.clear();
+  }
+
+  /** Another cell may repeat a grant of this session, whose end would then release the lock. */
+  private void leaveForDetour() {
+    if (session != null && unsettled.containsKey(cell)) {
+      session.forbidEnd();
+    }
+    leaveCell();
   }
 
   private void leaveCell() {

@@ -214,7 +214,7 @@ final class Session {
     }
   }
 
-  /** An end would release a lost lock whose work may still run, without its lock-delay. */
+  /** An end would release a lost or moved lock whose work may still run, without its lock-delay. */
   void forbidEnd() {
     mustExpire = true;
   }

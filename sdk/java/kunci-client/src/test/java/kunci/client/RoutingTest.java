@@ -152,6 +152,24 @@ class RoutingTest {
     assertEquals(0, other.count("C") + other.count("R"));
   }
 
+  /** The first cell may have granted the request, and would release that lease with the session. */
+  @Test
+  void aSessionIsNotEndedAfterItsUnansweredRequestHasGoneToAnotherCell() throws Exception {
+    var sessions = Map.of('B', "B B session=a ttl_ms=3600000 age_ms=0 lost=0", 'F', "F F");
+    ofHome.putAll(sessions);
+    ofOther.putAll(sessions);
+    ofOther.put('A', "E A r code=outcome_unknown applied=unknown");
+    try (Client client =
+        Client.builder().sessions(true).retryTimeout(HOUR).connect(home.endpoint())) {
+      var lock = client.lock("r").ttl(HOUR).acquireAsync();
+      eventually(() -> other.count("A") > 1);
+      ofHome.put('A', FakeNode.usual("A") + " session=a end_age_ms=86400000 lost=0");
+      ofOther.put('A', redirect("one", home));
+      lock.get().release();
+    }
+    assertEquals(0, other.count("F") + other.count("C"));
+  }
+
   @Test
   void aHeldLockStaysWithItsCellAndARedirectIsNoLoss() throws Exception {
     ofOther.putAll(Map.of('N', redirect("one", home), 'R', redirect("one", home)));
