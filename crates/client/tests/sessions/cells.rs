@@ -112,6 +112,6 @@ fn a_grant_that_another_cell_has_repeated_outlasts_its_first_session() {
         lock.leave();
         client.close().await;
 
-        assert!(is_held(&observer, "m/r").await);
+        assert_eq!(lease_counts(&observer).await, [1, 1], "the sessions of both cells list the lease");
     });
 }
