@@ -16,7 +16,7 @@ use std::time::Duration;
 /// A client or an operator that has had no success for so long is stuck, whatever the faults were.
 const STUCK_AFTER: Duration = Duration::from_secs(300);
 /// The operator interrupts a command that takes longer, and repeats it.
-const PATIENCE: Duration = Duration::from_secs(90);
+const COMMAND_TIMEOUT: Duration = Duration::from_secs(90);
 const JUDGE_EVERY: Duration = Duration::from_secs(60);
 /// The exit codes of `kunci` for a refusal, an unknown outcome and an unreachable cluster.
 const WORTH_A_REPEAT: [i32; 3] = [1, 3, 69];
@@ -120,7 +120,7 @@ impl Experiment {
         command.stdout(self.deployment.log("journal")).stderr(self.deployment.log("journal"));
         let (mut process, began_us) = (OwnedProcess(command.spawn().unwrap()), now_us());
         self.nemesis.notice_command();
-        while since(began_us) < PATIENCE {
+        while since(began_us) < COMMAND_TIMEOUT {
             self.tick();
             if let Some(status) = process.0.try_wait().unwrap() {
                 let may_repeat = status.code().is_some_and(|code| WORTH_A_REPEAT.contains(&code));
