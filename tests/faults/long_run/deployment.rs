@@ -123,6 +123,7 @@ impl Deployment {
     }
 
     /// Writes to the journal, with the time as nodes log it and as clients report it.
+    #[expect(clippy::disallowed_methods, reason = "the nodes' logs have the time of day")]
     pub(super) fn note(&self, text: &str) {
         writeln!(self.log("journal"), "{:.3} {}000 {text}", jiff::Timestamp::now(), now_us()).unwrap();
     }

@@ -246,7 +246,7 @@ fn strike_network(fault: LongRunFault, cell: CellName, number: usize, deployment
         LongRunFault::CutOneWay => network.cut(number, peers[0], CutDirection::There),
         LongRunFault::IsolateCell => cell.nodes().into_iter().for_each(|own| network.isolate(own, &outside)),
         LongRunFault::CutClients => {
-            cell.nodes().into_iter().filter(|own| *own <= number).for_each(|own| network.cut_clients(own))
+            cell.nodes().into_iter().filter(|own| *own <= number).for_each(|own| network.cut_clients(own));
         }
         LongRunFault::LosePackets => peers.iter().for_each(|peer| network.lose(number, *peer, 20)),
         LongRunFault::SlowLink => network.slow(number, 2_000),
