@@ -12,7 +12,7 @@ from contextlib import ExitStack, suppress
 from dataclasses import dataclass
 from pathlib import Path
 
-import etcd3  # type: ignore[import-not-found]
+import etcd3
 import etcd3gw  # type: ignore[import-not-found]
 import pytest
 import redis
