@@ -17,7 +17,7 @@ pub(super) fn import(experiment: &mut Experiment, system: &str) {
     std::fs::create_dir(&directory).unwrap();
     let script = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("../holders/originals/{system}.sh"));
     let mut server = deployment.testbed.command_inside(Path::new("sh"));
-    server.arg(script).args(["127.0.0.1", PORT]).current_dir(directory);
+    server.arg(script).args(["start", "127.0.0.1", PORT, PORT]).current_dir(directory);
     server.stdout(deployment.log("old-servers")).stderr(deployment.log("old-servers"));
     let _server = OwnedProcess(server.spawn().unwrap());
     let arguments = format!("{system} {namespace} --old 127.0.0.1:{PORT}");

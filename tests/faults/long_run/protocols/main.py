@@ -88,7 +88,7 @@ class Worker:
         began = now()
         end = began + self.random.randrange(5_000_000_000 if self.random.random() < 0.15 else 400_000_000)
         if self.arguments.never_renew:
-            deadline = end
+            deadline = end = began + 5 * RELIABLE_NS
         try:
             while now() < min(end, deadline):
                 time.sleep(max(0, min(RENEW_EVERY, (end - now()) / 1e9)))
