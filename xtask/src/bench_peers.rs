@@ -1,8 +1,7 @@
 //! Builds and runs `bench/peers`, which measures kunci beside etcd, ZooKeeper and Redis.
 
-use crate::platform::Platform;
 use crate::repo::Repo;
-use crate::{dist, programs, run};
+use crate::{programs, run, shipped};
 use std::process::Command;
 
 /// Builds everything optimised, and runs it with `arguments`. `KUNCI_BIN` names a `kunci` to take instead of building one.
@@ -20,11 +19,7 @@ pub(crate) fn run(repo: &Repo, arguments: &[String]) -> anyhow::Result<()> {
         command.args(["check", "--locked", "--all-targets"]);
         return run::shown(command);
     }
-    let kunci = if let Some(given) = std::env::var_os("KUNCI_BIN") {
-        std::path::absolute(given)?
-    } else {
-        dist::program(&dist::build(repo.root(), &repo.target(), &[Platform::LinuxX86])?, Platform::LinuxX86)
-    };
+    let kunci = shipped::kunci(repo)?;
 
     let mut command = cargo_in_peers(repo);
     command.args(["run", "--quiet", "--release", "--locked", "--", "--kunci"]).arg(kunci);

@@ -1,8 +1,7 @@
 //! Runs the table of calls in `tests/fairness` against the builds that users get.
 
-use crate::platform::Platform;
 use crate::repo::Repo;
-use crate::{dist, foreign, programs, run, sim};
+use crate::{foreign, programs, run, shipped, sim};
 
 /// With any of these arguments the script starts no `kunci`.
 const WITHOUT_KUNCI: [&str; 2] = ["--help", "-h"];
@@ -26,8 +25,7 @@ pub(crate) fn run(repo: &Repo, arguments: &[String]) -> anyhow::Result<()> {
         return run::shown(command);
     }
     run::cargo(repo, &["build", "--release", "--locked", "--package", "kunci-cli"])?;
-    let shipped = dist::build(repo.root(), &repo.target(), &[Platform::LinuxX86])?;
-    for kunci in [repo.target().join("release/kunci"), dist::program(&shipped, Platform::LinuxX86)] {
+    for kunci in [repo.target().join("release/kunci"), shipped::build(repo)?] {
         let mut command = script();
         command.env("KUNCI_BIN", kunci);
         run::shown(command)?;

@@ -1,9 +1,8 @@
 //! Builds what the long run needs, and starts it. The run itself is tests/faults/long_run.rs.
 
 use crate::passed::Passed;
-use crate::platform::Platform;
 use crate::repo::Repo;
-use crate::{dist, programs, release, resume, run, sdk, sim, tools, upgrade};
+use crate::{programs, release, resume, run, sdk, shipped, sim, tools, upgrade};
 use anyhow::Context;
 use std::process::Command;
 
@@ -41,13 +40,7 @@ fn prepare(repo: &Repo, passed: &Passed) -> anyhow::Result<Command> {
     programs::provide_for_system_tests()?;
     programs::provide_all(&["/usr/share/zookeeper/bin/zkCli.sh"])?;
     let before = upgrade::build(repo, release::BASELINE)?;
-    let kunci = match std::env::var_os("KUNCI_BIN") {
-        Some(given) => std::path::absolute(given)?,
-        None => dist::program(
-            &dist::build(repo.root(), &repo.target(), &[Platform::LinuxX86])?,
-            Platform::LinuxX86,
-        ),
-    };
+    let kunci = shipped::kunci(repo)?;
     if !passed.has(resume::SDK)? {
         sdk::check(repo, &sdk::LANGUAGES.map(str::to_owned))?;
     }

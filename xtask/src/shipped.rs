@@ -22,10 +22,20 @@ pub(crate) const PRELOADING_TESTS: [&str; 7] = [
 
 /// Builds the shipped program, and runs `cargo xtask TASK` with it as `KUNCI_BIN`.
 pub(crate) fn run(repo: &Repo, task: &[String]) -> anyhow::Result<()> {
-    let shipped = dist::build(repo.root(), &repo.target(), &[Platform::LinuxX86])?;
     let mut command = Command::new(repo.xtask());
-    command.args(task).env("KUNCI_BIN", dist::program(&shipped, Platform::LinuxX86));
+    command.args(task).env("KUNCI_BIN", build(repo)?);
     run::shown(command)
+}
+
+/// Builds the shipped program for Linux on x86-64, and returns its path.
+pub(crate) fn build(repo: &Repo) -> anyhow::Result<PathBuf> {
+    let shipped = dist::build(repo.root(), &repo.target(), &[Platform::LinuxX86])?;
+    Ok(dist::program(&shipped, Platform::LinuxX86))
+}
+
+/// What `KUNCI_BIN` names, or else the shipped program.
+pub(crate) fn kunci(repo: &Repo) -> anyhow::Result<PathBuf> {
+    std::env::var_os("KUNCI_BIN").map_or_else(|| build(repo), |given| Ok(std::path::absolute(given)?))
 }
 
 /// Whether `KUNCI_BIN` names a result of `cargo xtask dist`.
