@@ -1,6 +1,6 @@
 //! Lists the steps of CI, and says which of them run at the same time.
 
-use crate::passed::Passed;
+use crate::passed::{Passed, require_plain_environment};
 use crate::repo::Repo;
 use crate::steps::{self, EndedStep};
 use crate::{resume, sim, system};
@@ -109,6 +109,7 @@ pub(crate) fn run(repo: &Repo) -> anyhow::Result<()> {
 
 /// Runs every step alone, with the tests' bounds on latency checked. Skips those that have passed for this content.
 pub(crate) fn run_full(repo: &Repo) -> anyhow::Result<()> {
+    require_plain_environment(std::env::vars_os().map(|(name, _)| name))?;
     after(repo, FIRST, || resume::fixed(repo, &Passed::of(repo), &full_steps()))
 }
 

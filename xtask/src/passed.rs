@@ -6,6 +6,7 @@ use crate::run;
 use crate::steps::Interrupted;
 use anyhow::{Context, ensure};
 use std::collections::BTreeSet;
+use std::ffi::OsString;
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -55,7 +56,15 @@ impl Passed {
     ) -> anyhow::Result<()> {
         match result {
             Err(error) if !error.is::<Interrupted>() => {
-                Failures::note(&self.checkout, CheckEvent::Failed, content, check)
+                // An untracked file may be a new source, or only a log that is removed before the release.
+                let without_untracked = self.tree_after(&format!(
+                    "git read-tree {content} && (unset GIT_INDEX_FILE; git ls-files -z --others --exclude-standard) | \
+                     git update-index -z --force-remove --stdin"
+                ))?;
+                let trees = BTreeSet::from([content, &without_untracked]);
+                trees
+                    .into_iter()
+                    .try_for_each(|tree| Failures::note(&self.checkout, CheckEvent::Failed, tree, check))
             }
             _ => Ok(()),
         }
@@ -79,13 +88,15 @@ impl Passed {
 
     /// The id of the tree that a commit of all files would have.
     pub(crate) fn content(&self) -> anyhow::Result<String> {
-        // An index of its own leaves alone what the user has staged.
-        const SCRIPT: &str = r#"export GIT_INDEX_FILE="$1.index.$$"; trap 'rm -f "$GIT_INDEX_FILE"' EXIT
-            git read-tree HEAD && git add --all && git write-tree"#;
-        match self.tree()? {
-            Some(tree) => Ok(tree),
-            None => run::line_in(&self.checkout, &["sh", "-c", SCRIPT, "sh", &self.file.to_string_lossy()]),
-        }
+        self.tree()?.map_or_else(|| self.tree_after("git read-tree HEAD && git add --all"), Ok)
+    }
+
+    /// The id of the tree that these shell commands stage. An index of its own leaves alone what the user has staged.
+    fn tree_after(&self, commands: &str) -> anyhow::Result<String> {
+        let script = format!(
+            r#"export GIT_INDEX_FILE="$1.index.$$"; trap 'rm -f "$GIT_INDEX_FILE"' EXIT; {commands} && git write-tree"#
+        );
+        run::line_in(&self.checkout, &["sh", "-c", &script, "sh", &self.file.to_string_lossy()])
     }
 
     /// Fails unless all these checks of `cargo xtask TASK` have passed.
@@ -127,6 +138,18 @@ impl Passed {
             .and_then(|()| fs::rename(&new, &self.file))
             .with_context(|| format!("write {}", self.file.display()))
     }
+}
+
+/// Fails if a variable such as `KUNCI_BIN` or `KUNCI_BLESS` would change what the checks for a release test.
+pub(crate) fn require_plain_environment(names: impl Iterator<Item = OsString>) -> anyhow::Result<()> {
+    let names = names.filter_map(|name| name.into_string().ok());
+    let set: Vec<_> = names.filter(|name| name.starts_with("KUNCI_") && name != "KUNCI_MYSQL_BIN").collect();
+    ensure!(
+        set.is_empty(),
+        "this run counts for a release, so no variable may change what it tests: run `unset {}` first",
+        set.join(" ")
+    );
+    Ok(())
 }
 
 /// A check that is running. If it is dropped or the process ends, the check has neither passed nor failed.
@@ -235,6 +258,27 @@ pub(crate) mod tests {
         assert!(passed.require_no_failure().is_ok());
         commit(&passed, "second");
         assert!(passed.require_no_failure().is_err());
+    }
+
+    #[test]
+    fn a_failure_counts_with_and_without_the_untracked_files() {
+        let (directory, passed) = checkout();
+        let log = directory.path().join("ci.log");
+        fs::write(&log, "output").unwrap();
+
+        passed.record("one", || anyhow::bail!("failed")).unwrap_err();
+
+        assert!(passed.require_no_failure().is_err());
+        fs::remove_file(log).unwrap();
+        assert!(passed.require_no_failure().is_err());
+    }
+
+    #[test]
+    fn another_program_is_not_tested_for_a_release() {
+        let with = |name: &str| require_plain_environment(["PATH", name].map(OsString::from).into_iter());
+
+        assert!(with("KUNCI_BIN").unwrap_err().to_string().contains("`unset KUNCI_BIN`"));
+        with("KUNCI_MYSQL_BIN").unwrap();
     }
 
     #[test]

@@ -1,6 +1,6 @@
 //! Runs the random tests with seeds that nobody ran before.
 
-use crate::passed::Passed;
+use crate::passed::{Passed, require_plain_environment};
 use crate::repo::Repo;
 use crate::{resume, steps};
 use anyhow::ensure;
@@ -20,6 +20,7 @@ const CHECK: &str = "cargo xtask soak";
 /// Replays the seeds that haven't passed. Then runs the simulator for so many simulated hours, and the other random tests once.
 pub(crate) fn run(repo: &Repo, hours: f64) -> anyhow::Result<()> {
     ensure!((0.0..=10_000.0).contains(&hours), "found {hours} hours, expected 0 to 10000");
+    require_plain_environment(std::env::vars_os().map(|(name, _)| name))?;
     // Short enough to be typed.
     let seed = RandomState::new().hash_one(()) % 1_000_000;
     let passed = Passed::of(repo);

@@ -3,6 +3,7 @@
 mod circles;
 mod clippy_files;
 mod consensus;
+mod enabled;
 mod names;
 mod old_words;
 mod promises;

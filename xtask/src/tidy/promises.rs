@@ -2,7 +2,7 @@
 //!
 //! The tests that two other pages name only have to exist.
 
-use super::Finding;
+use super::{Finding, enabled};
 use crate::repo::TextFile;
 use crate::{ci, system};
 
@@ -20,8 +20,9 @@ const WITHOUT_PROMISE: [&str; 5] = ["Guarantees", "Safety", "Liveness", "Time", 
 /// The sections in which each item of the list is a promise.
 const LISTS: [&str; 2] = ["Ways to hold a lock", "Other promises"];
 
-/// A test of kunci-core replays every file in this directory.
 const TRANSCRIPTS: &str = "crates/core/tests/transcripts/";
+/// The test that replays every file in [`TRANSCRIPTS`], and its own file.
+const TRANSCRIPT_RUNNER: (&str, &str) = ("transcripts_hold", "crates/core/tests/replay.rs");
 
 /// The scenarios of the renewer, which every library plays.
 const PLAYS: &str = "docs/renewer.txt";
@@ -85,11 +86,13 @@ fn bad_links(page: &TextFile, files: &[TextFile]) -> Vec<(usize, String)> {
     let mut found = Vec::new();
     for (number, line) in (1..).zip(page.text.lines()) {
         for (name, path) in named_tests(line) {
-            match is_run_by_ci(name, &path, files) {
+            match check_run_by_ci(name, &path, files) {
                 None => found.push((number, format!("{path} has no test `{name}`: correct the link"))),
-                Some(false) if page.path == GUARANTEES => {
-                    let advice = "add it to the lists of xtask/src/ci.rs or system.rs, or name another test";
-                    found.push((number, format!("CI doesn't run `{name}`: {advice}")));
+                Some(Err(why)) if page.path == GUARANTEES => {
+                    found.push((
+                        number,
+                        format!("CI doesn't run `{name}`, since {why}: change that, or name another test"),
+                    ));
                 }
                 Some(_) => {}
             }
@@ -98,38 +101,25 @@ fn bad_links(page: &TextFile, files: &[TextFile]) -> Vec<(usize, String)> {
     found
 }
 
-/// `None` if there is no such test.
-fn is_run_by_ci(name: &str, path: &str, files: &[TextFile]) -> Option<bool> {
+/// `None` if there is no such test, and an error with the reason if CI doesn't run it.
+fn check_run_by_ci(name: &str, path: &str, files: &[TextFile]) -> Option<Result<(), String>> {
+    let by = |step: Option<&str>| {
+        let missing = || "the lists of xtask/src/ci.rs and system.rs lack it".to_owned();
+        step.is_some_and(ci::has_step).then_some(()).ok_or_else(missing)
+    };
     if name.starts_with(TASK) {
-        return Some(ci::has_step(name));
+        return Some(by(Some(name)));
     }
-    let text = &files.iter().find(|file| file.path == path)?.text;
+    let file = files.iter().find(|file| file.path == path)?;
     if path == PLAYS {
-        return text.contains(&format!("\nplay {name}\n")).then_some(true);
+        return file.text.contains(&format!("\nplay {name}\n")).then_some(Ok(()));
     }
     if path.starts_with(TRANSCRIPTS) {
-        return Some(ci::has_step(system::CARGO_TEST));
+        let (runner, runner_path) = TRANSCRIPT_RUNNER;
+        let has_entry = file.text.lines().any(|line| line.starts_with('@'));
+        return check_run_by_ci(runner, runner_path, files).filter(|_| has_entry);
     }
-    let (before, _) = text.split_once(&format!("fn {name}("))?;
-    let above = before.rsplit('\n').skip(1).map(str::trim);
-    let attributes: Vec<_> =
-        above.take_while(|line| !line.is_empty() && !line.ends_with(['{', '}'])).collect();
-    let has = |start: &str| attributes.iter().any(|line| line.starts_with(start));
-    let may_be_off = has("#[ignore") || has("#[cfg") || !is_declared(path, files);
-    (has("#[test]") || has("#[tokio::test"))
-        .then(|| !may_be_off && system::step_of(path, name).is_some_and(ci::has_step))
-}
-
-/// Whether the parent of this file names it as a module.
-fn is_declared(path: &str, files: &[TextFile]) -> bool {
-    let module = path.trim_end_matches(".rs").trim_end_matches("/mod");
-    let Some((directory, name)) = module.rsplit_once('/') else { return false };
-    let is_parent = |file: &&TextFile| {
-        matches!(file.path.strip_prefix(directory), Some(".rs" | "/mod.rs" | "/main.rs" | "/lib.rs"))
-    };
-    let declaration = format!("mod {name};");
-    let mut lines = files.iter().filter(is_parent).flat_map(|file| file.text.lines());
-    lines.any(|line| line.ends_with(&declaration) && !line.starts_with("//"))
+    Some(enabled::check(file, name, files)?.and_then(|()| by(system::step_of(path, name))))
 }
 
 #[cfg(test)]
@@ -155,7 +145,13 @@ mod tests {
         let tests = "#[test]\nfn a_full_disk() {}\nfn helper() {}\n#[test]\nfn long() {}\n\
                      #[ignore]\n#[test]\nfn a_failed_sync() {}\n";
         let (disks, stray) = ("tests/faults/cases/disks.rs", "tests/faults/cases/stray.rs");
-        let files = [file("tests/faults/cases.rs", "mod disks;\n"), file(disks, tests), file(stray, tests)];
+        let files = [
+            file("tests/system/Cargo.toml", "[[test]]\npath = \"../faults/main.rs\"\n"),
+            file("tests/faults/main.rs", "mod cases;\n"),
+            file("tests/faults/cases.rs", "mod disks;\n"),
+            file(disks, tests),
+            file(stray, tests),
+        ];
 
         for (name, path, expected) in [
             ("a_full_disk", disks, None),
