@@ -95,11 +95,12 @@ fn form(experiment: &mut Experiment, cell: CellName) {
     let hosts = cell.nodes().map(|number| deployment.host(number)).join(" ");
     deployment.run_offline(&format!("cert cluster {hosts} --dir {cell} --ca-dir ."));
     cell.nodes().into_iter().for_each(|number| deployment.testbed.node(number).start());
-    deployment.started.push(cell);
     experiment.kunci(
         cell,
         &format!("cluster form --access-token-file {cell}/node.token --admin-token-file admin.token"),
     );
+    // Only now faults may strike it. Release 0.2.0 can't finish forming a secured cluster if a node dies while it is added.
+    experiment.deployment.started.push(cell);
 }
 
 /// Waits until the node is a healthy voter, and returns its id.
