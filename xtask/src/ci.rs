@@ -93,24 +93,34 @@ const FULL_STEPS: &[&str] = &[
 
 /// Runs what every commit has to pass. Earlier runs don't change its result, but its failures count against a release.
 pub(crate) fn run(repo: &Repo) -> anyhow::Result<()> {
-    after(repo, FIRST, || {
-        let passed = Passed::of(repo);
-        let content = passed.content()?;
-        let mut all = Vec::new();
-        for (list, background) in [(DEV, &[SIM_BUILD][..]), (WAITING, &[SIMULATED, LINTERS]), (LAST, &[])] {
-            for ended in steps::run_beside(repo, list, background) {
-                passed.note_failure(&content, &ended.command, &ended.result)?;
-                all.push(ended);
-            }
+    let passed = Passed::of(repo);
+    after(repo, &passed, FIRST, || {
+        let groups = [(DEV, &[SIM_BUILD][..]), (WAITING, &[SIMULATED, LINTERS]), (LAST, &[])];
+        Ok(groups
+            .into_iter()
+            .flat_map(|(list, background)| recorded(repo, &passed, list, background))
+            .collect())
+    })
+}
+
+/// Runs steps, and records each failure at once.
+fn recorded(repo: &Repo, passed: &Passed, list: &[&str], background: &[&[&str]]) -> Vec<EndedStep> {
+    steps::run_beside(repo, list, background, &|command, step| {
+        let (content, mut ended) = (passed.content(), step());
+        if ended.result.is_err() {
+            ended.result = content
+                .and_then(|content| passed.note_failure(&content, command, &ended.result))
+                .and(ended.result);
         }
-        Ok(all)
+        ended
     })
 }
 
 /// Runs every step alone, with the tests' bounds on latency checked. Skips those that have passed for this content.
 pub(crate) fn run_full(repo: &Repo) -> anyhow::Result<()> {
     require_plain_environment(std::env::vars_os().map(|(name, _)| name))?;
-    after(repo, FIRST, || resume::fixed(repo, &Passed::of(repo), &full_steps()))
+    let passed = Passed::of(repo);
+    after(repo, &passed, FIRST, || resume::fixed(repo, &passed, &full_steps()))
 }
 
 /// Fails unless every step of `ci --full` has passed for this content.
@@ -134,10 +144,11 @@ fn full_steps() -> Vec<&'static str> {
 /// Runs `first`, and `rest` if they pass. Then prints the times.
 fn after(
     repo: &Repo,
+    passed: &Passed,
     first: &[&str],
     rest: impl FnOnce() -> anyhow::Result<Vec<EndedStep>>,
 ) -> anyhow::Result<()> {
-    let mut all = steps::run_each(repo, first);
+    let mut all = recorded(repo, passed, first, &[]);
     if all.iter().all(|step| step.result.is_ok()) {
         all.extend(rest()?);
     }
@@ -147,6 +158,7 @@ fn after(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::passed::tests::checkout;
     use clap::{CommandFactory as _, Parser as _};
 
     /// Tasks that check nothing, or that run other tasks.
@@ -175,8 +187,25 @@ mod tests {
 
     #[test]
     fn a_failure_of_the_first_steps_ends_the_run() {
-        let error = after(&Repo::find().unwrap(), &["false"], || panic!("the rest runs")).unwrap_err();
+        let (_directory, passed) = checkout();
+
+        let error =
+            after(&Repo::find().unwrap(), &passed, &["false"], || panic!("the rest runs")).unwrap_err();
 
         assert!(error.to_string().ends_with(":\nfalse"), "{error}");
+        passed.require_no_failure().unwrap_err();
+    }
+
+    #[test]
+    fn a_failure_is_recorded_before_the_next_step_and_for_the_content_of_its_own() {
+        let (directory, passed) = checkout();
+        std::fs::write(directory.path().join("file"), "changed").unwrap();
+        let there = |command: &str| format!("cd {} && {command}", directory.path().display());
+        let list = [&there("git checkout --quiet file"), "false", &there("test -s .git/kunci-failures.txt")];
+
+        let ended = recorded(&Repo::find().unwrap(), &passed, &list, &[]);
+
+        assert!(ended[2].result.is_ok());
+        assert!(passed.require_no_failure().unwrap_err().to_string().ends_with(":\nfalse"));
     }
 }

@@ -28,11 +28,11 @@ pub(crate) fn run(repo: &Repo, &LongRunArgs { duration, seed, control }: &LongRu
     let mut test = prepare(repo, &passed)?;
     test.env("KUNCI_FAULTS_SEED", seed.to_string()).env("KUNCI_LONG_RUN_SECONDS", duration.to_string());
     test.arg(if control { CONTROL } else { RUN });
-    if control || std::env::var_os("KUNCI_BIN").is_some() {
+    if std::env::var_os("KUNCI_BIN").is_some() {
         return run::shown(test);
     }
-    let step = format!("cargo xtask long-run --duration {duration}s --seed {seed}");
-    passed.begin_seeded(&step)?.end(run::shown(test))
+    let kind = if control { "--control".to_owned() } else { format!("--duration {duration}s") };
+    passed.begin_seeded(&format!("cargo xtask long-run {kind} --seed {seed}"))?.end(run::shown(test))
 }
 
 /// Builds both releases and all clients. Returns the test program's command, which still lacks the name of a test.

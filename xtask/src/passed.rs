@@ -10,6 +10,11 @@ use std::ffi::OsString;
 use std::fs;
 use std::path::{Path, PathBuf};
 
+/// The beginnings of the variables that change what tests do.
+const TEST_VARIABLES: [&str; 4] = ["KEEP_RELEASE", "KUNCI_", "PROPTEST_", "SHUTTLE_"];
+/// The first names a server to test with, and cargo sets the second.
+const HARMLESS_VARIABLES: [&str; 2] = ["KUNCI_MYSQL_BIN", "PROPTEST_RNG_SEED"];
+
 /// The record of a checkout: a file with the id of a git tree, and then a line for each check that has passed for it.
 ///
 /// It has one tree only, because a check may use what an earlier one has left in `target`. [`Failures`] are kept for all trees.
@@ -118,7 +123,9 @@ impl Passed {
 
     /// The id of the commit's tree, unless the checkout differs from it.
     fn tree(&self) -> anyhow::Result<Option<String>> {
-        let is_clean = run::line_in(&self.checkout, &["git", "status", "--porcelain"])?.is_empty();
+        let is_clean =
+            run::line_in(&self.checkout, &["git", "status", "--porcelain", "--untracked-files=normal"])?
+                .is_empty();
         is_clean.then(|| run::line_in(&self.checkout, &["git", "rev-parse", "HEAD^{tree}"])).transpose()
     }
 
@@ -143,7 +150,12 @@ impl Passed {
 /// Fails if a variable such as `KUNCI_BIN` or `KUNCI_BLESS` would change what the checks for a release test.
 pub(crate) fn require_plain_environment(names: impl Iterator<Item = OsString>) -> anyhow::Result<()> {
     let names = names.filter_map(|name| name.into_string().ok());
-    let set: Vec<_> = names.filter(|name| name.starts_with("KUNCI_") && name != "KUNCI_MYSQL_BIN").collect();
+    let set: Vec<_> = names
+        .filter(|name| {
+            TEST_VARIABLES.iter().any(|start| name.starts_with(start))
+                && !HARMLESS_VARIABLES.contains(&name.as_str())
+        })
+        .collect();
     ensure!(
         set.is_empty(),
         "this run counts for a release, so no variable may change what it tests: run `unset {}` first",
@@ -278,6 +290,7 @@ pub(crate) mod tests {
         let with = |name: &str| require_plain_environment(["PATH", name].map(OsString::from).into_iter());
 
         assert!(with("KUNCI_BIN").unwrap_err().to_string().contains("`unset KUNCI_BIN`"));
+        with("PROPTEST_CASES").unwrap_err();
         with("KUNCI_MYSQL_BIN").unwrap();
     }
 

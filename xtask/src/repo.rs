@@ -22,6 +22,18 @@ impl Repo {
     /// Finds the root: two directories above this crate.
     pub(crate) fn find() -> anyhow::Result<Self> {
         let here = Path::new(env!("CARGO_MANIFEST_DIR"));
+        // Cargo names the crate that it was asked to run. With a shared target directory, it may start another checkout's build.
+        if let Some(asked) = std::env::var_os("CARGO_MANIFEST_DIR").map(PathBuf::from)
+            && asked.ends_with("xtask")
+            && asked != here
+        {
+            bail!(
+                "this program was built for {}, expected {}: give each checkout its own target directory, and run \
+                 `cargo clean --package xtask`",
+                here.display(),
+                asked.display()
+            );
+        }
         match here.ancestors().nth(1) {
             Some(root) if root.join("Cargo.lock").is_file() => Ok(Self { root: root.to_owned() }),
             _ => bail!(

@@ -25,9 +25,13 @@ pub(crate) fn run(repo: &Repo, hours: f64) -> anyhow::Result<()> {
     let seed = RandomState::new().hash_one(()) % 1_000_000;
     let passed = Passed::of(repo);
     let whole = (hours >= HOURS).then(|| passed.begin(CHECK)).transpose()?;
-    steps::close(&resume::seeded(repo, &passed, &seeded_steps(seed, hours))?)?;
+    let list = seeded_steps(seed, hours);
+    steps::close(&resume::seeded(repo, &passed, &list)?)?;
     passed.require_no_failure()?;
-    whole.map_or(Ok(()), |whole| whole.end(Ok(())))
+    let Some(whole) = whole else { return Ok(()) };
+    // A step during which the checkout had changes doesn't count.
+    passed.require("soak", list.iter().map(String::as_str))?;
+    whole.end(Ok(()))
 }
 
 /// No step draws a seed itself, so its line is enough to replay it.

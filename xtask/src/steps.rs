@@ -53,18 +53,22 @@ pub(crate) fn run(repo: &Repo, command: &str) -> EndedStep {
     ended
 }
 
-/// Runs one step after the other, and goes on after a failure.
-pub(crate) fn run_each(repo: &Repo, steps: &[&str]) -> Vec<EndedStep> {
-    steps.iter().map(|step| run(repo, step)).collect()
-}
+/// Gets a step's command, and a function that runs it. So each step is recorded as it ends, whatever becomes of the others.
+pub(crate) type StepRecorder<'a> = &'a (dyn Fn(&str, &dyn Fn() -> EndedStep) -> EndedStep + Sync);
 
-/// Runs `steps`, and meanwhile each list of `background` at the lowest priority. The output of those comes last.
-pub(crate) fn run_beside(repo: &Repo, steps: &[&str], background: &[&[&str]]) -> Vec<EndedStep> {
-    let quietly = |step: &&str| measure(repo, step, Some(&scratch_file(repo)));
+/// Runs `steps`, and meanwhile each list of `background` at the lowest priority. The output of those comes last. Each list
+/// goes on after a failure.
+pub(crate) fn run_beside(
+    repo: &Repo,
+    steps: &[&str],
+    background: &[&[&str]],
+    record: StepRecorder<'_>,
+) -> Vec<EndedStep> {
+    let quietly = |step: &&str| record(step, &|| measure(repo, step, Some(&scratch_file(repo))));
     std::thread::scope(|scope| {
         let start = |list| scope.spawn(move || <[&str]>::iter(list).map(quietly).collect::<Vec<_>>());
         let threads: Vec<_> = background.iter().copied().map(start).collect();
-        let mut all = run_each(repo, steps);
+        let mut all: Vec<_> = steps.iter().map(|step| record(step, &|| run(repo, step))).collect();
         for (list, thread) in background.iter().zip(threads) {
             println!("==> waiting for the background: {}", list.join("; "));
             for ended in thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)) {
@@ -156,18 +160,21 @@ mod tests {
     fn a_run_goes_on_after_a_failure_and_names_each_step_that_failed() {
         let repo = Repo::find().unwrap();
 
-        let ended = run_beside(&repo, &["exit 3", "true"], &[&["false", "true"], &["true", "exit 4"]]);
+        let ended =
+            run_beside(&repo, &["exit 3", "true"], &[&["false", "true"], &["true", "exit 4"]], &|_, step| {
+                step()
+            });
 
         let error = close(&ended).unwrap_err().to_string();
         assert!(error.ends_with(":\nexit 3\nfalse\nexit 4"), "{error}");
-        assert!(close(&run_each(&repo, &["true"])).is_ok());
+        assert!(close(&[run(&repo, "true")]).is_ok());
     }
 
     #[test]
     fn each_step_in_the_background_has_a_low_priority_and_its_own_output() {
         let steps = ["test $(nice) -gt 0 && echo low", "echo second >&2"];
 
-        let ended = run_beside(&Repo::find().unwrap(), &[], &[&steps]);
+        let ended = run_beside(&Repo::find().unwrap(), &[], &[&steps], &|_, step| step());
 
         let outputs: Vec<_> = ended.into_iter().filter_map(|step| step.output).collect();
         assert_eq!(outputs, ["low\n", "second\n"]);

@@ -50,9 +50,10 @@ pub(super) fn findings(files: &[TextFile]) -> Vec<Finding> {
 
 /// The links to tests, each as its text and the path of its file from the root.
 fn named_tests(text: &str) -> impl Iterator<Item = (&str, String)> {
-    text.split("[`").skip(1).filter_map(|link| {
-        let (name, rest) = link.split_once('`')?;
-        let (file, _) = rest.strip_prefix("](")?.split_once([')', '#'])?;
+    text.split('[').skip(1).filter_map(|link| {
+        let (shown, rest) =
+            link.split_once("](").filter(|(shown, _)| shown.starts_with('`') || shown.contains('_'))?;
+        let (name, (file, _)) = (shown.trim_matches('`'), rest.split_once([')', '#'])?);
         let path = file.strip_prefix("../").map_or_else(|| format!("docs/{file}"), str::to_owned);
         let is_test = path.ends_with(".rs") || path.starts_with(TRANSCRIPTS) || path == PLAYS;
         (is_test || name.starts_with(TASK)).then_some((name, path))
@@ -67,7 +68,7 @@ fn untested(page: &str) -> Vec<(usize, String)> {
         if line.starts_with('#') {
             section = line.trim_start_matches(['#', ' ']);
             promises.push((number, WITHOUT_PROMISE.contains(&section) || LISTS.contains(&section)));
-        } else if LISTS.contains(&section) && line.starts_with("- ") {
+        } else if LISTS.contains(&section) && ["- ", "* ", "+ "].iter().any(|mark| line.starts_with(mark)) {
             promises.push((number, false));
         }
         if let Some((_, is_tested)) = promises.last_mut() {
@@ -133,7 +134,7 @@ mod tests {
     #[test]
     fn a_section_or_an_item_without_a_test_is_found() {
         let page = "## Safety\n### S1 A\n[`a`](../a.rs)\n### S12 B\n[`b`](b.md)\n\
-                    ## Other promises\n- **C**\n- **D**\n  [`d`](../d.rs)\n";
+                    ## Other promises\n* **C**\n- **D**\n  [d_e](../d.rs)\n";
 
         let lines: Vec<_> = untested(page).into_iter().map(|(line, _)| line).collect();
 
