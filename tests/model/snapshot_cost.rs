@@ -3,7 +3,9 @@
 #![expect(unsafe_code, reason = "an allocator that counts can't be written without")]
 
 use kunci_core::LockTable;
-use kunci_core::command::{Acquire, AskKeys, Command, Entry, Proof, Provenance, Release, RequestIdFrom};
+use kunci_core::command::{
+    Acquire, AskKeys, Command, Entry, Proof, Provenance, RaiseFeatureLevel, Release, RequestIdFrom,
+};
 use kunci_core::key::tree::{
     ConnectionNumber, TreeAction, TreeCall, TreeCalls, TreeRequest, ZnodeAcl, ZnodeMode, ZnodeWrite,
 };
@@ -140,10 +142,14 @@ fn a_snapshot_of_100_000_held_resources_never_holds_up_apply_for_5_ms() {
 
 /// Names that nobody uses any more take no memory.
 #[test]
-fn a_snapshot_takes_no_memory_an_ended_request_100_bytes_and_a_forgotten_one_none() {
+fn a_snapshot_takes_no_memory_an_ended_request_60_bytes_and_a_forgotten_one_none() {
     let before = ALLOCATED_BYTES.get();
     let used = || ALLOCATED_BYTES.get().wrapping_sub(before) as u64;
     let mut table = held(HELD);
+    table.apply(&Entry::new(
+        ClusterTime::START,
+        vec![Command::RaiseFeatureLevel(RaiseFeatureLevel { level: 8 })],
+    ));
     let while_held = used();
     let snapshot = table.snapshot();
     assert_eq!(used(), while_held, "a snapshot shares all");
@@ -163,13 +169,14 @@ fn a_snapshot_takes_no_memory_an_ended_request_100_bytes_and_a_forgotten_one_non
     }
     assert_eq!(table.request_count(), HELD);
     let later = used() / HELD;
+    assert_eq!(table.state_bytes(), 64 * HELD);
 
     while let Some(due) = table.next_deadline() {
         table.apply(&Entry::new(due.plus_ms(window_ms), Vec::new()));
     }
     let idle = used();
     println!("bytes of a held lock: {}, of an ended request: {at_first}, later {later}", while_held / HELD);
-    assert!(at_first.max(later) <= 100);
+    assert!(at_first.max(later) <= 60);
     assert!(idle < 64 * 1024, "{idle} bytes are left");
 }
 

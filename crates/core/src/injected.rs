@@ -146,6 +146,8 @@ pub enum Bug {
     RemovedOwner,
     /// The root doesn't skip the revisions that a lost cell can have used.
     InheritsWithoutSkip,
+    /// A generation of the index of ended requests is dropped with its first request instead of its last.
+    GenerationDroppedEarly,
     /// The simulator changes the table or its entries itself. The table only skips its own invariants.
     InSimulator,
 }

@@ -15,8 +15,6 @@ use std::process::Command;
 
 /// A limit on waiters that no workload reaches.
 const WAITERS_MAX: u32 = 20_000;
-/// Room to remember two minutes of ended requests, which all come from one address.
-const STATE_BYTES_MAX: u64 = 4 << 30;
 
 /// The replication mode.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -94,13 +92,12 @@ impl Kunci {
         Ok(String::from_utf8_lossy(&output.stdout).into_owned())
     }
 
-    /// Raises the limits that some workloads exceed.
+    /// Raises the one limit of the policy that a workload exceeds: that of the longest queue.
     fn raise_limits(&self) -> anyhow::Result<()> {
         let url = format!("http://{}/policy", self.listen[0]);
         let mut answer: Value = ureq::get(&url).call()?.body_mut().read_json().context("read the policy")?;
         let mut policy = answer["policy"].take();
         policy["waitersPerResourceMax"] = WAITERS_MAX.into();
-        policy["stateBytesMax"] = STATE_BYTES_MAX.into();
         let change = json!({ "policy": policy, "replaces": answer["policyRevision"] });
         ureq::put(&url).send_json(change).context("change the policy")?;
         Ok(())

@@ -16,10 +16,6 @@ const EMPTY: u64 = u64::MAX;
 /// The cells of one cache line.
 const LINE: usize = 8;
 
-/// How many searches are prepared together by [`TagIndex::touch`]. A processor can have about this many memory reads in
-/// flight.
-pub(crate) const READ_AHEAD: usize = 16;
-
 /// A key of a [`TagIndex`].
 pub(crate) trait Tagged: Ord + Clone {
     /// Bits of the key that are as good as random.
@@ -64,7 +60,7 @@ impl<K: Tagged, const SEGMENT_MEAN: usize, const FILL: usize> TagIndex<K, SEGMEN
     }
 
     /// The numbers of all records with this key, and of a few others.
-    pub(crate) fn candidates(&self, key: &K) -> impl Iterator<Item = u32> + use<'_, K, SEGMENT_MEAN, FILL> {
+    fn candidates(&self, key: &K) -> impl Iterator<Item = u32> + use<'_, K, SEGMENT_MEAN, FILL> {
         let whole = |number| (key.clone(), number);
         let collided = (!self.collided.is_empty()).then(|| self.collided.range(whole(0)..=whole(u32::MAX)));
         self.with_tag(key.tag()).chain(collided.into_iter().flatten().map(|(_, number)| *number))
@@ -86,21 +82,6 @@ impl<K: Tagged, const SEGMENT_MEAN: usize, const FILL: usize> TagIndex<K, SEGMEN
         let segment = &self.segments[segment];
         let cells = segment.cells[segment.first_from(tag)..].iter();
         cells.take_while(move |cell| tag_of(**cell) == tag).map(|cell| *cell as u32)
-    }
-
-    /// Prefetches the cells at which the searches for up to [`READ_AHEAD`] tags begin, so that their cache misses overlap.
-    pub(crate) fn touch(&self, tags: impl Iterator<Item = u32>) {
-        // Compute the tags first: the shorter the reading loop is, the more memory reads overlap.
-        let mut ready = [0; READ_AHEAD];
-        let count = ready.iter_mut().zip(tags).map(|(place, tag)| *place = tag).count();
-        let mut read = 0;
-        for tag in &ready[..count] {
-            let (tag, segment) = self.place_of(*tag);
-            let segment = &self.segments[segment];
-            let cell = |at| segment.cells.get(segment.home_of(tag) + at).unwrap_or(&0);
-            read ^= cell(0) ^ cell(LINE);
-        }
-        core::hint::black_box(read);
     }
 
     pub(crate) fn insert(&mut self, key: &K, number: u32) {
@@ -279,18 +260,17 @@ fn tag_of(entry: u64) -> u32 {
     (entry >> u32::BITS) as u32
 }
 
-/// For keys that are hashes.
-impl Tagged for u128 {
-    fn tag(&self) -> u32 {
-        *self as u32
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
     const WINDOW: u32 = 10_000;
+
+    impl Tagged for u128 {
+        fn tag(&self) -> u32 {
+            *self as u32
+        }
+    }
 
     /// Inserts and removes keys in a sliding window. Returns the most keys that were in the collision tree at one time.
     fn collided_of(key: fn(u32) -> u128) -> usize {

@@ -13,6 +13,10 @@ use kunci_types::{CallerName, KeyValue, Owner, ResourceName};
 
 /// The record of an ended request, or of a cancel whose request hasn't arrived, plus the usage counter of its network.
 pub(crate) const OUTCOME_BYTES: u64 = 128;
+/// The part of [`OUTCOME_BYTES`] that is for the counter.
+const NETWORK_BYTES: u64 = 64;
+/// From this feature level, the ended requests of one network count for its counter only once.
+const LEVEL_OF_SHARED_COUNTERS: u32 = 8;
 /// The terms of a request, its record, its deadline and the usage counters of its network, without strings.
 const TERMS_BYTES: u64 = 352;
 /// One resource of a lease or delay, plus the usage counter of its namespace, without strings.
@@ -30,6 +34,12 @@ const ZNODE_BYTES: u64 = 512;
 /// How often a name may be stored: in the record, in its namespace's usage counter, and in an index key left by an earlier
 /// record.
 const NAME_COPIES: u64 = 3;
+
+/// So many ended requests, which came from so many networks.
+pub(crate) fn of_outcomes(count: u64, networks: u64, feature_level: u32) -> u64 {
+    let is_shared = feature_level >= LEVEL_OF_SHARED_COUNTERS;
+    count * (OUTCOME_BYTES - NETWORK_BYTES) + NETWORK_BYTES * if is_shared { networks } else { count }
+}
 
 /// A lock-delay, or resources that stay closed after a release.
 pub(crate) fn of_delay(terms: &LeaseTerms) -> u64 {

@@ -130,7 +130,7 @@ impl LockTable {
             keys,
             keys_without_end,
             sessions: policy.sessions_max.saturating_sub(usage.sessions.total),
-            bytes: policy.state_bytes_max.saturating_sub(usage.state.total) / 2,
+            bytes: policy.state_bytes_max.saturating_sub(self.state_bytes()) / 2,
         }
     }
 

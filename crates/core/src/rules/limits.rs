@@ -8,7 +8,7 @@ use crate::records::reply::OverLimit;
 use crate::records::request::LeaseTerms;
 use crate::records::session::{SESSION_LEASES_MAX, SESSION_WAITERS_MAX};
 use crate::records::state_bytes::{self, OUTCOME_BYTES};
-use crate::state::store::usage::{ByteUsage, LockUsage};
+use crate::state::store::usage::{LockUsage, UsageOf};
 use crate::state::table::LockTable;
 use alloc::vec::Vec;
 use core::slice;
@@ -58,8 +58,8 @@ impl LockTable {
     /// A native session also needs room for the outcome that it will leave.
     pub(crate) fn check_room_for_native_session(&self, origin: &Origin) -> Result<(), OverLimit> {
         self.check_room_for_session(origin)?;
-        let (usage, max) = (&self.store.index().usage.state, self.head.policy.state_bytes_max);
-        let room = room(usage, NamespaceBucket::OF_SESSIONS, origin.address.map(ClientNetwork::of), max);
+        let (used, max) = (|whose| self.state_bytes_of(whose), self.head.policy.state_bytes_max);
+        let room = room(used, NamespaceBucket::OF_SESSIONS, origin.address.map(ClientNetwork::of), max);
         require(OUTCOME_BYTES <= room, OverLimit::StateBytes { max })
     }
 
@@ -161,9 +161,9 @@ impl LockTable {
         source: Option<ClientNetwork>,
         bytes: u64,
     ) -> Result<(), OverLimit> {
-        let (usage, max) = (&self.store.index().usage.state, self.head.policy.state_bytes_max);
+        let (used, max) = (|whose| self.state_bytes_of(whose), self.head.policy.state_bytes_max);
         require(
-            names.iter().all(|name| bytes <= room(usage, NamespaceBucket::of(name), source, max)),
+            names.iter().all(|name| bytes <= room(used, NamespaceBucket::of(name), source, max)),
             OverLimit::StateBytes { max },
         )
     }
@@ -174,7 +174,8 @@ impl LockTable {
         source: Option<ClientNetwork>,
     ) -> Result<(), OverLimit> {
         let max = (self.head.policy.state_bytes_max / STATE_PER_CANCELS).max(OUTCOME_BYTES);
-        let room = room(&self.store.index().usage.cancels, NamespaceBucket::of(resource), source, max);
+        let used = |whose| self.store.index().usage.cancel_bytes(whose);
+        let room = room(used, NamespaceBucket::of(resource), source, max);
         require(OUTCOME_BYTES <= room, OverLimit::CancelBytes { max })
     }
 
@@ -220,8 +221,12 @@ fn is_fair(
 }
 
 /// How many bytes a request may add, so that neither its namespace nor its network uses more than remains free of `max`.
-fn room(usage: &ByteUsage, namespace: NamespaceBucket, source: Option<ClientNetwork>, max: u64) -> u64 {
-    let of_namespace = usage.namespaces.get(&namespace);
-    let of_source = source.and_then(|source| usage.sources.get(&source));
-    max.saturating_sub(usage.total + of_namespace.max(of_source).unwrap_or(&0))
+fn room(
+    used: impl Fn(UsageOf) -> u64,
+    namespace: NamespaceBucket,
+    source: Option<ClientNetwork>,
+    max: u64,
+) -> u64 {
+    let of_source = source.map_or(0, |source| used(UsageOf::Network(source)));
+    max.saturating_sub(used(UsageOf::All) + used(UsageOf::Namespace(namespace)).max(of_source))
 }

@@ -192,7 +192,7 @@ impl RecordStore {
     /// Adds an outcome without removing a current request, as a restore or a merge needs.
     pub(crate) fn push_outcome(&mut self, outcome: OutcomeRecord) {
         let number = self.records.outcomes.push(outcome);
-        self.outcome_index.add_newest(&outcome, number);
+        self.outcome_index.add_newest(&outcome, number, self.records.outcomes.len());
         self.index.usage.outcome(&outcome, Delta::In);
     }
 
@@ -208,7 +208,7 @@ impl RecordStore {
     /// Forgets the oldest outcome.
     pub(crate) fn pop_outcome(&mut self) {
         if let Some((number, outcome)) = self.records.outcomes.pop() {
-            self.outcome_index.remove_oldest(&outcome, number, &self.records.outcomes);
+            self.outcome_index.remove_oldest(number, self.records.outcomes.len());
             self.index.usage.outcome(&outcome, Delta::Out);
         }
     }

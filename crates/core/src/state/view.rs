@@ -2,6 +2,7 @@
 
 use crate::records::access::AccessState;
 use crate::records::request_key::RequestKey;
+use crate::state::store::usage::UsageOf;
 use crate::state::table::LockTable;
 use core::ops::Deref;
 use kunci_types::{ClusterTime, ModeName, Policy, Revision};
@@ -123,6 +124,10 @@ impl LockTable {
 
     /// How much of the policy's `state_bytes_max` is in use.
     pub fn state_bytes(&self) -> u64 {
-        self.store.index().usage.state.total
+        self.state_bytes_of(UsageOf::All)
+    }
+
+    pub(crate) fn state_bytes_of(&self, whose: UsageOf) -> u64 {
+        self.store.index().usage.state_bytes(whose, self.head.feature_level)
     }
 }

@@ -28,6 +28,10 @@ impl Reference {
             Command::SetPolicy(set) => Reply::SetPolicy(self.set_policy(set)),
             Command::RaiseRevision(raise) => Reply::RaiseRevision(self.raise(raise.floor)),
             Command::RaiseFeatureLevel(raise) => {
+                let is_new = self.term == 1 && self.policy_revision == 0;
+                if is_new && self.level < 7 && raise.level >= 7 {
+                    self.policy = kunci_types::Policy::of_new_cluster();
+                }
                 self.level = self.level.max(raise.level);
                 Reply::RaiseFeatureLevel(self.level)
             }

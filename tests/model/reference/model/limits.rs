@@ -72,21 +72,30 @@ impl Reference {
         let leases = self.leases.iter().map(|lease| lease.terms.weighing(lease.terms.lease_bytes()));
         let delays = self.delays.iter().map(|delay| &delay.lease.terms);
         let delays = delays.map(|terms| terms.weighing(terms.lease_bytes() - OUTCOME_BYTES));
+        let ended_bytes = if self.level < 8 { OUTCOME_BYTES } else { 64 };
         let requests = self.records.iter().filter(|record| record.arguments != Arguments::Unseen);
         let requests = requests.filter_map(|record| match &record.state {
             State::Waiting(waiting) => Some(waiting.terms.weighing(waiting.terms.waiter_bytes())),
-            _ => record.ended_at().map(|_| (record.locks.first(), &record.from, OUTCOME_BYTES)),
+            _ => record.ended_at().map(|_| (record.locks.first(), &record.from, ended_bytes)),
         });
         leases.chain(delays).chain(requests).collect()
     }
 
+    /// From level 8 on, each network with an ended request counts for the total, and for nobody's share.
+    fn network_bytes(&self) -> u64 {
+        let ended =
+            self.records.iter().filter(|one| one.arguments != Arguments::Unseen && one.ended_at().is_some());
+        let networks = std::collections::BTreeSet::from_iter(ended.filter_map(|record| record.from.as_ref()));
+        if self.level < 8 { 0 } else { 64 * networks.len() as u64 }
+    }
+
     pub(crate) fn state_bytes(&self) -> u64 {
-        self.weighed().iter().map(|(.., bytes)| bytes).sum()
+        self.weighed().iter().map(|(.., bytes)| bytes).sum::<u64>() + self.network_bytes()
     }
 
     pub(super) fn byte_room(&self, terms: &Terms, bytes: u64) -> Result<(), OverLimit> {
         let max = self.policy.state_bytes_max;
-        let has_room = has_bytes(&self.weighed(), terms.weighing(bytes), max);
+        let has_room = has_bytes(&self.weighed(), terms.weighing(bytes + self.network_bytes()), max);
         self.reach_if(!has_room, Path::OverBytes);
         self.reach_if(!has_room && !self.delays.is_empty(), Path::OverBytesBesideDelay);
         require(has_room, OverLimit::StateBytes { max })

@@ -51,6 +51,13 @@ pub(super) static ALL: &[InjectedBug] = &[
         begin: || injected::inject(Bug::GraceWithoutBound),
     },
     InjectedBug {
+        name: "generation_dropped_early",
+        what: "a part of the index of ended requests is dropped when the first of its requests is forgotten",
+        breaks: &["retry_window", "s5_one_effect"],
+        aim: |plan| (plan.constants.retry_window_ms, plan.storm) = (10_000, Duration::from_secs(60)),
+        begin: || injected::inject(Bug::GenerationDroppedEarly),
+    },
+    InjectedBug {
         name: "outcomes_forgotten",
         what: "a request is forgotten as soon as its lease has ended",
         breaks: &["s5_one_effect"],

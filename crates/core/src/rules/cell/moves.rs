@@ -13,6 +13,7 @@ use crate::records::outcome::NamespaceBucket;
 use crate::rules::effects::Effects;
 use crate::rules::status::ListedResource;
 use crate::rules::wait::WaitFailure;
+use crate::state::store::usage::UsageOf;
 use crate::state::table::LockTable;
 use crate::state::view::View;
 use alloc::format;
@@ -152,9 +153,8 @@ impl LockTable {
 
     /// Whether the table may have a record of a namespace, ended requests included.
     pub(crate) fn may_remember(&self, namespace: &str) -> bool {
-        let (usage, bucket) =
-            (&self.store.index().usage, NamespaceBucket::of(&ResourceName::from_log(namespace)));
-        [&usage.state, &usage.cancels].iter().any(|bytes| bytes.namespaces.contains_key(&bucket))
+        let whose = UsageOf::Namespace(NamespaceBucket::of(&ResourceName::from_log(namespace)));
+        self.state_bytes_of(whose) > 0 || self.store.index().usage.cancel_bytes(whose) > 0
     }
 
     pub(crate) fn restore_closure(&self) -> Option<&ClosureRecord> {

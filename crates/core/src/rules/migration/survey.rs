@@ -2,6 +2,7 @@
 
 use crate::records::cell::Shard;
 use crate::records::outcome::NamespaceBucket;
+use crate::state::store::usage::UsageOf;
 use crate::state::table::LockTable;
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -54,7 +55,7 @@ impl LockTable {
     /// An upper bound of what a namespace counts for the policy's `state_bytes_max`, ended requests included.
     pub fn bytes_of_namespace(&self, namespace: &str) -> u64 {
         let bucket = NamespaceBucket::of(&ResourceName::from_log(namespace));
-        self.store.index().usage.state.namespaces.get(&bucket).copied().unwrap_or(0)
+        self.state_bytes_of(UsageOf::Namespace(bucket))
     }
 
     /// Adds one page of a shard's names to `survey`. Returns the name after which the next page begins.

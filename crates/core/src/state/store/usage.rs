@@ -34,11 +34,13 @@ pub(crate) struct Usage {
     pub(crate) waiters: LockUsage,
     /// Sessions have no namespace.
     pub(crate) sessions: LockUsage,
-    /// Requests, ended or not, delays, keys and znodes. A lease counts with its request.
-    pub(crate) state: ByteUsage,
-    /// Remembered cancels whose request hasn't arrived. They are cheap for a client to flood, so they have their own limit and
-    /// don't count in `state`.
-    pub(crate) cancels: ByteUsage,
+    /// The bytes of current requests, delays, keys and znodes. A lease counts with its request.
+    state: SharedUsage,
+    /// The number of ended requests. Their bytes depend on the feature level.
+    outcomes: SharedUsage,
+    /// The number of remembered cancels whose request hasn't arrived. They are cheap for a client to flood, so they have their
+    /// own limit and don't count in `outcomes`.
+    cancels: SharedUsage,
 }
 
 /// Counts of leases, waiters or sessions. A lease or waiter with several resources counts once for each resource.
@@ -51,12 +53,20 @@ pub(crate) struct LockUsage {
     pub(crate) callers: NameTrie<CallerName, u64>,
 }
 
-/// Bytes of records. A record of several resources counts for the namespace of the first.
+/// An amount that namespaces and networks share. A record of several resources counts for the namespace of the first.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct ByteUsage {
-    pub(crate) total: u64,
-    pub(crate) namespaces: BTreeMap<NamespaceBucket, u64>,
-    pub(crate) sources: BTreeMap<ClientNetwork, u64>,
+struct SharedUsage {
+    total: u64,
+    namespaces: BTreeMap<NamespaceBucket, u64>,
+    sources: BTreeMap<ClientNetwork, u64>,
+}
+
+/// Whose records are meant.
+#[derive(Clone, Copy)]
+pub(crate) enum UsageOf {
+    All,
+    Namespace(NamespaceBucket),
+    Network(ClientNetwork),
 }
 
 /// All of a key that its usage depends on.
@@ -77,6 +87,16 @@ impl<'a> KeyUsage<'a> {
 }
 
 impl Usage {
+    /// What counts for the policy's `state_bytes_max`.
+    pub(crate) fn state_bytes(&self, whose: UsageOf, feature_level: u32) -> u64 {
+        let networks = if let UsageOf::All = whose { self.outcomes.sources.len() as u64 } else { 0 };
+        self.state.of(whose) + state_bytes::of_outcomes(self.outcomes.of(whose), networks, feature_level)
+    }
+
+    pub(crate) fn cancel_bytes(&self, whose: UsageOf) -> u64 {
+        self.cancels.of(whose) * OUTCOME_BYTES
+    }
+
     pub(super) fn holding(&mut self, holding: &Holding, delta: Delta) {
         let terms = &holding.terms;
         if holding.lease().is_none() {
@@ -132,8 +152,8 @@ impl Usage {
     }
 
     pub(super) fn outcome(&mut self, outcome: &OutcomeRecord, delta: Delta) {
-        let usage = if outcome.arguments.is_some() { &mut self.state } else { &mut self.cancels };
-        usage.count(outcome.namespace, outcome.source, OUTCOME_BYTES, delta);
+        let usage = if outcome.arguments.is_some() { &mut self.outcomes } else { &mut self.cancels };
+        usage.count(outcome.namespace, outcome.source, 1, delta);
     }
 }
 
@@ -165,16 +185,30 @@ impl LockUsage {
     }
 }
 
-impl ByteUsage {
+impl SharedUsage {
+    fn of(&self, whose: UsageOf) -> u64 {
+        match whose {
+            UsageOf::All => self.total,
+            UsageOf::Namespace(bucket) => self.namespaces.get(&bucket).copied().unwrap_or(0),
+            UsageOf::Network(network) => self.sources.get(&network).copied().unwrap_or(0),
+        }
+    }
+
     fn count_terms(&mut self, terms: &LeaseTerms, bytes: u64, delta: Delta) {
         self.count(NamespaceBucket::of(terms.locks.first()), terms.source, bytes, delta);
     }
 
-    fn count(&mut self, namespace: NamespaceBucket, source: Option<ClientNetwork>, bytes: u64, delta: Delta) {
-        delta.count_by(&mut self.total, bytes);
-        delta.count_key(&mut self.namespaces, namespace, bytes);
+    fn count(
+        &mut self,
+        namespace: NamespaceBucket,
+        source: Option<ClientNetwork>,
+        amount: u64,
+        delta: Delta,
+    ) {
+        delta.count_by(&mut self.total, amount);
+        delta.count_key(&mut self.namespaces, namespace, amount);
         if let Some(source) = source {
-            delta.count_key(&mut self.sources, source, bytes);
+            delta.count_key(&mut self.sources, source, amount);
         }
     }
 }
