@@ -10,7 +10,7 @@ use super::metrics::matched;
 use super::proposing::{AGAIN_AFTER, puts_off};
 use crate::log_answer::Refusal;
 use crate::members::membership::Membership;
-use crate::members::{Added, ChangeRefused, Removal, Removed};
+use crate::members::{Added, ChangeRefused, FOUNDER, Removal, Removed};
 use crate::mode::feature_level::check_knows;
 use crate::mode::hand_over::HandsOver as _;
 use kunci_core::reply::Repeated;
@@ -38,11 +38,16 @@ impl Quorum {
     pub(crate) async fn add(&self, peer: &str, replaces: Option<NodeId>) -> Result<Added, ChangeRefused> {
         let _changing = self.begin_change().await?;
         let membership = self.settled_membership().await?;
+        let known = membership.newest_at(peer);
+        // The repeat of a finished replacement goes on as the repeat of an addition: the old member is gone, and the newest is there.
+        let is_newest = known == Some(self.ids_used());
+        let is_gone =
+            |id: &NodeId| (FOUNDER..self.ids_used()).contains(id) && !membership.members.contains_key(id);
+        let replaces = replaces.filter(|id| !(is_newest && is_gone(id)));
         if let Some(node_id) = replaces.filter(|id| !membership.voters.contains(id)) {
             return Err(ChangeRefused::NotAMember { node_id });
         }
         let next_id = self.ids_used().next();
-        let known = membership.newest_at(peer);
         // A node may be in the membership although the message that tells it to join was lost. It keeps the id that it was given.
         let pending =
             known.filter(|id| !membership.voters.contains(id) && matched(&self.metrics(), *id).is_none());
