@@ -16,7 +16,7 @@ from servers import BUILT, KUNCI, ZOOKEEPER, Failure, Nodes, Server, address, le
 from sessions import kunci_leads, largest_mib, processor_seconds, stat_fields
 
 DRIVER = ("java", "-cp", f"{BUILT}/zookeeper/classes:{BUILT}/zookeeper/jars/*", "Driver")
-SERVERS = {"zookeeper": ZOOKEEPER, "kunci": KUNCI}
+SERVERS = {"zookeeper": ZOOKEEPER, "kunci": KUNCI, "kunci-local-reads": KUNCI}
 ANSWER_SECONDS_MAX = 60
 # A client pauses for a random time before it reconnects, so one session on each node would say little.
 SESSIONS_AT_KILL = 12
@@ -119,13 +119,15 @@ class Bench:
             yield from self.kill_leader()
 
 
-def measure(server: Server, options: argparse.Namespace) -> dict[str, list[float]]:
+def measure(name: str, options: argparse.Namespace) -> dict[str, list[float]]:
     """Returns the samples of each row, and prints each to standard error as it comes."""
     rows: dict[str, list[float]] = {}
+    server = SERVERS[name]
+    os.environ["KUNCI_ZOOKEEPER_LOCAL_READS"] = "true" if name == "kunci-local-reads" else "false"
     with server.nodes() as (nodes, _), subprocess.Popen(DRIVER, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as driver:
         try:
             for row, sample in Bench(server, nodes, driver).samples(options):
-                print(f"{server.name}, {row}: {sample:.0f}", file=sys.stderr)
+                print(f"{name}, {row}: {sample:.0f}", file=sys.stderr)
                 rows.setdefault(row, []).append(sample)
         finally:
             driver.kill()
@@ -146,9 +148,9 @@ def main() -> None:
     parser.add_argument("--kills", type=int, default=5, help="how often the leader is killed")
     options = parser.parse_args()
     os.environ["KUNCI_PROTOCOLS"] = "http,native,zookeeper"
-    servers = [server for name, server in SERVERS.items() if options.only in (None, name)]
-    names = [f"{server.name} {server.version()}" for server in servers]
-    columns = [measure(server, options) for server in servers]
+    servers = [name for name in SERVERS if options.only in (None, name)]
+    names = [f"{name} {SERVERS[name].version()}" for name in servers]
+    columns = [measure(name, options) for name in servers]
     print(f"| median (range) | {' | '.join(names)} |\n| --- |{' ---: |' * len(servers)}")
     for row in columns[0]:
         print(f"| {row} | {' | '.join(cell(column[row]) for column in columns)} |")

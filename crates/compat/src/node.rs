@@ -51,6 +51,12 @@ pub trait Keys: Send + Sync {
     /// `closed` or `waiters_ahead`, with its `resource`.
     fn ask(&self, request: KeyRequest) -> BoxFuture<'_, ProtocolResult<KeyAnswer>>;
 
+    /// Answers the reads of a ZooKeeper session from this node's state, which may be stale but has the revision `at_least`. With
+    /// `None` the leader has to be asked.
+    fn read_here(&self, _request: &KeyRequest, _at_least: Revision) -> Option<KeyAnswer> {
+        None
+    }
+
     /// Exempts the following writes from being refused as [late](Problem::is_late), or ends that. It is for renewals, and for a client
     /// that waits on purpose, as in `BLPOP` or in a lock's queue.
     fn allow_late(&self, _is_late_allowed: bool) {}

@@ -80,12 +80,19 @@ pub struct ZooKeeperServer {
     node: Arc<dyn ZooKeeperNode>,
     watchers: Arc<TreeWatchers>,
     log: Arc<LogThrottle>,
+    has_local_reads: bool,
 }
 
 impl ZooKeeperServer {
     /// Creates the server for the znodes of `node`. The caller must pass the node's events to `watchers`.
     pub fn new(node: Arc<dyn ZooKeeperNode>, watchers: Arc<TreeWatchers>) -> Self {
-        Self { node, watchers, log: Arc::default() }
+        Self { node, watchers, log: Arc::default(), has_local_reads: false }
+    }
+
+    /// Sets whether reads are answered from the node's own state, in ZooKeeper's order. Otherwise they are linearizable.
+    #[must_use]
+    pub fn with_local_reads(self, has_local_reads: bool) -> Self {
+        Self { has_local_reads, ..self }
     }
 
     fn has_acls(&self) -> bool {

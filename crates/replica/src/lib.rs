@@ -56,6 +56,7 @@ pub use replica::call::{Decision, QueuedCall, UndeliveredGrant};
 pub use replica::keys::RequestSize;
 pub use replica::status::{DISK_RESERVE_BYTES, DiskState, MemberStatus, NodeStatus, Readings};
 pub use replica::submit::Submitted;
+pub use replica::witness::LeadWitness;
 pub use state_machine::StateMachine;
 pub use state_machine::access_in_force::AccessInForce;
 pub use state_machine::events::{Compacted, Watch};

@@ -9,6 +9,7 @@ mod readings;
 mod slow;
 pub(crate) mod status;
 pub(crate) mod submit;
+pub(crate) mod witness;
 
 use crate::lead::{Lead, LeadInTerm};
 use crate::leadership::term::LeaderPhase;
@@ -39,6 +40,7 @@ use std::io;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::sync::{mpsc, watch};
+use witness::LeadWitness;
 
 /// How long a hand-over may take before a stop goes on without it.
 const HAND_OVER_WITHIN: Duration = Duration::from_secs(2);
@@ -100,7 +102,21 @@ impl Replica {
     /// # Errors
     /// When this node can't prove that it leads.
     pub async fn read<T>(&self, view: impl FnOnce(&View<'_>) -> T) -> Result<LogAnswer<T>, Refusal> {
-        self.replication.prove_lead().await?;
+        self.read_with(None, view).await
+    }
+
+    /// As [`Self::read`], for a call that another member may have forwarded. The read then begins when that member got the call.
+    ///
+    /// # Errors
+    /// When this node can't prove that it leads.
+    pub async fn read_with<T>(
+        &self,
+        witness: Option<LeadWitness>,
+        view: impl FnOnce(&View<'_>) -> T,
+    ) -> Result<LogAnswer<T>, Refusal> {
+        if !witness.is_some_and(|witness| self.is_confirmed_by(witness)) {
+            self.replication.prove_lead().await?;
+        }
         // Between two entries, only the leader's clock shows how much of a lease is left.
         let now = self.parts.leadership.term.now().ok_or(Refusal::NoLeader)?;
         #[cfg(kunci_inject)]
@@ -125,7 +141,7 @@ impl Replica {
         self.parts.machine.access.subscribe()
     }
 
-    /// Reads this node's own state, which may be behind. For pages about the node, never about locks.
+    /// Reads this node's own state, which may be behind. For pages about the node, and for reads that may be stale.
     pub fn local_view<T>(&self, view: impl FnOnce(&LockTable) -> T) -> LogAnswer<T> {
         self.parts.machine.answered(view)
     }

@@ -83,6 +83,16 @@ impl MachineState {
         self.ids_used
     }
 
+    pub(crate) fn has_applied(&self, entry: LogId) -> bool {
+        self.last >= Some(entry)
+    }
+
+    /// Whether these nodes are a majority of each set of voters.
+    pub(crate) fn is_quorum(&self, nodes: &[NodeId]) -> bool {
+        let mut sets = self.membership.membership().get_joint_config().iter();
+        sets.all(|voters| voters.iter().filter(|voter| nodes.contains(voter)).count() * 2 > voters.len())
+    }
+
     /// The place of a node among the members, and their number.
     pub(crate) fn rank_of(&self, node_id: NodeId) -> Option<(u64, u64)> {
         let members = || self.membership.membership().nodes();

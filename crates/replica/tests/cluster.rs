@@ -6,6 +6,7 @@
 mod digests;
 mod late_answers;
 mod order;
+mod witness;
 
 use kunci_core::command::{Acquire, Command};
 use kunci_core::key::KeyRequest;
@@ -138,6 +139,11 @@ async fn an_emptied_member_comes_back_only_under_a_new_id() {
     let members: Vec<NodeId> = leader.status().members.iter().map(|member| member.id).collect();
     assert!(!members.contains(&lost_id) && members.len() == 3, "{members:?}");
     assert_eq!(held(&leader).await, Ok(20));
+
+    let again = leader.replace_member(lost_id, &lost.member.peer).await.unwrap();
+    assert_eq!((again.node_id, again.repeated), (added.node_id, Repeated::Yes));
+    let unknown = leader.replace_member(NodeId::new(5), &lost.member.peer).await.unwrap_err();
+    assert!(matches!(unknown, ChangeRefused::NotAMember { .. }), "{unknown}");
 }
 
 /// A removal that would leave no living quorum needs force.
@@ -238,7 +244,7 @@ async fn a_leader_that_is_cut_off_answers_nothing_from_its_own_state() {
     let on_held = Acquire { locks: acquire(1).locks, wait: Wait::Try, ..acquire(2) };
     let (tried, listed) = tokio::join!(
         leader.replica.propose(Command::Acquire(on_held)),
-        leader.replica.ask_keys(KeyRequest::ListSessions, Origin::UNKNOWN),
+        leader.replica.ask_keys(KeyRequest::ListSessions, Origin::UNKNOWN, None),
     );
 
     assert!(tried.is_err() && listed.is_err(), "{tried:?} {listed:?}");

@@ -115,6 +115,8 @@ pub struct ProtocolSettings {
     pub etcd_connections_max: usize,
     /// The most open ZooKeeper connections.
     pub zookeeper_connections_max: usize,
+    /// Whether the node answers ZooKeeper's reads from its own state.
+    pub zookeeper_local_reads: bool,
     /// The most open watches, for all three protocols together.
     pub watches_max: usize,
 }
@@ -130,6 +132,7 @@ impl ProtocolSettings {
             redis_connections_max: 10_000,
             etcd_connections_max: 10_000,
             zookeeper_connections_max: 10_000,
+            zookeeper_local_reads: false,
             watches_max: 65_536,
         }
     }

@@ -15,6 +15,7 @@ mod link;
 pub(crate) mod messages;
 pub(crate) mod redirect;
 mod tries;
+mod witness;
 
 pub(crate) use keys::KeyRoute;
 

@@ -93,6 +93,7 @@ pub(crate) async fn provoke(sim: Simulation) {
         // A node that has forgotten its votes counts terms from the beginning.
         "vote_not_durable" => 4,
         "ping_without_quorum" => return isolate_followers(&sim).await,
+        "witness_without_quorum" => return isolate_leaders_with_a_follower(&sim).await,
         _ => return,
     };
     for _ in 0..times {
@@ -120,6 +121,24 @@ async fn isolate_followers(sim: &Simulation) {
             routes.for_each(|(from, to)| sim.network().mend(from, to));
             sleep(Duration::from_secs(2)).await;
         }
+    }
+}
+
+/// Cuts each leader and one of its followers off from the other nodes, but not from their clients.
+async fn isolate_leaders_with_a_follower(sim: &Simulation) {
+    while !sim.is_calm() {
+        sleep(Duration::from_secs(1)).await;
+        let Some((leader, ..)) = sim.leader() else { continue };
+        let mut names = sim.names();
+        names.sort_by_key(|name| *name != leader);
+        let Some((two, others)) = names.split_at_checked(2) else { return };
+        let mut routes = Vec::new();
+        for one in two {
+            routes.extend(others.iter().flat_map(|other| [(one, other), (other, one)]));
+        }
+        routes.iter().copied().for_each(|(from, to)| sim.network().cut(from, to));
+        sleep(Duration::from_millis(1_500)).await;
+        routes.iter().copied().for_each(|(from, to)| sim.network().mend(from, to));
     }
 }
 

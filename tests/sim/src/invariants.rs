@@ -97,6 +97,8 @@ struct Evidence<'a> {
     znodes: &'a ZnodeHistory,
     /// Whether the network loses data even without a fault.
     loses_data: bool,
+    /// Whether ZooKeeper's reads may be stale.
+    has_local_reads: bool,
 }
 
 /// A violation of a property.
@@ -135,7 +137,7 @@ impl Evidence<'_> {
 type Property = (&'static str, fn(&Evidence<'_>) -> Vec<Violation>);
 
 /// Every property of a load.
-const ALL: [Property; 39] = [
+const ALL: [Property; 40] = [
     ("s1_one_holder", s1_one_holder::check),
     ("s2_tokens", s2_tokens::check),
     ("s3_proof", s3_proof::check),
@@ -169,6 +171,7 @@ const ALL: [Property; 39] = [
     ("znode_doubts_first", znodes::doubts_first),
     ("znode_writes", znodes::writes),
     ("znode_reads", znodes::reads),
+    ("znode_order", znodes::order),
     ("znode_watches", znode_watches::check),
     ("import_unseen", imports::unseen),
     ("import_whole", imports::whole),
@@ -224,6 +227,7 @@ pub(crate) fn check_all(sim: &Simulation, gathered: &LoadRecord) {
         watched: &watched,
         keys: &keys,
         znodes: &ZnodeHistory::of(sim),
+        has_local_reads: sim.plan().has_local_reads,
         loses_data: sim.plan().quality.loss_ppm > 0,
     };
     sim.counts().add_path(RarePath::GrantAfterImport, imports::later_grants(&case));

@@ -173,6 +173,7 @@ impl Machine {
             audit: None,
             protocols: ProtocolSettings {
                 redis_redlock: KeyPatterns::parse(REDLOCK).unwrap_or_default(),
+                zookeeper_local_reads: plan.has_local_reads,
                 ..ProtocolSettings::of(EnabledProtocols::ALL)
             },
             http_limits: plan.constants.http.clone(),

@@ -65,6 +65,8 @@ pub struct Plan {
     pub has_keys: bool,
     /// Whether the ZooKeeper protocol has clients.
     pub has_znodes: bool,
+    /// Whether the nodes answer those clients' reads from their own state.
+    pub has_local_reads: bool,
     /// Whether an operator imports keys or znodes for those clients during the faults.
     pub imports: bool,
     /// In a run whose load has programs with native sessions: the test that follows the load.
@@ -212,6 +214,8 @@ impl Plan {
             requires_access: matches!(seed % 5, 1 | 3),
             has_keys: seed % 3 != 2 && draining.is_empty(),
             has_znodes: !seed.is_multiple_of(3) && draining.is_empty(),
+            // The checks of cells expect linearizable reads.
+            has_local_reads: false,
             // Cells take no import.
             imports: false,
             upgrades,
@@ -317,6 +321,7 @@ impl Plan {
             // Not random, so that every range of seeds has runs with keys, also the range that `--meta` checks.
             has_keys: seed % KEYS_ONE_OF == 1,
             has_znodes: seed % ZNODES_ONE_OF == 3,
+            has_local_reads: seed / ZNODES_ONE_OF % 3 == 1,
             // The checks need the nodes' hooks to tell a raise of the tokens from a gap in the recorded events.
             imports: cfg!(kunci_inject),
             sessions: match seed % SESSIONS_TWO_OF {

@@ -235,7 +235,8 @@ impl KeeperConnection<'_> {
                         .filter(|_| self.server.has_acls())
                         .cloned()
                         .collect();
-                    match self.session.run(TreeCalls { owner, wall_ms, identities, calls }).await {
+                    let calls = TreeCalls { owner, wall_ms, identities, calls };
+                    match self.session.run(calls, self.server.has_local_reads).await {
                         // A read may be older than a change that this node applied before the leader did.
                         Ok(outcomes) if outcomes.last().is_some_and(|last| last.revision < dispatched) => {
                             continue;

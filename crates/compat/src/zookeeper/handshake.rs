@@ -19,7 +19,8 @@ use tokio::time::Instant;
 /// ZooKeeper's default bound, on which clients rely: they pause for up to two seconds before they reconnect.
 const TIMEOUT_MS_MIN: u64 = 4_000;
 
-/// A client's first request. Its last zxid is ignored, since no node serves stale reads.
+/// A client's first request. Its last zxid is ignored, since a connection reads no state from before the log entry that
+/// began or resumed its session.
 pub(super) struct ConnectRequest {
     timeout: Ttl,
     /// `None` for a new one.

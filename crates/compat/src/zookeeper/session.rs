@@ -6,7 +6,9 @@
 use super::fault::{KeeperCode, Rejection, Served};
 use crate::{KeyAnswer, Keys};
 use kunci_api::Applied;
-use kunci_core::key::tree::{CallOutcome, ConnectionNumber, TreeAction, TreeCalls, TreeReply, TreeRequest};
+use kunci_core::key::tree::{
+    CallOutcome, ConnectionNumber, TreeAction, TreeCall, TreeCalls, TreeReply, TreeRequest,
+};
 use kunci_core::key::{KeyReply, KeyRequest};
 use kunci_process::{Moment, boot_now, now, sleep, timeout_at};
 use kunci_types::{Revision, SessionId};
@@ -24,6 +26,8 @@ pub(super) struct KeeperSession {
     connection: ConnectionNumber,
     /// When the last request that extended it was sent, on a clock that runs during a suspend.
     extended_at: Moment,
+    /// The revision of the leader's last answer. No local read may use an older state.
+    seen: Revision,
 }
 
 impl KeeperSession {
@@ -31,13 +35,15 @@ impl KeeperSession {
     pub(super) async fn open(keys: Arc<dyn Keys>, id: SessionId, action: TreeAction) -> Served<Option<Self>> {
         let extended_at = boot_now();
         let answer = keys.ask(KeyRequest::Tree(TreeRequest { session: id, action })).await;
-        match answer.map_err(|problem| Rejection::of(&problem))?.reply {
+        let KeyAnswer { reply, revision: seen } = answer.map_err(|problem| Rejection::of(&problem))?;
+        match reply {
             KeyReply::Tree(TreeReply::Extended { connection, timeout }) => Ok(Some(Self {
                 keys,
                 id,
                 timeout: Duration::from_millis(timeout.as_ms()),
                 connection,
                 extended_at,
+                seen,
             })),
             KeyReply::Tree(TreeReply::Expired) => Ok(None),
             _ => Err(unexpected()),
@@ -99,12 +105,21 @@ impl KeeperSession {
     }
 
     /// Returns the revision after the session's end.
-    pub(super) async fn close(&self) -> Served<Revision> {
+    pub(super) async fn close(&mut self) -> Served<Revision> {
         Ok(self.ask(TreeAction::Close(self.connection)).await?.1)
     }
 
     /// Returns the outcomes of the first calls.
-    pub(super) async fn run(&self, calls: TreeCalls) -> Served<Vec<CallOutcome>> {
+    pub(super) async fn run(&mut self, calls: TreeCalls, may_be_stale: bool) -> Served<Vec<CallOutcome>> {
+        // A `sync` is an empty write, so it goes to the leader.
+        if may_be_stale && calls.calls.iter().all(|call| matches!(call, TreeCall::Read(..))) {
+            let action = TreeAction::Run(self.connection, calls.clone());
+            let answer =
+                self.keys.read_here(&KeyRequest::Tree(TreeRequest { session: self.id, action }), self.seen);
+            if let Some(KeyAnswer { reply: KeyReply::Tree(TreeReply::Ran(outcomes)), .. }) = answer {
+                return Ok(outcomes);
+            }
+        }
         match self.ask(TreeAction::Run(self.connection, calls)).await? {
             (TreeReply::Ran(outcomes), _) => Ok(outcomes),
             _ => Err(unexpected()),
@@ -112,7 +127,7 @@ impl KeeperSession {
     }
 
     /// Slows a client down while the cluster is busy, as ZooKeeper does. A write whose outcome is unknown is never repeated.
-    async fn ask(&self, action: TreeAction) -> Served<(TreeReply, Revision)> {
+    async fn ask(&mut self, action: TreeAction) -> Served<(TreeReply, Revision)> {
         let is_keep_alive = matches!(action, TreeAction::KeepAlive(_));
         let request = TreeRequest { session: self.id, action };
         loop {
@@ -125,7 +140,10 @@ impl KeeperSession {
                 Ok(KeyAnswer { reply: KeyReply::Tree(TreeReply::Moved), .. }) => {
                     return Err(Rejection::QUIET_END.with_code(Some(KeeperCode::SessionMoved)));
                 }
-                Ok(KeyAnswer { reply: KeyReply::Tree(reply), revision }) => return Ok((reply, revision)),
+                Ok(KeyAnswer { reply: KeyReply::Tree(reply), revision }) => {
+                    self.seen = self.seen.max(revision);
+                    return Ok((reply, revision));
+                }
                 Ok(_) => return Err(unexpected()),
                 Err(problem) => problem,
             };

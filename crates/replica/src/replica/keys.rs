@@ -5,6 +5,7 @@
 
 use crate::log_answer::{LogAnswer, Refusal};
 use crate::replica::Replica;
+use crate::replica::witness::LeadWitness;
 use crate::requests::proposal::weight_of_keys;
 use kunci_core::command::{AskKeys, Command};
 use kunci_core::key::tree::TreeRequest;
@@ -35,7 +36,12 @@ impl Replica {
     ///
     /// # Errors
     /// As [`Replica::propose`].
-    pub async fn ask_keys(&self, request: KeyRequest, origin: Origin) -> Result<DecidedKeys, Refusal> {
+    pub async fn ask_keys(
+        &self,
+        request: KeyRequest,
+        origin: Origin,
+        witness: Option<LeadWitness>,
+    ) -> Result<DecidedKeys, Refusal> {
         if let RequestSize::Large(kind) = self.size_of(&request) {
             return Box::pin(self.ask_large(kind, request, origin)).await;
         }
@@ -47,7 +53,7 @@ impl Replica {
                     .view(|state| state.table.seen_at(now).answer_keys(&request, &origin).is_some())
             });
         if looks_unchanged {
-            let mut read = self.read(|view| view.answer_keys(&request, &origin)).await?;
+            let mut read = self.read_with(witness, |view| view.answer_keys(&request, &origin)).await?;
             if let Some(reply) = read.value.take() {
                 return Ok(read.map(|_| reply));
             }

@@ -121,13 +121,15 @@ pub enum Setting {
     EtcdConnectionsMax,
     /// Concurrent ZooKeeper connections.
     ZooKeeperConnectionsMax,
+    /// Whether the node answers ZooKeeper's reads from its own state.
+    ZooKeeperLocalReads,
     /// The most commands that may wait to be put into a log entry.
     QueuedCommandsMax,
 }
 
 impl Setting {
     /// Every setting, in the order in which they are shown.
-    pub const ALL: [Self; 57] = [
+    pub const ALL: [Self; 58] = [
         Self::Data,
         Self::Listen,
         Self::Peer,
@@ -184,6 +186,7 @@ impl Setting {
         Self::RedisMasterNames,
         Self::EtcdConnectionsMax,
         Self::ZooKeeperConnectionsMax,
+        Self::ZooKeeperLocalReads,
         Self::QueuedCommandsMax,
     ];
 

@@ -339,6 +339,7 @@ fn protocols(layers: &Layers) -> Result<ProtocolSettings, ConfigError> {
         redis_connections_max: count(Setting::RedisConnectionsMax)?,
         etcd_connections_max: count(Setting::EtcdConnectionsMax)?,
         zookeeper_connections_max: count(Setting::ZooKeeperConnectionsMax)?,
+        zookeeper_local_reads: switch(layers, Setting::ZooKeeperLocalReads)?,
         ..ProtocolSettings::of(parse(layers, Setting::Protocols, EnabledProtocols::parse)?)
     })
 }

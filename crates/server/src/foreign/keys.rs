@@ -60,7 +60,7 @@ impl ProtocolNode for RoutedNode {
         let credentials = self.route.proof().credentials(access_token, &client.identities);
         let mut input = client.input.clone();
         let delay = input.take_if(|_| self.system == OldSystem::Etcd).map(|input| input.delay());
-        let source = CallSource { address: client.address, credentials, delay };
+        let source = CallSource { address: client.address, credentials, delay, witness: None };
         self.route.charge_to(&source);
         Arc::new(ClientKeys { node: self.clone(), source, input, is_late_allowed: AtomicBool::new(false) })
     }
@@ -95,8 +95,10 @@ impl ZooKeeperNode for RoutedNode {
 
     fn read_rights(&self, client: &ProtocolClient, access_token: Option<&str>) -> ReadRights {
         let credentials = self.route.proof().credentials(access_token, &client.identities);
-        let (route, source) =
-            (self.route.clone(), CallSource { address: client.address, credentials, delay: None });
+        let (route, source) = (
+            self.route.clone(),
+            CallSource { address: client.address, credentials, ..CallSource::default() },
+        );
         Box::new(move |need| route.service().is_ok_and(|service| service.allows_watch(&source, need)))
     }
 
@@ -133,6 +135,13 @@ impl Keys for ClientKeys {
             measures.requests.record(op, outcome(op, &request, &answered), took);
             answered
         })
+    }
+
+    fn read_here(&self, request: &KeyRequest, at_least: Revision) -> Option<KeyAnswer> {
+        let (RoutedNode { route, measures, .. }, began) = (&self.node, kunci_process::now());
+        let answer = route.service().ok()?.read_tree_here(request, &self.source, at_least)?;
+        measures.requests.record(RequestOperation::Read, RequestOutcome::Done, kunci_process::since(began));
+        self.noted(request, Ok(answer)).ok()
     }
 
     fn allow_late(&self, is_late_allowed: bool) {

@@ -74,6 +74,7 @@ impl ForeignServers {
         let zookeeper = settings.open.has(ClientProtocol::ZooKeeper).then(|| {
             ForeignServer::new(OldSystem::ZooKeeper, &route, settings.zookeeper_connections_max, |measures| {
                 ZooKeeperServer::new(node(OldSystem::ZooKeeper, measures), Arc::clone(&tree_watchers))
+                    .with_local_reads(settings.zookeeper_local_reads)
             })
         });
         Self { redis, etcd, zookeeper, tree_watchers, route, watchers }

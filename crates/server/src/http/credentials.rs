@@ -35,7 +35,7 @@ impl HttpConnections {
         {
             credentials = proof.of_node_token(&self.me.address);
         }
-        CallSource { address, credentials, delay: None }
+        CallSource { address, credentials, ..CallSource::default() }
     }
 }
 

@@ -76,7 +76,7 @@ async fn to_gateway(shared: &HttpConnections, etcd: &EtcdServer, request: Reques
         Err(refusal) => return refusal.into_response(),
     };
     let PeerClosed(gone) = parts.extensions.get().cloned().unwrap_or_default();
-    let CallSource { address, credentials, delay } = parts.extensions.get().cloned().unwrap_or_default();
+    let CallSource { address, credentials, delay, .. } = parts.extensions.get().cloned().unwrap_or_default();
     let identities = credentials.identities.iter().map(ToString::to_string).collect();
     let client = ProtocolClient { address, identities, input: delay.and_then(RequestDelay::into_input) };
     let stopped =

@@ -46,8 +46,11 @@ pub(super) async fn serve(stream: impl ClientStream, shared: &NativeConnections)
         }
     };
     let credentials = shared.limits.proof.credentials(None, stream.identities());
-    let source =
-        CallSource { address: stream.peer_address().map(ClientAddress::from), credentials, delay: None };
+    let source = CallSource {
+        address: stream.peer_address().map(ClientAddress::from),
+        credentials,
+        ..CallSource::default()
+    };
     let peer = Peer { name, source };
     let mut connection = Connection::new(&stream, shared, peer);
     let ended = connection.run().await;

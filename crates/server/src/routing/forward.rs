@@ -7,6 +7,7 @@ pub(super) mod request_id;
 
 use super::incoming::{FromCell, PassedOn};
 use super::link::{Call, DRAWN_REQUEST_ID, ForwardFailure, REFUSAL};
+use super::witness;
 use crate::audit::Denied;
 use crate::http_format::request::PeerClosed;
 use crate::routing::Routing;
@@ -136,7 +137,11 @@ impl LeaderCall for BufferedCall {
         self.context.count_passed_on();
         let (waits, is_read) = (self.answered == AnswerTime::WhileClientWaits, self.parts.method.is_safe());
         let connect = self.context.service.open_calls(node_id);
-        let call = forwarded(&self.parts, &self.body, self.request_id.as_ref());
+        let mut call = forwarded(&self.parts, &self.body, self.request_id.as_ref());
+        // Other calls may read after a wait or after a step of their own, and want the state of that later moment.
+        if is_read && !waits {
+            witness::pass_on(&self.context.service, call.headers_mut());
+        }
         let answered = tokio::select! {
             biased;
             // Nobody waits for the response any more. The leader notices when the forwarded call is dropped.
@@ -249,6 +254,7 @@ pub(super) fn forwarded(parts: &Parts, body: &Bytes, request_id: Option<&Request
     headers.clone_from(&parts.headers);
     without_connection(headers);
     headers.remove(DRAWN_REQUEST_ID);
+    headers.remove(witness::VOTED_TERM);
     if let Some(trace) = parts.extensions.get::<Trace>().and_then(Trace::traceparent) {
         headers.insert(TRACEPARENT, trace);
     }

@@ -12,7 +12,7 @@ use crate::audit::Denied;
 use kunci_api::{Applied, Code, Problem};
 use kunci_core::access::{AccessNeed, AccessRefusal, AccessVerdict, CallerProof, ProvenCaller};
 use kunci_process::stall::RequestDelay;
-use kunci_replica::AccessInForce;
+use kunci_replica::{AccessInForce, LeadWitness};
 use kunci_types::{
     AccessTokenId, Caller, ClientAddress, Credentials, Origin, Owner, ResourceName, ResourceScope, ShownToken,
 };
@@ -29,6 +29,8 @@ pub struct CallSource {
     pub credentials: Credentials,
     /// How long the call has been held up. Routing refuses some writes by it.
     pub delay: Option<RequestDelay>,
+    /// The member that has forwarded it, if that counts as a confirmation for its reads.
+    pub witness: Option<LeadWitness>,
 }
 
 /// A call that the rules allow. Only [`Service::admit`] and the other `admit` methods make one.
@@ -68,6 +70,10 @@ impl AdmittedCall {
             Some(proven) => Caller::Proven(proven.name.clone()),
             None => Caller::Unproven(owner.clone()),
         }
+    }
+
+    pub(super) fn witness(&self) -> Option<LeadWitness> {
+        self.source.witness
     }
 
     /// The authenticated caller.

@@ -55,6 +55,11 @@ impl Service {
         self.replica.take_calls()
     }
 
+    /// The term of this node's last vote, if it can be read at once.
+    pub(crate) fn voted_term(&self) -> Option<kunci_types::RaftTerm> {
+        self.replica.voted_term()
+    }
+
     /// Notes that a member has forwarded a call.
     pub(crate) fn note_call_from(&self, node_id: NodeId) {
         self.replica.note_call_from(node_id);

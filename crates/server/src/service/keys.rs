@@ -8,10 +8,10 @@ use kunci_api::import::REASON_IMPORT;
 use kunci_api::{Applied, Code, Problem};
 use kunci_compat::{ClusterFacts, ClusterIds, KeyAnswer};
 use kunci_core::cell::Misplaced;
-use kunci_core::key::tree::ChildListing;
+use kunci_core::key::tree::{ChildListing, TreeReply};
 use kunci_core::key::{
-    KeyRefusal, KeyRequest, KeyView, LEVEL_OF_HIDDEN_RECORDS, LEVEL_OF_LASTING_KEYS, RANGE_NAMES_MAX,
-    TRANSACTION_BYTES_MAX, TRANSACTION_SIZE_MAX,
+    KeyRefusal, KeyReply, KeyRequest, KeyView, LEVEL_OF_HIDDEN_RECORDS, LEVEL_OF_LASTING_KEYS,
+    RANGE_NAMES_MAX, TRANSACTION_BYTES_MAX, TRANSACTION_SIZE_MAX,
 };
 use kunci_replica::{Compacted, RequestSize, Watch};
 use kunci_types::{AccessRight, Origin, Quoted, ResourceName, Revision, Ttl};
@@ -38,7 +38,7 @@ impl Service {
             }
             unchecked = (self.federation().is_some() && request.spans_namespaces()).then(|| request.clone());
         }
-        let answered = self.replica.ask_keys(request, admitted.origin()).await;
+        let answered = self.replica.ask_keys(request, admitted.origin(), admitted.witness()).await;
         let answered = answered.map_err(|refusal| self.undecided(refusal))?;
         // A move may have been sealed since the check.
         if let Some(request) = unchecked.filter(|_| answered.value.is_ok())
@@ -63,6 +63,34 @@ impl Service {
             }
         }
         Err(self.refused_at(problem, &answered))
+    }
+
+    /// Answers the reads of a ZooKeeper session from this node's state, if that has reached the revision `at_least`. Large reads
+    /// and all refusals are left to the leader.
+    pub(crate) fn read_tree_here(
+        &self,
+        request: &KeyRequest,
+        from: &CallSource,
+        at_least: Revision,
+    ) -> Option<KeyAnswer> {
+        #[cfg(kunci_inject)]
+        let at_least = if kunci_replica::injected::is(kunci_replica::injected::Bug::LocalReadGoesBack) {
+            Revision::ZERO
+        } else {
+            at_least
+        };
+        let level = self.replica.local_view(kunci_core::LockTable::feature_level);
+        if level.revision < at_least
+            || level.value < LEVEL_OF_HIDDEN_RECORDS
+            || matches!(self.size_of(request), RequestSize::Large(_))
+        {
+            return None;
+        }
+        let origin = self.admit_tree_reads_here(from, request.of_tree()?)?.origin();
+        let read = self.replica.local_view(|table| table.view().answer_keys(request, &origin));
+        // A state that doesn't know the session's connection yet would call the session expired or moved.
+        let reply = read.value?.ok().filter(|reply| matches!(reply, KeyReply::Tree(TreeReply::Ran(_))))?;
+        Some(KeyAnswer { reply, revision: read.revision })
     }
 
     /// The key of this name in this node's state, which may be behind the leader's.

@@ -24,10 +24,10 @@ impl Service {
     /// Reads the locks for a call that the rules allow.
     pub(super) async fn read<T>(
         &self,
-        _: &AdmittedCall,
+        admitted: &AdmittedCall,
         view: impl FnOnce(&View<'_>) -> T,
     ) -> Result<LogAnswer<T>, Box<Refused>> {
-        self.replica.read(view).await.map_err(|refusal| self.undecided(refusal))
+        self.replica.read_with(admitted.witness(), view).await.map_err(|refusal| self.undecided(refusal))
     }
 
     /// The status of a resource.

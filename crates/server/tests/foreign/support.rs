@@ -57,12 +57,13 @@ impl WholeNode {
     /// Three voters. The first leads, and serves neither Redis nor etcd.
     pub(crate) async fn three() -> [Self; 3] {
         let first = Self::start_with(ProtocolSettings::default(), None).await;
-        let (second, third) = (first.add().await, first.add().await);
+        let all = || ProtocolSettings::of(EnabledProtocols::ALL);
+        let (second, third) = (first.add(all()).await, first.add(all()).await);
         [first, second, third]
     }
 
-    async fn add(&self) -> Self {
-        let node = Self::spawn(ProtocolSettings::of(EnabledProtocols::ALL), None, Founding::WhenAsked).await;
+    pub(crate) async fn add(&self, protocols: ProtocolSettings) -> Self {
+        let node = Self::spawn(protocols, None, Founding::WhenAsked).await;
         let add =
             async || self.call("POST", "/cluster/add", json!({ "peer": node.peer })).await.status == 200;
         until("the node is taken in", add).await;

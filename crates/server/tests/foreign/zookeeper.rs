@@ -318,3 +318,36 @@ async fn a_latch_and_a_waiter_without_their_right_are_made_to_ask_again() {
     assert_eq!(a.ask(&[auth("a"), set_watches.concat(), create_latch("/other")]).await, [0, 0, NO_NODE]);
     assert_eq!(a.notifications.len(), 1);
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn local_reads_see_own_writes_and_leave_sync_and_refusals_to_the_leader() {
+    let leader = WholeNode::start().await;
+    let mut settings = protocols("http,zookeeper");
+    settings.zookeeper_local_reads = true;
+    let follower = leader.add(settings).await;
+    let exists = |path: &str| [int(3), text(path), vec![0]].concat();
+    let forwarded = async || {
+        let metrics = follower.get("/metrics").await.text;
+        metrics.lines().find(|line| line.starts_with("kunci_http_passed_on_total ")).unwrap().to_owned()
+    };
+    let mut client = KeeperClient::begin(&follower).await;
+
+    for _ in 0..10 {
+        for (write, found) in [(create("/job", PERSISTENT), 0), (delete("/job"), NO_NODE)] {
+            assert_eq!(client.ask(&[write]).await, [0]);
+            assert_eq!(client.ask(&[exists("/job")]).await, [found]);
+        }
+    }
+    let mut stays_here = async |request: Vec<u8>| {
+        let before = forwarded().await;
+        assert_eq!(client.ask(&[request]).await, [0]);
+        forwarded().await == before
+    };
+    until("a read isn't forwarded", async || stays_here(exists("/")).await).await;
+    assert!(!stays_here([int(9), text("/")].concat()).await, "a sync asks the leader");
+
+    close(&leader).await;
+    let mut client = KeeperClient::begin(&follower).await;
+    assert_eq!(client.ask(&[auth("a"), exists("/jobs/x")]).await, [0, NO_NODE]);
+    assert_eq!(client.ask(&[exists("/other")]).await, [NO_AUTH]);
+}

@@ -3,6 +3,7 @@
 use super::InjectedBug;
 use crate::plan::Plan;
 use kunci_core::injected::{Bug, inject};
+use kunci_replica::injected::{self as replica, inject_bug};
 use std::time::Duration;
 
 pub(super) static ALL: &[InjectedBug] = &[
@@ -58,10 +59,21 @@ pub(super) static ALL: &[InjectedBug] = &[
         aim: with_znodes,
         begin: || inject(Bug::AclIgnored),
     },
+    InjectedBug {
+        name: "local_read_goes_back",
+        what: "a node answers a session's read from its own state before it has applied that session's write",
+        breaks: &["znode_order"],
+        aim: |plan| {
+            with_znodes(plan);
+            plan.has_local_reads = true;
+        },
+        begin: || inject_bug(replica::Bug::LocalReadGoesBack),
+    },
 ];
 
 /// These bugs show while the cluster serves, so faults are rare here.
 fn with_znodes(plan: &mut Plan) {
     plan.has_znodes = true;
+    plan.has_local_reads = false;
     plan.fault_every = Duration::from_secs(5);
 }

@@ -49,14 +49,29 @@ pub(super) fn writes(case: &Evidence<'_>) -> Vec<Violation> {
     late.chain(refused).map(|text| Violation::new(text, &[])).collect()
 }
 
-/// A read shows the tree at the zxid of its response, with all changes that were applied before its request.
+/// A read shows the tree at the zxid of its response. Unless reads are local, that has all changes that were applied before
+/// its request.
 pub(super) fn reads(case: &Evidence<'_>) -> Vec<Violation> {
     let wrong = case.gathered.keys.znodes.heard.values().flatten().filter(|heard| {
         let ZnodeHeard::Response { asked_us, zxid, read: Some((path, shown)), .. } = heard else {
             return false;
         };
-        case.revision_before(*asked_us) > Some(*zxid)
+        (!case.has_local_reads && case.revision_before(*asked_us) > Some(*zxid))
             || (case.committed.is_whole(0, *zxid) && !case.znodes.allows(path, *zxid, shown))
     });
     wrong.map(|heard| Violation::new(format!("{heard:?} is stale or wrong"), &[])).collect()
+}
+
+/// No read of a session shows an older tree than an earlier response did, on whichever connection. So it sees its own writes.
+pub(super) fn order(case: &Evidence<'_>) -> Vec<Violation> {
+    let backwards = case.gathered.keys.znodes.heard.values().filter_map(|all| {
+        let mut seen = 0;
+        all.iter().find_map(|heard| {
+            let ZnodeHeard::Response { zxid, read, .. } = heard else { return None };
+            seen = seen.max(*zxid);
+            (read.is_some() && *zxid < seen)
+                .then(|| format!("{heard:?} follows a response with the zxid {seen}"))
+        })
+    });
+    backwards.map(|text| Violation::new(text, &[])).collect()
 }

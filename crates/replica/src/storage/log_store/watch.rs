@@ -1,6 +1,7 @@
-//! Observes a log's size and its writer's health, without keeping the log open.
+//! Observes a log's size, its ends and its writer's health, without keeping the log open.
 
 use super::log::Log;
+use crate::raft_types::{LogId, Vote};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, Weak};
 use tokio::sync::watch;
@@ -21,6 +22,12 @@ impl LogWatch {
             self.bytes_seen.store(log.bytes_on_disk(), Ordering::Relaxed);
         }
         self.bytes_seen.load(Ordering::Relaxed)
+    }
+
+    /// The last vote and entry that were written, synced or not. Never waits: it is `None` while the log is being written.
+    pub(crate) fn vote_and_last_entry(&self) -> Option<(Vote, LogId)> {
+        let ends = self.log.upgrade()?.try_lock().ok()?.ends();
+        ends.vote.zip(ends.last)
     }
 
     /// Waits until the log's writer has failed, and says how.

@@ -361,6 +361,13 @@ impl Setting {
                 "Concurrent ZooKeeper connections, at most half of them from one address of another machine; further \
                  ones are closed",
             ),
+            Self::ZooKeeperLocalReads => (
+                "zookeeper_local_reads",
+                Some("false"),
+                ValueKind::Switch,
+                "Answer the reads of ZooKeeper clients from this node's state, as ZooKeeper does: that is faster, but a \
+                 read without sync may miss another session's write; needs feature level 8",
+            ),
             Self::QueuedCommandsMax => (
                 "queued_commands_max",
                 Some("65536"),

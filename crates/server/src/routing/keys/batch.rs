@@ -200,7 +200,7 @@ async fn read_answers(mut body: Incoming, mut senders: Vec<Option<oneshot::Sende
 
 pub(super) async fn answer(
     context: RoutingContext,
-    CallSource { delay, .. }: CallSource,
+    CallSource { delay, witness, .. }: CallSource,
     request: Request,
 ) -> Result<Body, HttpRefusal> {
     let (parts, body) = request.into_parts();
@@ -211,8 +211,12 @@ pub(super) async fn answer(
     let answers =
         requests.into_iter().enumerate().map(|(number, BatchedRequest { client, credentials, request })| {
             let credentials = credentials::of_texts(credentials.iter().map(String::as_str));
-            let from =
-                CallSource { address: client.map(ClientAddress::from), credentials, delay: delay.clone() };
+            let from = CallSource {
+                address: client.map(ClientAddress::from),
+                credentials,
+                delay: delay.clone(),
+                witness,
+            };
             let (service, request) = (Arc::clone(&service), bytes.slice_ref(request));
             context.accounts.task(service.payer(&from), async move {
                 let answer = single::carry_out(&service, &request, &from).await;

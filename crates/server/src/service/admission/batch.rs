@@ -16,7 +16,11 @@ pub(in crate::service) struct BatchAdmission {
 impl Service {
     /// Reads the rules and authenticates the client, once for a batch. `None` when this node doesn't serve.
     pub(in crate::service) fn admit_batch(&self, source: &CallSource) -> Option<BatchAdmission> {
-        self.replica.check_serves().ok()?;
+        self.replica.check_serves().ok().map(|()| self.admit_batch_here(source))
+    }
+
+    /// The same by this node's rules, which may be behind.
+    pub(super) fn admit_batch_here(&self, source: &CallSource) -> BatchAdmission {
         let access = self.replica.access().borrow().clone();
         #[cfg(kunci_inject)]
         let access = {
@@ -26,7 +30,7 @@ impl Service {
         };
         let (source, caller) = (source.clone(), access.state.prove(&source.credentials));
         let admitted = AdmittedCall { source, caller, need: AccessNeed::AnyCaller, also: Vec::new() };
-        Some(BatchAdmission { access, admitted })
+        BatchAdmission { access, admitted }
     }
 
     /// Whether the rules and the caller's rate limit allow a call of the batch. If not, nothing is counted or recorded:

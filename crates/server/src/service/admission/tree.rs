@@ -29,15 +29,30 @@ impl Service {
                 also: Vec::new(),
             });
         }
+        let scopes = self.scopes_of_request(source, request);
+        match self.admit_batch(source) {
+            Some(batch) if self.admits_at_once(&batch, kind, scopes.iter().cloned()) => Ok(batch.admitted),
+            _ => Box::pin(self.admit_for_all(source, kind, scopes.into_iter())).await,
+        }
+    }
+
+    /// Admits reads by this node's rules. If they refuse, nothing is counted or recorded.
+    pub(in crate::service) fn admit_tree_reads_here(
+        &self,
+        source: &CallSource,
+        request: &TreeRequest,
+    ) -> Option<AdmittedCall> {
+        let (batch, scopes) = (self.admit_batch_here(source), self.scopes_of_request(source, request));
+        self.admits_at_once(&batch, CallKind::ReadKeys, scopes.into_iter()).then_some(batch.admitted)
+    }
+
+    fn scopes_of_request(&self, source: &CallSource, request: &TreeRequest) -> Vec<ResourceScope> {
         let own = self.lock_scopes(source);
         let mut scopes: Vec<_> = request.calls().iter().flat_map(|call| scopes_of(call, &own)).collect();
         if scopes.is_empty() {
             scopes.push(own.into_iter().next().unwrap_or_else(ResourceScope::everything));
         }
-        match self.admit_batch(source) {
-            Some(batch) if self.admits_at_once(&batch, kind, scopes.iter().cloned()) => Ok(batch.admitted),
-            _ => Box::pin(self.admit_for_all(source, kind, scopes.into_iter())).await,
-        }
+        scopes
     }
 
     /// Whether this node's state gives a client what its watch needs.

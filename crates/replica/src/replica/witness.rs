@@ -1,0 +1,50 @@
+//! Lets a member that forwards a read confirm that this node leads, which saves a round of heartbeats.
+//!
+//! The member reads the term of its vote after the client's request has arrived. If that is still the leader's own term, then
+//! neither of the two had voted in a later term when the read began. If they are a quorum, no later leader had been elected by then.
+
+use crate::raft_types::{LogId, Vote};
+use crate::replica::Replica;
+use kunci_types::{NodeId, RaftTerm, ReplicationMode};
+
+/// A member of a release below this level would forward a client's own claim of a term.
+const LEVEL_OF_WITNESSES: u32 = 8;
+
+/// A member's word that it had voted in no later term than this one when a read had already begun.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct LeadWitness {
+    pub member: NodeId,
+    pub term: RaftTerm,
+}
+
+impl Replica {
+    /// The term for a [`LeadWitness`]; `None` in a priority cluster. It is read from the log, which has each vote before any other
+    /// node hears of it. The consensus library's metrics may be behind.
+    pub fn voted_term(&self) -> Option<RaftTerm> {
+        self.term_and_last_entry().map(|(term, _)| term)
+    }
+
+    /// Whether a read with this witness may use this node's state at once.
+    pub(super) fn is_confirmed_by(&self, LeadWitness { member, term }: LeadWitness) -> bool {
+        let Some((own_term, last)) = self.term_and_last_entry() else { return false };
+        let served = &self.parts.leadership.term;
+        if own_term != term || served.served_in() != term || served.check_served().is_err() {
+            return false;
+        }
+        #[cfg(kunci_inject)]
+        if crate::injected::is(crate::injected::Bug::WitnessWithoutQuorum) {
+            return true;
+        }
+        // An entry that isn't applied here may change the voters, or be committed and seen at another node.
+        self.parts.machine.view(|state| {
+            state.table.feature_level() >= LEVEL_OF_WITNESSES
+                && state.has_applied(last)
+                && state.is_quorum(&[self.node_id(), member])
+        })
+    }
+
+    fn term_and_last_entry(&self) -> Option<(RaftTerm, LogId)> {
+        let (Vote { leader_id, .. }, last) = self.resources.log.vote_and_last_entry()?;
+        (self.replication() == ReplicationMode::Quorum).then(|| (RaftTerm::new(leader_id.term), last))
+    }
+}
