@@ -164,7 +164,7 @@ fn replace_node(experiment: &mut Experiment, cell: CellName) {
     experiment.kunci(cell, &format!("cert add {host} --replaces {id} --dir {cell} --ca-dir ."));
     experiment.deployment.testbed.node(number).start();
     let peer = experiment.deployment.testbed.node(number).peer();
-    // Once the old member is gone, a repeat is refused.
+    // The replacement may also finish by itself after the command has failed.
     experiment.until("the replacement", |experiment| {
         let is_done = experiment.try_kunci(cell, &format!("cluster replace {id} {peer}"));
         let is_new_voter = |member: &Value| member["id"] != id && member["role"] != "learner";
