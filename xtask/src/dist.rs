@@ -37,8 +37,7 @@ pub(crate) fn program(shipped: &Path, platform: Platform) -> PathBuf {
 
 /// Builds the checkout in `source`. Returns a directory below `target`, which has one for each platform.
 pub(crate) fn build(source: &Path, target: &Path, platforms: &[Platform]) -> anyhow::Result<PathBuf> {
-    let is_clean =
-        run::line_in(source, &["git", "status", "--porcelain", "--untracked-files=normal"])?.is_empty();
+    let is_clean = run::uncommitted_changes(source)?.is_empty();
     let commit = run::line_in(source, &["git", "rev-parse", "HEAD"])?;
     let commit = format!("{commit}{}\n", if is_clean { "" } else { " with changes" });
     let shipped = target.join("shipped");

@@ -123,9 +123,7 @@ impl Passed {
 
     /// The id of the commit's tree, unless the checkout differs from it.
     fn tree(&self) -> anyhow::Result<Option<String>> {
-        let is_clean =
-            run::line_in(&self.checkout, &["git", "status", "--porcelain", "--untracked-files=normal"])?
-                .is_empty();
+        let is_clean = run::uncommitted_changes(&self.checkout)?.is_empty();
         is_clean.then(|| run::line_in(&self.checkout, &["git", "rev-parse", "HEAD^{tree}"])).transpose()
     }
 

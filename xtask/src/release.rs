@@ -56,7 +56,7 @@ pub(crate) struct ReleaseArgs {
 /// Makes `target/releases/VERSION`, which exists only once every check has passed.
 pub(crate) fn run(repo: &Repo, args: &ReleaseArgs) -> anyhow::Result<()> {
     let version = env!("CARGO_PKG_VERSION");
-    let changes = git(repo, &["status", "--porcelain", "--untracked-files=normal"])?;
+    let changes = run::uncommitted_changes(repo.root())?;
     ensure!(
         changes.is_empty(),
         "a release is made from a commit, and these files differ from it:\n{changes}"

@@ -60,6 +60,11 @@ pub(crate) fn line_in(directory: &std::path::Path, words: &[&str]) -> anyhow::Re
     Ok(captured(command)?.trim_end().to_owned())
 }
 
+/// A line for each changed or untracked file of a checkout, whatever git's settings are. It takes no lock, since steps run meanwhile.
+pub(crate) fn uncommitted_changes(checkout: &std::path::Path) -> anyhow::Result<String> {
+    line_in(checkout, &["git", "--no-optional-locks", "status", "--porcelain", "--untracked-files=normal"])
+}
+
 /// The full id of a commit or a tag.
 pub(crate) fn commit_id(checkout: &std::path::Path, commit: &str) -> anyhow::Result<String> {
     let name = format!("{commit}^{{commit}}");
