@@ -92,7 +92,7 @@ pub enum Bug {
     /// The leader counts the delay of a forwarded write only from its arrival.
     LinkDelayForgotten,
     /// A member that forwards a read confirms the lead, even if it and the leader are no quorum.
-    WitnessWithoutQuorum,
+    ForwarderWithoutQuorum,
     /// A node answers a ZooKeeper session from a state that is older than the session's last response.
     LocalReadGoesBack,
 }

@@ -9,6 +9,7 @@ use kunci_core::reply::{Placed, Reply};
 use kunci_transport::Member;
 use kunci_types::{ClusterTime, NodeId};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 use std::fmt;
 
 /// One log entry as the state machine wrote it. To the log it is only bytes; the first byte is the format
@@ -63,10 +64,15 @@ pub type Membership = openraft::Membership<NodeId, Member>;
 /// What a snapshot covers: the last entry in it, and the membership at that place.
 pub type SnapshotMeta = openraft::alias::SnapshotMetaOf<TypeConfig>;
 
+/// Whether a majority of each set of voters counts. A cluster has two sets while its voters change.
+pub fn is_quorum(sets: &[BTreeSet<NodeId>], counts: impl Fn(&NodeId) -> bool) -> bool {
+    sets.iter().all(|voters| voters.iter().filter(|voter| counts(voter)).count() * 2 > voters.len())
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::collections::{BTreeMap, BTreeSet};
+    use std::collections::BTreeMap;
 
     /// The logs, snapshots and messages of earlier releases encode node ids this way.
     #[test]

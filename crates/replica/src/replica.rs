@@ -3,13 +3,13 @@
 pub(crate) mod call;
 mod cells;
 mod feature_level;
+pub(crate) mod forwarder_term;
 pub(crate) mod keys;
 mod open;
 mod readings;
 mod slow;
 pub(crate) mod status;
 pub(crate) mod submit;
-pub(crate) mod witness;
 
 use crate::lead::{Lead, LeadInTerm};
 use crate::leadership::term::LeaderPhase;
@@ -23,6 +23,7 @@ use crate::state_machine::events::{Compacted, Watch};
 use crate::state_machine::holders::LeaseEndSender;
 use crate::storage::data_directory::DataDirectory;
 use crate::storage::log_store::LogWatch;
+use forwarder_term::ForwarderTerm;
 use futures::future::BoxFuture;
 use kunci_core::command::{Command, Proof};
 use kunci_core::event::Event;
@@ -40,7 +41,6 @@ use std::io;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::sync::{mpsc, watch};
-use witness::LeadWitness;
 
 /// How long a hand-over may take before a stop goes on without it.
 const HAND_OVER_WITHIN: Duration = Duration::from_secs(2);
@@ -111,10 +111,10 @@ impl Replica {
     /// When this node can't prove that it leads.
     pub async fn read_with<T>(
         &self,
-        witness: Option<LeadWitness>,
+        forwarder: Option<ForwarderTerm>,
         view: impl FnOnce(&View<'_>) -> T,
     ) -> Result<LogAnswer<T>, Refusal> {
-        if !witness.is_some_and(|witness| self.is_confirmed_by(witness)) {
+        if !forwarder.is_some_and(|forwarder| self.is_confirmed_by(forwarder)) {
             self.replication.prove_lead().await?;
         }
         // Between two entries, only the leader's clock shows how much of a lease is left.

@@ -11,7 +11,9 @@ mod snapshot_maker;
 
 use crate::log_answer::{LogAnswer, Position};
 use crate::measures::Measures;
-use crate::raft_types::{self, EntryBytes, EntryReplies, LogId, Payload, SnapshotMeta, StoredMembership};
+use crate::raft_types::{
+    self, EntryBytes, EntryReplies, LogId, Payload, SnapshotMeta, StoredMembership, is_quorum,
+};
 use crate::state_machine::access_in_force::AccessInForce;
 use crate::state_machine::events::Events;
 use crate::state_machine::holders::Holders;
@@ -89,8 +91,7 @@ impl MachineState {
 
     /// Whether these nodes are a majority of each set of voters.
     pub(crate) fn is_quorum(&self, nodes: &[NodeId]) -> bool {
-        let mut sets = self.membership.membership().get_joint_config().iter();
-        sets.all(|voters| voters.iter().filter(|voter| nodes.contains(voter)).count() * 2 > voters.len())
+        is_quorum(self.membership.membership().get_joint_config(), |voter| nodes.contains(voter))
     }
 
     /// The place of a node among the members, and their number.

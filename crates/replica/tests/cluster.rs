@@ -4,9 +4,9 @@
 #![expect(clippy::unwrap_used, reason = "a test that can't go on should fail on the spot")]
 
 mod digests;
+mod forwarder_term;
 mod late_answers;
 mod order;
-mod witness;
 
 use kunci_core::command::{Acquire, Command};
 use kunci_core::key::KeyRequest;

@@ -7,6 +7,7 @@ pub(crate) mod cells;
 mod context;
 mod credentials;
 pub(crate) mod forward;
+mod forwarder_term;
 pub(crate) mod import_arrivals;
 pub(crate) mod incoming;
 mod keys;
@@ -15,7 +16,6 @@ mod link;
 pub(crate) mod messages;
 pub(crate) mod redirect;
 mod tries;
-mod witness;
 
 pub(crate) use keys::KeyRoute;
 

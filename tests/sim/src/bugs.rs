@@ -93,7 +93,7 @@ pub(crate) async fn provoke(sim: Simulation) {
         // A node that has forgotten its votes counts terms from the beginning.
         "vote_not_durable" => 4,
         "ping_without_quorum" => return isolate_followers(&sim).await,
-        "witness_without_quorum" => return isolate_leaders_with_a_follower(&sim).await,
+        "forwarder_without_quorum" => return isolate_leaders_with_a_follower(&sim).await,
         _ => return,
     };
     for _ in 0..times {

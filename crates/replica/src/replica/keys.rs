@@ -5,7 +5,7 @@
 
 use crate::log_answer::{LogAnswer, Refusal};
 use crate::replica::Replica;
-use crate::replica::witness::LeadWitness;
+use crate::replica::forwarder_term::ForwarderTerm;
 use crate::requests::proposal::weight_of_keys;
 use kunci_core::command::{AskKeys, Command};
 use kunci_core::key::tree::TreeRequest;
@@ -40,7 +40,7 @@ impl Replica {
         &self,
         request: KeyRequest,
         origin: Origin,
-        witness: Option<LeadWitness>,
+        forwarder: Option<ForwarderTerm>,
     ) -> Result<DecidedKeys, Refusal> {
         if let RequestSize::Large(kind) = self.size_of(&request) {
             return Box::pin(self.ask_large(kind, request, origin)).await;
@@ -53,7 +53,7 @@ impl Replica {
                     .view(|state| state.table.seen_at(now).answer_keys(&request, &origin).is_some())
             });
         if looks_unchanged {
-            let mut read = self.read_with(witness, |view| view.answer_keys(&request, &origin)).await?;
+            let mut read = self.read_with(forwarder, |view| view.answer_keys(&request, &origin)).await?;
             if let Some(reply) = read.value.take() {
                 return Ok(read.map(|_| reply));
             }

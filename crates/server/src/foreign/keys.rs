@@ -60,7 +60,7 @@ impl ProtocolNode for RoutedNode {
         let credentials = self.route.proof().credentials(access_token, &client.identities);
         let mut input = client.input.clone();
         let delay = input.take_if(|_| self.system == OldSystem::Etcd).map(|input| input.delay());
-        let source = CallSource { address: client.address, credentials, delay, witness: None };
+        let source = CallSource { address: client.address, credentials, delay, forwarder: None };
         self.route.charge_to(&source);
         Arc::new(ClientKeys { node: self.clone(), source, input, is_late_allowed: AtomicBool::new(false) })
     }

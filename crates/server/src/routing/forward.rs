@@ -5,9 +5,9 @@
 mod denied;
 pub(super) mod request_id;
 
+use super::forwarder_term;
 use super::incoming::{FromCell, PassedOn};
 use super::link::{Call, DRAWN_REQUEST_ID, ForwardFailure, REFUSAL};
-use super::witness;
 use crate::audit::Denied;
 use crate::http_format::request::PeerClosed;
 use crate::routing::Routing;
@@ -140,7 +140,7 @@ impl LeaderCall for BufferedCall {
         let mut call = forwarded(&self.parts, &self.body, self.request_id.as_ref());
         // Other calls may read after a wait or after a step of their own, and want the state of that later moment.
         if is_read && !waits {
-            witness::pass_on(&self.context.service, call.headers_mut());
+            forwarder_term::pass_on(&self.context.service, call.headers_mut());
         }
         let answered = tokio::select! {
             biased;
@@ -254,7 +254,7 @@ pub(super) fn forwarded(parts: &Parts, body: &Bytes, request_id: Option<&Request
     headers.clone_from(&parts.headers);
     without_connection(headers);
     headers.remove(DRAWN_REQUEST_ID);
-    headers.remove(witness::VOTED_TERM);
+    headers.remove(forwarder_term::VOTED_TERM);
     if let Some(trace) = parts.extensions.get::<Trace>().and_then(Trace::traceparent) {
         headers.insert(TRACEPARENT, trace);
     }

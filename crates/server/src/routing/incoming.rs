@@ -8,7 +8,7 @@ use super::link::{
 };
 use super::messages::complete;
 use crate::routing::Routing;
-use crate::routing::{credentials, witness};
+use crate::routing::{credentials, forwarder_term};
 use crate::service::CallSource;
 use axum::Router;
 use axum::body::Body;
@@ -170,8 +170,8 @@ async fn answer(
     }
     let address = client.map(ClientAddress::from);
     let delay = clock::passed_on(request.headers_mut(), &routing.stalls);
-    let witness = witness::passed_on(request.headers_mut(), member);
-    let source = CallSource { address, credentials, delay, witness };
+    let forwarder = forwarder_term::passed_on(request.headers_mut(), member);
+    let source = CallSource { address, credentials, delay, forwarder };
     // The requests in a batch have clients of their own.
     let payer = routing.service.get().filter(|_| address.is_some()).map(|service| service.payer(&source));
     request.extensions_mut().insert(source);

@@ -12,7 +12,7 @@ use crate::audit::Denied;
 use kunci_api::{Applied, Code, Problem};
 use kunci_core::access::{AccessNeed, AccessRefusal, AccessVerdict, CallerProof, ProvenCaller};
 use kunci_process::stall::RequestDelay;
-use kunci_replica::{AccessInForce, LeadWitness};
+use kunci_replica::{AccessInForce, ForwarderTerm};
 use kunci_types::{
     AccessTokenId, Caller, ClientAddress, Credentials, Origin, Owner, ResourceName, ResourceScope, ShownToken,
 };
@@ -30,7 +30,7 @@ pub struct CallSource {
     /// How long the call has been held up. Routing refuses some writes by it.
     pub delay: Option<RequestDelay>,
     /// The member that has forwarded it, if that counts as a confirmation for its reads.
-    pub witness: Option<LeadWitness>,
+    pub forwarder: Option<ForwarderTerm>,
 }
 
 /// A call that the rules allow. Only [`Service::admit`] and the other `admit` methods make one.
@@ -72,8 +72,8 @@ impl AdmittedCall {
         }
     }
 
-    pub(super) fn witness(&self) -> Option<LeadWitness> {
-        self.source.witness
+    pub(super) fn forwarder(&self) -> Option<ForwarderTerm> {
+        self.source.forwarder
     }
 
     /// The authenticated caller.

@@ -38,7 +38,7 @@ impl Service {
             }
             unchecked = (self.federation().is_some() && request.spans_namespaces()).then(|| request.clone());
         }
-        let answered = self.replica.ask_keys(request, admitted.origin(), admitted.witness()).await;
+        let answered = self.replica.ask_keys(request, admitted.origin(), admitted.forwarder()).await;
         let answered = answered.map_err(|refusal| self.undecided(refusal))?;
         // A move may have been sealed since the check.
         if let Some(request) = unchecked.filter(|_| answered.value.is_ok())

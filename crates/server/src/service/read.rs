@@ -27,7 +27,7 @@ impl Service {
         admitted: &AdmittedCall,
         view: impl FnOnce(&View<'_>) -> T,
     ) -> Result<LogAnswer<T>, Box<Refused>> {
-        self.replica.read_with(admitted.witness(), view).await.map_err(|refusal| self.undecided(refusal))
+        self.replica.read_with(admitted.forwarder(), view).await.map_err(|refusal| self.undecided(refusal))
     }
 
     /// The status of a resource.

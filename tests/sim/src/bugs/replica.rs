@@ -69,13 +69,13 @@ pub(super) static ALL: &[InjectedBug] = &[
         begin: || inject_bug(Bug::LinkDelayForgotten),
     },
     InjectedBug {
-        name: "witness_without_quorum",
+        name: "forwarder_without_quorum",
         what: "a follower that forwards a read confirms the leader, although the two are a minority",
         breaks: &["s8_reads", "key_reads", "znode_reads"],
         aim: |plan| {
             (plan.nodes, plan.has_keys, plan.fault_every) = (5, true, Duration::from_secs(20));
             (plan.heartbeat, plan.election) = (Duration::from_millis(50), Duration::from_millis(200));
         },
-        begin: || inject_bug(Bug::WitnessWithoutQuorum),
+        begin: || inject_bug(Bug::ForwarderWithoutQuorum),
     },
 ];

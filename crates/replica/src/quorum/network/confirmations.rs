@@ -4,6 +4,7 @@
 //! entries, and takes the answer to the entries before it for the answer to this one. Late answers would then prove the lead
 //! of a node that has a successor.
 
+use crate::raft_types::is_quorum;
 use kunci_types::{NodeId, RaftTerm};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -51,8 +52,7 @@ impl Confirmations {
     pub(crate) async fn confirmed(&self, proof: ProofRound, me: NodeId, voters: &[BTreeSet<NodeId>]) {
         let counts = |round: &ProofRound| round.term == proof.term && round.proofs >= proof.proofs;
         let has_quorum = |answered: &BTreeMap<NodeId, ProofRound>| {
-            let confirms = |voter: &&NodeId| **voter == me || answered.get(voter).is_some_and(counts);
-            voters.iter().all(|voters| voters.iter().filter(confirms).count() * 2 > voters.len())
+            is_quorum(voters, |voter| *voter == me || answered.get(voter).is_some_and(counts))
         };
         // The sender lives in `self`.
         drop(self.answered.subscribe().wait_for(has_quorum).await);

@@ -200,7 +200,7 @@ async fn read_answers(mut body: Incoming, mut senders: Vec<Option<oneshot::Sende
 
 pub(super) async fn answer(
     context: RoutingContext,
-    CallSource { delay, witness, .. }: CallSource,
+    CallSource { delay, forwarder, .. }: CallSource,
     request: Request,
 ) -> Result<Body, HttpRefusal> {
     let (parts, body) = request.into_parts();
@@ -215,7 +215,7 @@ pub(super) async fn answer(
                 address: client.map(ClientAddress::from),
                 credentials,
                 delay: delay.clone(),
-                witness,
+                forwarder,
             };
             let (service, request) = (Arc::clone(&service), bytes.slice_ref(request));
             context.accounts.task(service.payer(&from), async move {

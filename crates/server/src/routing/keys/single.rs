@@ -4,7 +4,7 @@ use crate::http_format::response::HttpRefusal;
 use crate::routing::Routing;
 use crate::routing::context::RoutingContext;
 use crate::routing::link::{Call, ForwardFailure};
-use crate::routing::{credentials, late, witness};
+use crate::routing::{credentials, forwarder_term, late};
 use crate::service::{CallSource, Refused, Service};
 use axum::body::{Body, Bytes};
 use axum::extract::Request;
@@ -75,7 +75,7 @@ pub(super) async fn send(
     mut call: Call,
 ) -> Result<http::Response<Incoming>, ForwardFailure> {
     if let Some(service) = routing.service.get() {
-        witness::pass_on(service, call.headers_mut());
+        forwarder_term::pass_on(service, call.headers_mut());
     }
     let connect = async { routing.service.wait().await.open_calls(node_id).await };
     routing.link.call(node_id, call, connect, end).await

@@ -8,36 +8,36 @@ use crate::replica::Replica;
 use kunci_types::{NodeId, RaftTerm, ReplicationMode};
 
 /// A member of a release below this level would forward a client's own claim of a term.
-const LEVEL_OF_WITNESSES: u32 = 8;
+const LEVEL_OF_FORWARDER_TERMS: u32 = 8;
 
 /// A member's word that it had voted in no later term than this one when a read had already begun.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct LeadWitness {
+pub struct ForwarderTerm {
     pub member: NodeId,
     pub term: RaftTerm,
 }
 
 impl Replica {
-    /// The term for a [`LeadWitness`]; `None` in a priority cluster. It is read from the log, which has each vote before any other
+    /// The term for a [`ForwarderTerm`]; `None` in a priority cluster. It is read from the log, which has each vote before any other
     /// node hears of it. The consensus library's metrics may be behind.
     pub fn voted_term(&self) -> Option<RaftTerm> {
         self.term_and_last_entry().map(|(term, _)| term)
     }
 
-    /// Whether a read with this witness may use this node's state at once.
-    pub(super) fn is_confirmed_by(&self, LeadWitness { member, term }: LeadWitness) -> bool {
+    /// Whether a read that came with this term may use this node's state at once.
+    pub(super) fn is_confirmed_by(&self, ForwarderTerm { member, term }: ForwarderTerm) -> bool {
         let Some((own_term, last)) = self.term_and_last_entry() else { return false };
         let served = &self.parts.leadership.term;
         if own_term != term || served.served_in() != term || served.check_served().is_err() {
             return false;
         }
         #[cfg(kunci_inject)]
-        if crate::injected::is(crate::injected::Bug::WitnessWithoutQuorum) {
+        if crate::injected::is(crate::injected::Bug::ForwarderWithoutQuorum) {
             return true;
         }
         // An entry that isn't applied here may change the voters, or be committed and seen at another node.
         self.parts.machine.view(|state| {
-            state.table.feature_level() >= LEVEL_OF_WITNESSES
+            state.table.feature_level() >= LEVEL_OF_FORWARDER_TERMS
                 && state.has_applied(last)
                 && state.is_quorum(&[self.node_id(), member])
         })

@@ -3,13 +3,13 @@
 use futures::FutureExt as _;
 use kunci_harness::commands::grant;
 use kunci_harness::replica_cluster::{Cluster, until};
-use kunci_replica::{LeadWitness, Replica};
+use kunci_replica::{ForwarderTerm, Replica};
 use kunci_types::{NodeId, RaftTerm};
 
 /// Whether a read is answered without a wait, and so without a message. The tests' one thread runs nothing else meanwhile.
 fn confirms(replica: &Replica, member: NodeId, term: RaftTerm) -> bool {
     replica
-        .read_with(Some(LeadWitness { member, term }), |_| ())
+        .read_with(Some(ForwarderTerm { member, term }), |_| ())
         .now_or_never()
         .is_some_and(|read| read.is_ok())
 }
@@ -20,7 +20,7 @@ async fn leader_and_follower(cluster: &Cluster) -> (&Replica, &Replica) {
 }
 
 #[tokio::test]
-async fn only_another_voter_in_the_term_of_the_leader_is_a_witness() {
+async fn only_another_voter_in_the_term_of_the_leader_confirms_a_read() {
     let cluster = Cluster::of(3).await;
     let (leader, follower) = leader_and_follower(&cluster).await;
     let member = follower.node_id();
@@ -46,7 +46,7 @@ async fn two_of_four_voters_confirm_nothing() {
 }
 
 #[tokio::test]
-async fn a_witness_does_not_count_while_an_entry_is_in_flight() {
+async fn a_forwarder_does_not_count_while_an_entry_is_in_flight() {
     let cluster = Cluster::of(3).await;
     let (leader, follower) = leader_and_follower(&cluster).await;
     for node in &cluster.nodes {

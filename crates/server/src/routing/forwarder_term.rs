@@ -1,8 +1,8 @@
-//! Carries the term of a member's vote with the calls that it forwards, so that it counts as a [`LeadWitness`] of their reads.
+//! Carries the term of a member's vote with the calls that it forwards, so that the member can confirm their reads.
 
 use crate::service::Service;
 use http::{HeaderMap, HeaderName};
-use kunci_replica::LeadWitness;
+use kunci_replica::ForwarderTerm;
 use kunci_types::{NodeId, RaftTerm};
 
 /// `Kunci-Voted-Term`, on a link only.
@@ -13,8 +13,8 @@ pub(super) fn pass_on(service: &Service, headers: &mut HeaderMap) {
     headers.extend(service.voted_term().map(|term| (VOTED_TERM, term.get().into())));
 }
 
-/// The witness of a call that came over a link. A node of another cell is no `member`.
-pub(super) fn passed_on(headers: &mut HeaderMap, member: Option<NodeId>) -> Option<LeadWitness> {
+/// The term that came with a call over a link. A node of another cell is no `member`.
+pub(super) fn passed_on(headers: &mut HeaderMap, member: Option<NodeId>) -> Option<ForwarderTerm> {
     let term = RaftTerm::new(headers.remove(VOTED_TERM)?.to_str().ok()?.parse().ok()?);
-    Some(LeadWitness { member: member?, term })
+    Some(ForwarderTerm { member: member?, term })
 }
