@@ -22,7 +22,7 @@ def mypy(room: Room) -> None:
     argv = [str(room.venv(fairness / "requirements-mypy.txt")), "-m", "mypy", "--config-file"]
     room.call([*argv, str(fairness / "mypy.ini"), str(fairness), str(HERE)])
     clients = ["--python-executable", str(room.venv(FOREIGN / "requirements/cutover.txt"))]
-    for suite in ("cutover", "cells", "proxy", "silent", "../faults/long_run/protocols"):
+    for suite in ("cutover", "cells", "proxy", "silent", "../faults/long_run/protocols", "../../packaging/pgo"):
         room.call([*argv, str(FOREIGN / "cutover/mypy.ini"), *clients, str(FOREIGN / suite)])
 
 

@@ -162,8 +162,8 @@ mod tests {
     use clap::{CommandFactory as _, Parser as _};
 
     /// Tasks that check nothing, or that run other tasks.
-    const NO_STEPS: [&str; 9] =
-        ["address", "ci", "dist", "package", "release", "sign", "soak", "tag", "test"];
+    const NO_STEPS: [&str; 10] =
+        ["address", "ci", "dist", "package", "pgo", "release", "sign", "soak", "tag", "test"];
 
     #[test]
     fn every_step_is_a_command_and_every_check_is_a_step() {

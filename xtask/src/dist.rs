@@ -2,7 +2,7 @@
 
 use crate::platform::Platform;
 use crate::repo::Repo;
-use crate::{programs, run, tools};
+use crate::{pgo, programs, run, tools};
 use anyhow::Context;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -42,7 +42,7 @@ pub(crate) fn build(source: &Path, target: &Path, platforms: &[Platform]) -> any
     let commit = format!("{commit}{}\n", if is_clean { "" } else { " with changes" });
     let shipped = target.join("shipped");
     for &platform in platforms {
-        let built = compile(source, target, platform)?;
+        let built = compile(source, target, platform, profile_flags(source, target, platform)?)?;
         let directory = shipped.join(platform.name());
         drop(fs::remove_dir_all(&directory));
         fs::create_dir_all(&directory).with_context(|| format!("make {}", directory.display()))?;
@@ -59,11 +59,34 @@ pub(crate) fn build(source: &Path, target: &Path, platforms: &[Platform]) -> any
     Ok(shipped)
 }
 
-fn compile(source: &Path, target: &Path, platform: Platform) -> anyhow::Result<PathBuf> {
+/// Builds a program for x86-64 that counts what code it runs, and returns its path.
+pub(crate) fn build_instrumented(source: &Path, target: &Path) -> anyhow::Result<PathBuf> {
+    // The linker keeps unused code in such a program, and an unused part of the C++ library calls a function that musl lacks.
+    let flags = ["-Cprofile-generate", "-Clink-arg=-Wl,--defsym=arc4random=abort"];
+    compile(source, target, Platform::LinuxX86, flags.map(str::to_owned).into())
+}
+
+/// The flags for profile-guided optimisation. A profile fits only the platform on which it was recorded.
+fn profile_flags(source: &Path, target: &Path, platform: Platform) -> anyhow::Result<Vec<String>> {
+    if !matches!(platform, Platform::LinuxX86) {
+        return Ok(Vec::new());
+    }
+    if let Err(outdated) = pgo::require_current(source) {
+        println!("warning: {outdated:#}");
+    }
+    Ok(vec![format!("-Cprofile-use={}", pgo::unpacked(source, target)?.display())])
+}
+
+fn compile(
+    source: &Path,
+    target: &Path,
+    platform: Platform,
+    mut for_rust: Vec<String>,
+) -> anyhow::Result<PathBuf> {
     platform.provide_target(source)?;
     let renamed = renamed_directories(source, target)?;
     let maps = || renamed.iter().map(|(directory, name)| format!("{}={name}", directory.display()));
-    let mut for_rust: Vec<_> = maps().map(|map| format!("--remap-path-prefix={map}")).collect();
+    for_rust.extend(maps().map(|map| format!("--remap-path-prefix={map}")));
     // Both flags are needed: GCC 12 passes only `-fdebug-prefix-map` on to the assembler.
     let for_c: Vec<_> =
         maps().map(|map| format!("-ffile-prefix-map={map} -fdebug-prefix-map={map}")).collect();

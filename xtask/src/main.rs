@@ -27,6 +27,7 @@ mod native_package;
 mod openapi;
 mod packages;
 mod passed;
+mod pgo;
 mod platform;
 mod programs;
 mod recipes;
@@ -252,6 +253,12 @@ enum Task {
         #[arg(value_name = "PLATFORM", default_value = "linux-x86_64")]
         platforms: Vec<Platform>,
     },
+    /// Record the profile by which the compiler optimises the shipped program for x86-64, into packaging/pgo.
+    Pgo {
+        /// An instrumented build of this checkout, to take instead of building one.
+        #[arg(long, value_name = "FILE")]
+        instrumented: Option<PathBuf>,
+    },
     /// Build `kunci` as it is shipped, and run another task against it: `cargo xtask shipped system faults`, for example.
     ///
     /// The program is static, so the few system and fault tests that preload a library into it are left out.
@@ -375,6 +382,7 @@ fn perform(task: &Task) -> anyhow::Result<()> {
         Task::Foreign { arguments } => foreign::run(&repo, arguments),
         Task::Fairness { arguments } => fairness::run(&repo, arguments),
         Task::Dist { platforms } => dist::run(&repo, platforms),
+        Task::Pgo { instrumented } => pgo::record(&repo, instrumented.as_deref()),
         Task::Shipped { task } => shipped::run(&repo, task),
         Task::Package { kind, program } => native_package::run(&repo, *kind, program.as_deref()),
         Task::Packages { from_clone: true, parts, .. } => packages::check_from_clone(&repo, parts),

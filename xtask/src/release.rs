@@ -4,7 +4,7 @@ use crate::packages::{Scripts, THROWAWAY_KEY};
 use crate::passed::Passed;
 use crate::platform::Platform;
 use crate::repo::Repo;
-use crate::{ci, dist, programs, run, sdk, site, soak, tags};
+use crate::{ci, dist, pgo, programs, run, sdk, site, soak, tags};
 use anyhow::{Context, ensure};
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -20,13 +20,14 @@ pub(crate) const CRATES: [&str; 6] =
 const BUILT_TWICE: [Platform; 1] = [Platform::LinuxX86];
 
 /// What the program is built from, as git takes it.
-const SOURCES: [&str; 10] = [
+const SOURCES: [&str; 11] = [
     "Cargo.lock",
     "Cargo.toml",
     "rust-toolchain.toml",
     ".cargo",
     "docs/openapi.json",
     "packaging/cross",
+    pgo::PROFILE,
     "ui/dist",
     "crates",
     ":(exclude,glob)crates/*/tests/**",
@@ -144,6 +145,7 @@ fn require_ready(repo: &Repo, version: &str) -> anyhow::Result<()> {
     Passed::of(repo).require_no_failure()?;
     let changelog = fs::read_to_string(repo.root().join("CHANGELOG.md")).context("read CHANGELOG.md")?;
     ensure!(is_released(&changelog, version), "CHANGELOG.md needs the heading `## {version} (DATE)`");
+    pgo::require_current(repo.root())?;
     ci::require_full(repo)?;
     soak::require(repo)
 }
