@@ -59,7 +59,7 @@ impl CommandFault {
     }
 
     pub(crate) fn contended() -> Self {
-        Self::Refused("TRYAGAIN kunci: other clients keep changing these keys; nothing was changed".into())
+        Self::Refused("TRYAGAIN kunci: other clients keep changing these keys; try again".into())
     }
 
     /// Converts the node's error to a Redis error; `None` when the request may have taken effect, which no error can say.
