@@ -34,7 +34,8 @@ ago, such as 10m.
 
 It asks every node of every cell, and needs the rights `audit` and `monitor`. If one can't be read, it prints what the others \
 have, and exits with 69. With --data or --dir it reads one node's \
-files instead, and also if ./kunci-data has an audit log and --endpoints isn't given.")]
+files instead. Without the flag --endpoints, it also does that if KUNCI_DATA or KUNCI_AUDIT_DIR is set, or if ./kunci-data has an \
+audit log.")]
 pub(crate) struct AuditArgs {
     /// Only records of this resource.
     resource: Option<String>,
@@ -110,11 +111,13 @@ impl AuditArgs {
             Err(error) => Err(Failure::usage(error.to_string())),
         };
         let named = variable(Setting::AuditDirectory)?.or(self.data.clone()).or(variable(Setting::Data)?);
-        if named.is_none() && files_of(DATA_DEFAULT.as_ref()).is_ok_and(|files| !files.is_empty()) {
-            output.say(&format!("reading the files in {DATA_DEFAULT}; --endpoints asks a cluster"));
-            return Ok(Some(DATA_DEFAULT.into()));
+        let has_default = || files_of(DATA_DEFAULT.as_ref()).is_ok_and(|files| !files.is_empty());
+        let directory = named.or_else(|| has_default().then(|| DATA_DEFAULT.into()));
+        // One node's files may lack records, so a user who gave no flag has to learn that the cluster isn't asked.
+        if let (Some(directory), None) = (&directory, &self.data) {
+            output.say(&format!("reading the files in {}; --endpoints asks a cluster", directory.display()));
         }
-        Ok(named)
+        Ok(directory)
     }
 
     fn sought(&self) -> SearchFilter {

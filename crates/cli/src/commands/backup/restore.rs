@@ -43,9 +43,9 @@ pub(super) struct RestoreArgs {
     /// backup than this one, or when its tokens were raised after this backup.
     #[arg(long, value_name = "N", value_parser = parse_floor)]
     token_floor: Option<Revision>,
-    /// Grant no locks for this long after the new cluster begins to serve. Give the longest TTL that your clients use, or 0s if no
-    /// client holds a lock. Default: the policy's default TTL, or the longest TTL of a session in the backup. If a backup from a
-    /// data directory shows that an old holder may work longer, the cluster stays closed that long.
+    /// Grant no locks for this long after the new cluster begins to serve. Give your clients' longest TTL plus their lock-delay,
+    /// or 0s if no client holds a lock. Default: the policy's default TTL, or the longest TTL of a session in the backup. If a
+    /// backup from a data directory shows that an old holder may work longer, the cluster stays closed that long.
     #[arg(long, value_name = "DURATION", value_parser = parse_close_for)]
     close_for: Option<CloseFor>,
     /// For the backup of a cell: make a lone cluster, which grants every name. Use it only when the other cells are gone for

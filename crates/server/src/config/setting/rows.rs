@@ -48,7 +48,7 @@ impl Setting {
                 Some("http,native"),
                 ValueKind::Protocols,
                 "The protocols that clients may use, separated by commas: http, native, redis, etcd and zookeeper. \
-                 Without http, the HTTP paths for operating the cluster remain available",
+                 Without http, only the HTTP paths for health, metrics, members, cells, policy, access and audit remain",
             ),
             Self::TlsCert => (
                 "tls_cert",
