@@ -208,7 +208,7 @@ tests:
           - exp_labels: { job: kunci, instance: c, severity: critical }
             exp_annotations:
               summary: "c of kunci has 57.22MiB left: new acquires are refused"
-              runbook: docs/on-call.md#kuncidiskfilling
+              runbook: docs/on-call.md#kuncidiskfull
 
   - name: a node falls behind the others
     interval: 1s

@@ -115,7 +115,7 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.instance }} of {{ $labels.job }} has {{ $value | humanize1024 }}B left: new acquires are refused"
-          runbook: docs/on-call.md#kuncidiskfilling
+          runbook: docs/on-call.md#kuncidiskfull
 
       - alert: KunciApplyLag
         expr: |

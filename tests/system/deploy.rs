@@ -84,10 +84,8 @@ fn each_alert_has_a_test_and_a_runbook() {
     assert!(alerts.len() >= 10 && alerts.len() == runbooks.len(), "{alerts:?}\n{runbooks:?}");
     for (alert, runbook) in alerts.iter().zip(runbooks) {
         assert!(tests.contains(&format!("alertname: {alert}\n")), "no test sees {alert} begin");
-        let has_heading = page
-            .lines()
-            .any(|line| line.strip_prefix("### ").is_some_and(|head| head.to_lowercase() == runbook));
-        assert!(has_heading && page.contains(alert), "docs/on-call.md has no runbook {runbook} for {alert}");
+        assert_eq!(runbook, alert.to_lowercase(), "{alert} links to another alert's runbook");
+        assert!(page.contains(&format!("\n### {alert}\n")), "docs/on-call.md has no runbook for {alert}");
     }
 }
 

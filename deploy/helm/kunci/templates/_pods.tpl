@@ -72,7 +72,7 @@ resources:
 {{ include "kunci.container" . }}
 {{- end }}
 
-{{/* Checking a backup loads the whole state, so it may need as much memory as a node. */}}
+{{/* Checking a backup loads the whole state, so it gets the nodes' memory limit. */}}
 {{- define "kunci.backupContainer" -}}
 resources:
   requests: { cpu: 10m, memory: 32Mi }
