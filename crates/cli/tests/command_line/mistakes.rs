@@ -71,3 +71,15 @@ fn a_wildcard_in_a_rule_is_refused() {
         assert!(ran.code == Some(2) && ran.stderr.contains("no wildcard"), "{ran:?}");
     }
 }
+
+#[test]
+fn audit_says_so_when_a_variable_makes_it_read_files_instead_of_the_cluster() {
+    let directory = tempfile::tempdir().unwrap();
+    let notice = format!("reading the files in {}; --endpoints asks a cluster", directory.path().display());
+    for variable in ["KUNCI_DATA", "KUNCI_AUDIT_DIR"] {
+        let ran = run(kunci(None, "audit").env(variable, directory.path()));
+        assert!(ran.stderr.contains(&notice), "{variable}: {ran:?}");
+    }
+    let ran = run(kunci(None, "audit --data").arg(directory.path()));
+    assert!(!ran.stderr.contains(&notice), "{ran:?}");
+}
