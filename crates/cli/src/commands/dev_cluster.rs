@@ -26,7 +26,8 @@ Each node is a separate `kunci server` process. DIR/node-<i> contains:
   log    the node's log
 
 To try a failure, run `kill -9 $(cat DIR/node-0/pid)`. A killed node isn't restarted. To get it
-back, stop all nodes with Ctrl-C, and start dev-cluster again with the same DIR.
+back, stop all nodes with Ctrl-C, and start dev-cluster again with the same DIR. It can't start
+again while the cluster requires access, so set the access mode to open before you stop it.
 
 With --cells, the node numbers continue from cell to cell, and the root's nodes come first.
 

@@ -101,6 +101,27 @@ fn a_second_start_goes_on_with_the_data() {
     assert_eq!(held, ("w".to_owned(), grant["fencingToken"].as_u64().unwrap()));
 }
 
+#[test]
+fn a_second_start_is_refused_with_its_reason_if_the_cluster_requires_access() {
+    let directory = tempfile::tempdir().unwrap();
+    let (base_port, token) = (free_base_port(), directory.path().join("ops.token"));
+    let mut dev = Dev::start(directory.path(), base_port, 1);
+    for command in [
+        "caller put ops --role admin".to_owned(),
+        format!("token new ops --file {}", token.display()),
+        format!("mode required --access-token-file {}", token.display()),
+    ] {
+        done(&format!("access {command} --endpoints {}", dev.http(0)));
+    }
+    dev.signal("INT");
+    dev.wait();
+
+    let mut dev = Dev::spawn(directory.path(), base_port, 1);
+
+    assert_eq!(dev.wait().code(), Some(1), "{}", dev.words());
+    assert!(dev.words().contains("requires access"), "{}", dev.words());
+}
+
 /// A node that lost its data replaces its old self under a new id.
 #[test]
 fn a_node_with_an_emptied_directory_comes_back_under_a_new_id() {

@@ -17,6 +17,9 @@ use tokio::time::sleep;
 const STEP_WITHIN: Duration = Duration::from_secs(60);
 /// The pause between two questions to a node.
 const PAUSE: Duration = Duration::from_millis(50);
+/// Why dev-cluster can't start with the data of a cluster whose access mode is `required`.
+const ACCESS_REQUIRED: &str = "the cluster in this directory requires access, and dev-cluster asks its nodes without an access token: \
+    give another directory with --data, or start the nodes yourself with their directories";
 
 /// Forms the cluster of each cell, joins them if there are several, and returns their states.
 pub(super) async fn form(layout: &Layout, output: &Output) -> Result<Vec<ClusterBody>, Failure> {
@@ -79,6 +82,9 @@ async fn up(node: &NodeLayout, reads: &Calls) -> Result<(), Failure> {
     loop {
         match reads.cluster().status().await {
             Ok(_) => return Ok(()),
+            Err(error) if error.code() == Some(Code::Unauthenticated) => {
+                return Err(Failure::new(Exit::Refused, ACCESS_REQUIRED));
+            }
             Err(_) if boot_now() >= give_up_at => return Err(too_slow(node, "doesn't answer")),
             Err(_) => sleep(PAUSE).await,
         }
