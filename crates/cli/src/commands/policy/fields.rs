@@ -32,7 +32,7 @@ const FIELDS: [(&str, &str); 26] = [
     ("requestsPerSecondPerCallerMax", "one caller's acquires and reads a second; 0 is no limit"),
     ("sessionsMax", "native, etcd and ZooKeeper sessions"),
     ("keyLifeMsMax", "longest TTL of a Redis key or an etcd lease"),
-    ("keyHoldMsMax", "how long a key, etcd lease or ZooKeeper session can last; 0 is no limit"),
+    ("keyHoldMsMax", "how long a key or its session can last; 0 is no limit"),
     ("keysWithoutEndMax", "keys without an expiry"),
     ("keysWithoutEnd", "whether any number of keys may have no expiry"),
     ("ownerTokenProof", "whether owner and token can stand for the lease id"),
