@@ -79,8 +79,10 @@ fn client(number: usize, http: SocketAddr, received: &Mutex<ReceivedAnswers>, st
         }
         let (resource, id) = (format!("job-{number}-{turn}"), format!("request-{number}-{turn}"));
         received.lock().unwrap().secrets.push(id.clone());
-        let Ok((200, grant)) = acquire(http, &resource, &format!("client-{number}"), &id) else {
-            std::thread::sleep(Duration::from_millis(5));
+        let answer = acquire(http, &resource, &format!("client-{number}"), &id);
+        let Ok((200, grant)) = answer else {
+            // A starting node refuses until it leads. It records 50 refusals a second from one address, and then a gap.
+            std::thread::sleep(Duration::from_millis(if answer.is_ok() { 250 } else { 5 }));
             continue;
         };
         let token = grant["fencingToken"].as_u64().unwrap();
