@@ -65,6 +65,11 @@ fn auth(caller: &str) -> Vec<u8> {
     [int(100), int(0), text("digest"), text(format!("name:{}", token(caller).reveal()))].concat()
 }
 
+/// What a client sends in place of a session to begin a new one.
+fn no_session() -> Vec<u8> {
+    [int(60_000), vec![0; 8], text([0; 16])].concat()
+}
+
 struct KeeperClient {
     stream: TcpStream,
     /// The timeout, the id and the password, as both sides send them.
@@ -75,15 +80,30 @@ struct KeeperClient {
 
 impl KeeperClient {
     async fn begin(node: &WholeNode) -> Self {
-        Self::resume(node, &[int(60_000), vec![0; 8], text([0; 16])].concat()).await
+        Self::resume(node, &no_session()).await
+    }
+
+    /// Connects again as real clients do, since a follower closes the connection while it can't reach a leader.
+    async fn begin_at_follower(node: &WholeNode) -> Self {
+        let mut client = None;
+        until("the follower begins a session", async || {
+            client = Self::connect(node, &no_session()).await;
+            client.is_some()
+        })
+        .await;
+        client.unwrap()
     }
 
     async fn resume(node: &WholeNode, session: &[u8]) -> Self {
+        Self::connect(node, session).await.unwrap()
+    }
+
+    async fn connect(node: &WholeNode, session: &[u8]) -> Option<Self> {
         let mut stream = TcpStream::connect(node.address).await.unwrap();
         stream.write_all(&text([&[0; 12], session].concat())).await.unwrap();
         let mut client = Self { stream, session: Vec::new(), notifications: Vec::new() };
-        client.session = client.frame().await.unwrap().split_off(4);
-        client
+        client.session = client.frame().await?.split_off(4);
+        Some(client)
     }
 
     async fn frame(&mut self) -> Option<Vec<u8>> {
@@ -380,7 +400,7 @@ async fn local_reads_see_own_writes_and_leave_sync_and_refusals_to_the_leader() 
         let metrics = follower.get("/metrics").await.text;
         metrics.lines().find(|line| line.starts_with("kunci_http_passed_on_total ")).unwrap().to_owned()
     };
-    let mut client = KeeperClient::begin(&follower).await;
+    let mut client = KeeperClient::begin_at_follower(&follower).await;
 
     for _ in 0..10 {
         for (write, found) in [(create("/job", PERSISTENT), 0), (delete("/job"), NO_NODE)] {
@@ -397,7 +417,7 @@ async fn local_reads_see_own_writes_and_leave_sync_and_refusals_to_the_leader() 
     assert!(!stays_here([int(9), text("/")].concat()).await, "a sync asks the leader");
 
     close(&leader).await;
-    let mut client = KeeperClient::begin(&follower).await;
+    let mut client = KeeperClient::begin_at_follower(&follower).await;
     assert_eq!(client.ask(&[auth("a"), exists("/jobs/x")]).await, [0, NO_NODE]);
     assert_eq!(client.ask(&[exists("/other")]).await, [NO_AUTH]);
 }
