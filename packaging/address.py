@@ -14,7 +14,7 @@ from programs import REPO
 # Each part of the path must also be valid in the path of a Go module.
 FORM = re.compile(r"https://[a-z0-9][a-z0-9-]*(\.[a-z0-9-]+)+(/[A-Za-z0-9_]([A-Za-z0-9._-]*[A-Za-z0-9_-])?)+")
 # These files have to keep the earlier paths of the Go modules.
-KEPT = {"CHANGELOG.md", "packaging/address.py", "tests/packages/address.sh"}
+KEPT = {"CHANGELOG.md", "packaging/address.py", "tests/root/packages/address.sh"}
 
 NPM = ('  "license": .*', '  "repository": "git+URL.git",')
 # For each manifest: a pattern for the line that the address goes below, and the lines to put there.

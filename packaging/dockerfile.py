@@ -1,6 +1,6 @@
 """Builds the image's Dockerfile without a container engine, and so without root or user namespaces.
 
-That file only copies files and sets options, and any other instruction is refused. tests/packages/clone.sh compares the result with
+That file only copies files and sets options, and any other instruction is refused. tests/root/packages/clone.sh compares the result with
 what podman builds.
 """
 

@@ -19,7 +19,7 @@ install() { "$out/tools/bin/pip" --python "$python" install --quiet --no-deps --
 install --requirement requirements-integrations.txt || { sleep 20 && install --requirement requirements-integrations.txt; }
 install --no-index --force-reinstall "$out"/dist/*.whl
 
-# The holder of tests/holders/celery.toml. Its line goes into a variable, which a worker keeps when it restarts itself.
+# The holder of tests/root/holders/celery.toml. Its line goes into a variable, which a worker keeps when it restarts itself.
 printf '#!/usr/bin/env bash\nread -r HOLD\nHOLD=$HOLD PYTHONPYCACHEPREFIX=%q PYTHONPATH=%q exec %q -m celery --quiet --app celery_holder worker --concurrency 1\n' \
     "$PYTHONPYCACHEPREFIX" "$here/integrations:$here/conformance" "$python" >"$out/celery-holder"
 chmod +x "$out/celery-holder"

@@ -1,4 +1,4 @@
-"""Prints the public names of the installed package, for tests/compatibility/python.txt."""
+"""Prints the public names of the installed package, for tests/programs/compatibility/python.txt."""
 
 import importlib.metadata
 import inspect

@@ -38,7 +38,7 @@ const SIMULATED: &[&str] = &[system::SHORT_MODEL, "cargo xtask sim"];
 
 /// These have no timeouts either. They run beside [`SIMULATED`], since both lists often use only one core.
 const LINTERS: &[&str] = &[
-    "python3 tests/foreign/harness/lint.py",
+    "python3 tests/programs/foreign/harness/lint.py",
     "cargo xtask packages --lint",
     resume::SITE,
     "cargo xtask deny",

@@ -1,4 +1,4 @@
-//! Checks that every name which a release has offered is still there, by the lists in tests/compatibility.
+//! Checks that every name which a release has offered is still there, by the lists in tests/programs/compatibility.
 
 mod command_line;
 mod http;

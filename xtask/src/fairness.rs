@@ -1,4 +1,4 @@
-//! Runs the table of calls in `tests/fairness` against the builds that users get.
+//! Runs the table of calls in `tests/programs/fairness` against the builds that users get.
 
 use crate::repo::Repo;
 use crate::{foreign, programs, run, shipped, sim};
@@ -9,7 +9,7 @@ const WITHOUT_KUNCI: [&str; 2] = ["--help", "-h"];
 pub(crate) fn run(repo: &Repo, arguments: &[String]) -> anyhow::Result<()> {
     programs::provide_all(&["/usr/lib/*/ensurepip", "setpriv"])?;
     let script = || {
-        let mut command = foreign::python(repo, "tests/fairness/run.py");
+        let mut command = foreign::python(repo, "tests/programs/fairness/run.py");
         command.args(arguments);
         command
     };

@@ -1,4 +1,4 @@
-//! Runs third-party Redis, etcd and ZooKeeper lock clients against kunci. The suites are in `tests/foreign`.
+//! Runs third-party Redis, etcd and ZooKeeper lock clients against kunci. The suites are in `tests/programs/foreign`.
 
 use crate::repo::Repo;
 use crate::{programs, run, sim};
@@ -34,7 +34,7 @@ const PROGRAMS: [&str; 16] = [
 pub(crate) fn run(repo: &Repo, arguments: &[String]) -> anyhow::Result<()> {
     let needed: &[&str] = if arguments == CI_SUITES { &CI_PROGRAMS } else { &PROGRAMS };
     programs::provide_all(needed)?;
-    let mut command = python(repo, "tests/foreign/harness/everything.py");
+    let mut command = python(repo, "tests/programs/foreign/harness/everything.py");
     let starts_kunci = !arguments.iter().any(|argument| WITHOUT_KUNCI.contains(&argument.as_str()));
     if starts_kunci {
         // The suites have locks of 100 ms, which unoptimised nodes on a busy machine would outlast.
@@ -52,7 +52,7 @@ pub(crate) fn run(repo: &Repo, arguments: &[String]) -> anyhow::Result<()> {
 /// Installs the foreign libraries and servers of the table of holders.
 pub(crate) fn install_holders(repo: &Repo) -> anyhow::Result<()> {
     programs::provide_all(&PROGRAMS)?;
-    run::shown(python(repo, "tests/holders/foreign/install.py"))
+    run::shown(python(repo, "tests/root/holders/foreign/install.py"))
 }
 
 /// A command for a script that installs its libraries with the suites' harness.

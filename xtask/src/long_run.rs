@@ -1,4 +1,4 @@
-//! Builds what the long run needs, and starts it. The run itself is tests/faults/long_run.rs.
+//! Builds what the long run needs, and starts it. The run itself is tests/root/faults/long_run.rs.
 
 use crate::passed::Passed;
 use crate::repo::Repo;
@@ -48,8 +48,10 @@ fn prepare(repo: &Repo, passed: &Passed) -> anyhow::Result<Command> {
     let drivers =
         sdk::DRIVERS.map(named).into_iter().chain([("rust".to_owned(), sim::build(repo, "rust-driver")?)]);
     let drivers: Vec<_> = drivers.map(|(name, path)| format!("{name}={}", path.display())).collect();
-    let python =
-        tools::python(&repo.root().join("tests/faults/long_run/protocols"), &repo.target().join("long-run"))?;
+    let python = tools::python(
+        &repo.root().join("tests/root/faults/long_run/protocols"),
+        &repo.target().join("long-run"),
+    )?;
 
     let mut test = sim::cargo(repo, "test");
     test.args(["--test", "faults", "--", "--ignored", "--nocapture"]);
@@ -82,7 +84,8 @@ mod tests {
     #[test]
     fn the_run_and_its_control_are_tests() {
         let tests =
-            std::fs::read_to_string(Repo::find().unwrap().root().join("tests/faults/long_run.rs")).unwrap();
+            std::fs::read_to_string(Repo::find().unwrap().root().join("tests/root/faults/long_run.rs"))
+                .unwrap();
         assert!([RUN, CONTROL].iter().all(|name| tests.contains(&format!("fn {name}()"))));
     }
 }

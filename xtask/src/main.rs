@@ -196,7 +196,7 @@ enum Task {
     /// Make some thousands of calls to a running node, and check each answer against docs/openapi.json.
     ///
     /// Also generates TypeScript types from the document, and compiles them against those answers. Pinned tools from PyPI and
-    /// npm are installed under target/. Exceptions, with their reasons, are in tests/openapi/schemathesis.toml.
+    /// npm are installed under target/. Exceptions, with their reasons, are in tests/programs/openapi/schemathesis.toml.
     Openapi,
     /// Run the recipes of docs/how-to with Terraform, OpenTofu and local runners of GitHub and GitLab, against three nodes.
     ///
@@ -245,7 +245,7 @@ enum Task {
     },
     /// Run other people's Redis, etcd and ZooKeeper lock clients, unchanged, against clusters of three.
     ///
-    /// `cargo xtask foreign --help` lists the options, and tests/foreign/README.md explains the tests.
+    /// `cargo xtask foreign --help` lists the options, and tests/programs/foreign/README.md explains the tests.
     #[command(disable_help_flag = true)]
     Foreign {
         /// Arguments for the harness: `--originals redis-py`, for example.
@@ -255,7 +255,7 @@ enum Task {
     /// Check that no call stalls another caller, with a source install and with `dist`, or with KUNCI_BIN.
     #[command(disable_help_flag = true)]
     Fairness {
-        /// Arguments for tests/fairness/run.py: `--costly`, for example.
+        /// Arguments for tests/programs/fairness/run.py: `--costly`, for example.
         #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
         arguments: Vec<String>,
     },
@@ -305,7 +305,7 @@ enum Task {
         /// Instead, check the tasks `package`, `address` and `sign`, with a build for this machine or with KUNCI_BIN.
         #[arg(long, conflicts_with = "built")]
         from_clone: bool,
-        /// Only these checks, which tests/packages/check lists.
+        /// Only these checks, which tests/root/packages/check lists.
         #[arg(value_name = "PART")]
         parts: Vec<String>,
     },
@@ -326,7 +326,7 @@ enum Task {
     ///
     /// The pinned cargo-semver-checks is built into ~/.local/share/kunci when it isn't there, which takes some minutes.
     Semver,
-    /// Check that no command, flag, setting, route, metric or public name of a library is gone: see tests/compatibility.
+    /// Check that no command, flag, setting, route, metric or public name of a library is gone: see tests/programs/compatibility.
     ///
     /// Run `cargo xtask sdk` first.
     Compatibility {

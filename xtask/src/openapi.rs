@@ -20,7 +20,7 @@ const TRIES_MAX: usize = 3;
 /// Runs all three checks: the validator, the calls and the generated types.
 pub(crate) fn run(repo: &Repo) -> anyhow::Result<()> {
     programs::provide_all(&["curl", "node", "npm"])?;
-    let (config, work) = (repo.root().join("tests/openapi"), repo.target().join("openapi"));
+    let (config, work) = (repo.root().join("tests/programs/openapi"), repo.target().join("openapi"));
     fs::create_dir_all(&work).with_context(|| format!("make {}", work.display()))?;
     let tools = tools::python(&config, &work)?;
     let document = repo.root().join("docs/openapi.json");

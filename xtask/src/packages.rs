@@ -1,6 +1,6 @@
 //! Packs the programs and the libraries, and checks the packages by installing and running them.
 //!
-//! The packages are defined in `packaging/`, and the checks in `tests/packages/`.
+//! The packages are defined in `packaging/`, and the checks in `tests/root/packages/`.
 
 use crate::platform::Platform;
 use crate::repo::Repo;
@@ -93,7 +93,7 @@ const TOOLS: [Tool; 7] = [
 pub(crate) fn lint(repo: &Repo) -> anyhow::Result<()> {
     // actionlint gives it the commands of the workflow.
     programs::provide_all(&["shellcheck"])?;
-    let mut command = Command::new(repo.root().join("tests/packages/lint"));
+    let mut command = Command::new(repo.root().join("tests/root/packages/lint"));
     command.env("PATH", path_with(repo, &[ACTIONLINT, HELM])?).stdin(Stdio::null());
     run::shown(command)
 }
@@ -122,7 +122,7 @@ pub(crate) fn check_from_clone(repo: &Repo, parts: &[String]) -> anyhow::Result<
     programs::provide_all(&CLONE_PROGRAMS)?;
     // The checks have no network, and the licence notices come from the sources of the crates.
     run::cargo(repo, &["fetch", "--locked", "--target", "host-tuple"])?;
-    let mut check = Command::new(repo.root().join("tests/packages/check"));
+    let mut check = Command::new(repo.root().join("tests/root/packages/check"));
     check.env("PATH", path_with(repo, &[])?).stdin(Stdio::null());
     check.env("XTASK", std::env::current_exe()?).env("PROGRAM", sim::kunci(repo)?);
     check.arg("").arg(repo.target().join("packages/checks")).args(parts);
@@ -170,14 +170,14 @@ impl<'repo> Scripts<'repo> {
 
     /// The command that checks a sealed directory.
     pub(crate) fn check(&self, directory: &Path) -> Command {
-        self.command("tests/packages/check", &[directory, &self.repo.target().join("packages/checks")])
+        self.command("tests/root/packages/check", &[directory, &self.repo.target().join("packages/checks")])
     }
 }
 
 /// The `PATH` with the Python tools and these, which are installed first.
 fn path_with(repo: &Repo, pinned: &[Tool]) -> anyhow::Result<OsString> {
-    let (tests, work) = (repo.root().join("tests/packages"), repo.target().join("packages"));
-    // The Python directory must be first on the `PATH`, where `tests/packages/machine.sh` looks for it.
+    let (tests, work) = (repo.root().join("tests/root/packages"), repo.target().join("packages"));
+    // The Python directory must be first on the `PATH`, where `tests/root/packages/machine.sh` looks for it.
     let mut directories = vec![tools::python(&tests, &work)?];
     for tool in pinned {
         directories.extend(tool.provide(repo)?.parent().map(Path::to_owned));

@@ -1,4 +1,4 @@
-//! Runs the recipes for Terraform and for CI systems (`tests/recipes`) with those programs against real nodes.
+//! Runs the recipes for Terraform and for CI systems (`tests/programs/recipes`) with those programs against real nodes.
 
 use crate::repo::Repo;
 use crate::tools::Tool;
@@ -23,7 +23,7 @@ const SECONDS_MAX: &str = "600";
 /// Installs what is missing, and runs the tests with these names, or all.
 pub(crate) fn run(repo: &Repo, names: &[String]) -> anyhow::Result<()> {
     programs::provide_all(&["npm", "rsync"])?;
-    let (tests, work) = (repo.root().join("tests/recipes"), repo.target().join("recipes"));
+    let (tests, work) = (repo.root().join("tests/programs/recipes"), repo.target().join("recipes"));
     fs::create_dir_all(&work).with_context(|| format!("make {}", work.display()))?;
     let python = tools::python(&tests, &work)?;
     let mut directories = vec![repo.target().join("debug"), python.clone(), from_npm(&tests, &work)?];

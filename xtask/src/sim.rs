@@ -6,7 +6,7 @@ use std::ffi::{OsStr, OsString};
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
 
-/// Lets the simulator seed tokio's own generator (see tests/sim/src/runtime.rs), and inject bugs (tests/sim/src/bugs.rs).
+/// Lets the simulator seed tokio's own generator (see tests/standalone/sim/src/runtime.rs), and inject bugs (tests/standalone/sim/src/bugs.rs).
 const FLAG: &str = "--cfg tokio_unstable --cfg kunci_inject";
 
 /// The members that are built in the profile `sim`. Each command names all, so that all get the same features and share what

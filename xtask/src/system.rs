@@ -60,7 +60,7 @@ const LONG_RUN: &str = "long_run::";
 /// The step that tests the crates that ship.
 pub(crate) const CARGO_TEST: &str = "cargo test --locked --no-fail-fast";
 
-/// The step that runs tests/model without its largest search. Its last word is a part of that test's name.
+/// The step that runs tests/standalone/model without its largest search. Its last word is a part of that test's name.
 pub(crate) const SHORT_MODEL: &str = "cargo xtask system model --skip every_history_within";
 
 /// The fault tests that `cargo xtask upgrade` runs.
@@ -69,13 +69,13 @@ pub(crate) const UPGRADE_FAULTS: &str = "cases::day::";
 /// A group of tests.
 #[derive(Clone, Copy, clap::ValueEnum)]
 pub(crate) enum Suite {
-    /// tests/system and tests/zombie: the fence in real stores, proxies, full disks, the commands of the pages.
+    /// tests/root/system and tests/root/zombie: the fence in real stores, proxies, full disks, the commands of the pages.
     System,
-    /// The short tests of tests/faults: one or two for each kind of fault, and those of the guarantees.
+    /// The short tests of tests/root/faults: one or two for each kind of fault, and those of the guarantees.
     Faults,
-    /// The other tests of tests/faults.
+    /// The other tests of tests/root/faults.
     LongFaults,
-    /// tests/model: model checking and long random histories of the lock table. They need no root.
+    /// tests/standalone/model: model checking and long random histories of the lock table. They need no root.
     Model,
     /// The tests of threads, and those of the simulator, the oracle and xtask. They need no root.
     Tools,
@@ -109,9 +109,11 @@ pub(crate) fn run(repo: &Repo, suite: Suite, arguments: &[String]) -> anyhow::Re
 pub(crate) fn step_of(path: &str, name: &str) -> Option<&'static str> {
     match path.split('/').collect::<Vec<_>>()[..] {
         ["crates", _, "src" | "tests", ..] => Some(CARGO_TEST),
-        ["tests", "system" | "zombie", ..] => Some("cargo xtask system"),
-        ["tests", "model", ..] => (!name.contains(SHORT_MODEL.rsplit(' ').next()?)).then_some(SHORT_MODEL),
-        ["tests", "faults", "cases", ..] => {
+        ["tests", "root", "system" | "zombie", ..] => Some("cargo xtask system"),
+        ["tests", "standalone", "model", ..] => {
+            (!name.contains(SHORT_MODEL.rsplit(' ').next()?)).then_some(SHORT_MODEL)
+        }
+        ["tests", "root", "faults", "cases", ..] => {
             SHORT_FAULTS.iter().any(|part| name.contains(part)).then_some("cargo xtask system faults")
         }
         _ => None,
@@ -141,7 +143,9 @@ mod tests {
     #[test]
     fn each_test_that_is_chosen_by_its_name_exists() {
         let files = Repo::find().unwrap().text_files().unwrap();
-        for (directory, names) in [("tests/faults/", SHORT_FAULTS), ("tests/", &shipped::PRELOADING_TESTS)] {
+        for (directory, names) in
+            [("tests/root/faults/", SHORT_FAULTS), ("tests/", &shipped::PRELOADING_TESTS)]
+        {
             for start in names.iter().map(|name| format!("fn {name}")) {
                 let mut sources = files.iter().filter(|file| file.path.starts_with(directory));
                 assert!(sources.any(|file| file.text.contains(&start)), "{start}");

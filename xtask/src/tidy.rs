@@ -81,7 +81,7 @@ fn is_rust(file: &TextFile) -> bool {
 /// Whether `path` has only code of tests and benches, by its name or a directory's.
 fn is_test_file(path: &str) -> bool {
     // The sources of the test tools, such as the simulator, follow the rules for sources.
-    let is_tool = ["tests/conformance/src/", "tests/oracle/src/", "tests/sim/src/"]
+    let is_tool = ["tests/programs/conformance/src/", "tests/bed/oracle/src/", "tests/standalone/sim/src/"]
         .iter()
         .any(|tool| path.starts_with(tool));
     path.split('/').skip(usize::from(is_tool)).any(|part| {

@@ -1,4 +1,4 @@
-//! Builds an earlier release, and tests the upgrade of real nodes from it. The steps are in tests/faults/cases/day.rs.
+//! Builds an earlier release, and tests the upgrade of real nodes from it. The steps are in tests/root/faults/cases/day.rs.
 
 use crate::repo::Repo;
 use crate::{release, run, system};
@@ -81,7 +81,7 @@ mod tests {
     /// A test that was renamed would leave CI unnoticed.
     #[test]
     fn the_rolling_upgrade_is_a_test() {
-        let tests = fs::read_to_string(Repo::find().unwrap().root().join("tests/faults/cases/day.rs"));
+        let tests = fs::read_to_string(Repo::find().unwrap().root().join("tests/root/faults/cases/day.rs"));
 
         assert!(tests.unwrap().contains(&format!("#[test]\nfn {ROLLING}")));
     }

@@ -1,4 +1,4 @@
-//! Runs the test in `tests/zombie` with or without the fence, and shows its report.
+//! Runs the test in `tests/root/zombie` with or without the fence, and shows its report.
 
 use crate::repo::Repo;
 use crate::{run, system};
@@ -6,10 +6,10 @@ use anyhow::{Context, bail};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-/// What the test runs against: a module of `tests/zombie` each.
+/// What the test runs against: a module of `tests/root/zombie` each.
 pub(crate) const TARGETS: [&str; 5] = ["postgres", "mysql", "redis", "file", "proxy"];
 
-/// The environment variables that the test reads; see `tests/zombie/report.rs`.
+/// The environment variables that the test reads; see `tests/root/zombie/report.rs`.
 const WITHOUT_FENCE: &str = "KUNCI_ZOMBIE_WITHOUT_FENCE";
 const REPORT: &str = "KUNCI_ZOMBIE_REPORT";
 

@@ -1,4 +1,4 @@
-//! Tests `docs/metrics.md` and one node's metrics. Those of a cluster under load are in `tests/system/cluster/metrics.rs`.
+//! Tests `docs/metrics.md` and one node's metrics. Those of a cluster under load are in `tests/root/system/cluster/metrics.rs`.
 
 use kunci_harness::http_node::{Node, until};
 use kunci_server::metrics::page;

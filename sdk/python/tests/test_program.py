@@ -1,4 +1,4 @@
-"""Which program the test server starts. tests/packages installs the real wheels."""
+"""Which program the test server starts. tests/root/packages installs the real wheels."""
 
 import re
 from importlib import metadata

@@ -1,5 +1,5 @@
 // Prints the public names of the package in the directory that the argument names, for
-// tests/compatibility/typescript.txt.
+// tests/programs/compatibility/typescript.txt.
 
 import { readFileSync } from "node:fs";
 import { resolve } from "node:path";

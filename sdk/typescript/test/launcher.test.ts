@@ -1,4 +1,4 @@
-// What the command `kunci` of the npm package passes on. tests/packages installs the real packages, and sends signals.
+// What the command `kunci` of the npm package passes on. tests/root/packages installs the real packages, and sends signals.
 
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";

@@ -1,4 +1,4 @@
-// Which program the test server starts. tests/packages installs the real packages.
+// Which program the test server starts. tests/root/packages installs the real packages.
 
 import assert from "node:assert/strict";
 import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";

@@ -9,7 +9,7 @@ use std::path::Path;
 use std::{fmt, fs};
 
 /// Where the lists are, from the root of the repository.
-pub(super) const DIRECTORY: &str = "tests/compatibility";
+pub(super) const DIRECTORY: &str = "tests/programs/compatibility";
 
 /// One list as it is in the working tree.
 pub(super) struct NameList(Names);

@@ -19,7 +19,7 @@ const EXEMPT: &[&str] = &[
     "crates/cli/tests/command_line/aliases.rs",
     // Records of earlier releases.
     "changelog.md",
-    "tests/compatibility/",
+    "tests/programs/compatibility/",
     "tests/upgrade/",
     // Other people's text.
     "license-apache",
@@ -56,7 +56,10 @@ const RELEASED: &[(&[&str], &[&str])] = &[
         &["--doors", "--agreement", "--patience", "-folder"],
     ),
     // Required methods of the public trait `Files`.
-    (&["crates/process/", "crates/replica/", "tests/sim/"], &["is_folder", "make_folder", "sync_folder"]),
+    (
+        &["crates/process/", "crates/replica/", "tests/standalone/sim/"],
+        &["is_folder", "make_folder", "sync_folder"],
+    ),
     // The field of the public `OpenError::InUse`.
     (&["crates/fence/src/gate/file"], &[" folder: ", " folder.display()"]),
     // The first line of a data directory's identity file.

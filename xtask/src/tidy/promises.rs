@@ -145,11 +145,11 @@ mod tests {
     fn only_a_test_that_a_step_of_ci_runs_may_be_named() {
         let tests = "#[test]\nfn a_full_disk() {}\nfn helper() {}\n#[test]\nfn long() {}\n\
                      #[ignore]\n#[test]\nfn a_failed_sync() {}\n";
-        let (disks, stray) = ("tests/faults/cases/disks.rs", "tests/faults/cases/stray.rs");
+        let (disks, stray) = ("tests/root/faults/cases/disks.rs", "tests/root/faults/cases/stray.rs");
         let files = [
-            file("tests/system/Cargo.toml", "[[test]]\npath = \"../faults/main.rs\"\n"),
-            file("tests/faults/main.rs", "mod cases;\n"),
-            file("tests/faults/cases.rs", "mod disks;\n"),
+            file("tests/root/system/Cargo.toml", "[[test]]\npath = \"../faults/main.rs\"\n"),
+            file("tests/root/faults/main.rs", "mod cases;\n"),
+            file("tests/root/faults/cases.rs", "mod disks;\n"),
             file(disks, tests),
             file(stray, tests),
         ];

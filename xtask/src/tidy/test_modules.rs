@@ -6,7 +6,7 @@ use crate::repo::TextFile;
 pub(super) fn findings(files: &[TextFile]) -> Vec<Finding> {
     let roots = files
         .iter()
-        .filter(|file| file.path.ends_with("/tests/main.rs") || file.path == "tests/system/main.rs");
+        .filter(|file| file.path.ends_with("/tests/main.rs") || file.path == "tests/root/system/main.rs");
     let mut findings = Vec::new();
     for root in roots {
         let directory = root.path.trim_end_matches("main.rs");

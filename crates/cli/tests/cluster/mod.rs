@@ -1,6 +1,6 @@
 //! Tests with several nodes as processes on one machine: `kunci cluster`, `kunci dev-cluster`, TLS and clean stops.
 //!
-//! Faults of networks and disks are tested in tests/faults.
+//! Faults of networks and disks are tested in tests/root/faults.
 #![expect(clippy::unwrap_used, clippy::panic, reason = "a test that can't go on should fail on the spot")]
 
 mod cells;

@@ -1,7 +1,7 @@
 //! How many bytes each record counts for the policy's `state_bytes_max`.
 //!
 //! The figures follow from the lengths of texts alone, so they are equal on every replica. They are a little above what the
-//! record and its indexes take in memory when it shares nothing with others; `tests/model/snapshot_cost.rs` measures that.
+//! record and its indexes take in memory when it shares nothing with others; `tests/standalone/model/snapshot_cost.rs` measures that.
 //!
 //! From its creation, a record counts for the largest form that it can take: a waiter for its lease, a lease for its delay and
 //! its outcome, and a key for a value of 1 KiB. So no renewal, release, hand-off or expiry needs room, and a change of a key

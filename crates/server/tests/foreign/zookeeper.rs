@@ -1,4 +1,4 @@
-//! ZooKeeper's protocol on whole nodes. Real clients run in `tests/foreign/zookeeper`.
+//! ZooKeeper's protocol on whole nodes. Real clients run in `tests/programs/foreign/zookeeper`.
 
 use crate::foreign::access::{close, put};
 use crate::foreign::support::{WholeNode, protocols, token};

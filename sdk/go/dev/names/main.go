@@ -1,4 +1,4 @@
-// Names prints the public names of a module's packages, for tests/compatibility/go.txt.
+// Names prints the public names of a module's packages, for tests/programs/compatibility/go.txt.
 //
 //	names MODULE
 //

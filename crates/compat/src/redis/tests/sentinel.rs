@@ -1,4 +1,4 @@
-//! A node as a sentinel. `tests/foreign` compares its replies with those of Redis, and runs real clients.
+//! A node as a sentinel. `tests/programs/foreign` compares its replies with those of Redis, and runs real clients.
 
 use super::FakeNode;
 use crate::redis::limits::ADMITTED_WITHIN;
