@@ -11,6 +11,8 @@ use kunci_api::{Code, Problem, REASON_LATE};
 use kunci_core::key::KeyRequest;
 use kunci_core::key::tree::{TreeAction, TreeRequest};
 use kunci_process::stall::{DELAY_MAX, RequestDelay};
+use std::sync::LazyLock;
+use std::time::Duration;
 
 /// These calls name one lease, request or session of their own client, so they can't touch a later holder's lock.
 const HARMLESS_ROUTES: [&str; 12] = [
@@ -28,6 +30,15 @@ const HARMLESS_ROUTES: [&str; 12] = [
     "/guards/end",
 ];
 
+/// The delay from which a write is late. In a build with debug assertions a variable can raise it, so that tests of other things
+/// pass on a machine that stalls. A release always has [`DELAY_MAX`].
+fn delay_max() -> Duration {
+    static RAISED: LazyLock<Option<Duration>> = LazyLock::new(|| {
+        std::env::var("TEST_KUNCI_LATE_AFTER_MS").ok()?.parse().ok().map(Duration::from_millis)
+    });
+    if cfg!(debug_assertions) { RAISED.unwrap_or_default().max(DELAY_MAX) } else { DELAY_MAX }
+}
+
 /// The error for a write with this delay, if it is late.
 pub(crate) fn refusal(delay: &RequestDelay) -> Option<Problem> {
     #[cfg(kunci_inject)]
@@ -35,11 +46,11 @@ pub(crate) fn refusal(delay: &RequestDelay) -> Option<Problem> {
         return None;
     }
     let so_far = delay.so_far();
-    let why = if so_far >= DELAY_MAX {
+    let why = if so_far >= delay_max() {
         format!(
             "a stalled node or a slow link held the request up for as much as {} ms, and the limit is {} ms",
             so_far.as_millis(),
-            DELAY_MAX.as_millis()
+            delay_max().as_millis()
         )
     } else if delay.is_abandoned() {
         "the client closed its side of the connection while the request was held up".to_owned()

@@ -2,6 +2,7 @@
 
 pub use crate::node::free_base_port;
 pub use crate::processes::{is_alive, signal};
+pub use crate::until_some as until;
 
 use crate::node::{Node, call, free_port};
 use serde_json::{Value, json};
@@ -9,22 +10,6 @@ use std::fs::File;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Output, Stdio};
-use std::time::Duration;
-
-/// How many times a test polls for a condition before it fails.
-const STEPS_MAX: usize = 1_200;
-const STEP: Duration = Duration::from_millis(50);
-
-/// Polls until `look` returns a value, for at most a minute.
-pub fn until<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
-    for _ in 0..STEPS_MAX {
-        if let Some(seen) = look() {
-            return seen;
-        }
-        std::thread::sleep(STEP);
-    }
-    panic!("not so after a minute: {what}");
-}
 
 /// Runs the binary with these arguments, split at spaces.
 pub fn kunci(words: &str) -> Output {

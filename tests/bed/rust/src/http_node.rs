@@ -3,7 +3,9 @@
 pub mod cluster;
 pub mod wire;
 
-use kunci_replica::{Member, PeerEndpoint, Replica, ReplicaConfig};
+pub use crate::{HANG as SOON, eventually as until};
+
+use kunci_replica::{Member, PeerEndpoint, Replica};
 use kunci_server::clients;
 use kunci_server::http::{HttpLimits, HttpServer};
 use kunci_server::native::{NativeLimits, NativeServer};
@@ -13,17 +15,13 @@ use kunci_types::ReplicationMode;
 use serde_json::{Value, json};
 use std::collections::HashMap;
 use std::net::SocketAddr;
-use std::time::Duration;
 use tempfile::TempDir;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::task::JoinHandle;
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 use wire::Wire;
-
-/// Nothing in these tests takes this long.
-pub const SOON: Duration = Duration::from_secs(10);
 
 pub struct Node {
     pub address: SocketAddr,
@@ -89,13 +87,13 @@ impl Node {
     }
 
     pub async fn start_with(limits: HttpLimits) -> Self {
-        Self::start_in(tempfile::tempdir().unwrap(), limits).await
+        Self::start_in(crate::tempdir(), limits).await
     }
 
     /// Starts the node whose data is in the directory, or the only node of a new cluster.
     async fn start_in(data: TempDir, limits: HttpLimits) -> Self {
         let opening = Opening::new(data, limits).await;
-        let config = ReplicaConfig::new(opening.data.path(), opening.me.clone());
+        let config = crate::replica::config(opening.data.path(), opening.me.clone());
         let replica = if Replica::has_identity(opening.data.path()) {
             Replica::open(config, opening.peers).await.unwrap()
         } else {
@@ -174,16 +172,6 @@ impl Node {
     }
 }
 
-pub async fn until(what: &str, mut is_so: impl AsyncFnMut() -> bool) {
-    for _ in 0..400 {
-        if is_so().await {
-            return;
-        }
-        sleep(Duration::from_millis(25)).await;
-    }
-    panic!("10 s passed, and still not: {what}");
-}
-
 pub struct Connection {
     pub stream: TcpStream,
     unread: Vec<u8>,
@@ -229,7 +217,7 @@ impl Connection {
     }
 
     pub async fn reply(&mut self) -> Reply {
-        let read = timeout(Duration::from_secs(40), self.read_reply()).await.unwrap();
+        let read = timeout(SOON, self.read_reply()).await.unwrap();
         let Some(reply) = read else {
             panic!("the connection ended with: {:?}", String::from_utf8_lossy(&self.unread));
         };

@@ -18,12 +18,14 @@ pub mod fence_proxy;
 pub mod http_node;
 mod isolation;
 pub mod latency;
+mod launcher;
 #[cfg(feature = "replica")]
 pub mod log_store;
 pub mod mysql;
 #[cfg(feature = "server")]
 pub mod native_node;
 pub mod node;
+mod ports;
 pub mod postgres;
 pub mod processes;
 #[cfg(feature = "redis")]
@@ -39,10 +41,45 @@ pub mod small_disk;
 pub mod stalls;
 #[cfg(feature = "replica")]
 pub mod stopped_node;
+mod wait;
 
 pub use isolation::{is_in_own_process, is_in_own_process_under};
+pub use launcher::{Cluster, ClusterBuilder};
+pub use ports::{free_base_port, free_port};
+pub use wait::{HANG, eventually, finished, until, until_some};
 
+use rustix::fs::statvfs;
+use std::path::Path;
 use std::sync::LazyLock;
+use std::time::Duration;
+use tempfile::TempDir;
+
+/// The election timeout of the fixtures. It is the longest that a node accepts, so that a stalled machine causes no election.
+/// A killed leader is still replaced within a second, because its followers see its connections close.
+pub const ELECTION_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// The root of the repository.
+pub fn root() -> &'static Path {
+    Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().nth(3).unwrap()
+}
+
+/// A temporary directory in memory, so that no test waits for a busy disk. A test of disks uses [`tempfile::tempdir`].
+pub fn tempdir() -> TempDir {
+    const MEMORY: &str = "/dev/shm";
+    /// Linux's `ST_NOEXEC`.
+    const NO_EXEC: u64 = 8;
+    // macOS has no such directory. In a container it is often small, and forbids running the scripts that tests write.
+    static IS_USABLE: LazyLock<bool> = LazyLock::new(|| {
+        statvfs(MEMORY).is_ok_and(|memory| {
+            let is_executable = memory.f_flag.bits() & NO_EXEC == 0;
+            is_executable && memory.f_bavail.saturating_mul(memory.f_frsize) >= 1 << 30
+        })
+    });
+    IS_USABLE
+        .then(|| tempfile::tempdir_in(MEMORY).ok())
+        .flatten()
+        .unwrap_or_else(|| tempfile::tempdir().unwrap())
+}
 
 /// The absolute path of the `kunci` to test: what `KUNCI_BIN` names, or else the one that cargo built with this test.
 pub fn program() -> &'static str {
@@ -50,7 +87,11 @@ pub fn program() -> &'static str {
         // Cargo puts a test into `deps`, one directory below the programs.
         let built = || std::env::current_exe().unwrap().ancestors().nth(2).unwrap().join("kunci");
         let path = std::env::var_os("KUNCI_BIN").map_or_else(built, Into::into);
-        assert!(path.is_file(), "{} is missing: run this test by `cargo xtask system`", path.display());
+        assert!(
+            path.is_file(),
+            "{} is missing: run this test by `cargo test` in the root, or set KUNCI_BIN",
+            path.display()
+        );
         std::path::absolute(path).unwrap().into_os_string().into_string().unwrap()
     });
     &PROGRAM

@@ -93,7 +93,7 @@ pub fn log_files(directory: &Path) -> Vec<PathBuf> {
 
 /// A copy of the files in `from`, to be damaged.
 pub fn copy_of(from: &Path) -> tempfile::TempDir {
-    let copy = tempfile::tempdir().unwrap();
+    let copy = crate::tempdir();
     for item in fs::read_dir(from).unwrap() {
         let item = item.unwrap();
         fs::copy(item.path(), copy.path().join(item.file_name())).unwrap();

@@ -18,8 +18,7 @@ use tokio::task::JoinHandle;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
-/// Nothing in these tests takes this long.
-pub const SOON: Duration = Duration::from_secs(10);
+pub use crate::HANG as SOON;
 
 pub struct Node {
     pub address: SocketAddr,
@@ -62,11 +61,11 @@ impl Opening {
             native.clone(),
             stop.clone(),
         ));
-        Self { address, native, me, peers, stop, serving, data: tempfile::tempdir().unwrap() }
+        Self { address, native, me, peers, stop, serving, data: crate::tempdir() }
     }
 
     fn config(&self) -> ReplicaConfig {
-        ReplicaConfig::new(self.data.path(), self.me.clone())
+        crate::replica::config(self.data.path(), self.me.clone())
     }
 
     /// The only node of a new cluster.
@@ -191,7 +190,7 @@ impl Client {
 
     /// The next answer.
     pub async fn hear(&mut self) -> String {
-        match timeout(Duration::from_secs(40), self.hear_or_end()).await.unwrap() {
+        match timeout(SOON, self.hear_or_end()).await.unwrap() {
             Some(line) => line,
             None => panic!("the connection ended with: {:?}", String::from_utf8_lossy(&self.unread)),
         }

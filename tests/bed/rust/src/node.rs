@@ -2,17 +2,27 @@
 //!
 //! It kills only the process that it started.
 
+pub use crate::ports::{free_base_port, free_port};
+
+use crate::{ELECTION_TIMEOUT, HANG, until, until_some};
+use rustix::process::{Pid, WaitId, WaitIdOptions, waitid};
 use serde_json::Value;
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
-use std::sync::atomic::{AtomicU32, Ordering};
-use std::time::Duration;
-use tokio::time::Instant;
 
-/// How long a node may take to start on a busy machine.
-const READY_WITHIN: Duration = Duration::from_secs(20);
+/// Raises the limit of the guarantee S11, in milliseconds. Only a `kunci` with debug assertions reads it.
+pub const LATE_AFTER_VARIABLE: &str = "TEST_KUNCI_LATE_AFTER_MS";
+
+/// Gives a `kunci server` command the fixtures' timeouts, so that a stalled machine causes no election and no late write. They are
+/// variables, so a flag overrides them. Call it after the flag for priority replication is added, since that mode has no elections.
+pub fn tolerate_slowness(command: &mut Command) -> &mut Command {
+    if !command.get_args().any(|word| word == "priority" || word == "--replication=priority") {
+        command.env("KUNCI_ELECTION_TIMEOUT_MS", ELECTION_TIMEOUT.as_millis().to_string());
+    }
+    command.env(LATE_AFTER_VARIABLE, HANG.as_millis().to_string())
+}
 
 /// A running `kunci server`; killed when dropped.
 pub struct Node {
@@ -29,34 +39,44 @@ impl Node {
 
     /// The same at any address.
     pub fn spawn_at(data: &Path, http: SocketAddr, flags: &[&str]) -> Self {
-        let log = data.with_extension("log");
-        let words = std::fs::File::options().create(true).append(true).open(&log).unwrap();
-        let process = Command::new(crate::program())
-            .arg("server")
-            .arg("--data")
-            .arg(data)
-            .args(["--listen", &http.to_string()])
-            .args(flags)
-            .stdin(Stdio::null())
-            .stdout(words.try_clone().unwrap())
-            .stderr(words)
-            .spawn()
-            .unwrap();
-        Self { process, http, log }
+        let mut command = Command::new(crate::program());
+        command.arg("server").arg("--data").arg(data).args(["--listen", &http.to_string()]).args(flags);
+        Self::start(tolerate_slowness(&mut command), http, &data.with_extension("log"))
+    }
+
+    /// Starts a command that serves clients at `http`, and appends its output to the file `log`.
+    pub fn start(command: &mut Command, http: SocketAddr, log: &Path) -> Self {
+        let words = std::fs::File::options().create(true).append(true).open(log).unwrap();
+        let process = command.stdin(Stdio::null()).stdout(words.try_clone().unwrap()).stderr(words).spawn();
+        let process = process.unwrap_or_else(|error| panic!("start {command:?}: {error}"));
+        Self { process, http, log: log.to_owned() }
     }
 
     /// Starts the only node of a cluster, with these extra flags, and waits until it is ready.
     pub fn serving(data: &Path, port: u16, flags: &[&str]) -> Self {
         // No peer connects to it, and tests run in parallel, so any free peer port will do.
         let mut node = Self::spawn(data, port, &[&["--peer", "127.0.0.1:0"], flags].concat());
-        let began_at = Instant::now();
-        while !matches!(node.call("GET", "/readyz", None), Ok((200, _))) {
-            let ended = node.ended();
-            assert!(ended.is_none(), "the node ended: {ended:?}\n{}", node.words());
-            assert!(began_at.elapsed() < READY_WITHIN, "not ready after {READY_WITHIN:?}:\n{}", node.words());
-            std::thread::sleep(Duration::from_millis(1));
-        }
+        node.until_ready();
         node
+    }
+
+    /// Waits until it accepts connections.
+    pub fn until_listening(&mut self) {
+        self.until("the node listens", |node| TcpStream::connect(node.http).is_ok());
+    }
+
+    /// Waits until it serves requests. It must speak plain HTTP.
+    pub fn until_ready(&mut self) {
+        self.until("the node is ready", |node| matches!(node.call("GET", "/readyz", None), Ok((200, _))));
+    }
+
+    /// Waits until the condition holds, and fails with the node's log if it ends first.
+    pub fn until(&mut self, what: &str, mut is_so: impl FnMut(&Self) -> bool) {
+        until(what, || {
+            let ended = self.ended();
+            assert!(ended.is_none(), "the node ended: {ended:?}\n{}", self.words());
+            is_so(self)
+        });
     }
 
     /// One HTTP call on a connection of its own.
@@ -85,6 +105,22 @@ impl Node {
         self.process.wait().unwrap();
     }
 
+    /// Sends it a signal, such as `TERM`.
+    pub fn signal(&self, name: &str) {
+        crate::processes::signal(self.pid(), name);
+    }
+
+    /// Whether a signal has stopped it.
+    pub fn is_paused(&self) -> bool {
+        let options = WaitIdOptions::STOPPED | WaitIdOptions::NOHANG | WaitIdOptions::NOWAIT;
+        matches!(waitid(WaitId::Pid(Pid::from_child(&self.process)), options), Ok(Some(_)))
+    }
+
+    /// Waits for its end.
+    pub fn wait(&mut self) -> ExitStatus {
+        until_some("the node ends", || self.ended())
+    }
+
     /// How it ended, if it has.
     pub fn ended(&mut self) -> Option<ExitStatus> {
         self.process.try_wait().unwrap()
@@ -96,42 +132,6 @@ impl Drop for Node {
         drop(self.process.kill());
         drop(self.process.wait());
     }
-}
-
-/// A free port that no other test of this process gets. It is below the system's ephemeral ports, so nobody takes it while its
-/// node is down. It is also below the ranges of `free_base_port`.
-pub fn free_port() -> u16 {
-    const FIRST: u32 = 10_000;
-    const COUNT: u32 = 2_000;
-    static NEXT: AtomicU32 = AtomicU32::new(0);
-    // Test processes with consecutive ids start their search at ports that are far apart.
-    let start = std::process::id() % COUNT * 763;
-    (0..COUNT)
-        .map(|_| u16::try_from(FIRST + (start + NEXT.fetch_add(1, Ordering::Relaxed)) % COUNT).unwrap())
-        .find(|port| is_free_port(*port))
-        .unwrap()
-}
-
-/// The first of 100 free ports that no other test of this process gets: room for a cluster of nine.
-pub fn free_base_port() -> u16 {
-    const FIRST: u32 = 12_000;
-    const BLOCKS: u32 = 200;
-    static NEXT: AtomicU32 = AtomicU32::new(0);
-    let start = std::process::id() % BLOCKS * 77;
-    let is_free =
-        |base: &u16| (0..9).flat_map(|node| (0..3).map(move |n| base + 10 * node + n)).all(is_free_port);
-    (0..BLOCKS)
-        .map(|_| {
-            u16::try_from(FIRST + (start + NEXT.fetch_add(1, Ordering::Relaxed)) % BLOCKS * 100).unwrap()
-        })
-        .find(is_free)
-        .unwrap()
-}
-
-/// Whether nobody listens there. Not tried by listening: a child that another thread is just starting would keep that
-/// socket open until its `exec`.
-pub fn is_free_port(port: u16) -> bool {
-    TcpStream::connect(("127.0.0.1", port)).is_err()
 }
 
 /// One HTTP call on a connection of its own: status and JSON body.
@@ -152,8 +152,8 @@ pub fn call_with(
     headers: &[&str],
     body: &str,
 ) -> std::io::Result<(u16, Value)> {
-    let mut stream = TcpStream::connect_timeout(&http, Duration::from_secs(2))?;
-    stream.set_read_timeout(Some(Duration::from_secs(30)))?;
+    let mut stream = TcpStream::connect_timeout(&http, HANG)?;
+    stream.set_read_timeout(Some(HANG))?;
     let host = format!("Host: {http}");
     let is_given =
         |usual: &str| headers.iter().any(|given| given.split(':').next() == usual.split(':').next());

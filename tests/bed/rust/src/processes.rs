@@ -1,13 +1,11 @@
 //! Running a command to its end, and looking at processes from outside.
 
+pub use crate::until;
+
+use crate::HANG;
 use std::io::Write as _;
 use std::path::Path;
 use std::process::{Child, Command, Output, Stdio};
-use std::time::Duration;
-use tokio::time::Instant;
-
-/// How long a test waits for something before it fails.
-const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// The result of a command that has exited.
 #[derive(Debug)]
@@ -28,21 +26,12 @@ pub fn finish(child: Child) -> Ran {
     let (tell, ended) = std::sync::mpsc::channel();
     // The output is read during the run, since it may be more than a pipe holds.
     std::thread::spawn(move || drop(tell.send(child.wait_with_output().unwrap())));
-    let Ok(Output { status, stdout, stderr }) = ended.recv_timeout(TIMEOUT) else {
+    let Ok(Output { status, stdout, stderr }) = ended.recv_timeout(HANG) else {
         signal(id, "KILL");
-        panic!("no end after {TIMEOUT:?}: {:?}", ended.recv());
+        panic!("no end after {HANG:?}: {:?}", ended.recv());
     };
     let text = |bytes: Vec<u8>| String::from_utf8(bytes).unwrap();
     Ran { code: status.code(), stdout: text(stdout), stderr: text(stderr) }
-}
-
-/// Polls until the condition holds.
-pub fn until(what: &str, mut is_so: impl FnMut() -> bool) {
-    let began_at = Instant::now();
-    while !is_so() {
-        assert!(began_at.elapsed() < TIMEOUT, "not so after {TIMEOUT:?}: {what}");
-        std::thread::sleep(Duration::from_millis(1));
-    }
 }
 
 /// Sends a signal to one process.
@@ -101,7 +90,7 @@ pub struct Supervised {
 impl Supervised {
     /// Starts `kunci exec` with a script that writes two process ids to a file, and waits for these.
     pub fn start(script: impl FnOnce(&Path) -> String, exec: impl FnOnce(&str) -> Command) -> Self {
-        let directory = tempfile::tempdir().unwrap();
+        let directory = crate::tempdir();
         let file = directory.path().join("pids");
         let wrapper = exec(&script(&file)).spawn().unwrap();
         Self { wrapper, command: pids(&file, 2) }

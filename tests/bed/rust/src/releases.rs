@@ -1,11 +1,11 @@
 //! The directories in `tests/upgrade`, each of which has what one release wrote.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 const STOPPED: &str = "stopped";
 
 fn root() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("../../upgrade")
+    crate::root().join("tests/upgrade")
 }
 
 /// The directory of each release.

@@ -1,8 +1,8 @@
 //! Replicas for tests: on loopback, in directories that the test made.
 
+use crate::{ELECTION_TIMEOUT, HANG};
 use kunci_replica::{Member, OpenError, PeerEndpoint, PeerSecurity, Replica, ReplicaConfig};
 use std::path::Path;
-use std::time::Duration;
 
 /// Sends the replicas' log to the output of a failing test. `RUST_LOG` sets the level.
 pub fn log() {
@@ -20,6 +20,11 @@ pub async fn endpoint() -> (PeerEndpoint, Member) {
     (endpoint, member)
 }
 
+/// The usual settings, with the fixtures' election timeout. Heartbeats keep their rate, so members learn news as quickly as usual.
+pub fn config(data: &Path, member: Member) -> ReplicaConfig {
+    ReplicaConfig { election: ELECTION_TIMEOUT, ..ReplicaConfig::new(data, member) }
+}
+
 /// Starts the node whose data is in `config.data`, or the only node of a new cluster.
 pub async fn alone(config: ReplicaConfig) -> Result<Replica, OpenError> {
     let (endpoint, _) = endpoint().await;
@@ -32,17 +37,11 @@ pub async fn alone(config: ReplicaConfig) -> Result<Replica, OpenError> {
 
 /// The same with the usual settings, once it serves.
 pub async fn serving(data: &Path) -> Replica {
-    let replica = alone(ReplicaConfig::new(data, Member::default())).await.unwrap();
-    assert!(replica.serving(Duration::from_secs(5)).await, "the replica doesn't serve");
+    let replica = alone(config(data, Member::default())).await.unwrap();
+    assert!(replica.serving(HANG).await, "the replica doesn't serve");
     replica
 }
 
 pub async fn until(what: &str, mut is_so: impl FnMut() -> bool) {
-    for _ in 0..600 {
-        if is_so() {
-            return;
-        }
-        tokio::time::sleep(Duration::from_millis(25)).await;
-    }
-    panic!("15 s passed, and still not: {what}");
+    crate::eventually(what, async || is_so()).await;
 }

@@ -153,12 +153,12 @@ impl Cluster {
     /// The same, with a snapshot after `snapshots.0` bytes of log, after which `snapshots.1` entries stay in the log.
     pub async fn with_snapshots(count: usize, snapshots: (u64, u64)) -> Self {
         log();
-        let directory = tempfile::tempdir().unwrap();
+        let directory = crate::tempdir();
         let mut cluster = Self { nodes: Vec::new(), cuts: Cuts::default(), snapshots, directory };
         let (endpoint, member) = cluster.endpoint(None).await;
         let data = cluster.directory(1);
         let replica = Replica::form(cluster.config(&data, &member), endpoint, None).await.unwrap();
-        assert!(replica.serving(Duration::from_secs(5)).await, "the founder doesn't serve");
+        assert!(replica.serving(crate::HANG).await, "the founder doesn't serve");
         cluster.nodes.push(Node { replica, member, data });
         for _ in 1..count {
             cluster.grow().await;
@@ -198,7 +198,7 @@ impl Cluster {
             let member = Member { version: version.clone(), ..member };
             match Replica::open(self.config(&node.data, &member), endpoint).await {
                 // Tasks of the stopped replica may still be running, with the log open.
-                Err(OpenError::Directory(_)) if tries < 100 => tries += 1,
+                Err(OpenError::Directory(_)) if tries < crate::HANG.as_millis() / 50 => tries += 1,
                 opened => return opened.map(|replica| Node { replica, member, data: node.data.clone() }),
             }
             tokio::time::sleep(Duration::from_millis(50)).await;
@@ -237,7 +237,7 @@ impl Cluster {
             snapshot_every_bytes,
             entries_kept,
             digest_every,
-            ..ReplicaConfig::new(data, member.clone())
+            ..crate::replica::config(data, member.clone())
         }
     }
 

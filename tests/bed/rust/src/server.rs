@@ -20,7 +20,7 @@ pub struct Server {
 
 impl Server {
     pub fn start() -> Self {
-        let data = tempfile::tempdir().unwrap();
+        let data = crate::tempdir();
         Self::serving(data, free_port())
     }
 

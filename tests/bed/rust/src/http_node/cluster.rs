@@ -1,7 +1,7 @@
 //! Several nodes in one process, each with addresses of its own.
 
 use super::{Node, Opening, SOON, until};
-use kunci_replica::{Lead, Replica, ReplicaConfig};
+use kunci_replica::{Lead, Replica};
 use kunci_server::http::HttpLimits;
 use kunci_server::service::Service;
 use serde_json::{Value, json};
@@ -47,11 +47,11 @@ pub async fn replace(member: &Node, old: &Node) -> Node {
 }
 
 async fn enter(member: &Node, limits: HttpLimits, path: &str, mut body: Value) -> Node {
-    let mut opening = Opening::new(tempfile::tempdir().unwrap(), limits).await;
+    let mut opening = Opening::new(crate::tempdir(), limits).await;
     body["peer"] = json!(opening.me.peer);
     let joined = async {
         let invited = opening.peers.invitation(&opening.me, None).await;
-        let config = ReplicaConfig::new(opening.data.path(), opening.me.clone());
+        let config = crate::replica::config(opening.data.path(), opening.me.clone());
         let replica = Replica::join(config, opening.peers, invited).await.unwrap();
         let service = Service::new(replica.clone());
         opening.http.enter(service.clone());
