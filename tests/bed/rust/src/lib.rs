@@ -41,6 +41,8 @@ pub mod small_disk;
 pub mod stalls;
 #[cfg(feature = "replica")]
 pub mod stopped_node;
+#[cfg(feature = "virtual-time")]
+pub mod virtual_time;
 mod wait;
 
 pub use isolation::{is_in_own_process, is_in_own_process_under};

@@ -21,8 +21,11 @@ pub async fn endpoint() -> (PeerEndpoint, Member) {
 }
 
 /// The usual settings, with the fixtures' election timeout. Heartbeats keep their rate, so members learn news as quickly as usual.
+/// In virtual time no node stalls, so there the product's timeout stays.
 pub fn config(data: &Path, member: Member) -> ReplicaConfig {
-    ReplicaConfig { election: ELECTION_TIMEOUT, ..ReplicaConfig::new(data, member) }
+    let usual = ReplicaConfig::new(data, member);
+    let is_virtual = kunci_process::Process::current().is_some();
+    ReplicaConfig { election: if is_virtual { usual.election } else { ELECTION_TIMEOUT }, ..usual }
 }
 
 /// Starts the node whose data is in `config.data`, or the only node of a new cluster.
