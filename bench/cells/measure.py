@@ -19,13 +19,16 @@ import uuid
 from collections import deque
 from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack, closing
-from dataclasses import dataclass
-from http.client import HTTPConnection
-from itertools import count, product
+from contextlib import ExitStack
+from itertools import product
 from pathlib import Path
 from statistics import median
 from typing import Any
+
+sys.path.append(str(Path(__file__).resolve().parents[2] / "tests/bed/python"))
+
+from cluster import Cluster, Node, program
+from servers import BENCHMARK, ENDS_WITH_US, HANG_SECONDS, Failed, Profile, environment, until
 
 ROUND_TRIP_S = 0.080
 WARM_UP_S = 1
@@ -38,7 +41,6 @@ CELLS_MAX = 64
 UNAVAILABLE = (3, 69)
 CLONE_NEWNET, TUNSETIFF, IFF_TUN_NO_PI = 0x40000000, 0x400454CA, 0x1001
 LIBC = ctypes.CDLL(None)
-PORTS = count(10_000, 2)
 
 
 def require(condition: object, failure: str) -> None:
@@ -50,9 +52,7 @@ def require(condition: object, failure: str) -> None:
 def wait_until(condition: Callable[[], object], what: str) -> float:
     """Returns how many seconds it took."""
     began = time.monotonic()
-    while not condition():
-        require(time.monotonic() < began + WAIT_S, f"waited {WAIT_S} s until {what}")
-        time.sleep(0.05)
+    until(what, condition, WAIT_S)
     return time.monotonic() - began
 
 
@@ -110,40 +110,33 @@ class Network:
                 os.write(*held.popleft()[1:])
 
 
-@dataclass
-class Node:
-    """A running `kunci server`."""
+class RegionalNode(Node):
+    """A node in a region. Whoever starts it or asks it enters that region."""
 
-    region: Region
-    port: int
-    process: subprocess.Popen[str]
-    log: Path
+    def __init__(self, region: Region, logs: Path, *options: object, profile: Profile) -> None:
+        super().__init__(logs, "--without-tls", "--without-access", *options, profile=profile, host=region.host)
+        self.region = region
 
-    def listens(self) -> bool:
-        """Whether it accepts a connection from the calling thread's region."""
-        if self.process.poll() is not None:
-            sys.exit(f"FAILED: a node has ended:\n{self.log.read_text()}")
-        with socket.socket() as probe:
-            probe.settimeout(10)
-            return probe.connect_ex((self.region.host, self.port)) == 0
-
-    def metric(self, series: str) -> float:
-        """The current value of one series."""
+    def spawn(self, argv: list[str]) -> None:
         self.region.enter()
-        with closing(HTTPConnection(self.region.host, self.port, timeout=10)) as connection:
-            connection.request("GET", "/metrics")
-            text = connection.getresponse().read().decode()
-        return float(text.split(f"\n{series} ")[1].split()[0])
+        super().spawn(argv)
+
+    def get(self, path: str) -> str:
+        self.region.enter()
+        return super().get(path)
 
 
-def endpoints(nodes: Sequence[Node], scheme: str = "") -> str:
+Cell = list[RegionalNode]
+
+
+def endpoints(nodes: Cell, scheme: str = "") -> str:
     """The value of `--endpoints` for these nodes."""
-    return ",".join(f"{scheme}{node.region.host}:{node.port}" for node in nodes)
+    return ",".join(f"{scheme}{node.address}" for node in nodes)
 
 
 def result(process: subprocess.Popen[str], tolerated: Sequence[int] = ()) -> Any:
     """Waits for a command, and returns its JSON, or None after a tolerated failure."""
-    output, errors = process.communicate(timeout=120)
+    output, errors = process.communicate(timeout=HANG_SECONDS)
     if process.returncode in tolerated:
         return None
     require(process.returncode == 0, f"{process.args!r}\n{output}{errors}")
@@ -167,63 +160,45 @@ def acquire_ms(bench: subprocess.Popen[str]) -> float:
 class Testbed(ExitStack):
     """Starts nodes and commands. At the end it removes them, their data and their cgroups."""
 
-    def __init__(self, program: Path) -> None:
+    def __init__(self) -> None:
         super().__init__()
-        self.program = program
-        self.directory = Path(
-            self.enter_context(tempfile.TemporaryDirectory(prefix="kunci-cells-"))
-        )
+        self.directory = Path(self.enter_context(tempfile.TemporaryDirectory(prefix="kunci-cells-")))
         self.after_processes = self.enter_context(ExitStack())
 
-    def _spawn(self, region: Region, words: str, output: int) -> subprocess.Popen[str]:
-        region.enter()
-        process = subprocess.Popen(
-            ["setpriv", "--pdeathsig", "KILL", str(self.program), *words.split()],
-            cwd=self.directory,
-            env={"PATH": os.environ["PATH"], "HOME": str(self.directory)},
-            stdout=output,
-            stderr=output,
-            text=True,
-        )
+    def ask(self, nodes: Cell, words: str, scheme: str = "") -> subprocess.Popen[str]:
+        """Starts a command against these nodes, in the region of the first."""
+        nodes[0].region.enter()
+        argv = [*ENDS_WITH_US, program(), *words.split(), "--json", "--endpoints", endpoints(nodes, scheme)]
+        process = subprocess.Popen(argv, env=environment(), stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
         self.callback(self.enter_context(process).kill)
         return process
 
-    def ask(self, nodes: Sequence[Node], words: str, scheme: str = "") -> subprocess.Popen[str]:
-        """Starts a command against these nodes, in the region of the first."""
-        words += f" --json --endpoints {endpoints(nodes, scheme)}"
-        return self._spawn(nodes[0].region, words, subprocess.PIPE)
-
     def bench(
-        self, nodes: Sequence[Node], clients: int, seconds: float, scheme: str = ""
+        self, nodes: Cell, clients: int, seconds: float, scheme: str = ""
     ) -> subprocess.Popen[str]:
         """Starts `kunci bench`, whose names are in the namespace `bench`."""
         times = f"--warm-up {WARM_UP_S}s --duration {seconds * 1000:.0f}ms"
         load = f"--clients {clients}" + ("" if scheme else f" --connections {min(clients, 4)}")
         return self.ask(nodes, f"bench acquire-release {load} {times}", scheme)
 
-    def token(self, nodes: Sequence[Node], namespace: str, scheme: str = "") -> int | None:
+    def token(self, nodes: Cell, namespace: str, scheme: str = "") -> int | None:
         """Acquires a new name with a new client. None means that it is unavailable."""
         words = f"acquire {namespace}/{uuid.uuid4()} --try --retry-timeout 4s"
         grant = result(self.ask(nodes, words, scheme), UNAVAILABLE)
         return int(grant["fencingToken"]) if grant else None
 
-    def cluster(self, regions: Sequence[Region], settings: str = "") -> list[Node]:
+    def cluster(self, regions: Sequence[Region], settings: str = "") -> Cell:
         """Forms a cluster with one node for each item of `regions`."""
-        nodes = []
-        for region, port in zip(regions, PORTS, strict=False):
-            words = (
-                f"server --data {port} --listen {region.host}:{port} --wait-for-cluster "
-                f"--peer {region.host}:{port + 1} --without-tls --without-access {settings}"
-            )
-            log = self.directory / f"{port}.log"
-            with log.open("w") as file:
-                nodes.append(Node(region, port, self._spawn(region, words, file.fileno()), log))
-        for node in nodes:
-            wait_until(node.listens, "a node listens")
-        result(self.ask(nodes, "cluster form --open"))
+        nodes: Cell = []
+
+        def node(logs: Path, *options: object, profile: Profile) -> Node:
+            nodes.append(RegionalNode(regions[len(nodes)], logs, *options, profile=profile))
+            return nodes[-1]
+
+        self.enter_context(Cluster(self.directory, *settings.split(), profile=BENCHMARK, size=len(regions), node=node))
         return nodes
 
-    def join(self, cells: list[list[Node]]) -> list[list[Node]]:
+    def join(self, cells: list[Cell]) -> list[Cell]:
         """Makes the cells `root`, `cell-1` and so on of these clusters. One stays alone."""
         for number, cell in enumerate(cells[1:], 1):
             result(self.ask(cells[0], f"cells join cell-{number} {endpoints(cell)}"))
@@ -239,7 +214,7 @@ class Testbed(ExitStack):
         cgroup = root / f"{self.directory.name}-{node.port}"
         cgroup.mkdir()
         self.after_processes.callback(cgroup.rmdir)
-        for name, value in {**settings, "cgroup.procs": str(node.process.pid)}.items():
+        for name, value in {**settings, "cgroup.procs": str(node.running().pid)}.items():
             (cgroup / name).write_text(value)
 
 
@@ -248,7 +223,7 @@ def summary(values: Sequence[float], digits: int) -> str:
     return f"{median(values):,.{digits}f} ({min(values):,.{digits}f} to {max(values):,.{digits}f})"
 
 
-def latencies(bed: Testbed, cells: list[list[Node]], rounds: int, seconds: float) -> None:
+def latencies(bed: Testbed, cells: list[Cell], rounds: int, seconds: float) -> None:
     """Compares one client's acquires at a lone cluster, in a name's region and in another one."""
     _, home, away = cells
     result(bed.ask(home, "cells assign bench cell-1"))
@@ -260,7 +235,7 @@ def latencies(bed: Testbed, cells: list[list[Node]], rounds: int, seconds: float
         for (protocol, place), values in times.items():
             values.append(acquire_ms(bed.bench(asked[place], 1, seconds, schemes[protocol])))
         away[0].region.enter()
-        trips.append(wait_until(home[0].listens, "another region answers") * 1000)
+        trips.append(wait_until(home[0].answers, "another region answers") * 1000)
     print(f"round trip between regions: {summary(trips, 1)} ms\n")
     print("| acquire | ms | times a lone cluster's | round trips added |\n" + "| --- " * 4 + "|")
     for (protocol, place), values in times.items():
@@ -270,7 +245,7 @@ def latencies(bed: Testbed, cells: list[list[Node]], rounds: int, seconds: float
     print()
 
 
-def cuts(bed: Testbed, network: Network, cells: list[list[Node]]) -> None:
+def cuts(bed: Testbed, network: Network, cells: list[Cell]) -> None:
     """Cuts off each region in turn. A name must work exactly where its region is reachable."""
 
     def surprise(case: tuple[Region, Region, str]) -> str | None:
@@ -343,7 +318,7 @@ def rates(bed: Testbed, region: Region, options: argparse.Namespace) -> None:
         cells = federations[size]
         bench = bed.bench(cells[0], clients, options.seconds)
         time.sleep(WARM_UP_S)
-        pids = [node.process.pid for cell in cells for node in cell]
+        pids = [node.running().pid for cell in cells for node in cell]
         generator, *nodes = cores_used([bench.pid, *pids], options.seconds)
         used = min(max(nodes[at : at + 3]) for at in range(0, len(nodes), 3)) / options.share
         samples[size, clients].append((report(bench)["perSecond"], used, sum(nodes), generator))
@@ -374,7 +349,7 @@ def idle(bed: Testbed, region: Region, seconds: float) -> None:
     """Compares idle leaders of one-node cells, all at the same time."""
     pids = {
         size: [
-            node.process.pid for [node] in bed.join([bed.cluster([region]) for _ in range(size)])
+            node.running().pid for [node] in bed.join([bed.cluster([region]) for _ in range(size)])
         ]
         for size in (1, 3, 16)
     }
@@ -389,43 +364,60 @@ def idle(bed: Testbed, region: Region, seconds: float) -> None:
     print(f"| {CELLS_MAX}, extrapolated linearly | {estimate:.2f} |\n")
 
 
+def moves(options: list[str]) -> None:
+    """Runs the Go program in moves/ against three cells. `options` are that program's."""
+    with Testbed() as bed:
+        load = bed.directory / "moves"
+        subprocess.run(["go", "-C", Path(__file__).with_name("moves"), "build", "-buildvcs=false", "-o", load], check=True)
+        root, *others = (bed.enter_context(Cluster(bed.directory, profile=BENCHMARK)) for _ in range(3))
+        for number, cell in enumerate(others, 1):
+            root.join(f"cell-{number}", cell)
+        sys.exit(subprocess.call([*ENDS_WITH_US, str(load), *options, program(), root.nodes[0].address]))
+
+
 def main() -> None:
     """Runs the mode that the command line names."""
-    parser = argparse.ArgumentParser(description=__doc__)
+    parser = argparse.ArgumentParser(description=__doc__, add_help=False)
+    parser.add_argument("--help", action="help", help="show this; `moves KUNCI -h` shows the options of moves")
     add = parser.add_argument
-    add("mode", choices=["regions", "scaling"])
+    add("mode", choices=["regions", "scaling", "moves"])
     add("kunci", type=Path, help="the path of the program")
     add("--rounds", type=int, default=5, help="how often each case is measured (5)")
     add("--seconds", type=float, help="the length of one measurement (regions: 1, scaling: 3)")
     add("--share", type=float, default=0.1, help="scaling: each node's share of a core (0.1)")
     add("--clients", type=int, default=1024, help="scaling: clients for each cell (1024)")
-    options = parser.parse_args()
+    options, of_moves = parser.parse_known_args()
+    if of_moves and options.mode != "moves":
+        parser.error(f"unknown arguments: {' '.join(of_moves)}")
     if options.seconds is None:
         options.seconds = 1 if options.mode == "regions" else 3
     for name, least in {"rounds": 1, "seconds": 0.5, "share": 0.05, "clients": 1}.items():
         if not getattr(options, name) >= least:
             parser.error(f"--{name} is {getattr(options, name)}, expected at least {least}")
-    program = options.kunci.resolve()
-    if not (program.is_file() and os.access(program, os.X_OK)):
-        parser.error(f"{program} is no program: build kunci, and give its path")
+    os.environ["KUNCI_BIN"] = str(options.kunci.resolve())
     for ending in (signal.SIGINT, signal.SIGTERM):
         signal.signal(ending, lambda number, _: sys.exit(128 + number))
 
-    if options.mode == "regions":
+    if options.mode == "moves":
+        moves(of_moves)
+    elif options.mode == "regions":
         network = Network()
-        with Testbed(program) as bed:
+        with Testbed() as bed:
             cells = bed.join([bed.cluster([region] * 3) for region in network.regions])
             latencies(bed, cells, options.rounds, options.seconds)
             cuts(bed, network, cells)
-        with Testbed(program) as bed:
+        with Testbed() as bed:
             stretched(bed, network, 3 * options.rounds * options.seconds)
     else:
         region = Region(0)
-        with Testbed(program) as bed:
+        with Testbed() as bed:
             idle(bed, region, options.rounds * options.seconds)
-        with Testbed(program) as bed:
+        with Testbed() as bed:
             rates(bed, region, options)
 
 
 if __name__ == "__main__":
-    main()
+    try:
+        main()
+    except Failed as failure:
+        sys.exit(f"FAILED: {failure}")

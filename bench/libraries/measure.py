@@ -6,8 +6,12 @@ import signal
 import statistics
 import sys
 from dataclasses import dataclass
+from pathlib import Path
 
-from servers import BUILT, ETCD, KUNCI, REDIS_DEFAULT, REDIS_SYNCING, REDIS_THREE, ZOOKEEPER, Failure, Server, output_of
+sys.path.append(str(Path(__file__).resolve().parents[2] / "tests/bed/python"))
+
+from servers import Failed, output_of
+from systems import BUILT, ETCD, KUNCI, REDIS_DEFAULT, REDIS_SYNCING, REDIS_THREE, ZOOKEEPER, System
 
 OPERATIONS_IN_A_CYCLE = 2
 DRIVER_SPARE_SECONDS = 180
@@ -26,7 +30,7 @@ class Row:
     language: str
     key: str
     library: str
-    server: Server
+    server: System
 
     def __str__(self) -> str:
         return f"{self.language} {self.library} on {self.server.name}, {self.server.promise}"
@@ -85,14 +89,14 @@ def measure(row: Row, options: argparse.Namespace) -> list[list[Round]]:
     phases = warm_up + [(callers, options.seconds) for callers in options.callers] * options.rounds
     arguments = [f"{callers}:{round(seconds * 1000)}" for callers, seconds in phases]
     seconds_max = sum(seconds for _, seconds in phases) + DRIVER_SPARE_SECONDS
-    with row.server.running() as endpoints:
-        printed = output_of(*DRIVERS[row.language], row.key, ",".join(endpoints), *arguments, seconds_max=seconds_max)
+    with row.server.running() as servers:
+        printed = output_of(*DRIVERS[row.language], row.key, row.server.endpoints(servers), *arguments, seconds=seconds_max)
     lines = printed.splitlines()
     if len(lines) != len(phases):
-        raise Failure(f"the driver printed {len(lines)} lines, expected {len(phases)}:\n{printed}")
+        raise Failed(f"the driver printed {len(lines)} lines, expected {len(phases)}:\n{printed}")
     rounds = [Round(*map(float, line.split())) for line in lines[len(warm_up) :]]
     if any(each.cycles == 0 for each in rounds):
-        raise Failure("a round ended before its first cycle began: raise --seconds")
+        raise Failed("a round ended before its first cycle began: raise --seconds")
     return [rounds[column :: len(options.callers)] for column in range(len(options.callers))]
 
 
@@ -152,7 +156,7 @@ def main() -> None:
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     try:
         print(table(rows, options))
-    except Failure as failure:
+    except Failed as failure:
         sys.exit(str(failure))
     except KeyboardInterrupt:
         sys.exit("stopped before the table was complete")

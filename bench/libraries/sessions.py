@@ -1,28 +1,19 @@
 """Measures idle kunci and etcd with 100,000 locks in sessions, and then kills three leaders."""
 
 import argparse
-import json
 import os
 import resource
 import select
 import subprocess
+import sys
 import time
-from collections.abc import Callable
 from pathlib import Path
 
-from servers import (
-    BUILT,
-    DIRECT,
-    ETCD,
-    KUNCI,
-    KUNCI_BIN,
-    Failure,
-    Nodes,
-    Server,
-    etcd_leads,
-    leader_among,
-    output_of,
-)
+sys.path.append(str(Path(__file__).resolve().parents[2] / "tests/bed/python"))
+
+from cluster import Node, kunci
+from servers import Ensemble, Failed, Server, http
+from systems import BUILT, ETCD, KUNCI
 
 CLIENTS = 1000
 # The sessions of each client, the locks of each session, and the TTL in seconds.
@@ -30,32 +21,16 @@ SHAPES = ((1, 100, 5), (100, 1, 30))
 LEADERS_KILLED = 3
 SECONDS_BETWEEN_KILLS = 5
 ACQUIRE_SECONDS_MAX = 150
+# Each system, and the driver's name for its library.
+SYSTEMS = {"kunci": (KUNCI, "kunci"), "etcd": (ETCD, "concurrency")}
 
 
-def kunci_leads(port: int) -> bool:
-    """Whether the node at this port leads."""
-    with DIRECT.open(f"http://127.0.0.1:{port}/livez", timeout=10) as answer:
-        return bool(answer.headers.get("Kunci-Leader") == f"127.0.0.1:{port}")
-
-
-def kunci_held(endpoint: str) -> int:
-    """How many leases a node has."""
-    with DIRECT.open(f"http://{endpoint}/metrics", timeout=10) as answer:
-        return next(int(line.split()[1]) for line in answer if line.startswith(b"kunci_leases "))
-
-
-def etcd_held(endpoint: str) -> int:
-    """How many keys the cluster has."""
-    all_keys = json.dumps({"key": "AA==", "range_end": "AA==", "count_only": True}).encode()
-    with DIRECT.open(f"http://{endpoint}/v3/kv/range", all_keys, timeout=60) as answer:
-        return int(json.load(answer).get("count", 0))
-
-
-Leads = Callable[[int], bool]
-SYSTEMS: dict[str, tuple[Server, str, Leads, Callable[[str], int]]] = {
-    "kunci": (KUNCI, "kunci", kunci_leads, kunci_held),
-    "etcd": (ETCD, "concurrency", etcd_leads, etcd_held),
-}
+def held(leader: Server) -> int:
+    """How many leases kunci has, or how many keys etcd has."""
+    if isinstance(leader, Node):
+        return int(leader.metric("kunci_leases"))
+    all_keys = {"key": "AA==", "range_end": "AA==", "count_only": True}
+    return int(http(leader.port, "/v3/kv/range", all_keys).get("count", 0))
 
 
 def stat_fields(pid: int) -> list[str]:
@@ -63,37 +38,35 @@ def stat_fields(pid: int) -> list[str]:
     return Path(f"/proc/{pid}/stat").read_text().rsplit(") ", 1)[1].split()
 
 
-def processor_seconds(nodes: Nodes) -> float:
+def processor_seconds(nodes: Ensemble[Server]) -> float:
     """The user and system time of all nodes so far."""
-    ticks = sum(int(field) for pid in nodes.pids() for field in stat_fields(pid)[11:13])
+    ticks = sum(int(field) for pid in nodes.process_ids() for field in stat_fields(pid)[11:13])
     return ticks / os.sysconf("SC_CLK_TCK")
 
 
-def cores_used(nodes: Nodes, seconds: float) -> float:
+def cores_used(nodes: Ensemble[Server], seconds: float) -> float:
     """The load of all nodes over the next seconds."""
     before = processor_seconds(nodes)
     time.sleep(seconds)
     return (processor_seconds(nodes) - before) / seconds
 
 
-def largest_mib(nodes: Nodes) -> int:
+def largest_mib(nodes: Ensemble[Server]) -> int:
     """The resident memory of the largest node."""
-    return max(int(stat_fields(pid)[21]) for pid in nodes.pids()) * os.sysconf("SC_PAGE_SIZE") >> 20
+    return max(int(stat_fields(pid)[21]) for pid in nodes.process_ids()) * os.sysconf("SC_PAGE_SIZE") >> 20
 
 
 def measure(system: str, shape: tuple[int, int, int], seconds: float) -> str:
     """Returns the row of one system and one shape."""
-    (server, library, leads, held), (sessions, locks, ttl) = SYSTEMS[system], shape
+    (server, library), (sessions, locks, ttl) = SYSTEMS[system], shape
     names = f"| {system} {server.version()} | {CLIENTS * sessions:,} of {ttl} s |"
-    with server.nodes() as (nodes, _):
-        endpoints = nodes.client_addresses
-        ports = [int(endpoint.rsplit(":", 1)[1]) for endpoint in endpoints]
+    with server.running() as nodes:
         if server is KUNCI:
             # One address may begin half of the sessions that the policy allows.
-            output_of(KUNCI_BIN, "policy", "sessionsMax=250000", "--endpoints", endpoints[0])
+            kunci("policy", "sessionsMax=250000", "--endpoints", nodes.endpoints)
         empty = cores_used(nodes, seconds)
         hold = f"{CLIENTS}:{sessions}:{locks}:{ttl}"
-        command = [str(BUILT / "go/driver"), library, ",".join(endpoints), "hold", hold]
+        command = [str(BUILT / "go/driver"), library, nodes.endpoints, "hold", hold]
         with subprocess.Popen(
             command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True
         ) as driver:
@@ -101,17 +74,20 @@ def measure(system: str, shape: tuple[int, int, int], seconds: float) -> str:
             if not select.select([driver.stdout], [], [], ACQUIRE_SECONDS_MAX)[0]:
                 cores = cores_used(nodes, 2)
                 driver.kill()
-                taken = held(nodes.until(leader_among, ports, leads))
+                taken = held(nodes.leader())
                 return f"{names} {empty:.3f} | {cores:.3f} | gave up at {taken} locks |"
             if not driver.stdout.readline():
-                raise Failure(f"the driver of {system} ended before it had all locks")
+                raise Failed(f"the driver of {system} ended before it had all locks")
             time.sleep(ttl / 3)
             cores, mib = cores_used(nodes, seconds), largest_mib(nodes)
             for _ in range(LEADERS_KILLED):
-                leader = endpoints.index(nodes.until(leader_among, ports, leads))
-                nodes.kill_and_restart(leader, SECONDS_BETWEEN_KILLS)
+                leader = nodes.leader()
+                leader.kill()
+                time.sleep(SECONDS_BETWEEN_KILLS / 2)
+                leader.spawn(leader.argv())
+                time.sleep(SECONDS_BETWEEN_KILLS / 2)
             time.sleep(ttl + SECONDS_BETWEEN_KILLS)
-            still_held = held(nodes.until(leader_among, ports, leads))
+            still_held = held(nodes.leader())
             lost = int(driver.communicate("\n")[0])
     return f"{names} {empty:.3f} | {cores:.3f} | {mib} | {lost} | {still_held} |"
 

@@ -3,20 +3,25 @@
 import argparse
 import os
 import select
-import signal
 import subprocess
 import sys
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from statistics import median
 
-from servers import BUILT, KUNCI, ZOOKEEPER, Failure, Nodes, Server, address, leader_among, zookeeper_leads
-from sessions import kunci_leads, largest_mib, processor_seconds, stat_fields
+from servers import Ensemble, Failed, Server
+from sessions import largest_mib, processor_seconds, stat_fields
+from systems import BUILT, KUNCI, ZOOKEEPER, System
 
 DRIVER = ("java", "-cp", f"{BUILT}/zookeeper/classes:{BUILT}/zookeeper/jars/*", "Driver")
-SERVERS = {"zookeeper": ZOOKEEPER, "kunci": KUNCI, "kunci-local-reads": KUNCI}
+KUNCI_OPTIONS = (*KUNCI.options, "--protocols=http,native,zookeeper")
+SERVERS = {
+    "zookeeper": ZOOKEEPER,
+    "kunci": replace(KUNCI, options=KUNCI_OPTIONS),
+    "kunci-local-reads": replace(KUNCI, options=(*KUNCI_OPTIONS, "--zookeeper-local-reads")),
+}
 ANSWER_SECONDS_MAX = 60
 # A client pauses for a random time before it reconnects, so one session on each node would say little.
 SESSIONS_AT_KILL = 12
@@ -41,8 +46,8 @@ class Load:
 class Bench:
     """A running cluster, and the Curator program."""
 
-    server: Server
-    nodes: Nodes
+    server: System
+    nodes: Ensemble[Server]
     driver: subprocess.Popen[str]
 
     def ask(self, order: str) -> str:
@@ -50,20 +55,14 @@ class Bench:
         print(order, file=self.driver.stdin, flush=True)
         if select.select([self.driver.stdout], [], [], ANSWER_SECONDS_MAX)[0] and (answer := self.driver.stdout.readline()):
             return str(answer)
-        raise Failure(f"the Curator program didn't answer {order!r} on {self.server.name}")
+        raise Failed(f"the Curator program didn't answer {order!r} on {self.server.name}")
 
-    def ports(self) -> list[int]:
-        if self.server is KUNCI:
-            return [int(client.rpartition(":")[2]) for client in self.nodes.client_addresses]
-        return [int(file.read_text().partition("clientPort=")[2]) for file in sorted(self.nodes.directory.glob("*/zoo.cfg"))]
-
-    def connect(self, sessions: int, *, may_move: bool) -> int:
-        """Opens sessions on the nodes in turn, the first on the leader. Returns the leader's index."""
-        addresses = [address(port) for port in self.ports()]
-        leader = addresses.index(self.nodes.until(leader_among, self.ports(), kunci_leads if self.server is KUNCI else zookeeper_leads))
+    def connect(self, sessions: int, *, may_move: bool) -> Server:
+        """Opens sessions on the nodes in turn, the first on the leader. Returns the leader."""
+        nodes, leader = self.nodes.nodes, self.nodes.leader()
         for session in range(sessions):
-            node = addresses[(leader + session) % 3]
-            self.ask(f"connect {','.join(addresses) if may_move else node} {node}")
+            node = nodes[(nodes.index(leader) + session) % 3].address
+            self.ask(f"connect {self.nodes.endpoints if may_move else node} {node}")
         return leader
 
     @contextmanager
@@ -82,7 +81,7 @@ class Bench:
         time.sleep(seconds)
         cycles, elapsed, servers, client = (end - start for start, end in zip(before, self.counters(), strict=True))
         if not cycles:
-            raise Failure(f"{self.server.name} granted nothing in {seconds} s with {load.name}")
+            raise Failed(f"{self.server.name} granted nothing in {seconds} s with {load.name}")
         yield f"{load.name}: cycles a second", cycles / elapsed
         yield f"{load.name}: servers' µs a cycle", servers / cycles * 1e6
         yield f"{load.name}: client's µs a cycle", client / cycles * 1e6
@@ -90,7 +89,7 @@ class Bench:
     def kill_leader(self) -> Samples:
         leader = self.connect(SESSIONS_AT_KILL, may_move=True)
         self.ask("grant 0")
-        os.kill(self.nodes.pids()[leader], signal.SIGKILL)
+        leader.running().kill()
         times = [float(ms) for ms in self.ask(f"grant {LATER_MS}").split()]
         yield "leader killed: ms to the first grant of any client", min(times)
         for session, ms in enumerate(times):
@@ -98,7 +97,8 @@ class Bench:
             node = f"a follower that asks {when}" if session % 3 else "the leader"
             yield f"leader killed: ms to a grant, client of {node}", ms
         self.ask("close")
-        self.nodes.kill_and_restart(leader, 0)
+        leader.kill()
+        leader.start()
         time.sleep(2)
 
     def samples(self, options: argparse.Namespace) -> Samples:
@@ -123,8 +123,7 @@ def measure(name: str, options: argparse.Namespace) -> dict[str, list[float]]:
     """Returns the samples of each row, and prints each to standard error as it comes."""
     rows: dict[str, list[float]] = {}
     server = SERVERS[name]
-    os.environ["KUNCI_ZOOKEEPER_LOCAL_READS"] = "true" if name == "kunci-local-reads" else "false"
-    with server.nodes() as (nodes, _), subprocess.Popen(DRIVER, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as driver:
+    with server.running() as nodes, subprocess.Popen(DRIVER, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as driver:
         try:
             for row, sample in Bench(server, nodes, driver).samples(options):
                 print(f"{name}, {row}: {sample:.0f}", file=sys.stderr)
@@ -147,7 +146,6 @@ def main() -> None:
     parser.add_argument("--sessions", type=int, default=12, help="sessions that 64 or 512 callers share; ZooKeeper accepts 180")
     parser.add_argument("--kills", type=int, default=5, help="how often the leader is killed")
     options = parser.parse_args()
-    os.environ["KUNCI_PROTOCOLS"] = "http,native,zookeeper"
     servers = [name for name in SERVERS if options.only in (None, name)]
     names = [f"{name} {SERVERS[name].version()}" for name in servers]
     columns = [measure(name, options) for name in servers]
@@ -159,5 +157,5 @@ def main() -> None:
 if __name__ == "__main__":
     try:
         main()
-    except Failure as failure:
+    except Failed as failure:
         sys.exit(str(failure))

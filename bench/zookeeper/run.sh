@@ -14,4 +14,4 @@ if ! cmp --silent "$libraries/java/pom.xml" "$built/fetched"; then
     mv "$built/pom.xml" "$built/fetched"
 fi
 javac -proc:none -cp "$built/jars/*" -d "$built/classes" "$here/Driver.java"
-PYTHONPATH=$libraries exec python3 -B "$here/compare.py" "$@"
+PYTHONPATH=$libraries:$here/../../tests/bed/python exec python3 -B "$here/compare.py" "$@"

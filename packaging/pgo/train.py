@@ -6,17 +6,19 @@ The compiler favours the code that ran most often. So the heavy loads have a fix
 them from outweighing a lone caller and the other protocols.
 """
 
-import socket
-import subprocess
+import os
 import sys
-import tempfile
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
 from kazoo.client import KazooClient
 from redis import Redis
+
+sys.path.append(str(Path(__file__).resolve().parents[2] / "tests/bed/python"))
+
+from cluster import Cluster, kunci
+from servers import BENCHMARK, Failed, output_of
 
 NATIVE_LOADS = (
     "acquire-release --clients 1 --duration 12s",
@@ -27,37 +29,6 @@ NATIVE_LOADS = (
     "reads --rate 1000 --duration 2s",
 )
 HTTP_LOAD = "acquire-release --clients 6 --duration 3s"
-# How long a command, or the stop of a node, may take.
-SECONDS_MAX = 120
-
-
-def run(*words: str) -> None:
-    """Runs a command, which has to succeed."""
-    subprocess.run(words, check=True, stdout=subprocess.DEVNULL, timeout=SECONDS_MAX)
-
-
-def free_addresses(count: int) -> list[str]:
-    """Returns different addresses on which nothing listens."""
-    with ExitStack() as stack:
-        taken = [stack.enter_context(socket.create_server(("127.0.0.1", 0))) for _ in range(count)]
-        return [f"127.0.0.1:{one.getsockname()[1]}" for one in taken]
-
-
-@contextmanager
-def node(kunci: str, listen: str, peer: str, *flags: str) -> Iterator[None]:
-    """Runs a node, and stops it in order, because it writes its counts only then."""
-    with tempfile.TemporaryDirectory(dir=Path.cwd()) as data:
-        command = [kunci, "server", "--wait-for-cluster", "--log-level", "error", "--data", data]
-        command += ["--protocols", "http,native,redis,etcd,zookeeper", *flags]
-        process = subprocess.Popen([*command, "--listen", listen, "--peer", peer])
-        try:
-            yield
-            process.terminate()
-            if process.wait(SECONDS_MAX) != 0:
-                raise subprocess.CalledProcessError(process.returncode, command)
-        finally:
-            process.kill()
-            process.wait()
 
 
 def redis_locks(address: str, name: str) -> None:
@@ -81,7 +52,7 @@ def zookeeper_locks(address: str, name: str) -> None:
 def etcd_locks(address: str, name: str) -> None:
     """Takes a lock again and again with etcdctl."""
     for _ in range(30):
-        run("etcdctl", "--endpoints", address, "lock", f"etcd/{name}", "true")
+        output_of("etcdctl", "--endpoints", address, "lock", f"etcd/{name}", "true")
 
 
 def at_every_node(load: Callable[[str, str], None], addresses: list[str]) -> None:
@@ -90,24 +61,26 @@ def at_every_node(load: Callable[[str, str], None], addresses: list[str]) -> Non
         list(pool.map(load, addresses * 2, ["a", "b", "c", "shared", "shared", "shared"]))
 
 
-def main(kunci: str) -> None:
+def main() -> None:
     """Forms the cluster, and runs the loads one after another."""
-    addresses = free_addresses(6)
-    clients, peers = addresses[:3], addresses[3:]
-    native, http = ",".join(clients), ",".join(f"http://{address}" for address in clients)
-    with (
-        node(kunci, clients[0], peers[0]),
-        node(kunci, clients[1], peers[1]),
-        node(kunci, clients[2], peers[2], "--zookeeper-local-reads"),
-    ):
-        run(kunci, "cluster", "form", "--open", "--endpoints", native)
+    options = ["--log-level", "error", "--protocols", "http,native,redis,etcd,zookeeper"]
+    cluster = Cluster(Path.cwd(), *options, profile=BENCHMARK)
+    cluster.nodes[2].options.append("--zookeeper-local-reads")
+    clients = [node.address for node in cluster.nodes]
+    native, http = cluster.endpoints, ",".join(f"http://{address}" for address in clients)
+    with cluster:
         # With the default window, no ended request would be forgotten during the loads.
-        run(kunci, "policy", "retryWindowMs=10s", "--endpoints", native)
+        kunci("policy", "retryWindowMs=10s", "--endpoints", native)
         for load, endpoints in [*((load, native) for load in NATIVE_LOADS), (HTTP_LOAD, http)]:
-            run(kunci, "bench", *load.split(), "--warm-up", "0s", "--endpoints", endpoints)
+            kunci("bench", *load.split(), "--warm-up", "0s", "--endpoints", endpoints)
         for locks in (redis_locks, zookeeper_locks, etcd_locks):
             at_every_node(locks, clients)
+        # A node writes its counts only when it stops in order.
+        for node in reversed(cluster.nodes):
+            if code := node.stop():
+                raise Failed(f"a node ended with {code}: see {node.log}")
 
 
 if __name__ == "__main__":
-    main(sys.argv[1])
+    os.environ["KUNCI_BIN"] = sys.argv[1]
+    main()

@@ -1,19 +1,15 @@
-// Moves a busy namespace between three cells, and reports what clients of the Go library see. ../README.md has the method.
+// Moves a busy namespace between three cells, and reports what clients of the Go library see. ../measure.py runs it.
 package main
 
 import (
-	"bufio"
-	"context"
 	"errors"
 	"flag"
 	"fmt"
 	"os"
 	"os/exec"
-	"os/signal"
 	"runtime"
 	"runtime/debug"
 	"strings"
-	"syscall"
 	"time"
 )
 
@@ -25,7 +21,6 @@ var (
 	warmUp      = flag.Duration("warm-up", 2*time.Minute, "the time under load before the first move; the default is the retry window")
 	rest        = flag.Duration("rest", 4*time.Second, "the time after each command, which counts for its figures")
 	rounds      = flag.Uint("rounds", 1, "how often all moves are made")
-	basePort    = flag.Uint("base-port", 17_400, "the first of 90 ports for the nodes")
 )
 
 var moves = []struct{ label, command string }{
@@ -37,49 +32,17 @@ var moves = []struct{ label, command string }{
 
 func main() {
 	flag.Parse()
-	if flag.NArg() != 1 {
-		fmt.Fprintf(os.Stderr, "found the arguments %q, expected options and then the path of kunci\n", flag.Args())
+	if flag.NArg() != 2 {
+		fmt.Fprintf(os.Stderr, "found the arguments %q, expected options, the path of kunci, and the root cell's address\n", flag.Args())
 		flag.PrintDefaults()
 		os.Exit(2)
 	}
 	// The nodes need the same processors.
 	runtime.GOMAXPROCS(1)
 	debug.SetGCPercent(400)
-	if err := run(flag.Arg(0)); err != nil {
+	if err := measure(flag.Arg(0), flag.Arg(1)); err != nil {
 		fmt.Fprintln(os.Stderr, "FAILED:", err)
 		os.Exit(1)
-	}
-}
-
-// run measures on new cells, and removes them afterwards, also after a signal.
-func run(program string) error {
-	interrupted, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	defer stop()
-	data, err := os.MkdirTemp("", "kunci-moves-")
-	if err != nil {
-		return err
-	}
-	defer os.RemoveAll(data)
-	cells := exec.Command(program, "dev-cluster", "--cells", "3", "--data", data, "--base-port", fmt.Sprint(*basePort))
-	cells.Stderr, cells.SysProcAttr = os.Stderr, &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGTERM}
-	output, err := cells.StdoutPipe()
-	if err = errors.Join(err, cells.Start()); err != nil {
-		return err
-	}
-	defer cells.Wait()
-	defer cells.Process.Signal(syscall.SIGTERM)
-	for lines := bufio.NewScanner(output); !strings.Contains(lines.Text(), "Ctrl-C here"); {
-		if !lines.Scan() {
-			return errors.New("the cells didn't start")
-		}
-	}
-	measured := make(chan error, 1)
-	go func() { measured <- measure(program, fmt.Sprint("127.0.0.1:", *basePort)) }()
-	select {
-	case err = <-measured:
-		return err
-	case <-interrupted.Done():
-		return errors.New("interrupted")
 	}
 }
 

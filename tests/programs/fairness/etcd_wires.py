@@ -1,6 +1,7 @@
 """Connections for etcd's gRPC and its JSON gateway."""
 
 import json
+import posixpath
 from base64 import b64encode
 from collections import deque
 from collections.abc import Mapping
@@ -12,10 +13,26 @@ from aetcd.rpc import rpc_pb2
 from google.protobuf import descriptor_pb2, json_format, message_factory
 from google.protobuf.message import Message
 from rows import Data, Step
-from served import etcd_methods
 from servers import HOST
 from wires import Answer, Connection, Http
 
+# Each service's path in the gateway, and its methods.
+SERVICES = {
+    "etcdserverpb.KV": ("kv", "Range Put DeleteRange Txn"),
+    "etcdserverpb.Watch": ("", "Watch"),
+    "etcdserverpb.Lease": ("lease", "LeaseGrant LeaseRevoke LeaseKeepAlive LeaseTimeToLive LeaseLeases"),
+    "v3lockpb.Lock": ("lock", "Lock Unlock"),
+    "v3electionpb.Election": ("election", "Campaign Proclaim Leader Observe Resign"),
+    "etcdserverpb.Maintenance": ("maintenance", "Alarm Status"),
+    "etcdserverpb.Cluster": ("cluster", "MemberList"),
+    "etcdserverpb.Auth": ("auth", "Authenticate"),
+}
+# Each method's paths in gRPC and in the gateway.
+PATHS = {
+    method: (f"/{service}/{method}", posixpath.join("/v3", path, method.removeprefix("Lease").replace("Member", "Member/").lower()))
+    for service, (path, methods) in SERVICES.items()
+    for method in methods.split()
+}
 DECODED_BYTES_MAX = 1000
 BYTES_FIELDS = ("key", "range_end", "value", "name")
 STREAMS = ("Watch", "Observe", "LeaseKeepAlive")
@@ -68,7 +85,7 @@ def decoded(method: str, response: bytes) -> str:
 class Gateway(Http):
     def encode(self, step: Step, request: Data) -> list[bytes]:
         body = "\n".join(map(json.dumps, with_base64(request)))
-        return super().encode(step, [f"POST {etcd_methods()[step.calls[0]][1]}", "", body])
+        return super().encode(step, [f"POST {PATHS[step.calls[0]][1]}", "", body])
 
 
 class Grpc(Connection):
@@ -89,7 +106,7 @@ class Grpc(Connection):
 
     async def send(self, step: Step, messages: list[bytes]) -> None:
         self.cancel()
-        path, metadata = etcd_methods()[step.calls[0]][0], (("token", self.token),) if self.token else ()
+        path, metadata = PATHS[step.calls[0]][0], (("token", self.token),) if self.token else ()
         if step.calls[0] in STREAMS:
             self.calls.append(self.channel.stream_stream(path)(iter(messages), metadata=metadata))
         else:

@@ -3,15 +3,17 @@
 import asyncio
 import math
 import time
+from dataclasses import dataclass
 
-from client import CONNECTIONS, FAILURES, Client, Group, WrongAnswer, reason
-from excuses import Span
+from client import CONNECTIONS, FAILURES, Client, Group, reason
 from rows import Step, Wire
+from servers import HANG_SECONDS
 from table import etcd, http, native, redis, zookeeper
 
-# The locks take turns, each on its own connection. So a renewal that is within the bound delays no later one.
+# The locks take turns, each on its own connection. So a slow renewal doesn't delay the next one.
 LOCKS = 12
-TTL_SECONDS = 5
+# Long enough that only a node that withholds renewals loses a lease, and no slow machine does.
+TTL_SECONDS = HANG_SECONDS
 TTL_MS = 1000 * TTL_SECONDS
 NAME = "holder-<unique>"
 ETCD = [
@@ -35,6 +37,14 @@ STEPS: dict[Wire, list[Step]] = {
 STAND_INS: dict[Wire, Wire] = {"native": "http", "word": "zookeeper"}
 
 
+@dataclass(frozen=True)
+class Renewal:
+    """Seconds on the monotonic clock."""
+
+    planned: float
+    ended: float
+
+
 class Holder:
     """Locks that are renewed through one protocol at one node."""
 
@@ -42,8 +52,7 @@ class Holder:
         self.wire, self.every_seconds = wire, every_seconds
         self.clients = [Client(CONNECTIONS[wire](port, token, TTL_MS), number, Group({})) for number in range(LOCKS)]
         self.tasks: list[asyncio.Task[None]] = []
-        # Each begins at its planned time.
-        self.renewals: list[Span] = []
+        self.renewals: list[Renewal] = []
         self.faults: list[str] = []
         self.is_over = asyncio.Event()
         self.end = math.inf
@@ -63,13 +72,25 @@ class Holder:
             if planned > self.end:
                 return
             try:
-                async with asyncio.timeout(planned + TTL_SECONDS - time.monotonic()):
-                    if not await client.take(STEPS[self.wire][-1]):
-                        raise WrongAnswer("the node is overloaded or has no leader")
+                async with asyncio.timeout(TTL_SECONDS):
+                    # As a library does, it repeats a renewal that a stalled node has refused. A lost lease is a wrong answer.
+                    while not await client.take(STEPS[self.wire][-1]):
+                        await asyncio.sleep(self.every_seconds)
             except FAILURES as failure:
                 self.faults = self.faults or [f"a renewal over {self.wire} failed: {reason(failure)}"]
-            self.renewals.append(Span(planned, time.monotonic()))
-            planned += LOCKS * self.every_seconds
+            self.renewals.append(Renewal(planned, time.monotonic()))
+            # A late renewal leaves no backlog, which a slow machine would never work off.
+            planned = max(planned + LOCKS * self.every_seconds, time.monotonic())
+
+    async def renew_once_more(self) -> None:
+        """Waits for a renewal that is planned from now on, or for a fault."""
+        now = time.monotonic()
+        while not self.faults and not any(renewal.planned > now for renewal in self.renewals[-LOCKS:]):
+            await asyncio.sleep(self.every_seconds)
+
+    def percentile_ms(self, percent: int) -> float:
+        ordered = sorted(renewal.ended - renewal.planned for renewal in self.renewals)
+        return 1000 * ordered[math.ceil(len(ordered) * percent / 100) - 1] if ordered else math.nan
 
     async def stop(self) -> None:
         """Waits for every renewal that was planned until now."""

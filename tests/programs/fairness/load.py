@@ -12,11 +12,13 @@ import uvloop
 from client import CONNECTIONS, FAILURES, Client, Group, WrongAnswer, reason, unique
 from nodes import Target
 from rows import Filling, Row, Step, Wire
+from servers import HANG_SECONDS
 from table import ROWS
 from wires import Connection
 
 SESSION_MS = 3_600_000
-PREPARED_WITHIN_SECONDS = 90
+# Filling is hundreds of large calls.
+PREPARED_WITHIN_SECONDS = 5 * HANG_SECONDS
 DRAIN_SECONDS = 0.05
 
 
@@ -24,8 +26,8 @@ DRAIN_SECONDS = 0.05
 class Extent:
     connections: int
     seconds: float
-    # How much longer a row may last until each of its steps has got the expected answer once.
-    answered_within_seconds: float = 20
+    # What the load adds to its nice value.
+    nice: int
 
 
 @dataclass
@@ -33,8 +35,6 @@ class Report:
     faults: list[str] = field(default_factory=list)
     calls_per_second: float = 0
     overloaded: int = 0
-    unanswered: list[str] = field(default_factory=list)
-    is_prepared_late: bool = False
 
 
 class Load:
@@ -106,25 +106,27 @@ class Load:
             elif not report.faults:
                 report.faults.append(f"the load failed: {reason(failure)}")
 
-    async def run(self, row: Row) -> Report:
+    async def run(self, row: Row, pipe: Pipe) -> Report:
         def unanswered() -> list[str]:
             return [f"{step.calls[0]} never got {step.expect}" for step in row.steps if not self.group.expected[step]]
 
         report, began, self.is_over = Report(), time.monotonic(), False
         tasks = [asyncio.create_task(self.repeat(client, steps, report)) for client, steps in self.clients]
         await asyncio.sleep(self.extent.seconds)
-        deadline = began + self.extent.seconds + self.extent.answered_within_seconds
+        deadline = began + self.extent.seconds + HANG_SECONDS
         while unanswered() and not report.faults and time.monotonic() < deadline:
             await asyncio.sleep(0.01)
+        pipe.send(report)
+        await asyncio.to_thread(pipe.recv)
         self.is_over = True
         report.calls_per_second = sum(self.group.expected[step] for step in row.steps) / (time.monotonic() - began)
         done, busy = await asyncio.wait(tasks, timeout=DRAIN_SECONDS)
-        report.unanswered, report.overloaded = [] if report.faults else unanswered(), self.group.overloaded
+        report.faults, report.overloaded = report.faults or unanswered(), self.group.overloaded
         for task in busy:
             task.cancel()
         for task in done:
             task.result()
-        is_clean = not (row.setup or row.beside or report.faults or report.unanswered or any(step.is_endless for step in row.steps))
+        is_clean = not (row.setup or row.beside or report.faults or any(step.is_endless for step in row.steps))
         for number, (client, _) in enumerate(self.clients):
             if is_clean and tasks[number] in done:
                 self.idle[row.wire, number] = client.connection
@@ -133,20 +135,20 @@ class Load:
         return report
 
     async def obey(self, pipe: Pipe) -> None:
-        """Each row's number comes twice: to prepare the row, and to run it. Both get a report."""
+        """Each row's number comes three times, and gets a report each time: to prepare the row, to begin its load, and to end it."""
         while True:
             row = ROWS[await asyncio.to_thread(pipe.recv)]
             try:
                 await asyncio.wait_for(self.prepare(row), PREPARED_WITHIN_SECONDS)
             except FAILURES as failure:
-                pipe.send(Report([f"preparing failed: {reason(failure)}"], is_prepared_late=isinstance(failure, TimeoutError)))
+                pipe.send(Report([f"preparing failed: {reason(failure)}"]))
                 continue
             pipe.send(Report())
             await asyncio.to_thread(pipe.recv)
-            pipe.send(await self.run(row))
+            pipe.send(await self.run(row, pipe))
 
 
 def serve(pipe: Pipe, target: Target, extent: Extent) -> None:
-    os.nice(5)
+    os.nice(extent.nice)
     gc.freeze()
     uvloop.run(Load(target, extent).obey(pipe))

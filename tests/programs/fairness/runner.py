@@ -5,31 +5,23 @@ import gc
 import multiprocessing
 import os
 import time
-from collections import Counter, deque
-from collections.abc import Awaitable, Callable, Sequence
+from collections import deque
+from collections.abc import Callable, Sequence
 from contextlib import ExitStack
-from pathlib import Path
-from typing import Literal
 
+import control
 import load
-import probes
 import uvloop
 from client import FAILURES, reason
-from excuses import P99_MS_MAX, disk_explains, percentile_ms
-from holder import STAND_INS, TTL_SECONDS, Holder
+from holder import STAND_INS, Holder
 from load import Extent, Report
-from nodes import AccessMode, Nodes, memory_share
+from nodes import Nodes, memory_share
 from rows import Row, Wire
+from servers import HANG_SECONDS
 from table import ROWS
 
-RENEW_EVERY_SECONDS = 0.01
 MEMORY_SHARE_MAX = 0.6
-RUNS_OF_ROW_MAX = 3
 HOLDER_NICE = -15
-
-Verdict = Literal["ok", "FAIL", "disk"]
-# What the control does after the load, while the holders still renew.
-Disturbance = Callable[[], Awaitable[None]]
 
 
 class Runner:
@@ -49,15 +41,15 @@ class Runner:
     async def ask_load(self, row: Row) -> Report:
         self.pipe.send(ROWS.index(row))
         while not await asyncio.to_thread(self.pipe.poll, 0.1):
-            if memory_share([*self.nodes.process_ids, self.load.pid or 0]) > MEMORY_SHARE_MAX:
-                share = memory_share(self.nodes.process_ids)
+            if memory_share([*self.nodes.process_ids(), self.load.pid or 0]) > MEMORY_SHARE_MAX:
+                share = memory_share(self.nodes.process_ids())
                 self.load.kill()
-                self.nodes.kill()
+                self.nodes.close()
                 raise OSError(f"memory runs out, and the nodes have {share:.0%} of the machine's")
         report: Report = self.pipe.recv()
         return report
 
-    async def measure(self, row: Row, holders: Sequence[Holder], disturb: Disturbance | None) -> Report:
+    async def measure(self, row: Row, holders: Sequence[Holder], *, is_control: bool) -> Report:
         try:
             began = time.monotonic()
             report = await self.ask_load(row)
@@ -65,12 +57,15 @@ class Runner:
                 # After a filling, followers and snapshots may still be at work.
                 if time.monotonic() - began > 0.2:
                     self.nodes.become_quiet()
-                await asyncio.wait_for(asyncio.gather(*(holder.acquire() for holder in holders)), TTL_SECONDS)
+                await asyncio.wait_for(asyncio.gather(*(holder.acquire() for holder in holders)), HANG_SECONDS)
                 for holder in holders:
                     holder.start()
+                await self.ask_load(row)
+                # The load goes on meanwhile. So a load that keeps renewals from being served lasts until the lease is lost.
+                await asyncio.gather(*(holder.renew_once_more() for holder in holders))
                 report = await self.ask_load(row)
-                if disturb:
-                    await disturb()
+                if is_control:
+                    await control.disturb(self.nodes, holders[0])
                 return report
         except FAILURES as failure:
             report = Report([f"the row was given up: {reason(failure)}"])
@@ -85,31 +80,20 @@ class Runner:
         wires: list[Wire] = ["native", STAND_INS.get(row.wire, row.wire)]
         return [Holder(wire, port, target.token, every_seconds) for wire, port in zip(wires, target.ports, strict=False)]
 
-    async def run(self, row: Row, holders: Sequence[Holder], disturb: Disturbance | None = None) -> Report:
-        """The report's faults leave out slow renewals and unanswered steps."""
-        report = await self.measure(row, holders, disturb)
+    async def passes(self, row: Row, every_seconds: float, *, is_control: bool) -> bool:
+        """Runs a row, and prints its line."""
+        began, holders = time.monotonic(), self.holders(row, every_seconds)
+        report = await self.measure(row, holders, is_control=is_control)
         is_quiet = self.nodes.become_quiet()
-        faults = self.nodes.leadership_faults() if self.nodes.process_ids else []
+        faults = self.nodes.leadership_faults() + report.faults + [fault for holder in holders for fault in holder.faults]
         self.is_fit = self.is_fit and is_quiet and not faults
-        report.faults = faults + report.faults + [fault for holder in holders for fault in holder.faults]
-        return report
-
-    async def judge(self, row: Row, disk: probes.Probe, may_repeat: bool) -> Verdict:
-        began, holders = time.monotonic(), self.holders(row, RENEW_EVERY_SECONDS)
-        report = await self.run(row, holders)
-        faults, stalls = report.faults + report.unanswered, disk.take_stalls()
-        leader, follower = (percentile_ms(holder.renewals, 99) for holder in holders)
-        verdict: Verdict = "FAIL" if faults else "ok"
-        if not (leader < P99_MS_MAX and follower < P99_MS_MAX):
-            is_explained = all(disk_explains(holder.renewals, stalls) for holder in holders)
-            verdict = "disk" if may_repeat and is_explained and not faults else "FAIL"
-            self.is_fit = self.is_fit and verdict != "disk"
-            faults.append(f"p99 isn't under {P99_MS_MAX} ms")
-        slowest = max(percentile_ms(holder.renewals, 100) for holder in holders)
+        has_passed = control.is_noticed(faults) if is_control else not faults
+        leader, follower = (holder.percentile_ms(99) for holder in holders)
+        slowest = max(holder.percentile_ms(100) for holder in holders)
         figures = f"{report.calls_per_second:9.1f} {report.overloaded:8} {leader:8.1f} {follower:8.1f} {slowest:8.1f}"
-        reasons = f" -- {'; '.join(faults)}" if faults else ""
-        print(f"{figures} {time.monotonic() - began:7.1f}  {verdict:4} {row.name}{reasons}", flush=True)
-        return verdict
+        verdict = f"{'ok' if has_passed else 'FAIL':4} {control.NAME if is_control else row.name}"
+        print(f"{figures} {time.monotonic() - began:7.1f}  {verdict}{' -- ' if faults else ''}{'; '.join(faults)}", flush=True)
+        return has_passed
 
 
 def raise_own_priority() -> None:
@@ -122,21 +106,16 @@ def raise_own_priority() -> None:
         print("Without root, the renewals' times include this program's own wait for a processor.", flush=True)
 
 
-def failures(rows: Sequence[Row], logs: Path, program: Path, mode: AccessMode, extent: Extent) -> int:
+def failures(rows: Sequence[Row], new_nodes: Callable[[], Nodes], extent: Extent, renew_every_seconds: float) -> int:
+    """Runs each row once, and then the control. Each of them either passes or counts as a failure."""
     gc.freeze()
-    raise_own_priority()
     print("                    renewals' p99, ms  slowest\n  calls/s  refused   leader follower       ms seconds", flush=True)
-    waiting, failed, disk = deque(rows), 0, probes.of_disk(logs)
-    runs: Counter[str] = Counter()
+    waiting, failed = deque([*rows, control.ROW]), 0
     with asyncio.Runner(loop_factory=uvloop.new_event_loop) as loop:
         while waiting:
             with ExitStack() as stack:
-                runner = Runner(stack, Nodes(logs, program, mode), extent)
+                runner = Runner(stack, new_nodes(), extent)
                 while waiting and runner.is_fit:
                     row = waiting.popleft()
-                    runs[row.name] += 1
-                    verdict = loop.run(runner.judge(row, disk, may_repeat=runs[row.name] < RUNS_OF_ROW_MAX))
-                    failed += verdict == "FAIL"
-                    if verdict == "disk":
-                        waiting.appendleft(row)
+                    failed += not loop.run(runner.passes(row, renew_every_seconds, is_control=not waiting))
     return failed

@@ -6,7 +6,8 @@ from collections import defaultdict
 from collections.abc import Callable
 from pathlib import Path
 
-from room import FOREIGN, GO, Failed, Room
+from room import BED, FOREIGN, GO, Room
+from servers import Failed
 from sources import HERE, NO_LINTER, ROOT, project_of
 
 
@@ -20,7 +21,8 @@ def mypy(room: Room) -> None:
     """Checks the suites whose libraries have types."""
     fairness = FOREIGN.parent / "fairness"
     argv = [str(room.venv(fairness / "requirements-mypy.txt")), "-m", "mypy", "--config-file"]
-    room.call([*argv, str(fairness / "mypy.ini"), str(fairness), str(HERE)])
+    benchmarks = ("tls.py", "cells/measure.py", "libraries/sessions.py", "libraries/systems.py", "zookeeper")
+    room.call([*argv, str(fairness / "mypy.ini"), str(fairness), str(HERE), str(BED), *(f"{ROOT}/bench/{name}" for name in benchmarks)])
     clients = ["--python-executable", str(room.venv(FOREIGN / "requirements/cutover.txt"))]
     for suite in ("cutover", "cells", "proxy", "silent", "../../root/faults/long_run/protocols", "../../../packaging/pgo"):
         room.call([*argv, str(FOREIGN / "cutover/mypy.ini"), *clients, str(FOREIGN / suite)])

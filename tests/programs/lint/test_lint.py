@@ -5,7 +5,8 @@ from tempfile import TemporaryDirectory
 from unittest import TestCase
 
 from linters import RUNS
-from room import Failed, Room
+from room import Room
+from servers import Failed
 from sources import NO_LINTER, linter_of
 
 # A file with a mistake, and a part of the linter's message.

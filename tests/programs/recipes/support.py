@@ -9,17 +9,17 @@ import json
 import os
 import re
 import signal
-import ssl
 import subprocess
+import sys
 import tempfile
-import time
 import unittest
-import urllib.request
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[3]
-# Nothing here takes this long, even on a busy machine.
-TIMEOUT_S = 90
+sys.path.append(str(ROOT / "tests/bed/python"))
+
+import cluster  # noqa: E402
+from servers import HANG_SECONDS, until  # noqa: E402
 
 # Notes that it has begun, and ends when the test lets it. It fails when it isn't alone.
 WORK = """#!/bin/sh
@@ -28,16 +28,6 @@ echo "${{KUNCI_OWNER:-unwrapped}} ${{KUNCI_ACCESS_TOKEN:-no-token}}" >>"{0}/begu
 while [ -d "{0}" ] && [ ! -e "{0}/go" ]; do sleep 0.05; done
 rmdir "{0}/busy"
 """
-
-
-def until(what, look):
-    """Waits until `look` gives something."""
-    end = time.monotonic() + TIMEOUT_S
-    while not (seen := look()):
-        if time.monotonic() > end:
-            raise AssertionError(f"not so after {TIMEOUT_S} s: {what}")
-        time.sleep(0.05)
-    return seen
 
 
 def block(page, words):
@@ -73,7 +63,7 @@ class Script:
     def ends_with(self, code):
         """Waits for that exit code, and gives all output."""
         with contextlib.suppress(subprocess.TimeoutExpired):
-            self.process.wait(TIMEOUT_S)
+            self.process.wait(HANG_SECONDS)
         found = self.process.returncode
         assert found == code, f"`{self.lines}` ended with {found}, expected {code}:\n{self.said()}"
         return self.said()
@@ -90,22 +80,15 @@ class Script:
 
 
 class Cluster:
-    """Three nodes, each at a loopback address of its own, so that no port has to be found."""
+    """Three nodes, and the commands that run beside their certificates."""
 
     def __init__(self, stack):
         self.stack = stack
         self.directory = Path(stack.enter_context(tempfile.TemporaryDirectory(ignore_cleanup_errors=True)))
-        high, low = divmod(os.getpid() % 0xFE00, 0x100)
-        hosts = {node: f"127.{high + 1}.{low}.{node}" for node in (1, 2, 3)}
-        self.addresses = [f"{host}:9400" for host in hosts.values()]
-        self.variables = {"KUNCI_ENDPOINTS": ",".join(self.addresses), "KUNCI_CA_FILE": f"{self.directory}/ca.pem"}
-        self.start("kunci cert ca").ends_with(0)
-        for node, host in hosts.items():
-            self.start(f"kunci cert node {node} --host {host}").ends_with(0)
-            server = f"exec kunci server --wait-for-cluster --data {node} --listen {host}:9400 --peer {host}:9401"
-            script = Script(f"{server} --tls-cert node-{node}.pem --tls-key node-{node}.key", self.directory, {})
-            stack.callback(script.close)
-        self.start(f"kunci cluster form --admin-token-file admin.token --retry-timeout {TIMEOUT_S}s").ends_with(0)
+        self.members = cluster.Cluster(self.directory)
+        self.members.secure(self.directory)
+        stack.enter_context(self.members)
+        self.variables = {"KUNCI_ENDPOINTS": self.members.endpoints, "KUNCI_CA_FILE": f"{self.directory}/ca.pem"}
 
     def start(self, lines, **variables):
         script = Script(lines, self.directory, {**self.variables, **variables})
@@ -119,27 +102,8 @@ class Cluster:
     def secret(self, name):
         return (self.directory / f"{name}.token").read_text().strip()
 
-    def get(self, path, address=None):
-        """The body of a node's answer, once it can give one."""
-        headers = {"Authorization": f"Bearer {self.secret('admin')}"}
-        request = urllib.request.Request(f"https://{address or self.addresses[0]}{path}", headers=headers)
-        tls = urllib.request.HTTPSHandler(context=ssl.create_default_context(cafile=self.directory / "ca.pem"))
-        opener = urllib.request.build_opener(tls, urllib.request.ProxyHandler({}))
-
-        def ask():
-            with contextlib.suppress(OSError), opener.open(request, timeout=TIMEOUT_S) as answer:
-                return answer.read().decode()
-
-        return until(f"{path} is answered", ask)
-
     def status(self, resource):
-        return json.loads(self.get("/locks/" + resource.replace("/", "%2F")))
-
-    def follower(self):
-        def look():
-            return [node["address"] for node in json.loads(self.get("/cluster"))["nodes"] if node["role"] == "follower"]
-
-        return until("a node follows", look)[0]
+        return json.loads(until("the status", lambda: self.members.nodes[0].get("/locks/" + resource.replace("/", "%2F"))))
 
 
 class Case(unittest.TestCase):

@@ -52,7 +52,7 @@ class Terraform(Case):
         super().setUp()
         self.store = self.enterContext(StateServer())
         self.addCleanup(self.store.shutdown)
-        self.node = self.cluster.follower()
+        self.node = self.cluster.members.follower()
         (self.directory / "terraform").symlink_to(shutil.which(self.program))
         self.addCleanup(self.free_lock)
 
@@ -67,7 +67,7 @@ class Terraform(Case):
         backend = backend.replace("https://state.example.com", f"http://127.0.0.1:{self.store.server_port}")
         files = {"main.tf": backend + CONFIGURATION, "terraform.token": self.cluster.secret(caller)}
         directory = self.checkout({**files, "ca.pem": (self.cluster.directory / "ca.pem").read_text()})
-        settings = block(PAGE, "export TF_HTTP_LOCK_ADDRESS").replace("kunci.example.com:7400", self.node)
+        settings = block(PAGE, "export TF_HTTP_LOCK_ADDRESS").replace("kunci.example.com:7400", self.node.address)
         return self.start(
             settings.replace("ttl=1h", f"ttl={ttl}") + "terraform init >/dev/null\n" + lines,
             directory,
@@ -87,7 +87,7 @@ class Terraform(Case):
         return run
 
     def refusals(self):
-        metrics = self.cluster.get("/metrics", self.node).splitlines()
+        metrics = self.node.get("/metrics").splitlines()
         labels = ("kunci_requests_total{", '"http"', '"acquire"', '"refused"')
         return next(int(line.split()[-1]) for line in metrics if all(label in line for label in labels))
 

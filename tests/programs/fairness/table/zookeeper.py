@@ -3,10 +3,14 @@
 from collections.abc import Iterable
 
 from rows import KIB, RANGE_NAMES, VALUE, Data, Filling, Row, Step, longest, names
-from served import zookeeper_operations
 
 DEPTH = 256
-OPERATIONS = zookeeper_operations()
+OPERATIONS = {
+    "CLOSE_SESSION": -11, "CREATE": 1, "DELETE": 2, "EXISTS": 3, "GET_DATA": 4, "SET_DATA": 5, "GET_ACL": 6, "SET_ACL": 7,
+    "GET_CHILDREN": 8, "SYNC": 9, "PING": 11, "GET_CHILDREN2": 12, "CHECK": 13, "MULTI": 14, "CREATE2": 15, "RECONFIG": 16,
+    "CHECK_WATCHES": 17, "REMOVE_WATCHES": 18, "CREATE_CONTAINER": 19, "CREATE_TTL": 21, "AUTH": 100, "SET_WATCHES": 101,
+    "SASL": 102, "SET_WATCHES2": 105, "ADD_WATCH": 106,
+}
 PERSISTENT, EPHEMERAL, SEQUENTIAL, CONTAINER = 0, 1, 2, 4
 ANY_VERSION, ALL_PERMISSIONS, ANY_WATCH, RECURSIVE = -1, 31, 3, 1
 OPEN: Data = [1, ALL_PERMISSIONS, "world", "anyone"]

@@ -1,19 +1,15 @@
 """The fixtures of the tests."""
 
-import os
 from collections.abc import Iterator
-from pathlib import Path
 
 import pytest
-from cluster import Node
+from cluster import Cluster
 from federation import LOGS, Cells, Clients, await_watches
-from servers import Kunci
 
 
 @pytest.fixture(scope="module")
 def shared_cells() -> Iterator[Cells]:
-    program = Path(os.environ["KUNCI_BIN"])
-    with Kunci(LOGS, program) as root, Kunci(LOGS, program) as eu:
+    with Cluster(LOGS) as root, Cluster(LOGS) as eu:
         yield Cells(root, eu)
 
 
@@ -27,7 +23,7 @@ def cells(shared_cells: Cells) -> Cells:
 @pytest.fixture
 def own_cells() -> Iterator[Cells]:
     """Cells of one node, which the test may kill."""
-    with Node(LOGS) as root, Node(LOGS) as eu:
+    with Cluster(LOGS, size=1) as root, Cluster(LOGS, size=1) as eu:
         yield Cells(root, eu)
 
 

@@ -5,12 +5,13 @@ import shlex
 from contextlib import ExitStack
 from pathlib import Path
 
-from cluster import Actor, kunci
+from actor import Actor
+from cluster import Cluster, Node, kunci
 from kazoo.client import KazooClient
 from redis import Redis
 from redis.backoff import NoBackoff
 from redis.retry import Retry
-from servers import Server, direct, http, until
+from servers import Server, http, until
 
 LOGS = Path(os.environ["FOREIGN_RESULTS"]).parent
 SECONDS_MAX = 30
@@ -20,14 +21,14 @@ MOVED = f"is moving to another cell|{IN_EU}"
 
 
 class Cells:
-    """The cells `root` and `eu`."""
+    """The cells `root` and `eu`, each as the node that clients use."""
 
-    def __init__(self, root: Server, eu: Server) -> None:
-        self.root, self.eu = root, eu
-        self.command(f"cells join eu {eu.target.address}")
+    def __init__(self, root: Cluster, eu: Cluster) -> None:
+        root.join("eu", eu)
+        self.root, self.eu = root.follower(), eu.follower()
 
     def command(self, words: str) -> str:
-        return str(kunci(*words.split(), "--endpoints", self.root.target.address))
+        return kunci(*words.split(), "--endpoints", self.root.address)
 
     def states(self) -> list[str]:
         return [cell["state"] for cell in http(self.root.port, "/cells")["cells"]]
@@ -37,10 +38,10 @@ class Cells:
 
     def begin_waiting_move(self, namespace: str) -> None:
         self.command(f"cells move {namespace} eu --no-wait")
-        until("the move waits", lambda: self.phases() == ["draining"], SECONDS_MAX)
+        until("the move waits", lambda: self.phases() == ["draining"])
 
     def await_move(self) -> None:
-        until("the move ends", lambda: not self.phases(), SECONDS_MAX)
+        until("the move ends", lambda: not self.phases())
 
 
 class Clients(ExitStack):
@@ -72,11 +73,6 @@ class Clients(ExitStack):
         return actor
 
 
-def await_watches(cell: Server, count: int) -> None:
+def await_watches(cell: Node, count: int) -> None:
     """Waits until the node that clients use has exactly so many watches, of all protocols."""
-
-    def has_them() -> bool:
-        with direct.open(f"http://{cell.target.address}/metrics") as metrics:
-            return f"\nkunci_key_watches {count}\n" in metrics.read().decode()
-
-    until(f"{count} watches", has_them, SECONDS_MAX)
+    until(f"{count} watches", lambda: cell.metric("kunci_key_watches") == count)

@@ -3,11 +3,11 @@
 import shlex
 from pathlib import Path
 
-from room import FOREIGN, Room
-from suite import Run, Suite, Target
+from room import FOREIGN, PYTEST, Room
+from servers import Target
+from suite import Run, Suite
 
 HERE = Path(__file__).resolve().parent
-PYTEST = ["-m", "pytest", "-p", "foreign_outcomes", "-p", "no:cacheprovider", "--tb=short"]
 
 
 def run(room: Room, _target: Target) -> Run:
@@ -17,4 +17,4 @@ def run(room: Room, _target: Target) -> Run:
     return Run([str(room.venv(FOREIGN / "requirements/cutover.txt")), *PYTEST], HERE, programs)
 
 
-SUITES = [Suite("cells", "keys, watches and waiters of a namespace that moves", run, 22, seconds_max=900, needs=("mvn", "etcdctl"))]
+SUITES = [Suite("cells", "keys, watches and waiters of a namespace that moves", run, 22, needs=("mvn", "etcdctl"))]

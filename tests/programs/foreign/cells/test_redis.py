@@ -11,7 +11,7 @@ import pytest
 from cluster import Node, kunci
 from federation import IN_EU, LOGS, MOVED, SECONDS_MAX, Cells, Clients, await_watches
 from redis import ResponseError
-from servers import until
+from servers import Failed, until
 
 LOCKS = ["plain", "fair", "fenced", "write"]
 
@@ -159,7 +159,7 @@ def test_a_restored_cell_drops_the_keys_and_znodes_of_a_namespace_that_has_left(
     clients.enter_context(restored)
 
     def replace() -> str | None:
-        with suppress(AssertionError):
+        with suppress(Failed):
             return cells.command(f"cells join eu {restored.address} --replace")
         return None
 

@@ -4,7 +4,7 @@ import queue
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from cluster import Actor
+from actor import Actor
 from federation import SECONDS_MAX, Cells, Clients, await_watches
 from kazoo.exceptions import APIError, NoAuthError
 from kazoo.security import CREATOR_ALL_ACL

@@ -7,8 +7,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from room import FOREIGN
-from servers import HOST, Server, until
-from suite import Target
+from servers import HOST, Server, Target, until
 
 BACKENDS = ("kunci", "locks")
 NUMBERS = (1, 2, 3)
@@ -39,10 +38,12 @@ class HAProxy(Server):
     def enable(self, line: str) -> None:
         self.replace(f"# {line}\n", f"{line}\n")
 
-    def start(self) -> None:
+    def argv(self) -> list[str]:
         Path(self.data.name, "config").write_text(self.config)
-        self.spawn(["/usr/sbin/haproxy", "-C", self.data.name, "-n", "1000", "-f", "config"])
-        self.wait_for(lambda: self.command("show info"))
+        return ["/usr/sbin/haproxy", "-C", self.data.name, "-n", "1000", "-f", "config"]
+
+    def answers(self) -> bool:
+        return bool(self.command("show info"))
 
     def command(self, line: str) -> str:
         """The answer is empty until HAProxy has started."""
@@ -57,7 +58,7 @@ class HAProxy(Server):
     def wait_for_checks(self, *down: int) -> None:
         """Waits until the nodes with these numbers are down, and the others have passed their last check."""
         states = ["DOWN" if number in down else "UP" for number in NUMBERS]
-        until(f"the states {states}", lambda: all(self.statistic(backend, "status") == states for backend in BACKENDS), 30, 0.1)
+        until(f"the states {states}", lambda: all(self.statistic(backend, "status") == states for backend in BACKENDS), pause=0.1)
 
     @contextmanager
     def leading_to(self, number: int) -> Iterator[None]:

@@ -14,8 +14,7 @@ from typing import Any
 
 from haproxy import HAProxy
 from room import FOREIGN
-from servers import HOST, Etcd, Redis, Server, ZooKeeper
-from suite import Target
+from servers import HOST, Etcd, Redis, Server, Target, ZooKeeper
 
 PROGRAM = os.environ["KUNCI_BIN"]
 LOGS = Path(os.environ["FOREIGN_RESULTS"]).parent

@@ -1,30 +1,29 @@
 """The two ways to move to kunci while programs run, from real servers. FOREIGN_JUDGE names the program `kunci-conformance`."""
 
-import os
 import shlex
 from pathlib import Path
 
-from room import FOREIGN, HARNESS, Room
+from room import FOREIGN, PYTEST, Room
 from running import load
-from suite import Run, Suite, Target
+from servers import Target
+from suite import Run, Suite
 
 HERE = Path(__file__).resolve().parent
-PYTEST = ["-m", "pytest", "-p", "foreign_outcomes", "-p", "no:cacheprovider", "-qq", "--tb=short"]
-PATH = {"PYTHONPATH": os.pathsep.join(map(str, [HARNESS, FOREIGN / "etcd/python", FOREIGN.parents[2] / "sdk/python/src"]))}
+MODULES = (FOREIGN / "etcd/python", FOREIGN.parents[2] / "sdk/python/src")
 
 
 def own(name: str, about: str, tests: int, *arguments: str) -> Suite:
     def run(room: Room, _target: Target) -> Run:
         python = room.venv(FOREIGN / "requirements/cutover.txt")
         java = room.maven(FOREIGN.parents[1] / "root/holders/foreign/java")[:-1] if "test_cut_over.py" in arguments else []
-        return Run([str(python), *PYTEST, *arguments], HERE, {**PATH, "FOREIGN_JAVA": shlex.join(java)})
+        return Run([str(python), *PYTEST, "-qq", *arguments], HERE, {"FOREIGN_JAVA": shlex.join(java)}, MODULES)
 
-    return Suite(name, about, run, tests, seconds_max=1200, is_shown=True)
+    return Suite(name, about, run, tests, is_shown=True)
 
 
 def patroni(room: Room, target: Target) -> Run:
     installed = next(suite for suite in load("etcd") if suite.name == "patroni").run(room, target)
-    return Run([installed.argv[0], *PYTEST, "test_postgres.py"], HERE, {**installed.env, **PATH})
+    return Run([installed.argv[0], *PYTEST, "-qq", "test_postgres.py"], HERE, installed.env, MODULES)
 
 
 SUITES = [
@@ -39,5 +38,5 @@ SUITES = [
     own("cut-over-killed", "the same, with the import killed at each step", 21, "test_cut_over.py", "-k", "killed"),
     own("cut-over-ways", "the way forward and the way back, under contention", 9, "test_ways.py"),
     own("cut-over-secured", "TLS and access tokens, and three cut-overs with a backup and a restore", 6, "test_secured_cluster.py"),
-    Suite("cut-over-patroni", "Patroni with a running PostgreSQL", patroni, 1, seconds_max=400, is_shown=True),
+    Suite("cut-over-patroni", "Patroni with a running PostgreSQL", patroni, 1, is_shown=True),
 ]

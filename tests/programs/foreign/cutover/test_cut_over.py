@@ -14,8 +14,7 @@ from zlib import crc32
 import pytest
 from importing import KUNCI, Import, Proxy, background, etcdctl, kazoo
 from redis import Redis
-from servers import until
-from suite import Target
+from servers import Target, until
 from turns import WORK, Turns
 from work import work
 

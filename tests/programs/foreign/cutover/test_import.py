@@ -16,7 +16,10 @@ from redis import Redis
 from redis.backoff import NoBackoff
 from redis.exceptions import TimeoutError as RedisTimeout
 from redis.retry import Retry
-from servers import HOST, direct, http, until
+from servers import HANG_SECONDS, HOST, direct, http, until
+
+# For an import that must see a client at work. A client on a busy machine gets a turn within this time.
+WATCH = "5s"
 
 
 def test_every_type_is_copied_once_with_its_time(stack: ExitStack, prefix: str) -> None:
@@ -64,7 +67,7 @@ def test_refusals_come_before_anything_is_closed(stack: ExitStack, prefix: str) 
 
 
 def test_early_programs_wait_for_the_whole_copy(stack: ExitStack, prefix: str) -> None:
-    moved, new = Import(stack, "redis", prefix), Redis(HOST, KUNCI.port, socket_timeout=60, retry=Retry(NoBackoff(), 30))
+    moved, new = Import(stack, "redis", prefix), Redis(HOST, KUNCI.port, socket_timeout=HANG_SECONDS, retry=Retry(NoBackoff(), 30))
     Redis(HOST, moved.old.port).mset({f"{prefix}count": 41, f"{prefix}lock": "first"})
     assert "stay closed" in moved("--watch", "100ms", code=1)
     assert "kunci import" in run(PROGRAM, "acquire", f"{prefix}free", "--try", code=1)
@@ -79,11 +82,12 @@ def test_early_programs_wait_for_the_whole_copy(stack: ExitStack, prefix: str) -
 def test_a_redis_holder_that_stays_connected_is_not_quiet(stack: ExitStack, prefix: str) -> None:
     moved = Import(stack, "redis", prefix)
     moved.argv.append("--allow-other-use")
-    Redis(HOST, moved.old.port).set(prefix, "holder", px=60_000)
+    Redis(HOST, moved.old.port).set(prefix, "holder", px=600_000)
     background(stack, "redis-cli", "-p", moved.old.port, "-r", -1, "-i", 0.01, "SET", "cache", prefix)
     with ExitStack() as holder:
-        background(holder, "redis-cli", "-p", moved.old.port, "-r", -1, "-i", 1, "PEXPIRE", prefix, 60_000)
-        assert "isn't quiet" in moved("--switch", "true", "--watch", "2500ms", code=1)
+        background(holder, "redis-cli", "-p", moved.old.port, "-r", -1, "-i", 1, "PEXPIRE", prefix, 600_000)
+        until("the holder renews", lambda: "cmdstat_pexpire" in Redis(HOST, moved.old.port).info("commandstats"))
+        assert "isn't quiet" in moved("--switch", "true", "--watch", WATCH, code=1)
     moved("--abort")
     assert Redis(HOST, KUNCI.port).get(prefix) is None
     assert "imported 1 name" in moved(*AT_ONCE)
@@ -96,7 +100,7 @@ def test_a_redis_holder_on_a_unix_socket_is_not_quiet(stack: ExitStack, prefix: 
     directory = os.open(server.data.name, os.O_RDONLY)
     stack.callback(os.close, directory)
     holder = Redis(unix_socket_path=f"/proc/self/fd/{directory}/socket")
-    with moved.until_step(2, "--switch", "true", "--watch", "1s", "--allow-unseen-clients") as process:
+    with moved.until_step(2, "--switch", "true", "--watch", WATCH, "--allow-unseen-clients") as process:
         holder.set(prefix, "holder", ex=60)
         assert "the client on a Unix socket has used" in process.communicate()[1] and process.returncode == 1
 
@@ -107,9 +111,10 @@ def test_other_busy_names_are_listed_with_their_clients_and_nothing_is_switched(
     old.set(prefix, "holder", ex=600)
     client = old.client_info()["addr"]
     repeatedly(stack, lambda: old.incr("count"))
-    report = json.loads(moved.answer("--dry-run", "--json", "--watch", "500ms", code=1))
+    until("the counting", lambda: Redis(HOST, moved.old.port).get("count"))
+    report = json.loads(moved.answer("--dry-run", "--json", "--watch", WATCH, code=1))
     assert report["refused"] == [f"the client {client} uses the key count, which isn't imported"]
-    assert "--allow-other-use" in moved("--switch", "false", "--watch", "500ms", code=1) and prefix not in run(PROGRAM, "closures")
+    assert "--allow-other-use" in moved("--switch", "false", "--watch", WATCH, code=1) and prefix not in run(PROGRAM, "closures")
 
 
 def test_the_advised_limit_allows_the_programs_next_ttl(stack: ExitStack, prefix: str) -> None:
@@ -156,7 +161,7 @@ def test_an_etcd_waiter_hears_of_a_missed_release_only_if_it_still_has_its_place
     moved(*AT_ONCE)
     for key, heard in [(keys[0], b"compact_revision"), (keys[1], b"DELETE")]:
         watch = json.dumps({"create_request": {**key, "start_revision": seen}}).encode()
-        with direct.open(f"http://{KUNCI.address}/v3/watch", watch, timeout=20) as lines:
+        with direct.open(f"http://{KUNCI.address}/v3/watch", watch, timeout=HANG_SECONDS) as lines:
             assert b"created" in lines.readline() and heard in lines.readline()
 
 

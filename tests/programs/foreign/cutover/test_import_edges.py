@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 import servers
-from cluster import Node
+from cluster import Cluster, Node
 from importing import AT_ONCE, KUNCI, LOGS, PROGRAM, Import, background, etcdctl, kazoo, run
 from kazoo.exceptions import NoAuthError
 from kazoo.security import make_acl, make_digest_acl
@@ -94,23 +94,15 @@ def test_many_counters_need_a_policy_and_survive_a_kill_in_the_copy(stack: ExitS
 
 
 def test_a_protocol_that_is_off_is_named(stack: ExitStack, prefix: str) -> None:
-    node = stack.enter_context(Node(LOGS))
+    node = stack.enter_context(Node(LOGS, "--protocols", "http,native"))
     assert "--protocols" in Import(stack, "etcd", prefix)("--dry-run", "--endpoints", node.address, code=1)
 
 
-class DevCluster(servers.Kunci):
-    def __init__(self, *options: str) -> None:
-        super().__init__(LOGS, Path(PROGRAM))
-        self.options = options
-
-    def start(self) -> None:
-        place = ["--data", self.data.name, "--base-port", str(self.port)]
-        self.spawn([PROGRAM, "dev-cluster", *place, "--protocols", "http,native,redis", *self.options])
-        self.wait_for(lambda: " is up" in self.log.read_text())
-
-
 def test_a_priority_cluster_refuses(stack: ExitStack, prefix: str) -> None:
-    at = ["--endpoints", stack.enter_context(DevCluster("--replication", "priority")).target.address]
+    cluster = Cluster(LOGS, "--replication", "priority")
+    for node in cluster.nodes:
+        node.options += ["--peers", ",".join(one.peer for one in cluster.nodes)]
+    at = ["--endpoints", stack.enter_context(cluster).nodes[0].address]
     assert "use a quorum cluster" in run(PROGRAM, "token-floor", 5_000, *at, code=1)
     assert "use a quorum cluster" in Import(stack, "redis", prefix)("--dry-run", *at, code=1)
 

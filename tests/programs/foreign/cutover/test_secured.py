@@ -60,7 +60,7 @@ def import_over_tls(moved: Import, *wrong_passwords: str) -> None:
 def test_redis_is_read_by_a_user_who_cannot_write(stack: ExitStack, tmp_path: Path, prefix: str) -> None:
     server = servers.Redis(LOGS)
     tls = {"port": server.port + 2, "cert-file": tmp_path / "node-1.pem", "key-file": tmp_path / "node-1.key", "protocols": "TLSv1.2"}
-    server.options = (*(str(word) for name in tls for word in (f"--tls-{name}", tls[name])), "--tls-ca-cert-file", f"{tmp_path}/ca.pem")
+    server.options = [*(str(word) for name in tls for word in (f"--tls-{name}", tls[name])), "--tls-ca-cert-file", f"{tmp_path}/ca.pem"]
     moved, old = Import(stack, "redis", prefix, server), Redis(HOST, server.port)
     old.execute_command("ACL", "SETUSER", "root", "on", f">{PASSWORD}", "~*", "+@read", "+info", "+ping", "+monitor", "+client|list")
     old.set(prefix, "value")
@@ -84,9 +84,10 @@ def test_zookeeper_is_read_over_tls(stack: ExitStack, prefix: str) -> None:
 
 
 def secured_node(stack: ExitStack) -> Node:
-    node = Node(LOGS, "--wait-for-cluster", "--tls-cert", "node-1.pem", "--tls-key", "node-1.key", access=["--ca", "ca.pem"])
+    node = Node(LOGS, "--wait-for-cluster", "--tls-cert", "node-1.pem", "--tls-key", "node-1.key")
+    node.access = ("--ca", "ca.pem")
     stack.enter_context(node).command("cluster", "init", "--admin-token-file", "admin")
-    node.access += ["--access-token-file", "admin"]
+    node.access += ("--access-token-file", "admin")
     for caller, rule in [("worker", "lock prefix jobs/"), ("forcer", "force prefix jobs/"), ("operator", "cluster")]:
         node.command("access", "role", "put", f"of-{caller}", "--rule", rule)
         node.command("access", "caller", "put", caller, "--role", f"of-{caller}")

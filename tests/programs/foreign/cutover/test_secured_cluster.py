@@ -7,41 +7,25 @@ from pathlib import Path
 
 import pytest
 import servers
-from cluster import Node
+from cluster import Cluster, Node
 from importing import LOGS, PROGRAM, Import, Proxy, etcdctl, kazoo, repeatedly, run
 from redis import Redis
-from servers import HOST
-from suite import Target
+from servers import HOST, TEST, Profile, Target
 from test_cut_over import SYSTEMS, accepted, etcd_login, start
 from turns import Turns
 
 PREFIXES = {"redis": "/redis/", "etcd": "/etcd/", "zookeeper": "/znodes/"}
-ADMIN = ["--ca", "ca.pem", "--access-token-file", "admin"]
-
-
-class SecuredNode(Node):
-    def __init__(self, number: int) -> None:
-        cert, key = f"node-{number}.pem", f"node-{number}.key"
-        peers = ["--peer-ca", "ca.pem", "--peer-cert", cert, "--peer-key", key]
-        options = ["--wait-for-cluster", "--tls-cert", cert, "--tls-key", key, *peers]
-        super().__init__(LOGS, *options, access=ADMIN)  # type: ignore[no-untyped-call]
-
-    def spawn(self, argv: list[str]) -> None:
-        argv[argv.index("--protocols") + 1] += ",etcd"
-        super().spawn(argv)
+ADMIN = ["--ca", "ca.pem", "--access-token-file", "admin.token"]
 
 
 class SecuredCluster:
     """Its caller `worker` may lock under the prefixes `/redis/`, `/etcd/` and `znodes/`, and `stranger` may lock elsewhere."""
 
-    def __init__(self, stack: ExitStack) -> None:
-        run(PROGRAM, "cert", "ca", "--dir", ".")
-        for number in (1, 2, 3):
-            run(PROGRAM, "cert", "node", number, "--host", HOST, "--host", f"node{number}", "--dir", ".")
-        self.nodes = [stack.enter_context(SecuredNode(number)) for number in (1, 2, 3)]
-        addresses = ",".join(node.address for node in self.nodes)
-        run(PROGRAM, "cluster", "form", "--endpoints", addresses, "--ca", "ca.pem", "--admin-token-file", "admin")
-        self.flags = ["--endpoints", addresses, *ADMIN]
+    def __init__(self, stack: ExitStack, profile: Profile = TEST) -> None:
+        cluster = Cluster(LOGS, profile=profile)
+        cluster.secure(Path.cwd())
+        self.nodes = stack.enter_context(cluster).nodes
+        self.flags = ["--endpoints", cluster.endpoints, *ADMIN]
         for caller, prefixes in [("worker", ["/redis/", "/etcd/", "znodes/"]), ("stranger", ["other/"])]:
             self.command("access", "role", "put", caller, *(word for one in prefixes for word in ("--rule", f"lock prefix {one}")))
             self.command("access", "caller", "put", caller, "--role", caller)
@@ -157,7 +141,8 @@ def test_three_cut_overs_a_backup_and_a_restore_in_a_row(stack: ExitStack, clust
 
     for node in cluster.nodes:
         node.kill()
-    restored: Node = stack.push(SecuredNode(1))
+    restored = stack.push(Node(LOGS, *cluster.nodes[0].options))
+    restored.access = cluster.nodes[0].access
     run(PROGRAM, "backup", "restore", "backup", "--data", restored.data.name, "--close-for", "1s")
     restored.start()
     assert restored.command("acquire", "/etcd/a", "--wait", "50s")["fencingToken"] > last_token

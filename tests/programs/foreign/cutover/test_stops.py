@@ -6,8 +6,8 @@ import socket
 import time
 from base64 import b64encode
 from concurrent.futures import ThreadPoolExecutor
+from collections.abc import Sequence
 from contextlib import ExitStack
-from functools import partial
 from hashlib import sha256
 from pathlib import Path
 
@@ -17,34 +17,12 @@ from cluster import Node
 from importing import AT_ONCE, KUNCI, LOGS, PROGRAM, Import, Proxy, background, etcdctl, kazoo, repeatedly, run
 from kazoo.security import make_acl
 from redis import Redis
-from servers import HOST, free_block, until
-from suite import Target
+from servers import HOST, Target, free_block, until
 
 WAYS = ["stay closed", "the way forward: ", "the way back: "]
 
 
-class EtcdMember(servers.Etcd):
-    peers = ""
-
-    def spawn(self, argv: list[str]) -> None:
-        argv[argv.index("--initial-cluster") + 1] = self.peers
-        super().spawn([*argv, "--name", str(self.port)])
-
-    def wait_for(self, is_ready: object) -> None:
-        """No member is ready before the others have started."""
-
-
-def three_etcds(stack: ExitStack) -> list[EtcdMember]:
-    members = [EtcdMember(LOGS) for _ in range(3)]
-    for member in members:
-        member.peers = ",".join(f"{one.port}=http://{HOST}:{one.port + 1}" for one in members)
-        stack.enter_context(member)
-    for member in members:
-        until("the quorum", partial(servers.http, member.port, "/v3/kv/range", {"key": "AA=="}))
-    return members
-
-
-def move_leader(members: list[EtcdMember]) -> None:
+def move_leader(members: Sequence[servers.Etcd]) -> None:
     states = [servers.http(member.port, "/v3/maintenance/status", {}) for member in members]
     follower = next(int(state["header"]["member_id"]) for state in states if state["header"]["member_id"] != state["leader"])
     run("etcdctl", "--endpoints", ",".join(member.target.address for member in members), "move-leader", f"{follower:x}")
@@ -52,7 +30,7 @@ def move_leader(members: list[EtcdMember]) -> None:
 
 @pytest.mark.parametrize("watch", [[], ["--watch", "6s"]], ids=["default", "short"])
 def test_a_new_etcd_leader_is_not_taken_for_a_keep_alive(stack: ExitStack, prefix: str, watch: list[str]) -> None:
-    members = three_etcds(stack)
+    members = stack.enter_context(servers.Ensemble([servers.Etcd(LOGS) for _ in range(3)])).nodes
     old = members[0].target
     background(stack, "etcdctl", "--endpoints", old.address, "lock", "--ttl", 30, f"{prefix}a")
     until("the holder", lambda: etcdctl(old, "get", "--prefix", prefix))
@@ -108,14 +86,9 @@ def test_programs_that_have_not_arrived_are_awaited_by_the_next_attempt_too(stac
 
 
 def test_a_protocol_that_is_off_on_one_node_is_found_before_the_switch(stack: ExitStack, prefix: str) -> None:
-    class WithoutRedis(Node):
-        def spawn(self, argv: list[str]) -> None:
-            argv[argv.index("--protocols") + 1] = "http,native"
-            super().spawn(argv)
-
     leader = stack.enter_context(Node(LOGS))
-    other = stack.enter_context(WithoutRedis(LOGS, "--wait-for-cluster"))  # type: ignore[no-untyped-call]
-    leader.command("cluster", "add", f"{HOST}:{other.port + 1}")
+    other = stack.enter_context(Node(LOGS, "--wait-for-cluster", "--protocols", "http,native"))
+    leader.command("cluster", "add", other.peer)
     assert "off on node 2" in Import(stack, "redis", prefix)("--dry-run", "--watch", "100ms", "--endpoints", leader.address, code=1)
 
 

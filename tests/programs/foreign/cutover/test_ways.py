@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 from importing import Import, Proxy, kazoo, run
 from redis import Redis
-from suite import Target
+from servers import Target
 from test_cut_over import SYSTEMS, accepted, start
 from turns import Turns
 

@@ -6,12 +6,12 @@ import os
 import shutil
 from pathlib import Path
 
-from room import FOREIGN, Room, digest, pip
-from suite import Run, Suite, Target
+from room import FOREIGN, PYTEST, Room, digest, pip
+from servers import Target
+from suite import Run, Suite
 
 HERE = Path(__file__).resolve().parent
 REQUIREMENTS = FOREIGN / "requirements"
-PYTEST = ["-m", "pytest", "-p", "foreign_outcomes", "-p", "no:cacheprovider"]
 SYSTEM_PYTHON = "/usr/bin/python3"
 
 
@@ -79,7 +79,7 @@ def edges(room: Room, _target: Target) -> Run:
         "FOREIGN_NODE_ETCD3": str(room.npm(HERE / "node") / "node_modules/etcd3"),
     }
     python = room.venv(REQUIREMENTS / "etcd3.txt")
-    return Run([str(python), *PYTEST, "--tb=short", str(HERE / "python/test_edges.py")], room.directory, env)
+    return Run([str(python), *PYTEST, str(HERE / "python/test_edges.py")], room.directory, env)
 
 
 def needs_kunci(_room: Room) -> str | None:
@@ -163,7 +163,7 @@ SUITES = [
     Suite("etcdctl-3.5", "the same with 3.5.36", etcdctl(etcdctl_of_go("etcdctl-3.5")), 22, needs=("go",)),
     Suite("etcdctl-debian", "the same with Debian's etcd-client (3.4.23)", etcdctl(etcdctl_of_debian), 22,
           needs=("etcdctl",)),
-    Suite("python-etcd3", "etcd3 0.12.0, its own lock and lease tests", python_etcd3, 14, seconds_max=180,
+    Suite("python-etcd3", "etcd3 0.12.0, its own lock and lease tests", python_etcd3, 14,
           needs=("etcdctl",)),
     Suite("python-etcd3-locks", "etcd3 0.12.0 Lock, own tests", own_pytest("test_etcd3_locks.py", "etcd3.txt"), 2),
     Suite("etcd3gw", "etcd3gw 2.7.0, its own lock and lease tests (JSON)", etcd3gw("-k", "lock or lease"), 5),
@@ -173,14 +173,14 @@ SUITES = [
     Suite("tooz-etcd3gw", "tooz 9.1.0, its own tests of the etcd3gw driver (JSON)", tooz, 27),
     Suite("tooz-etcd3gw-locks", "tooz 9.1.0 with its heartbeat, own tests (JSON)",
           own_pytest("test_tooz_locks.py", "tooz.txt"), 1),
-    Suite("patroni", "Patroni 4.1.5 with two PostgreSQL members, own tests (JSON)", patroni, 5, seconds_max=240,
+    Suite("patroni", "Patroni 4.1.5 with two PostgreSQL members, own tests (JSON)", patroni, 5,
           needs=(SYSTEM_PYTHON,), obstacle=needs_postgres),
-    Suite("etcd3-node", "etcd3 1.1.2 (npm), own tests", node("etcd3.test.mjs"), 8, needs=NODE, seconds_max=60),
+    Suite("etcd3-node", "etcd3 1.1.2 (npm), own tests", node("etcd3.test.mjs"), 8, needs=NODE),
     Suite("etcd-client-rust", "etcd-client 0.21.1 (Rust), own tests", rust, 10, needs=("cargo", "protoc")),
     Suite("go-concurrency", "etcd's Go package concurrency 3.4.23, Debian's sources, own tests", go, 8,
           needs=(*DEBIAN, "go"), optional=True),
     Suite("go-recipes", "etcd's Go client 3.6.17: barriers, RWMutex, Mutex, own tests", go_recipes, 9, needs=("go",)),
-    Suite("etcd-edges", "closures, full limits and merges, on nodes of its own", edges, 10, seconds_max=400,
+    Suite("etcd-edges", "closures, full limits and merges, on nodes of its own", edges, 10,
           needs=("etcdctl", *NODE), optional=True, obstacle=needs_kunci),
     Suite("jetcd", "jetcd 0.8.5 locks, elections, leases, own tests", jetcd, 10, needs=("javac", "mvn")),
 ]

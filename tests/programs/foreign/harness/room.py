@@ -20,16 +20,14 @@ from pathlib import Path
 
 FOREIGN = Path(__file__).resolve().parent.parent
 HARNESS = FOREIGN / "harness"
-# A test is over before the optimising compiler would pay.
-QUICK_JAVA = ["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData"]
+BED = FOREIGN.parents[1] / "bed/python"
+sys.path.append(str(BED))
+
+from servers import ENDS_WITH_US, QUICK_JAVA, Failed  # noqa: E402
+
 GO = {"GOTOOLCHAIN": "local", "GOWORK": "off", "CGO_ENABLED": "0"}
+PYTEST = ["-m", "pytest", "-p", "foreign_outcomes", "-p", "no:cacheprovider", "--tb=short"]
 RUNS_KEPT_SECONDS = 24 * 3600
-# A command that begins so is killed when the thread that started it ends, however that ends.
-ENDS_WITH_US = ["setpriv", "--pdeathsig", "KILL"]
-
-
-class Failed(Exception):
-    """An installation that went wrong; its text says which and why."""
 
 
 class Room:
@@ -180,7 +178,7 @@ class Room:
         )
         if done.returncode != 0:
             last = "\n".join(done.stdout.splitlines()[-20:])
-            raise Failed(f"{' '.join(argv)} ended with {done.returncode}\n{last}")
+            raise Failed(f"{' '.join(argv)[:400]} ended with {done.returncode}\n{last}")
 
     def has(self, program: str) -> bool:
         return shutil.which(program) is not None

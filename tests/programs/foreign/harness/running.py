@@ -13,8 +13,12 @@ from pathlib import Path
 
 import outcomes as results
 from outcomes import EXCEPTED, FAILED, PASSED, SKIPPED, Excepted, Outcome, Wrong
-from room import ENDS_WITH_US, FOREIGN, HARNESS, Failed, Room
-from suite import Run, Suite, Target
+from room import BED, FOREIGN, HARNESS, Room
+from servers import ENDS_WITH_US, Failed, Target
+from suite import Run, Suite
+
+# The limit for a suite that hangs. The longest one takes a fraction of it on a busy machine.
+SUITE_SECONDS_MAX = 1500
 
 
 def load(family: str, file: str = "suites") -> list[Suite]:
@@ -82,7 +86,7 @@ def run(room: Room, suite: Suite, target: Target, exceptions: list[Excepted], lo
         return command
     log_file, results_file = logs / f"{suite.name}.log", logs / f"{suite.name}.jsonl"
     began = time.monotonic()
-    trouble = execute(suite, command, target, log_file, results_file)
+    trouble = execute(command, target, log_file, results_file)
     seconds = time.monotonic() - began
     found = results.read(results_file)
     if trouble and not any(outcome.outcome == FAILED for outcome in found):
@@ -94,17 +98,17 @@ def run(room: Room, suite: Suite, target: Target, exceptions: list[Excepted], lo
     return Row(suite.name, found, seconds, log=log_file)
 
 
-def execute(suite: Suite, command: Run, target: Target, log_file: Path, results_file: Path) -> str | None:
+def execute(command: Run, target: Target, log_file: Path, results_file: Path) -> str | None:
     """Runs the command in a process group of its own; says what was wrong with it, if anything was."""
     env = {
         **os.environ,
-        "PYTHONPATH": str(HARNESS),
         "PYTHONDONTWRITEBYTECODE": "1",
         "FOREIGN_RESULTS": str(results_file),
         "FOREIGN_HOST": target.host,
         "FOREIGN_PORT": str(target.port),
         **({"FOREIGN_REDLOCK_ADDRESSES": ",".join(target.redlock)} if target.redlock else {}),
         **command.env,
+        "PYTHONPATH": os.pathsep.join(map(str, [HARNESS, BED, *command.modules])),
     }
     with open(log_file, "wb") as log:
         process = subprocess.Popen(
@@ -117,9 +121,9 @@ def execute(suite: Suite, command: Run, target: Target, log_file: Path, results_
             process_group=0,
         )
         try:
-            status = process.wait(timeout=suite.seconds_max)
+            status = process.wait(timeout=SUITE_SECONDS_MAX)
         except subprocess.TimeoutExpired:
-            return f"stopped after {suite.seconds_max} s"
+            return f"stopped after {SUITE_SECONDS_MAX} s"
         finally:
             try:
                 os.killpg(process.pid, signal.SIGKILL)

@@ -4,8 +4,8 @@ import os
 from pathlib import Path
 
 import pytest
-from servers import Kunci
-from suite import Target
+from cluster import Cluster
+from servers import BENCHMARK, Target
 
 FIGURES = []
 
@@ -23,7 +23,8 @@ def kunci_target():
 
 @pytest.fixture
 def new_cluster(logs):
-    return lambda: Kunci(logs, Path(os.environ["KUNCI_BIN"]))
+    """The page prints how long its failover takes."""
+    return lambda: Cluster(logs, "--protocols", "http,native,redis", profile=BENCHMARK)
 
 
 @pytest.fixture

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from room import FOREIGN, Room
-from suite import Run, Suite, Target
+from room import FOREIGN, PYTEST, Room
+from servers import Target
+from suite import Run, Suite
 
 HERE = Path(__file__).resolve().parent
 
@@ -13,14 +14,12 @@ HERE = Path(__file__).resolve().parent
 def pytest(*files: str):
     def run(room: Room, _target: Target) -> Run:
         python = room.venv(FOREIGN / "requirements/python-redis-lock.txt")
-        argv = [str(python), "-m", "pytest", "-p", "foreign_outcomes", "-p", "no:cacheprovider", "-qq", "--tb=short"]
-        return Run([*argv, *files], HERE)
+        return Run([str(python), *PYTEST, "-qq", *files], HERE)
 
     return run
 
 
 SUITES = [
-    Suite("side-by-side", "the same programs against the originals and kunci", pytest("test_redis.py", "test_etcd.py"), 17,
-          seconds_max=300, needs=("redis-server", "etcd"), is_shown=True),
+    Suite("side-by-side", "the same programs against the originals and kunci", pytest("test_redis.py", "test_etcd.py"), 17, needs=("redis-server", "etcd"), is_shown=True),
     Suite("moving-page", "the commands of docs/moving.md", pytest("test_page.py"), 1, needs=("redis-cli", "etcdctl")),
 ]

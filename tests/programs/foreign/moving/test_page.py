@@ -15,17 +15,14 @@ NEXT = "--- next command ---"
 class Cluster(Server):
     """The cluster that the page starts."""
 
-    def __init__(self, logs, command):
-        super().__init__(logs)
-        self.command = command
+    def argv(self):
+        return ["bash", "-c", f"cd {self.data.name} && exec {self.options[0]} --base-port {self.port}"]
 
-    def start(self):
-        self.spawn(["bash", "-c", f"cd {self.data.name} && exec {self.command} --base-port {self.port}"])
-        self.wait_for(lambda: " is up" in self.log.read_text())
+    def answers(self):
+        return " is up" in self.log.read_text()
 
     def kill(self):
-        self.process.terminate()
-        self.process.wait()
+        self.stop()
 
 
 def narrow(text):

@@ -79,20 +79,11 @@ def test_one_redis_grants_nothing_until_it_is_back(logs, tell, system, options, 
     assert holders == expected
 
 
-def kill_nodes(cluster, *indexes):
-    """Returns when they are dead, so that no later answer is theirs."""
-    ids = [cluster.process_id(index) for index in indexes]
-    for process in ids:
-        os.kill(process, signal.SIGKILL)
-    until("the end of a node", lambda: not any(os.path.exists(f"/proc/{process}") for process in ids), pause=0.001)
-
-
 def test_kunci_goes_on_without_its_leader_and_with_the_same_holder(new_cluster, tell):
     gaps = []
     for _ in range(KILLS):
         with new_cluster() as cluster:
-            leader = cluster.leader()
-            gap_ms, holders = lock_through(cluster.target, lambda: kill_nodes(cluster, leader))
+            gap_ms, holders = lock_through(cluster.follower().target, cluster.leader().kill)
         assert holders == "the same holder"
         gaps.append(gap_ms)
     spread = f"{statistics.median(gaps):.0f} ms (median of {KILLS}; {min(gaps):.0f} to {max(gaps):.0f})"
@@ -143,11 +134,11 @@ def test_kunci_keeps_a_redlock_when_all_its_nodes_die(new_cluster, tell):
     with new_cluster() as cluster:
 
         def kill():
-            kill_nodes(cluster, 0, 1, 2)
-            cluster.process.wait()
+            for node in cluster.nodes:
+                node.kill()
             cluster.start()
 
-        holders = redlock_through([cluster.target], kill)
+        holders = redlock_through([cluster.follower().target], kill)
     tell("kill -9 under a Redlock of pottery", "3 of 3 nodes of kunci, started again at once", holders)
     assert holders == "the same holder"
 

@@ -7,8 +7,7 @@ from contextlib import ExitStack, suppress
 from queue import Queue
 
 from cluster import background
-from servers import HOST
-from suite import Target
+from servers import HOST, Target
 
 # Linux's numbers, which Python doesn't export.
 SO_ATTACH_FILTER, SO_DETACH_FILTER, BPF_RET = 26, 27, 6

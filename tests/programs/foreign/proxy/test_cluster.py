@@ -1,7 +1,6 @@
 """Real clients lock through HAProxy at three nodes with TLS and access tokens."""
 
 import json
-import signal
 import time
 from collections.abc import Iterator
 from contextlib import ExitStack, chdir, contextmanager
@@ -13,14 +12,14 @@ from haproxy import BACKENDS, NUMBERS, HAProxy
 from holders import CLIENTS, Holder
 from importing import LOGS, PROGRAM, kazoo, run
 from redis import Connection, Redis
-from servers import HOST, http, until
+from servers import HOST, SILENCE, http, until
 from test_secured_cluster import ADMIN, SecuredCluster, token
 
 
 @pytest.fixture(scope="module")
 def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[SecuredCluster]:
     with chdir(tmp_path_factory.mktemp("cluster")), ExitStack() as stack:
-        yield SecuredCluster(stack)
+        yield SecuredCluster(stack, SILENCE)
 
 
 def proxy_for(cluster: SecuredCluster, ca: str = "ca.pem") -> HAProxy:
@@ -36,14 +35,13 @@ def proxy(cluster: SecuredCluster) -> Iterator[HAProxy]:
 
 @contextmanager
 def failed(node: Node, fault: str) -> Iterator[None]:
-    assert node.process
     with ExitStack() as repair:
         if fault == "killed":
             node.kill()
             repair.callback(node.start)
         else:
-            node.process.send_signal(signal.SIGSTOP)
-            repair.callback(node.process.send_signal, signal.SIGCONT)
+            node.pause()
+            repair.callback(node.resume)
         yield
 
 

@@ -8,8 +8,7 @@ import pytest
 from fake_node import FakeNode, accept_packets, drop_packets
 from haproxy import BACKENDS, HAProxy
 from importing import LOGS, Proxy
-from servers import HOST, free_block, until
-from suite import Target
+from servers import HOST, Target, free_block, until
 
 # The TCP port passes any bytes on, so this serves for both ports.
 WRITE = b"POST /locks/x/release HTTP/1.1\r\nHost: localhost\r\nContent-Length: 0\r\n\r\n"

@@ -7,7 +7,8 @@ from dataclasses import replace
 from pathlib import Path
 
 from room import Room, digest
-from suite import Run, Suite, Target
+from servers import Target
+from suite import Run, Suite
 
 HERE = Path(__file__).resolve().parent
 

@@ -6,8 +6,9 @@ import json
 from collections.abc import Callable
 from pathlib import Path
 
-from room import FOREIGN, Room
-from suite import Run, Suite, Target
+from room import FOREIGN, PYTEST, Room
+from servers import Target
+from suite import Run, Suite
 
 HERE = Path(__file__).resolve().parent
 
@@ -46,10 +47,10 @@ def own(name: str, about: str, tests: int, programs: Callable[[Room], dict], nee
     def run(room: Room, _target: Target) -> Run:
         python = room.venv(FOREIGN / "requirements/redis-py.txt")
         file = f"test_{name.replace('-', '_')}.py"
-        argv = [str(python), "-m", "pytest", "-p", "foreign_outcomes", "-p", "no:cacheprovider", "--tb=short", file]
+        argv = [str(python), *PYTEST, file]
         return Run(argv, HERE / "own", {"FOREIGN_PROGRAMS": json.dumps(programs(room), default=str)})
 
-    return Suite(f"redis-{name}", about, run, tests, seconds_max=600, runs_alone=True, needs=needs)
+    return Suite(f"redis-{name}", about, run, tests, runs_alone=True, needs=needs)
 
 
 SUITES = [

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from room import Room
+from room import PYTEST, Room
 from running import load
-from suite import Run, Suite, Target
+from servers import Target
+from suite import Run, Suite
 
 HERE = Path(__file__).resolve().parent
 REDIS_PY = "8.1.0"
@@ -20,8 +21,7 @@ def redis_py(files: list[str], *options: str):
         python = room.venv(HERE.parent / "requirements/redis-py.txt")
         source = room.python_source(python, "redis", REDIS_PY)
         url = f"redis://{target.address}/0"
-        argv = [str(python), "-m", "pytest", "-p", "foreign_outcomes", "-p", "no:cacheprovider"]
-        return Run([*argv, "--redis-url", url, *options, *files], source)
+        return Run([str(python), *PYTEST, "--redis-url", url, *options, *files], source)
 
     return run
 
@@ -29,8 +29,7 @@ def redis_py(files: list[str], *options: str):
 def tooz(room: Room, target: Target) -> Run:
     """tooz's own lock tests, which are in its wheel."""
     python = room.venv(HERE.parent / "requirements/tooz.txt")
-    argv = [str(python), "-m", "pytest", "-p", "foreign_outcomes", "-p", "no:cacheprovider"]
-    argv += ["--pyargs", "tooz.tests.test_coordination", "-k", "lock"]
+    argv = [str(python), *PYTEST, "--pyargs", "tooz.tests.test_coordination", "-k", "lock"]
     return Run(argv, room.directory, {"TOOZ_TEST_URL": f"redis://{target.address}"})
 
 
@@ -42,8 +41,7 @@ def python_redis_lock(*options: str):
         tests = room.python_source(python, "python-redis-lock", PYTHON_REDIS_LOCK) / "tests"
         argv = [str(python), "-m", "pytest", "--noconftest", "-p", "foreign_unix_socket", "-p", "foreign_outcomes"]
         argv += ["-p", "no:cacheprovider", *options, "test_redis_lock.py"]
-        path = f"{HERE / 'python'}:{HERE.parent / 'harness'}:{tests}"
-        return Run(argv, tests, {"PYTHONPATH": path})
+        return Run(argv, tests, modules=(HERE / "python", tests))
 
     return run
 
@@ -53,7 +51,7 @@ def own_pytest(file: str, requirements: str):
 
     def run(room: Room, _target: Target) -> Run:
         python = room.venv(HERE.parent / "requirements" / requirements)
-        argv = [str(python), "-m", "pytest", "-p", "foreign_outcomes", "-p", "no:cacheprovider", str(HERE / "python" / file)]
+        argv = [str(python), *PYTEST, str(HERE / "python" / file)]
         return Run(argv, room.directory)
 
     return run
@@ -113,9 +111,8 @@ SUITES = [
     Suite("redis-py-resp2", f"redis-py {REDIS_PY}, both, RESP2", redis_py(SYNC + ASYNCIO, "--protocol", "2"), 92),
     Suite("tooz-redis", "tooz 9.1.0, its own tests of the redis driver", tooz, 27),
     Suite("python-redis-lock", f"python-redis-lock {PYTHON_REDIS_LOCK}, its own tests, each once",
-          python_redis_lock("-k", "not False"), 52, seconds_max=180, runs_alone=True),
-    Suite("python-redis-lock-all", "the same with every parameter (2 min)", python_redis_lock(), 175,
-          seconds_max=400, on_request=True),
+          python_redis_lock("-k", "not False"), 52, runs_alone=True),
+    Suite("python-redis-lock-all", "the same with every parameter (2 min)", python_redis_lock(), 175, on_request=True),
     Suite("pottery", "pottery 3.0.1 Redlock, own tests", own_pytest("test_pottery.py", "python-redis-lock.txt"), 12),
     Suite("idioms", "commands and scripts from tutorials, own tests", own_pytest("test_idioms.py", "redis-py.txt"), 40),
     Suite("redlock-5", "redlock 5.0.0-beta.2 on ioredis 5.11, own tests", node("redlock5.test.mjs"), 16, needs=NODE),

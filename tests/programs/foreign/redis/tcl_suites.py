@@ -7,8 +7,9 @@ import subprocess
 import tempfile
 from pathlib import Path
 
-from room import Failed, Room, unpack
-from suite import Run, Suite, Target
+from room import Room, unpack
+from servers import Failed, Target
+from suite import Run, Suite
 
 DRIVER = Path(__file__).resolve().parent / "tcl/driver.tcl"
 VERSION = "7.0.15"
@@ -51,7 +52,7 @@ def unit(path: str, tests: int, on_request: bool = False) -> Suite:
 
     name = f"tcl-{path.rpartition('/')[2]}"
     about = f"Redis {VERSION}, its own tests/{path}.tcl"
-    return Suite(name, about, run, tests, seconds_max=600, needs=("apt-get", "tclsh8.6"), on_request=on_request)
+    return Suite(name, about, run, tests, needs=("apt-get", "tclsh8.6"), on_request=on_request)
 
 
 SUITES = [

@@ -19,7 +19,7 @@ import redis
 from cluster import Cluster, Node
 from kazoo.client import KazooClient
 from kazoo.exceptions import ConnectionLoss, NodeExistsError
-from servers import HOST, until
+from servers import HOST, SILENCE, Failed, until
 
 # Longer than the timeouts of redis-py and kazoo.
 GIVES_UP_AFTER_SECONDS = 8
@@ -72,20 +72,15 @@ def with_two_kazoo_sessions(nodes: list[Node], name: str, stack: ExitStack) -> L
     return Lock(first.take, first.release, lambda: with_kazoo(nodes[1:], name, stack).release())
 
 
-class NodeWithEtcd(Node):
-    protocols = f"{Node.protocols},etcd"
-
-
 @pytest.fixture
 def cluster() -> Iterator[Cluster]:
-    with Cluster() as cluster:
-        cluster.form(Path(os.environ["FOREIGN_RESULTS"]).parent, NodeWithEtcd)
+    with Cluster(Path(os.environ["FOREIGN_RESULTS"]).parent, profile=SILENCE) as cluster:
         yield cluster
 
 
 def hand_over(cluster: Cluster, successor: Node) -> bool:
     # It is refused until the successor has caught up.
-    with suppress(AssertionError):
+    with suppress(Failed):
         successor.command("cluster", "transfer", str(cluster.nodes.index(successor) + 1))
     return cluster.split("leader")[0] is successor
 

@@ -5,8 +5,9 @@ from __future__ import annotations
 import shlex
 from pathlib import Path
 
-from room import FOREIGN, Room
-from suite import Run, Suite, Target
+from room import FOREIGN, PYTEST, Room
+from servers import Target
+from suite import Run, Suite
 
 HERE = Path(__file__).resolve().parent
 
@@ -16,10 +17,10 @@ def own(name: str, about: str, tests: int, needs: tuple[str, ...] = ("java", "mv
         python = room.venv(FOREIGN / "requirements/kazoo.txt")
         java = room.maven(HERE / "own/java", pom=HERE / "java/pom.xml")[:-1] if "mvn" in needs else []
         go = room.go(HERE / "own/go", ".", "go-zookeeper-actor") if "go" in needs else ""
-        argv = [str(python), "-m", "pytest", "-p", "foreign_outcomes", "-p", "no:cacheprovider", "--tb=short", f"test_{name}.py"]
+        argv = [str(python), *PYTEST, f"test_{name}.py"]
         return Run(argv, HERE / "own", {"FOREIGN_JAVA": shlex.join(java), "FOREIGN_GO": str(go)})
 
-    return Suite(f"zookeeper-{name}", about, run, tests, seconds_max=300, needs=needs)
+    return Suite(f"zookeeper-{name}", about, run, tests, needs=needs)
 
 
 SUITES = [

@@ -14,12 +14,12 @@ from __future__ import annotations
 import zipfile
 from pathlib import Path
 
-from room import FOREIGN, GO, HARNESS, QUICK_JAVA, Room, digest
-from suite import Run, Suite, Target
+from room import FOREIGN, GO, PYTEST, Room, digest
+from servers import QUICK_JAVA, Target
+from suite import Run, Suite
 
 HERE = Path(__file__).resolve().parent
 REQUIREMENTS = FOREIGN / "requirements"
-PYTEST = ["-m", "pytest", "-p", "foreign_outcomes", "-p", "no:cacheprovider"]
 ZKCLI = "/usr/share/zookeeper/bin/zkCli.sh"
 JAVA_ENV = {
     # One test of the semaphore takes thousands of leases, one after the other.
@@ -37,7 +37,7 @@ def kazoo(*recipes: str):
         python = room.venv(REQUIREMENTS / "kazoo.txt")
         argv = [str(python), *PYTEST, "-p", "foreign_kazoo", "--pyargs", *(f"kazoo.tests.test_{name}" for name in recipes)]
         # With CI set, the tests look for the variables of kazoo's own CI.
-        return Run(argv, python.parent.parent, {"PYTHONPATH": f"{HARNESS}:{HERE / 'python'}", "CI": ""})
+        return Run(argv, python.parent.parent, {"CI": ""}, (HERE / "python",))
 
     return run
 
@@ -52,7 +52,7 @@ def java(name: str, about: str, tests: int, *classes: str) -> Suite:
     def run(room: Room, _target: Target) -> Run:
         return Run([*room.maven(HERE / "java"), *classes], room.directory, JAVA_ENV)
 
-    return Suite(name, about, run, tests, seconds_max=1500, needs=("javac", "mvn"))
+    return Suite(name, about, run, tests, needs=("javac", "mvn"))
 
 
 def curator(name: str, tests: int, prefix: str, *suffixes: str) -> Suite:
@@ -106,8 +106,8 @@ KAZOO_RECIPES = ("election", "lease", "barrier", "party", "counter", "queue", "p
 
 # The suites are dealt to three servers in turn, and this order keeps the longest ones apart.
 SUITES = [
-    Suite("kazoo-lock", "kazoo 2.11.0, its own tests of locks and semaphores", kazoo("lock"), 31, seconds_max=300),
-    Suite("kazoo-recipes", "its own tests of nine other recipes", kazoo(*KAZOO_RECIPES), 90, seconds_max=300),
+    Suite("kazoo-lock", "kazoo 2.11.0, its own tests of locks and semaphores", kazoo("lock"), 31),
+    Suite("kazoo-recipes", "its own tests of nine other recipes", kazoo(*KAZOO_RECIPES), 90),
     curator("semaphore", 14, "locks.TestInterProcessSemaphore", "", "Cluster"),
     curator("leader-latch", 23, "leader.TestLeaderLatch", "", "Cluster"),
     curator("leader-selector", 17, "leader.TestLeaderSelector", "", "Cluster", "Participants", "WithExecutor"),
@@ -117,9 +117,9 @@ SUITES = [
     curator("internals", 2, "locks.TestLock", "Internals"),
     curator("cache", 14, "cache.TestCuratorCache", "", "Bridge", "Consistency", "Edges", "EventOrdering", "Wrappers"),
     curator("watcher", 9, "", "watch.TestPersistentWatcher", "nodes.TestGroupMember", "cache.TestWrappedNodeCache"),
-    Suite("curator-discovery", "Curator 5.9.0, its own tests", discovery, 20, seconds_max=600, needs=("javac", "mvn")),
+    Suite("curator-discovery", "Curator 5.9.0, its own tests", discovery, 20, needs=("javac", "mvn")),
     java("shedlock-zookeeper", "ShedLock 6.6.1 with its Curator provider 4.42.0, its own tests", 8, "ShedLockOnCurator"),
-    Suite("tooz-kazoo", "tooz 9.1.0, its own tests of locks, groups and elections", tooz, 83, seconds_max=300),
+    Suite("tooz-kazoo", "tooz 9.1.0, its own tests of locks, groups and elections", tooz, 83),
     Suite("go-zookeeper", "go-zookeeper 1.0.4, its own lock tests", go, 2, needs=("go",)),
     Suite("zkcli", "zkCli.sh of Debian's ZooKeeper (3.8.0), own tests", zkcli, 7, needs=(ZKCLI,)),
     Suite("zookeeper-node", "node-zookeeper-client 1.1.3, own tests of a lock", node, 2, needs=("node", "npm")),

@@ -7,17 +7,17 @@ import select
 import socket
 import subprocess
 import sys
-import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, suppress
 from pathlib import Path
 
+import cluster
 import etcd3
 import pytest
-from servers import HOST, Server, http, until
+from cluster import background
+from servers import HOST, SILENCE, http, until
 
-KUNCI = os.environ["KUNCI_BIN"]
 # Each takes a lock for 3 s at the host and port of its arguments, and prints a line.
 PYTHON_ETCD3 = "import etcd3, sys; assert etcd3.client(*sys.argv[1:]).lock('python', ttl=3).acquire(None); print('held')"
 ETCD3GW = """import etcd3gw, sys, time
@@ -36,25 +36,19 @@ def encoded(text):
     return base64.b64encode(text.encode()).decode()
 
 
-def background(work, *arguments):
-    threading.Thread(target=work, args=arguments, daemon=True).start()
-
-
-class Node(Server):
+class Node(cluster.Node):
     """One node, and the client programs that end with it."""
 
     def __init__(self):
-        super().__init__(Path(os.environ["FOREIGN_RESULTS"]).parent)
-        self.options, self.programs = [], []
+        super().__init__(Path(os.environ["FOREIGN_RESULTS"]).parent, profile=SILENCE)
+        self.programs = []
 
-    def start(self):
-        place = ["--data", self.data.name, "--listen", self.target.address, "--peer", f"{HOST}:{self.port + 1}"]
-        self.spawn([KUNCI, "server", *place, "--protocols", "http,native,etcd", *self.options])
-        self.wait_for(lambda: http(self.port, "/cluster"))
+    def answers(self):
+        """A node of a priority cluster isn't ready before `cluster init`."""
+        return http(self.port, "/cluster")
 
     def restart(self):
-        self.process.terminate()
-        self.process.wait()
+        self.stop()
         self.start()
 
     def __exit__(self, *_):
@@ -64,7 +58,7 @@ class Node(Server):
         super().__exit__()
 
     def kunci(self, words):
-        subprocess.run([KUNCI, *words.split(), "--endpoints", self.target.address], check=True, timeout=60)
+        cluster.kunci(*words.split(), "--endpoints", self.address)
 
     def run(self, *argv):
         self.programs.append(subprocess.Popen(argv, stdout=subprocess.PIPE, text=True))
@@ -85,10 +79,6 @@ class Node(Server):
 
     def queue(self, name):
         return self.under(name, sort_target="CREATE", sort_order="ASCEND").get("kvs", [])
-
-    def leads(self):
-        cluster = http(self.port, "/cluster")
-        return cluster.get("leader") == cluster["nodeId"]
 
 
 class Relay:

@@ -8,7 +8,8 @@ from contextlib import ExitStack
 from pathlib import Path
 
 import pytest
-from cluster import Cluster, Node, background
+from cluster import Node, RelayedCluster, background
+from servers import SILENCE
 
 PROGRAMS = json.loads(os.environ["FOREIGN_PROGRAMS"])
 LOGS = Path(os.environ["FOREIGN_RESULTS"]).parent
@@ -38,19 +39,18 @@ class Actor:
         return self.answers.get(timeout=300)
 
 
-def formed(stack, node=Node):
-    cluster = stack.enter_context(Cluster())
-    cluster.form(LOGS, lambda logs, *options: node(logs, *options, "--redis-master-names", MASTER))
-    return cluster
+def formed(stack, profile=SILENCE, node=Node):
+    return stack.enter_context(RelayedCluster(LOGS, "--redis-master-names", MASTER, profile=profile, node=node))
 
 
-def require_access(node, directory, *rules):
+def require_access(cluster, directory, *rules):
     """Returns the token of a caller that has only these rules."""
+    node = cluster.nodes[0]
     node.command("access", "role", "put", "worker", *(f"--rule={rule}" for rule in rules))
     for caller in ("admin", "worker"):
         node.command("access", "caller", "put", caller, "--role", caller)
         node.command("access", "token", "new", caller, "--file", directory / caller)
-    node.access = ["--access-token-file", directory / "admin"]
+    cluster.use_access("--access-token-file", directory / "admin")
     node.command("access", "mode", "required")
     return (directory / "worker").read_text().strip()
 

@@ -9,7 +9,7 @@ const TTL_MS = 300_000;
 
 function connect() {
   const sentinelRootNodes = addresses.split(",").map((address) => ({ host: address.split(":")[0], port: Number(address.split(":")[1]) }));
-  // docs/redis.md advises this option. Without it, the client sometimes waits for a killed leader for ever.
+  // docs/redis.md advises this option. Without it, a client below 6.2 sometimes waits for a killed leader for ever.
   const nodeClientOptions = { password, socket: { reconnectStrategy: false } };
   return createSentinel({ name, sentinelRootNodes, nodeClientOptions }).on("error", console.error).connect();
 }

@@ -22,9 +22,12 @@ def test_the_time_is_right_and_grows_across_steps_and_a_new_leader(cleanup, tmp_
             fake = [f"LD_PRELOAD={PROGRAMS['faketime']}", f"FAKETIME_TIMESTAMP_FILE={self.shift(next(offsets))}"]
             super().spawn(["env", *fake, "FAKETIME_NO_CACHE=1", "FAKETIME_DONT_FAKE_MONOTONIC=1", *argv])
 
-    nodes, times = formed(cleanup, ShiftedNode).nodes, [(0, 0)]
+    nodes, times = formed(cleanup, node=ShiftedNode).nodes, [(0, 0)]
 
-    def check(nodes):
+    def check(nodes, wrong_by):
+        for node, offset in zip(nodes, wrong_by, strict=True):
+            began, shown = time.time(), node.metric("kunci_wall_time_seconds")
+            assert began - 2 < shown - offset < time.time() + 2, "the false clock has no effect: a static kunci ignores LD_PRELOAD"
         for client in [redis.Redis(HOST, node.port) for node in nodes] * 3:
             began = time.time()
             times.append(client.time())
@@ -34,9 +37,9 @@ def test_the_time_is_right_and_grows_across_steps_and_a_new_leader(cleanup, tmp_
             assert 10 < client.ttl("k") < 40
             assert abs(client.expiretime("k") - times[-1][0] - 30) < 10
 
-    check(nodes)
+    check(nodes, [seconds, 0, 0])
     nodes[1].shift(seconds)
-    check(nodes)
+    check(nodes, [seconds, seconds, 0])
     # The first node has formed the cluster, and leads it.
     nodes[0].kill()
-    check(nodes[1:])
+    check(nodes[1:], [seconds, 0])

@@ -24,11 +24,10 @@ USES = [
 
 
 class Sentinel(Redis):
-    def start(self):
+    def argv(self):
         config = Path(self.data.name, "sentinel.conf")
         config.write_text("".join(f"sentinel monitor {name} {HOST} {self.options[0]} 2\n" for name in ("mymaster", "kunci")))
-        self.spawn(["redis-server", str(config), "--sentinel", "--bind", HOST, "--port", str(self.port)])
-        self.wait_for(self.answers)
+        return ["redis-server", str(config), "--sentinel", "--bind", HOST, "--port", str(self.port)]
 
 
 def read(file):

@@ -71,7 +71,7 @@ def actors(request, tmp_path_factory):
     with ExitStack() as stack:
         cluster = formed(stack)
         # The clients have a password only for the master.
-        token = "" if fault is kill_leader else require_access(cluster.nodes[0], tmp_path_factory.mktemp("tokens"), "lock prefix jobs/")
+        token = "" if fault is kill_leader else require_access(cluster, tmp_path_factory.mktemp("tokens"), "lock prefix jobs/")
         actors = {}
         for library in PROGRAMS:
             actors[library] = Actor(cluster, library, token, first_sentinel(library))

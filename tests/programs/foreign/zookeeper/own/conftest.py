@@ -7,7 +7,8 @@ from contextlib import ExitStack
 from pathlib import Path
 
 import pytest
-from cluster import Actor, Node
+from actor import Actor
+from cluster import Node
 from kazoo.client import KazooClient
 
 

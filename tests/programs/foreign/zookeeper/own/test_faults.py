@@ -3,17 +3,15 @@
 import time
 
 import pytest
-from cluster import Cluster
-from servers import until
+from cluster import RelayedCluster
+from servers import SILENCE, until
 
 pytestmark = pytest.mark.parametrize("role", ["follower", "leader"])
 
 
 @pytest.fixture
 def cluster(logs, cleanup):
-    cluster = cleanup.enter_context(Cluster())
-    cluster.form(logs)
-    return cluster
+    return cleanup.enter_context(RelayedCluster(logs, profile=SILENCE))
 
 
 def test_a_holder_that_is_cut_off_is_suspended_before_the_next_grant(cluster, curator, kazoo, path, role):

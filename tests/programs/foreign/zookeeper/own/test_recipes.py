@@ -8,7 +8,7 @@ from contextlib import suppress
 import pytest
 from cluster import background, copy
 from kazoo.exceptions import NoAuthError
-from servers import HOST, until
+from servers import HOST, Failed, until
 
 
 def gates(observer):
@@ -32,7 +32,7 @@ def waits_and_then_excludes(node, obstacle, start, has_lock):
     assert not has_lock()
     free()
     until("its turn", has_lock)
-    with pytest.raises(AssertionError, match="zookeeper:"):
+    with pytest.raises(Failed, match="zookeeper:"):
         node.command("acquire", "jobs/x", "--try")
 
 

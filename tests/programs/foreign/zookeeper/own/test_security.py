@@ -15,9 +15,10 @@ def node(logs, tmp_path, cleanup):
     for arguments in (["ca"], ["node", "1", "--host", HOST, "--host", socket.getnameinfo((HOST, 0), 0)[0]], ["client", "worker"]):
         kunci("cert", *arguments, "--dir", tmp_path)
     tls = ["--tls-cert", tmp_path / "node-1.pem", "--tls-key", tmp_path / "node-1.key", "--client-ca", tmp_path / "ca.pem"]
-    node = cleanup.enter_context(Node(logs, "--wait-for-cluster", *tls, access=["--ca", tmp_path / "ca.pem"]))
+    node = cleanup.enter_context(Node(logs, "--wait-for-cluster", *tls))
+    node.access = ("--ca", tmp_path / "ca.pem")
     node.command("cluster", "init", "--admin-token-file", tmp_path / "admin.token")
-    node.access += ["--access-token-file", tmp_path / "admin.token"]
+    node.access += ("--access-token-file", tmp_path / "admin.token")
     node.command("access", "role", "put", "own", "--rule", "lock prefix jobs/own/")
     node.command("access", "caller", "put", "worker", "--role", "own", "--identity", "uri:urn:kunci:caller:worker")
     node.command("access", "token", "new", "worker", "--file", tmp_path / "worker.token")

@@ -1,4 +1,4 @@
-"""Runs the linters of tests/programs/lint on every source file that no other step lints. Arguments such as `ruff mypy` choose linters."""
+"""Runs the linters on every source file that no other step lints. Arguments such as `ruff mypy` choose linters."""
 
 import sys
 import unittest
@@ -6,10 +6,11 @@ from functools import partial
 from pathlib import Path
 
 sys.dont_write_bytecode = True
-sys.path.append(str(Path(__file__).resolve().parents[2] / "lint"))
+sys.path += [str(Path(__file__).resolve().parents[2] / name) for name in ("programs/foreign/harness", "bed/python")]
 
 from linters import RUNS, mypy  # noqa: E402
-from room import Failed, Room  # noqa: E402
+from room import Room  # noqa: E402
+from servers import Failed  # noqa: E402
 from sources import by_linter, older, tracked  # noqa: E402
 
 
