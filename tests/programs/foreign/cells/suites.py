@@ -3,7 +3,7 @@
 import shlex
 from pathlib import Path
 
-from room import FOREIGN, PYTEST, Room
+from room import FOREIGN, Room
 from servers import Target
 from suite import Run, Suite
 
@@ -14,7 +14,7 @@ def run(room: Room, _target: Target) -> Run:
     redisson = room.maven(FOREIGN / "redis/own/java")[:-1]
     curator = room.maven(FOREIGN / "zookeeper/own/java", pom=FOREIGN / "zookeeper/java/pom.xml")[:-1]
     programs = {"FOREIGN_REDISSON": shlex.join([*redisson, "RedissonInDatabase"]), "FOREIGN_CURATOR": shlex.join([*curator, "Actor"])}
-    return Run([str(room.venv(FOREIGN / "requirements/cutover.txt")), *PYTEST], HERE, programs)
+    return Run(room.pytest("cutover"), HERE, programs)
 
 
 SUITES = [Suite("cells", "keys, watches and waiters of a namespace that moves", run, 22, needs=("mvn", "etcdctl"))]

@@ -1,16 +1,8 @@
 """The fixtures of the tests, and their figures."""
 
 import uuid
-from collections.abc import Iterator
-from contextlib import ExitStack
 
 import pytest
-
-
-@pytest.fixture
-def stack() -> Iterator[ExitStack]:
-    with ExitStack() as entered:
-        yield entered
 
 
 @pytest.fixture

@@ -14,9 +14,8 @@ MODULES = (FOREIGN / "etcd/python", FOREIGN.parents[2] / "sdk/python/src")
 
 def own(name: str, about: str, tests: int, *arguments: str) -> Suite:
     def run(room: Room, _target: Target) -> Run:
-        python = room.venv(FOREIGN / "requirements/cutover.txt")
         java = room.maven(FOREIGN.parents[1] / "root/holders/foreign/java")[:-1] if "test_cut_over.py" in arguments else []
-        return Run([str(python), *PYTEST, "-qq", *arguments], HERE, {"FOREIGN_JAVA": shlex.join(java)}, MODULES)
+        return Run(room.pytest("cutover", "-qq", *arguments), HERE, {"FOREIGN_JAVA": shlex.join(java)}, MODULES)
 
     return Suite(name, about, run, tests, is_shown=True)
 

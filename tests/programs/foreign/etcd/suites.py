@@ -6,7 +6,7 @@ import os
 import shutil
 from pathlib import Path
 
-from room import FOREIGN, PYTEST, Room, digest, pip
+from room import FOREIGN, NODE_TEST, PYTEST, Room, digest, pip
 from servers import Target
 from suite import Run, Suite
 
@@ -27,9 +27,7 @@ def etcdctl_of_debian(_room: Room) -> Path:
 
 def etcdctl(find):
     def run(room: Room, _target: Target) -> Run:
-        python = room.venv(REQUIREMENTS / "tools.txt")
-        argv = [str(python), *PYTEST, str(HERE / "python/test_etcdctl.py")]
-        return Run(argv, room.directory, {"FOREIGN_ETCDCTL": str(find(room))})
+        return Run(room.pytest("tools", HERE / "python/test_etcdctl.py"), room.directory, {"FOREIGN_ETCDCTL": str(find(room))})
 
     return run
 
@@ -44,8 +42,7 @@ def python_etcd3(room: Room, target: Target) -> Run:
 
 def tooz(room: Room, target: Target) -> Run:
     """tooz's own lock tests, which are in its wheel."""
-    python = room.venv(REQUIREMENTS / "tooz.txt")
-    argv = [str(python), *PYTEST, "--pyargs", "tooz.tests.test_coordination", "-k", "lock"]
+    argv = room.pytest("tooz", "--pyargs", "tooz.tests.test_coordination", "-k", "lock")
     return Run(argv, room.directory, {"TOOZ_TEST_URL": f"etcd3+http://{target.address}"})
 
 
@@ -53,8 +50,7 @@ def etcd3gw(*options: str):
     """etcd3gw's own tests, which are in its wheel and want the server on localhost."""
 
     def run(room: Room, target: Target) -> Run:
-        python = room.venv(REQUIREMENTS / "tooz.txt")
-        argv = [str(python), *PYTEST, "--pyargs", "etcd3gw.tests.test_etcd3gw", *options]
+        argv = room.pytest("tooz", "--pyargs", "etcd3gw.tests.test_etcd3gw", *options)
         env = {"TOOZ_TEST_HTTP_URL": f"http://{target.address}", "TOOZ_TEST_ETCD_PORT": str(target.port)}
         return Run(argv, room.directory, env)
 
@@ -65,8 +61,7 @@ def own_pytest(file: str, requirements: str):
     """Our tests of a Python client."""
 
     def run(room: Room, _target: Target) -> Run:
-        python = room.venv(REQUIREMENTS / requirements)
-        return Run([str(python), *PYTEST, str(HERE / "python" / file)], room.directory)
+        return Run(room.pytest(requirements, HERE / "python" / file), room.directory)
 
     return run
 
@@ -78,8 +73,7 @@ def edges(room: Room, _target: Target) -> Run:
         "FOREIGN_ETCD3GW": str(room.venv(REQUIREMENTS / "tooz.txt")),
         "FOREIGN_NODE_ETCD3": str(room.npm(HERE / "node") / "node_modules/etcd3"),
     }
-    python = room.venv(REQUIREMENTS / "etcd3.txt")
-    return Run([str(python), *PYTEST, str(HERE / "python/test_edges.py")], room.directory, env)
+    return Run(room.pytest("etcd3", HERE / "python/test_edges.py"), room.directory, env)
 
 
 def needs_kunci(_room: Room) -> str | None:
@@ -114,8 +108,7 @@ def node(file: str):
     """Our tests of an npm package, whose tarball holds none."""
 
     def run(room: Room, _target: Target) -> Run:
-        directory = room.npm(HERE / "node")
-        return Run(["node", "--test-reporter=./reporter.mjs", file], directory)
+        return Run([*NODE_TEST, file], room.npm(HERE / "node"))
 
     return run
 
@@ -165,14 +158,14 @@ SUITES = [
           needs=("etcdctl",)),
     Suite("python-etcd3", "etcd3 0.12.0, its own lock and lease tests", python_etcd3, 14,
           needs=("etcdctl",)),
-    Suite("python-etcd3-locks", "etcd3 0.12.0 Lock, own tests", own_pytest("test_etcd3_locks.py", "etcd3.txt"), 2),
+    Suite("python-etcd3-locks", "etcd3 0.12.0 Lock, own tests", own_pytest("test_etcd3_locks.py", "etcd3"), 2),
     Suite("etcd3gw", "etcd3gw 2.7.0, its own lock and lease tests (JSON)", etcd3gw("-k", "lock or lease"), 5),
     Suite("etcd3gw-all", "all of its own tests, of keys too", etcd3gw(), 23, on_request=True),
     Suite("etcd3gw-locks", "etcd3gw 2.7.0 Lock and Lease, own tests (JSON)",
-          own_pytest("test_etcd3gw_locks.py", "tooz.txt"), 4),
+          own_pytest("test_etcd3gw_locks.py", "tooz"), 4),
     Suite("tooz-etcd3gw", "tooz 9.1.0, its own tests of the etcd3gw driver (JSON)", tooz, 27),
     Suite("tooz-etcd3gw-locks", "tooz 9.1.0 with its heartbeat, own tests (JSON)",
-          own_pytest("test_tooz_locks.py", "tooz.txt"), 1),
+          own_pytest("test_tooz_locks.py", "tooz"), 1),
     Suite("patroni", "Patroni 4.1.5 with two PostgreSQL members, own tests (JSON)", patroni, 5,
           needs=(SYSTEM_PYTHON,), obstacle=needs_postgres),
     Suite("etcd3-node", "etcd3 1.1.2 (npm), own tests", node("etcd3.test.mjs"), 8, needs=NODE),

@@ -27,6 +27,7 @@ from servers import ENDS_WITH_US, QUICK_JAVA, Failed  # noqa: E402
 
 GO = {"GOTOOLCHAIN": "local", "GOWORK": "off", "CGO_ENABLED": "0"}
 PYTEST = ["-m", "pytest", "-p", "foreign_outcomes", "-p", "no:cacheprovider", "--tb=short"]
+NODE_TEST = ["node", f"--test-reporter={HARNESS / 'reporter.mjs'}"]
 RUNS_KEPT_SECONDS = 24 * 3600
 
 
@@ -64,6 +65,10 @@ class Room:
             self.download([*pip(directory / "bin/python"), "install", "--requirement", str(requirements)])
 
         return self.once(f"venvs/{requirements.stem}-{digest(requirements, also=sys.version)}", make) / "bin/python"
+
+    def pytest(self, requirements: str, *arguments: object) -> list[str]:
+        """The command that runs pytest with the packages of a file in requirements/."""
+        return [str(self.venv(FOREIGN / f"requirements/{requirements}.txt")), *PYTEST, *map(str, arguments)]
 
     def python_source(self, python: Path, name: str, version: str) -> Path:
         """The unpacked source distribution of a package, as its authors published it."""

@@ -1,18 +1,12 @@
 """What the comparisons share: the servers, and the table of what happened."""
 
 import os
-from pathlib import Path
 
 import pytest
 from cluster import Cluster
 from servers import BENCHMARK, Target
 
 FIGURES = []
-
-
-@pytest.fixture(scope="session")
-def logs():
-    return Path(os.environ["FOREIGN_RESULTS"]).parent
 
 
 @pytest.fixture

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from room import FOREIGN, PYTEST, Room
+from room import Room
 from servers import Target
 from suite import Run, Suite
 
@@ -13,8 +13,7 @@ HERE = Path(__file__).resolve().parent
 
 def pytest(*files: str):
     def run(room: Room, _target: Target) -> Run:
-        python = room.venv(FOREIGN / "requirements/python-redis-lock.txt")
-        return Run([str(python), *PYTEST, "-qq", *files], HERE)
+        return Run(room.pytest("python-redis-lock", "-qq", *files), HERE)
 
     return run
 

@@ -2,7 +2,7 @@
 
 from pathlib import Path
 
-from room import FOREIGN, PYTEST, Room
+from room import FOREIGN, Room
 from servers import Target
 from suite import Run, Suite
 
@@ -11,7 +11,7 @@ HERE = Path(__file__).resolve().parent
 
 def own(name: str, about: str, tests: int, file: str) -> Suite:
     def run(room: Room, _target: Target) -> Run:
-        return Run([str(room.venv(FOREIGN / "requirements/cutover.txt")), *PYTEST, "-qq", "-s", file], HERE, modules=(FOREIGN / "cutover",))
+        return Run(room.pytest("cutover", "-qq", "-s", file), HERE, modules=(FOREIGN / "cutover",))
 
     return Suite(name, about, run, tests, needs=("/usr/sbin/haproxy", "etcdctl", "nc"), is_shown=True)
 

@@ -6,7 +6,7 @@ import json
 from collections.abc import Callable
 from pathlib import Path
 
-from room import FOREIGN, PYTEST, Room
+from room import FOREIGN, Room
 from servers import Target
 from suite import Run, Suite
 
@@ -45,10 +45,8 @@ def faketime(room: Room) -> dict:
 
 def own(name: str, about: str, tests: int, programs: Callable[[Room], dict], needs: tuple[str, ...]) -> Suite:
     def run(room: Room, _target: Target) -> Run:
-        python = room.venv(FOREIGN / "requirements/redis-py.txt")
         file = f"test_{name.replace('-', '_')}.py"
-        argv = [str(python), *PYTEST, file]
-        return Run(argv, HERE / "own", {"FOREIGN_PROGRAMS": json.dumps(programs(room), default=str)})
+        return Run(room.pytest("redis-py", file), HERE / "own", {"FOREIGN_PROGRAMS": json.dumps(programs(room), default=str)})
 
     return Suite(f"redis-{name}", about, run, tests, runs_alone=True, needs=needs)
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from room import PYTEST, Room
+from room import NODE_TEST, PYTEST, Room
 from running import load
 from servers import Target
 from suite import Run, Suite
@@ -28,8 +28,7 @@ def redis_py(files: list[str], *options: str):
 
 def tooz(room: Room, target: Target) -> Run:
     """tooz's own lock tests, which are in its wheel."""
-    python = room.venv(HERE.parent / "requirements/tooz.txt")
-    argv = [str(python), *PYTEST, "--pyargs", "tooz.tests.test_coordination", "-k", "lock"]
+    argv = room.pytest("tooz", "--pyargs", "tooz.tests.test_coordination", "-k", "lock")
     return Run(argv, room.directory, {"TOOZ_TEST_URL": f"redis://{target.address}"})
 
 
@@ -50,24 +49,21 @@ def own_pytest(file: str, requirements: str):
     """Our tests of a client that publishes none."""
 
     def run(room: Room, _target: Target) -> Run:
-        python = room.venv(HERE.parent / "requirements" / requirements)
-        argv = [str(python), *PYTEST, str(HERE / "python" / file)]
-        return Run(argv, room.directory)
+        return Run(room.pytest(requirements, HERE / "python" / file), room.directory)
 
     return run
 
 
 def python_library(name: str, about: str, file: str, tests: int) -> Suite:
     """Our tests of a package in requirements/redis-libraries.txt."""
-    return Suite(name, f"{name} {about}, own tests", own_pytest(file, "redis-libraries.txt"), tests)
+    return Suite(name, f"{name} {about}, own tests", own_pytest(file, "redis-libraries"), tests)
 
 
 def node(file: str, **env: str):
     """Our tests of an npm package; their tarballs hold none."""
 
     def run(room: Room, _target: Target) -> Run:
-        directory = room.npm(HERE / "node")
-        return Run(["node", "--test-reporter=./reporter.mjs", file], directory, env)
+        return Run([*NODE_TEST, file], room.npm(HERE / "node"), env)
 
     return run
 
@@ -113,8 +109,8 @@ SUITES = [
     Suite("python-redis-lock", f"python-redis-lock {PYTHON_REDIS_LOCK}, its own tests, each once",
           python_redis_lock("-k", "not False"), 52, runs_alone=True),
     Suite("python-redis-lock-all", "the same with every parameter (2 min)", python_redis_lock(), 175, on_request=True),
-    Suite("pottery", "pottery 3.0.1 Redlock, own tests", own_pytest("test_pottery.py", "python-redis-lock.txt"), 12),
-    Suite("idioms", "commands and scripts from tutorials, own tests", own_pytest("test_idioms.py", "redis-py.txt"), 40),
+    Suite("pottery", "pottery 3.0.1 Redlock, own tests", own_pytest("test_pottery.py", "python-redis-lock"), 12),
+    Suite("idioms", "commands and scripts from tutorials, own tests", own_pytest("test_idioms.py", "redis-py"), 40),
     Suite("redlock-5", "redlock 5.0.0-beta.2 on ioredis 5.11, own tests", node("redlock5.test.mjs"), 16, needs=NODE),
     Suite("redlock-5-ioredis-6", "the same on ioredis 6.0 (RESP3)",
           node("redlock5.test.mjs", FOREIGN_IOREDIS="ioredis6"), 16, needs=NODE, optional=True, obstacle=node_20),
@@ -132,9 +128,9 @@ SUITES = [
           needs=DEBIAN, optional=True),
     Suite("rslock", "rslock 0.10.0 (Rust), own tests", rust("rslock"), 7, needs=("cargo",)),
     Suite("redlock-rs", "redlock 2.0.0 (Rust), own tests", rust("redlock"), 4, needs=("cargo",)),
-    Suite("redis-py-renewal", f"redis-py {REDIS_PY} against rivals, own tests", own_pytest("test_redis_py.py", "redis-py.txt"), 4),
+    Suite("redis-py-renewal", f"redis-py {REDIS_PY} against rivals, own tests", own_pytest("test_redis_py.py", "redis-py"), 4),
     Suite("python-redis-lock-renewal", f"python-redis-lock {PYTHON_REDIS_LOCK} with auto_renewal, own tests",
-          own_pytest("test_python_redis_lock.py", "python-redis-lock.txt"), 4),
+          own_pytest("test_python_redis_lock.py", "python-redis-lock"), 4),
     python_library("aioredlock", "0.7.3, one address and three", "test_aioredlock.py", 10),
     python_library("redlock-py", "1.0.8, one address and three", "test_redlock_py.py", 8),
     python_library("django-redis", "7.0.0 on Django 5.2", "test_django_redis.py", 9),

@@ -2,13 +2,13 @@
 
 from pathlib import Path
 
-from room import FOREIGN, PYTEST, Room
+from room import Room
 from servers import Target
 from suite import Run, Suite
 
 
 def run(room: Room, _target: Target) -> Run:
-    return Run([str(room.venv(FOREIGN / "requirements/silent.txt")), *PYTEST, "--disable-warnings"], Path(__file__).resolve().parent)
+    return Run(room.pytest("silent", "--disable-warnings"), Path(__file__).resolve().parent)
 
 
 SUITES = [Suite("late-writes", "a release that a paused node reads after its client has given up", run, 10)]

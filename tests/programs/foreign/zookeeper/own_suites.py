@@ -5,7 +5,7 @@ from __future__ import annotations
 import shlex
 from pathlib import Path
 
-from room import FOREIGN, PYTEST, Room
+from room import Room
 from servers import Target
 from suite import Run, Suite
 
@@ -14,11 +14,9 @@ HERE = Path(__file__).resolve().parent
 
 def own(name: str, about: str, tests: int, needs: tuple[str, ...] = ("java", "mvn")) -> Suite:
     def run(room: Room, _target: Target) -> Run:
-        python = room.venv(FOREIGN / "requirements/kazoo.txt")
         java = room.maven(HERE / "own/java", pom=HERE / "java/pom.xml")[:-1] if "mvn" in needs else []
         go = room.go(HERE / "own/go", ".", "go-zookeeper-actor") if "go" in needs else ""
-        argv = [str(python), *PYTEST, f"test_{name}.py"]
-        return Run(argv, HERE / "own", {"FOREIGN_JAVA": shlex.join(java), "FOREIGN_GO": str(go)})
+        return Run(room.pytest("kazoo", f"test_{name}.py"), HERE / "own", {"FOREIGN_JAVA": shlex.join(java), "FOREIGN_GO": str(go)})
 
     return Suite(f"zookeeper-{name}", about, run, tests, needs=needs)
 

@@ -14,12 +14,11 @@ from __future__ import annotations
 import zipfile
 from pathlib import Path
 
-from room import FOREIGN, GO, PYTEST, Room, digest
+from room import GO, NODE_TEST, Room, digest
 from servers import QUICK_JAVA, Target
 from suite import Run, Suite
 
 HERE = Path(__file__).resolve().parent
-REQUIREMENTS = FOREIGN / "requirements"
 ZKCLI = "/usr/share/zookeeper/bin/zkCli.sh"
 JAVA_ENV = {
     # One test of the semaphore takes thousands of leases, one after the other.
@@ -34,17 +33,16 @@ def kazoo(*recipes: str):
     """kazoo's own tests, which are in its wheel."""
 
     def run(room: Room, _target: Target) -> Run:
-        python = room.venv(REQUIREMENTS / "kazoo.txt")
-        argv = [str(python), *PYTEST, "-p", "foreign_kazoo", "--pyargs", *(f"kazoo.tests.test_{name}" for name in recipes)]
+        argv = room.pytest("kazoo", "-p", "foreign_kazoo", "--pyargs", *(f"kazoo.tests.test_{name}" for name in recipes))
         # With CI set, the tests look for the variables of kazoo's own CI.
-        return Run(argv, python.parent.parent, {"CI": ""}, (HERE / "python",))
+        return Run(argv, Path(argv[0]).parents[1], {"CI": ""}, (HERE / "python",))
 
     return run
 
 
 def tooz(room: Room, target: Target) -> Run:
     """tooz's own tests of a driver, which are in its wheel."""
-    argv = [str(room.venv(REQUIREMENTS / "tooz.txt")), *PYTEST, "--pyargs", "tooz.tests.test_coordination"]
+    argv = room.pytest("tooz", "--pyargs", "tooz.tests.test_coordination")
     return Run(argv, room.directory, {"TOOZ_TEST_URL": f"kazoo://{target.address}?timeout=5"})
 
 
@@ -87,19 +85,19 @@ def go(room: Room, _target: Target) -> Run:
         room.download(argv, HERE / "go", {**GO, **caches})
 
     tests = room.once(f"programs/go-zookeeper-{digest(HERE / 'go')}", make) / "tests"
-    argv = [str(room.venv(REQUIREMENTS / "kazoo.txt")), *PYTEST, str(HERE / "python/test_go.py")]
+    argv = room.pytest("kazoo", HERE / "python/test_go.py")
     return Run(argv, room.directory, {"FOREIGN_GO_TESTS": str(tests), "ZOOKEEPER_BIN_PATH": str(HERE / "go")})
 
 
 def zkcli(room: Room, _target: Target) -> Run:
     """Our tests of ZooKeeper's shell."""
-    argv = [str(room.venv(REQUIREMENTS / "kazoo.txt")), *PYTEST, str(HERE / "python/test_zkcli.py")]
+    argv = room.pytest("kazoo", HERE / "python/test_zkcli.py")
     return Run(argv, room.directory, {"FOREIGN_ZKCLI": ZKCLI, "CLIENT_JVMFLAGS": " ".join(QUICK_JAVA)})
 
 
 def node(room: Room, _target: Target) -> Run:
     """Our tests of an npm package that has no recipes."""
-    return Run(["node", f"--test-reporter={FOREIGN / 'etcd/node/reporter.mjs'}", "lock.test.mjs"], room.npm(HERE / "node"))
+    return Run([*NODE_TEST, "lock.test.mjs"], room.npm(HERE / "node"))
 
 
 KAZOO_RECIPES = ("election", "lease", "barrier", "party", "counter", "queue", "partitioner", "watchers", "cache")

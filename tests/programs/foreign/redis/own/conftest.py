@@ -4,10 +4,8 @@ import json
 import os
 import queue
 import subprocess
-from contextlib import ExitStack
 from pathlib import Path
 
-import pytest
 from cluster import Node, RelayedCluster, background
 from servers import SILENCE
 
@@ -53,9 +51,3 @@ def require_access(cluster, directory, *rules):
     cluster.use_access("--access-token-file", directory / "admin")
     node.command("access", "mode", "required")
     return (directory / "worker").read_text().strip()
-
-
-@pytest.fixture
-def cleanup():
-    with ExitStack() as stack:
-        yield stack

@@ -10,7 +10,7 @@ from servers import HOST
 
 
 @pytest.mark.parametrize("seconds", [60, -60])
-def test_the_time_is_right_and_grows_across_steps_and_a_new_leader(cleanup, tmp_path, seconds):
+def test_the_time_is_right_and_grows_across_steps_and_a_new_leader(stack, tmp_path, seconds):
     offsets = iter([seconds, 0, 0])
 
     class ShiftedNode(Node):
@@ -22,7 +22,7 @@ def test_the_time_is_right_and_grows_across_steps_and_a_new_leader(cleanup, tmp_
             fake = [f"LD_PRELOAD={PROGRAMS['faketime']}", f"FAKETIME_TIMESTAMP_FILE={self.shift(next(offsets))}"]
             super().spawn(["env", *fake, "FAKETIME_NO_CACHE=1", "FAKETIME_DONT_FAKE_MONOTONIC=1", *argv])
 
-    nodes, times = formed(cleanup, node=ShiftedNode).nodes, [(0, 0)]
+    nodes, times = formed(stack, node=ShiftedNode).nodes, [(0, 0)]
 
     def check(nodes, wrong_by):
         for node, offset in zip(nodes, wrong_by, strict=True):

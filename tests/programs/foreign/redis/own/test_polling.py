@@ -26,14 +26,14 @@ def relay(listener: socket.socket, node: Node, attempts: list[float]) -> None:
             background(link, listener.accept()[0])
 
 
-def test_a_waiter_is_slowed_down_and_gets_its_turn(cleanup: ExitStack) -> None:
-    node, listener = cleanup.enter_context(Node(LOGS)), cleanup.enter_context(socket.create_server((HOST, 0)))
+def test_a_waiter_is_slowed_down_and_gets_its_turn(stack: ExitStack) -> None:
+    node, listener = stack.enter_context(Node(LOGS)), stack.enter_context(socket.create_server((HOST, 0)))
     attempts: list[float] = []
     background(relay, listener, node, attempts)
     holder = redis.Redis(HOST, node.port)
     assert holder.set("jobs/report", "{}", nx=True, ex=300)
-    waiter = cleanup.enter_context(subprocess.Popen([*PROGRAMS["kvtools"], f"{HOST}:{listener.getsockname()[1]}", "jobs/report"]))
-    cleanup.callback(waiter.kill)
+    waiter = stack.enter_context(subprocess.Popen([*PROGRAMS["kvtools"], f"{HOST}:{listener.getsockname()[1]}", "jobs/report"]))
+    stack.callback(waiter.kill)
 
     until("100 attempts", lambda: len(attempts) > 100)
     # A slow machine only makes this longer.

@@ -8,8 +8,8 @@ KINDS = ["plain", "fair", "fenced", "read", "write"]
 
 
 @pytest.mark.parametrize("obstacle", [["close", "--all", "--reason=repair"], ["policy", "leasesMax=1", "stateBytesMax=1"]])
-def test_the_longest_names_are_released_where_nothing_can_be_acquired(cleanup, obstacle):
-    cluster = formed(cleanup, TEST)
+def test_the_longest_names_are_released_where_nothing_can_be_acquired(stack, obstacle):
+    cluster = formed(stack, TEST)
     actor, locks = Actor(cluster, "redisson"), [f"{kind:x<256} {kind}" for kind in KINDS]
     assert "at most 256" in actor.ask(f"0 try {'x' * 257}")
     assert [actor.ask(f"0 try {lock}") for lock in locks] == ["true"] * len(locks)
@@ -18,16 +18,16 @@ def test_the_longest_names_are_released_where_nothing_can_be_acquired(cleanup, o
     assert [actor.ask(f"0 release {lock}") for lock in locks] == ["true"] * len(locks)
 
 
-def test_the_right_for_one_name_is_enough_to_hand_it_on(cleanup, tmp_path):
-    cluster, name = formed(cleanup, TEST), "x" * 256
+def test_the_right_for_one_name_is_enough_to_hand_it_on(stack, tmp_path):
+    cluster, name = formed(stack, TEST), "x" * 256
     actor = Actor(cluster, "redisson", require_access(cluster, tmp_path, f"lock resource {name}"))
     for order in ("0 try", "1 wait", "0 release", "1 woken", "1 release"):
         assert actor.ask(f"{order} {name}") == "true", order
     assert "NOPERM" in actor.ask("0 try other")
 
 
-def test_waiters_get_their_locks_when_a_closure_is_opened_early(cleanup):
-    cluster = formed(cleanup, TEST)
+def test_waiters_get_their_locks_when_a_closure_is_opened_early(stack):
+    cluster = formed(stack, TEST)
     actor = Actor(cluster, "redisson")
     cluster.nodes[0].command("close", "jobs/", "--prefix", "--for=1h", "--reason=repair")
     assert [actor.ask(f"0 wait jobs/{kind} {kind}") for kind in KINDS] == ["true"] * len(KINDS)
@@ -36,5 +36,5 @@ def test_waiters_get_their_locks_when_a_closure_is_opened_early(cleanup):
 
 
 @pytest.mark.parametrize("order", ["queue job fair", "share job read"])
-def test_1024_threads_use_one_lock(cleanup, order):
-    assert Actor(formed(cleanup, TEST), "redisson").ask(f"0 {order}") == "true"
+def test_1024_threads_use_one_lock(stack, order):
+    assert Actor(formed(stack, TEST), "redisson").ask(f"0 {order}") == "true"

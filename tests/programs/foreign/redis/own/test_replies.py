@@ -57,9 +57,9 @@ def ask(port, version, command):
 
 
 @pytest.mark.parametrize("version", [2, 3])
-def test_a_sentinel_replies_as_that_of_redis(cleanup, version):
-    master = cleanup.enter_context(Redis(LOGS))
-    real, *_ = (cleanup.enter_context(Sentinel(LOGS, master.port)).port for _ in range(3))
+def test_a_sentinel_replies_as_that_of_redis(stack, version):
+    master = stack.enter_context(Redis(LOGS))
+    real, *_ = (stack.enter_context(Sentinel(LOGS, master.port)).port for _ in range(3))
     for name in ("mymaster", "kunci"):
         until("the sentinels meet", lambda name=name: str(ask(real, 2, f"SENTINEL SENTINELS {name}")).count("b'sentinel'") == 2)
     words = ["GET-MASTER-ADDR-BY-NAME", "MASTER", "MASTERS", "SENTINELS", "REPLICAS", "SLAVES"]
@@ -68,8 +68,8 @@ def test_a_sentinel_replies_as_that_of_redis(cleanup, version):
         assert ask(PORT, version, command) == ask(real, version, command), command
 
 
-def test_scripts_treat_numbers_as_redis_does(cleanup):
-    clients = [redis.Redis(HOST, port) for port in (PORT, cleanup.enter_context(Redis(LOGS)).port)]
+def test_scripts_treat_numbers_as_redis_does(stack):
+    clients = [redis.Redis(HOST, port) for port in (PORT, stack.enter_context(Redis(LOGS)).port)]
     scripts = [f"local n = {number} return {use}" for number in NUMBERS for use in USES]
     scripts += [r"""return cjson.decode(' ["\\ud83d\\ude00\\u00e9\\n\255", 0x1f, -1E2, [], true, null] ')"""]
     answers = [(script, *(client.eval(script, 0) for client in clients)) for script in scripts]

@@ -103,8 +103,8 @@ def test_a_lock_is_kept_released_and_handed_on(actors, library):
         assert actor.ask("0 release jobs/awaited") == actor.ask("1 woken jobs/awaited") == "true"
 
 
-def test_sentinels_stop_naming_a_paused_leader(cleanup: ExitStack) -> None:
-    cluster = formed(cleanup)
+def test_sentinels_stop_naming_a_paused_leader(stack: ExitStack) -> None:
+    cluster = formed(stack)
     paused, _ = cluster.split("leader")
     others = [node for node in cluster.nodes if node is not paused]
     paused.pause()

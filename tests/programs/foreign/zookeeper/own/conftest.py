@@ -3,18 +3,11 @@
 import os
 import shlex
 import uuid
-from contextlib import ExitStack
-from pathlib import Path
 
 import pytest
 from actor import Actor
 from cluster import Node
 from kazoo.client import KazooClient
-
-
-@pytest.fixture(scope="session")
-def logs():
-    return Path(os.environ["FOREIGN_RESULTS"]).parent
 
 
 @pytest.fixture
@@ -29,22 +22,16 @@ def path():
 
 
 @pytest.fixture
-def cleanup():
-    with ExitStack() as stack:
-        yield stack
+def node(logs, stack):
+    return stack.enter_context(Node(logs))
 
 
 @pytest.fixture
-def node(logs, cleanup):
-    return cleanup.enter_context(Node(logs))
-
-
-@pytest.fixture
-def actor(cleanup):
+def actor(stack):
     def start(*argv):
         client = Actor(argv)
-        cleanup.callback(client.process.wait)
-        cleanup.callback(client.process.kill)
+        stack.callback(client.process.wait)
+        stack.callback(client.process.kill)
         return client
 
     return start
@@ -62,11 +49,11 @@ def go(actor):
 
 
 @pytest.fixture
-def kazoo(cleanup):
+def kazoo(stack):
     def start(addresses, seconds=20, **options):
         client = KazooClient(addresses, **options)
-        cleanup.callback(client.close)
-        cleanup.callback(client.stop)
+        stack.callback(client.close)
+        stack.callback(client.stop)
         client.start(seconds)
         return client
 

@@ -10,8 +10,8 @@ pytestmark = pytest.mark.parametrize("role", ["follower", "leader"])
 
 
 @pytest.fixture
-def cluster(logs, cleanup):
-    return cleanup.enter_context(RelayedCluster(logs, profile=SILENCE))
+def cluster(logs, stack):
+    return stack.enter_context(RelayedCluster(logs, profile=SILENCE))
 
 
 def test_a_holder_that_is_cut_off_is_suspended_before_the_next_grant(cluster, curator, kazoo, path, role):

@@ -103,7 +103,7 @@ def test_a_forced_release_wakes_the_next_waiter(node, kazoo, curator, path):
     assert int(waiter.answer()) > stat.czxid
 
 
-def test_persistent_nodes_survive_a_restore(node, logs, cleanup, kazoo, path, tmp_path):
+def test_persistent_nodes_survive_a_restore(node, logs, stack, kazoo, path, tmp_path):
     client = kazoo(node.address)
     kept = client.create(f"{path}/n-", b"first", sequence=True, makepath=True)
     before = client.set(kept, b"second")
@@ -113,7 +113,7 @@ def test_persistent_nodes_survive_a_restore(node, logs, cleanup, kazoo, path, tm
 
     restored = Node(logs)
     kunci("backup", "restore", tmp_path / "backup", "--data", restored.data.name, "--close-for", "0s")
-    client = kazoo(cleanup.enter_context(restored).address)
+    client = kazoo(stack.enter_context(restored).address)
     value, after = client.get(kept)
     assert (value, after.version, after.czxid, after.mzxid) == (b"second", 1, before.czxid, before.mzxid)
     assert client.get_children(path) == ["n-0000000000"]

@@ -113,8 +113,8 @@ def test_a_latch_leads_under_its_creators_acl(nodes, curator, kazoo, path):
             call(f"{path}/{child}")
 
 
-def test_go_keeps_its_lock_when_its_connection_drops(node, go, kazoo, cleanup):
-    relay, links = cleanup.enter_context(socket.create_server((HOST, 0))), []
+def test_go_keeps_its_lock_when_its_connection_drops(node, go, kazoo, stack):
+    relay, links = stack.enter_context(socket.create_server((HOST, 0))), []
 
     def accept():
         with suppress(OSError):

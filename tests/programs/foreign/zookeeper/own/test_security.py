@@ -10,12 +10,12 @@ from servers import HOST, until
 
 
 @pytest.fixture
-def node(logs, tmp_path, cleanup):
+def node(logs, tmp_path, stack):
     # Java looks up the name of an address, and expects that name in the certificate.
     for arguments in (["ca"], ["node", "1", "--host", HOST, "--host", socket.getnameinfo((HOST, 0), 0)[0]], ["client", "worker"]):
         kunci("cert", *arguments, "--dir", tmp_path)
     tls = ["--tls-cert", tmp_path / "node-1.pem", "--tls-key", tmp_path / "node-1.key", "--client-ca", tmp_path / "ca.pem"]
-    node = cleanup.enter_context(Node(logs, "--wait-for-cluster", *tls))
+    node = stack.enter_context(Node(logs, "--wait-for-cluster", *tls))
     node.access = ("--ca", tmp_path / "ca.pem")
     node.command("cluster", "init", "--admin-token-file", tmp_path / "admin.token")
     node.access += ("--access-token-file", tmp_path / "admin.token")

@@ -12,8 +12,8 @@ FENCED = "FCALL kunci_do 2 kunci:fence:{count} count TOKEN"
 
 
 @pytest.mark.parametrize("is_fenced", [True, False], ids=["fenced", "bare"])
-def test_only_the_fence_keeps_the_count_exact(logs, nodes, cleanup, curator, kazoo, path, is_fenced):
-    store = cleanup.enter_context(Redis(logs))
+def test_only_the_fence_keeps_the_count_exact(logs, nodes, stack, curator, kazoo, path, is_fenced):
+    store = stack.enter_context(Redis(logs))
     redis = ["redis-cli", "-e", "-h", HOST, "-p", str(store.port)]
     subprocess.run([*redis, "FUNCTION", "LOAD", kunci("fence", "redis", "print")], check=True)
     subprocess.run([*redis, "SET", "count", "0"], check=True)
