@@ -39,14 +39,14 @@ impl SlowDisk {
             tracer.arg("-p").arg(thread.file_name().unwrap());
         }
         tracer.args(["-e", "trace=fdatasync,fsync", "-e", &inject]);
-        let tracer = tracer.stdin(Stdio::null()).stdout(Stdio::null()).stderr(words).spawn().unwrap();
+        let tracer = tracer.stdin(Stdio::null()).stdout(Stdio::null()).stderr(words).spawn();
+        let tracer = tracer.expect("this test needs the program strace");
         let is_traced = |thread: &PathBuf| match std::fs::read_to_string(thread.join("status")) {
             Ok(status) => !status.contains("TracerPid:\t0\n"),
             // The node was traced, and exited at its first failed sync.
             Err(_) => true,
         };
-        crate::clock::wait_for(Duration::from_secs(5), || threads.iter().all(is_traced).then_some(()))
-            .expect("strace doesn't attach to the node");
+        kunci_harness::until("strace attaches to the node", || threads.iter().all(is_traced));
         Self { tracer }
     }
 }

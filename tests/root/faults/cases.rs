@@ -1,7 +1,6 @@
 //! The fault tests, each of which runs on a real cluster.
 
 mod asking;
-mod callers;
 mod day;
 mod disks;
 mod everything;
@@ -11,8 +10,6 @@ mod late_writer;
 mod leader_death;
 mod leases;
 mod members;
-mod neighbour;
-mod preferred;
 mod priority;
 mod queues;
 mod restarts;

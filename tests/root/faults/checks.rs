@@ -1,14 +1,14 @@
 //! Checks a history of recorded calls with `kunci_oracle`, and fails the test with a readable list of violations.
 
-use kunci_oracle::{ParsedAnswer, RecordedCall, Summary, check_history, falsify};
+use kunci_oracle::{ParsedAnswer, RecordedCall, check_history, falsify};
 use std::collections::BTreeMap;
 
 /// A history tests the checks if it can be corrupted in each way at so many places.
 const PLACES_MIN: usize = 5;
 
 /// Checks everything. Fails with a list of the violations, up to a page of them.
-pub(crate) fn expect_clean(calls: &[RecordedCall], seed: u64) -> Summary {
-    let (summary, breaches) = check_history(calls, seed);
+pub(crate) fn expect_clean(calls: &[RecordedCall]) {
+    let (summary, breaches) = check_history(calls, crate::seed());
     println!("{summary}");
     if !breaches.is_empty() {
         breaches.iter().take(40).for_each(|breach| eprintln!("{breach}"));
@@ -17,7 +17,6 @@ pub(crate) fn expect_clean(calls: &[RecordedCall], seed: u64) -> Summary {
         }
         panic!("the history breaks its promises in {} places, above", breaches.len());
     }
-    summary
 }
 
 /// Fails if two leases have the same token, which even a priority cluster must prevent (promise P1).

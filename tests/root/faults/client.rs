@@ -1,35 +1,43 @@
-//! Connects the oracle's recording client to real nodes.
+//! Connects the oracle's recording client to real nodes, and runs clients on threads.
 
-use crate::clock::now_us;
-use kunci_oracle::{History, RecordingClient, TestedCluster, call_unrecorded};
-use serde_json::Value;
+use crate::clock::{ms, now_us};
+use crate::testbed::address;
+use kunci_harness::{HANG, until};
+use kunci_oracle::{History, RecordingClient, TestedCluster};
 use std::io;
-use std::net::SocketAddr;
+use std::thread::JoinHandle;
 use std::time::Duration;
 use tokio::net::TcpStream;
-use tokio::time::timeout;
+
+/// The pause before a failed call is repeated.
+const PAUSE_MS: u32 = 100;
+/// How often a call is repeated before its outcome stays unknown. The pauses add up to the limit for hangs.
+pub(crate) const TRIES: u32 = HANG.as_millis() as u32 / PAUSE_MS;
 
 pub(crate) type Caller = RecordingClient<RealNodes>;
 
-/// The addresses of the nodes, which are numbered from 1.
-pub(crate) struct RealNodes(Vec<SocketAddr>);
+/// The numbers of the nodes that a client asks.
+pub(crate) struct RealNodes(Vec<usize>);
 
-pub(crate) fn new_caller(name: u64, addresses: &[SocketAddr], history: &History) -> Caller {
-    Caller::new(RealNodes(addresses.to_vec()), name, history)
+pub(crate) fn new_caller(name: u64, nodes: &[usize], history: &History) -> Caller {
+    Caller::new(RealNodes(nodes.to_vec()), name, history)
 }
 
-/// Makes one call that isn't recorded in any history.
-pub(crate) async fn ask_node(
-    address: SocketAddr,
-    method: &'static str,
-    path: &str,
-    body: Option<&Value>,
-) -> Option<(u16, Value)> {
-    let nodes = RealNodes(vec![address]);
-    // Changes of the members and hand-overs may take a while.
-    let answer =
-        timeout(Duration::from_secs(8), call_unrecorded(&nodes, &1, method, path, body)).await.ok()??;
-    Some((answer.status, answer.body))
+/// Runs a future on this thread.
+pub(crate) fn block_on<T>(work: impl Future<Output = T>) -> T {
+    tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap().block_on(work)
+}
+
+/// Runs a future on a thread of its own.
+pub(crate) fn begin<T: Send + 'static>(work: impl AsyncFnOnce() -> T + Send + 'static) -> JoinHandle<T> {
+    std::thread::spawn(move || block_on(work()))
+}
+
+/// Waits for a thread, and goes on with its panic if it had one.
+#[track_caller]
+pub(crate) fn join<T>(thread: JoinHandle<T>) -> T {
+    until("the client ends", || thread.is_finished());
+    thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
 }
 
 impl TestedCluster for RealNodes {
@@ -37,7 +45,7 @@ impl TestedCluster for RealNodes {
     type Stream = TcpStream;
 
     fn nodes(&self) -> Vec<usize> {
-        (1..=self.0.len()).collect()
+        self.0.clone()
     }
 
     fn number(node: &usize) -> usize {
@@ -45,7 +53,7 @@ impl TestedCluster for RealNodes {
     }
 
     fn address(&self, node: &usize) -> String {
-        self.0[node - 1].to_string()
+        address(*node).to_string()
     }
 
     async fn connect(&self, address: &str) -> io::Result<TcpStream> {
@@ -59,6 +67,6 @@ impl TestedCluster for RealNodes {
     }
 
     fn pause_after(turn: u32) -> Duration {
-        Duration::from_millis(u64::from(20 + 15 * turn.min(10)))
+        ms(PAUSE_MS.min(20 + 15 * turn).into())
     }
 }

@@ -12,7 +12,6 @@ mod judge;
 mod nemesis;
 mod operator;
 
-use crate::run::Run;
 use clients::ClientKind;
 use experiment::Experiment;
 use std::time::Duration;
@@ -21,9 +20,7 @@ use std::time::Duration;
 #[ignore = "`cargo xtask long-run` runs it"]
 fn three_cells_keep_every_promise() {
     let seconds = std::env::var("KUNCI_LONG_RUN_SECONDS").unwrap().parse().unwrap();
-    let mut run = Run::begin("long-run");
-    run.again = format!("cargo xtask long-run --duration {seconds}s --seed {}", run.seed());
-    let mut experiment = Experiment::prepare(&run, Duration::from_secs(seconds));
+    let mut experiment = Experiment::prepare(Duration::from_secs(seconds));
 
     operator::set_up(&mut experiment);
     operator::upgrade_and_federate(&mut experiment);
@@ -38,9 +35,7 @@ fn three_cells_keep_every_promise() {
 #[ignore = "`cargo xtask long-run --control` runs it"]
 #[should_panic = "two holders: broken-holder"]
 fn a_broken_holder_fails_the_run() {
-    let mut run = Run::begin("long-run-control");
-    run.again = format!("cargo xtask long-run --control --seed {}", run.seed());
-    let mut experiment = Experiment::prepare(&run, Duration::from_secs(600));
+    let mut experiment = Experiment::prepare(Duration::from_secs(600));
     operator::set_up(&mut experiment);
 
     experiment.start_client("broken-holder", ClientKind::Protocol("http soak --never-renew".to_owned()));

@@ -4,7 +4,7 @@ use std::fmt;
 use std::path::Path;
 
 /// The resource usage of one process at one time.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Vitals {
     /// Memory that it has, in MiB.
     pub(crate) memory_mib: u64,

@@ -1,89 +1,71 @@
 //! Many clients at work, with everything that clients do: holds with renewals, waiting and non-waiting acquires, cancels, lost
 //! answers, retries, use of expired lease ids, and reads. If the plan says so, they use all `kinds` of locks.
+//!
+//! The clients pause between their jobs, so that several tests fit on one processor.
 
 mod jobs;
 mod kinds;
 mod operator;
-mod prober;
 
 pub(crate) use jobs::Tally;
 pub(crate) use kinds::{Happened, Kinds};
-pub(crate) use prober::Prober;
 
-use crate::client::{Caller, new_caller};
-use crate::clock::now_us;
-use crate::testbed::Testbed;
+use crate::client::{Caller, begin, join, new_caller};
+use crate::clock::{ms, now_us};
+use crate::seed;
 use jobs::Worker;
-use kunci_oracle::Random;
-use kunci_oracle::{History, Operation};
-use std::net::SocketAddr;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use kunci_oracle::{AskedMode, History, Operation, ParsedAnswer, Random};
 use std::thread::JoinHandle;
-use std::time::Duration;
+use tokio::task::JoinSet;
 use tokio::time::sleep;
+use tokio_util::sync::{CancellationToken, DropGuard};
 
 /// The clients move to new resources after this time, so that each resource's history stays short enough to check.
 const EPOCH_US: u64 = 1_500_000;
 
-/// The client number, in histories, of the client that only reads the queues.
+/// The client numbers, in histories, of the clients that have one job each.
+const PROBER: u64 = 900;
 const ONLOOKER: u64 = 901;
+const OPERATOR: u64 = 902;
 
 /// The size and mix of a workload.
-#[derive(Clone, Debug)]
+#[derive(Clone, Copy, Debug)]
 pub(crate) struct Plan {
-    pub(crate) seed: u64,
-    pub(crate) clients: u64,
+    clients: u64,
     /// Resources at a time; fewer means more waiting.
-    pub(crate) resources: u64,
-    /// The percentage of jobs that lose a response on purpose.
-    pub(crate) lost_answers: u64,
+    resources: u64,
     pub(crate) kinds: Kinds,
 }
 
 impl Plan {
     /// What most tests run under.
-    pub(crate) fn usual(seed: u64) -> Self {
-        Self { seed, clients: 16, resources: 6, lost_answers: 10, kinds: Kinds::Exclusive }
-    }
-
-    /// Enough load to show a loss, and too little to affect measured times.
-    pub(crate) fn light(seed: u64) -> Self {
-        Self { clients: 4, resources: 2, ..Self::usual(seed) }
-    }
+    pub(crate) const USUAL: Self = Self { clients: 16, resources: 6, kinds: Kinds::Exclusive };
+    /// The same with all kinds of locks.
+    pub(crate) const MIXED: Self = Self { kinds: Kinds::All, ..Self::USUAL };
+    /// Enough load to show a loss.
+    pub(crate) const LIGHT: Self = Self { clients: 4, resources: 2, ..Self::USUAL };
 }
 
-/// Clients at work.
+/// Clients at work. They begin no more jobs once this is dropped.
 pub(crate) struct Workload {
-    stop: Arc<AtomicBool>,
-    thread: Option<JoinHandle<Tally>>,
+    pub(crate) plan: Plan,
+    stop: DropGuard,
+    thread: JoinHandle<Tally>,
 }
 
 impl Workload {
-    /// Starts the clients.
-    pub(crate) fn start(testbed: &Testbed, plan: &Plan, history: &History) -> Self {
-        let stop = Arc::new(AtomicBool::new(false));
-        let (plan, history, addresses) = (plan.clone(), history.clone(), testbed.addresses());
-        let stopping = Arc::clone(&stop);
-        let thread = testbed.begin_inside(move || work(plan, history, addresses, stopping));
-        Self { stop, thread: Some(thread) }
+    /// Starts clients that ask these nodes.
+    pub(crate) fn start(plan: Plan, nodes: Vec<usize>, history: History) -> Self {
+        let stop = CancellationToken::new();
+        let guard = stop.clone().drop_guard();
+        let thread = begin(async move || work(plan, |name| new_caller(name, &nodes, &history), stop).await);
+        Self { plan, stop: guard, thread }
     }
 
     /// Lets all clients finish their jobs, and returns what they noticed.
-    pub(crate) fn finish(mut self) -> Tally {
-        self.stop.store(true, Ordering::Relaxed);
-        let thread = self.thread.take().unwrap();
-        thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
-    }
-}
-
-impl Drop for Workload {
-    /// After a panic of the test, the clients end before the testbed is removed.
-    fn drop(&mut self) {
-        self.stop.store(true, Ordering::Relaxed);
-        if let Some(thread) = self.thread.take() {
-            drop(thread.join());
-        }
+    pub(crate) fn finish(self) -> Tally {
+        drop(self.stop);
+        join(self.thread)
     }
 }
 
@@ -111,53 +93,66 @@ impl Names {
     }
 }
 
-async fn work(plan: Plan, history: History, addresses: Vec<SocketAddr>, stop: Arc<AtomicBool>) -> Tally {
+async fn work(plan: Plan, caller: impl Fn(u64) -> Caller, stop: CancellationToken) -> Tally {
     let names = Names { family: "", began_us: now_us(), count: plan.resources };
-    let onlooker = tokio::spawn(look_on(
-        new_caller(ONLOOKER, &addresses, &history),
-        names,
-        plan.seed,
-        Arc::clone(&stop),
-    ));
-    let operator = (plan.kinds == Kinds::All).then(|| {
-        let caller = new_caller(operator::NAME, &addresses, &history);
-        tokio::spawn(operator::close_and_open(caller, names, plan.seed, Arc::clone(&stop)))
-    });
-    let clients: Vec<_> = (1..=plan.clients)
-        .map(|name| {
-            // The oracle searches for a linear order only on resources that were never more than one exclusive lock.
-            let (kinds, names) = if plan.kinds == Kinds::All && name % 4 == 0 {
-                (Kinds::Exclusive, Names { family: "plain-", count: 2, ..names })
-            } else {
-                (plan.kinds, names)
-            };
-            let mut worker = Worker::new(name, &Plan { kinds, ..plan }, &addresses, &history);
-            let (mut random, stop) = (Random::new(plan.seed, 1_000 + name), Arc::clone(&stop));
-            tokio::spawn(async move {
-                while !stop.load(Ordering::Relaxed) {
-                    worker.job(&kinds.draw(names, &mut random)).await;
-                    sleep(Duration::from_millis(random.between(0, 15))).await;
-                }
-                worker.tally()
-            })
-        })
-        .collect();
-    let mut all = Tally::default();
-    for client in clients {
-        all.add(client.await.unwrap());
+    let (mut workers, mut others) = (JoinSet::new(), JoinSet::new());
+    others.spawn(probe(caller(PROBER), stop.clone()));
+    others.spawn(look_on(caller(ONLOOKER), names, stop.clone()));
+    if plan.kinds == Kinds::All {
+        others.spawn(operator::close_and_open(caller(OPERATOR), names, stop.clone()));
     }
-    onlooker.await.unwrap();
-    if let Some(operator) = operator {
-        operator.await.unwrap();
+    for name in 1..=plan.clients {
+        // The oracle searches for a linear order only on resources that were never more than one exclusive lock.
+        let (kinds, names) = if plan.kinds == Kinds::All && name % 4 == 0 {
+            (Kinds::Exclusive, Names { family: "plain-", count: 2, ..names })
+        } else {
+            (plan.kinds, names)
+        };
+        let mut worker = Worker::new(name, kinds, caller(name));
+        let (mut random, stop) = (Random::new(seed(), 1_000 + name), stop.clone());
+        workers.spawn(async move {
+            while !stop.is_cancelled() {
+                worker.job(&kinds.draw(names, &mut random)).await;
+                sleep(ms(random.between(0, 40))).await;
+            }
+            worker.tally
+        });
     }
-    all
+    others.join_all().await;
+    workers.join_all().await.into_iter().fold(Tally::default(), Tally::plus)
+}
+
+/// Acquires and releases names that nobody else wants. So the cluster has new writes even while all other clients wait.
+async fn probe(mut caller: Caller, stop: CancellationToken) {
+    while !stop.is_cancelled() {
+        let resource = format!("probe/{}", now_us());
+        let acquire = try_of(resource.clone(), "prober", resource.clone());
+        if let Some((ParsedAnswer::Granted { lease, .. }, _)) = caller.settle(&acquire, 1).await {
+            caller.once(&Operation::Release { resource, lease, close_ms: 0 }).await;
+        }
+        sleep(ms(25)).await;
+    }
 }
 
 /// Reads the queues continuously, because the checks can verify only a queue order that was observed.
-async fn look_on(mut caller: Caller, names: Names, seed: u64, stop: Arc<AtomicBool>) {
-    let mut random = Random::new(seed, ONLOOKER);
-    while !stop.load(Ordering::Relaxed) {
+async fn look_on(mut caller: Caller, names: Names, stop: CancellationToken) {
+    let mut random = Random::new(seed(), ONLOOKER);
+    while !stop.is_cancelled() {
         caller.once(&Operation::Queue { resource: names.draw(&mut random) }).await;
-        sleep(Duration::from_millis(20)).await;
+        sleep(ms(40)).await;
+    }
+}
+
+/// A non-waiting acquire of a short lease.
+fn try_of(resource: String, owner: &str, request: String) -> Operation {
+    Operation::Acquire {
+        resource,
+        also: Vec::new(),
+        mode: AskedMode::Exclusive,
+        owner: owner.to_owned(),
+        request,
+        ttl_ms: 1_000,
+        wait_ms: 0,
+        delay_ms: 0,
     }
 }

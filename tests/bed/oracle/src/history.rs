@@ -32,6 +32,11 @@ impl History {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
+    /// How many of the calls so far are of this kind.
+    pub fn count(&self, is_counted: impl Fn(&RecordedCall) -> bool) -> usize {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).iter().filter(|call| is_counted(call)).count()
+    }
+
     /// Writes it to a file, one JSON object a line.
     ///
     /// # Errors

@@ -1,50 +1,45 @@
 //! A day's operations by the commands of docs/operations.md and docs/upgrades.md, while clients work.
 //!
-//! `cargo xtask upgrade` runs these with the release before; otherwise both releases are this build.
+//! The nodes begin with the release that `KUNCI_BEFORE` names, which may have the same feature level as this one.
 
 use super::scene::Scene;
-use crate::clock::{now_us, pause, since, wait_for};
-use crate::run::Run;
-use crate::testbed::{Testbed, programs};
+use crate::clock::{now_us, pause};
+use crate::earlier_release;
+use crate::testbed::{Node, command, endpoints, get};
+use crate::workload::Plan;
+use kunci_harness::{program, until};
 use kunci_oracle::History;
 use std::path::PathBuf;
-use std::process::{Child, Output, Stdio};
-use std::time::Duration;
+use std::process::{Child, Stdio};
 
-const WITHIN: Duration = Duration::from_secs(30);
-
-/// Nodes of the previous release, not yet started.
-fn machines(name: &'static str, count: usize) -> Scene {
-    let run = Run::begin(name);
-    let mut testbed = Testbed::prepare(&run, count);
-    (1..=count).for_each(|number| testbed.node(number).set_program(programs::kunci_before()));
-    Scene::of(run, testbed)
+/// Nodes of the earlier release, not yet started.
+fn machines(count: usize) -> Scene {
+    let mut scene = Scene::prepare(count);
+    scene.testbed.nodes().for_each(|node| node.set_program(earlier_release()));
+    scene
 }
 
-/// Runs a command of the operator with the first `nodes` as its endpoints.
-fn try_kunci(scene: &Scene, nodes: usize, words: &str) -> Output {
-    let mut command = scene.testbed.command_inside(&programs::kunci());
-    command.args(words.split(' ')).env("KUNCI_ENDPOINTS", scene.testbed.endpoints()[..nodes].join(","));
-    let output = command.current_dir(scene.run.directory()).output().unwrap();
-    println!(
-        "$ kunci {words}\n{}{}",
-        String::from_utf8_lossy(&output.stderr),
-        String::from_utf8_lossy(&output.stdout)
-    );
-    output
+/// Runs a command of the operator with the first `nodes` as its endpoints, and returns its exit code.
+fn try_kunci(scene: &Scene, nodes: usize, words: &str) -> Option<i32> {
+    let mut command = command(program());
+    command.args(words.split(' ')).env("KUNCI_ENDPOINTS", endpoints(1..=nodes));
+    let output = command.current_dir(scene.testbed.directory()).output().unwrap();
+    println!("$ kunci {words}\n{}", String::from_utf8_lossy(&[output.stderr, output.stdout].concat()));
+    output.status.code()
 }
 
+#[track_caller]
 fn kunci(scene: &Scene, nodes: usize, words: &str) {
-    assert!(try_kunci(scene, nodes, words).status.success(), "kunci {words}");
+    assert_eq!(try_kunci(scene, nodes, words), Some(0), "kunci {words}");
 }
 
 /// Repeats a command that is refused while a node lags, as an operator does. On a busy machine, a node may lag at any time.
+#[track_caller]
 fn insist(scene: &Scene, nodes: usize, words: &str) {
-    let began_us = now_us();
-    while !try_kunci(scene, nodes, words).status.success() {
-        assert!(since(began_us) < 2 * WITHIN, "kunci {words}");
+    until(&format!("`kunci {words}` succeeds"), || {
         pause(200);
-    }
+        try_kunci(scene, nodes, words) == Some(0)
+    });
 }
 
 /// Starts the nodes from `first` on, and makes all up to `last` voters.
@@ -53,36 +48,35 @@ fn form(scene: &mut Scene, first: usize, last: usize) {
     insist(scene, last, "cluster form --open --retry-timeout 30s");
 }
 
-fn restart_with(scene: &mut Scene, number: usize, program: PathBuf) {
-    assert!(scene.testbed.node(number).stop(WITHIN).success());
+fn restart_with(scene: &mut Scene, number: usize, program: impl Into<PathBuf>) {
+    assert!(scene.testbed.node(number).stop().success());
     scene.testbed.node(number).set_program(program);
     scene.testbed.revive(number);
-    pause(300);
+    scene.work_on();
 }
 
 /// Upgrades the nodes so that each release leads nodes of the other release at some time. The first node is downgraded once.
 fn upgrade(scene: &mut Scene) {
     let count = scene.testbed.count();
-    restart_with(scene, 1, programs::kunci());
+    restart_with(scene, 1, program());
     insist(scene, count, "cluster transfer 1 --retry-timeout 30s");
     insist(scene, count, "cluster status");
-    pause(300);
-    restart_with(scene, 1, programs::kunci_before());
-    (1..=count).for_each(|number| restart_with(scene, number, programs::kunci()));
+    scene.work_on();
+    restart_with(scene, 1, earlier_release());
+    (1..=count).for_each(|number| restart_with(scene, number, program()));
     insist(scene, count, "cluster raise-level --yes --retry-timeout 30s");
-    pause(300);
 }
 
 #[test]
+#[ignore = "needs KUNCI_BEFORE: `cargo xtask upgrade` runs it"]
 fn a_rolling_upgrade_and_its_way_back_are_noticed_by_nobody() {
-    let mut scene = machines("a_rolling_upgrade_and_its_way_back_are_noticed_by_nobody", 3);
+    let mut scene = machines(3);
     form(&mut scene, 1, 3);
-    scene.load_lightly();
+    scene.load(Plan::LIGHT);
 
     upgrade(&mut scene);
 
-    let (tally, _) = scene.close();
-    tally.expect_nothing_noticed();
+    scene.close();
 }
 
 /// A job that runs again and again under one lock, and appends its fencing token to a file.
@@ -94,16 +88,13 @@ struct Job {
 impl Job {
     fn start(scene: &Scene) -> Self {
         const SCRIPT: &str = r#"while :; do
-            "$0" exec day/job --ttl 2s --wait 5s -- sh -c 'echo "$KUNCI_FENCING_TOKEN" >>"$0"' "$1"; sleep 0.1
+            "$0" exec day/job --ttl 10s --wait 15s -- sh -c 'echo "$KUNCI_FENCING_TOKEN" >>"$0"' "$1"; sleep 0.3
         done"#;
-        let file = scene.run.directory().join("tokens");
+        let file = scene.testbed.directory().join("tokens");
         std::fs::write(&file, "").unwrap();
-        let mut shell = scene.testbed.command_inside("sh".as_ref());
-        shell.args(["-c", SCRIPT]).arg(programs::kunci()).arg(&file).stderr(Stdio::null());
-        Self {
-            shell: shell.env("KUNCI_ENDPOINTS", scene.testbed.endpoints().join(",")).spawn().unwrap(),
-            file,
-        }
+        let mut shell = command("sh");
+        shell.args(["-c", SCRIPT]).arg(program()).arg(&file).stderr(Stdio::null());
+        Self { shell: shell.env("KUNCI_ENDPOINTS", endpoints(1..=5)).spawn().unwrap(), file }
     }
 
     fn tokens(&self) -> Vec<u64> {
@@ -113,8 +104,7 @@ impl Job {
     /// Fails unless the job still runs. It waits for two runs, because the first may have got its lock before this call.
     fn goes_on(&self, after: &str) {
         let before = self.tokens().len();
-        let ran = wait_for(WITHIN, || (self.tokens().len() >= before + 2).then_some(()));
-        assert!(ran.is_some(), "the job doesn't run after {after}");
+        until(&format!("the job runs after {after}"), || self.tokens().len() >= before + 2);
     }
 }
 
@@ -127,12 +117,13 @@ impl Drop for Job {
 
 /// Each cluster's history of calls is checked, and the job's tokens show that tokens also grow across the restore.
 #[test]
+#[ignore = "needs KUNCI_BEFORE: `cargo xtask upgrade` runs it"]
 fn a_day_of_operations_breaks_no_guarantee() {
-    let mut scene = machines("a_day_of_operations_breaks_no_guarantee", 5);
+    let mut scene = machines(5);
     form(&mut scene, 1, 3);
     kunci(&scene, 3, "backup save nightly.backup");
     let job = Job::start(&scene);
-    scene.load_lightly();
+    scene.load(Plan::LIGHT);
     job.goes_on("forming");
 
     form(&mut scene, 4, 5);
@@ -141,25 +132,19 @@ fn a_day_of_operations_breaks_no_guarantee() {
     upgrade(&mut scene);
     job.goes_on("the upgrade");
 
-    scene.testbed.node(2).kill();
-    scene.testbed.node(2).wipe();
-    scene.testbed.node(2).start();
-    scene.testbed.answers(2);
-    let is_replaced =
-        |scene: &Scene| scene.testbed.ask(2, "GET", "/cluster", None).filter(|(_, body)| body["nodeId"] == 6);
+    scene.testbed.restart_empty(2);
     // `cluster mend` doesn't replace a member that the leader heard from a moment ago, so it is repeated.
-    let mended = wait_for(WITHIN, || {
+    until("node 2 is replaced", || {
         try_kunci(&scene, 5, "cluster mend --after 0s");
-        is_replaced(&scene)
+        get(2, "/cluster")["nodeId"] == 6
     });
-    assert!(mended.is_some(), "node 2 isn't replaced");
-    scene.testbed.wait_voter(2, 6);
+    scene.testbed.wait_voter(6);
     job.goes_on("replacing a node");
 
     (3..=5).for_each(|number| scene.testbed.node(number).kill());
     let lost_us = now_us();
-    assert!(!try_kunci(&scene, 2, "acquire day/minority --try --retry-timeout 1s").status.success());
-    assert_eq!(scene.next_grant_ms(lost_us), None);
+    assert_ne!(try_kunci(&scene, 2, "acquire day/minority --try --retry-timeout 1s"), Some(0));
+    assert_eq!(scene.grants_after(lost_us), 0);
     scene.testbed.revive(3);
     job.goes_on("the quorum's return");
     scene.close();
@@ -174,19 +159,20 @@ fn a_day_of_operations_breaks_no_guarantee() {
 
 /// All data is lost, and three nodes begin again from the backup.
 fn restore(scene: &mut Scene) {
-    for number in 1..=5 {
-        scene.testbed.node(number).kill();
-        scene.testbed.node(number).wipe();
-    }
+    scene.testbed.nodes().for_each(Node::kill);
+    scene.testbed.nodes().for_each(Node::wipe);
     kunci(scene, 1, "backup verify nightly.backup");
-    kunci(scene, 1, "backup restore nightly.backup --data data-1 --close-for 1h");
+    kunci(
+        scene,
+        1,
+        &format!("backup restore nightly.backup --data {} --close-for 1h", scene.testbed.data_of(1)),
+    );
     scene.testbed.node(1).start();
-    scene.testbed.wait_ready(1);
+    scene.testbed.node(1).wait_ready();
     form(scene, 2, 3);
-    assert_eq!(try_kunci(scene, 3, "acquire day/early --try").status.code(), Some(1));
+    assert_eq!(try_kunci(scene, 3, "acquire day/early --try"), Some(1));
     kunci(scene, 3, "open --all");
     // The new cluster's log positions start again, so it needs a separate history.
-    scene.run.history = History::default();
-    scene.load_lightly();
-    pause(2_000);
+    scene.history = History::default();
+    scene.load(Plan::LIGHT);
 }

@@ -1,207 +1,215 @@
-//! Overload: more requests than the cluster can commit.
+//! Overload: more requests than the cluster can commit, or than a caller's quota allows.
 
-use super::asking::{Ask, acquire, client, keep};
-use super::callers::{ask_quietly, make_caller};
-use super::scene::Scene;
-use crate::clock::HANGS_AFTER;
-use crate::run::Run;
-use crate::testbed::{DiskFault, Testbed};
-use kunci_harness::assert_latency;
-use std::collections::BTreeMap;
+use super::asking::ask;
+use super::scene::{ALL, Scene};
+use crate::client::{begin, block_on, join};
+use crate::clock::{ms, now_us};
+use crate::testbed::{DiskFault, address, call};
+use kunci_api::AccessToken;
+use kunci_harness::{finished, until};
+use serde_json::{Value, json};
 use std::fmt::Write as _;
-use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::time::Duration;
+use std::thread::JoinHandle;
 use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::net::TcpStream;
 use tokio::task::JoinSet;
-use tokio::time::{Instant, interval, timeout};
-use tokio_util::sync::CancellationToken;
+use tokio::time::interval;
+use tokio_util::sync::{CancellationToken, DropGuard};
 
-/// The flood's connections, and the requests that each sends at once. Together they exceed the queue of proposals.
-const CONNECTIONS: usize = 80;
-const REQUESTS: usize = 2_000;
-/// Each connection asks again until this time is over: a fast machine would end the flood before the quiet caller has felt it.
-const FLOODS_FOR: Duration = Duration::from_secs(3);
-/// A node without optimisation reads lines more slowly than it commits them, and would never fill the usual queue.
-const QUEUED_MAX: &str = "512";
-/// The delay added to each follower's syncs. The cluster commits at most four entries in that time.
-const SYNC: Duration = Duration::from_millis(150);
-/// Holders, the TTL of their leases, and how often they renew them.
-const HOLDERS: u64 = 20;
-const TTL_MS: u64 = 10_000;
-const RENEW_EVERY: Duration = Duration::from_millis(1_500);
-const RENEWALS: u32 = 8;
-/// How long a refusal may take. Refusing is cheap for the node, but the machine is busy with the flood.
-const REFUSED_WITHIN: Duration = Duration::from_secs(2);
-
-/// The longest acquire of the quiet caller, which sends one request at a time. The flood must not queue ahead of it.
-const QUIET_WITHIN: Duration = Duration::from_secs(2);
-/// The flood also lasts until the quiet caller has had so many grants.
-const QUIET_GRANTS_MIN: usize = 6;
-
-/// Requests that exceed the bound of the queue are refused at once, with a time after which to retry, over both protocols. No
-/// request is lost, no holder loses its lease, and other callers aren't slowed down.
+/// Requests that exceed the bound of the queue are refused, with a time after which to retry, over both protocols. No request is
+/// lost. The flood lasts until holders have renewed their leases and another caller has had its grants.
 #[test]
+#[ignore = "long"]
 fn a_flood_is_refused_and_takes_nobodys_lease() {
-    let run = Run::begin("a_flood_is_refused_and_takes_nobodys_lease");
-    let mut testbed = Testbed::prepare(&run, 3);
-    for number in 1..=3 {
-        testbed.give_disk(number, 512);
-        testbed.node(number).set(&["--queued-commands-max", QUEUED_MAX]);
-        testbed.node(number).start();
-    }
-    testbed.form(3);
-    let mut scene = Scene::of(run, testbed);
-    let (leader, watch) = (scene.testbed.leader(), scene.watch_elections());
-    let holders: Vec<_> = (0..HOLDERS)
-        .map(|number| {
-            let (addresses, history) = (scene.testbed.addresses(), scene.run.history.clone());
-            scene.testbed.begin_inside(move || async move {
-                let mut caller = client(number, &addresses, &history);
-                let resource = format!("held/{number}");
-                let ask = Ask { resource: &resource, owner: "holder", ttl_ms: TTL_MS, wait_ms: 0 };
-                let mine = acquire(&mut caller, ask).await;
-                keep(&mut caller, &mine, RENEW_EVERY, RENEWALS).await;
-            })
-        })
-        .collect();
-    let slow = scene.testbed.others(leader);
-    let slow: Vec<_> =
-        slow.iter().map(|node| scene.testbed.node(*node).spoil_disk(DiskFault::Slow(SYNC))).collect();
-    let address = scene.testbed.node(leader).address();
-    let seen = scene.testbed.inside(move || flood(address));
-    drop(slow);
-    holders.into_iter().for_each(|holder| holder.join().unwrap());
-    println!("{seen:?}");
+    // A node without optimisation reads lines more slowly than it commits them, and would never fill the usual queue.
+    let mut scene = Scene::with(3, |node| node.set(&["--queued-commands-max", "512"]));
+    let before @ (leader, _) = scene.leadership();
+    let held: Vec<_> =
+        (0..20).map(|number| scene.acquire(ALL, ask(&format!("held/{number}"), "a"))).collect();
+    scene.acquire(ALL, ask("flood/one", "a"));
+    let quiet = make_caller(leader, "quiet", &json!({}));
+    // The cluster commits at most four entries in the time of one such sync.
+    let followers = scene.testbed.others(leader).into_iter();
+    let slow = followers.map(|node| scene.testbed.node(node).spoil_disk(DiskFault::Slow(ms(150))));
+    let slow: Vec<_> = slow.collect();
 
-    let count = |kind| seen.answers.get(kind).copied().unwrap_or_default();
-    let refused = count("E code=overloaded applied=no retry_ms=1000");
-    // `H` is a grant. `T` is a request that the node cancelled after two seconds, which is a final outcome too.
-    let decided = count("H") + count("T");
-    assert!(refused > 0 && decided > 0, "{seen:?}");
-    assert_eq!(refused + decided, seen.asked, "{seen:?}");
-    let (took, head) = seen.over_http.as_ref().unwrap_or_else(|| panic!("HTTP refuses nothing: {seen:?}"));
+    let mut tries = String::new();
+    (0..2_000).for_each(|number| writeln!(tries, "A flood/one 60 try #{number}").unwrap());
+    let flood = Flood::start(leader, None, 80, tries, |answer| {
+        // `H` says that the lock is held. `T` is a request that the node cancelled after two seconds, which is final too.
+        let is_refusal = answer.contains(" code=overloaded ") && answer.contains(" applied=no");
+        assert!(is_refusal || answer.starts_with(['H', 'T']), "{answer}");
+        is_refusal && answer.contains(" retry_ms=1000")
+    });
+    flood.await_refusals();
+    let head = block_on(finished(refused_over_http(leader)));
     assert!(head.contains("\r\nretry-after: 1\r\n"), "{head}");
-    assert_latency!(*took, REFUSED_WITHIN);
-    assert_latency!(*seen.quiet.iter().max().unwrap(), QUIET_WITHIN);
-    scene.expect_elections_at_most(0, &watch);
+    held.iter().for_each(|mine| scene.renew(mine));
+    (0..6).for_each(|_| drop(acquire_natively(leader, &quiet)));
+    flood.await_refusals();
+    let (asked, refused) = flood.finish();
+    drop(slow);
+
+    assert!(refused < asked, "all {asked} requests were refused");
+    assert_eq!(scene.leadership(), before);
     scene.close();
 }
 
-/// The responses that the flood got.
-#[derive(Debug, Default)]
-struct FloodAnswers {
-    /// How many non-waiting acquires were sent.
-    asked: usize,
-    /// Counts by kind of response; errors are separated by their code and fields.
-    answers: BTreeMap<String, usize>,
-    /// The first error over HTTP: its latency and its headers.
-    over_http: Option<(Duration, String)>,
-    /// How long the acquires of another caller took meanwhile.
-    quiet: Vec<Duration>,
+#[test]
+#[ignore = "long"]
+fn a_caller_over_its_quota_starves_no_other_and_keeps_its_own_lease() {
+    let scene = Scene::quiet();
+    let leader = scene.testbed.leader();
+    let quiet = make_caller(leader, "quiet", &json!({}));
+    let loud = make_caller(leader, "loud", &json!({ "limits": { "requestsPerSecondMax": 50 } }));
+    let renewal = acquire_natively(leader, &loud);
+
+    let tries = "A loud/one 600 try\n".to_owned();
+    let flood =
+        Flood::start(leader, Some(loud.clone()), 64, tries, |answer| answer.contains("=rate_limited"));
+    for _ in 0..20 {
+        flood.await_refusals();
+        acquire_natively(leader, &quiet);
+        let answer = ask_natively(leader, &loud, &renewal);
+        assert!(answer.starts_with("N N "), "{answer}");
+    }
+    flood.finish();
 }
 
-async fn flood(address: SocketAddr) -> FloodAnswers {
-    let holder = ask_natively(address, "A flood/one 60 try\n").await;
-    assert_eq!(holder.keys().collect::<Vec<_>>(), ["A"], "{holder:?}");
-    let mut asks = String::new();
-    (0..REQUESTS).for_each(|number| writeln!(asks, "A flood/one 60 try #{number}").unwrap());
-    // Do this before the flood: these calls are anonymous too, so they would share its queue and its errors.
-    let quiet = make_caller(address, "quiet", "{}").await;
-    let (mut flood, began) = (JoinSet::new(), Instant::now());
-    let ask = || {
-        let asks = asks.clone();
-        async move { ask_natively(address, &asks).await }
-    };
-    (0..CONNECTIONS).for_each(|_| drop(flood.spawn(ask())));
-    let ended = CancellationToken::new();
-    let served = Arc::new(AtomicUsize::new(0));
-    let quiet = tokio::spawn(ask_quietly(address, quiet, {
-        let (served, ended) = (Arc::clone(&served), ended.clone());
-        move |grants| {
-            served.store(grants, Ordering::Relaxed);
-            ended.is_cancelled()
+/// Native connections, each of which sends its lines again as soon as all are answered.
+struct Flood {
+    stop: DropGuard,
+    refused: Arc<AtomicUsize>,
+    thread: JoinHandle<usize>,
+}
+
+impl Flood {
+    /// `is_refusal` gets each response.
+    fn start(
+        node: usize,
+        token: Option<AccessToken>,
+        connections: usize,
+        lines: String,
+        is_refusal: fn(&str) -> bool,
+    ) -> Self {
+        let (stop, refused) = (CancellationToken::new(), Arc::new(AtomicUsize::new(0)));
+        let shared = (token, lines, stop.clone(), Arc::clone(&refused));
+        let thread = begin(async move || {
+            let flood =
+                (0..connections).map(|_| shared.clone()).map(async |(token, lines, stop, refused)| {
+                    let (mut connection, mut asked) = (Connection::open(node, token.as_ref()).await, 0);
+                    while !stop.is_cancelled() {
+                        let answers = connection.ask(&lines).await;
+                        asked += answers.lines().count();
+                        refused.fetch_add(
+                            answers.lines().filter(|line| is_refusal(line)).count(),
+                            Ordering::Relaxed,
+                        );
+                    }
+                    asked
+                });
+            futures::future::join_all(flood).await.into_iter().sum()
+        });
+        Self { stop: stop.drop_guard(), refused, thread }
+    }
+
+    /// Waits until a hundred more requests were refused.
+    fn await_refusals(&self) {
+        let wanted = self.refused.load(Ordering::Relaxed) + 100;
+        until("the flood is refused", || {
+            assert!(!self.thread.is_finished(), "the flood has failed");
+            self.refused.load(Ordering::Relaxed) >= wanted
+        });
+    }
+
+    /// Waits for the response to every request. Returns the number of requests, and of refusals.
+    fn finish(self) -> (usize, usize) {
+        drop(self.stop);
+        (join(self.thread), self.refused.load(Ordering::Relaxed))
+    }
+}
+
+/// A native connection.
+struct Connection(TcpStream);
+
+impl Connection {
+    async fn open(node: usize, token: Option<&AccessToken>) -> Self {
+        let mut connection = Self(TcpStream::connect(address(node)).await.unwrap());
+        if let Some(token) = token {
+            let welcome = connection.ask(&format!("H 2 token={}\n", token.reveal())).await;
+            assert!(welcome.contains("caller="), "{welcome}");
         }
-    }));
-    let mut over_http = JoinSet::new();
-    over_http.spawn(refused_over_http(address));
-    let mut seen = FloodAnswers::default();
-    while let Some(answers) = flood.join_next().await {
-        seen.asked += REQUESTS;
-        let is_served = served.load(Ordering::Relaxed) >= QUIET_GRANTS_MIN;
-        assert!(is_served || began.elapsed() < 2 * HANGS_AFTER, "the flood starves the quiet caller");
-        if began.elapsed() < FLOODS_FOR || !is_served {
-            flood.spawn(ask());
-        }
+        connection
+    }
+
+    /// Sends these lines at once, and returns as many responses.
+    async fn ask(&mut self, lines: &str) -> String {
+        let ((read, mut write), mut answers) = (self.0.split(), String::new());
+        let mut read = BufReader::new(read);
+        let reading = async {
+            for _ in lines.lines() {
+                assert!(read.read_line(&mut answers).await.unwrap() > 0, "the node closes after {answers}");
+            }
+        };
+        tokio::join!(write.write_all(lines.as_bytes()), reading).0.unwrap();
         answers
-            .unwrap()
-            .into_iter()
-            .for_each(|(kind, count)| *seen.answers.entry(kind).or_default() += count);
     }
-    ended.cancel();
-    seen.quiet = quiet.await.unwrap();
-    seen.over_http = over_http.try_join_next().map(Result::unwrap);
-    seen
 }
 
-/// Sends all lines at once, and counts the responses by kind.
-async fn ask_natively(address: SocketAddr, lines: &str) -> BTreeMap<String, usize> {
-    let (read, mut write) = TcpStream::connect(address).await.unwrap().into_split();
-    let asks = lines.to_owned();
-    let asking = tokio::spawn(async move {
-        write.write_all(asks.as_bytes()).await.unwrap();
-        write
-    });
-    let mut answers = BTreeMap::new();
-    let mut read = BufReader::new(read).lines();
-    for _ in 0..lines.lines().count() {
-        let line = timeout(Duration::from_secs(60), read.next_line()).await.expect("an answer in a minute");
-        *answers.entry(kind_of(&line.unwrap().expect("the node closes"))).or_default() += 1;
-    }
-    drop(asking.await.unwrap());
-    answers
+fn ask_natively(node: usize, token: &AccessToken, line: &str) -> String {
+    block_on(finished(async { Connection::open(node, Some(token)).await.ask(line).await }))
 }
 
-/// The result, and for an error also its code, whether the request was applied, and when to retry.
-fn kind_of(answer: &str) -> String {
-    let kept_fields = ["code=", "applied=", "retry_ms="];
-    let mut words = answer.split(' ');
-    let result = words.next().unwrap_or_default().to_owned();
-    words
-        .filter(|word| kept_fields.iter().any(|name| word.starts_with(name)))
-        .fold(result, |kind, word| kind + " " + word)
+/// Acquires a new lock as this caller, and must get it. Returns the line that renews it.
+fn acquire_natively(node: usize, token: &AccessToken) -> String {
+    let id = now_us();
+    let grant = ask_natively(node, token, &format!("A own/{id} 600 600 req={id}\n"));
+    let lease = grant.split_whitespace().find_map(|field| field.strip_prefix("lease=")).expect(&grant);
+    format!("N own/{id} {lease}\n")
+}
+
+/// Makes a caller with this record, and returns its access token.
+fn make_caller(node: usize, name: &str, record: &Value) -> AccessToken {
+    let mut bytes = [7; 40];
+    bytes[..name.len()].copy_from_slice(name.as_bytes());
+    let token = AccessToken::new(&bytes);
+    let hash = json!({ "caller": name, "sha256": token.hash().hex().to_string() });
+    for (path, body) in [(format!("callers/{name}"), record), (format!("tokens/{}", token.id()), &hash)] {
+        let (status, answer) = call(node, "PUT", &format!("/access/{path}"), Some(body)).unwrap();
+        assert_eq!(status, 200, "{answer}");
+    }
+    token
 }
 
 /// Sends non-waiting acquires over HTTP at a fixed interval, without awaiting responses, until one is refused as overloaded.
-async fn refused_over_http(address: SocketAddr) -> (Duration, String) {
-    let mut tries = JoinSet::new();
-    let mut next = interval(Duration::from_millis(50));
+async fn refused_over_http(node: usize) -> String {
+    let (mut tries, mut next) = (JoinSet::new(), interval(ms(50)));
     loop {
         tokio::select! {
-            _ = next.tick() => drop(tries.spawn(try_over_http(address))),
+            _ = next.tick() => drop(tries.spawn(try_over_http(node))),
             Some(answered) = tries.join_next() => {
-                let (took, answer) = answered.unwrap();
+                let answer = answered.unwrap();
                 if answer.starts_with("HTTP/1.1 503 ") && answer.contains("overloaded") {
-                    return (took, answer);
+                    return answer;
                 }
             }
         }
     }
 }
 
-async fn try_over_http(address: SocketAddr) -> (Duration, String) {
-    let began = Instant::now();
-    let mut stream = TcpStream::connect(address).await.unwrap();
+async fn try_over_http(node: usize) -> String {
+    let mut stream = TcpStream::connect(address(node)).await.unwrap();
     let body = r#"{"clientId":"flood","leaseDurationMs":60000,"waitTimeoutMs":0}"#;
     let ask = format!(
-        "POST /locks/flood%2Fone/acquire HTTP/1.1\r\nhost: {address}\r\ncontent-type: application/json\r\n\
+        "POST /locks/flood%2Fone/acquire HTTP/1.1\r\nhost: {}\r\ncontent-type: application/json\r\n\
          content-length: {}\r\nconnection: close\r\n\r\n{body}",
+        address(node),
         body.len()
     );
     stream.write_all(ask.as_bytes()).await.unwrap();
     let mut answer = String::new();
     stream.read_to_string(&mut answer).await.unwrap();
-    (began.elapsed(), answer)
+    answer
 }

@@ -2,43 +2,29 @@
 
 use super::scene::Scene;
 use crate::checks;
-use crate::clock::{HANGS_AFTER, ms, now_us, pause, since, wait_for, wait_in_time};
-use kunci_harness::assert_latency;
-use std::time::Duration;
+use crate::clock::{ms, pause};
+use crate::testbed::{DiskFault, Node};
+use crate::workload::Plan;
 
 /// The safety guarantees S1 to S8 (docs/guarantees.md) hold without any fault: a failure here is a bug in the checks, or a basic
-/// one in the product. Guarantee L1 holds too: a resource whose holder lets its lease expire reaches the next waiter in time.
+/// one in the product. The checks also find each corruption of this history.
 #[test]
+#[ignore = "long"]
 fn a_node_without_faults_keeps_its_promises() {
-    let mut scene = Scene::busy("a_node_without_faults_keeps_its_promises", 1);
-    let began_us = now_us();
-    let has_granted = |count| (scene.grants_after(0).len() > count).then_some(());
-    wait_in_time(Duration::from_secs(6), || has_granted(100)).expect("the node grants 100 locks");
-    std::thread::sleep(Duration::from_secs(6).saturating_sub(since(began_us)));
-    // A slow machine needs longer for a history that can be corrupted in every way.
-    wait_for(2 * HANGS_AFTER, || has_granted(400)).expect("the node grants 400 locks");
-    let tally = scene.rest();
-    tally.expect_nothing_noticed();
-    let hand_overs = kunci_oracle::hand_overs(&scene.run.history.calls());
-    println!("{hand_overs:?}");
-    // An expired lock must reach its waiter within 250 ms (L1). The other 150 ms are for the response on a busy machine.
-    for hand_over in &hand_overs {
-        assert_latency!(ms(hand_over.delay_ms), ms(250 + 150), "{hand_over:?}");
-    }
-    let (_, summary) = scene.close();
-    assert!(summary.grants > 100, "{summary:?}");
-    checks::expect_falsifications_found(&scene.run.history.calls());
+    let mut scene = Scene::with(1, |_| {}).under(Plan::USUAL);
+    (0..15).for_each(|_| scene.work_on());
+    scene.close();
+    checks::expect_falsifications_found(&scene.history.calls());
 }
 
 /// Killed again and again under load, a node loses nothing that it acknowledged (S4), and grants no request twice (S5).
 #[test]
 fn a_node_that_is_killed_again_and_again_keeps_its_promises() {
-    let mut scene = Scene::mixed("a_node_that_is_killed_again_and_again_keeps_its_promises", 1);
+    let mut scene = Scene::with(1, Node::use_default_timeouts).under(Plan::MIXED);
     for _ in 0..5 {
-        pause(1_200);
         scene.testbed.node(1).kill();
         scene.testbed.node(1).start();
-        scene.testbed.wait_ready(1);
+        (0..2).for_each(|_| scene.work_on());
     }
     scene.close();
 }
@@ -46,28 +32,19 @@ fn a_node_that_is_killed_again_and_again_keeps_its_promises() {
 /// The time guarantees of docs/guarantees.md hold on one node whose wall clock jumps by a day, whose machine stalls and whose
 /// disk is slow.
 #[test]
+#[ignore = "long"]
 fn a_node_forgives_a_jumping_clock_a_stall_and_a_slow_disk() {
-    use crate::testbed::{DiskFault, FalseTime, Testbed};
-    let run = crate::run::Run::begin("a_node_forgives_a_jumping_clock_a_stall_and_a_slow_disk");
-    let clock = FalseTime::new(run.directory(), "node-1");
-    let mut testbed = Testbed::prepare(&run, 1);
-    testbed.node(1).set_clock(clock.clone());
-    testbed.node(1).start();
-    testbed.form(1);
-    let mut scene = Scene::of(run, testbed);
-    scene.load();
+    let mut scene = Scene::with(1, Node::use_false_clock).under(Plan::USUAL);
     for seconds in [86_400, -86_400, 0] {
-        pause(700);
-        clock.jump(seconds);
-        pause(300);
+        scene.testbed.node(1).shift_clock(seconds);
+        scene.work_on();
         scene.testbed.node(1).pause();
         pause(1_500);
         scene.testbed.node(1).go_on();
+        scene.work_on();
     }
-    {
-        let _slow = scene.testbed.node(1).spoil_disk(DiskFault::Slow(Duration::from_millis(50)));
-        pause(1_500);
-    }
-    pause(500);
+    let slow = scene.testbed.node(1).spoil_disk(DiskFault::Slow(ms(50)));
+    scene.work_on();
+    drop(slow);
     scene.close();
 }

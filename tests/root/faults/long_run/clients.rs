@@ -1,12 +1,12 @@
 //! The client processes: the conformance driver of each library, and the program in `protocols/` for the other protocols.
 
-use super::deployment::{CELLS, Deployment, ROOT};
+use super::deployment::{CELLS, CellName, Deployment, ROOT};
 use crate::clock::now_us;
 use crate::vitals::Vitals;
 use rustix::process::{Pid, Signal, kill_process};
 use std::fs::File;
 use std::io::{Read as _, Write as _};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::{Child, Stdio};
 
 /// With these many clients in each of six drivers, most locks have a waiter.
@@ -90,11 +90,10 @@ impl LoadClient {
         let mut command = match &self.kind {
             ClientKind::Library(driver) => deployment.command(driver, "worker"),
             ClientKind::Protocol(arguments) => {
-                let program =
-                    Path::new(env!("CARGO_MANIFEST_DIR")).join("../faults/long_run/protocols/main.py");
+                let program = kunci_harness::root().join("tests/root/faults/long_run/protocols/main.py");
                 let mut python = deployment.command(&python(), "worker");
                 python.arg("-B").arg(program).args(arguments.split(' ')).arg(format!("--seed={}", self.seed));
-                python.arg("--cells").args(CELLS.map(|cell| deployment.endpoints(cell)));
+                python.arg("--cells").args(CELLS.map(CellName::endpoints));
                 // redis-py and kazoo read all trusted authorities for each connection, which would be most of the load.
                 python.env("SSL_CERT_FILE", "ca.pem");
                 python
@@ -102,17 +101,17 @@ impl LoadClient {
         };
         command.stdout(deployment.log(&self.name)).stderr(deployment.log(&format!("{}-errors", self.name)));
         self.process = Some(OwnedProcess(command.stdin(Stdio::piped()).spawn().unwrap()));
-        self.ask_to_work(deployment);
+        self.ask_to_work();
     }
 
     /// Lets a library take locks until the run's end, or for a short time if the run takes longer. It then reports `done`.
-    fn ask_to_work(&mut self, deployment: &Deployment) {
+    fn ask_to_work(&mut self) {
         let (ClientKind::Library(_), Some(OwnedProcess(child))) = (&self.kind, &mut self.process) else {
             return;
         };
         self.is_idle = self.end_us.is_none();
         let Some(end_us) = self.end_us else { return };
-        let (endpoints, ms) = (deployment.endpoints(ROOT), end_us.saturating_sub(now_us()) / 1_000 + 20_000);
+        let (endpoints, ms) = (ROOT.endpoints(), end_us.saturating_sub(now_us()) / 1_000 + 20_000);
         let sessions = if self.seed % 2 == 1 { " sessions=true" } else { "" };
         let fields = format!("owner={} {LIBRARY_LOAD} time={ms} seed={}{sessions}", self.name, self.seed);
         writeln!(
@@ -146,14 +145,14 @@ impl LoadClient {
     }
 
     /// The whole lines that it has printed since the last call. Fails if it has ended by itself.
-    pub(super) fn new_reports(&mut self, deployment: &Deployment) -> Vec<String> {
+    pub(super) fn new_reports(&mut self) -> Vec<String> {
         let ended = self.process.as_mut().and_then(|process| process.0.try_wait().unwrap());
         assert!(ended.is_none(), "the client {0} has ended with {ended:?}: see {0}-errors.log", self.name);
         self.reports.read_to_string(&mut self.unread).unwrap();
         let rest = self.unread.split_off(self.unread.rfind('\n').map_or(0, |last| last + 1));
         let lines = std::mem::replace(&mut self.unread, rest);
         if lines.ends_with("done\n") {
-            self.ask_to_work(deployment);
+            self.ask_to_work();
         }
         lines.lines().filter(|line| *line != "done").map(str::to_owned).collect()
     }

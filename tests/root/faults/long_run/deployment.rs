@@ -1,8 +1,7 @@
 //! The nine nodes of the three cells, their files, and the journal of what is done to them.
 
 use crate::clock::{now_us, since};
-use crate::run::Run;
-use crate::testbed::{Testbed, programs};
+use crate::testbed::{self, Testbed, address};
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -14,7 +13,6 @@ use std::process::Command;
 pub(super) const CELLS: [CellName; 3] = [CellName("a", 1), CellName("b", 4), CellName("c", 7)];
 pub(super) const ROOT: CellName = CELLS[0];
 pub(super) const NODES: usize = 9;
-pub(super) const DISK_MIB: u32 = 1_024;
 
 /// The audit log is small, so that it reaches its limit early. All other limits have their defaults.
 const SETTINGS: [&str; 3] = [
@@ -30,6 +28,10 @@ pub(super) struct CellName(&'static str, usize);
 impl CellName {
     pub(super) fn nodes(self) -> [usize; 3] {
         [self.1, self.1 + 1, self.1 + 2]
+    }
+
+    pub(super) fn endpoints(self) -> String {
+        testbed::endpoints(self.nodes())
     }
 }
 
@@ -53,13 +55,15 @@ pub(super) struct Deployment {
 
 impl Deployment {
     /// Prepares nodes of the earlier release, and starts none.
-    pub(super) fn prepare(run: &Run, long_lived: usize) -> Self {
-        let (mut testbed, directory) = (Testbed::prepare(run, NODES), run.directory().to_owned());
+    pub(super) fn prepare(long_lived: usize) -> Self {
+        let mut testbed = Testbed::prepare(NODES);
+        let directory = testbed.directory().to_owned();
         for cell in CELLS {
             for number in cell.nodes() {
-                testbed.give_disk(number, DISK_MIB);
                 let node = testbed.node(number);
-                node.set_program(programs::kunci_before());
+                node.set_program(crate::earlier_release());
+                // With the fixtures' long election timeout, most faults would end before they caused an election.
+                node.use_default_timeouts();
                 node.set(&SETTINGS);
                 node.secure(directory.join(cell.0));
             }
@@ -74,17 +78,9 @@ impl Deployment {
         }
     }
 
-    pub(super) fn host(&self, number: usize) -> String {
-        self.testbed.addresses()[number - 1].ip().to_string()
-    }
-
-    pub(super) fn endpoints(&self, cell: CellName) -> String {
-        cell.nodes().map(|number| self.testbed.endpoints().remove(number - 1)).join(",")
-    }
-
     /// A program on the clients' network, with the access token of this caller.
     pub(super) fn command(&self, program: &Path, caller: &str) -> Command {
-        let mut command = self.testbed.command_inside(program);
+        let mut command = testbed::command(program);
         command.current_dir(&self.directory).env("KUNCI_CA_FILE", "ca.pem");
         command.env("KUNCI_ACCESS_TOKEN_FILE", format!("{caller}.token"));
         command
@@ -93,8 +89,8 @@ impl Deployment {
     /// An administrator's command for a cell. The shell splits its words.
     pub(super) fn kunci(&self, cell: CellName, words: &str) -> Command {
         let mut command = self.command(Path::new("sh"), "admin");
-        command.args(["-c", &format!(r#"exec "$0" {words}"#)]).arg(programs::kunci());
-        command.env("KUNCI_ENDPOINTS", self.endpoints(cell));
+        command.args(["-c", &format!(r#"exec "$0" {words}"#)]).arg(kunci_harness::program());
+        command.env("KUNCI_ENDPOINTS", cell.endpoints());
         command
     }
 
@@ -110,8 +106,8 @@ impl Deployment {
         let output = self.kunci(cell, "cluster status --json").output().unwrap();
         let status: Value = serde_json::from_slice(&output.stdout).unwrap_or_default();
         let member = |number: usize| {
-            let address = &self.testbed.endpoints()[number - 1];
-            let member = status["nodes"].as_array()?.iter().find(|node| node["address"] == *address)?;
+            let address = address(number).to_string();
+            let member = status["nodes"].as_array()?.iter().find(|node| node["address"] == address)?;
             Some((number, member.clone()))
         };
         cell.nodes().into_iter().filter_map(member).collect()
@@ -141,7 +137,7 @@ impl Drop for Deployment {
     /// After a failure, saves the audit logs from the disks, which are about to be unmounted.
     fn drop(&mut self) {
         for number in (1..=NODES).filter(|_| std::thread::panicking()) {
-            let script = format!("cat data-{number}/audit*.jsonl >audit-{number}.log");
+            let script = format!("cat {}/audit*.jsonl >audit-{number}.log", self.testbed.data_of(number));
             drop(Command::new("sh").args(["-c", &script]).current_dir(&self.directory).output());
         }
     }

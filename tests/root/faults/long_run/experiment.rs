@@ -8,7 +8,7 @@ use super::growth::Growth;
 use super::judge::LongRunJudge;
 use super::nemesis::{Nemesis, pick};
 use crate::clock::{now_us, pause, since};
-use crate::run::Run;
+use crate::seed;
 use kunci_oracle::Random;
 use serde_json::Value;
 use std::time::Duration;
@@ -35,15 +35,17 @@ pub(super) struct Experiment {
 }
 
 impl Experiment {
-    pub(super) fn prepare(run: &Run, duration: Duration) -> Self {
-        let mut random = Random::new(run.seed(), 0);
+    pub(super) fn prepare(duration: Duration) -> Self {
+        let mut random = Random::new(seed(), 0);
         let long_lived = pick(&mut random, &Vec::from_iter(1..=NODES));
-        println!("node {long_lived} is the long-lived one; the logs are in {}", run.directory().display());
+        let deployment = Deployment::prepare(long_lived);
+        let directory = deployment.directory.display();
+        println!("seed {}: node {long_lived} is the long-lived one; the logs are in {directory}", seed());
         let end_us = now_us() + u64::try_from(duration.as_micros()).unwrap();
         Self {
-            nemesis: Nemesis::new(Random::new(run.seed(), 1)),
+            nemesis: Nemesis::new(Random::new(seed(), 1)),
             clients: Vec::new(),
-            deployment: Deployment::prepare(run, long_lived),
+            deployment,
             judge: LongRunJudge::default(),
             random,
             growth: Growth::default(),
@@ -167,10 +169,7 @@ impl Experiment {
 
     fn read_reports(&mut self) {
         for client in &mut self.clients {
-            client
-                .new_reports(&self.deployment)
-                .iter()
-                .for_each(|report| self.judge.add(&client.name, report));
+            client.new_reports().iter().for_each(|report| self.judge.add(&client.name, report));
         }
     }
 

@@ -34,7 +34,7 @@ impl Growth {
         for number in 1..=NODES {
             let Some(process) = deployment.testbed.node(number).process_id() else { continue };
             let Some(vitals) = Vitals::of(process) else { continue };
-            let disk_mib = deployment.testbed.disk(number).used_kib() >> 10;
+            let disk_mib = deployment.testbed.node(number).used_kib() >> 10;
             let sample = record(deployment, &format!("node {number}"), vitals, disk_mib);
             if number == deployment.long_lived {
                 if process != self.process {

@@ -3,7 +3,6 @@
 use super::clients::{ClientKind, OwnedProcess};
 use super::deployment::ROOT;
 use super::experiment::Experiment;
-use std::path::Path;
 
 /// Each system's namespace is `from-` and its name.
 pub(super) const SYSTEMS: [&str; 3] = ["redis", "etcd", "zookeeper"];
@@ -15,8 +14,8 @@ pub(super) fn import(experiment: &mut Experiment, system: &str) {
     let (deployment, namespace) = (&experiment.deployment, format!("from-{system}"));
     let directory = deployment.directory.join(&namespace);
     std::fs::create_dir(&directory).unwrap();
-    let script = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("../holders/originals/{system}.sh"));
-    let mut server = deployment.testbed.command_inside(Path::new("sh"));
+    let script = kunci_harness::root().join(format!("tests/root/holders/originals/{system}.sh"));
+    let mut server = crate::testbed::command("sh");
     server.arg(script).args(["start", "127.0.0.1", PORT, PORT]).current_dir(directory);
     server.stdout(deployment.log("old-servers")).stderr(deployment.log("old-servers"));
     let _server = OwnedProcess(server.spawn().unwrap());

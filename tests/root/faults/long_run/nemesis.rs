@@ -1,7 +1,7 @@
 //! Injects the faults in rounds: up to three at once, then their repair, and then a few calm seconds.
 
 use super::clients::LoadClient;
-use super::deployment::{CELLS, CellName, DISK_MIB, Deployment, NODES};
+use super::deployment::{CELLS, CellName, Deployment, NODES};
 use crate::clock::now_us;
 use crate::testbed::{CutDirection, DiskFault, SlowDisk};
 use kunci_oracle::Random;
@@ -12,7 +12,7 @@ use std::time::Duration;
 /// The exit codes of a node whose disk fails: before it has opened its data directory, and afterwards.
 const DISK_FAILED: [Option<i32>; 2] = [Some(1), Some(70)];
 /// A node may need this long to exit after its disk's fault has ended.
-const EXITS_WITHIN_US: u64 = 15_000_000;
+const EXITS_WITHIN_US: u64 = kunci_harness::HANG.as_secs() * 1_000_000;
 
 #[derive(Clone, Copy, Debug)]
 enum LongRunFault {
@@ -126,10 +126,10 @@ impl Nemesis {
             deployment.testbed.network().heal();
         }
         for number in nodes {
-            assert!(deployment.testbed.disk(number).resize(u64::from(DISK_MIB) << 10));
+            deployment.testbed.node(number).free_disk();
             self.may_exit.entry(number).and_modify(|until| *until = (*until).min(now_us() + EXITS_WITHIN_US));
             if !deployment.testbed.node(number).is_answering() {
-                deployment.testbed.node(number).go_on_or_start();
+                deployment.testbed.node(number).go_on();
             }
         }
         clients.iter().for_each(|client| client.signal(Signal::CONT));
@@ -139,7 +139,7 @@ impl Nemesis {
     /// Fails if a node has exited, unless its disk has failed. Such a node is started again once the disk is repaired.
     fn check_exits(&mut self, deployment: &mut Deployment) {
         for number in 1..=NODES {
-            let Some(status) = deployment.testbed.node(number).wait(Duration::ZERO) else { continue };
+            let Some(status) = deployment.testbed.node(number).take_exit() else { continue };
             let had_disk_fault = self.may_exit.remove(&number).is_some_and(|until| now_us() < until);
             assert!(
                 had_disk_fault && DISK_FAILED.contains(&status.code()),
@@ -206,8 +206,7 @@ impl Nemesis {
         deployment: &mut Deployment,
         round: &mut FaultRound,
     ) -> bool {
-        let (may_end, testbed) = (number != deployment.long_lived, &mut deployment.testbed);
-        let node = testbed.node(number);
+        let (may_end, node) = (number != deployment.long_lived, deployment.testbed.node(number));
         if !node.is_answering() || round.nodes.contains(&number) {
             return false;
         }
@@ -223,11 +222,8 @@ impl Nemesis {
                 self.may_exit.insert(number, u64::MAX);
             }
             LongRunFault::FullDisk if may_end => {
-                // With 16 MiB a node is low on space, and goes on. A size of 0 would mean no limit.
-                let free_kib = pick(&mut self.random, &[4, 16 << 10]);
-                if !testbed.disk(number).resize(testbed.disk(number).used_kib() + free_kib) {
-                    return false;
-                }
+                // With 16 MiB a node is low on space, and goes on.
+                node.fill_disk(pick(&mut self.random, &[4, 16 << 10]));
                 self.may_exit.insert(number, u64::MAX);
             }
             _ => return false,

@@ -6,8 +6,8 @@ use super::experiment::Experiment;
 use super::imports::{self, SYSTEMS};
 use super::judge::CellLoss;
 use super::nemesis::pick;
-use crate::clock::{HANGS_AFTER, now_us};
-use crate::testbed::programs;
+use crate::clock::now_us;
+use crate::testbed::address;
 use serde_json::Value;
 use std::time::Duration;
 
@@ -41,8 +41,7 @@ pub(super) fn upgrade_and_federate(experiment: &mut Experiment) {
     SYSTEMS.into_iter().for_each(|system| imports::import(experiment, system));
     for cell in [CELLS[1], CELLS[2]] {
         form(experiment, cell);
-        let endpoints = experiment.deployment.endpoints(cell);
-        experiment.kunci(ROOT, &format!("cells join {cell} {endpoints} --root-name {ROOT}"));
+        experiment.kunci(ROOT, &format!("cells join {cell} {} --root-name {ROOT}", cell.endpoints()));
         experiment.kunci(ROOT, &format!("cells assign bulk-{cell} {cell}"));
         for number in cell.nodes() {
             move_slots(experiment, cell);
@@ -67,11 +66,8 @@ pub(super) fn work_until_the_end(experiment: &mut Experiment) {
             1 | 7 => {
                 home_of_mixed = other_than(experiment, home_of_mixed);
                 experiment.kunci(cell, &format!("cells move mixed {home_of_mixed}"));
-                std::fs::write(
-                    experiment.deployment.directory.join("mixed.home"),
-                    experiment.deployment.endpoints(home_of_mixed),
-                )
-                .unwrap();
+                let home = experiment.deployment.directory.join("mixed.home");
+                std::fs::write(home, home_of_mixed.endpoints()).unwrap();
                 experiment.deployment.count("operation move of keys and znodes");
             }
             2 => renew_certificates(experiment, cell),
@@ -86,13 +82,17 @@ pub(super) fn work_until_the_end(experiment: &mut Experiment) {
     }
 }
 
+fn host(number: usize) -> String {
+    address(number).ip().to_string()
+}
+
 fn other_than(experiment: &mut Experiment, cell: CellName) -> CellName {
     pick(&mut experiment.random, &Vec::from_iter(CELLS.into_iter().filter(|other| *other != cell)))
 }
 
 fn form(experiment: &mut Experiment, cell: CellName) {
     let deployment = &mut experiment.deployment;
-    let hosts = cell.nodes().map(|number| deployment.host(number)).join(" ");
+    let hosts = cell.nodes().map(host).join(" ");
     deployment.run_offline(&format!("cert cluster {hosts} --dir {cell} --ca-dir ."));
     cell.nodes().into_iter().for_each(|number| deployment.testbed.node(number).start());
     experiment.kunci(
@@ -115,8 +115,8 @@ fn upgrade(experiment: &mut Experiment, cell: CellName, number: usize) {
     experiment.repair();
     experiment.deployment.note(&format!("node {number} is upgraded"));
     let node = experiment.deployment.testbed.node(number);
-    node.stop(HANGS_AFTER);
-    node.set_program(programs::kunci());
+    node.stop();
+    node.set_program(kunci_harness::program());
     node.start();
     until_healthy(experiment, cell, number);
     experiment.wait(Duration::from_secs(3));
@@ -142,7 +142,7 @@ fn renew_certificates(experiment: &mut Experiment, cell: CellName) {
         sys.exit(ssl.get_server_certificate((host, 7400), timeout=1) not in open(file).read())";
     experiment.deployment.run_offline(&format!("cert renew --dir {cell} --ca-dir ."));
     experiment.wait(Duration::from_secs(10));
-    for host in cell.nodes().map(|number| experiment.deployment.host(number)) {
+    for host in cell.nodes().map(host) {
         experiment.until(&format!("the new certificate of {host}"), |experiment| {
             let mut python = experiment.deployment.command(&clients::python(), "worker");
             python.args(["-c", SHOWS_ITS_FILE, &host, &format!("{cell}/{host}/node.pem")]);
@@ -159,7 +159,7 @@ fn replace_node(experiment: &mut Experiment, cell: CellName) {
         &mut experiment.random,
         &Vec::from_iter(cell.nodes().into_iter().filter(|own| *own != long_lived)),
     );
-    let (id, host) = (until_healthy(experiment, cell, number), experiment.deployment.host(number));
+    let (id, host) = (until_healthy(experiment, cell, number), host(number));
     destroy(experiment, &[number]);
     experiment.kunci(cell, &format!("cert add {host} --replaces {id} --dir {cell} --ca-dir ."));
     experiment.deployment.testbed.node(number).start();
@@ -193,19 +193,18 @@ fn lose_and_restore(experiment: &mut Experiment, cell: CellName, home_of_mixed: 
     experiment.judge.losses.push(CellLoss { namespaces, saved_ns, lost_ns: now_us() * 1_000 });
 
     let (deployment, [first, others @ ..]) = (&mut experiment.deployment, cell.nodes());
-    deployment.run_offline(&format!(
-        "backup restore {cell}.backup --data data-{first} --close-for {LONGEST_LEASE:?}"
-    ));
+    let data = deployment.testbed.data_of(first);
+    deployment
+        .run_offline(&format!("backup restore {cell}.backup --data {data} --close-for {LONGEST_LEASE:?}"));
     for (id, number) in (1..).zip(cell.nodes()) {
-        deployment
-            .run_offline(&format!("cert add {} --id {id} --dir {cell} --ca-dir .", deployment.host(number)));
+        deployment.run_offline(&format!("cert add {} --id {id} --dir {cell} --ca-dir .", host(number)));
         deployment.testbed.node(number).start();
     }
     for number in others {
         let peer = experiment.deployment.testbed.node(number).peer();
         experiment.kunci(cell, &format!("cluster add {peer}"));
     }
-    let (survivor, endpoints) = (other_than(experiment, cell), experiment.deployment.endpoints(cell));
+    let (survivor, endpoints) = (other_than(experiment, cell), cell.endpoints());
     experiment.kunci(survivor, &format!("cells join {cell} {endpoints} --replace"));
     // The slots that moved in after the backup are closed.
     experiment.wait(LONGEST_LEASE);

@@ -1,48 +1,28 @@
 //! What one client of the workload does, one job after another.
 
-use super::Plan;
 use super::kinds::{Kinds, Wanted};
-use crate::client::{Caller, new_caller};
+use crate::client::{Caller, TRIES};
 use crate::clock::{now_us, since};
 use kunci_client::unstable::safety_margin;
-use kunci_harness::assert_latency;
-use kunci_oracle::Random;
-use kunci_oracle::{AskedMode, History, Operation, ParsedAnswer};
-use std::net::SocketAddr;
+use kunci_oracle::{AskedMode, Operation, ParsedAnswer, Random};
 use std::time::Duration;
 use tokio::time::sleep;
 
-/// How often a call is repeated before its outcome stays unknown: about 15 s of a cluster without a leader.
-pub(super) const TRIES: u32 = 90;
+/// The percentage of calls whose response is lost on purpose.
+const LOST_ANSWERS: u64 = 10;
 
 /// The effects of faults that clients noticed in spite of their retries.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Tally {
-    pub(crate) jobs: u64,
     /// Calls that stayed undecided after all retries.
-    pub(crate) unsettled: u64,
+    unsettled: u64,
     /// Leases whose renewal was refused while their holder could still rely on them.
-    pub(crate) lost: u64,
-    /// Of the leases that ran out because no renewal got through, the longest time from the holder's deadline to the refusal.
-    overdue_max: Option<Duration>,
+    lost: u64,
 }
 
 impl Tally {
-    pub(super) fn add(&mut self, other: Self) {
-        self.jobs += other.jobs;
-        self.unsettled += other.unsettled;
-        self.lost += other.lost;
-        self.overdue_max = self.overdue_max.max(other.overdue_max);
-    }
-
-    /// Every call was decided, and no lease ended before its time. On an idle machine, every renewal was quick enough too.
-    #[track_caller]
-    pub(crate) fn expect_nothing_noticed(self) {
-        assert_eq!(self.unsettled, 0, "{self:?}");
-        assert_eq!(self.lost, 0, "{self:?}");
-        if let Some(overdue) = self.overdue_max {
-            assert_latency!(overdue, Duration::ZERO, "a renewal, counted from its holder's deadline");
-        }
+    pub(super) fn plus(self, other: Self) -> Self {
+        Self { unsettled: self.unsettled + other.unsettled, lost: self.lost + other.lost }
     }
 }
 
@@ -51,9 +31,8 @@ pub(super) struct Worker {
     name: u64,
     caller: Caller,
     random: Random,
-    lost_answers: u64,
     kinds: Kinds,
-    tally: Tally,
+    pub(super) tally: Tally,
 }
 
 /// A lease that this client was granted.
@@ -64,20 +43,8 @@ struct Mine {
 }
 
 impl Worker {
-    pub(super) fn new(name: u64, plan: &Plan, addresses: &[SocketAddr], history: &History) -> Self {
-        Self {
-            name,
-            caller: new_caller(name, addresses, history),
-            random: Random::new(plan.seed, name),
-            lost_answers: plan.lost_answers,
-            kinds: plan.kinds,
-            tally: Tally::default(),
-        }
-    }
-
-    /// What it noticed so far.
-    pub(super) fn tally(&self) -> Tally {
-        self.tally
+    pub(super) fn new(name: u64, kinds: Kinds, caller: Caller) -> Self {
+        Self { name, caller, random: Random::new(crate::seed(), name), kinds, tally: Tally::default() }
     }
 
     /// Retries a call until its answer is final, at most `tries` times.
@@ -96,7 +63,7 @@ impl Worker {
 
     /// Sometimes sends a call and disconnects. The call may have been applied, and the retry finds that out.
     async fn lose_answer(&mut self, op: &Operation, within_us_max: u64) {
-        if self.random.percent(self.lost_answers) {
+        if self.random.percent(LOST_ANSWERS) {
             let within = Duration::from_micros(self.random.between(50, within_us_max));
             drop(self.caller.once_within(op, within).await);
         }
@@ -109,7 +76,6 @@ impl Worker {
     }
 
     pub(super) async fn job(&mut self, wanted: &Wanted) {
-        self.tally.jobs += 1;
         if self.random.percent(30) {
             self.caller.turn();
         }
@@ -209,9 +175,7 @@ impl Worker {
                 Some((ParsedAnswer::Renewed { .. }, _)) => sure_from_us = asked_us,
                 None => {}
                 Some(_) => {
-                    let overdue = (since(sure_from_us) + safety_margin(ttl)).checked_sub(ttl);
-                    self.tally.lost += u64::from(overdue.is_none());
-                    self.tally.overdue_max = self.tally.overdue_max.max(overdue);
+                    self.tally.lost += u64::from(since(sure_from_us) + safety_margin(ttl) < ttl);
                     return;
                 }
             }

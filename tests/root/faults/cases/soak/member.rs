@@ -3,25 +3,24 @@
 use super::beliefs::Beliefs;
 use super::renewals::Renewals;
 use super::tally::Tally;
-use crate::clock::now_us;
+use crate::clock::ms;
+use crate::testbed::address;
 use kunci_client::{Certainty, Client, Error, ErrorKind, HeldLock, InDoubt};
+use kunci_harness::HANG;
 use kunci_oracle::Random;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
+use tokio_util::sync::CancellationToken;
 
 /// Resources that everybody wants.
 const HOT: u64 = 60;
-/// An acquire counts as hung once it has exceeded its wait by this much.
-const HANGS_AFTER: Duration = Duration::from_secs(25);
 
 /// What all clients share.
-#[derive(Clone)]
+#[derive(Clone, Default)]
 pub(super) struct Shared {
-    pub(super) endpoints: Vec<String>,
-    pub(super) seed: u64,
-    pub(super) ends_us: u64,
+    pub(super) ended: CancellationToken,
     pub(super) beliefs: Arc<Beliefs>,
     pub(super) renewals: Renewals,
     pub(super) tally: Arc<Tally>,
@@ -36,10 +35,6 @@ pub(super) struct Member {
 }
 
 impl Shared {
-    fn is_over(&self) -> bool {
-        now_us() >= self.ends_us
-    }
-
     /// Connects the client with this number, and retries if a node has just been killed.
     async fn connect(&self, number: u64) -> Client {
         loop {
@@ -51,7 +46,7 @@ impl Shared {
                 .enter(Client::builder)
                 .clock(clock)
                 .owner(name)
-                .connect(self.endpoints.clone())
+                .connect([1, 2, 3].map(|node| address(node).to_string()))
                 .await
             {
                 Ok(client) => return client,
@@ -64,14 +59,14 @@ impl Shared {
 
 /// Runs one client until the soak test ends. It leaves no lease or waiter behind.
 pub(super) async fn live(shared: Shared, number: u64) {
-    let mut random = Random::new(shared.seed, number);
+    let mut random = Random::new(crate::seed(), number);
     sleep(ms(random.between(0, 3_000))).await;
     let client = shared.connect(number).await;
     let mut member = Member { shared, number, random, client };
-    while !member.shared.is_over() {
+    while !member.shared.ended.is_cancelled() {
         member.round().await;
         let pause = ms(member.random.between(2_000, 16_000));
-        member.spend(pause).await;
+        member.shared.ended.run_until_cancelled(sleep(pause)).await;
         if member.random.percent(1) {
             member.client.close().await;
             member.client = member.shared.connect(number).await;
@@ -97,7 +92,7 @@ impl Member {
         let ttl = ms(self.random.between(2_000, 10_000));
         let hold = ms(self.random.between(1_000, 20_000));
         let request = self.client.lock(format!("soak/own/{}", self.number)).ttl(ttl).wait(secs(10));
-        let acquired = timeout(secs(10) + HANGS_AFTER, request.acquire()).await;
+        let acquired = timeout(secs(10) + HANG, request.acquire()).await;
         self.use_it(acquired.map_err(|_| "an acquire"), "own", ttl, hold).await;
     }
 
@@ -109,7 +104,7 @@ impl Member {
         let wait = ms(self.random.between(500, 8_000));
         let name = self.hot_name();
         let request = self.client.lock(name).ttl(ttl).wait(wait);
-        let acquired = timeout(wait + HANGS_AFTER, request.acquire()).await;
+        let acquired = timeout(wait + HANG, request.acquire()).await;
         self.use_it(acquired.map_err(|_| "an acquire"), "hot", ttl, hold).await;
     }
 
@@ -130,7 +125,7 @@ impl Member {
         let names: BTreeSet<String> = (0..3).map(|_| self.hot_name()).collect();
         let wait = ms(self.random.between(1_000, 6_000));
         let request = self.client.locks(names).ttl(secs(3)).wait(wait);
-        let acquired = timeout(wait + HANGS_AFTER, request.acquire()).await;
+        let acquired = timeout(wait + HANG, request.acquire()).await;
         let hold = ms(self.random.between(0, 100));
         self.use_it(acquired.map_err(|_| "an acquire of several locks"), "several", secs(3), hold).await;
     }
@@ -139,7 +134,7 @@ impl Member {
     async fn tried(&mut self) {
         let name = self.hot_name();
         let request = self.client.lock(name).ttl(secs(2));
-        let acquired = timeout(HANGS_AFTER, request.try_acquire()).await;
+        let acquired = timeout(HANG, request.try_acquire()).await;
         self.use_it(acquired.map_err(|_| "a try"), "tried", secs(2), Duration::ZERO).await;
     }
 
@@ -159,12 +154,10 @@ impl Member {
         let Some(belief) = self.shared.beliefs.begin(lock) else {
             return self.shared.tally.add("locks lost before they were used");
         };
-        self.shared.tally.got(&format!("locks had: {how}"));
-        let left = self.shared.ends_us.saturating_sub(now_us());
-        let hold = hold.min(Duration::from_micros(left));
-        match timeout(hold, belief.lock().lost()).await {
-            Ok(loss) => self.shared.tally.add(&format!("locks lost: {loss:?}")),
-            Err(_) => match belief.lock().check() {
+        self.shared.tally.add(&format!("locks had: {how}"));
+        match timeout(hold, self.shared.ended.run_until_cancelled(belief.lock().lost())).await {
+            Ok(Some(loss)) => self.shared.tally.add(&format!("locks lost: {loss:?}")),
+            Ok(None) | Err(_) => match belief.lock().check() {
                 Err(InDoubt::Uncertain { .. }) => self.shared.tally.add("locks in doubt at their end"),
                 Err(InDoubt::Lost(loss)) => self.shared.tally.add(&format!("locks lost: {loss:?}")),
                 Ok(()) => {}
@@ -180,17 +173,11 @@ impl Member {
             self.shared.tally.add("locks dropped");
             return drop(lock);
         }
-        match timeout(secs(6), lock.release()).await {
+        match timeout(HANG, lock.release()).await {
             Ok(Ok(())) => self.shared.tally.add("locks released"),
             Ok(Err(error)) => self.failed(&error),
             Err(_) => self.hangs("a release"),
         }
-    }
-
-    /// A pause that ends with the soak.
-    async fn spend(&self, pause: Duration) {
-        let left = self.shared.ends_us.saturating_sub(now_us());
-        sleep(pause.min(Duration::from_micros(left))).await;
     }
 
     fn hot_name(&mut self) -> String {
@@ -223,10 +210,6 @@ impl Member {
     fn hangs(&self, what: &str) {
         self.shared.beliefs.report(format!("{what} of member {} hasn't returned", self.number));
     }
-}
-
-fn ms(ms: u64) -> Duration {
-    Duration::from_millis(ms)
 }
 
 fn secs(seconds: u64) -> Duration {

@@ -2,7 +2,6 @@
 
 use crate::clock::now_us;
 use kunci_process::{Network, SimulatedNetwork, SimulatedStream, Stream};
-use std::fmt;
 use std::io;
 use std::pin::Pin;
 use std::sync::{Arc, Mutex};
@@ -39,14 +38,6 @@ impl Count {
         assert!(self.sent <= allowed, "{} renewals were sent, {allowed} can be explained", self.sent);
         let allowed = 4 * held_max as u64 + 200;
         assert!(self.peak <= allowed, "{} in one second, for {held_max} locks at most", self.peak);
-    }
-}
-
-impl fmt::Display for Count {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        writeln!(f, "{:>9}  renewals sent", self.sent)?;
-        writeln!(f, "{:>9.0}  renewals due, had each been answered", self.due)?;
-        write!(f, "{:>9}  renewals in one second, at most", self.peak)
     }
 }
 
