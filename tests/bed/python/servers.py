@@ -19,8 +19,8 @@ from typing import Any, Generic, Self, TypeVar
 HOST = "127.0.0.1"
 # The one limit for hangs. Nothing that works takes this long, even on a busy machine.
 HANG_SECONDS = 120
-# Each server gets this many ports, which are enough for the three nodes of a `kunci dev-cluster`.
-BLOCK = 30
+# Each server gets a block of ports. They are the blocks of tests/bed/rust/src/ports.rs, below the ports that the kernel gives out.
+FIRST_PORT, BLOCKS, BLOCK = 10_000, 227, 100
 MEMORY_DISK = Path("/dev/shm")
 MEMORY_FREE_BYTES_MIN = 1 << 30
 # A test is over before the optimising compiler would pay.
@@ -50,7 +50,7 @@ class Profile:
 ALL_PROTOCOLS = {"KUNCI_PROTOCOLS": "http,native,redis,etcd,zookeeper"}
 # A machine that stalls for seconds causes no election. A build with debug assertions also refuses no write as late.
 TEST = Profile(True, {**ALL_PROTOCOLS, "KUNCI_ELECTION_TIMEOUT_MS": "2000", "TEST_KUNCI_LATE_AFTER_MS": str(1000 * HANG_SECONDS)})
-# For tests of what follows when a node falls silent: they need the product's own timing.
+# For tests of a node that falls silent, which need the default timing, and for priority clusters, which have no election timeout.
 SILENCE = Profile(True, ALL_PROTOCOLS)
 # Every server has its default settings, and a real disk.
 BENCHMARK = Profile(False, {})
@@ -71,13 +71,13 @@ class Target:
 
 
 def free_block() -> int:
-    """The first of `BLOCK` free ports, which no other user of this module gets. They are below those that the kernel gives out."""
-    for block in itertools.islice(blocks, 400):
-        base = 20_000 + block % 400 * BLOCK
+    """The first of `BLOCK` free ports, which no other test gets."""
+    for block in itertools.islice(blocks, BLOCKS):
+        base = FIRST_PORT + block % BLOCKS * BLOCK
         with suppress(OSError), ExitStack() as stack:
-            # Only one socket can have an abstract name, and the name is free again when its process ends.
-            claim = stack.enter_context(socket.socket(socket.AF_UNIX))
-            claim.bind(f"\0kunci-ports-{base}")
+            # The UDP port with the block's first number is the claim, which ends with this process at the latest.
+            claim = stack.enter_context(socket.socket(type=socket.SOCK_DGRAM))
+            claim.bind((HOST, base))
             for port in range(base, base + BLOCK):
                 socket.create_server((HOST, port)).close()
             stack.pop_all()

@@ -44,10 +44,15 @@ def biome(room: Room, files: list[Path]) -> None:
     room.call([str(home / "node_modules/.bin/biome"), "lint", *options, *map(str, files)], cwd=home)
 
 
-def vet(room: Room, files: list[Path]) -> None:
-    packages: defaultdict[tuple[Path, str], set[str]] = defaultdict(set)
+def gofmt(room: Room, files: list[Path]) -> None:
     for file in files:
         room.call(["sh", "-c", 'gofmt "$0" | diff "$0" -', str(file)])
+
+
+def vet(room: Room, files: list[Path]) -> None:
+    gofmt(room, files)
+    packages: defaultdict[tuple[Path, str], set[str]] = defaultdict(set)
+    for file in files:
         module = project_of(file, "go.mod")
         if module == ROOT:
             raise Failed(f"{file} is in no Go module: add a go.mod")

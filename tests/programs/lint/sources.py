@@ -50,15 +50,20 @@ def project_of(file: Path, manifest: str) -> Path:
     return next(directory for directory in file.parents if directory == ROOT or (directory / manifest).exists())
 
 
+def named_in(*files: Path) -> set[Path]:
+    """What the files name as a `path`: a source file, or the directory of a crate, which cargo makes a member."""
+    return {(file.parent / path).resolve() for file in files for path in re.findall(r'path = "([^"]+)"', file.read_text())}
+
+
 @cache
 def under_clippy() -> set[Path]:
     """The members of the workspace, and the files and directories that they take from other directories."""
     patterns = tomllib.loads((ROOT / "Cargo.toml").read_text())["workspace"]["members"]
     members = {member for pattern in patterns for member in ROOT.glob(pattern)}
-    naming = [*(member / "Cargo.toml" for member in members), HERE / "outside.rs"]
-    taken = {(file.parent / path).resolve() for file in naming for path in re.findall(r'path = "(.+\.rs)"', file.read_text())}
-    # The modules of a main.rs are in its directory.
-    return members | {file.parent if file.name == "main.rs" else file for file in taken}
+    taken = named_in(*(member / "Cargo.toml" for member in members), HERE / "outside.rs")
+    taken |= named_in(*(file for file in taken if file.name == "main.rs"))
+    # The modules of a main.rs or a mod.rs are in its directory.
+    return members | {file.parent if file.name in ("main.rs", "mod.rs") else file for file in taken}
 
 
 def linter_of(name: str, first_line: bytes = b"") -> str | None:

@@ -11,7 +11,7 @@ from importing import AT_ONCE, KUNCI, LOGS, PROGRAM, Import, background, etcdctl
 from kazoo.exceptions import NoAuthError
 from kazoo.security import make_acl, make_digest_acl
 from redis import Redis
-from servers import HOST, until
+from servers import HOST, SILENCE, until
 
 
 @pytest.mark.parametrize("monitor", ["+monitor", "-monitor"])
@@ -99,7 +99,7 @@ def test_a_protocol_that_is_off_is_named(stack: ExitStack, prefix: str) -> None:
 
 
 def test_a_priority_cluster_refuses(stack: ExitStack, prefix: str) -> None:
-    cluster = Cluster(LOGS, "--replication", "priority")
+    cluster = Cluster(LOGS, "--replication", "priority", profile=SILENCE)
     for node in cluster.nodes:
         node.options += ["--peers", ",".join(one.peer for one in cluster.nodes)]
     at = ["--endpoints", stack.enter_context(cluster).nodes[0].address]
