@@ -21,7 +21,11 @@ pub fn is_in_own_process_under(wrapper: &[&str]) -> bool {
     // The test runner names each thread after its test.
     let thread = std::thread::current();
     let mut again = Command::new("env");
-    again.args(wrapper).arg(std::env::current_exe().unwrap()).args(["--exact", thread.name().unwrap()]);
+    again.args(wrapper).arg(std::env::current_exe().unwrap()).args([
+        "--include-ignored",
+        "--exact",
+        thread.name().unwrap(),
+    ]);
     let output = again.env(IS_INSIDE, "1").stdin(Stdio::null()).output().unwrap();
     let said = crate::cluster::words(&output);
     println!("{said}");
