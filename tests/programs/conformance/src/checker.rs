@@ -10,23 +10,16 @@ use crate::log::SharedLog;
 use crate::nodes::{ClusterOptions, NodeProcesses};
 use crate::proxy::LineProxy;
 use crate::script::{LETTERS, Scenario, ScriptStep};
-use crate::wait::latency;
 use anyhow::{Context, ensure};
 use std::collections::BTreeMap;
 use std::path::Path;
-use std::time::Duration;
 use tokio::time::Instant;
-
-/// How long the cluster may take to reach an expected state.
-const SETTLES_WITHIN: Duration = Duration::from_secs(2);
 
 /// How the scenarios are run with one library.
 #[derive(Clone, Copy)]
 pub(crate) struct CheckerSettings<'a> {
     /// The shell command of the driver.
     pub(crate) command: &'a str,
-    /// How much later than the scenario says something may happen.
-    pub(crate) room: Duration,
     /// Every client uses sessions.
     pub(crate) has_sessions: bool,
 }
@@ -45,8 +38,8 @@ pub(crate) struct ScenarioChecker<'a> {
     transferred: Option<String>,
     /// When the last step on the cluster or the network ended.
     changed_at: Instant,
-    /// The driver that was killed last, and when. It is kept so that its guardian can finish.
-    killed: Option<(Driver, Instant)>,
+    /// The driver that was killed last. It is kept so that its guardian can finish.
+    killed: Option<Driver>,
     nodes: NodeProcesses,
 }
 
@@ -110,10 +103,9 @@ impl<'a> ScenarioChecker<'a> {
         Ok(())
     }
 
-    /// Sends a command that may take `within` plus the tolerance, and returns the first word of the answer.
-    async fn ask(&mut self, letter: &'a str, command: &str, within: Duration) -> anyhow::Result<String> {
-        let within = within + latency(self.settings.room);
-        let answer = self.driver(letter)?.ask(command, within).await?;
+    /// Sends a command, and returns the first word of the answer.
+    async fn ask(&mut self, letter: &'a str, command: &str) -> anyhow::Result<String> {
+        let answer = self.driver(letter)?.ask(command).await?;
         if let Some(fields) = answer.strip_prefix("transferred ") {
             self.transferred = Some(fields.to_owned());
         }
@@ -141,7 +133,8 @@ impl<'a> ScenarioChecker<'a> {
 fn cluster_options<'s, 'a>(
     steps: &'s [ScriptStep<'a>],
 ) -> anyhow::Result<(ClusterOptions, &'s [ScriptStep<'a>])> {
-    let usual = ClusterOptions::default();
+    let has_default_timeouts = steps.iter().any(|step| step.words == ["leader", "stops"]);
+    let usual = ClusterOptions { has_default_timeouts, ..ClusterOptions::default() };
     Ok(match steps.first().map(|first| &first.words[..]) {
         Some(["secure"]) => (ClusterOptions { is_secure: true, ..usual }, &steps[1..]),
         Some(["cells"]) => (ClusterOptions { has_cells: true, ..usual }, &steps[1..]),

@@ -2,12 +2,11 @@
 
 use crate::log::SharedLog;
 use crate::nodes::send_signal;
-use crate::wait::SETUP_WITHIN;
 use anyhow::{Context, ensure};
+use kunci_harness::HANG;
 use rustix::process::{Pid, PidfdFlags, Signal, pidfd_open, pidfd_send_signal};
 use std::os::fd::OwnedFd;
 use std::process::Stdio;
-use std::time::Duration;
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::process::{Child, ChildStdin, Command};
 use tokio::sync::mpsc;
@@ -41,13 +40,8 @@ impl Drop for GuardedProcess {
 }
 
 impl Driver {
-    /// Starts a shell command. Its standard error goes to the log.
-    pub(crate) fn start(command: &str, log: SharedLog) -> anyhow::Result<Self> {
-        Self::start_with(Vec::new(), command, log)
-    }
-
-    /// The same, with these environment variables.
-    pub(crate) fn start_with(
+    /// Starts a shell command with these environment variables. Its standard error goes to the log.
+    pub(crate) fn start(
         variables: Vec<(&str, String)>,
         command: &str,
         log: SharedLog,
@@ -67,7 +61,7 @@ impl Driver {
     ) -> anyhow::Result<Self> {
         let script = format!("echo $$ ${GUARD_VARIABLE}; exec {command}");
         let mut driver = Self::spawn(guardian.arg("sh"), &script, log)?;
-        let line = driver.read(SETUP_WITHIN).await.context("start the guardian")?;
+        let line = driver.read().await.context("start the guardian")?;
         let (pid, guard) =
             line.split_once(' ').with_context(|| format!("the guardian sets no {GUARD_VARIABLE}"))?;
         let pid = Pid::from_raw(pid.parse()?).context("the driver has no process id")?;
@@ -106,28 +100,24 @@ impl Driver {
     }
 
     /// Sends a command and returns the answer.
-    pub(crate) async fn ask(&mut self, command: &str, within: Duration) -> anyhow::Result<String> {
-        self.send(command).await?;
-        let answer = self.read(within).await?;
+    pub(crate) async fn ask(&mut self, command: &str) -> anyhow::Result<String> {
+        self.log.note(&format!("> {command}"));
+        self.input.write_all(format!("{command}\n").as_bytes()).await.context("the driver has ended")?;
+        let answer = self.read().await?;
         self.log.note(&format!("< {answer}"));
         Ok(answer)
     }
 
-    pub(crate) async fn send(&mut self, command: &str) -> anyhow::Result<()> {
-        self.log.note(&format!("> {command}"));
-        self.input.write_all(format!("{command}\n").as_bytes()).await.context("the driver has ended")
-    }
-
-    pub(crate) async fn read(&mut self, within: Duration) -> anyhow::Result<String> {
-        let line = timeout(within, self.output.recv()).await.ok();
-        line.with_context(|| format!("no answer within {within:?}"))?.context("the driver has ended")
+    async fn read(&mut self) -> anyhow::Result<String> {
+        let line = timeout(HANG, self.output.recv()).await.ok();
+        line.with_context(|| format!("no answer within {HANG:?}"))?.context("the driver has ended")
     }
 
     /// Sends a signal to the driver, never to its guardian.
     pub(crate) fn signal(&self, signal: Signal) -> anyhow::Result<()> {
         match &self.guarded {
             Some(driver) => Ok(pidfd_send_signal(&driver.pidfd, signal)?),
-            None => send_signal(&self.process, signal),
+            None => send_signal(self.process.id(), signal),
         }
     }
 

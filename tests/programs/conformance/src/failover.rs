@@ -4,11 +4,11 @@
 use crate::driver::Driver;
 use crate::log::SharedLog;
 use crate::nodes::{ClusterOptions, NodeProcesses};
-use crate::wait::{SETUP_WITHIN, checks_latency};
 use anyhow::{Context, ensure};
 use clap::Args;
 use futures::FutureExt as _;
 use futures::future::{LocalBoxFuture, try_join_all};
+use kunci_harness::HANG;
 use rustix::process::Signal;
 use std::net::SocketAddr;
 use std::num::NonZeroUsize;
@@ -58,7 +58,7 @@ pub(crate) async fn run(kunci: &Path, arguments: &FailoverArguments) -> anyhow::
         too_slow.extend((ratio > RATIO_MAX).then_some(name));
     }
     ensure!(
-        too_slow.is_empty() || !checks_latency(),
+        too_slow.is_empty(),
         "{too_slow:?} took more than {RATIO_MAX} times as long as HTTP through a follower; check that the machine is idle"
     );
     Ok(())
@@ -72,13 +72,15 @@ fn median(values: impl Iterator<Item = f64>) -> f64 {
 
 /// The times of one failover: that of HTTP, those of the drivers, and those of the commands.
 async fn measure(kunci: &Path, commands: &[String], log: &SharedLog) -> anyhow::Result<Vec<Duration>> {
-    let nodes = NodeProcesses::form(kunci, ClusterOptions::default()).await?;
+    let nodes =
+        NodeProcesses::form(kunci, ClusterOptions { has_default_timeouts: true, ..Default::default() })
+            .await?;
     let endpoints = |scheme: &str, order: [usize; 3]| {
         order.map(|index| format!("{scheme}{}", nodes.addresses[index])).join(",")
     };
     let mut drivers = Vec::new();
     for (number, command) in commands.iter().enumerate() {
-        let mut driver = Driver::start(command, log.of(command))?;
+        let mut driver = Driver::start(Vec::new(), command, log.of(command))?;
         let connect = format!("connect owner=driver-{number} endpoints={}", endpoints("", nodes.members));
         expect(&mut driver, connect, "connected").await?;
         expect(&mut driver, format!("acquire key=before-{number}"), "held").await?;
@@ -104,11 +106,11 @@ async fn measure(kunci: &Path, commands: &[String], log: &SharedLog) -> anyhow::
     nodes.signal(leader, Signal::STOP)?;
     let stopped_at = Instant::now();
     let times = grants.into_iter().map(async |grant| grant.await.map(|()| stopped_at.elapsed()));
-    timeout(SETUP_WITHIN, try_join_all(times)).await.context("a client got no grant")?
+    timeout(HANG, try_join_all(times)).await.context("a client got no grant")?
 }
 
 async fn expect(driver: &mut Driver, command: String, expected: &str) -> anyhow::Result<()> {
-    let found = driver.ask(&command, SETUP_WITHIN).await?;
+    let found = driver.ask(&command).await?;
     ensure!(found == expected, "found `{found}` after `{command}`, expected `{expected}`");
     Ok(())
 }

@@ -21,10 +21,14 @@ mod wait;
 
 use anyhow::{Context, anyhow};
 use clap::{Parser, Subcommand};
-use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+use rustix::process::{Resource, Rlimit, getrlimit, setpriority_process, setrlimit};
 use std::path::PathBuf;
 use std::process::ExitCode;
 use tokio::signal::unix::{SignalKind, signal};
+
+/// The nice value of the harness, and so of its nodes and clients. A client that gets no processor loses its lease, so builds
+/// on the same machine have to give way.
+const NICENESS: i32 = -10;
 
 /// Tests client libraries against real nodes under faults.
 ///
@@ -70,6 +74,8 @@ async fn run(HarnessArguments { kunci, task }: HarnessArguments) -> anyhow::Resu
     // Each connection of each client costs the proxy two descriptors.
     let maximum = getrlimit(Resource::Nofile).maximum;
     setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum }).context("allow more open files")?;
+    // Only root may raise its priority. The scenarios run without that too.
+    let _ = setpriority_process(None, NICENESS);
     let (mut interrupt, mut terminate) = (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
     let work = async {
         match task {

@@ -1,16 +1,18 @@
-//! Starts and stops the `kunci server` processes of a test cluster or a test federation.
+//! Forms the cluster or the federation of a test from the nodes of a [`Cluster`], and changes its members.
 
 use crate::operator::ClusterOperator;
-use crate::wait::{SETUP_WITHIN, until_ok};
+use crate::wait::until_ok;
 use anyhow::{Context, ensure};
 use futures::future::try_join_all;
+use kunci_harness::Cluster;
+use kunci_harness::node::Node;
 use rustix::process::{Pid, Signal, kill_process};
-use std::fs::{self, File};
-use std::net::{Ipv4Addr, SocketAddr};
+use std::collections::BTreeMap;
+use std::fs;
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
-use tempfile::TempDir;
+use std::process::Command;
 use tokio::net::TcpStream;
-use tokio::process::{Child, Command};
 
 /// The number of members. The node with index `i` has the id `i + 1`.
 pub(crate) const NODES: usize = 3;
@@ -42,6 +44,8 @@ pub(crate) struct ClusterOptions {
     pub(crate) is_single: bool,
     /// [`NodeProcesses::set_wall_clock`] works.
     pub(crate) has_false_time: bool,
+    /// The nodes keep the product's election timeout and its limit for late writes, because one of them will go silent.
+    pub(crate) has_default_timeouts: bool,
     /// Use priority replication, which needs no quorum.
     pub(crate) is_priority: bool,
     /// Each node is a cell of a federation.
@@ -76,6 +80,26 @@ impl ClusterOptions {
     pub(crate) fn nodes_of_cell(self, number: usize) -> impl Iterator<Item = usize> {
         (number..self.size()).step_by(if self.has_cells { NODES } else { 1 })
     }
+
+    fn stopped_cluster(self, kunci: &Path, host: IpAddr) -> Cluster {
+        let mut cluster = Cluster::of(self.size()).program(kunci).host(move |_| host).flags("--audit=false");
+        if self.is_secure {
+            cluster = cluster.flags("--tls-cert node-1.pem --tls-key node-1.key --client-ca ca.pem");
+        }
+        if self.has_all_protocols {
+            cluster = cluster.flags("--protocols http,native,redis,etcd,zookeeper");
+        }
+        if self.has_default_timeouts {
+            cluster = cluster.default_timeouts();
+        }
+        if self.is_priority {
+            cluster = cluster.priority();
+        }
+        if self.has_false_time {
+            cluster = cluster.each(|index, command| use_false_time(command, clock_file(index).into()));
+        }
+        cluster.stopped()
+    }
 }
 
 /// A cluster. Dropping it kills its nodes and removes their data.
@@ -85,45 +109,36 @@ pub(crate) struct NodeProcesses {
     /// The index of each member.
     pub(crate) members: [usize; NODES],
     pub(crate) options: ClusterOptions,
-    processes: [Option<Child>; ADDRESSES],
-    directory: TempDir,
+    /// The process of each node that runs, by its index.
+    running: BTreeMap<usize, u32>,
+    /// The other servers that run in place of the cluster's nodes.
+    originals: BTreeMap<usize, Node>,
+    cluster: Cluster,
 }
 
 impl NodeProcesses {
     /// Starts the nodes, and returns when all of them vote.
     pub(crate) async fn form(kunci: &Path, options: ClusterOptions) -> anyhow::Result<Self> {
-        let directory = fast_directory()?;
-        // With a loopback address of its own, a node finds its ports free when it starts again.
-        let host = random_host();
-        let addresses = [17400, 17410, 17420, 17430, 17440, 17450, 17460, 17470, 17480, 17490]
-            .map(|port| SocketAddr::from((host, port)));
+        // With a loopback address of its own, a cluster and its proxies are never found by a client of another test.
+        let host = random_host().into();
+        let cluster = options.stopped_cluster(kunci, host);
+        let addresses = std::array::from_fn(|index| cluster.address(index));
         let operator =
-            ClusterOperator::new(kunci, directory.path(), &addresses[..options.size()], options.is_secure);
+            ClusterOperator::new(kunci, cluster.directory(), &addresses[..options.size()], options.is_secure);
         if options.is_secure {
-            operator.make_certificates(host.into()).await?;
+            operator.make_certificates(host).await?;
         }
-        let members = std::array::from_fn(|index| index);
-        let mut nodes =
-            Self { operator, addresses, members, options, processes: Default::default(), directory };
+        let (members, (running, originals)) = (std::array::from_fn(|index| index), Default::default());
+        let mut nodes = Self { operator, addresses, members, options, running, originals, cluster };
         nodes.form_anew().await?;
         Ok(nodes)
-    }
-
-    /// The same cluster with another directory, for one of many tests that share it and don't touch its nodes.
-    pub(crate) fn share(&self) -> anyhow::Result<Self> {
-        Ok(Self {
-            operator: self.operator.clone(),
-            processes: Default::default(),
-            directory: fast_directory()?,
-            ..*self
-        })
     }
 
     /// Kills the nodes, removes their data, and forms another cluster at the same addresses.
     pub(crate) async fn rebuild(&mut self) -> anyhow::Result<()> {
         for index in self.members {
-            self.kill(index).await?;
-            fs::remove_dir_all(self.file(&format!("node-{index}")))?;
+            self.kill(index)?;
+            fs::remove_dir_all(self.cluster.data(index))?;
         }
         self.form_anew().await
     }
@@ -134,10 +149,10 @@ impl NodeProcesses {
         ensure!(self.members[0] < NODES, "the members were replaced before, and no address is left");
         let leader = self.operator.leader().await?;
         for (old, new) in (1..=NODES).map(|offset| (leader + offset) % NODES).zip(NODES..) {
-            self.kill(old).await?;
+            self.kill(old)?;
             self.members[old] = new;
             self.start_missing().await?;
-            self.operator.insist(&format!("cluster replace {} {}", old + 1, self.peer(new))).await?;
+            self.operator.insist(&format!("cluster replace {} {}", old + 1, self.cluster.peer(new))).await?;
             self.operator.use_endpoints(&self.members.map(|index| self.addresses[index]));
         }
         Ok(())
@@ -189,138 +204,114 @@ impl NodeProcesses {
     pub(crate) async fn start_missing(&mut self) -> anyhow::Result<()> {
         let members = self.members.into_iter().chain(NODES..).take(self.options.size());
         for index in members.clone() {
-            if self.processes[index].is_none() {
-                self.processes[index] = Some(self.start(index)?);
+            if !self.running.contains_key(&index) {
+                self.start(index)?;
             }
         }
         for index in members {
             let address = self.addresses[index];
-            let listens = until_ok(SETUP_WITHIN, async || Ok(TcpStream::connect(address).await?)).await;
-            listens.with_context(|| {
-                let log = fs::read_to_string(self.log(index)).unwrap_or_default();
-                format!("the node at {address} doesn't listen; its log:\n{log}")
+            until_ok(async || Ok(TcpStream::connect(address).await?)).await.with_context(|| {
+                format!("the node at {address} doesn't listen; its log:\n{}", self.cluster.log(index))
             })?;
         }
         Ok(())
     }
 
-    fn start(&self, index: usize) -> anyhow::Result<Child> {
-        let (address, peer) = (self.addresses[index], self.peer(index));
-        let mut arguments = format!(
-            "server --wait-for-cluster --audit=false --data node-{index} --listen {address} --peer {peer}"
-        );
-        if self.options.is_secure {
-            arguments += " --tls-cert node-1.pem --tls-key node-1.key --client-ca ca.pem";
-        }
-        if self.options.has_all_protocols {
-            arguments += " --protocols http,native,redis,etcd,zookeeper";
-        }
-        if self.options.is_priority {
-            let peers: Vec<_> = (0..NODES).map(|index| self.peer(index)).collect();
-            arguments += &format!(" --replication priority --peers {}", endpoints(&peers));
-        }
-        let log = File::options().create(true).append(true).open(self.log(index))?;
-        let mut command = self.operator.command(&arguments);
-        if self.options.original.is_some() {
-            command = self.original_command("start", index)?;
-            command.stdout(log.try_clone()?);
-        }
-        if self.options.has_false_time {
-            fs::write(self.clock_file(index), "+0")?;
-            command.envs(FALSE_TIME).env("FAKETIME_TIMESTAMP_FILE", self.clock_file(index));
-        }
-        command.stderr(log).spawn().context("start a node")
+    fn start(&mut self, index: usize) -> anyhow::Result<()> {
+        let clock = self.file(&clock_file(index));
+        fs::write(&clock, "+0")?;
+        let node = if self.options.original.is_some() {
+            let mut command = self.original_command("start", index)?;
+            if self.options.has_false_time {
+                use_false_time(&mut command, clock);
+            }
+            let log = self.cluster.data(index).with_extension("log");
+            self.originals.entry(index).or_insert(Node::start(&mut command, self.addresses[index], &log))
+        } else {
+            self.cluster.spawn(index, &[])
+        };
+        self.running.insert(index, node.pid());
+        Ok(())
     }
 
     /// A call of the other server's script, in the directory of one member.
     pub(crate) fn original_command(&self, verb: &str, index: usize) -> anyhow::Result<Command> {
-        let (address, directory) = (self.addresses[index], self.file(&format!("node-{index}")));
+        let (address, directory) = (self.addresses[index], self.cluster.data(index));
         fs::create_dir_all(&directory)?;
         let ports: Vec<_> =
             self.addresses[..self.options.size()].iter().map(|one| one.port().to_string()).collect();
         let mut command = Command::new("sh");
         command.args(["-c", self.options.original.context("the nodes are kunci's")?, "sh", verb]);
         command.args([address.ip().to_string(), address.port().to_string(), ports.join(" ")]);
-        command.current_dir(directory).kill_on_drop(true);
+        command.current_dir(directory);
         Ok(command)
     }
 
     /// Sets a node's wall clock off by so many seconds.
     pub(crate) fn set_wall_clock(&self, index: usize, seconds: i64) -> anyhow::Result<()> {
-        let pid = self.processes[index].as_ref().and_then(Child::id).context("the node is dead")?;
+        let pid = self.running.get(&index).context("the node is dead")?;
         let libraries = fs::read_to_string(format!("/proc/{pid}/maps"))?;
         ensure!(libraries.contains("libfaketime"), "the node runs without libfaketime: install faketime");
         fs::write(self.file("next.time"), format!("{seconds:+}\n"))?;
-        Ok(fs::rename(self.file("next.time"), self.clock_file(index))?)
+        Ok(fs::rename(self.file("next.time"), self.file(&clock_file(index)))?)
     }
 
     /// Starts a node with this index from the file `backup`.
     pub(crate) async fn restore(&mut self, index: usize, close_for: &str) -> anyhow::Result<()> {
-        ensure!(self.processes[index].is_none(), "the node still runs");
-        let data = self.file(&format!("node-{index}"));
+        ensure!(!self.running.contains_key(&index), "the node still runs");
+        let data = self.cluster.data(index);
         if data.exists() {
             fs::remove_dir_all(data)?;
         }
         self.operator
             .run(&format!("backup restore backup --data node-{index} --close-for {close_for}"))
             .await?;
-        self.processes[index] = Some(self.start(index)?);
-        Ok(())
+        self.start(index)
     }
 
     /// Kills all nodes, restores the first one from the file `backup`, and adds the others to it without their data.
     pub(crate) async fn restore_cluster(&mut self, close_for: &str) -> anyhow::Result<()> {
-        self.kill_cell(0).await?;
+        self.kill_cell(0)?;
         self.restore(0, close_for).await?;
         let others = 1..self.options.size();
         for index in others.clone() {
-            fs::remove_dir_all(self.file(&format!("node-{index}")))?;
+            fs::remove_dir_all(self.cluster.data(index))?;
         }
         self.start_missing().await?;
         for index in others {
-            self.operator.insist(&format!("cluster add {}", self.peer(index))).await?;
+            self.operator.insist(&format!("cluster add {}", self.cluster.peer(index))).await?;
         }
         Ok(())
     }
 
-    pub(crate) async fn kill_cell(&mut self, number: usize) -> anyhow::Result<()> {
-        for index in self.options.nodes_of_cell(number) {
-            self.kill(index).await?;
-        }
-        Ok(())
+    pub(crate) fn kill_cell(&mut self, number: usize) -> anyhow::Result<()> {
+        self.options.nodes_of_cell(number).try_for_each(|index| self.kill(index))
     }
 
-    pub(crate) async fn kill(&mut self, index: usize) -> anyhow::Result<()> {
-        let mut process = self.processes[index].take().context("the node is dead already")?;
-        ensure!(process.try_wait()?.is_none(), "the node at {} has ended by itself", self.addresses[index]);
-        Ok(process.kill().await?)
+    pub(crate) fn kill(&mut self, index: usize) -> anyhow::Result<()> {
+        self.running.remove(&index).context("the node is dead already")?;
+        let node = self.originals.get_mut(&index).unwrap_or_else(|| self.cluster.node_mut(index));
+        ensure!(node.ended().is_none(), "the node at {} has ended by itself", self.addresses[index]);
+        self.originals.remove(&index).map_or_else(|| self.cluster.kill(index), Node::kill);
+        Ok(())
     }
 
     pub(crate) fn signal(&self, index: usize, signal: Signal) -> anyhow::Result<()> {
-        send_signal(self.processes[index].as_ref().context("the node is dead")?, signal)
+        send_signal(self.running.get(&index).copied(), signal)
     }
 
     /// A file in the cluster's directory, such as `ca.pem`.
     pub(crate) fn file(&self, name: &str) -> PathBuf {
-        self.directory.path().join(name)
-    }
-
-    fn log(&self, index: usize) -> PathBuf {
-        self.file(&format!("node-{index}.log"))
-    }
-
-    fn clock_file(&self, index: usize) -> PathBuf {
-        self.file(&format!("node-{index}.time"))
-    }
-
-    fn peer(&self, index: usize) -> SocketAddr {
-        SocketAddr::new(self.addresses[index].ip(), self.addresses[index].port() + 1)
+        self.cluster.directory().join(name)
     }
 }
 
-/// A slow disk would delay answers at moments that no scenario has chosen.
-pub(crate) fn fast_directory() -> std::io::Result<TempDir> {
-    tempfile::tempdir_in("/dev/shm").or_else(|_| tempfile::tempdir())
+fn clock_file(index: usize) -> String {
+    format!("node-{index}.time")
+}
+
+fn use_false_time(command: &mut Command, clock_file: PathBuf) {
+    command.envs(FALSE_TIME).env("FAKETIME_TIMESTAMP_FILE", clock_file);
 }
 
 pub(crate) fn random_host() -> Ipv4Addr {
@@ -328,9 +319,8 @@ pub(crate) fn random_host() -> Ipv4Addr {
 }
 
 /// Sends a signal to a child that nobody has waited for yet, so its process id is still its own.
-pub(crate) fn send_signal(child: &Child, signal: Signal) -> anyhow::Result<()> {
-    let pid =
-        child.id().and_then(|id| Pid::from_raw(id.try_into().ok()?)).context("the process has ended")?;
+pub(crate) fn send_signal(id: Option<u32>, signal: Signal) -> anyhow::Result<()> {
+    let pid = id.and_then(|id| Pid::from_raw(id.try_into().ok()?)).context("the process has ended")?;
     Ok(kill_process(pid, signal)?)
 }
 

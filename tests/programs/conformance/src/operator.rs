@@ -3,8 +3,9 @@
 //! These commands bypass the proxies, so faults of a client's network don't affect them.
 
 use crate::nodes::endpoints;
-use crate::wait::{SETUP_WITHIN, until_ok};
+use crate::wait::until_ok;
 use anyhow::{Context, ensure};
+use kunci_harness::HANG;
 use percent_encoding::percent_decode_str;
 use serde_json::Value;
 use std::fs;
@@ -19,7 +20,6 @@ pub(crate) const TOKEN_FILE: &str = "worker.token";
 pub(crate) const CERT_FILE: &str = "client-worker.pem";
 pub(crate) const KEY_FILE: &str = "client-worker.key";
 
-#[derive(Clone)]
 pub(crate) struct ClusterOperator {
     kunci: PathBuf,
     directory: PathBuf,
@@ -66,7 +66,7 @@ impl ClusterOperator {
         if self.directory.join("admin.token").exists() {
             command.env("KUNCI_ACCESS_TOKEN_FILE", "admin.token");
         }
-        let output = timeout(SETUP_WITHIN, command.output()).await;
+        let output = timeout(HANG, command.output()).await;
         let output = output.with_context(|| format!("`kunci {arguments}` doesn't end"))??;
         let (stdout, stderr) =
             (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
@@ -76,12 +76,12 @@ impl ClusterOperator {
 
     /// Repeats a command that is refused while the members or the leader change.
     pub(crate) async fn insist(&self, arguments: &str) -> anyhow::Result<Value> {
-        until_ok(SETUP_WITHIN, async || self.run(arguments).await).await
+        until_ok(async || self.run(arguments).await).await
     }
 
     /// The index of the node that leads, once one serves.
     pub(crate) async fn leader(&self) -> anyhow::Result<usize> {
-        until_ok(SETUP_WITHIN, async || {
+        until_ok(async || {
             self.run("policy").await?;
             let id = self.run("cluster status").await?["leader"].as_u64().context("no node leads")?;
             Ok(usize::try_from(id)? - 1)

@@ -15,13 +15,6 @@ pub(crate) struct Scenario<'a> {
     pub(crate) steps: Vec<ScriptStep<'a>>,
 }
 
-impl Scenario<'_> {
-    /// Whether it measures a time so short that other scenarios on the same machine would disturb it.
-    pub(crate) fn measures_hand_off(&self) -> bool {
-        self.steps.iter().any(|step| step.words.first() == Some(&"hand-off"))
-    }
-}
-
 /// One line: words, fields such as `ttl=3s`, and after `->` the answers that are right.
 pub(crate) struct ScriptStep<'a> {
     /// The line's number, from 1.

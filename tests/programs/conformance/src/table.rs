@@ -1,4 +1,4 @@
-//! Runs every holder under every disturbance, and prints the table. `tests/root/holders/README.md` explains it.
+//! Runs every holder under every disturbance. `tests/root/holders/README.md` explains it.
 
 mod cell;
 mod comparison;
@@ -14,6 +14,7 @@ mod program;
 mod reports;
 mod results;
 pub(crate) mod search;
+mod selection;
 mod stalls;
 mod steps;
 mod surroundings;
@@ -25,10 +26,11 @@ use cell::{CellVerdict, TableCell};
 use clap::Args;
 use futures::future::join_all;
 use holder::HolderKind;
+use kunci_harness::root;
 use rustix::process::{Resource, Rlimit, geteuid, setrlimit};
+use selection::CaseSelection;
 use stalls::StallWitness;
 use std::fs;
-use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 use tokio::sync::Semaphore;
@@ -53,21 +55,14 @@ pub(crate) struct TableArguments {
     /// Run only the cells that have stated limits.
     #[arg(long)]
     limits: bool,
-    /// Run only so many of the chosen cells.
-    #[arg(long, value_name = "N")]
-    sample: Option<usize>,
-    /// Decides the sample.
-    #[arg(long, default_value = "0")]
-    seed: u64,
+    #[command(flatten)]
+    selection: CaseSelection,
     /// Print the chosen cells and their counts, and run none.
     #[arg(long)]
     list: bool,
     /// How often a cell is run at most, to show that its limit is needed or that the library's own server fails alike.
     #[arg(long, value_name = "N", default_value = "20")]
     runs: NonZeroUsize,
-    /// The file that gets the result of each cell.
-    #[arg(long, value_name = "FILE", default_value = "target/holders/results.txt")]
-    record: PathBuf,
     /// How many cells are run at a time: 12 with `--quick`, unless given. A cell with nine nodes counts as three.
     #[arg(long, value_name = "N", default_value = "8", default_value_if("quick", "true", "12"))]
     jobs: NonZeroUsize,
@@ -83,9 +78,10 @@ impl TableArguments {
         is_named(&self.holder, &cell.holder.name)
             && is_named(&self.only, &cell.row.name)
             && !self.except.iter().any(|text| cell.row.name.contains(text))
-            && self.with.iter().all(|word| cell.holder.has(word))
+            && cell.holder.has_all(&self.with)
             && (!self.quick || (cell.holder.has("!slow") && cell.row.is_quick_for(cell.holder)))
             && (!self.limits || cell.limits().next().is_some())
+            && self.selection.has(&cell.title())
     }
 }
 
@@ -111,30 +107,23 @@ pub(crate) async fn run(kunci: &Path, arguments: &TableArguments) -> anyhow::Res
         cells.extend(holders.map(|holder| TableCell::new(row, holder, cluster)));
     }
     let total = cells.len();
-    cells.retain(|cell| arguments.chooses(cell));
-    let mut places: Vec<_> =
-        cells.iter().map(|cell| place_in_sample(arguments.seed, &cell.title())).collect();
-    places.sort_unstable();
-    if let Some(end) = arguments.sample.and_then(|count| places.get(count)) {
-        cells.retain(|cell| place_in_sample(arguments.seed, &cell.title()) < *end);
-    }
-    ensure!(!cells.is_empty(), "no cell has these names; see tests/root/holders");
+    ensure!(cells.iter().any(|cell| arguments.chooses(cell)), "no cell was chosen; see tests/root/holders");
+    cells
+        .retain(|cell| arguments.chooses(cell) || (cell.row.is_control() && !arguments.selection.is_whole()));
+    println!("{} of the table's {total} cells, with {}", cells.len(), arguments.selection);
     if arguments.list {
         cells.iter().for_each(|cell| println!("{}", cell.title()));
         println!("{}", results::coverage(&cells));
         return Ok(());
     }
 
+    // A long sleep takes no job, so those cells begin first and sleep while the others run.
+    cells.sort_by_key(|cell| !cell.row.steps.iter().any(|step| trial::is_long_sleep(step)));
     join_all(cells.iter_mut().map(|cell| cell.run(&table, arguments.runs.get()))).await;
 
-    let summary = results::summary(&cells, total);
-    results::print_table(&table.holders, &cells);
-    println!("{summary}");
-    results::record(&arguments.record, kunci, &summary, &cells)?;
-    ensure!(
-        cells.iter().all(|cell| cell.verdict != CellVerdict::Failed),
-        "run one cell with `table --holder NAME --only 'a part of the disturbance'`"
-    );
+    let failed = cells.iter().filter(|cell| cell.verdict == CellVerdict::Failed).count();
+    println!("{}\n{} passed, {failed} failed", results::summary(&cells), cells.len() - failed);
+    ensure!(failed == 0, "run one cell with `table --holder NAME --only 'a part of the disturbance'`");
     Ok(())
 }
 
@@ -158,15 +147,6 @@ impl TableRun {
     }
 }
 
-/// The place depends only on the title, so one cell or fault more doesn't change the rest of a sample.
-fn place_in_sample(seed: u64, title: &str) -> u64 {
-    BuildHasherDefault::<DefaultHasher>::new().hash_one((seed, title))
-}
-
-fn repository() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("../../..")
-}
-
 /// Parses each file with this extension in a directory of the repository, in the order of their names. `parse` gets a file's
 /// stem and its text.
 fn parse_files<T>(
@@ -174,7 +154,7 @@ fn parse_files<T>(
     extension: &str,
     parse: impl Fn(&str, &str) -> anyhow::Result<Vec<T>>,
 ) -> anyhow::Result<Vec<T>> {
-    let files = fs::read_dir(repository().join(directory))?.map(|file| Ok(file?.path()));
+    let files = fs::read_dir(root().join(directory))?.map(|file| Ok(file?.path()));
     let mut files = files.collect::<anyhow::Result<Vec<_>>>()?;
     files.retain(|file| file.extension().is_some_and(|found| found == extension));
     files.sort();

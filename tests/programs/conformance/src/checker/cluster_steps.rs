@@ -1,11 +1,11 @@
 //! Runs the steps that act on the network, the nodes or the cluster.
 
+use super::ScenarioChecker;
 use super::traffic_steps::request_letter;
-use super::{SETTLES_WITHIN, ScenarioChecker};
 use crate::operator::TOKEN_FILE;
 use crate::proxy::{LinkFaults, OlderCluster};
 use crate::script::{ScriptStep, seconds};
-use crate::wait::{latency, until_ok};
+use crate::wait::until_ok;
 use anyhow::{Context, bail, ensure};
 use rustix::process::Signal;
 use std::fs;
@@ -20,17 +20,13 @@ impl ScenarioChecker<'_> {
         let operator = &mut self.nodes.operator;
         match step.words[..] {
             ["holder" | "holders" | "waiters" | "grants" | "locks", ..] => {
-                return until_ok(SETTLES_WITHIN + latency(self.settings.room), async || {
+                return until_ok(async || {
                     let found = self.look(&step.words).await?;
                     step.check(&found).map(|()| found)
                 })
                 .await;
             }
             ["pass", time] => sleep(seconds(time)?).await,
-            ["hand-off", "within", time] => {
-                let took = self.killed.as_ref().context("no client was killed")?.1.elapsed();
-                ensure!(took <= latency(seconds(time)?), "found {took:.1?}");
-            }
             ["operator", "ends", "session", "of", letter] => {
                 let (id, _) = self
                     .proxy(letter)?
@@ -47,7 +43,7 @@ impl ScenarioChecker<'_> {
             ["operator", "opens", resource] => drop(operator.run(&format!("open {resource}")).await?),
             ["policy"] => drop(operator.insist(step.line).await?),
             ["cells", _, ..] => drop(operator.run(step.line).await?),
-            ["root", "dies"] => self.nodes.kill(0).await?,
+            ["root", "dies"] => self.nodes.kill(0)?,
             ["token", "bad"] => fs::write(self.nodes.file(TOKEN_FILE), UNKNOWN_TOKEN)?,
             ["token", "new"] => operator.rotate_token().await?,
             ["certificate", "changes"] => operator.rotate_certificate().await?,
@@ -56,9 +52,7 @@ impl ScenarioChecker<'_> {
             ["members", "replaced"] => self.nodes.replace_members().await?,
             ["quorum" | "node", "back"] => self.start_missing().await?,
             ["nodes", "restart"] => {
-                for index in self.nodes.members {
-                    self.nodes.kill(index).await?;
-                }
+                self.nodes.members.into_iter().try_for_each(|index| self.nodes.kill(index))?;
                 self.start_missing().await?;
             }
             ["leader" | "quorum", _, ..] => self.leader_step(&step.words).await?,
@@ -110,13 +104,10 @@ impl ScenarioChecker<'_> {
                 let delay = seconds(time)?;
                 self.change(&[], |faults| (faults.slow_node, faults.delay) = (Some(leader), delay))
             }
-            ["leader", "dies"] => self.nodes.kill(leader).await,
+            ["leader", "dies"] => self.nodes.kill(leader),
             ["leader", "stops"] => self.nodes.signal(leader, Signal::STOP),
             ["leader", "unreachable"] => self.change(&[], |faults| faults.unreachable = Some(leader)),
-            ["quorum", "lost"] => {
-                self.nodes.kill(next).await?;
-                self.nodes.kill(leader).await
-            }
+            ["quorum", "lost"] => self.nodes.kill(next).and_then(|()| self.nodes.kill(leader)),
             _ => bail!("expected a step that the top of docs/conformance.txt lists"),
         }
     }

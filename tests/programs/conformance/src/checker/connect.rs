@@ -5,7 +5,6 @@ use crate::driver::Driver;
 use crate::operator::{CERT_FILE, KEY_FILE, TOKEN_FILE};
 use crate::proxy;
 use crate::script::ScriptStep;
-use crate::wait::SETUP_WITHIN;
 use anyhow::{Context, bail};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use std::net::SocketAddr;
@@ -73,7 +72,7 @@ impl<'a> ScenarioChecker<'a> {
         }
         let (shell, log) = (self.settings.command, self.log.of(letter));
         let driver = match option("guard") {
-            None => Driver::start_with(variables, shell, log)?,
+            None => Driver::start(variables, shell, log)?,
             Some("true") => Driver::start_under(self.nodes.operator.guardian(), shell, log).await?,
             Some(other) => {
                 let guarded = self.drivers.get(other);
@@ -83,7 +82,7 @@ impl<'a> ScenarioChecker<'a> {
             }
         };
         self.drivers.insert(letter, driver);
-        self.ask(letter, &command, SETUP_WITHIN).await
+        self.ask(letter, &command).await
     }
 }
 

@@ -1,13 +1,9 @@
 //! Runs the steps that look at the lines between a client and the nodes.
 
-use super::{SETTLES_WITHIN, ScenarioChecker};
+use super::ScenarioChecker;
 use crate::script::{ScriptStep, seconds};
-use crate::wait::{latency, until_ok};
+use crate::wait::until_ok;
 use anyhow::{Context, bail, ensure};
-use std::time::Duration;
-
-/// The longest time between two renewals in a scenario that waits for one.
-const RENEWS_WITHIN: Duration = Duration::from_secs(4);
 
 /// A keep without a timely answer is also sent on the next connection, and both may succeed.
 const SPARE_KEEPS: f64 = 3.0;
@@ -16,7 +12,6 @@ impl ScenarioChecker<'_> {
     /// Runs a client's step and returns its answer, or the empty text for a step that has none.
     pub(super) async fn traffic_step(&self, letter: &str, step: &ScriptStep<'_>) -> anyhow::Result<String> {
         let proxy = self.proxy(letter)?;
-        let within = if step.words[1..] == ["renews"] { RENEWS_WITHIN } else { SETTLES_WITHIN };
         let look = || {
             let traffic = proxy.traffic();
             let count = match step.words[1..] {
@@ -55,7 +50,7 @@ impl ScenarioChecker<'_> {
                 Ok(String::new())
             }
             _ => {
-                until_ok(within + latency(self.settings.room), async || {
+                until_ok(async || {
                     let found = look()?;
                     step.check(&found).map(|()| found)
                 })

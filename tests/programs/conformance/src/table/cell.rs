@@ -12,7 +12,9 @@ use crate::log::SharedLog;
 use crate::nodes::{ClusterOptions, NODES, NodeProcesses};
 use anyhow::{Context, bail, ensure};
 use std::collections::BTreeSet;
+use std::time::Duration;
 use tokio::sync::SemaphorePermit;
+use tokio::time::Instant;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum CellVerdict {
@@ -32,17 +34,19 @@ pub(super) struct TableCell<'a> {
     pub(super) row: &'a Disturbance,
     pub(super) holder: &'a HolderKind,
     pub(super) cluster: ClusterOptions,
-    pub(super) with_kunci: CellRuns,
-    pub(super) with_original: CellRuns,
+    with_kunci: CellRuns,
+    with_original: CellRuns,
     /// It is `Failed` until the cell has run.
     pub(super) verdict: CellVerdict,
+    /// How long its runs took, without the wait for a job.
+    took: Duration,
 }
 
 impl<'a> TableCell<'a> {
     pub(super) fn new(row: &'a Disturbance, holder: &'a HolderKind, cluster: ClusterOptions) -> Self {
-        let (with_kunci, with_original) = Default::default();
+        let (with_kunci, with_original, took) = Default::default();
         let cluster = ClusterOptions { has_all_protocols: true, ..cluster };
-        Self { row, holder, cluster, with_kunci, with_original, verdict: CellVerdict::Failed }
+        Self { row, holder, cluster, with_kunci, with_original, verdict: CellVerdict::Failed, took }
     }
 
     pub(super) fn title(&self) -> String {
@@ -59,10 +63,13 @@ impl<'a> TableCell<'a> {
 
     pub(super) async fn run(&mut self, table: &TableRun, runs_max: usize) {
         let outcome = self.repeat(table, runs_max).await;
-        let title = self.title();
+        let (title, seconds) = (self.title(), self.took.as_secs_f64());
         match outcome {
-            Ok(verdict) => self.verdict = verdict,
-            Err(error) => println!("FAILED {title}: {error:#}"),
+            Ok(verdict) => {
+                self.verdict = verdict;
+                println!("ok     {seconds:5.1} s  {title}");
+            }
+            Err(error) => println!("FAILED {seconds:5.1} s  {title}: {error:#}"),
         }
         self.limits()
             .filter(|limit| self.has_shown(limit))
@@ -101,7 +108,7 @@ impl<'a> TableCell<'a> {
     }
 
     async fn run_once<'t>(
-        &self,
+        &mut self,
         table: &'t TableRun,
         cluster: ClusterOptions,
         permit: &mut Option<SemaphorePermit<'t>>,
@@ -111,9 +118,11 @@ impl<'a> TableCell<'a> {
             let weight = self.cluster.size().div_ceil(NODES).min(table.jobs_max.get());
             *permit = Some(table.jobs.acquire_many(weight.try_into()?).await?);
         }
+        let began_at = Instant::now();
         let (log, nodes) = (SharedLog::new(), NodeProcesses::form(&table.kunci, cluster).await?);
         let outcome =
             HolderTrial::new(table, nodes, self.holder, &log)?.follow(permit, &self.row.steps).await;
+        self.took += began_at.elapsed();
         match outcome {
             Ok(broken) => Ok((broken, log)),
             Err(error) => bail!("{error:#}\n{log}"),
@@ -132,10 +141,7 @@ impl<'a> TableCell<'a> {
     fn decide(&self) -> anyhow::Result<CellVerdict> {
         let failures = || self.with_kunci.failures();
         if self.row.is_control() {
-            let found: BTreeSet<_> =
-                failures().map(|one| format!("{:?}: {}", one.promise, one.how)).collect();
-            ensure!(found == self.row.breaks, "the judge found {found:?}, expected {:?}", self.row.breaks);
-            return Ok(CellVerdict::Convicted);
+            return self.row.check_control(failures()).map(|()| CellVerdict::Convicted);
         }
         let unexcused = failures().filter(|one| {
             !self.is_stated(one) && !self.with_kunci.is_no_worse_than(&self.with_original, one)
@@ -143,8 +149,8 @@ impl<'a> TableCell<'a> {
         let obsolete = self
             .limits()
             .filter(|limit| limit.disturbances.contains(&self.row.name) && !self.has_shown(limit));
-        let obsolete = obsolete
-            .map(|limit| format!("no run showed the limit `{}`: correct or remove it", limit.failure));
+        let obsolete =
+            obsolete.map(|limit| format!("no run showed the limit `{}`: correct or remove it", limit.breaks));
         let wrong: BTreeSet<_> = unexcused.map(ToString::to_string).chain(obsolete).collect();
         ensure!(wrong.is_empty(), "{}", Vec::from_iter(wrong).join("\n  and "));
         Ok(

@@ -1,22 +1,23 @@
 //! Reads the disturbances, which are the rows of the table, from `tests/root/holders/disturbances/*.txt`.
 
 use super::holder::HolderKind;
+use super::judge::BrokenPromise;
 use super::parse_files;
 use crate::nodes::ClusterOptions;
-use anyhow::{Context, bail};
+use anyhow::{Context, bail, ensure};
 use std::collections::BTreeSet;
 
 /// Something that happens to a holder, as steps that work for every holder.
 #[derive(Clone, Default)]
 pub(super) struct Disturbance {
     pub(super) name: String,
-    /// What a holder must have.
-    needs: Vec<String>,
+    /// What a holder must have: all words of one of these lists, if there are any.
+    needs: Vec<Vec<String>>,
     /// What a holder must have for this to be in every CI run.
     quick: Option<Vec<String>>,
     pub(super) cluster: ClusterOptions,
     /// The failures that the judge has to find in a control.
-    pub(super) breaks: BTreeSet<String>,
+    breaks: BTreeSet<String>,
     pub(super) steps: Vec<String>,
 }
 
@@ -28,9 +29,13 @@ pub(super) fn read_directory(directory: &str) -> anyhow::Result<Vec<Disturbance>
     parse_files(directory, "txt", |_, text| {
         let mut rows = Vec::new();
         for block in format!("\n{text}").split("\n== ").skip(1) {
-            let values = block.lines().find_map(|line| line.strip_prefix("each ")).unwrap_or_default();
-            for value in values.split(' ') {
-                rows.push(Disturbance::parse(&block.replace("{each}", value))?);
+            let lists: Vec<_> = block.lines().filter_map(|line| line.strip_prefix("each ")).collect();
+            for list in if lists.is_empty() { vec![""] } else { lists } {
+                let (values, needs) = list.split_once(" for ").unzip();
+                let block = needs.map_or(block.to_owned(), |needs| format!("{block}\nfor {needs}"));
+                for value in values.unwrap_or(list).split(' ') {
+                    rows.push(Disturbance::parse(&block.replace("{each}", value))?);
+                }
             }
         }
         Ok(rows)
@@ -48,7 +53,7 @@ impl Disturbance {
             match &line.split(' ').collect::<Vec<_>>()[..] {
                 ["each", ..] => {}
                 ["breaks", failure @ ..] => row.breaks.extend([failure.join(" ")]),
-                ["for", needs @ ..] => row.needs = owned(needs),
+                ["for", needs @ ..] => row.needs.push(owned(needs)),
                 ["quick", needs @ ..] => row.quick = Some(owned(needs)),
                 ["cluster", "three"] => row.cluster.is_single = false,
                 ["cluster", "cells"] => (row.cluster.is_single, row.cluster.has_cells) = (false, true),
@@ -58,11 +63,12 @@ impl Disturbance {
                 _ => row.steps.push(line.to_owned()),
             }
         }
+        row.cluster.has_default_timeouts = row.has_step("pause-node ");
         Ok(row)
     }
 
     pub(super) fn applies_to(&self, holder: &HolderKind) -> bool {
-        self.needs.iter().all(|word| holder.has(word))
+        (self.needs.is_empty() || self.needs.iter().any(|needs| holder.has_all(needs)))
             && holder.only.as_ref().is_none_or(|only| only.iter().any(|start| self.name.starts_with(start)))
     }
 
@@ -75,7 +81,17 @@ impl Disturbance {
         !self.breaks.is_empty()
     }
 
+    /// Fails unless the judge has found exactly the failures of this control.
+    pub(super) fn check_control<'a>(
+        &self,
+        broken: impl Iterator<Item = &'a BrokenPromise>,
+    ) -> anyhow::Result<()> {
+        let found: BTreeSet<_> = broken.map(BrokenPromise::name).collect();
+        ensure!(found == self.breaks, "the judge found {found:?}, expected {:?}", self.breaks);
+        Ok(())
+    }
+
     pub(super) fn is_quick_for(&self, holder: &HolderKind) -> bool {
-        self.quick.as_ref().is_some_and(|needs| needs.iter().all(|word| holder.has(word)))
+        self.quick.as_ref().is_some_and(|needs| holder.has_all(needs))
     }
 }

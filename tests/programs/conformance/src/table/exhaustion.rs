@@ -2,7 +2,7 @@
 
 use super::processes::ProgramProcess;
 use super::program::HolderProgram;
-use crate::wait::{SETUP_WITHIN, until_ok};
+use crate::wait::until_ok;
 use anyhow::{Context, bail, ensure};
 use tokio::process::Command;
 
@@ -10,7 +10,7 @@ pub(super) async fn exhaust(program: &HolderProgram<'_>, resource: &str) -> anyh
     let user = program.user.context("the program runs as root: start it with `own_user=true`")?;
     if resource == "threads" {
         // A thread may end between the count and the proof.
-        return until_ok(SETUP_WITHIN, async || exhaust_threads(program, user).await).await;
+        return until_ok(async || exhaust_threads(program, user).await).await;
     }
     let (first, mut processes) = (program.first_process()?, program.processes());
     // These limits are per process. A wrapper can't help a command or a hook that has reached its own.

@@ -39,6 +39,12 @@ pub(super) struct HolderKind {
     pub(super) retry_codes: Vec<i32>,
     #[serde(default)]
     pub(super) limits: Vec<StatedLimit>,
+    /// Whether it has the limits of `rust.toml` too, as all of kunci's libraries do.
+    #[serde(default)]
+    has_library_limits: bool,
+    /// The file that has the sentences of its limits.
+    #[serde(default)]
+    page: String,
 }
 
 pub(super) fn read_all() -> anyhow::Result<Vec<HolderKind>> {
@@ -59,23 +65,34 @@ pub(super) fn read_all() -> anyhow::Result<Vec<HolderKind>> {
         };
         Ok(holder.ways.iter().map(of_way).collect())
     })?;
-    let with_command = |holder: &HolderKind| {
+    let complete = |holder: &HolderKind| {
         let name = holder.command_of.as_ref().unwrap_or(&holder.name);
         let source = holders.iter().find(|other| other.name == *name && !other.command.is_empty());
         let command = source.with_context(|| format!("no holder {name} has a command"))?.command.clone();
-        Ok(HolderKind { command, ..holder.clone() })
+        let mut limits = holder.limits.clone();
+        if holder.has_library_limits {
+            let rust = holders.iter().find(|other| other.name == format!("rust/{}", holder.way));
+            limits.extend_from_slice(&rust.context("the Rust library lacks that way")?.limits);
+        }
+        limits.iter_mut().for_each(|limit| limit.page.clone_from(&holder.page));
+        Ok(HolderKind { command, limits, ..holder.clone() })
     };
-    holders.iter().map(with_command).collect()
+    holders.iter().map(complete).collect()
 }
 
 impl HolderKind {
-    /// Whether it has a way or a trait. `!` before the word asks the opposite.
+    /// Whether it has a way or a trait. `!` before the word asks the opposite. The first way of a file is `main`.
     pub(super) fn has(&self, word: &str) -> bool {
         match word.strip_prefix('!') {
             Some(word) => !self.has(word),
             None if word == "foreign" => self.original().is_some(),
+            None if word == "main" => self.way == self.ways[0],
             None => self.way == word || self.traits.iter().any(|own| own == word),
         }
+    }
+
+    pub(super) fn has_all(&self, words: &[String]) -> bool {
+        words.iter().all(|word| self.has(word))
     }
 
     /// The script that starts the server for which its library was written, unless that is kunci.
@@ -94,6 +111,14 @@ mod tests {
         let holders = read_all().unwrap();
         for row in disturbance::read_all().unwrap() {
             assert!(holders.iter().any(|holder| row.applies_to(holder)), "{}", row.name);
+        }
+    }
+
+    #[test]
+    fn exactly_the_disturbances_that_preload_a_library_have_clock_in_their_name() {
+        for row in disturbance::read_all().unwrap() {
+            let preloads = row.cluster.has_false_time || row.has_step("preload=");
+            assert_eq!(preloads, row.name.contains("clock"), "{}", row.name);
         }
     }
 }

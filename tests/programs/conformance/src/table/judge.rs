@@ -3,7 +3,6 @@
 use super::reports::{ProgramEnd, ProgramReports};
 use super::stalls::MachineStalls;
 use anyhow::Context;
-use serde::Deserialize;
 use std::fmt;
 use std::ops::Range;
 use std::str::FromStr;
@@ -17,8 +16,7 @@ const REACTION_MAX: Duration = Duration::from_millis(1_500);
 const OVERLAP_MAX: Duration = Duration::from_secs(5);
 
 /// What every way to hold a lock promises.
-#[derive(Clone, Copy, Debug, Deserialize, PartialEq, Eq)]
-#[serde(rename_all = "snake_case")]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum HolderPromise {
     /// Two never work at once, unless the first was paused, or had been told and given its stated time. Readers may work
     /// beside readers, and holders of permits up to their total.
@@ -59,6 +57,11 @@ impl BrokenPromise {
 
     pub(super) fn with_detail(self, detail: String) -> Self {
         Self { detail, ..self }
+    }
+
+    /// The text by which controls and stated limits name it, such as `Turn: b exited with 77`.
+    pub(super) fn name(&self) -> String {
+        format!("{:?}: {}", self.promise, self.how)
     }
 
     pub(super) fn is_like(&self, other: &Self) -> bool {

@@ -1,6 +1,6 @@
 //! The stated limits of holders. Each one excuses exactly one failure, with a sentence that is on the holder's page.
 
-use super::judge::{BrokenPromise, HolderPromise};
+use super::judge::BrokenPromise;
 use serde::Deserialize;
 
 #[derive(Clone, Deserialize)]
@@ -16,22 +16,22 @@ pub(super) struct StatedLimit {
     fault: Option<Vec<String>>,
     /// The ways that have this limit, if not all of the file have it.
     pub(super) ways: Option<Vec<String>>,
-    breaks: HolderPromise,
-    /// The judge's whole text, such as `b exited with 77`.
-    pub(super) failure: String,
+    /// The promise and the judge's whole text, such as `Turn: b exited with 77`.
+    pub(super) breaks: String,
     /// A part of the program's error message.
     #[serde(default)]
     message: String,
     /// Without it, the work may never stop.
     overlap_ms_max: Option<u64>,
-    page: String,
+    /// The page of its holder.
+    #[serde(skip)]
+    pub(super) page: String,
     pub(super) sentence: String,
 }
 
 impl StatedLimit {
     pub(super) fn excuses(&self, broken: &BrokenPromise) -> bool {
-        self.breaks == broken.promise
-            && self.failure == broken.how
+        self.breaks == broken.name()
             && broken.detail.contains(&self.message)
             && self.overlap_ms_max.is_none_or(|most| broken.overlap.as_millis() <= most.into())
             && self.is_on_its_page()
@@ -46,7 +46,7 @@ impl StatedLimit {
     }
 
     fn is_on_its_page(&self) -> bool {
-        let page = std::fs::read_to_string(super::repository().join(&self.page)).unwrap_or_default();
+        let page = std::fs::read_to_string(kunci_harness::root().join(&self.page)).unwrap_or_default();
         page.split_whitespace().collect::<Vec<_>>().join(" ").contains(&self.sentence)
     }
 }
@@ -54,6 +54,7 @@ impl StatedLimit {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::table::judge::HolderPromise;
     use crate::table::{disturbance, holder};
     use std::time::Duration;
 

@@ -4,8 +4,10 @@ use super::disturbance::Disturbance;
 use super::holder::HolderKind;
 use super::trial::HolderTrial;
 use crate::nodes::ClusterOptions;
-use crate::wait::{SETUP_WITHIN, until_ok};
+use crate::wait::until_ok;
 use anyhow::{Context, bail, ensure};
+use kunci_harness::HANG;
+use tokio::process::Command;
 use tokio::time::timeout;
 
 /// Why a disturbance can't be done to the own server of a foreign holder.
@@ -38,18 +40,17 @@ pub(super) fn cluster(row: &Disturbance, holder: &HolderKind) -> Option<ClusterO
 impl HolderTrial<'_> {
     /// Lets the script do something to one member.
     pub(super) async fn ask_original(&self, verb: &str, index: usize) -> anyhow::Result<()> {
-        let mut command = self.nodes.original_command(verb, index)?;
-        command.env("key", &self.fields["key"]).env("sdk", &self.table.sdk);
-        let output = timeout(SETUP_WITHIN, command.output())
-            .await
-            .with_context(|| format!("`{verb}` doesn't end"))??;
+        let mut command = Command::from(self.nodes.original_command(verb, index)?);
+        command.env("key", &self.fields["key"]).env("sdk", &self.table.sdk).kill_on_drop(true);
+        let output =
+            timeout(HANG, command.output()).await.with_context(|| format!("`{verb}` doesn't end"))??;
         ensure!(output.status.success(), "`{verb}` failed: {}", String::from_utf8_lossy(&output.stderr));
         Ok(())
     }
 
     /// The index of the member that leads, once one does.
     pub(super) async fn original_leader(&self) -> anyhow::Result<usize> {
-        until_ok(SETUP_WITHIN, async || {
+        until_ok(async || {
             for index in 0..self.nodes.options.size() {
                 if self.ask_original("leads", index).await.is_ok() {
                     return Ok(index);

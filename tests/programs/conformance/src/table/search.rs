@@ -7,11 +7,13 @@ mod tracer;
 
 pub(super) use tracer::WrapperTracer;
 
+use super::TableRun;
 use super::disturbance::{self, Disturbance};
 use super::holder::HolderKind;
 use super::judge::{self, BrokenPromise, HolderPromise};
+use super::limits::StatedLimit;
+use super::selection::CaseSelection;
 use super::trial::HolderTrial;
-use super::{TableRun, place_in_sample};
 use crate::log::SharedLog;
 use crate::nodes::{ClusterOptions, NodeProcesses};
 use anyhow::{Context, ensure};
@@ -40,12 +42,8 @@ pub(crate) struct SearchArguments {
     /// Try only the faults with this text in their name. May be repeated.
     #[arg(long, value_name = "TEXT", default_value = "")]
     only: Vec<String>,
-    /// Try only so many faults.
-    #[arg(long, value_name = "N")]
-    sample: Option<usize>,
-    /// Decides the order of the faults, and so the sample.
-    #[arg(long, default_value = "0")]
-    seed: u64,
+    #[command(flatten)]
+    selection: CaseSelection,
     /// Print the faults, and try none.
     #[arg(long)]
     list: bool,
@@ -60,6 +58,7 @@ enum SearchVerdict {
     PassedElsewhere,
     NotInjected,
     Limit,
+    Convicted,
     Failed,
 }
 
@@ -70,6 +69,7 @@ impl SearchVerdict {
             Self::PassedElsewhere => "injected into a call with other arguments than recorded, and passed",
             Self::NotInjected => "not injected, because the call didn't come again",
             Self::Limit => "stated limits",
+            Self::Convicted => "controls were convicted",
             Self::Failed => "failed",
         }
     }
@@ -78,7 +78,6 @@ impl SearchVerdict {
 /// One wrapper in one scenario.
 struct SearchCase<'a> {
     table: &'a TableRun,
-    nodes: &'a NodeProcesses,
     holder: &'a HolderKind,
     scenario: &'a Disturbance,
     is_holders_first: bool,
@@ -88,68 +87,69 @@ struct SearchCase<'a> {
 
 pub(crate) async fn run(kunci: &Path, arguments: &SearchArguments) -> anyhow::Result<()> {
     let table = &TableRun::new(kunci, Path::new("target/sdk"), arguments.jobs)?;
-    let nodes = &NodeProcesses::form(kunci, ClusterOptions { is_single: true, ..Default::default() }).await?;
     let scenarios = disturbance::read_directory("tests/root/holders/search")?;
     let mut cases = Vec::new();
-    for holder in table.holders.iter().filter(|holder| arguments.holder.contains(&holder.name)) {
+    for holder in table.holders.iter().filter(|holder| WRAPPERS.contains(&holder.name.as_str())) {
         let own = scenarios.iter().filter(|scenario| scenario.applies_to(holder)).enumerate();
         cases.extend(own.map(|(index, scenario)| SearchCase {
             table,
-            nodes,
             holder,
             scenario,
             is_holders_first: index == 0,
             excused: RefCell::default(),
         }));
     }
-    cases.retain(|case| case.scenario.name.contains(&arguments.scenario));
+    let (controls, mut cases): (Vec<_>, Vec<_>) =
+        cases.into_iter().partition(|case| case.scenario.is_control());
+    cases.retain(|case| {
+        arguments.holder.contains(&case.holder.name) && case.scenario.name.contains(&arguments.scenario)
+    });
 
-    let mut faults = Vec::new();
-    for (case, injections) in
-        cases.iter().zip(try_join_all(cases.iter().map(SearchCase::find_injections)).await?)
-    {
-        faults.extend(injections.into_iter().map(|one| (format!("{}: {one}", case.title()), case, one)));
-    }
-    faults.retain(|(title, ..)| arguments.only.iter().any(|text| title.contains(text)));
-    ensure!(!faults.is_empty(), "no fault has these names; `search --list` prints all");
+    let mut faults = try_join_all(cases.iter().map(SearchCase::find_faults)).await?.concat();
+    let total = faults.len();
+    faults.retain(|(title, case, _)| {
+        // The faults that one limit names are chosen together, so that one run can tell whether the limit is needed.
+        let limit = case.holder.limits.iter().find(|limit| limit.names_fault(title));
+        arguments.only.iter().any(|text| title.contains(text))
+            && arguments.selection.has(limit.map_or(title, |limit| &limit.sentence))
+    });
+    ensure!(!faults.is_empty(), "no fault was chosen; `search --list` prints all");
+    let count = faults.len();
+    println!("{count} of {total} faults, with {}", arguments.selection);
+    faults.splice(..0, controls.iter().map(|case| case.fault(CallInjection::hung_reaper())));
     if arguments.list {
         faults.iter().for_each(|(title, ..)| println!("{title}"));
         return Ok(());
     }
-    faults.sort_by_cached_key(|(title, ..)| place_in_sample(arguments.seed, title));
-    let count = arguments.sample.unwrap_or(usize::MAX).min(faults.len());
-    println!("trying {count} of {} faults, with seed {}", faults.len(), arguments.seed);
 
-    let trials = stream::iter(&faults[..count]).map(|(title, case, injection)| case.inject(title, injection));
+    let trials = stream::iter(&faults).map(|(title, case, injection)| case.inject(title, injection));
     let (mut trials, mut counts) = (trials.buffer_unordered(arguments.jobs.get()), BTreeMap::new());
     while let Some(verdict) = trials.try_next().await? {
         *counts.entry(verdict).or_insert(0) += 1;
         let tried: usize = counts.values().sum();
-        if tried.is_multiple_of(100) || tried == count {
+        if tried.is_multiple_of(100) || tried == faults.len() {
             println!("after {tried} faults:");
             counts.iter().for_each(|(verdict, count)| println!("{count:6} {}", verdict.meaning()));
         }
     }
-    ensure!(
-        !counts.contains_key(&SearchVerdict::Failed),
-        "each failure above has the command that repeats it"
-    );
-    ensure!(
-        counts.get(&SearchVerdict::NotInjected) != Some(&count),
-        "no fault was injected; try fewer --jobs"
-    );
-    let has_tried_all = count == faults.len() && arguments.scenario.is_empty() && arguments.only == [""];
-    if has_tried_all { require_needed_limits(&cases) } else { Ok(()) }
+    let [failed, missed] = [SearchVerdict::Failed, SearchVerdict::NotInjected]
+        .map(|verdict| counts.get(&verdict).map_or(0, |n| *n));
+    println!("{} passed, {failed} failed", faults.len() - failed - missed);
+    ensure!(failed == 0, "each failure above has the command that repeats it");
+    ensure!(missed < count, "no fault was injected; try fewer --jobs");
+    let has_no_filter = arguments.scenario.is_empty() && arguments.only == [""];
+    if has_no_filter { require_needed_limits(&cases, &arguments.selection) } else { Ok(()) }
 }
 
-fn require_needed_limits(cases: &[SearchCase<'_>]) -> anyhow::Result<()> {
+fn require_needed_limits(cases: &[SearchCase<'_>], selection: &CaseSelection) -> anyhow::Result<()> {
+    let was_tried = |limit: &&StatedLimit| limit.is_of_search() && selection.has(&limit.sentence);
     for own in cases.chunk_by(|one, next| one.holder.name == next.holder.name) {
         let excused: Vec<_> = own.iter().flat_map(|case| case.excused.take()).collect();
-        for limit in own[0].holder.limits.iter().filter(|limit| limit.is_of_search()) {
+        for limit in own[0].holder.limits.iter().filter(was_tried) {
             ensure!(
                 excused.iter().any(|(title, broken)| limit.names_fault(title) && limit.excuses(broken)),
                 "no fault showed the limit `{}` of {}: correct or remove it",
-                limit.failure,
+                limit.breaks,
                 own[0].holder.name
             );
         }
@@ -162,10 +162,16 @@ impl SearchCase<'_> {
         format!("{}: {}", self.holder.name, self.scenario.name)
     }
 
+    /// A fault with its title.
+    fn fault(&self, injection: CallInjection) -> (String, &Self, CallInjection) {
+        (format!("{}: {injection}", self.title()), self, injection)
+    }
+
     async fn run(&self, tracer: &WrapperTracer, log: &SharedLog) -> anyhow::Result<Vec<BrokenPromise>> {
         let mut permit = self.table.jobs.acquire().await.ok();
-        let mut trial = HolderTrial::new(self.table, self.nodes.share()?, self.holder, log)?;
-        trial.fields.insert("key".to_owned(), format!("r/{}", rand::random::<u64>()));
+        let options = ClusterOptions { is_single: true, ..Default::default() };
+        let nodes = NodeProcesses::form(&self.table.kunci, options).await?;
+        let mut trial = HolderTrial::new(self.table, nodes, self.holder, log)?;
         trial.tracer = Some(tracer);
         tokio::select! {
             outcome = trial.follow(&mut permit, &self.scenario.steps) => outcome,
@@ -191,7 +197,7 @@ impl SearchCase<'_> {
         }
     }
 
-    async fn find_injections(&self) -> anyhow::Result<Vec<CallInjection>> {
+    async fn find_faults(&self) -> anyhow::Result<Vec<(String, &Self, CallInjection)>> {
         let (mut injections, mut names) = (Vec::new(), BTreeSet::new());
         for ThreadTrace { span, is_main, calls } in self.record().await? {
             let first = if is_main && span.role == ProcessRole::Wrapper && !span.is_after_mark {
@@ -218,7 +224,7 @@ impl SearchCase<'_> {
             "strace has recorded no call: it needs ptrace, and a dynamically linked kunci"
         );
         injections.retain(|injection| self.is_worth_trying(injection) && names.insert(injection.to_string()));
-        Ok(injections)
+        Ok(injections.into_iter().map(|injection| self.fault(injection)).collect())
     }
 
     fn is_worth_trying(&self, injection: &CallInjection) -> bool {
@@ -228,7 +234,7 @@ impl SearchCase<'_> {
             // With a dead wrapper and a paused reaper, no process is left that could keep a promise.
             (CallFault::Delayed, true) => !kills,
             (_, true) if injection.span.role == ProcessRole::Wrapper => !kills,
-            (CallFault::Fails(_) | CallFault::KeepsFailing(_), _) => true,
+            (CallFault::Fails(_) | CallFault::KeepsFailing(_) | CallFault::Hangs, _) => true,
         }
     }
 
@@ -253,6 +259,10 @@ impl SearchCase<'_> {
             self.holder.limits.iter().find(|limit| limit.names_fault(title) && limit.excuses(broken))
         };
         let failure = match outcome {
+            Ok(broken) if self.scenario.is_control() => match self.scenario.check_control(broken.iter()) {
+                Ok(()) => return Ok(SearchVerdict::Convicted),
+                Err(error) => error.to_string(),
+            },
             // The recording has passed without a fault, so a missed turn means a busy machine. An overlap is never excused in this way.
             Ok(broken)
                 if injected.is_empty() && broken.iter().all(|one| one.promise == HolderPromise::Turn) =>

@@ -3,7 +3,8 @@
 //! A disturbance begins with `== NAME`. Each step is a line of percent-encoded words, and `A` is any name for a program.
 //!
 //! - `for WORD…` limits it to holders with these ways and traits, and `quick WORD…` chooses those for CI. `!` negates.
-//! - `each VALUE…` makes one disturbance for each value of `{each}`.
+//!   With several lines `for`, a holder has to match one of them.
+//! - `each VALUE…` makes one disturbance for each value of `{each}`. Such a line may be repeated, and may end with `for WORD…`.
 //! - `cluster` with `three`, `cells`, `access` or `false-time` replaces the one plain node of `--quick`. Without `--quick`,
 //!   each cluster and each cell has three nodes.
 //! - `breaks PROMISE: FAILURE` makes it a control, in which the judge has to find exactly these failures.
@@ -27,7 +28,7 @@ use super::judge::{BrokenPromise, HolderPromise};
 use super::reports::{ProgramEnd, monotonic_now};
 use super::trial::{HolderTrial, encoded_key, set_fields};
 use crate::proxy::LinkFaults;
-use crate::wait::{SETUP_WITHIN, until_ok};
+use crate::wait::until_ok;
 use anyhow::{Context, ensure};
 use rustix::process::Signal;
 use std::time::Duration;
@@ -124,13 +125,13 @@ impl HolderTrial<'_> {
         match *words {
             [verb @ ("force-release" | "backup")] if is_original => self.ask_original(verb, 0).await,
             ["restore", _] if is_original => {
-                self.nodes.kill(0).await?;
+                self.nodes.kill(0)?;
                 self.ask_original("restore", 0).await?;
                 self.nodes.start_missing().await
             }
             ["backup"] => self.nodes.operator.insist("backup save backup").await.map(drop),
             ["restore", close_for] => self.nodes.restore_cluster(close_for).await,
-            ["kill-cell", number] => self.nodes.kill_cell(number.parse()?).await,
+            ["kill-cell", number] => self.nodes.kill_cell(number.parse()?),
             ["kunci", ref arguments @ ..] => {
                 let mut arguments = arguments.join(" ");
                 for (index, address) in self.nodes.addresses.iter().enumerate() {
@@ -140,7 +141,7 @@ impl HolderTrial<'_> {
             }
             ["force-release"] => self.force_release().await,
             ["force-release", name] => self.force_release_of(name).await,
-            ["kill-node", node] => self.nodes.kill(self.node_index(node).await?).await,
+            ["kill-node", node] => self.nodes.kill(self.node_index(node).await?),
             ["start-nodes"] => self.nodes.start_missing().await,
             ["pause-node", node] => self.nodes.signal(self.node_index(node).await?, Signal::STOP),
             ["resume-nodes"] => {
@@ -194,7 +195,7 @@ impl HolderTrial<'_> {
     }
 
     async fn expect_waiter(&mut self) -> anyhow::Result<()> {
-        until_ok(SETUP_WITHIN, async || {
+        until_ok(async || {
             self.update()?;
             let status = self.nodes.operator.status(&encoded_key(&self.fields)).await?;
             ensure!(status["queueLength"].as_u64() > Some(0), "found {status}, expected a waiter");

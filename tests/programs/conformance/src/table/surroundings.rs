@@ -43,7 +43,7 @@ pub(super) fn next_user() -> u32 {
 pub(super) fn build_preloads() -> anyhow::Result<TempDir> {
     let directory = tempfile::tempdir()?;
     for name in ["clocks", "gate"] {
-        let source = super::repository().join(format!("tests/root/holders/preload/{name}.c"));
+        let source = kunci_harness::root().join(format!("tests/root/holders/preload/{name}.c"));
         let mut command = Command::new("cc");
         command.args(["-shared", "-fPIC", "-Wall", "-Wl,-z,now", "-o", &format!("{name}.so")]);
         let status =

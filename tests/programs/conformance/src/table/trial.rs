@@ -12,14 +12,13 @@ use crate::operator::TOKEN_FILE;
 use crate::proxy::{LineProxy, LinkFaults};
 use crate::wait::until_ok;
 use anyhow::{Context, anyhow};
+use kunci_harness::HANG;
 use percent_encoding::{NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::sync::SemaphorePermit;
 use tokio::time::{Instant, sleep};
 
-/// Anything that takes longer never comes. It allows for the default TTL of 30 s.
-const REPORT_WITHIN: Duration = Duration::from_secs(45);
 const READ_EVERY: Duration = Duration::from_millis(50);
 /// How long a program works in its turn, so that other work beside it shows.
 pub(super) const TURN: Duration = Duration::from_millis(400);
@@ -81,9 +80,7 @@ impl<'a> HolderTrial<'a> {
             self.original_leader().await?;
         }
         for step in steps {
-            if step.strip_prefix("sleep ").and_then(|seconds| seconds.parse().ok())
-                > Some(LONG_SLEEP.as_secs())
-            {
+            if is_long_sleep(step) {
                 *permit = None;
             }
             self.log.note(step);
@@ -168,11 +165,11 @@ impl<'a> HolderTrial<'a> {
         promise: HolderPromise,
         is_met: impl Fn(&ProgramReports) -> bool,
     ) -> anyhow::Result<()> {
-        let deadline = Instant::now() + REPORT_WITHIN;
+        let deadline = Instant::now() + HANG;
         while !is_met(&self.program(name)?.reports) {
             if Instant::now() > deadline {
                 let broken = BrokenPromise::new(promise, format!("{name} still waits"));
-                return Err(broken.with_detail(format!("after {REPORT_WITHIN:?}")).into());
+                return Err(broken.with_detail(format!("after {HANG:?}")).into());
             }
             self.sleep(READ_EVERY).await?;
         }
@@ -235,7 +232,7 @@ impl<'a> HolderTrial<'a> {
         }
         let program = self.program(name)?;
         let key = encoded_key(&program.fields);
-        let status = until_ok(REPORT_WITHIN, async || self.nodes.operator.status(&key).await).await?;
+        let status = until_ok(async || self.nodes.operator.status(&key).await).await?;
         let still_holds = match program.reports.token {
             // Holders that overlap have the same token.
             Some(_) if program.fields.contains_key("mode") => {
@@ -259,6 +256,10 @@ impl<'a> HolderTrial<'a> {
         }
         Ok(())
     }
+}
+
+pub(super) fn is_long_sleep(step: &str) -> bool {
+    step.strip_prefix("sleep ").and_then(|seconds| seconds.parse().ok()) > Some(LONG_SLEEP.as_secs())
 }
 
 /// Sets fields that are written as `name=value`, percent-encoded. An empty value removes its field.

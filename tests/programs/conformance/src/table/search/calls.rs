@@ -36,6 +36,8 @@ pub(super) enum CallFault {
     /// This call and all later ones of its name fail, for longer than the lease.
     KeepsFailing(&'static str),
     Delayed,
+    /// The call never returns. Only a control has this fault.
+    Hangs,
 }
 
 impl fmt::Display for CallFault {
@@ -44,11 +46,12 @@ impl fmt::Display for CallFault {
             Self::Fails(error) => write!(f, "fails with {error}"),
             Self::KeepsFailing(error) => write!(f, "keeps failing with {error}"),
             Self::Delayed => write!(f, "is delayed"),
+            Self::Hangs => write!(f, "hangs"),
         }
     }
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct TracedCall {
     pub(super) name: String,
     /// Its number among its thread's calls of this name, as strace's `when=` counts.

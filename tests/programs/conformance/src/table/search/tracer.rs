@@ -4,7 +4,7 @@
 //! step `mark`. So the number of renewals before the mark doesn't change the numbers of the calls after it.
 
 use super::calls::{self, CallFault, TracedCall};
-use crate::nodes::{fast_directory, send_signal};
+use crate::nodes::send_signal;
 use crate::table::processes::ProgramProcess;
 use anyhow::Context;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
@@ -53,6 +53,19 @@ pub(super) struct CallInjection {
     pub(super) fault: CallFault,
 }
 
+impl CallInjection {
+    /// The fault of the controls: after the mark, the first reaper hangs in its next call, whichever that is.
+    pub(super) fn hung_reaper() -> Self {
+        Self {
+            span: TracedSpan { role: ProcessRole::Reaper(1), is_after_mark: true },
+            is_in_main_thread: true,
+            call: TracedCall { name: "all".to_owned(), number: 1, ..TracedCall::default() },
+            place: "first",
+            fault: CallFault::Hangs,
+        }
+    }
+}
+
 impl fmt::Display for CallInjection {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let process = match self.span.role {
@@ -86,7 +99,7 @@ pub(in crate::table) struct WrapperTracer {
 
 impl WrapperTracer {
     pub(super) fn new(injection: Option<CallInjection>) -> anyhow::Result<Self> {
-        let directory = fast_directory()?;
+        let directory = kunci_harness::tempdir();
         let gate = UnixListener::bind(directory.path().join("gate"))?;
         let (processes, straces, is_after_mark, injected_at) = Default::default();
         Ok(Self { injection, gate, processes, straces, is_after_mark, injected_at, directory })
@@ -148,6 +161,7 @@ impl WrapperTracer {
                 CallFault::Fails(error) => format!("error={error}:when={number}"),
                 CallFault::KeepsFailing(error) => format!("error={error}:when={number}+"),
                 CallFault::Delayed => format!("delay_enter={}s:when={number}", FAULT_LASTS.as_secs()),
+                CallFault::Hangs => format!("delay_enter=3600s:when={number}"),
             };
             command.args([format!("--trace={name}"), format!("--inject={name}:{effect}")]);
         }
@@ -160,7 +174,7 @@ impl WrapperTracer {
 
     pub(super) async fn detach(&self) -> anyhow::Result<()> {
         for mut strace in self.straces.take() {
-            send_signal(&strace, Signal::TERM)?;
+            send_signal(strace.id(), Signal::TERM)?;
             strace.wait().await?;
         }
         Ok(())
@@ -186,7 +200,8 @@ impl WrapperTracer {
         // strace marks a call when it returns, which a delayed one may never do.
         let is_hit = |call: &TracedCall| {
             call.number == injection.call.number
-                && (injection.fault == CallFault::Delayed || call.line.contains("(INJECTED)"))
+                && (matches!(injection.fault, CallFault::Delayed | CallFault::Hangs)
+                    || call.line.contains("(INJECTED)"))
         };
         self.traces().into_iter().flat_map(|trace| trace.calls).filter(is_hit).collect()
     }
