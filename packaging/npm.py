@@ -8,7 +8,7 @@ import subprocess
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from programs import ADDRESS, LICENCE, LICENCE_FILES, NAME, REPO, SUMMARY, arguments, install, write
+from programs import ADDRESS, LICENCE, LICENCE_FILES, NAME, REPO, SUMMARY, Build, install, run, write
 
 # Node's `process.platform` and `process.arch`, from which the launcher and sdk/typescript derive a package's name.
 PLATFORMS = {
@@ -29,12 +29,10 @@ def pack(manifest: dict[str, object], programs: list[Path], licences: list[Path]
         # Without `preferUnplugged`, Yarn leaves a package in a zip file, where no program can run.
         write(root / "package.json", json.dumps({**manifest, "license": LICENCE, "preferUnplugged": True}, indent=2))
         options = ["--offline", "--no-update-notifier", "--loglevel=warn", f"--cache={stage}/cache", f"--pack-destination={out}"]
-        print(out / subprocess.check_output(["npm", "pack", *options], cwd=root, text=True).strip())
+        subprocess.run(["npm", "pack", *options], cwd=root, stdout=subprocess.DEVNULL, check=True)
 
 
-def main() -> None:
-    builds, out, version = arguments(PLATFORMS)
-    (out / "npm").mkdir(parents=True, exist_ok=True)
+def main(builds: list[Build], out: Path, version: str) -> None:
     common: dict[str, object] = {"name": NAME, "version": version, "description": SUMMARY}
     if ADDRESS:
         common["repository"] = f"git+{ADDRESS}.git"
@@ -43,11 +41,11 @@ def main() -> None:
     for build in builds:
         system, cpu = PLATFORMS[build.platform]
         name = f"{NAME}-{system}-{cpu}"
-        pack({**common, "name": name, "os": [system], "cpu": [cpu]}, [build.program], [*LICENCE_FILES, build.notices], out / "npm")
+        pack({**common, "name": name, "os": [system], "cpu": [cpu]}, [build.program], [*LICENCE_FILES, build.notices], out)
         packed[name] = version
     manifest = {**common, "bin": {"kunci": f"bin/{LAUNCHER.name}"}, "optionalDependencies": packed}
-    pack(manifest, [LAUNCHER, LAUNCHER.with_name("command.cjs")], LICENCE_FILES, out / "npm")
+    pack(manifest, [LAUNCHER, LAUNCHER.with_name("command.cjs")], LICENCE_FILES, out)
 
 
 if __name__ == "__main__":
-    main()
+    run("npm", main)

@@ -1,10 +1,12 @@
 """What the Python scripts share: the command line of wheels.py and npm.py, and what goes into a package of the program."""
 
-import argparse
 import shutil
+import signal
+import sys
 import tomllib
-from collections.abc import Collection
+from collections.abc import Callable
 from pathlib import Path
+from tempfile import TemporaryDirectory
 from typing import NamedTuple
 
 # `kunci` is an unrelated package, on PyPI and on npm.
@@ -23,21 +25,19 @@ class Build(NamedTuple):
     notices: Path
 
 
-def arguments(platforms: Collection[str]) -> tuple[list[Build], Path, str]:
-    """Reads PROGRAMS OUT VERSION. Exits unless PROGRAMS has only complete builds for these platforms, and at least one."""
-    parser = argparse.ArgumentParser()
-    parser.add_argument("programs", type=Path, help="has PLATFORM/kunci and PLATFORM/THIRD-PARTY.txt")
-    parser.add_argument("out", type=Path)
-    parser.add_argument("version")
-    args = parser.parse_args()
-    found = sorted(path.name for path in args.programs.glob("*") if path.is_dir())
-    if not found or not set(found) <= set(platforms):
-        parser.error(f"{args.programs} has the directories {found}, expected one or more of {list(platforms)}")
-    builds = [Build(name, args.programs / name / "kunci", args.programs / name / "THIRD-PARTY.txt") for name in found]
-    for build in builds:
-        if not (build.program.is_file() and build.notices.is_file()):
-            parser.error(f"the build for {build.platform} is incomplete: expected {build.program} and {build.notices}")
-    return builds, args.out.resolve(), args.version
+def run(directory: str, pack: Callable[[list[Build], Path, str], None]) -> None:
+    """Reads PROGRAMS OUT VERSION. `pack` writes into a temporary directory, and its files move to OUT/`directory` once all are complete."""
+    programs, out, version = Path(sys.argv[1]), Path(sys.argv[2], directory).resolve(), sys.argv[3]
+    builds = [Build(path.name, path / "kunci", path / "THIRD-PARTY.txt") for path in sorted(programs.iterdir())]
+    # By default these signals end Python without removing the temporary directory.
+    for number in (signal.SIGHUP, signal.SIGTERM):
+        if signal.getsignal(number) == signal.SIG_DFL:
+            signal.signal(number, signal.default_int_handler)
+    out.mkdir(parents=True, exist_ok=True)
+    with TemporaryDirectory(prefix=".unfinished-", dir=out) as made:
+        pack(builds, Path(made), version)
+        for file in sorted(Path(made).iterdir()):
+            print(file.replace(out / file.name))
 
 
 def install(file: Path, directory: Path, mode: int = 0o644) -> None:

@@ -1,7 +1,8 @@
 """Writes the image as one reproducible multi-platform archive: `steady_image.py VERSION TREE TO ARCHITECTURE…`.
 
-The archive is an OCI layout. Its manifests have Docker's format, because OCI's has no health check. Docker's classic image store
-ignores the layout and reads `manifest.json`, which can give a name to only one image: the first.
+The archive is an OCI layout, whose `index.json` only names the image. The image itself has Docker's format throughout, because OCI's has
+no health check, and some registries refuse a mixture. Docker's classic image store ignores the layout and reads `manifest.json`, which can
+give a name to only one image: the first.
 """
 
 import gzip
@@ -18,6 +19,7 @@ from dockerfile import Json, build
 from programs import ADDRESS
 
 INDEX = "application/vnd.oci.image.index.v1+json"
+LIST = "application/vnd.docker.distribution.manifest.list.v2+json"
 MANIFEST = "application/vnd.docker.distribution.manifest.v2+json"
 CONFIG = "application/vnd.docker.container.image.v1+json"
 LAYER = "application/vnd.docker.image.rootfs.diff.tar.gzip"
@@ -59,8 +61,8 @@ def add_image(files: dict[str, bytes], version: str, tree: Path, architecture: s
     return add_blob(files, MANIFEST, encode(manifest)) | {"platform": {key: config[key] for key in ("os", "architecture")}}
 
 
-def index_of(manifests: list[Json]) -> bytes:
-    return encode({"schemaVersion": 2, "mediaType": INDEX, "manifests": manifests})
+def list_of(media_type: str, manifests: list[Json]) -> bytes:
+    return encode({"schemaVersion": 2, "mediaType": media_type, "manifests": manifests})
 
 
 def main(version: str, tree: str, target: str, *architectures: str) -> None:
@@ -69,7 +71,7 @@ def main(version: str, tree: str, target: str, *architectures: str) -> None:
     images = [add_image(files, version, Path(tree), architecture) for architecture in architectures]
     # Engines expand a name without a registry in this way when they look it up.
     names = dict.fromkeys(["io.containerd.image.name", "org.opencontainers.image.ref.name"], f"docker.io/library/{name}")
-    files["index.json"] = index_of([add_blob(files, INDEX, index_of(images)) | {"annotations": names}])
+    files["index.json"] = list_of(INDEX, [add_blob(files, LIST, list_of(LIST, images)) | {"annotations": names}])
 
     first = json.loads(files[blob_path(images[0])])
     layers = [blob_path(layer) for layer in first["layers"]]

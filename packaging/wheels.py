@@ -12,7 +12,7 @@ import zipfile
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from programs import ADDRESS, LICENCE, LICENCE_FILES, NAME, SUMMARY, Build, arguments, install, write
+from programs import ADDRESS, LICENCE, LICENCE_FILES, NAME, SUMMARY, Build, install, run, write
 
 # A release's Linux programs are static, so one wheel serves glibc and musl. The extra `testing` in sdk/python names the same platforms.
 TAGS = {
@@ -21,6 +21,7 @@ TAGS = {
     "macos-aarch64": ["macosx_13_0_arm64"],
 }
 FIRST_ZIP_TIME = (1980, 1, 1, 0, 0, 0)
+DESCRIPTION = f"{SUMMARY}.\n\nThis package installs the command `kunci`. The library for Python is the package `kunci-client`."
 
 
 def tags_of(build: Build) -> list[str]:
@@ -39,7 +40,7 @@ def lay_out(root: Path, stem: str, build: Build, version: str) -> None:
     for file in [*LICENCE_FILES, build.notices]:
         install(file, info / "licenses")
         metadata.append(f"License-File: {file.name}")
-    write(info / "METADATA", "\n".join(metadata))
+    write(info / "METADATA", "\n".join([*metadata, "Description-Content-Type: text/markdown", "", DESCRIPTION]))
     tags = [f"Tag: py3-none-{tag}" for tag in tags_of(build)]
     write(info / "WHEEL", "\n".join(["Wheel-Version: 1.0", "Generator: kunci", "Root-Is-Purelib: false", *tags]))
 
@@ -61,17 +62,14 @@ def pack(root: Path, stem: str, wheel: Path) -> None:
             archive.writestr(entry, file.read_bytes(), zipfile.ZIP_DEFLATED)
 
 
-def main() -> None:
-    builds, out, version = arguments(TAGS)
-    (out / "python").mkdir(parents=True, exist_ok=True)
+def main(builds: list[Build], out: Path, version: str) -> None:
     stem = f"{NAME.replace('-', '_')}-{version}"
     for build in builds:
-        wheel = out / "python" / f"{stem}-py3-none-{'.'.join(sorted(tags_of(build)))}.whl"
+        wheel = out / f"{stem}-py3-none-{'.'.join(sorted(tags_of(build)))}.whl"
         with TemporaryDirectory() as root:
             lay_out(Path(root), stem, build, version)
             pack(Path(root), stem, wheel)
-        print(wheel)
 
 
 if __name__ == "__main__":
-    main()
+    run("python", main)

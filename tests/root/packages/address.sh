@@ -38,18 +38,10 @@ assert pom.findtext("{*}url") == pom.findtext("{*}scm/{*}url") == project["urls"
 END
 
 echo "the packages have it"
-# A small stand-in for the program is packed much faster.
-staged=$SANDBOX/programs/linux-$(uname -m)
-mkdir -p "$staged"
-echo notices >"$staged/THIRD-PARTY.txt"
-cc -x c -o "$staged/kunci" - <<'END'
-#include <stdlib.h>
-#include <unistd.h>
-int main(int count, char **arguments) { return execv(getenv("PROGRAM"), arguments); }
-END
+stage_stand_in
 export SOURCE_DATE_EPOCH=0
-for script in deb image; do "packaging/$script" "${staged%/*}" out 1.0.0; done
-for script in wheels npm; do python3 "packaging/$script.py" "${staged%/*}" out 1.0.0; done
+for script in deb image; do "packaging/$script" "$SANDBOX/programs" out 1.0.0; done
+for script in wheels npm; do python3 "packaging/$script.py" "$SANDBOX/programs" out 1.0.0; done
 is "$(dpkg-deb --field out/*.deb Homepage)" "$url"
 grep -qF "\"org.opencontainers.image.source\": \"$url\"" out/*-image.tar
 python3 -m wheel unpack out/python/*.whl

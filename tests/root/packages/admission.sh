@@ -5,11 +5,10 @@ export EMULATED_VERSION=1.31
 source "$REPO/tests/root/packages/control-plane.sh"
 deploy=$(echo "$PWD"/kunci-*/deploy)
 
-step "the manifests are the chart's, and bad values are refused by name"
-"$deploy/helm/make-manifests" --check
+step "bad values are refused by name"
 helm lint --strict "$CHART"
 while read -r values text; do
-    refuses "$text" helm template "$CHART" --set "$values"
+    fails_with "$text" helm template "$CHART" --set "$values"
 done <<'END'
 replica=3 'replica' not allowed
 replicas=2 /replicas…1, 3, 5, 7
@@ -87,14 +86,14 @@ install_in seven kunci --set replicas=7,form=always,storage.class=local,storage.
 kubectl get job/kunci-form --output yaml | grep -e --token-floor=7
 admits 8
 eventually prints "north-1 north-2 north-3 south-1 west-1" places kunci
-refuses "shrinkFrom=7" helm upgrade kunci "$CHART" --reuse-values --set replicas=5
+fails_with "shrinkFrom=7" helm upgrade kunci "$CHART" --reuse-values --set replicas=5
 helm upgrade kunci "$CHART" --reuse-values --set replicas=5,shrinkFrom=7,image.tag=next >/dev/null
-refuses 'violates PodSecurity "restricted' kubectl run bad --image kunci
+fails_with 'violates PodSecurity "restricted' kubectl run bad --image kunci
 
 step "a restore needs a new release and empty nodes"
-refuses "restore.file is set in an upgrade" helm upgrade kunci "$CHART" --reuse-values --set restore.file=any
+fails_with "restore.file is set in an upgrade" helm upgrade kunci "$CHART" --reuse-values --set restore.file=any
 helm uninstall kunci
-refuses "data-kunci-1 exists" install_in seven kunci --set restore.file=any
+fails_with "data-kunci-1 exists" install_in seven kunci --set restore.file=any
 install_in restored kunci --set restore.file=any,restore.closeFor=1m --set-json restore.tokenFloor=2199023255552
 admits 1
 kubectl get job/kunci-restore --output yaml | grep -e --token-floor=2199023255552

@@ -57,7 +57,7 @@ image() {
     podman exec arm kunci cluster form --open --retry-timeout 1m
     podman exec arm kunci acquire from-image --owner me
     is_held from-image
-    eventually podman healthcheck run arm
+    eventually is_healthy arm
     podman stop arm
 }
 
@@ -96,6 +96,7 @@ has_compared() { kunci exec change -- true && exceeds "$1" digests_compared_tota
 
 mixed_cluster() {
     local node prefix compared=()
+    local -x KUNCI_ELECTION_TIMEOUT_MS=2000
     kunci cert cluster 127.0.0.1{1,2,3} >/dev/null
     export KUNCI_ENDPOINTS=127.0.0.11:7400,127.0.0.12:7400 KUNCI_CA_FILE=ca.pem
     for node in 1 2; do start "$node" kunci; done
@@ -127,6 +128,6 @@ mixed_cluster() {
 }
 
 for part in readme_job deb image mixed_cluster; do
-    echo "[$SECONDS s] $part"
+    step "$part"
     "$part"
 done

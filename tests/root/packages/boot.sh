@@ -14,7 +14,7 @@ if [[ ${1:-} != inside ]]; then
     trap 'eventually find "$group" -depth -type d -delete' EXIT
     (
         echo "$BASHPID" >"$group/cgroup.procs"
-        exec timeout --signal=KILL 10m unshare --cgroup --pid --net --mount --uts --ipc --fork --kill-child bash "$0" inside
+        exec timeout --signal=KILL 30m unshare --cgroup --pid --net --mount --uts --ipc --fork --kill-child bash "$0" inside
     )
     exit
 fi

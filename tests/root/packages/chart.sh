@@ -1,7 +1,6 @@
 # shellcheck shell=bash
 # The packed chart installs a cluster that grants locks and is scraped, and that only its backup brings back once all volumes are lost.
 source "$REPO/tests/root/packages/kubelet.sh"
-token() { kunci exec counted --retry-timeout 1m -- printenv KUNCI_FENCING_TOKEN; }
 
 page "Install with Helm" docs/kubernetes.md
 page "Connect" docs/kubernetes.md
@@ -42,7 +41,7 @@ backups=$(dirname "$kube"/volume-*/kunci.now.backup)
 touch --date yesterday "$backups"/kunci{,-other}.old.backup
 run_job kunci-backup last
 is "$(basename -a "$backups"/* | xargs)" "kunci-other.old.backup kunci.last.backup kunci.now.backup"
-refuses "lock" kunci acquire any --owner me --access-token-file secrets/backup.token
+fails_with "lock" kunci acquire any --owner me --access-token-file secrets/backup.token
 
 step "when all volumes are lost, neither an upgrade nor a rollback forms a cluster"
 before=$(token)
@@ -66,7 +65,7 @@ kubectl delete configmap/kunci-formed
 page "Restore" docs/kubernetes.md
 eventually prints "1 2 3" members
 eventually prints "$(kunci cluster status --json | jq -r .clusterId)" kubectl get configmap/kunci-formed --output 'jsonpath={.data.clusterId}'
-refuses "restored from a backup" kunci acquire counted --owner me --try
+fails_with "restored from a backup" kunci acquire tokens --owner me --try
 kunci open --all
 after=$(token)
 ((after > before + 2 ** 39)) || fail "the token after the restore is $after, and was $before before"

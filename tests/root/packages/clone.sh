@@ -29,13 +29,31 @@ echo "a file that isn't the program is refused, and a missing tool is reported b
 fails_with "can't be read" cargo xtask package wheel --program missing
 fails_with "is a script" cargo xtask package wheel --program "$REPO/packaging/npm/kunci.bin"
 fails_with "doesn't run here" cargo xtask package wheel --program "$REPO/LICENSE-MIT"
-fails_with "calls itself 'true" cargo xtask package wheel --program /bin/true
+fails_with "calls itself '-V'" cargo xtask package wheel --program /bin/echo
 fails_with "contains no program" cargo xtask package chart --program "$PROGRAM"
 mkdir only-git
 ln -s "$(type -P git)" only-git
 without_tools() { PATH=$PWD/only-git "$@"; }
 fails_with "apt-get install dpkg-dev" without_tools cargo xtask package deb
 fails_with "Python 3.11" without_tools cargo xtask package image
+
+echo "a script that is interrupted while it writes its last package leaves no file"
+stage_stand_in
+cc -shared -fPIC -o interrupt.so "$REPO/tests/root/packages/interrupt.c"
+# interrupt ENDING COMMAND…
+interrupt() {
+    for signal in INT TERM; do
+        LD_PRELOAD=$PWD/interrupt.so FILE_PATTERN="$PWD/out*$1" SIGNAL=$(kill -l $signal) \
+            fails_with "interrupted a write" env --default-signal setsid --wait "${@:2}" out "${image#*:}"
+        is "$(find out* -type f)" ""
+    done
+}
+interrupt "-linux-*.tar.gz" "$REPO/packaging/archive" "$SANDBOX/programs"
+interrupt .deb "$REPO/packaging/deb" "$SANDBOX/programs"
+interrupt -image.tar "$REPO/packaging/image" "$SANDBOX/programs"
+interrupt -chart.tgz "$REPO/packaging/chart"
+interrupt .whl python3 "$REPO/packaging/wheels.py" "$SANDBOX/programs"
+interrupt "-cli-[0-9]*.tgz" python3 "$REPO/packaging/npm.py" "$SANDBOX/programs"
 
 install -D "$PROGRAM" ~/.cargo/bin/kunci
 page "Pack a program that is already built"
@@ -47,11 +65,13 @@ grep -q '^openraft ' kunci-*/share/doc/kunci/THIRD-PARTY.txt
 
 page "Make the image"
 is_in_image "$image" "$PROGRAM"
+echo "the image has Docker's format throughout, because some registries refuse a mixture"
+is "$(tar -xOf target/packaged/*-image.tar --wildcards 'blobs/*' | grep -aoP '"mediaType": "application/vnd\.\K\w+' | sort -u)" docker
 echo "a node runs in the image, and a client in it resolves the node's name by /etc/hosts and by DNS"
 podman network create locks
 podman run --detach --name node --network locks --volume data:/var/lib/kunci "$image" server --without-tls --without-access
 podman exec node kunci cluster form --open --endpoints localhost:7400 --retry-timeout 1m
-eventually podman healthcheck run node
+eventually is_healthy node
 podman run --rm --network locks "$image" exec job --endpoints http://node:7400 --retry-timeout 1m -- kunci --version
 podman rm --force node
 
@@ -67,6 +87,7 @@ describe built >podmans
 diff ours podmans
 
 page "Make the wheel"
+twine check --strict target/packaged/python/*.whl
 python3 -m wheel unpack target/packaged/python/*-none-linux_"$(uname -m)".whl
 takes_a_lock target/venv/bin/kunci
 

@@ -19,14 +19,27 @@ eventually() {
     done
 }
 
+step() { echo "[$SECONDS s] $*"; }
 is() { [[ $1 == "$2" ]] || fail "expected '$2', found '$1'"; }
 has_said() { [[ $(tr -s ' ' <"$1") == *${2//…/*}* ]]; }
 is_held() { [[ $(kunci status "$1" --json) == *'"holder":"me"'* ]]; }
+token() { kunci exec tokens --retry-timeout 1m -- printenv KUNCI_FENCING_TOKEN; }
+has_platform() { compgen -G "$PACKAGES/kunci-*-$1.tar.gz" >/dev/null; }
+archived_program() { tar -xzOf "$PACKAGES"/kunci-*-"$1".tar.gz --wildcards '*/bin/kunci'; }
 
 # fails_with TEXT COMMAND…
 fails_with() {
     ! "${@:2}" >"$SANDBOX/said" 2>&1 || fail "'${*:2}' succeeded"
     has_said "$SANDBOX/said" "$1" || fail "expected '$1', found: $(<"$SANDBOX/said")"
+}
+
+# Fills $SANDBOX/programs for the packaging scripts, with a small program that starts PROGRAM and is packed much faster.
+stage_stand_in() {
+    local staged
+    staged=$SANDBOX/programs/linux-$(uname -m)
+    mkdir -p "$staged"
+    echo notices >"$staged/THIRD-PARTY.txt"
+    cc -x c -include stdlib.h -include unistd.h -o "$staged/kunci" - <<<'int main(int _, char **all) { return execv(getenv("PROGRAM"), all); }'
 }
 
 # page HEADING [FILE]     FILE is a path from the repository's root, by default docs/install.md
@@ -41,7 +54,7 @@ page() {
     ((${#lines[@]} > 0)) || fail "$file has no commands below '$1'"
     for line in "${lines[@]}"; do
         if [[ $line == '$ '* ]]; then
-            echo "[$SECONDS s] $line"
+            step "$line"
             line=${line#$ } said=$SANDBOX/said retry=()
             [[ $line != *' &' ]] || said=$(mktemp "$said.XXXXXX") retry=(eventually)
             eval "$line" >"$said" 2>&1 </dev/null || fail "'$line' failed: $(<"$said")"

@@ -23,7 +23,9 @@ crane registry serve --address 127.0.0.1:5000 2>"$SANDBOX/registry.log" &
 eventually crane catalog localhost:5000
 page "Push the image"
 crane validate --remote "localhost:5000/$image"
-for architecture in amd64 arm64; do
+is "$(crane manifest "localhost:5000/$image" | jq -r '.. | .mediaType? // empty' | cut -d. -f2 | uniq)" docker
+for deb in "$PACKAGES"/*.deb; do
+    architecture=$(dpkg-deb --field "$deb" Architecture)
     config=$(crane config --platform "linux/$architecture" "localhost:5000/$image")
     is "$(jq -r '"\(.architecture) \(.config.Healthcheck.Test[-1])"' <<<"$config")" "$architecture ready"
 done
@@ -37,17 +39,17 @@ echo "a job's image gets the program"
 podman build --quiet --pull-never --from scratch --tag job "$REPO/deploy/kubernetes/job"
 is_in_image job "$program"
 
+# With the longest election timeout, the cluster keeps its leader on a slow machine.
+sed -i 's/^ *KUNCI_TLS_CERT: .*/&\n    KUNCI_ELECTION_TIMEOUT_MS: 2000/' kunci-*/deploy/container/compose.yaml
 page "Three nodes with compose"
 
 echo "the cluster comes back from its volumes, with healthy nodes and larger tokens"
-token() { kunci exec tokens --retry-timeout 1m -- printenv KUNCI_FENCING_TOKEN; }
-is_healthy() { podman healthcheck run "$(docker compose ps --quiet "$1")"; }
 docker compose up --detach
 before=$(token)
 docker compose down
 docker compose up --detach
 (($(token) > before))
-for node in kunci-{1,2,3}; do eventually is_healthy "$node"; done
+for node in kunci-{1,2,3}; do eventually is_healthy "$(docker compose ps --quiet "$node")"; done
 [[ $(docker compose run --rm cli cluster status --json) =~ \"nextNodeId\":\ ?4 ]]
 
 echo "nobody gets in without a token"

@@ -10,14 +10,8 @@ unset "${!HELM_@}" {http,https}_proxy {HTTP,HTTPS}_PROXY
 mkdir "$kube"
 
 daemon() { "$@" >"$kube/$1.log" 2>&1 & }
-step() { echo "[$SECONDS s] $*"; }
 # prints TEXT COMMAND…
 prints() { [[ $("${@:2}") == "$1" ]] || { echo "expected '$1', found '$("${@:2}")'" >&2 && false; }; }
-# refuses TEXT COMMAND…
-refuses() {
-    ! "${@:2}" >"$kube/refusal" 2>&1 || fail "expected a failure of: ${*:2}"
-    has_said "$kube/refusal" "$1" || fail "expected '$1', found: $(<"$kube/refusal")"
-}
 use_namespace() { kubectl config set-context --current --namespace "$1" >/dev/null; }
 # secret NAME KEY
 secret() { kubectl get "secret/$1" --output json | jq -er --arg key "$2" '.data[$key]' | base64 --decode; }

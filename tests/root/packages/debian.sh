@@ -4,7 +4,6 @@ trap '(($? == 0)) || journalctl --no-pager --lines 80' EXIT
 unit() { systemctl show --value --property "$1" kunci; }
 has_changed() { [[ $(unit "$1") != "$2" ]]; }
 journal_has() { journalctl --sync && journalctl --unit "$1" | grep "$2"; }
-token() { kunci exec tokens --retry-timeout 1m -- printenv KUNCI_FENCING_TOKEN; }
 cd "$SANDBOX"
 ln -s "$PACKAGES"/*_amd64.deb .
 

@@ -1,13 +1,15 @@
-# What can be checked without running a node: signatures, lintian, the SBOM, and that the commands of the pages are run.
+# What can be checked without running a node: signatures, lintian, twine, the SBOM, and that the commands of the pages are run.
 source "$REPO/tests/root/packages/common.sh"
 
 cd "$PACKAGES"
-page "Check the files"
-TMPDIR=$SANDBOX lintian --allow-root --fail-on error,warning ./*.deb
+# The page names a file for x86-64.
+! has_platform linux-x86_64 || page "Check the files"
+twine check --strict python/*.whl
 
 # check_linux PLATFORM ARCHITECTURE PROGRAM
 check_linux() {
     local program=$3 binutils=${1#linux-}-linux-gnu main
+    TMPDIR=$SANDBOX lintian --allow-root --fail-on error,warning ./*_"$2".deb
     dpkg-deb --fsys-tarfile ./*_"$2".deb | tar -xO ./usr/bin/kunci | cmp - "$program"
     [[ $(readelf --program-headers --dynamic "$program") != *@(INTERP|NEEDED)* ]] || fail "the program isn't static"
     tar -xzf ./*-"$1"-symbols.tar.gz -C "${program%/*}"
@@ -17,11 +19,10 @@ check_linux() {
 }
 
 for platform in linux-x86_64 linux-aarch64 macos-aarch64; do
+    has_platform "$platform" || continue
     echo "$platform has the program that its SBOM describes"
-    python3 "$REPO/tests/root/packages/schemas.py" sbom ./*-"$platform".cdx.json
-    digest=$(python3 -c 'import json, sys; print(json.load(sys.stdin)["metadata"]["component"]["hashes"][0]["content"])' <./*-"$platform".cdx.json)
-    tar -xzf ./*-"$platform".tar.gz -C "$SANDBOX" --strip-components 2 --wildcards '*/bin/kunci'
-    is "$(sha256sum <"$SANDBOX/kunci")" "$digest  -"
+    archived_program "$platform" >"$SANDBOX/kunci"
+    python3 "$REPO/tests/root/packages/sbom.py" ./*-"$platform".cdx.json "$SANDBOX/kunci"
     case $platform in
     linux-x86_64)
         check_linux "$platform" amd64 "$SANDBOX/kunci"

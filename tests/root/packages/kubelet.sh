@@ -2,8 +2,6 @@
 # A Kubernetes of one machine that runs pods: the control plane, containerd, a kubelet, kube-proxy and CoreDNS.
 source "$REPO/tests/root/packages/control-plane.sh"
 mount -t tmpfs tmpfs /var/log
-# The scenario's own control group weighs as much as one process. On a busy machine, that starves its nodes of heartbeats.
-[[ ! -e /sys/fs/cgroup/cpu/cpu.shares ]] || echo 4096 >/sys/fs/cgroup/cpu/cpu.shares
 
 # A kubelet wants these settings, which are the whole machine's. It gets private files, and protectKernelDefaults forbids it to write.
 for setting in vm/{overcommit_memory=1,panic_on_oom=0} kernel/{panic=10,panic_on_oops=1,keys/root_max{keys=1000000,bytes=25000000}}; do

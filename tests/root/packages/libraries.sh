@@ -41,7 +41,7 @@ with_rust() {
 
 archived_program linux-x86_64 | install /dev/stdin /run/bin/kunci
 for language in go java rust; do
-    echo "[$SECONDS s] $language"
+    step "$language"
     start_node /run/bin/kunci
     mkdir "$language"
     (cd "$language" && "with_$language")

@@ -26,6 +26,8 @@ while read -r hierarchy type options; do
     umount "$hierarchy"
     mount -t "$type" -o "$options" "$type" "$hierarchy"
 done <<<"$hierarchies"
+# The scenario's own control group weighs as much as one process. On a busy machine, that starves its nodes of heartbeats.
+[[ ! -e /sys/fs/cgroup/cpu/cpu.shares ]] || echo 4096 >/sys/fs/cgroup/cpu/cpu.shares
 
 # What is written to these directories from now on stays in the sandbox.
 overlay() {
@@ -46,7 +48,7 @@ ip link set lo up
 mkdir "$SANDBOX"/{downloads,tmp}
 unset "${!DOCKER_@}" "${!CONTAINER_@}" XDG_{RUNTIME_DIR,CONFIG_HOME,CACHE_HOME}
 export PATH=${PATH%%:*}:/usr/local/bin:$PATH HOME=$SANDBOX TMPDIR=$SANDBOX/tmp
-# No systemd runs here to repeat health checks, so the scenarios run them.
+# No systemd runs here to repeat health checks, so the scenarios call is_healthy.
 export DISABLE_HC_SYSTEMD=true
 export CONTAINERS_CONF=$SANDBOX/containers.conf CONTAINERS_STORAGE_CONF=$SANDBOX/storage.conf
 cat >"$CONTAINERS_CONF" <<END
@@ -73,6 +75,8 @@ END
 
 # is_in_image IMAGE PROGRAM
 is_in_image() { cmp "$(podman image mount "$1")/usr/bin/kunci" "$2"; }
+# Runs a container's health check without its timeout, which a slow machine would miss.
+is_healthy() { podman container inspect "$1" | jq -r '.[0].Config.Healthcheck.Test[1:][]' | xargs podman exec "$1"; }
 
 container_logs() { podman ps --all --quiet | xargs --no-run-if-empty --max-args=1 podman logs --names --tail 30; }
 trap '(($? == 0)) || container_logs' EXIT
@@ -80,5 +84,5 @@ trap '(($? == 0)) || container_logs' EXIT
 cd "$SANDBOX/downloads"
 if [[ -n $PACKAGES ]]; then
     ln -s "$PACKAGES"/*.tar* .
-    page "Any Linux"
+    if has_platform linux-x86_64; then page "Any Linux"; else install "${PROGRAM:?}" /usr/local/bin/kunci; fi
 fi

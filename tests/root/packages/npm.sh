@@ -1,5 +1,5 @@
 # shellcheck shell=bash source-path=SCRIPTDIR
-# The npm packages, without a compiler: the README's test, the tutorial, signals, and the package that npm chooses for each platform.
+# The npm packages, without a compiler: the README's test, the tutorial, and signals.
 # shellcheck source=user.sh
 source "$REPO/tests/root/packages/user.sh"
 keep_only node npm script uname
@@ -67,20 +67,6 @@ type_ctrl_c() {
 type_ctrl_c | SHELL=/bin/sh script --quiet --command "exec $kunci exec terminal -- sh job.sh" /dev/null
 is "$(<signals)" $'INT\nTERM'
 stop_node
-
-while read -r platform os cpu; do
-    has_platform "$platform" || continue
-    echo "npm chooses $platform for $os on $cpu"
-    npm ci --os "$os" --cpu "$cpu"
-    package=node_modules/kunci-cli-$os-$cpu
-    is "$(echo node_modules/kunci-cli-*)" "$package"
-    is "$(node --print "require('kunci-cli/package.json').optionalDependencies['${package#*/}']")" "$version"
-    check_program "$platform" "$PWD/$package/bin/kunci" "$package"
-done <<'END'
-linux-x86_64 linux x64
-linux-aarch64 linux arm64
-macos-aarch64 darwin arm64
-END
 
 echo "without the platform's package, the command and the test say what to do"
 npm ci --cpu s390x

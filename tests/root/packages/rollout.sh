@@ -49,10 +49,10 @@ step "the administrator of a namespace goes without the guard, and no upgrade or
 begin_in kunci
 kubectl create rolebinding tenant --clusterrole admin --user tenant
 helm install kunci earlier/helm/kunci --set image.tag=a >/dev/null
-refuses "forbidden" upgrade --kube-as-user tenant
+fails_with "forbidden" upgrade --kube-as-user tenant
 only_first_is_down
-refuses "restarts no pod: kubectl" upgrade --kube-as-user tenant --set rolloutGuard.enabled=false
-eval "$(grep -o 'kubectl .*' "$kube/refusal") --as tenant"
+fails_with "restarts no pod: kubectl" upgrade --kube-as-user tenant --set rolloutGuard.enabled=false
+eval "$(grep -o 'kubectl .*' "$SANDBOX/said") --as tenant"
 upgrade --kube-as-user tenant --set image.tag=c,rolloutGuard.enabled=false
 upgrade --kube-as-user tenant --set image.tag=b
 helm rollback kunci --kube-as-user tenant
@@ -83,7 +83,7 @@ eventually prints "a a a" tags
 only_first_is_down
 
 step "the upgrade that brings the guard stops no pod while one is down"
-refuses "only 2 of 3 nodes are ready" upgrade --set image.tag=b
+fails_with "only 2 of 3 nodes are ready" upgrade --set image.tag=b
 upgrade --set image.tag=b,updateStrategy.rollingUpdate.partition=3
 rests_at "a a a"
 eventually is_guarded kunci.helm
@@ -95,7 +95,7 @@ step "a rollback to the chart without the guard waits too"
 helm rollback kunci 1
 rests_at "b b b"
 shrink=(kubectl patch statefulset/kunci --dry-run=server --patch 'spec: { replicas: 1 }')
-refuses "with fewer replicas" "${shrink[@]}"
+fails_with "with fewer replicas" "${shrink[@]}"
 kubectl annotate statefulset/kunci kunci/shrink-from=3
 "${shrink[@]}"
 kubectl annotate statefulset/kunci kunci/shrink-from-
@@ -150,7 +150,7 @@ sync --set image.tag=b
 rests_at "a a a"
 rolls_on a b
 is "$(record)" first
-refuses "shrinkFrom…to 3" sync --set image.tag=b,replicas=1
+fails_with "shrinkFrom…to 3" sync --set image.tag=b,replicas=1
 set_ready False 2 3
 sync --set image.tag=b,replicas=1,shrinkFrom=3
 eventually prints 1 field .status.replicas
@@ -170,14 +170,14 @@ begin_in history
 helm install kunci "$CHART" --set replicas=5 >/dev/null
 upgrade --set replicas=3,shrinkFrom=5
 upgrade --set replicas=5,shrinkFrom=0
-refuses "with fewer replicas" helm rollback kunci 2
-refuses "the nodes are called kunci" upgrade --set fullnameOverride=locks
+fails_with "with fewer replicas" helm rollback kunci 2
+fails_with "the nodes are called kunci" upgrade --set fullnameOverride=locks
 is "$(field .spec.replicas)" 5
 
 step "the record outlives a chart without it and an uninstall"
 write_record
 helm upgrade kunci earlier/helm/kunci --set replicas=5 >/dev/null
-refuses "the nodes are called kunci" upgrade --set nameOverride=locks
+fails_with "the nodes are called kunci" upgrade --set nameOverride=locks
 helm rollback kunci 1
 helm uninstall kunci --keep-history
 helm rollback kunci 1
@@ -185,7 +185,7 @@ is "$(record)" first
 helm uninstall kunci
 helm install kunci "$CHART" --dry-run=server >/dev/null
 kubectl delete pvc --all
-refuses "delete configmap/kunci-formed" helm install kunci "$CHART"
+fails_with "delete configmap/kunci-formed" helm install kunci "$CHART"
 helm install kunci "$CHART" --set restore.file=any,restore.closeFor=1m >/dev/null
 helm upgrade kunci "$CHART" --reuse-values --set restore.file= | grep "Warning: restore.closeFor"
 
@@ -197,7 +197,7 @@ helm upgrade kunci earlier/helm/kunci >/dev/null
 upgrade
 is "$(record)" first
 helm rollback kunci 2
-refuses "resourceVersion" helm rollback kunci 1
+fails_with "resourceVersion" helm rollback kunci 1
 upgrade
 
 step "the plain manifests hold a restart and an upgrade, after a second install is deleted, and under a controller with another user"

@@ -1,5 +1,5 @@
 # shellcheck shell=bash source-path=SCRIPTDIR
-# What python.sh, npm.sh and libraries.sh share: a user's empty project outside the checkout, and what the user does with the program.
+# What choice.sh, libraries.sh, npm.sh and python.sh share: a user's empty project outside the checkout, and what the user does with the program.
 # shellcheck source=common.sh
 source "$REPO/tests/root/packages/common.sh"
 ip link set lo up
@@ -17,7 +17,6 @@ keep_only() {
     for name in "$@" awk bash cat cmp curl cut echo grep gzip mkdir mktemp printenv rm sed sh sleep tar tr; do
         ln -s "$(type -P "$name")" /run/bin
     done
-    ! name=$(command -v qemu-aarch64-static) || ln -s "$name" /run/bin
     unset PYTHONPATH NODE_PATH "${!PIP_@}" "${!npm_config_@}" "${!NPM_CONFIG_@}"
     export PATH=/run/bin HOME=/run/home PIP_CONFIG_FILE=/dev/null
 }
@@ -31,9 +30,6 @@ block() {
         END { exit seen < n }' "$REPO/$1"
 }
 
-has_platform() { compgen -G "$PACKAGES/kunci-*-$1.tar.gz" >/dev/null; }
-archived_program() { tar -xzOf "$PACKAGES"/kunci-*-"$1".tar.gz --wildcards '*/bin/kunci'; }
-
 # start_node COMMAND…     The node listens at the default address until the part ends, or until stop_node.
 start_node() {
     (cd "$(mktemp -d)" && exec "$@" server) &
@@ -41,22 +37,6 @@ start_node() {
     eventually curl --silent --fail 127.0.0.1:7400/readyz
 }
 stop_node() { kill "$node_pid" && wait "$node_pid"; }
-
-# check_program PLATFORM PROGRAM LICENCES     An installed program is that of the platform's archive, and has its licences.
-check_program() {
-    local file
-    archived_program "$1" | cmp - "$2"
-    [[ -x $2 ]] || fail "$2 isn't executable"
-    for file in "$3"/{LICENSE-APACHE,LICENSE-MIT,THIRD-PARTY.txt}; do [[ -s $file ]] || fail "$file is missing"; done
-    [[ $1 == linux-aarch64 ]] || return 0
-    if command -v qemu-aarch64-static; then
-        start_node qemu-aarch64-static "$2"
-        is "$(qemu-aarch64-static "$2" acquire emulated | sed -n 1p)" "emulated is yours"
-        stop_node
-    else
-        echo "warning: the program for $1 wasn't run: install qemu-user-static"
-    fi
-}
 
 # Runs docs/tutorial.md with the `kunci` on the PATH.
 tutorial() (
