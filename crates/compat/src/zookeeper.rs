@@ -17,6 +17,8 @@ pub mod reader;
 mod request;
 mod response;
 mod session;
+#[cfg(test)]
+mod tests;
 mod watchers;
 mod watches;
 mod wire;

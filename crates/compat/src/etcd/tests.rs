@@ -209,3 +209,15 @@ fn the_page_names_each_path() {
         assert!(gateway.iter().all(|path| row.contains(&format!("`{path}`"))), "{row}");
     }
 }
+
+#[test]
+fn each_method_has_a_row_of_fairness() {
+    let calls = include_str!("../../../../tests/programs/fairness/calls.txt");
+    for (grpc, _) in crate::etcd::method::EtcdMethod::PATHS {
+        let call = format!("etcd:{}", grpc.rsplit_once('/').unwrap().1);
+        assert!(
+            calls.split_whitespace().any(|sent| sent == call),
+            "{call} has no row in tests/programs/fairness"
+        );
+    }
+}

@@ -257,3 +257,17 @@ async fn repeated_refusals_are_slowed_down_until_the_client_writes() {
         assert_eq!(since(began).as_secs(), 4, "{refused}");
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn each_command_has_a_row_of_fairness() {
+    let calls = include_str!("../../../../../tests/programs/fairness/calls.txt");
+    let listed = FakeNode::default().connect().ask("COMMAND LIST").await;
+    assert!(listed.contains(" dbsize "), "{listed}");
+    for name in listed.split(' ').skip(1) {
+        let call = format!("redis:{}", name.to_uppercase());
+        assert!(
+            calls.split_whitespace().any(|sent| sent == call),
+            "{call} has no row in tests/programs/fairness"
+        );
+    }
+}
