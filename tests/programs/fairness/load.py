@@ -17,8 +17,8 @@ from table import ROWS
 from wires import Connection
 
 SESSION_MS = 3_600_000
-# Filling is hundreds of large calls.
-PREPARED_WITHIN_SECONDS = 5 * HANG_SECONDS
+# A filling is hundreds of large calls. So is the work before the load's first answer, since a node serves its calls in turns.
+MANY_CALLS_SECONDS = 5 * HANG_SECONDS
 DRAIN_SECONDS = 0.05
 
 
@@ -113,7 +113,7 @@ class Load:
         report, began, self.is_over = Report(), time.monotonic(), False
         tasks = [asyncio.create_task(self.repeat(client, steps, report)) for client, steps in self.clients]
         await asyncio.sleep(self.extent.seconds)
-        deadline = began + self.extent.seconds + HANG_SECONDS
+        deadline = began + self.extent.seconds + MANY_CALLS_SECONDS
         while unanswered() and not report.faults and time.monotonic() < deadline:
             await asyncio.sleep(0.01)
         pipe.send(report)
@@ -139,7 +139,7 @@ class Load:
         while True:
             row = ROWS[await asyncio.to_thread(pipe.recv)]
             try:
-                await asyncio.wait_for(self.prepare(row), PREPARED_WITHIN_SECONDS)
+                await asyncio.wait_for(self.prepare(row), MANY_CALLS_SECONDS)
             except FAILURES as failure:
                 pipe.send(Report([f"preparing failed: {reason(failure)}"]))
                 continue

@@ -99,7 +99,7 @@ def test_a_protocol_that_is_off_is_named(stack: ExitStack, prefix: str) -> None:
 
 
 def test_a_priority_cluster_refuses(stack: ExitStack, prefix: str) -> None:
-    cluster = Cluster(LOGS, "--replication", "priority", profile=SILENCE)
+    cluster = Cluster(LOGS, "--replication", "priority", "--protocols", "http,native,redis", profile=SILENCE)
     for node in cluster.nodes:
         node.options += ["--peers", ",".join(one.peer for one in cluster.nodes)]
     at = ["--endpoints", stack.enter_context(cluster).nodes[0].address]

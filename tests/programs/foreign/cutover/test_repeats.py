@@ -5,6 +5,7 @@ import socket
 import time
 from base64 import b64encode
 from contextlib import ExitStack
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -112,7 +113,7 @@ def etcd_holders(stack: ExitStack, prefix: str, *ttls: int) -> tuple[Import, Pro
     proxy = stack.enter_context(Proxy(moved.old))
     for ttl in ttls:
         background(stack, "etcdctl", "--endpoints", proxy.target.address, "lock", "--ttl", ttl, f"{prefix}{ttl}")
-        until("the holder", lambda ttl=ttl: etcdctl(moved.old, "get", "--prefix", f"{prefix}{ttl}/"))
+        until("the holder", partial(etcdctl, moved.old, "get", "--prefix", f"{prefix}{ttl}/"))
     return moved, proxy
 
 

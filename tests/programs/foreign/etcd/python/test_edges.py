@@ -40,7 +40,7 @@ class Node(cluster.Node):
     """One node, and the client programs that end with it."""
 
     def __init__(self):
-        super().__init__(Path(os.environ["FOREIGN_RESULTS"]).parent, profile=SILENCE)
+        super().__init__(Path(os.environ["FOREIGN_RESULTS"]).parent, "--protocols", "http,native,etcd", profile=SILENCE)
         self.programs = []
 
     def answers(self):
@@ -123,7 +123,7 @@ def split(request):
         relays = [Relay(node) for node in nodes]
         for node, relay in zip(nodes, relays, strict=True):
             peers = ",".join(relay.address for relay in relays)
-            node.options = ["--replication", "priority", "--advertise-peer", relay.address, "--peers", peers]
+            node.options += ["--replication", "priority", "--advertise-peer", relay.address, "--peers", peers]
             stack.enter_context(node)
         nodes[0].kunci("cluster init --open")
         revision = int(until("a first write", lambda: nodes[0].post("kv/put", key=encoded("first")))["header"]["revision"])
