@@ -95,16 +95,20 @@ class Load:
             self.clients.append((writer, tuple(row.beside)))
         self.group.expected.clear()
 
-    async def repeat(self, client: Client, steps: Sequence[Step], report: Report) -> None:
+    async def repeat(self, client: Client, steps: Sequence[Step], report: Report) -> bool:
+        """Returns whether the connection has lasted."""
         try:
             while not self.is_over:
                 await client.round(steps)
         except FAILURES as failure:
-            # A node may disconnect a watcher that falls behind.
-            if steps[0].request is None and not isinstance(failure, WrongAnswer):
+            # A node may disconnect a watcher that falls behind. After a stall it also closes Redis and ZooKeeper connections (S11).
+            may_be_closed = steps[0].request is None or steps[0].wire in ("redis", "zookeeper")
+            if may_be_closed and not isinstance(failure, WrongAnswer):
                 self.group.overloaded += 1
             elif not report.faults:
                 report.faults.append(f"the load failed: {reason(failure)}")
+            return False
+        return True
 
     async def run(self, row: Row, pipe: Pipe) -> Report:
         def unanswered() -> list[str]:
@@ -114,7 +118,7 @@ class Load:
         tasks = [asyncio.create_task(self.repeat(client, steps, report)) for client, steps in self.clients]
         await asyncio.sleep(self.extent.seconds)
         deadline = began + self.extent.seconds + MANY_CALLS_SECONDS
-        while unanswered() and not report.faults and time.monotonic() < deadline:
+        while unanswered() and not report.faults and time.monotonic() < deadline and not all(task.done() for task in tasks):
             await asyncio.sleep(0.01)
         pipe.send(report)
         await asyncio.to_thread(pipe.recv)
@@ -124,11 +128,10 @@ class Load:
         report.faults, report.overloaded = report.faults or unanswered(), self.group.overloaded
         for task in busy:
             task.cancel()
-        for task in done:
-            task.result()
+        lasting = {task for task in done if task.result()}
         is_clean = not (row.setup or row.beside or report.faults or any(step.is_endless for step in row.steps))
         for number, (client, _) in enumerate(self.clients):
-            if is_clean and tasks[number] in done:
+            if is_clean and tasks[number] in lasting:
                 self.idle[row.wire, number] = client.connection
             else:
                 await client.connection.close()
