@@ -58,7 +58,8 @@ enum HarnessTask {
     Judge { files: Vec<PathBuf> },
 }
 
-#[tokio::main(flavor = "current_thread")]
+// The proxies run on the worker. So no renewal waits while the main thread starts or kills a process.
+#[tokio::main(worker_threads = 1)]
 async fn main() -> ExitCode {
     match run(HarnessArguments::parse()).await {
         Ok(()) => ExitCode::SUCCESS,

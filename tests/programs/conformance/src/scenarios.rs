@@ -19,7 +19,7 @@ pub(crate) struct ScenariosArguments {
     #[arg(long, value_name = "TEXT")]
     only: Vec<String>,
     /// How many scenarios are run at a time.
-    #[arg(long, value_name = "N", default_value = "16")]
+    #[arg(long, value_name = "N", default_value = "10")]
     jobs: NonZeroUsize,
     /// Turn on sessions for every client. The steps that ask for the length of a queue are skipped.
     #[arg(long)]

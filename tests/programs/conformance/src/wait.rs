@@ -1,4 +1,4 @@
-//! Waits for a condition without blocking the harness's thread, which also runs the proxies.
+//! Waits for a condition without blocking the thread that runs the steps of all tests.
 
 use kunci_harness::HANG;
 use std::time::Duration;
