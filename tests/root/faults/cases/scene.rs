@@ -79,7 +79,10 @@ impl Scene {
     #[track_caller]
     pub(super) fn work_on(&self) {
         let from_us = now_us();
-        until("the clients get their locks", || self.grants_after(from_us) >= 40);
+        // The limit for hangs holds for each grant, and so demands no speed.
+        for count in 1..=40 {
+            until("a client gets a lock", || self.grants_after(from_us) >= count);
+        }
     }
 
     /// The number of acquires that began after an instant and were granted.
