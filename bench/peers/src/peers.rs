@@ -1,7 +1,6 @@
 //! The systems that are compared: what each can do, and what it guarantees in the measured mode.
 
 mod etcd;
-mod foreign;
 mod kunci;
 mod raw;
 mod redis;
@@ -13,7 +12,6 @@ use crate::load::Workload;
 use crate::servers::Site;
 use anyhow::{Context, ensure};
 use clap::ValueEnum;
-use kunci::Replication;
 use std::path::Path;
 use std::process::Command;
 
@@ -148,14 +146,8 @@ impl Peer {
         site: Site<'_>,
     ) -> anyhow::Result<Box<dyn System>> {
         Ok(match self {
-            Self::Kunci => Box::new(kunci::Kunci::start(kunci, site, Replication::Quorum).await?),
-            Self::KunciRaw => Box::new(raw::Raw::start(kunci, site).await?),
-            Self::Priority => Box::new(kunci::Kunci::start(kunci, site, Replication::Priority).await?),
-            Self::RedisProtocol => {
-                Box::new(foreign::ForeignClient::start(kunci, site, foreign::Protocol::Redis).await?)
-            }
-            Self::EtcdProtocol => {
-                Box::new(foreign::ForeignClient::start(kunci, site, foreign::Protocol::Etcd).await?)
+            Self::Kunci | Self::KunciRaw | Self::Priority | Self::RedisProtocol | Self::EtcdProtocol => {
+                Box::new(kunci::Kunci::start(kunci, site, self))
             }
             Self::Etcd => Box::new(etcd::Etcd::start(&args.etcd, site).await?),
             Self::ZooKeeper => Box::new(zookeeper::ZooKeeper::start(site.directory).await?),

@@ -5,11 +5,13 @@
 use crate::usage::Usage;
 use crate::zones::Zones;
 use anyhow::{Context, bail};
+use kunci_harness::node::Node;
+use kunci_harness::{Cluster, free_port};
 use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process, waitid};
-use std::fs::File;
-use std::net::{Ipv4Addr, SocketAddr, TcpListener};
+use std::ffi::OsString;
+use std::net::{Ipv4Addr, SocketAddr};
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
+use std::process::Command;
 use std::time::Duration;
 
 /// Where three nodes run.
@@ -23,70 +25,64 @@ pub(crate) struct Site<'a> {
 
 impl Site<'_> {
     /// Where each node listens for clients, and where for the other nodes.
-    pub(crate) fn addresses(self) -> anyhow::Result<[[SocketAddr; 3]; 2]> {
-        let [a, b, c, d, e, f] = free_ports()?;
-        let host = |node| self.zones.map_or(Ipv4Addr::LOCALHOST, |_| Zones::address(node));
-        Ok([[a, b, c], [d, e, f]].map(|ports| std::array::from_fn(|node| (host(node), ports[node]).into())))
+    pub(crate) fn addresses(self) -> [[SocketAddr; 3]; 2] {
+        [free_ports(), free_ports()]
+            .map(|ports| std::array::from_fn(|node| (self.host(node), ports[node]).into()))
     }
 
-    /// The command that runs a node's program.
-    pub(crate) fn command(self, node: usize, program: &Path) -> Command {
-        self.zones.map_or_else(|| Command::new(program), |zones| zones.command(node, program))
+    pub(crate) fn host(self, node: usize) -> Ipv4Addr {
+        self.zones.map_or(Ipv4Addr::LOCALHOST, |_| Zones::address(node))
+    }
+
+    /// The words before a node's program.
+    pub(crate) fn wrapper(self, node: usize) -> Vec<OsString> {
+        self.zones.map(|zones| zones.wrapper(node)).unwrap_or_default()
     }
 }
 
 /// Some processes, and what they used.
-#[derive(Debug, Default)]
+#[derive(Default)]
 pub(crate) struct Servers {
-    children: Vec<Child>,
+    pids: Vec<u32>,
+    /// Those that were started here. Dropping one kills it.
+    started: Vec<Node>,
 }
 
 impl Servers {
+    /// The nodes of a cluster, which has to live as long as this does.
+    pub(crate) fn of(cluster: &Cluster) -> Self {
+        Self { pids: (0..cluster.size()).map(|node| cluster.node(node).pid()).collect(), started: Vec::new() }
+    }
+
     /// Starts one more; what it prints goes to `log`.
-    pub(crate) fn start(&mut self, command: &mut Command, log: &Path) -> anyhow::Result<()> {
-        let output = File::create(log).with_context(|| format!("create {}", log.display()))?;
-        let child = command
-            .stdin(Stdio::null())
-            .stdout(output.try_clone().context("share the log")?)
-            .stderr(output)
-            .spawn()
-            .with_context(|| format!("start {}", command.get_program().display()))?;
-        self.children.push(child);
-        Ok(())
+    pub(crate) fn start(&mut self, command: &mut Command, address: SocketAddr, log: &Path) {
+        let node = Node::start(command, address, log);
+        self.pids.push(node.pid());
+        self.started.push(node);
     }
 
     /// What they have used so far.
     pub(crate) fn usage(&self) -> anyhow::Result<Usage> {
-        Usage::of(self.children.iter().map(Child::id))
+        Usage::of(self.pids.iter().copied())
     }
 
     /// Sends KILL or STOP to one, and returns when it runs no more.
     pub(crate) fn halt(&self, place: usize, signal: Signal) -> anyhow::Result<()> {
-        let process = Pid::from_child(self.children.get(place).context("there is no such process")?);
-        kill_process(process, signal).context("signal it")?;
+        kill_process(self.process(place)?, signal).context("signal it")?;
         let halted = WaitIdOptions::EXITED | WaitIdOptions::STOPPED | WaitIdOptions::NOWAIT;
-        waitid(WaitId::Pid(process), halted).context("wait for it").map(drop)
+        waitid(WaitId::Pid(self.process(place)?), halted).context("wait for it").map(drop)
     }
 
     /// Asks one to stop, as a supervisor does.
     pub(crate) fn terminate(&self, place: usize) -> anyhow::Result<()> {
-        let child = self.children.get(place).context("there is no such process")?;
-        kill_process(Pid::from_child(child), Signal::TERM).context("send it TERM")
+        kill_process(self.process(place)?, Signal::TERM).context("send it TERM")
     }
 
-    /// Ends all that still run.
-    fn stop(&mut self) {
-        for mut child in self.children.drain(..) {
-            // A process that has already ended is no error.
-            let _ = child.kill();
-            let _ = child.wait();
-        }
-    }
-}
-
-impl Drop for Servers {
-    fn drop(&mut self) {
-        self.stop();
+    fn process(&self, place: usize) -> anyhow::Result<Pid> {
+        self.pids
+            .get(place)
+            .and_then(|id| Pid::from_raw(id.cast_signed()))
+            .context("there is no such process")
     }
 }
 
@@ -101,16 +97,9 @@ pub(crate) fn show_last_words(directory: &Path) {
     }
 }
 
-/// Ports on loopback that are free now.
-pub(crate) fn free_ports<const N: usize>() -> anyhow::Result<[u16; N]> {
-    let mut ports = [0; N];
-    let mut held = Vec::new();
-    for port in &mut ports {
-        let listener = TcpListener::bind("127.0.0.1:0").context("find a free port")?;
-        *port = listener.local_addr().context("read the port")?.port();
-        held.push(listener);
-    }
-    Ok(ports)
+/// A free port for each of three nodes.
+pub(crate) fn free_ports() -> [u16; 3] {
+    std::array::from_fn(|_| free_port())
 }
 
 /// Retries for up to 60 s, because a server that was just started isn't ready at once.

@@ -16,12 +16,12 @@ use probe::Probe;
 use relay::Relay;
 use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
 use share::Shares;
+use std::ffi::OsString;
 use std::fs::{self, File};
 use std::io::Read;
 use std::net::{Ipv4Addr, UdpSocket};
 use std::os::fd::AsFd;
 use std::os::unix::process::CommandExt;
-use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
@@ -77,12 +77,12 @@ impl Zones {
         Ipv4Addr::new(10, 77, node as u8, 2)
     }
 
-    /// The command that runs a node's program in its zone. The program ends with the thread that starts it.
-    pub(crate) fn command(&self, node: usize, program: &Path) -> Command {
+    /// The words before a node's program that run it in its zone. The program ends with the thread that starts it.
+    pub(crate) fn wrapper(&self, node: usize) -> Vec<OsString> {
         let mut command = self.shares.command(node);
         command.args(["nsenter", &format!("--net={}", self.zones[node].namespace())]);
-        command.args(["setpriv", "--pdeathsig", "KILL"]).arg(program);
-        command
+        command.args(["setpriv", "--pdeathsig", "KILL"]);
+        [command.get_program()].into_iter().chain(command.get_args()).map(Into::into).collect()
     }
 
     /// Begins to measure the round trip and what the relay costs.

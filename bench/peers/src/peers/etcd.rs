@@ -8,6 +8,7 @@ use etcd_client::{Client, LeaseKeepAliveStream, LeaseKeeper, LockOptions};
 use std::collections::HashMap;
 use std::net::SocketAddr;
 use std::path::Path;
+use std::process::Command;
 use std::time::Duration;
 
 /// A caller's session outlives any run, as one that is kept alive does.
@@ -21,19 +22,20 @@ pub(crate) struct Etcd {
 
 impl Etcd {
     pub(crate) async fn start(program: &Path, site: Site<'_>) -> anyhow::Result<Self> {
-        let ([clients, peers], directory) = (site.addresses()?, site.directory);
+        let ([clients, peers], directory) = (site.addresses(), site.directory);
         let members: Vec<String> = (0..3).map(|node| format!("n{node}=http://{}", peers[node])).collect();
         let mut servers = Servers::default();
         for node in 0..3 {
             let client = format!("http://{}", clients[node]);
             let peer = format!("http://{}", peers[node]);
-            let mut command = site.command(node, program);
+            let mut command = Command::new("env");
+            command.args(site.wrapper(node)).arg(program);
             command.args(["--name", &format!("n{node}"), "--logger", "zap", "--log-level", "error"]);
             command.arg("--data-dir").arg(directory.join(format!("node-{node}")));
             command.args(["--listen-client-urls", &client, "--advertise-client-urls", &client]);
             command.args(["--listen-peer-urls", &peer, "--initial-advertise-peer-urls", &peer]);
             command.args(["--initial-cluster", &members.join(","), "--initial-cluster-state", "new"]);
-            servers.start(&mut command, &directory.join(format!("node-{node}.log")))?;
+            servers.start(&mut command, clients[node], &directory.join(format!("node-{node}.log")));
         }
         until("wait for etcd", || async {
             connect(clients).await?.put("ready", "yes", None).await?;

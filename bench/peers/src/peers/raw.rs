@@ -2,60 +2,33 @@
 //!
 //! The client doesn't retry, fail over or renew, so its rate is the mark for kunci's libraries.
 
-use super::kunci::{Kunci, Replication};
-use crate::driver::{CONNECTIONS, Caller, System, TTL};
-use crate::servers::{Servers, Site};
+use crate::driver::{CONNECTIONS, Caller, TTL};
 use anyhow::{Context, ensure};
 use async_trait::async_trait;
 use std::collections::HashMap;
 use std::hash::{BuildHasher, RandomState};
 use std::io::Write;
 use std::net::SocketAddr;
-use std::path::Path;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::sync::{mpsc, oneshot};
 
-/// Three nodes.
-pub(crate) struct Raw(Kunci);
-
-impl Raw {
-    pub(crate) async fn start(program: &Path, site: Site<'_>) -> anyhow::Result<Self> {
-        Ok(Self(Kunci::start(program, site, Replication::Quorum).await?))
+/// Callers that share their connections to the leader.
+pub(crate) async fn callers(leader: SocketAddr, count: usize) -> anyhow::Result<Vec<Box<dyn Caller>>> {
+    let mut connections = Vec::new();
+    for _ in 0..count.min(CONNECTIONS) {
+        connections.push(Connection::open(leader).await?);
     }
-}
-
-#[async_trait]
-impl System for Raw {
-    fn servers(&mut self) -> &mut Servers {
-        self.0.servers()
-    }
-
-    async fn callers(&self, count: usize) -> anyhow::Result<Vec<Box<dyn Caller>>> {
-        let leader = self.0.addresses()[self.leader().await?];
-        let mut connections = Vec::new();
-        for _ in 0..count.min(CONNECTIONS) {
-            connections.push(Connection::open(leader).await?);
-        }
-        Ok((0..count)
-            .map(|caller| {
-                Box::new(OneCaller {
-                    connection: connections[caller % connections.len()].clone(),
-                    owner: format!("{:012x}", RandomState::new().hash_one(caller) >> 16),
-                    acquired: 0,
-                    held: HashMap::new(),
-                }) as Box<dyn Caller>
-            })
-            .collect())
-    }
-
-    async fn leader(&self) -> anyhow::Result<usize> {
-        self.0.leader().await
-    }
-
-    fn commands_and_entries(&self) -> anyhow::Result<Option<[f64; 2]>> {
-        self.0.commands_and_entries()
-    }
+    Ok((0..count)
+        .map(|caller| {
+            Box::new(OneCaller {
+                connection: connections[caller % connections.len()].clone(),
+                owner: format!("{:012x}", RandomState::new().hash_one(caller) >> 16),
+                acquired: 0,
+                held: HashMap::new(),
+            }) as Box<dyn Caller>
+        })
+        .collect())
 }
 
 /// A request's line without its tag, and the receiver of the answer's line.

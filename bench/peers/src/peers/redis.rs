@@ -1,7 +1,7 @@
 //! Redis: one server that syncs every write, `SET NX PX` and a script, the crate `redis`.
 
 use crate::driver::{CONNECTIONS, Caller, System, TTL};
-use crate::servers::{Servers, free_ports, until};
+use crate::servers::{Servers, until};
 use anyhow::{Context, ensure};
 use async_trait::async_trait;
 use redis::aio::MultiplexedConnection;
@@ -34,13 +34,13 @@ struct Scripts {
 
 impl Redis {
     pub(crate) async fn start(program: &Path, directory: &Path) -> anyhow::Result<Self> {
-        let [port] = free_ports()?;
+        let port = kunci_harness::free_port();
         let address = (Ipv4Addr::LOCALHOST, port).into();
         let mut servers = Servers::default();
         let mut command = Command::new(program);
         command.args(["--port", &port.to_string(), "--bind", "127.0.0.1", "--save", ""]);
         command.args(["--appendonly", "yes", "--appendfsync", "always"]).arg("--dir").arg(directory);
-        servers.start(&mut command, &directory.join("redis.log"))?;
+        servers.start(&mut command, address, &directory.join("redis.log"));
         until("wait for Redis", || async {
             redis::cmd("PING").query_async::<String>(&mut connect(address).await?).await.context("ping")
         })

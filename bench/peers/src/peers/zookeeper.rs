@@ -36,8 +36,7 @@ pub(crate) fn version() -> anyhow::Result<String> {
 
 impl ZooKeeper {
     pub(crate) async fn start(directory: &Path) -> anyhow::Result<Self> {
-        let [a, b, c, d, e, f, g, h, i] = free_ports()?;
-        let (clients, quorum, election) = ([a, b, c], [d, e, f], [g, h, i]);
+        let [clients, quorum, election] = [(); 3].map(|()| free_ports());
         let mut servers = Servers::default();
         for node in 0..3 {
             let data = directory.join(format!("node-{node}"));
@@ -57,7 +56,8 @@ impl ZooKeeper {
             let mut command = Command::new("java");
             command.args(["-Xmx512m", "-cp", CLASSES, "org.apache.zookeeper.server.quorum.QuorumPeerMain"]);
             command.arg(&file);
-            servers.start(&mut command, &directory.join(format!("node-{node}.log")))?;
+            let address = ([127, 0, 0, 1], clients[node]).into();
+            servers.start(&mut command, address, &directory.join(format!("node-{node}.log")));
         }
         let zookeeper = Self { servers, clients };
         until("wait for ZooKeeper", || async {
