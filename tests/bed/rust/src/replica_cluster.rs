@@ -3,6 +3,7 @@
 pub use crate::replica::until;
 use crate::replica::{endpoint, log};
 use kunci_process::{Arrivals, Network, SimulatedNetwork, SimulatedStream, Stream};
+use kunci_replica::data_directory::DirectoryError;
 use kunci_replica::{
     Lead, Member, NodeVersion, OpenError, PeerEndpoint, PeerSecurity, Replica, ReplicaConfig,
 };
@@ -198,7 +199,11 @@ impl Cluster {
             let member = Member { version: version.clone(), ..member };
             match Replica::open(self.config(&node.data, &member), endpoint).await {
                 // Tasks of the stopped replica may still be running, with the log open.
-                Err(OpenError::Directory(_)) if tries < crate::HANG.as_millis() / 50 => tries += 1,
+                Err(OpenError::Directory(DirectoryError::InUse { .. }))
+                    if tries < crate::HANG.as_millis() / 50 =>
+                {
+                    tries += 1
+                }
                 opened => return opened.map(|replica| Node { replica, member, data: node.data.clone() }),
             }
             tokio::time::sleep(Duration::from_millis(50)).await;
