@@ -1,11 +1,11 @@
 //! The zombie test while one cluster under load grows to three cells and shrinks back.
 
-use crate::cluster::Cluster;
 use crate::moves::{CELLS_MAX, rounds_around};
 use crate::redis::Redis;
 use crate::target::Target as _;
 use futures::future::join_all;
 use kunci_client::{Client, HeldLock};
+use kunci_harness::{Cluster, HANG, finished};
 use std::collections::BTreeSet;
 use std::sync::Mutex;
 use std::time::Duration;
@@ -13,20 +13,19 @@ use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
 /// The lease of a healthy holder. It outlasts a stall of a busy machine.
-const TTL: Duration = Duration::from_secs(6);
+const TTL: Duration = Duration::from_secs(12);
 /// The locks that each of two clients holds throughout.
 const HELD: usize = 100;
 /// The locks at which those clients take turns.
 const CONTENDED: usize = 12;
-const TURN: Duration = Duration::from_millis(20);
+const TURN: Duration = Duration::from_millis(100);
 /// Its slot is in the last third, so it moves.
 const ELECTION: &str = "moved/scheduler";
 
 #[test]
 fn a_cluster_under_load_grows_to_three_cells_and_shrinks_back_without_a_lost_lease() {
-    let directory = tempfile::Builder::new().prefix("kunci-zombie-").tempdir().unwrap();
-    let [root, eu, asia] = ["root", "eu", "asia"].map(|name| Cluster::start(&directory.path().join(name)));
-    let store = Redis::start(directory.path());
+    let [root, eu, asia] = [3; 3].map(|size| Cluster::of(size).start());
+    let store = Redis::start(root.directory());
     let runtime = tokio::runtime::Runtime::new().unwrap();
     let (clients, stop) = (runtime.block_on(connect(&root)), CancellationToken::new());
     let mut held = runtime.block_on(hold(&clients));
@@ -36,20 +35,20 @@ fn a_cluster_under_load_grows_to_three_cells_and_shrinks_back_without_a_lost_lea
     let load = runtime.spawn(take_turns(clients, stop.clone()));
 
     let (grown, renewals_needed) = rounds_around(&root, &store, "growing", || {
-        root.command(&format!("cells join eu {}", eu.endpoints().join(",")));
-        root.command(&format!("cells join asia {}", asia.endpoints().join(",")));
-        root.command("cells spread moved");
+        root.done(&format!("cells join eu {}", eu.endpoints()));
+        root.done(&format!("cells join asia {}", asia.endpoints()));
+        root.done("cells spread moved");
         runtime.spawn(async { sleep(TTL).await })
     });
     runtime.block_on(renewals_needed).unwrap();
     assert_eq!(cells_of(grown.iter().map(|outcome| outcome.newer)), [1, 2], "the cells of the newer holders");
-    let in_asia = root.command(&format!("ls {ELECTION} --cell asia --json"));
-    assert!(String::from_utf8_lossy(&in_asia).contains("fencingToken"), "the leader's lock has moved");
+    let in_asia = root.done(&format!("ls {ELECTION} --cell asia --json"));
+    assert!(in_asia.stdout.contains("fencingToken"), "the leader's lock has moved");
 
     let (shrunk, renewals_needed) = rounds_around(&root, &store, "shrinking", || {
-        root.command("cells remove asia --to eu");
+        root.done("cells remove asia --to eu");
         drop(asia);
-        root.command("cells remove eu");
+        root.done("cells remove eu");
         drop(eu);
         runtime.spawn(async { sleep(TTL).await })
     });
@@ -72,14 +71,21 @@ fn a_cluster_under_load_grows_to_three_cells_and_shrinks_back_without_a_lost_lea
         for released in join_all(held.into_iter().map(HeldLock::release)).await {
             released.expect("a healthy holder has its lease to the end");
         }
-        let successor = tokio::time::timeout(TTL * 5, rival).await.expect("the rival succeeds the leader");
+        let successor = finished(rival).await;
         successor.unwrap().unwrap().release().await.unwrap();
     });
 }
 
 /// One client without sessions, and one with them.
 async fn connect(root: &Cluster) -> [Client; 2] {
-    let with = async |sessions| Client::builder().sessions(sessions).connect(root.endpoints()).await.unwrap();
+    let with = async |sessions| {
+        Client::builder()
+            .sessions(sessions)
+            .retry_timeout(HANG)
+            .connect(root.endpoints().split(','))
+            .await
+            .unwrap()
+    };
     [with(false).await, with(true).await]
 }
 
@@ -99,7 +105,7 @@ async fn take_turns(clients: [Client; 2], stop: CancellationToken) -> Vec<Vec<u6
             let (name, last) =
                 (format!("moved/turns-{}", number / 2), || tokens.lock().unwrap().last().copied());
             while !stop.is_cancelled() {
-                let lock = client.lock(&name).ttl(TTL).wait(TTL * 10).acquire().await.unwrap();
+                let lock = client.lock(&name).ttl(TTL).wait(HANG).acquire().await.unwrap();
                 let token = lock.token().get();
                 assert!(last() < Some(token), "{name}: {token} after {:?}", last());
                 tokens.lock().unwrap().push(token);

@@ -3,7 +3,8 @@
 //!
 //! `round` has the steps of one such trial, `readers` the same with shared locks, `moves` the same across two cells, `growth`
 //! while cells are added and removed, and `target` the traits of a protected resource. Each kind of resource has its own file.
-//! `cargo xtask zombie` runs the tests; they need the servers' programs, but not root.
+//! `without_the_fence` is the control. With `--nocapture` the tests show their reports.
+//! They need the servers' programs, but not root.
 #![expect(
     clippy::unwrap_used,
     clippy::expect_used,
@@ -13,7 +14,6 @@
     reason = "a test fails by a panic, in its helpers too; a worker reports to the test on stderr"
 )]
 
-mod cluster;
 mod file;
 mod growth;
 mod moves;
@@ -22,8 +22,8 @@ mod postgres;
 mod proxy;
 mod readers;
 mod redis;
-mod report;
 mod round;
 mod run;
 mod target;
+mod without_the_fence;
 mod worker;

@@ -1,10 +1,10 @@
 //! The zombie test across a move: the late writers have tokens of one cell, and the newer holders those of another.
 
-use crate::cluster::Cluster;
 use crate::redis::Redis;
-use crate::round::{Outcome, play_over};
-use crate::target::{Fence, Target};
+use crate::round::{Outcome, next_token, play_over};
+use crate::target::{Fence, Target as _};
 use crate::worker::{Order, TTL, Worker};
+use kunci_harness::Cluster;
 use std::sync::{RwLock, mpsc};
 
 const ROUNDS: usize = 8;
@@ -14,17 +14,17 @@ pub(crate) const CELLS_MAX: u64 = 64;
 /// Guarantees S2 and S9 across a move.
 #[test]
 fn a_late_write_is_refused_after_its_namespace_has_moved_to_another_cell() {
-    let directory = tempfile::Builder::new().prefix("kunci-zombie-").tempdir().unwrap();
-    let cells = Cluster::two_cells(directory.path());
-    let store = Redis::start(directory.path());
-    cells.command("cells assign probe cell-1");
-    let mut live = Worker::start(&Order::new(&cells, &store, "moved/live", "C", Fence::On));
+    let (cells, other) = (Cluster::of(1).start(), Cluster::of(1).start());
+    cells.done(&format!("cells join cell-1 {}", other.endpoints()));
+    let store = Redis::start(cells.directory());
+    cells.done("cells assign probe cell-1");
+    let mut live = Worker::start(&Order::new(&cells.endpoints(), &store, "moved/live", "C", Fence::On));
     live.granted();
     live.looked();
 
     let (outcomes, target_before) = rounds_around(&cells, &store, "round", || {
-        let target_before = cells.next_token();
-        cells.command("cells move moved cell-1");
+        let target_before = next_token(&cells, &cells.endpoints());
+        cells.done("cells move moved cell-1");
         // The stopped holders' leases end meanwhile.
         std::thread::sleep(TTL);
         live.tell("C's work after the move");
@@ -64,10 +64,12 @@ pub(crate) fn rounds_around<R>(
             let of_b = move || {
                 drop(running);
                 drop(gate.read().unwrap());
-                cells
+                cells.endpoints()
             };
             let fence = if round == 0 { Fence::Off } else { Fence::On };
-            scope.spawn(move || play_over(of_b, cells, store, &format!("moved/{name}-{round}"), fence))
+            scope.spawn(move || {
+                play_over(of_b, &cells.endpoints(), store, &format!("moved/{name}-{round}"), fence)
+            })
         };
         let rounds: Vec<_> = (0..=ROUNDS).map(start).collect();
         all_stopped.recv().unwrap_err();

@@ -3,9 +3,9 @@
 //!
 //! A reader must see no change while it holds one lease.
 
-use crate::cluster::Cluster;
 use crate::target::{Fence, Rejected, Target};
 use crate::worker::{Grant, Order, Role, Worker};
+use kunci_harness::Cluster;
 use std::fmt;
 
 /// What the readers find when they begin.
@@ -36,7 +36,8 @@ pub(crate) fn play<T: Target>(
     stopped: Role,
 ) -> Reading {
     let hold = |owner: &str, role: Role| {
-        let mut worker = Worker::start(&Order { role, ..Order::new(cluster, target, item, owner, fence) });
+        let mut worker =
+            Worker::start(&Order { role, ..Order::new(&cluster.endpoints(), target, item, owner, fence) });
         let grant = worker.granted();
         assert_ne!(worker.looked(), "Lost", "{item}: {owner} looks at its lock");
         (worker, grant)

@@ -1,7 +1,8 @@
 //! A protected resource, as the zombie test sees it.
 //!
-//! A new target needs a file with both traits and a `#[test]` as in `redis.rs`, a `mod` line in `main.rs`, and an arm in
-//! `worker.rs` where a worker process finds its target. A target sees only tokens, never locks or leases.
+//! A new target needs a file with both traits and a `#[test]` as in `redis.rs`, a `mod` line in `main.rs`, a test in
+//! `without_the_fence.rs`, and an arm in `worker.rs` where a worker process finds its target.
+//! A target sees only tokens, never locks or leases.
 
 use serde::{Deserialize, Serialize};
 use std::path::Path;
@@ -27,7 +28,7 @@ pub(crate) struct Rejected {
 ///
 /// An *item* is one value in it, guarded by the resource of the same name. Names have letters, digits, `-` and `/`.
 pub(crate) trait Target: Sized + Sync {
-    /// What it is called in reports, and by `cargo xtask zombie --only`: the name of its module.
+    /// What it is called in reports: the name of its module.
     const NAME: &'static str;
     /// How a worker reads and writes it.
     type Handle: Handle;

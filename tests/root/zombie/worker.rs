@@ -3,14 +3,10 @@
 //! The test sends `write <value>` or `read`, one per line, to the worker's standard input. The worker reports each result on its
 //! standard error.
 
-use crate::cluster::Cluster;
-use crate::file;
-use crate::mysql;
-use crate::postgres;
-use crate::proxy;
-use crate::redis;
-use crate::target::{Fence, Handle, Rejected, Target};
+use crate::target::{Fence, Handle as _, Rejected, Target};
+use crate::{file, mysql, postgres, proxy, redis};
 use kunci_client::Client;
+use kunci_harness::{HANG, until};
 use rustix::process::{Pid, Signal, kill_process};
 use serde::{Deserialize, Serialize};
 use std::io::{BufRead as _, BufReader, Write as _};
@@ -19,12 +15,7 @@ use std::sync::mpsc;
 use std::time::Duration;
 
 /// How long a lease lasts. Each round waits for one to end; a shorter one could be lost on a machine that is busy.
-pub(crate) const TTL: Duration = Duration::from_secs(2);
-/// The round fails if a worker's next line takes longer than this.
-const TIMEOUT: Duration = Duration::from_secs(30);
-const STEP: Duration = Duration::from_millis(2);
-/// How many times a process is polled for having stopped before the test fails.
-const STEPS_MAX: usize = 5_000;
+pub(crate) const TTL: Duration = Duration::from_secs(6);
 /// The environment variable that gives a worker process its task.
 const ORDER: &str = "KUNCI_ZOMBIE_ORDER";
 
@@ -45,15 +36,9 @@ pub(crate) struct Order {
 
 impl Order {
     /// For a writer of an item.
-    pub(crate) fn new<T: Target>(
-        cluster: &Cluster,
-        target: &T,
-        item: &str,
-        owner: &str,
-        fence: Fence,
-    ) -> Self {
+    pub(crate) fn new<T: Target>(endpoints: &str, target: &T, item: &str, owner: &str, fence: Fence) -> Self {
         Self {
-            endpoints: cluster.endpoints(),
+            endpoints: endpoints.split(',').map(str::to_owned).collect(),
             target: T::NAME.to_owned(),
             address: target.address(),
             resource: item.to_owned(),
@@ -112,7 +97,7 @@ impl Worker {
 
     /// Waits for its next line, which must begin with one of these words. Returns that word and the rest of the line.
     fn hear<'w>(&mut self, expected: &[&'w str]) -> (&'w str, String) {
-        let Ok(line) = self.words.recv_timeout(TIMEOUT) else {
+        let Ok(line) = self.words.recv_timeout(HANG) else {
             panic!("{} says nothing, expected {expected:?}; it has said {:#?}", self.name, self.said);
         };
         self.said.push(line.clone());
@@ -169,12 +154,7 @@ impl Worker {
     /// Sends the process SIGSTOP, and waits until all its threads have stopped.
     pub(crate) fn stop(&self) {
         kill_process(Pid::from_child(&self.process), Signal::STOP).unwrap();
-        let pid = self.process.id();
-        let stopped = (0..STEPS_MAX).any(|_| {
-            std::thread::sleep(STEP);
-            is_stopped(pid)
-        });
-        assert!(stopped, "{} goes on after SIGSTOP; it has said {:#?}", self.name, self.said);
+        until("the worker stands still", || is_stopped(self.process.id()));
     }
 
     /// Lets it go on from where it was stopped.
@@ -186,7 +166,7 @@ impl Worker {
     pub(crate) fn end(&mut self) {
         drop(self.orders.take());
         // It would block if its output weren't read to the end.
-        while let Ok(line) = self.words.recv_timeout(TIMEOUT) {
+        while let Ok(line) = self.words.recv_timeout(HANG) {
             self.said.push(line);
         }
         let ended = self.process.wait().unwrap();
@@ -237,7 +217,12 @@ fn the_worker_process() {
 /// Acquires the lock. Then, in a loop, checks the lock and runs the next command without checking again. Every program has such a
 /// gap between its last check and its write.
 async fn work<T: Target>(order: &Order) {
-    let client = Client::builder().best_effort(true).connect(order.endpoints.clone()).await.unwrap();
+    let client = Client::builder()
+        .best_effort(true)
+        .retry_timeout(HANG)
+        .connect(order.endpoints.clone())
+        .await
+        .unwrap();
     let mut handle = T::Handle::open(&order.address, &order.resource).await;
     let asked = client.lock(&order.resource).owner(&order.owner).ttl(TTL);
     let asked = if order.role == Role::Reader { asked.shared() } else { asked };
