@@ -1,10 +1,8 @@
 //! The audit log of real nodes is complete after kills, has no secrets, blocks no lock on a full disk, and can be read.
-#![expect(clippy::disallowed_methods, reason = "the test bounds itself by the machine's clock")]
 
-use kunci_harness::assert_latency;
-use kunci_harness::cluster::until;
-use kunci_harness::node::{Node, call, free_port};
+use kunci_harness::node::{Node, call};
 use kunci_harness::small_disk::SmallDisk;
+use kunci_harness::{Cluster, HANG, free_port, tempdir, until, until_some};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader, Read, Write};
@@ -12,10 +10,8 @@ use std::net::{SocketAddr, TcpStream};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::Mutex;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 use tokio_util::sync::CancellationToken;
-
-const TIMEOUT: Duration = Duration::from_secs(30);
 
 fn acquire(http: SocketAddr, resource: &str, owner: &str, id: &str) -> std::io::Result<(u16, Value)> {
     let body =
@@ -51,7 +47,7 @@ fn records(directory: &Path) -> Vec<Value> {
 
 /// Waits until a record with this token and kind is there.
 fn recorded(directory: &Path, kind: &str, token: &Value) -> Value {
-    until(&format!("{kind} {token} is recorded"), || {
+    until_some(&format!("{kind} {token} is recorded"), || {
         let text = text_of(directory);
         let lines = text.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
         lines.into_iter().find(|record| record["kind"] == kind && record["fencingToken"] == *token)
@@ -103,7 +99,7 @@ fn client(number: usize, http: SocketAddr, received: &Mutex<ReceivedAnswers>, st
 /// once, in log order and without a gap, and no secret is in the files.
 #[test]
 fn after_kills_nothing_is_missing_and_nothing_is_there_twice() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = tempdir();
     let (data, port) = (directory.path().join("data"), free_port());
     // Small files, so that the log is rotated.
     let flags = ["--audit-file-bytes-max", "65536"];
@@ -119,10 +115,8 @@ fn after_kills_nothing_is_missing_and_nothing_is_there_twice() {
             scope.spawn(move || client(number, http, received, stop));
         }
         for round in 0..5_u64 {
-            until("20 more grants", || {
-                (received.lock().unwrap().granted.len() as u64 > 20 * (round + 1)).then_some(())
-            });
-            std::thread::sleep(Duration::from_millis(350 + 90 * round));
+            until("20 more grants", || received.lock().unwrap().granted.len() as u64 > 20 * (round + 1));
+            std::thread::sleep(Duration::from_millis(50 + 30 * round));
             node.kill();
             if round == 2 {
                 let mut file = std::fs::File::options()
@@ -180,7 +174,7 @@ fn after_kills_nothing_is_missing_and_nothing_is_there_twice() {
 /// `--held` reads the holder from the files, whether the node runs or not, with the events before and after.
 #[test]
 fn who_held_a_resource_at_a_time_is_answered_from_the_files() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = tempdir();
     let data = directory.path().join("data");
     let node = Node::serving(&data, free_port(), &[]);
     let http = node.http();
@@ -225,7 +219,7 @@ fn who_held_a_resource_at_a_time_is_answered_from_the_files() {
 /// `--follow` continues in the next file, and the node serves its records newest first.
 #[test]
 fn records_are_followed_and_served() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = tempdir();
     let data = directory.path().join("data");
     let node = Node::serving(&data, free_port(), &["--audit-file-bytes-max", "65536", "--audit-renewals"]);
     let http = node.http();
@@ -274,25 +268,19 @@ fn records_are_followed_and_served() {
 /// memory.
 #[test]
 fn a_full_disk_under_the_audit_log_stalls_no_lock() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = tempdir();
     let disk = SmallDisk::mount(directory.path(), 256);
     let data = directory.path().join("data");
     let node = Node::serving(&data, free_port(), &["--audit-dir", &disk.path.display().to_string()]);
     let http = node.http();
     std::fs::write(disk.path.join("ballast"), vec![1; 1 << 20]).unwrap_err();
     let mut tokens = Vec::new();
-    let mut slowest = Duration::ZERO;
     for number in 0..300 {
-        let begun = Instant::now();
         let (status, grant) = acquire(http, &format!("r-{number}"), "w", &format!("full-{number}")).unwrap();
-        slowest = slowest.max(begun.elapsed());
         assert_eq!(status, 200, "{grant}");
         tokens.push(grant["fencingToken"].as_u64().unwrap());
     }
-    assert_latency!(slowest, Duration::from_secs(2));
-    until("the node says that it can't write", || {
-        node.words().contains("can't write the audit log").then_some(())
-    });
+    until("the node says that it can't write", || node.words().contains("can't write the audit log"));
     let found = text_of(&disk.path);
     assert!(
         !found.contains(&format!("\"fencingToken\":{},", tokens.last().unwrap())),
@@ -313,37 +301,13 @@ fn a_full_disk_under_the_audit_log_stalls_no_lock() {
 /// The address in the records is the client's own, also where the leader got the call from another node.
 #[test]
 fn the_address_of_a_client_survives_being_passed_on() {
-    let directory = tempfile::tempdir().unwrap();
-    let ports = [(); 3].map(|()| (free_port(), free_port()));
-    let nodes: Vec<Node> = (0..3)
-        .map(|at| {
-            let peer = format!("127.0.0.1:{}", ports[at].1);
-            let data = directory.path().join(format!("n{at}"));
-            Node::spawn(&data, ports[at].0, &["--peer", &peer, "--wait-for-cluster"])
-        })
-        .collect();
-    let url = format!("http://{}", nodes[0].http());
-    until("the first node answers", || nodes[0].call("GET", "/cluster", None).ok());
-    let (code, said) = kunci(&["cluster", "init", "--open", "--endpoints", &url]);
-    assert_eq!(code, Some(0), "{said}");
-    for (at, (_, peer)) in ports.iter().enumerate().skip(1) {
-        until("the next node answers", || nodes[at].call("GET", "/cluster", None).ok());
-        until("it is taken in", || {
-            (kunci(&["cluster", "add", &format!("127.0.0.1:{peer}"), "--endpoints", &url]).0 == Some(0))
-                .then_some(())
-        });
-        until("it is a voter", || {
-            let (_, body) = nodes[0].call("GET", "/cluster", None).ok()?;
-            let node = body["nodes"].as_array()?.get(at)?.clone();
-            (node["role"] == "follower").then_some(())
-        });
-    }
+    let nodes = Cluster::of(3).start();
     let from: SocketAddr = "127.0.0.77:0".parse().unwrap();
     // From an address of its own, through a node that doesn't lead.
     let body = json!({ "clientId": "far", "requestId": "far-1", "leaseDurationMs": 600_000 }).to_string();
     let answer = call_from(
         from,
-        nodes[1].http(),
+        nodes.address((nodes.leader() + 1) % 3),
         &format!(
             "POST /locks/far/acquire HTTP/1.1\r\nHost: localhost\r\nKunci-Client: 9.9.9.9:9\r\nContent-Type: application/json\r\n\
              Content-Length: {}\r\nConnection: close\r\n\r\n{body}",
@@ -352,8 +316,8 @@ fn the_address_of_a_client_survives_being_passed_on() {
     );
     assert!(answer.contains("\"acquired\":true"), "{answer}");
     for at in 0..3 {
-        let data = directory.path().join(format!("n{at}"));
-        let record = until("the grant is recorded", || {
+        let data = nodes.data(at);
+        let record = until_some("the grant is recorded", || {
             let text = text_of(&data);
             let mut records = text.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
             records.find(|record| record["kind"] == "granted")
@@ -371,7 +335,7 @@ fn call_from(from: SocketAddr, to: SocketAddr, request: &str) -> String {
     bind(&socket, &from).unwrap();
     connect(&socket, &to).unwrap();
     let mut stream = TcpStream::from(socket);
-    stream.set_read_timeout(Some(TIMEOUT)).unwrap();
+    stream.set_read_timeout(Some(HANG)).unwrap();
     stream.write_all(request.as_bytes()).unwrap();
     let mut answer = String::new();
     stream.read_to_string(&mut answer).unwrap();

@@ -2,13 +2,13 @@
 
 use kunci_harness::cluster::{kunci, words};
 use kunci_harness::server::Server;
-use std::path::Path;
+use kunci_harness::{root, tempdir};
 use std::process::Command;
 
 #[test]
 fn the_nightly_timer_is_valid_and_its_command_saves_a_backup() {
-    let units = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../deploy/systemd");
-    let directory = tempfile::tempdir().unwrap();
+    let units = root().join("deploy/systemd");
+    let directory = tempdir();
     for name in ["kunci-backup.service", "kunci-backup.timer"] {
         let unit = std::fs::read_to_string(units.join(name)).unwrap();
         std::fs::write(directory.path().join(name), unit.replace("/usr/bin/kunci", kunci_harness::program()))

@@ -1,31 +1,19 @@
-//! A cluster that requires access tokens, for the tests of the Redis and etcd protocols.
+//! A cluster that requires access tokens.
 
-use kunci_harness::cluster::{Single, done};
-use std::path::Path;
-use std::process::Command;
+use kunci_harness::Cluster;
+use kunci_harness::processes::run;
 
-/// An admin, and the callers `one` and `two`, which may lock what is under `jobs/`.
-pub(crate) struct Callers {
-    /// The flags with which a command asks the node as the admin.
-    pub(crate) as_admin: String,
-    /// The access tokens of `one` and `two`.
-    pub(crate) tokens: [String; 2],
-}
+/// The flag with which a command of the cluster runs as its administrator.
+pub(crate) const AS_ADMIN: &str = "--access-token-file admin";
 
-impl Callers {
-    /// Forms a cluster of this node. Each access token is also in a file of `directory`, with its caller's name.
-    pub(crate) fn form(node: &Single, directory: &Path) -> Self {
-        let file = |name: &str| directory.join(name).display().to_string();
-        done(&format!("cluster init --endpoints {} --admin-token-file {}", node.url(), file("admin")));
-        let as_admin = format!("--endpoints {} --access-token-file {}", node.url(), file("admin"));
-        let mut role = Command::new(kunci_harness::program());
-        role.args(["access", "role", "put", "jobs", "--rule", "lock prefix jobs/"]).args(as_admin.split(' '));
-        assert!(role.output().unwrap().status.success());
-        let tokens = ["one", "two"].map(|caller| {
-            done(&format!("access caller put {caller} --role jobs {as_admin}"));
-            done(&format!("access token new {caller} --file {} {as_admin}", file(caller)));
-            std::fs::read_to_string(file(caller)).unwrap().trim().to_owned()
-        });
-        Self { as_admin, tokens }
-    }
+/// Forms the cluster, and returns the access tokens of the callers `one` and `two`, which may lock what is under `jobs/`.
+pub(crate) fn form_with_callers(nodes: &mut Cluster) -> [String; 2] {
+    nodes.form("--admin-token-file admin");
+    let mut role = nodes.command(&format!("access role put jobs {AS_ADMIN} --rule"));
+    assert_eq!(run(role.arg("lock prefix jobs/")).code, Some(0));
+    ["one", "two"].map(|caller| {
+        nodes.done(&format!("access caller put {caller} --role jobs {AS_ADMIN}"));
+        nodes.done(&format!("access token new {caller} --file {caller} {AS_ADMIN}"));
+        std::fs::read_to_string(nodes.directory().join(caller)).unwrap().trim().to_owned()
+    })
 }

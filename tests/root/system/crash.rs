@@ -1,18 +1,16 @@
 //! A node that is killed at any moment loses nothing that it acknowledged.
 
-#![expect(clippy::disallowed_methods, reason = "the test bounds itself by the machine's clock")]
-
-use kunci_harness::node;
-use kunci_harness::node::{Node, free_port};
-use kunci_harness::processes::until;
+use kunci_harness::node::Node;
 use kunci_harness::small_disk::SmallDisk;
+use kunci_harness::{Cluster, HANG, free_port, node, tempdir, until};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
-use std::time::{Duration, Instant};
+use std::time::Duration;
+use tokio::time::Instant;
 
 const CLIENTS: usize = 8;
 const KILLS: usize = 10;
@@ -22,7 +20,6 @@ const KILLS: usize = 10;
 struct ReceivedAnswers {
     grants: BTreeMap<String, Value>,
     released: BTreeMap<String, Value>,
-    unknown: u64,
 }
 
 /// Acquires new resources until the test stops it, and releases every second one.
@@ -36,7 +33,6 @@ fn client(number: usize, http: SocketAddr, received: &Mutex<ReceivedAnswers>, st
             json!({ "clientId": format!("client-{number}"), "requestId": id, "leaseDurationMs": 3_600_000 });
         let path = format!("/locks/crash%2F{id}");
         let Ok((200, grant)) = node::call(http, "POST", &format!("{path}/acquire"), Some(&body)) else {
-            received.lock().unwrap().unknown += 1;
             std::thread::sleep(Duration::from_millis(5));
             continue;
         };
@@ -55,11 +51,8 @@ fn client(number: usize, http: SocketAddr, received: &Mutex<ReceivedAnswers>, st
 /// and lease id. This tests the guarantees S2 (tokens grow), S4 (what is acknowledged is on disk) and S5 (one grant per request).
 #[test]
 fn nothing_acknowledged_is_lost_when_the_node_is_killed() {
-    let directory = tempfile::tempdir().unwrap();
-    let data = directory.path().join("data");
-    let port = free_port();
-    let mut node = Node::serving(&data, port, &[]);
-    let http = node.http();
+    let mut nodes = Cluster::of(1).start();
+    let http = nodes.address(0);
     let (received, stop) =
         (Arc::new(Mutex::new(ReceivedAnswers::default())), Arc::new(AtomicBool::new(false)));
     let clients: Vec<_> = (0..CLIENTS)
@@ -71,15 +64,14 @@ fn nothing_acknowledged_is_lost_when_the_node_is_killed() {
     for round in 0..KILLS {
         until("ten more grants", || received.lock().unwrap().grants.len() > 10 * (round + 1));
         // The pauses differ, so that the node is killed at different moments, also while it starts.
-        std::thread::sleep(Duration::from_millis(40 + 97 * (round as u64 % 7)));
-        node.kill();
-        node = Node::serving(&data, port, &[]);
+        std::thread::sleep(Duration::from_millis(10 + 23 * (round as u64 % 7)));
+        nodes.restart(0);
     }
     stop.store(true, Ordering::Relaxed);
     for client in clients {
         client.join().unwrap();
     }
-    let received = received.lock().unwrap();
+    let (received, node) = (received.lock().unwrap(), nodes.node(0));
     assert!(received.grants.len() > 100, "only {} grants in {KILLS} rounds", received.grants.len());
     for (id, grant) in &received.grants {
         let owner = format!("client-{}", &id[1..id.find('-').unwrap()]);
@@ -114,7 +106,7 @@ fn nothing_acknowledged_is_lost_when_the_node_is_killed() {
 /// that it acknowledged.
 #[test]
 fn a_full_disk_ends_the_node_in_plain_words_and_loses_nothing() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = tempdir();
     let disk = SmallDisk::mount(directory.path(), DISK_MIB << 10);
     let data = disk.path.join("data");
     let mut node = Node::serving(&data, free_port(), &[]);
@@ -123,7 +115,7 @@ fn a_full_disk_ends_the_node_in_plain_words_and_loses_nothing() {
     let begun = Instant::now();
     let mut turn = 0_u64;
     let status = loop {
-        assert!(begun.elapsed() < Duration::from_secs(60), "the disk never filled up:\n{}", node.words());
+        assert!(begun.elapsed() < HANG, "the disk never filled up:\n{}", node.words());
         if let Some(status) = node.ended() {
             break status;
         }

@@ -1,13 +1,10 @@
 //! `kunci fence redis` against a real Redis.
-#![expect(
-    clippy::unwrap_used,
-    clippy::panic,
-    reason = "a test fails by a panic, in its helpers too, and says what a server said"
-)]
 
-use kunci_harness::console::{is_as_shown, steps};
-use kunci_harness::node::{Node, free_port};
+use crate::helpers::{AtNode as _, NOBODY};
+use crate::shell;
+use kunci_harness::console::steps;
 use kunci_harness::redis_server::RedisServer;
+use kunci_harness::{Cluster, tempdir};
 use redis::cmd;
 use serde_json::Value;
 use std::process::{Command, Stdio};
@@ -30,10 +27,10 @@ fn checked(server: &RedisServer) -> (i32, Value) {
 /// and admits the old ones.
 #[test]
 fn check_finds_a_token_that_the_cluster_has_not_given_out() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = tempdir();
     let server = RedisServer::start(directory.path(), &["--appendonly", "yes", "--appendfsync", "always"]);
-    let node = Node::serving(&directory.path().join("data"), free_port(), &[]);
-    let url = format!("http://{}", node.http());
+    let nodes = Cluster::of(1).start();
+    let url = nodes.url(0);
     let check = || kunci(&["check", "--redis", &server.url(), "--endpoints", &url]);
     assert_eq!(kunci(&["install", "--redis", &server.url()]).0, 0);
     assert_eq!(check(), (0, check().1, String::new()));
@@ -56,7 +53,7 @@ fn set(server: &RedisServer, name: &str, value: &str) {
 
 #[test]
 fn the_fence_is_installed_and_checked_by_two_commands() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = tempdir();
     let server = RedisServer::start(directory.path(), &["--appendonly", "yes", "--appendfsync", "always"]);
     let (code, report) = checked(&server);
     assert_eq!((code, codes(&report)), (1, vec!["not_installed"]), "{report}");
@@ -80,7 +77,7 @@ fn the_fence_is_installed_and_checked_by_two_commands() {
 
 #[test]
 fn settings_that_put_kept_tokens_at_risk_are_found() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = tempdir();
     let server = RedisServer::start(directory.path(), &[]);
     assert_eq!(kunci(&["install", "--redis", &server.url()]).0, 0);
     let (code, report) = checked(&server);
@@ -102,7 +99,7 @@ fn settings_that_put_kept_tokens_at_risk_are_found() {
 
 #[test]
 fn in_a_cluster_every_primary_is_asked() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = tempdir();
     let server = RedisServer::start(directory.path(), &["--cluster-enabled", "yes"]);
     cmd("CLUSTER").arg(&["ADDSLOTSRANGE", "0", "16383"]).exec(&mut server.connect()).unwrap();
     let (code, out, err) = kunci(&["install", "--redis", &server.url()]);
@@ -113,7 +110,7 @@ fn in_a_cluster_every_primary_is_asked() {
 
 #[test]
 fn the_library_can_be_loaded_by_hand() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = tempdir();
     let server = RedisServer::start(directory.path(), &[]);
     let (code, library, _) = kunci(&["print"]);
     assert_eq!(code, 0);
@@ -129,13 +126,13 @@ fn the_library_can_be_loaded_by_hand() {
 
 #[test]
 fn a_server_that_is_not_there_and_one_that_is_not_meant_end_in_different_codes() {
-    let (code, _, err) = kunci(&["check", "--redis", "redis://127.0.0.1:1"]);
+    let (code, _, err) = kunci(&["check", "--redis", &format!("redis://{NOBODY}")]);
     assert_eq!(code, 69, "{err}");
-    for url in ["rediss://127.0.0.1:1", "127.0.0.1:x", "http://a"] {
+    for url in [&format!("rediss://{NOBODY}"), "127.0.0.1:x", "http://a"] {
         let (code, _, err) = kunci(&["check", "--redis", url]);
         assert_eq!(code, 2, "{url}: {err}");
     }
-    let directory = tempfile::tempdir().unwrap();
+    let directory = tempdir();
     let server = RedisServer::start(directory.path(), &["--requirepass", "secret"]);
     let (code, _, err) = kunci(&["check", "--redis", &server.url()]);
     assert_eq!(code, 1, "{err}");
@@ -147,44 +144,19 @@ fn a_server_that_is_not_there_and_one_that_is_not_meant_end_in_different_codes()
 /// Every command of docs/fence-redis.md does what it shows, in the shell of a reader, with a node and a Redis.
 #[test]
 fn every_command_of_the_page_does_what_it_shows() {
-    let page = include_str!("../../../docs/fence-redis.md");
-    let steps = steps(page);
-    assert!(steps.len() >= 15, "only {} commands were found", steps.len());
-    let directory = tempfile::tempdir().unwrap();
-    let server = RedisServer::start(directory.path(), &["--appendonly", "yes", "--appendfsync", "always"]);
+    let nodes = Cluster::of(1).start();
+    let directory = nodes.directory();
+    let server = RedisServer::start(directory, &["--appendonly", "yes", "--appendfsync", "always"]);
     let port = server.url().rsplit(':').next().unwrap().to_owned();
-    let node = Node::serving(&directory.path().join("node"), free_port(), &[]);
+    let page = include_str!("../../../docs/fence-redis.md").replace(":6379", &format!(":{port}"));
+    // A `redis-cli` that adds the test's port. A shell function wouldn't reach the shells that `kunci exec` starts.
+    let own = format!(
+        "printf '#!/bin/sh\\nexec /usr/bin/redis-cli -p {port} \"$@\"' >redis-cli; chmod +x redis-cli"
+    );
+    assert!(shell::script(&own).current_dir(directory).status().unwrap().success());
 
-    // A `redis-cli` script that adds the test's port. A shell function wouldn't reach the shells that `kunci exec` starts.
-    let own = directory.path().join("bin");
-    std::fs::create_dir(&own).unwrap();
-    std::fs::write(own.join("redis-cli"), format!("#!/bin/sh\nexec /usr/bin/redis-cli -p {port} \"$@\"\n"))
-        .unwrap();
-    let mut script = "exec 2>&1\nchmod +x bin/redis-cli\n".to_owned();
-    for step in &steps {
-        script.push_str(&format!("{}\nprintf '\\036'\n", step.command));
-    }
-    let built = std::path::PathBuf::from(kunci_harness::program());
-    let path = std::env::var_os("PATH").unwrap_or_default();
-    let directories =
-        [own, built.parent().unwrap().to_owned()].into_iter().chain(std::env::split_paths(&path));
-    let output = Command::new("timeout")
-        .args(["60", "bash", "-c", &script])
-        .current_dir(directory.path())
-        .env("PATH", std::env::join_paths(directories).unwrap())
-        .env("REDIS_URL", server.url())
-        .env("KUNCI_ENDPOINTS", node.http().to_string())
-        .stdin(Stdio::null())
-        .output()
-        .unwrap();
-    let said =
-        String::from_utf8(output.stdout).unwrap().replace(&format!("127.0.0.1:{port}"), "127.0.0.1:6379");
-    let said: Vec<&str> = said.split('\u{1e}').collect();
-    assert_eq!(said.len(), steps.len() + 1, "{said:?}");
-    for (step, said) in steps.iter().zip(said) {
-        let (shown, said) = (step.shown.join("\n"), said.trim_end());
-        let is_right = shown.is_empty() && said.is_empty() || is_as_shown(shown.trim_end(), said);
-        let (line, command) = (step.line, step.command);
-        assert!(is_right, "docs/fence-redis.md:{line}: `{command}` shows\n{shown}\nbut says\n{said}");
-    }
+    shell::check(&steps(&page), 15, |shell| {
+        shell.current_dir(directory).env("PATH", format!("{}:{}", directory.display(), shell::search_path()));
+        shell.env("REDIS_URL", server.url()).env("KUNCI_ENDPOINTS", nodes.endpoints())
+    });
 }

@@ -1,4 +1,4 @@
-//! Tests that need root, servers and programs of others, or much time. `cargo xtask system` runs them.
+//! Tests that need root, servers and programs of others, or much time.
 #![expect(clippy::unwrap_used, clippy::panic, reason = "a test fails by a panic, in its helpers too")]
 
 mod audit;
@@ -14,6 +14,7 @@ mod etcd_protocol;
 mod fence_proxy;
 mod fence_redis;
 mod fencing;
+mod helpers;
 mod main_job;
 mod mysql_fence;
 mod object_fence;
@@ -28,5 +29,6 @@ mod replica;
 mod secured;
 mod server;
 mod server_command;
+mod shell;
 mod test_server_page;
 mod tls_clients;

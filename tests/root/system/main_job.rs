@@ -2,29 +2,24 @@
 //!
 //! The script must succeed with the lock and fail without it.
 
-use std::path::{Path, PathBuf};
-use std::process::{Command, Output, Stdio};
-
-/// Seconds that the script may take; it needs about ten on two cores.
-const SECONDS_MAX: &str = "60";
+use crate::shell;
+use kunci_harness::cluster::words;
+use kunci_harness::{HANG, root, tempdir};
+use std::process::{Command, Output};
 
 fn twenty_writers(arguments: &[&str]) -> Output {
-    let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../examples/twenty-writers.sh");
-    let own = std::env::var_os("PATH").unwrap_or_default();
-    let built = PathBuf::from(kunci_harness::program());
-    let path = std::iter::once(built.parent().unwrap().to_owned()).chain(std::env::split_paths(&own));
-    Command::new("timeout")
-        .args(["--kill-after=5", SECONDS_MAX, "bash"])
-        .arg(script)
-        .args(arguments)
-        .env("PATH", std::env::join_paths(path).unwrap())
-        .stdin(Stdio::null())
+    // The script starts a few hundred programs, one after the other.
+    let mut script = Command::new("timeout");
+    script
+        .args(["--kill-after=5", &(5 * HANG).as_secs().to_string(), "bash", "examples/twenty-writers.sh"])
+        .args(arguments);
+    let memory = tempdir();
+    script
+        .current_dir(root())
+        .env("PATH", shell::search_path())
+        .env("TMPDIR", memory.path())
         .output()
         .unwrap()
-}
-
-fn words(output: &Output) -> String {
-    format!("{}{}", String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr))
 }
 
 /// On one node that is killed repeatedly, a lock has one holder (guarantee S1), tokens grow (S2), nothing acknowledged is lost

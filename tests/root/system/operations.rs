@@ -3,55 +3,36 @@
 //! All machines of the page are simulated on this one: 10.N.0.1 is 127.0.N.1 here, each machine has its own directory, and
 //! `kunci server` runs until the page stops it.
 
+use crate::helpers::{Running, until_seen};
+use crate::shell;
 use kunci_harness::console::{Step, is_as_shown, steps};
+use kunci_harness::{HANG, tempdir};
 use std::collections::BTreeMap;
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::Command;
 use std::time::Duration;
-
-/// The longest command: one that waits until a new node votes.
-const COMMAND_SECONDS_MAX: &str = "60";
-
-/// A running `kunci server`.
-struct Server(Child);
-
-impl Drop for Server {
-    fn drop(&mut self) {
-        drop(self.0.kill());
-        drop(self.0.wait());
-    }
-}
+use tokio::time::Instant;
 
 /// All machines of the page.
 struct Machines {
     directory: tempfile::TempDir,
-    servers: BTreeMap<String, Server>,
+    servers: BTreeMap<String, Running>,
     /// The variables that the operator's shell has set.
     variables: BTreeMap<String, String>,
 }
 
 impl Machines {
-    fn new() -> Self {
-        Self { directory: tempfile::tempdir().unwrap(), servers: BTreeMap::new(), variables: BTreeMap::new() }
-    }
-
     fn directory_of(&self, machine: &str) -> PathBuf {
         let directory = self.directory.path().join(if machine.is_empty() { "operator" } else { machine });
         std::fs::create_dir_all(&directory).unwrap();
         directory
     }
 
-    /// A program in a machine's directory, with the built `kunci` first on the path.
-    fn program(&self, machine: &str, program: &str) -> Command {
-        let own = std::env::var_os("PATH").unwrap_or_default();
-        let built = PathBuf::from(kunci_harness::program());
-        let path = std::iter::once(built.parent().unwrap().to_owned()).chain(std::env::split_paths(&own));
-        let mut command = Command::new(program);
-        command.current_dir(self.directory_of(machine)).stdin(Stdio::null());
-        command.env("PATH", std::env::join_paths(path).unwrap());
+    /// Lets a command run on a machine.
+    fn on(&self, machine: &str, mut command: Command) -> Command {
         // The page's addresses are loopback here, and a node on loopback would form a cluster of its own.
-        command.env("KUNCI_WAIT_FOR_CLUSTER", "true");
+        command.current_dir(self.directory_of(machine)).env("KUNCI_WAIT_FOR_CLUSTER", "true");
         if machine.is_empty() {
             command.envs(&self.variables);
         }
@@ -98,11 +79,7 @@ impl Machines {
     }
 
     fn output(&self, machine: &str, command: &str) -> String {
-        let mut bash = self.program(machine, "timeout");
-        let output = bash
-            .args([COMMAND_SECONDS_MAX, "bash", "-c", &format!("exec 2>&1; {command}")])
-            .output()
-            .unwrap();
+        let output = self.on(machine, shell::script(&format!("exec 2>&1; {command}"))).output().unwrap();
         let text = String::from_utf8(output.stdout).unwrap();
         assert!(
             output.status.success(),
@@ -114,48 +91,20 @@ impl Machines {
     }
 
     fn start(&mut self, machine: &str, command: &str) {
-        let log = std::fs::File::options().create(true).append(true).open(self.log_of(machine)).unwrap();
-        // The shell is replaced by the node itself, so that it ends with the test.
-        let mut server = self.program(machine, "bash");
-        server.args(["-c", &format!("exec {command}")]);
-        let server = server.stdout(log.try_clone().unwrap()).stderr(log).spawn().unwrap();
-        assert!(
-            self.servers.insert(machine.to_owned(), Server(server)).is_none(),
-            "{machine} runs a node already"
-        );
+        let server = Running::start(&mut self.on(machine, shell::service(command)));
         let http: SocketAddr = word_after(command, "--listen").parse().unwrap();
-        for _ in 0..200 {
-            if TcpStream::connect(http).is_ok() {
-                return;
-            }
-            std::thread::sleep(Duration::from_millis(50));
-        }
-        panic!("`{command}` on {machine} has no node that listens:\n{}", self.logs());
+        until_seen("the node listens", || server.said(), |_| TcpStream::connect(http).is_ok());
+        assert!(self.servers.insert(machine.to_owned(), server).is_none(), "{machine} runs a node already");
     }
 
     fn stop(&mut self, machine: &str, signal: &str) {
         let mut server = self.servers.remove(machine).unwrap();
-        let signal = format!("-{signal}");
-        let killed = Command::new("kill").args([&signal, &server.0.id().to_string()]).status().unwrap();
-        assert!(killed.success());
-        for _ in 0..200 {
-            if server.0.try_wait().unwrap().is_some() {
-                return;
-            }
-            std::thread::sleep(Duration::from_millis(50));
-        }
-        panic!("{machine} doesn't end after kill {signal}:\n{}", self.logs());
-    }
-
-    fn log_of(&self, machine: &str) -> PathBuf {
-        self.directory.path().join(format!("{machine}.log"))
+        server.signal(signal);
+        server.wait();
     }
 
     fn logs(&self) -> String {
-        let log = |machine: &String| {
-            (machine.clone(), std::fs::read_to_string(self.log_of(machine)).unwrap_or_default())
-        };
-        self.servers.keys().map(log).map(|(machine, log)| format!("--- {machine}\n{log}")).collect()
+        self.servers.iter().map(|(machine, server)| format!("--- {machine}\n{}", server.said())).collect()
     }
 }
 
@@ -200,16 +149,18 @@ fn every_command_in_operations_does_what_it_shows() {
         "all of 127/8 is loopback on Linux"
     );
 
-    let mut machines = Machines::new();
+    let mut machines =
+        Machines { directory: tempdir(), servers: BTreeMap::new(), variables: BTreeMap::new() };
     for (page, step) in &steps {
         let shown = step.shown.join("\n");
         let is_right = |found: &str| shown.is_empty() || is_as_shown(&shown, found);
         let mut found = machines.run(step);
-        // A node's data about the others is up to two seconds old.
-        for _ in 0..20 {
-            if is_right(&found) || !step.command.starts_with("kunci cluster status") {
-                break;
-            }
+        // A node learns about the others with a delay.
+        let began_at = Instant::now();
+        while !is_right(&found)
+            && step.command.starts_with("kunci cluster status")
+            && began_at.elapsed() < HANG
+        {
             std::thread::sleep(Duration::from_millis(250));
             found = machines.run(step);
         }

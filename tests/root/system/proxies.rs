@@ -3,19 +3,20 @@
 //!
 //! The files name fixed ports, so each test runs in a network namespace of its own, which needs root.
 
-#![expect(clippy::disallowed_methods, reason = "a test is the real process, with the real clock")]
-
-use kunci_harness::node;
-use kunci_harness::node::Node;
+use crate::helpers::{Running, until_seen};
+use kunci_harness::node::{Node, metrics_text};
+use kunci_harness::{HANG, root, tempdir, until};
 use serde_json::{Value, json};
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
-use std::thread::sleep;
-use std::time::{Duration, Instant};
+use std::process::Command;
+use std::time::Duration;
+use tokio::time::Instant;
 
 const PROXY: &str = "127.0.0.1:8080";
+/// How long a node holds a waiting call open.
+const HELD_OPEN: Duration = Duration::from_secs(20);
 const OWN: (&str, &str) = ("locks.example.org", "");
 const BELOW: (&str, &str) = ("tools.example.org", "/kunci");
 
@@ -28,43 +29,22 @@ fn is_alone() -> bool {
     is_inside
 }
 
-/// A program that ends with its test.
-struct Proxy(Child);
-
-impl Drop for Proxy {
-    fn drop(&mut self) {
-        drop(self.0.kill());
-        drop(self.0.wait());
-    }
+/// A node at the port that the files name, once it is ready. After one failed health check, a proxy would avoid it for seconds.
+fn ready_node(directory: &Path, flags: &[&str]) -> Node {
+    Node::serving(&directory.join("node"), 7400, flags)
 }
 
-impl Proxy {
-    fn start(program: &str, arguments: &[&str], file: &Path) -> Self {
-        // Wait for the node first. After one failed health check, the proxy would treat it as down for seconds.
-        let http = std::net::SocketAddr::from(([127, 0, 0, 1], 7400));
-        until("the node is ready", || matches!(node::call(http, "GET", "/readyz", None), Ok((200, _))));
-        let proxy = Command::new(program).args(arguments).arg(file).stdin(Stdio::null()).spawn().unwrap();
-        let proxy = Self(proxy);
-        until("the node answers through the proxy", || {
-            call(OWN, "GET", "/readyz", None).is_some_and(|(status, _)| status == 200)
-        });
-        proxy
-    }
-}
-
-fn until(what: &str, is_so: impl Fn() -> bool) {
-    for _ in 0..300 {
-        if is_so() {
-            return;
-        }
-        sleep(Duration::from_millis(50));
-    }
-    panic!("15 s passed, and still not: {what}");
+/// Starts a proxy, and waits until the node answers through it.
+fn start_proxy(program: &str, arguments: &[&str], file: &Path) -> Running {
+    let proxy = Running::start(Command::new(program).args(arguments).arg(file));
+    let is_ready = |_: &String| call(OWN, "GET", "/readyz", None).is_some_and(|(status, _)| status == 200);
+    until_seen("the node answers through the proxy", || proxy.said(), is_ready);
+    proxy
 }
 
 fn ask((host, prefix): (&str, &str), method: &str, path: &str, body: Option<&Value>) -> Option<TcpStream> {
     let mut stream = TcpStream::connect(PROXY).ok()?;
-    stream.set_read_timeout(Some(Duration::from_secs(40))).ok()?;
+    stream.set_read_timeout(Some(HANG)).ok()?;
     let body = body.map(Value::to_string).unwrap_or_default();
     let length = body.len();
     write!(
@@ -84,7 +64,7 @@ fn call(site: (&str, &str), method: &str, path: &str, body: Option<&Value>) -> O
 }
 
 fn acquire(site: (&str, &str), owner: &str, wait_ms: u64) -> (u16, String) {
-    let body = json!({ "clientId": owner, "leaseDurationMs": 60_000, "waitTimeoutMs": wait_ms });
+    let body = json!({ "clientId": owner, "leaseDurationMs": 600_000, "waitTimeoutMs": wait_ms });
     call(site, "POST", "/locks/orders%2F42/acquire", Some(&body)).unwrap()
 }
 
@@ -92,30 +72,32 @@ fn acquire(site: (&str, &str), owner: &str, wait_ms: u64) -> (u16, String) {
 fn check(node: &Node, site: (&str, &str)) {
     let mut events = ask(site, "GET", "/events?prefix=orders", None).unwrap();
     let mut seen = String::new();
-    read_until(&mut events, &mut seen, "after revision", Duration::from_secs(2));
+    read_until(&mut events, &mut seen, "after revision");
 
     let (status, granted) = acquire(site, "a", 0);
     assert_eq!(status, 200, "{granted}");
     // An event arrives at once, not when a buffer is full.
-    read_until(&mut events, &mut seen, "event: granted", Duration::from_secs(2));
+    read_until(&mut events, &mut seen, "event: granted");
     let (_, there) = node.call("GET", "/locks/orders%2F42", None).unwrap();
     assert_eq!(there["holder"], "a", "the name came through as it was");
 
     // A client that gives up leaves the queue, so the next waiter gets the lock.
     let wait = json!({ "clientId": "gone", "waitTimeoutMs": 600_000 });
+    let began = Instant::now();
     let waiting = ask(site, "POST", "/locks/orders%2F42/acquire", Some(&wait)).unwrap();
     let waiters =
         || node.call("GET", "/locks/orders%2F42/queue", None).unwrap().1["waiters"].as_array().unwrap().len();
     until("it waits", || waiters() == 1);
     drop(waiting);
     until("it left the queue", || waiters() == 0);
+    assert!(began.elapsed() < HELD_OPEN, "it left only when the node ended its call");
 
     // The proxy allows a call that is held open for 20 s.
     let began = Instant::now();
     let (status, queued) = acquire(site, "b", 600_000);
-    assert!(status == 202 && began.elapsed() > Duration::from_secs(19), "{status} {queued}");
+    assert!(status == 202 && began.elapsed() > HELD_OPEN - Duration::from_secs(1), "{status} {queued}");
     // The node has sent keep-alives meanwhile.
-    read_until(&mut events, &mut seen, ": alive", Duration::from_secs(1));
+    read_until(&mut events, &mut seen, ": alive");
 
     let granted: Value =
         serde_json::from_str(&granted[granted.find('{').unwrap()..=granted.rfind('}').unwrap()]).unwrap();
@@ -130,25 +112,22 @@ fn check(node: &Node, site: (&str, &str)) {
     }
 }
 
-fn read_until(stream: &mut TcpStream, seen: &mut String, part: &str, within: Duration) {
-    let end = Instant::now() + within;
+/// Keep-alives would take hours to fill a proxy's buffer, so a stream that is buffered fails this.
+fn read_until(stream: &mut TcpStream, seen: &mut String, part: &str) {
     let mut bytes = [0; 4096];
+    stream.set_read_timeout(Some(HANG)).unwrap();
     while !seen.contains(part) {
-        let left = end.saturating_duration_since(Instant::now());
-        assert!(!left.is_zero(), "not within {within:?}: {part}; what came: {seen}");
-        stream.set_read_timeout(Some(left)).unwrap();
-        let count = stream.read(&mut bytes).unwrap_or(0);
+        let Ok(count @ 1..) = stream.read(&mut bytes) else { panic!("{part} isn't in: {seen}") };
         seen.push_str(&String::from_utf8_lossy(&bytes[..count]));
     }
 }
 
 /// Runs a file of `deploy/proxy`. Each of `edits` is a text in the file and its replacement.
 fn behind(program: &str, arguments: &[&str], file: &str, edits: &[(&str, &str)]) {
-    let data = tempfile::tempdir().unwrap();
+    let data = tempdir();
     let names = format!("{},{}", OWN.0, BELOW.0);
-    let node =
-        Node::spawn(&data.path().join("node"), 7400, &["--http-hosts", &names, "--peer", "127.0.0.1:0"]);
-    let original = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../deploy/proxy").join(file);
+    let node = ready_node(data.path(), &["--http-hosts", &names]);
+    let original = root().join("deploy/proxy").join(file);
     let mut text = std::fs::read_to_string(original).unwrap();
     for (from, to) in edits {
         assert!(text.contains(from), "{file} doesn't contain {from}");
@@ -156,10 +135,8 @@ fn behind(program: &str, arguments: &[&str], file: &str, edits: &[(&str, &str)])
     }
     let copy = data.path().join(file);
     std::fs::write(&copy, text).unwrap();
-    let _proxy = Proxy::start(program, arguments, &copy);
-    std::thread::scope(|scope| {
-        scope.spawn(|| check(&node, OWN));
-    });
+    let _proxy = start_proxy(program, arguments, &copy);
+    check(&node, OWN);
     let (status, page) = call(BELOW, "GET", "/", None).unwrap();
     assert!(status == 200 && page.contains("./ui/app.js"), "{status} {page}");
     let body = json!({ "clientId": "c" });
@@ -179,7 +156,7 @@ fn in_directory(directory: &Path) -> String {
 #[test]
 fn nginx_serves_kunci_with_the_documented_file() {
     if is_alone() {
-        let directory = tempfile::tempdir().unwrap();
+        let directory = tempdir();
         behind("/usr/sbin/nginx", &["-g", &in_directory(directory.path()), "-c"], "nginx.conf", &[]);
     }
 }
@@ -243,23 +220,24 @@ fn a_call_succeeds_after_the_node_closed_a_connection_that_the_proxy_kept() {
     if !is_alone() {
         return;
     }
-    let data = tempfile::tempdir().unwrap();
-    let flags = ["--http-hosts", OWN.0, "--peer", "127.0.0.1:0", "--http-idle-ms-max", "500"];
-    let _node = Node::spawn(&data.path().join("node"), 7400, &flags);
+    let data = tempdir();
+    let node = ready_node(data.path(), &["--http-hosts", OWN.0, "--http-idle-ms-max", "2000"]);
     let globals = in_directory(data.path());
     for (program, text) in LONG_TIMEOUTS {
         let file = data.path().join(program);
         std::fs::write(&file, text).unwrap();
         let arguments: &[&str] = if program == "nginx" { &["-g", &globals, "-c"] } else { &["-db", "-f"] };
-        let _proxy = Proxy::start(&format!("/usr/sbin/{program}"), arguments, &file);
-        for round in 0..3 {
+        let _proxy = start_proxy(&format!("/usr/sbin/{program}"), arguments, &file);
+        for round in 0..2 {
             let opened = connections_of_clients();
             for call in 0..5 {
                 let (status, answer) = acquire(OWN, &format!("{program}-{round}-{call}"), 0);
                 assert!(status == 200 || status == 409, "{status} {answer}");
             }
             assert!(connections_of_clients() < opened + 5, "{program} keeps its connections");
-            sleep(Duration::from_millis(1_000));
+            let is_alone =
+                || metrics_text(node.http()).contains("\nkunci_connections{protocol=\"http\"} 1\n");
+            until("the node has closed the connections of the proxy", is_alone);
         }
     }
 }
@@ -279,14 +257,14 @@ fn events_come_at_once_through_an_nginx_that_knows_nothing_of_them() {
     if !is_alone() {
         return;
     }
-    let data = tempfile::tempdir().unwrap();
-    let _node = Node::spawn(&data.path().join("node"), 7400, &["--peer", "127.0.0.1:0"]);
+    let data = tempdir();
+    let _node = ready_node(data.path(), &[]);
     let file = data.path().join("nginx.conf");
     let server = "server { listen 8080; location / { proxy_pass http://127.0.0.1:7400; } }";
     std::fs::write(&file, format!("events {{}} http {{ access_log off; {server} }}")).unwrap();
     let mut nginx = Command::new("/usr/sbin/nginx");
     nginx.args(["-g", &in_directory(data.path()), "-c"]).arg(&file);
-    let _proxy = Proxy(nginx.spawn().unwrap());
+    let _proxy = Running::start(&mut nginx);
     let plain = |path: &str| {
         let mut stream = TcpStream::connect(PROXY).ok()?;
         write!(stream, "GET {path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n").ok()?;
@@ -299,5 +277,5 @@ fn events_come_at_once_through_an_nginx_that_knows_nothing_of_them() {
         })
     });
     let (mut events, mut seen) = (plain("/events").unwrap(), String::new());
-    read_until(&mut events, &mut seen, "after revision", Duration::from_secs(2));
+    read_until(&mut events, &mut seen, "after revision");
 }

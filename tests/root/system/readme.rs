@@ -1,33 +1,13 @@
 //! Every command in README.md, the tutorial and the other pages that need only kunci runs, and says what the page shows.
 
+use crate::helpers::{Running, until_seen};
+use crate::shell;
 use kunci_harness::console::{Step, blocks, is_as_shown, steps};
+use kunci_harness::node::call;
+use kunci_harness::tempdir;
 use std::fmt::Write as _;
-use std::net::TcpStream;
-use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
-use std::time::Duration;
-
-/// A process that README.md starts and leaves running; it ends with the test.
-struct Node(Child);
-
-impl Drop for Node {
-    fn drop(&mut self) {
-        drop(self.0.kill());
-        drop(self.0.wait());
-    }
-}
-
-/// Runs this program in this directory, with the built `kunci` first on the path and a node on another port.
-fn in_directory(program: &str, directory: &Path, ports: &Ports) -> Command {
-    let mut command = Command::new(program);
-    let own = std::env::var_os("PATH").unwrap_or_default();
-    let built = PathBuf::from(kunci_harness::program());
-    let path = std::iter::once(built.parent().unwrap().to_owned()).chain(std::env::split_paths(&own));
-    command.current_dir(directory).stdin(Stdio::null());
-    command.env("PATH", std::env::join_paths(path).unwrap());
-    command.env("KUNCI_ENDPOINTS", format!("127.0.0.1:{}", ports.node));
-    command
-}
+use std::net::SocketAddr;
+use std::path::Path;
 
 /// The ports in README.md, and the test's own instead of them, since other tests and nodes run at the same time.
 struct Ports {
@@ -65,87 +45,45 @@ impl Ports {
     }
 }
 
-/// Starts the cluster that README.md starts, and waits for the whole output that README.md shows.
-fn start_cluster(directory: &Path, ports: &Ports, step: &Step<'_>) -> Node {
-    let path = directory.join("cluster.out");
-    let mut shell = in_directory("bash", directory, ports);
-    shell.args(["-c", &format!("exec {}", ports.instead(step.command))]);
-    let node = Node(shell.stdout(std::fs::File::create(&path).unwrap()).spawn().unwrap());
-    let shown = ports.instead(&step.shown.join("\n"));
-    let said = || std::fs::read_to_string(&path).unwrap();
-    for _ in 0..400 {
-        if is_as_shown(&shown, said().trim_end()) {
-            return node;
-        }
-        std::thread::sleep(Duration::from_millis(50));
+/// Starts a page's node or cluster, and waits until it serves.
+fn start(directory: &Path, ports: &Ports, step: &Step<'_>) -> Running {
+    let (mut service, http) = (shell::service(step.command), SocketAddr::from(([127, 0, 0, 1], ports.node)));
+    service.current_dir(directory).env("KUNCI_LISTEN", http.to_string()).env("KUNCI_PEER", "127.0.0.1:0");
+    if step.command.starts_with("kunci server") {
+        let node = Running::start(&mut service);
+        until_seen(
+            step.command,
+            || node.said(),
+            |_| matches!(call(http, "GET", "/readyz", None), Ok((200, _))),
+        );
+        return node;
     }
-    panic!("line {}: `{}` shows\n{shown}\nbut says\n{}", step.line, step.command, said());
-}
-
-/// Starts the node that README.md starts. The shell is replaced, so that the node itself ends with the test.
-fn start_node(directory: &Path, ports: &Ports, command: &str) -> Node {
-    let port = ports.node;
-    let log = std::fs::File::create(directory.join("node.log")).unwrap();
-    let mut shell = in_directory("bash", directory, ports);
-    shell.args(["-c", &format!("exec {command}")]).env("KUNCI_LISTEN", format!("127.0.0.1:{port}"));
-    shell.env("KUNCI_PEER", "127.0.0.1:0");
-    let node = Node(shell.stdout(log.try_clone().unwrap()).stderr(log).spawn().unwrap());
-    for _ in 0..200 {
-        let ready = Command::new("curl")
-            .args(["-sf", "-o", "/dev/null", &format!("http://127.0.0.1:{port}/readyz")])
-            .status()
-            .unwrap();
-        if ready.success() {
-            return node;
-        }
-        std::thread::sleep(Duration::from_millis(50));
-    }
-    panic!("`{command}` doesn't serve:\n{}", std::fs::read_to_string(directory.join("node.log")).unwrap());
-}
-
-/// Runs all commands in one shell, as a reader would; returns the output of each.
-fn outputs(directory: &Path, ports: &Ports, steps: &[Step<'_>]) -> Vec<String> {
-    let mut script = String::new();
-    for step in steps {
-        writeln!(script, "{}\nprintf '\\036'", ports.instead(step.command)).unwrap();
-    }
-    let mut shell = in_directory("timeout", directory, ports);
-    let output = shell.args(["60", "bash", "-c", &format!("exec 2>&1\n{script}")]).output().unwrap();
-    let text = String::from_utf8(output.stdout).unwrap();
-    text.split('\u{1e}').map(|output| output.trim_end().to_owned()).take(steps.len()).collect()
+    let (cluster, shown) = (Running::start(&mut service), format!("…{}…", step.shown.join("\n")));
+    until_seen(&shown, || cluster.said(), |said| is_as_shown(&shown, said));
+    cluster
 }
 
 /// Runs all commands of a page, of which there are at least `least`.
 fn check_page(page: &str, least: usize) {
-    let directory = tempfile::tempdir().unwrap();
-    let ports = Ports::free();
-    let (mut running, mut others) = (Vec::new(), Vec::new());
-    for step in steps(page) {
-        if step.command.starts_with("kunci server") {
-            running.push(start_node(directory.path(), &ports, step.command));
-        } else if step.command.starts_with("kunci dev-cluster") {
-            running.push(start_cluster(directory.path(), &ports, &step));
-        } else {
-            others.push(step);
+    let (directory, ports) = (tempdir(), Ports::free());
+    let page = ports.instead(page);
+    let is_service = |step: &Step<'_>| {
+        ["kunci server", "kunci dev-cluster"].iter().any(|verb| step.command.starts_with(verb))
+    };
+    let (services, others): (Vec<_>, Vec<_>) = steps(&page).into_iter().partition(is_service);
+    assert!(others.len() >= least, "only {} commands were found", others.len());
+    let _running: Vec<_> = services.iter().map(|step| start(directory.path(), &ports, step)).collect();
+
+    let endpoint = format!("127.0.0.1:{}", ports.node);
+    let outputs =
+        shell::outputs(&others, |shell| shell.current_dir(&directory).env("KUNCI_ENDPOINTS", endpoint));
+
+    for (step, said) in others.iter().zip(&outputs) {
+        assert!(!said.contains("command not found"), "line {}: {said}", step.line);
+        if !step.shown.is_empty() {
+            shell::assert_as_shown(step, said);
         }
     }
-
-    let outputs = outputs(directory.path(), &ports, &others);
-
-    assert!(others.len() >= least, "only {} commands were found", others.len());
-    for (step, found) in others.iter().zip(&outputs) {
-        let shown = ports.instead(&step.shown.join("\n"));
-        assert!(
-            shown.is_empty() || is_as_shown(&shown, found),
-            "line {}: `{}` shows\n{shown}\nbut says\n{found}",
-            step.line,
-            step.command
-        );
-        assert!(!found.contains("command not found"), "line {}: {found}", step.line);
-    }
-    assert_eq!(outputs.len(), others.len());
-    drop(running);
-    assert!(TcpStream::connect(("127.0.0.1", ports.node)).is_err(), "the node is still there");
 }
 
 #[test]

@@ -1,12 +1,8 @@
 //! The fence in a real Redis 7: by the function library and by the script, which must be the same.
-#![expect(
-    clippy::unwrap_used,
-    clippy::panic,
-    reason = "a test fails by a panic, in its helpers too, and says what a server said"
-)]
 
 use kunci_fence::redis::{LIBRARY, SCRIPT, fence_key, rejected};
 use kunci_harness::redis_server::RedisServer;
+use kunci_harness::{tempdir, until};
 use redis::{Connection, FromRedisValue, RedisError, RedisResult, cmd};
 use tempfile::TempDir;
 
@@ -26,7 +22,7 @@ struct Guarded {
 
 impl Guarded {
     fn start(arguments: &[&str]) -> Self {
-        let directory = tempfile::tempdir().unwrap();
+        let directory = tempdir();
         let server = RedisServer::start(directory.path(), arguments);
         let mut to = server.connect();
         cmd("FUNCTION").arg(&["LOAD", "REPLACE", LIBRARY]).exec(&mut to).unwrap();
@@ -120,7 +116,7 @@ fn a_smaller_token_is_rejected_with_both_numbers() {
 fn a_late_write_changes_nothing_whatever_the_command() {
     by_both(|writer| {
         let fence = "kunci:fence:{r}";
-        let set = ["SET", "first", "PX", "90000"];
+        let set = ["SET", "first", "PX", "900000"];
         assert_eq!(writer.write::<String>(fence, "{r}:text", "5", &set).unwrap(), "OK");
         assert_eq!(writer.write::<i64>(fence, "{r}:hash", "5", &["HSET", "field", "first"]).unwrap(), 1);
         assert_eq!(writer.write::<i64>(fence, "{r}:count", "6", &["INCRBY", "3"]).unwrap(), 3);
@@ -366,7 +362,7 @@ fn the_order_of_writes_is_the_order_of_tokens() {
 /// With an append-only file that is synced at each write, a kept token survives a kill, and so does the library.
 #[test]
 fn a_kept_token_survives_a_kill() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = tempdir();
     let arguments = ["--appendonly", "yes", "--appendfsync", "always"];
     let set = |server: &RedisServer, token: &str| {
         let call = ["kunci_set", "2", "kunci:fence:{r}", "{r}", token, "v", "EX", "600"];
@@ -387,8 +383,8 @@ fn a_kept_token_survives_a_kill() {
 /// The limit that the documentation states: a replica that had not heard of a token admits an older one once it leads.
 #[test]
 fn a_replica_that_lags_forgets_a_token_when_it_takes_over() {
-    let (directory, other) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
-    let primary = RedisServer::start(directory.path(), &[]);
+    let (directory, other) = (tempdir(), tempdir());
+    let primary = RedisServer::start(directory.path(), &["--repl-diskless-sync-delay", "0"]);
     let mut to_primary = primary.connect();
     cmd("FUNCTION").arg(&["LOAD", LIBRARY]).exec(&mut to_primary).unwrap();
     let port = primary.url().rsplit(':').next().unwrap().to_owned();
@@ -399,11 +395,7 @@ fn a_replica_that_lags_forgets_a_token_when_it_takes_over() {
     };
     assert_eq!(admit(&mut to_primary, "6").unwrap(), "6");
     // Repeated until the replica has the token; this is what WAIT is for.
-    let copies: i64 = (0..100)
-        .map(|_| cmd("WAIT").arg(&[1, 100]).query(&mut to_primary).unwrap())
-        .find(|copies| *copies > 0)
-        .expect("the replica follows");
-    assert_eq!(copies, 1);
+    until("the replica follows", || cmd("WAIT").arg(&[1, 100]).query(&mut to_primary) == Ok(1));
     assert_eq!(admit(&mut to_replica, "7").unwrap_err().code(), Some("READONLY"));
 
     cmd("REPLICAOF").arg(&["NO", "ONE"]).exec(&mut to_replica).unwrap();
@@ -416,8 +408,9 @@ fn a_replica_that_lags_forgets_a_token_when_it_takes_over() {
     assert_eq!(admit(&mut to_replica, "8").unwrap(), "8", "what nobody waited for is not");
 
     cmd("CONFIG").arg(&["SET", "min-replicas-to-write", "1"]).exec(&mut to_primary).unwrap();
-    let cut_off = admit(&mut to_primary, "10").unwrap_err();
-    assert_eq!(cut_off.code(), Some("NOREPLICAS"), "a primary that was cut off stops admitting: {cut_off}");
+    until("a primary that was cut off stops admitting", || {
+        admit(&mut to_primary, "10").is_err_and(|error| error.code() == Some("NOREPLICAS"))
+    });
 }
 
 /// In a cluster the fence key of a resource is in the slot of its data, and keys of two slots are refused.
@@ -426,15 +419,9 @@ fn in_a_cluster_the_fence_key_is_where_its_data_is() {
     let guarded = Guarded::start(&["--cluster-enabled", "yes"]);
     let mut writer = guarded.writer(By::Library);
     writer.plain::<()>(&["CLUSTER", "ADDSLOTSRANGE", "0", "16383"]).unwrap();
-    let is_up = |_: &u32| {
-        std::thread::sleep(std::time::Duration::from_millis(50));
-        guarded
-            .writer(By::Library)
-            .plain::<String>(&["CLUSTER", "INFO"])
-            .unwrap()
-            .contains("cluster_state:ok")
-    };
-    assert!((0..200).find(is_up).is_some(), "the cluster is up");
+    until("the cluster is up", || {
+        writer.plain::<String>(&["CLUSTER", "INFO"]).unwrap().contains("cluster_state:ok")
+    });
     for name in ["orders/42", "a b", "{", "a{b", "kunci", "日本"] {
         let fence = fence_key(name).unwrap();
         let mut slot = |key: &str| writer.plain::<u32>(&["CLUSTER", "KEYSLOT", key]).unwrap();

@@ -1,76 +1,43 @@
 //! A node as a process: settings that it refuses, its log, and its end.
 
+use crate::helpers::{Running, has};
+use crate::shell;
 use kunci_harness::processes::in_directory;
+use kunci_harness::{Cluster, HANG, tempdir, until};
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
-use std::path::{Path, PathBuf};
-use std::process::{Child, Command, ExitStatus, Stdio};
-use std::time::Duration;
+use std::path::Path;
+use std::process::Command;
 
-/// A node that ends with the test.
-struct Node {
-    process: Child,
-    log: PathBuf,
+/// `kunci server` as a user types it in this directory. Its ports are free ones, unless `flags` name others.
+fn server(directory: &Path, flags: &str) -> Running {
+    let mut command = shell::service(&format!("kunci server {flags}"));
+    command.current_dir(directory).env_remove("KUNCI_CONFIG").env_remove("KUNCI_DATA");
+    Running::start(command.env("KUNCI_LISTEN", "127.0.0.1:0").env("KUNCI_PEER", "127.0.0.1:0"))
 }
 
-impl Node {
-    fn spawn(directory: &Path, name: &str, arguments: &[&str]) -> Self {
-        let log = directory.join(format!("{name}.log"));
-        let words = std::fs::File::create(&log).unwrap();
-        let mut command = Command::new(kunci_harness::program());
-        command.arg("server").args(arguments).current_dir(directory).stdin(Stdio::null());
-        // The user's own settings mustn't reach this node, and other tests run at the same time.
-        command.env_remove("KUNCI_CONFIG").env_remove("KUNCI_LISTEN").env_remove("KUNCI_DATA");
-        command.env("KUNCI_PEER", "127.0.0.1:0");
-        let process = command.stdout(words.try_clone().unwrap()).stderr(words).spawn().unwrap();
-        Self { process, log }
-    }
-
-    fn words(&self) -> String {
-        std::fs::read_to_string(&self.log).unwrap()
-    }
-
-    /// Waits for up to ten seconds for this text in its log.
-    fn says(&self, words: &str) -> bool {
-        (0..200).any(|_| {
-            std::thread::sleep(Duration::from_millis(50));
-            self.words().contains(words)
-        })
-    }
-
-    fn address(&self) -> SocketAddr {
-        assert!(self.says("serving clients on "), "{}", self.words());
-        let words = self.words();
-        let rest = words.split("serving clients on ").nth(1).unwrap();
-        rest.split(';').next().unwrap().parse().unwrap()
-    }
-
-    fn signal(&self, name: &str) {
-        kunci_harness::processes::signal(self.process.id(), name);
-    }
-
-    fn wait(&mut self) -> ExitStatus {
-        for _ in 0..400 {
-            if let Some(status) = self.process.try_wait().unwrap() {
-                return status;
-            }
-            std::thread::sleep(Duration::from_millis(50));
-        }
-        self.process.kill().unwrap();
-        self.process.wait().unwrap()
-    }
+/// Waits for these words in a node's log, and returns the address that follows them.
+fn address_after(node: &Running, words: &str) -> SocketAddr {
+    let said = node.until_said(words);
+    let word = said.split_once(words).unwrap().1.split_whitespace().next().unwrap();
+    word.trim_end_matches([';', ',', '.']).parse().unwrap()
 }
 
-impl Drop for Node {
-    fn drop(&mut self) {
-        drop(self.process.kill());
-        drop(self.process.wait());
-    }
+fn address(node: &Running) -> SocketAddr {
+    address_after(node, "serving clients on ")
+}
+
+/// The log of a node that has to end by itself with this code.
+#[track_caller]
+fn refusal(directory: &Path, flags: &str, code: i32) -> String {
+    let mut node = server(directory, flags);
+    assert_eq!(node.wait(), Some(code), "{flags}: {}", node.said());
+    node.said()
 }
 
 fn request(http: SocketAddr, text: &str) -> TcpStream {
     let mut stream = TcpStream::connect(http).unwrap();
-    stream.set_read_timeout(Some(Duration::from_secs(20))).unwrap();
+    stream.set_read_timeout(Some(HANG)).unwrap();
     stream.write_all(text.as_bytes()).unwrap();
     stream
 }
@@ -92,46 +59,30 @@ fn acquire(http: SocketAddr, body: &str) -> TcpStream {
     )
 }
 
-/// Waits for up to ten seconds until somebody is in the queue of `a`.
-fn has_waiter(http: SocketAddr) -> bool {
-    let status = "GET /locks/a HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n";
-    (0..200).any(|_| {
-        std::thread::sleep(Duration::from_millis(50));
-        answer(request(http, status)).contains("\"queueLength\":1")
-    })
-}
-
 #[test]
 fn an_empty_directory_on_loopback_forms_a_cluster_and_says_so() {
-    let directory = tempfile::tempdir().unwrap();
-    let mut node = Node::spawn(directory.path(), "first", &["--listen", "127.0.0.1:0"]);
-    node.address();
+    let directory = tempdir();
+    let mut node = server(directory.path(), "");
+    address(&node);
 
-    let words = node.words();
+    let words = node.said();
     assert!(words.contains("data directory ./kunci-data was empty: formed cluster "), "{words}");
     let cluster = words.split("formed cluster ").nth(1).unwrap().split(',').next().unwrap().to_owned();
     node.signal("TERM");
-    assert_eq!(node.wait().code(), Some(0), "{}", node.words());
+    assert_eq!(node.wait(), Some(0), "{}", node.said());
 
-    let again = Node::spawn(directory.path(), "again", &["--listen", "127.0.0.1:0"]);
-    again.address();
-    assert!(again.words().contains(&format!("node 1 of cluster {cluster}")), "{}", again.words());
+    let again = server(directory.path(), "");
+    address(&again);
+    assert!(again.said().contains(&format!("node 1 of cluster {cluster}")), "{}", again.said());
 }
 
 #[test]
 fn an_empty_directory_beyond_loopback_forms_nothing_and_waits_to_be_told() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = tempdir();
     // Clients use loopback, for the test's sake; the address for peers makes it a node that others can reach.
-    let arguments = ["--without-tls", "--listen", "127.0.0.1:0", "--peer", "0.0.0.0:0"];
-    let mut node = Node::spawn(directory.path(), "node", &arguments);
-    assert!(
-        node.says("doesn't form a cluster by itself, since other machines can reach it"),
-        "{}",
-        node.words()
-    );
-    let words = node.words();
-    let (_, rest) = words.split_once("kunci cluster init --endpoints ").unwrap();
-    let http: SocketAddr = rest.split_once(". ").unwrap().0.parse().unwrap();
+    let mut node = server(directory.path(), "--without-tls --peer 0.0.0.0:0");
+    node.until_said("doesn't form a cluster by itself, since other machines can reach it");
+    let http = address_after(&node, "kunci cluster init --endpoints ");
 
     let get = |path: &str| {
         answer(request(http, &format!("GET {path} HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n")))
@@ -147,145 +98,100 @@ fn an_empty_directory_beyond_loopback_forms_nothing_and_waits_to_be_told() {
     assert!(!directory.path().join("kunci-data").exists());
 
     node.signal("TERM");
-    assert_eq!(node.wait().code(), Some(0), "{}", node.words());
+    assert_eq!(node.wait(), Some(0), "{}", node.said());
 }
 
 #[test]
 fn settings_that_do_not_fit_together_are_refused_before_anything_is_opened() {
-    let directory = tempfile::tempdir().unwrap();
-    let cases: [(&[&str], &str); 6] = [
-        (&["--peer", "0.0.0.0:0"], "--peer-ca, --peer-cert and --peer-key"),
-        (&["--peer-ca", "ca.pem"], "--peer-ca is given without --peer-cert and --peer-key"),
-        (&["--advertise", "0.0.0.0:7400"], "never 0.0.0.0, [::] or port 0"),
-        (&["--advertise-peer", "db1"], "the host and port by which others reach it"),
-        (&["--zone", ""], "1 to 128 bytes"),
-        (&["--priority", "256"], "a whole number from 0 to 255"),
-    ];
-    for (arguments, words) in cases {
-        let mut node = Node::spawn(directory.path(), "node", arguments);
-        assert_eq!(node.wait().code(), Some(2), "{arguments:?}: {}", node.words());
-        assert!(node.words().contains(words), "{arguments:?}: {}", node.words());
+    let directory = tempdir();
+    for (flags, code, words) in [
+        ("--listen 0.0.0.0:0", 2, "kunci: --listen: 0.0.0.0:0 can be reached from other machines"),
+        ("--listen 0.0.0.0:0", 2, "--without-tls"),
+        ("--peer 0.0.0.0:0", 2, "--peer-ca, --peer-cert and --peer-key"),
+        ("--peer-ca ca.pem", 2, "--peer-ca is given without --peer-cert and --peer-key"),
+        ("--advertise 0.0.0.0:7400", 2, "never 0.0.0.0, [::] or port 0"),
+        ("--advertise-peer db1", 2, "the host and port by which others reach it"),
+        ("--zone ''", 2, "1 to 128 bytes"),
+        ("--priority 256", 2, "a whole number from 0 to 255"),
+        ("--peer-ca no-ca.pem --peer-cert no-cert.pem --peer-key no-key.pem", 1, "no-ca.pem"),
+    ] {
+        has(&refusal(directory.path(), flags, code), words);
     }
-    let tls = ["--peer-ca", "no-ca.pem", "--peer-cert", "no-cert.pem", "--peer-key", "no-key.pem"];
-    let mut node = Node::spawn(directory.path(), "node", &[&["--listen", "127.0.0.1:0"], &tls[..]].concat());
-    assert_eq!(node.wait().code(), Some(1), "{}", node.words());
-    assert!(node.words().contains("no-ca.pem"), "{}", node.words());
     assert!(!directory.path().join("kunci-data").exists());
 }
 
 #[test]
-fn an_address_beyond_loopback_is_refused_without_tls() {
-    let directory = tempfile::tempdir().unwrap();
-    let mut node = Node::spawn(directory.path(), "node", &["--listen", "0.0.0.0:0"]);
-
-    assert_eq!(node.wait().code(), Some(2));
-    assert!(node.words().starts_with("kunci: --listen: 0.0.0.0:0 can be reached from other machines"));
-    assert!(node.words().contains("--without-tls"));
-}
-
-#[test]
 fn a_directory_or_an_address_in_use_is_refused_in_plain_words() {
-    let directory = tempfile::tempdir().unwrap();
-    let first = Node::spawn(directory.path(), "first", &["--listen", "127.0.0.1:0"]);
-    let http = first.address();
+    let directory = tempdir();
+    let first = server(directory.path(), "");
+    let (http, peer) = (address(&first), address_after(&first, "members at "));
 
-    let mut second = Node::spawn(directory.path(), "second", &["--listen", "127.0.0.1:0"]);
-    assert_eq!(second.wait().code(), Some(1));
-    let words = second.words();
-    let expected = format!("data directory ./kunci-data is in use by process {}", first.process.id());
-    assert!(words.contains(&expected), "{words}");
-
-    let mut third =
-        Node::spawn(directory.path(), "third", &["--listen", &http.to_string(), "--data", "other"]);
-    assert_eq!(third.wait().code(), Some(1));
-    assert!(third.words().contains(&format!("listen for clients on {http}: ")), "{}", third.words());
-    let peer = first.words().split("members at ").nth(1).unwrap().split(',').next().unwrap().to_owned();
-    let mut fourth = Node::spawn(
-        directory.path(),
-        "fourth",
-        &["--listen", "127.0.0.1:0", "--peer", &peer, "--data", "other"],
-    );
-    assert_eq!(fourth.wait().code(), Some(1));
-    assert!(
-        fourth.words().contains(&format!("listen for the other members on {peer}: ")),
-        "{}",
-        fourth.words()
-    );
+    for (flags, words) in [
+        (String::new(), format!("data directory ./kunci-data is in use by process {}", first.id())),
+        (format!("--listen {http} --data other"), format!("listen for clients on {http}: ")),
+        (format!("--peer {peer} --data other"), format!("listen for the other members on {peer}: ")),
+    ] {
+        has(&refusal(directory.path(), &flags, 1), &words);
+    }
     assert!(!directory.path().join("other").exists(), "a directory was made for a node that never started");
 }
 
 #[test]
-fn the_native_protocol_is_served_where_the_node_says_until_it_stops() {
-    let directory = tempfile::tempdir().unwrap();
-    let mut node = Node::spawn(directory.path(), "node", &["--listen", "127.0.0.1:0"]);
-    node.address();
-    let mut holder = request(node.address(), "A a 30 try owner=holder\n");
-    let mut granted = [0; 4];
-    holder.read_exact(&mut granted).unwrap();
-    assert_eq!(&granted, b"A A ");
-    let waiting = request(node.address(), "A a 30 60 req=w-1\n");
-    assert!(has_waiter(node.address()), "{}", node.words());
-
-    node.signal("TERM");
-
-    let answer = answer(waiting);
-    assert!(answer.starts_with("E A a code=outcome_unknown applied=unknown retry_ms="), "{answer}");
-    assert!(answer.contains(" req=w-1 "), "{answer}");
-    assert_eq!(node.wait().code(), Some(0), "{}", node.words());
-}
-
-#[test]
 fn a_stop_ends_waiting_calls_with_a_retriable_answer() {
-    let directory = tempfile::tempdir().unwrap();
-    let mut node = Node::spawn(directory.path(), "node", &["--listen", "127.0.0.1:0"]);
-    let http = node.address();
-    assert!(answer(acquire(http, r#"{"clientId":"holder"}"#)).starts_with("HTTP/1.1 200 "));
-    let waiting = acquire(http, r#"{"clientId":"waiter","waitTimeoutMs":60000}"#);
-    assert!(has_waiter(http), "{}", node.words());
+    let mut nodes = Cluster::of(1).start();
+    let http = nodes.address(0);
+    nodes.done("acquire a --ttl 10m");
+    let by_http = acquire(http, r#"{"clientId":"waiter","waitTimeoutMs":600000}"#);
+    let by_native = request(http, "A a 30 600 req=w-1\n");
+    until("both wait", || nodes.node(0).call("GET", "/locks/a", None).unwrap().1["queueLength"] == 2);
 
-    node.signal("TERM");
+    nodes.node(0).signal("TERM");
 
-    let answer = answer(waiting);
-    assert!(answer.starts_with("HTTP/1.1 503 "), "{answer}");
-    assert!(answer.to_lowercase().contains("retry-after"), "{answer}");
-    assert_eq!(node.wait().code(), Some(0), "{}", node.words());
+    let (by_http, by_native) = (answer(by_http), answer(by_native));
+    assert!(
+        by_http.starts_with("HTTP/1.1 503 ") && by_http.to_lowercase().contains("retry-after"),
+        "{by_http}"
+    );
+    assert!(by_native.starts_with("E A a code=outcome_unknown applied=unknown retry_ms="), "{by_native}");
+    has(&by_native, " req=w-1 ");
+    assert_eq!(nodes.node_mut(0).wait().code(), Some(0));
 }
 
 #[test]
 fn a_second_signal_stops_at_once() {
-    let directory = tempfile::tempdir().unwrap();
-    let mut node = Node::spawn(directory.path(), "node", &["--listen", "127.0.0.1:0"]);
-    let http = node.address();
+    let directory = tempdir();
+    let mut node = server(directory.path(), "");
+    let http = address(&node);
     // Half a request: a stop waits for the rest, for a limited time.
     let body_to_come = "POST /locks/a/acquire HTTP/1.1\r\nhost: localhost\r\ncontent-type: application/json\r\n\
-                        content-length: 9\r\n\r\n{";
-    let _half = request(http, body_to_come);
-    std::thread::sleep(Duration::from_millis(300));
+                        content-length: 9\r\nexpect: 100-continue\r\n\r\n";
+    let mut half = request(http, body_to_come);
+    // The node asks for the body once it has read the head.
+    half.read_exact(&mut [0]).unwrap();
 
     node.signal("TERM");
-    assert!(node.says("a second signal stops at once"), "{}", node.words());
+    node.until_said("a second signal stops at once");
     node.signal("INT");
 
-    assert_eq!(node.wait().code(), Some(130), "{}", node.words());
+    assert_eq!(node.wait(), Some(130), "{}", node.said());
 }
 
 #[test]
 fn json_log_lines_are_json_from_first_to_last() {
-    let directory = tempfile::tempdir().unwrap();
-    let mut node =
-        Node::spawn(directory.path(), "node", &["--listen", "127.0.0.1:0", "--log-format", "json"]);
-    node.address();
+    let directory = tempdir();
+    let mut node = server(directory.path(), "--log-format json");
+    address(&node);
     node.signal("INT");
-    assert_eq!(node.wait().code(), Some(0));
+    assert_eq!(node.wait(), Some(0));
 
-    for line in node.words().lines() {
+    for line in node.said().lines() {
         assert!(serde_json::from_str::<serde_json::Value>(line).is_ok(), "{line}");
     }
 }
 
 #[test]
 fn config_show_says_where_each_value_comes_from() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = tempdir();
     std::fs::write(directory.path().join("k.toml"), "\nlog_format = \"json\"\n").unwrap();
     let show = |arguments: &[&str]| {
         let mut command = Command::new(kunci_harness::program());
@@ -312,21 +218,19 @@ fn config_show_says_where_each_value_comes_from() {
 }
 
 /// A node that speaks TLS with clients that have a certificate, in a directory with all that they need.
-fn node_with_tls(directory: &Path) -> Node {
+fn node_with_tls(directory: &Path) -> Running {
     for made in ["cert ca", "cert node 1 --host 127.0.0.1", "cert client admin"] {
         let (code, said) = in_directory(directory, kunci_harness::program(), made, "");
         assert_eq!(code, Some(0), "{made}: {said}");
     }
-    let files = "--tls-cert node-1.pem --tls-key node-1.key --client-ca ca.pem --client-cert-required";
-    let arguments = ["--listen", "127.0.0.1:0"].into_iter().chain(files.split(' '));
-    Node::spawn(directory, "node", &arguments.collect::<Vec<_>>())
+    server(directory, "--tls-cert node-1.pem --tls-key node-1.key --client-ca ca.pem --client-cert-required")
 }
 
 #[test]
 fn every_command_speaks_tls_once_it_is_told_the_authority() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = tempdir();
     let node = node_with_tls(directory.path());
-    let address = node.address();
+    let address = address(&node);
     let own = "--ca ca.pem --cert client-admin.pem --key client-admin.key";
     for (job, endpoints) in [("nightly", address.to_string()), ("hourly", format!("https://{address}"))] {
         for (command, says) in [
@@ -337,7 +241,7 @@ fn every_command_speaks_tls_once_it_is_told_the_authority() {
             ("history JOB", "granted"),
             ("policy", "ttl"),
             ("top --once", "node 1 leads"),
-            ("bench reads --clients 2 --duration 200ms --warm-up 0s", "status"),
+            ("bench reads --clients 2 --rate 10 --duration 3s --warm-up 0s", "status"),
         ] {
             let arguments = format!("{command} {own} --endpoints {endpoints}").replace("JOB", job);
             let (code, said) = in_directory(directory.path(), kunci_harness::program(), &arguments, "");
@@ -352,14 +256,14 @@ fn every_command_speaks_tls_once_it_is_told_the_authority() {
 
 #[test]
 fn a_certificate_that_is_not_accepted_is_told_with_what_to_do() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = tempdir();
     let node = node_with_tls(directory.path());
-    let (address, port) = (node.address(), node.address().port());
+    let (plain_node, address) = (server(directory.path(), "--data plain"), address(&node));
+    let (plain, port) = (address_after(&plain_node, "serving clients on "), address.port());
     std::fs::create_dir(directory.path().join("other")).unwrap();
     let kunci = |arguments: &str| in_directory(directory.path(), kunci_harness::program(), arguments, "");
     assert_eq!(kunci("cert ca --dir other").0, Some(0));
     assert_eq!(kunci("cert client admin --dir other").0, Some(0));
-    let plain = Node::spawn(directory.path(), "plain", &["--listen", "127.0.0.1:0", "--data", "plain"]);
     let own = "--cert client-admin.pem --key client-admin.key";
     let foreign = "--cert other/client-admin.pem --key other/client-admin.key";
     for (options, says) in [
@@ -376,7 +280,7 @@ fn a_certificate_that_is_not_accepted_is_told_with_what_to_do() {
             "the authority of this client's certificate",
         ),
         (format!("--endpoints localhost:{port} --ca ca.pem {own}"), "but for node-1.kunci, 127.0.0.1"),
-        (format!("--endpoints {} --ca ca.pem {own}", plain.address()), "it doesn't speak TLS"),
+        (format!("--endpoints {plain} --ca ca.pem {own}"), "it doesn't speak TLS"),
         (format!("--endpoints http://{address} --ca ca.pem {own}"), "use https://"),
         (format!("--endpoints {address} {own}"), "shown over TLS only"),
         (format!("--endpoints {address} --ca ca.pem --key client-admin.key"), "--key goes with --cert"),
@@ -390,11 +294,9 @@ fn a_certificate_that_is_not_accepted_is_told_with_what_to_do() {
 /// Sets up access from nothing, until a program may lock what it needs and nothing else.
 #[test]
 fn an_access_token_is_drawn_shown_once_replaced_and_kept_from_commands() {
-    let directory = tempfile::tempdir().unwrap();
-    let node = Node::spawn(directory.path(), "node", &["--listen", "127.0.0.1:0", "--wait-for-cluster"]);
-    let how = "kunci cluster init --endpoints ";
-    assert!(node.says(how), "{}", node.words());
-    let address = node.words().split(how).nth(1).unwrap().split(". ").next().unwrap().to_owned();
+    let directory = tempdir();
+    let node = server(directory.path(), "--wait-for-cluster");
+    let address = address_after(&node, "kunci cluster init --endpoints ");
     let kunci = |arguments: &str, token: &str| {
         let home = directory.path().display();
         let environment =
@@ -440,5 +342,5 @@ fn an_access_token_is_drawn_shown_once_replaced_and_kept_from_commands() {
     does("whoami", "", "jobs/report");
     does("logout", "", "logged out");
     refuses("acquire orders/3 --try", "", "`kunci login`");
-    assert!(!node.words().contains(&one) && !node.words().contains(&admin));
+    assert!(!node.said().contains(&one) && !node.said().contains(&admin));
 }

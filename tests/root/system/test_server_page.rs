@@ -1,10 +1,11 @@
 //! The commands of docs/test-server.md, which use curl.
 
+use crate::shell;
 use kunci_harness::console::{is_as_shown, steps};
-use kunci_harness::processes::{kunci, run};
+use kunci_harness::processes::kunci;
 use serde_json::Value;
 use std::io::{BufRead as _, BufReader};
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
 #[test]
 fn every_command_of_the_page_does_what_it_shows() {
@@ -18,20 +19,11 @@ fn every_command_of_the_page_does_what_it_shows() {
     assert!(is_as_shown(steps(introduction)[0].shown[0], &first_line), "{first_line}");
 
     let steps = steps(controls);
-    let script: String = steps.iter().map(|step| format!("{}\nprintf '\\036'\n", step.command)).collect();
-    let script = format!("exec 2>&1\nkunci() {{ \"$0\" \"$@\"; }}\n{script}");
-    let ran =
-        run(Command::new("bash").args(["-c", &script, kunci_harness::program()]).stdout(Stdio::piped()));
-
-    let outputs: Vec<&str> = ran.stdout.split_terminator('\u{1e}').collect();
-    assert!(outputs.len() == steps.len() && steps.len() >= 20, "{outputs:?}");
-    for (step, found) in steps.iter().zip(outputs) {
-        let shown = step.shown.join("\n");
-        assert!(
-            shown.is_empty() || is_as_shown(&shown, found),
-            "`{}` shows\n{shown}\nbut says\n{found}",
-            step.command
-        );
+    assert!(steps.len() >= 20, "only {} commands were found", steps.len());
+    for (step, said) in steps.iter().zip(shell::outputs(&steps, |shell| shell)) {
+        if !step.shown.is_empty() {
+            shell::assert_as_shown(step, &said);
+        }
     }
     drop(server.stdin.take());
     server.wait().unwrap();

@@ -1,8 +1,8 @@
 //! curl and OpenSSL as clients of a node that requires TLS and client certificates.
 
-use kunci_harness::cluster::until;
-use kunci_harness::node::{Node, free_port};
+use kunci_harness::node::Node;
 use kunci_harness::processes::{in_directory, signal};
+use kunci_harness::{free_port, tempdir, until};
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 
@@ -10,7 +10,7 @@ use std::net::TcpStream;
 /// client without a certificate.
 #[test]
 fn clients_speak_tls_and_prove_themselves_where_the_node_wants_it() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = tempdir();
     let kunci = |arguments: &str| in_directory(directory.path(), kunci_harness::program(), arguments, "");
     for made in ["cert ca", "cert node 1 --host 127.0.0.1", "cert client jobs/report"] {
         assert_eq!(kunci(made).0, Some(0), "{made}: {}", kunci(made).1);
@@ -21,7 +21,7 @@ fn clients_speak_tls_and_prove_themselves_where_the_node_wants_it() {
     let proof = ["--client-ca", &authority, "--client-cert-required"];
     let mut node = Node::spawn(&directory.path().join("data"), free_port(), &[&tls[..], &proof[..]].concat());
     let address = node.http();
-    let until_said = |words: &str| until(words, || node.words().contains(words).then_some(()));
+    let until_said = |words: &str| until(words, || node.words().contains(words));
     until_said("serving clients on ");
 
     let curl = |arguments: &str| in_directory(directory.path(), "curl", &format!("-sS {arguments}"), "");
@@ -56,5 +56,5 @@ fn clients_speak_tls_and_prove_themselves_where_the_node_wants_it() {
     let by_name = format!("--cacert ca.pem {own} https://localhost:{}/livez", address.port());
     assert_eq!(curl(&by_name).0, Some(0), "{}", curl(&by_name).1);
     signal(node.pid(), "TERM");
-    assert_eq!(until("the node ends", || node.ended()).code(), Some(0), "{}", node.words());
+    assert_eq!(node.wait().code(), Some(0), "{}", node.words());
 }

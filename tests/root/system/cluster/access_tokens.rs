@@ -1,107 +1,103 @@
 //! Access tokens on the command line, when something goes wrong.
 
-use kunci_harness::cluster::{Single, done, refused, until, words};
+use crate::callers::AS_ADMIN;
+use crate::helpers::{AtNode as _, NOBODY, Running, has};
+use kunci_harness::cluster::{refused, words};
+use kunci_harness::processes::run;
+use kunci_harness::{Cluster, tempdir, until};
 use std::fs::{self, File};
 use std::os::unix::fs::PermissionsExt as _;
-use std::path::Path;
-use std::process::Command;
 
-/// Forms a cluster of this node. Returns the options with which a command runs as its administrator.
-fn form(node: &Single, token_file: &Path) -> String {
-    let (url, file) = (node.url(), token_file.display());
-    done(&format!("cluster init --endpoints {url} --admin-token-file {file}"));
-    format!("--endpoints {url} --access-token-file {file}")
+/// A node that requires access tokens.
+fn formed() -> Cluster {
+    let mut nodes = Cluster::of(1).unformed();
+    nodes.form("--admin-token-file admin");
+    nodes
 }
 
-fn command(line: &str) -> Command {
-    let mut command = Command::new(kunci_harness::program());
-    command.args(line.split(' '));
-    command
+/// Makes the caller `job` with one rule, and returns the flag with which a command runs as that caller.
+fn job(nodes: &Cluster, rule: &str) -> &'static str {
+    assert_eq!(run(nodes.command(&format!("access role put own {AS_ADMIN} --rule")).arg(rule)).code, Some(0));
+    nodes.done(&format!("access caller put job --role own {AS_ADMIN}"));
+    nodes.done(&format!("access token new job --file job {AS_ADMIN}"));
+    "--access-token-file job"
 }
 
 /// The messages of a run whose standard output is full.
-fn unprinted(line: &str) -> String {
-    let output = command(line).stdout(File::create("/dev/full").unwrap()).output().unwrap();
+fn unprinted(nodes: &Cluster, line: &str) -> String {
+    let output = nodes.command(line).stdout(File::create("/dev/full").unwrap()).output().unwrap();
     assert_eq!(output.status.code(), Some(74), "{}", words(&output));
     words(&output)
 }
 
 #[test]
 fn a_refused_access_token_leaves_the_old_one_in_its_file() {
-    let (data, directory) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
-    let (node, file) = (Single::start(data.path(), "a", &[]), directory.path().join("token"));
-    let admin = form(&node, &file);
+    let (nodes, directory) = (formed(), tempdir());
+    let file = directory.path().join("token");
+    fs::copy(nodes.directory().join("admin"), &file).unwrap();
     let old = fs::read(&file).unwrap();
     let new = format!("access token new admin --file {}", file.display());
 
-    refused(1, &format!("{new} --endpoints {}", node.url()));
+    nodes.refused_at(0, 1, &new);
     assert_eq!(fs::read(&file).unwrap(), old);
-    done(&format!("{new} {admin}"));
+
+    nodes.done(&format!("{new} --access-token-file {}", file.display()));
     assert_ne!(fs::read(&file).unwrap(), old);
     assert_eq!(fs::read_dir(directory.path()).unwrap().count(), 1);
 }
 
 #[test]
 fn an_unprinted_access_token_is_told_if_it_is_the_first_and_else_removed() {
-    let directory = tempfile::tempdir().unwrap();
-    let (node, file) = (Single::start(directory.path(), "a", &[]), directory.path().join("token"));
-    let said = unprinted(&format!("cluster init --endpoints {}", node.url()));
-    fs::write(&file, said.split_once("its first access token is ").unwrap().1).unwrap();
-    let admin = format!("--endpoints {} --access-token-file {}", node.url(), file.display());
+    let nodes = Cluster::of(1).unformed();
 
-    let said = unprinted(&format!("access token new admin {admin}"));
+    let said = unprinted(&nodes, "cluster init");
+    fs::write(nodes.directory().join("admin"), said.split_once("its first access token is ").unwrap().1)
+        .unwrap();
+
+    let said = unprinted(&nodes, &format!("access token new admin {AS_ADMIN}"));
     let named = said.split_once("nobody has read access token ").unwrap().1;
     let id = named.split_once(", so it was removed").unwrap().0;
-    assert!(!done(&format!("access token ls {admin}")).contains(id));
+    assert!(!nodes.done(&format!("access token ls {AS_ADMIN}")).stdout.contains(id));
 }
 
 #[test]
 fn an_admin_token_file_that_cannot_be_read_is_not_written_over() {
     let file = tempfile::NamedTempFile::new().unwrap();
     fs::write(&file, [0xff]).unwrap();
-    refused(2, &format!("cluster init --endpoints 127.0.0.1:1 --admin-token-file {}", file.path().display()));
+    refused(2, &format!("cluster init --endpoints {NOBODY} --admin-token-file {}", file.path().display()));
     assert_eq!(fs::read(&file).unwrap(), [0xff]);
 }
 
 #[test]
 fn a_node_warns_of_a_node_token_that_every_account_can_read() {
-    let (directory, file) = (tempfile::tempdir().unwrap(), tempfile::NamedTempFile::new().unwrap());
+    let file = tempfile::NamedTempFile::new().unwrap();
     fs::set_permissions(&file, fs::Permissions::from_mode(0o644)).unwrap();
-    let single = Single::start(directory.path(), "a", &["--node-token-file", file.path().to_str().unwrap()]);
-    until("it warns", || single.node.words().contains("can use the node token").then_some(()));
+    let nodes = Cluster::of(1).flags(&format!("--node-token-file {}", file.path().display())).unformed();
+
+    until("it warns", || nodes.log(0).contains("can use the node token"));
 }
 
 #[test]
 fn a_waiter_hears_of_its_unlimited_wait_with_or_without_the_right_to_read() {
-    let directory = tempfile::tempdir().unwrap();
-    let (node, file) = (Single::start(directory.path(), "a", &[]), directory.path().join("job"));
-    let admin = form(&node, &directory.path().join("admin"));
-    done(&format!("access role put locking --rule lock {admin}"));
-    done(&format!("access caller put job --role locking {admin}"));
-    done(&format!("access token new job --file {} {admin}", file.display()));
-    let job = format!("--endpoints {} --access-token-file {}", node.url(), file.display());
-    let held = command(&format!("acquire --ttl 5m {job}")).args(["a b", "--owner", "c d"]).output().unwrap();
-    assert!(held.status.success(), "{}", words(&held));
+    let nodes = formed();
+    let job = job(&nodes, "lock");
+    assert_eq!(
+        run(nodes.command(&format!("acquire --ttl 5m {job}")).args(["a b", "--owner", "c d"])).code,
+        Some(0)
+    );
 
-    for (caller, hears) in [(admin, r#"held by "c d" under"#), (job, "you may not read who holds it")] {
-        let log = tempfile::NamedTempFile::new().unwrap();
-        let mut acquire = command(&format!("acquire {caller}"));
-        let mut waiter = acquire.arg("a b").stderr(log.reopen().unwrap()).spawn().unwrap();
-        let said = until("it is reported", || {
-            fs::read_to_string(&log).ok().filter(|said| said.contains("has no limit"))
-        });
-        waiter.kill().unwrap();
-        waiter.wait().unwrap();
+    for (caller, hears) in [(AS_ADMIN, r#"held by "c d" under"#), (job, "you may not read who holds it")] {
+        let waiter = Running::start(nodes.command(&format!("acquire {caller}")).arg("a b"));
+        let said = waiter.until_said("has no limit");
         assert!(said.contains(r#"waiting for "a b""#) && said.contains(hears), "{said}");
     }
 }
 
 #[test]
 fn the_hooks_of_an_election_do_not_get_the_access_token() {
-    let directory = tempfile::tempdir().unwrap();
-    let (node, file) = (Single::start(directory.path(), "a", &[]), directory.path().join("admin"));
-    form(&node, &file);
-    let mut elect = command(&format!("elect r --endpoints {} --on-loss env --on-gain", node.url()));
+    let nodes = formed();
+    let file = nodes.directory().join("admin");
+    let mut elect = nodes.command("elect r --on-loss env --on-gain");
     elect.arg("env; kill $PPID").env("KUNCI_ACCESS_TOKEN", fs::read_to_string(&file).unwrap().trim());
 
     let said = words(&elect.output().unwrap());
@@ -112,19 +108,13 @@ fn the_hooks_of_an_election_do_not_get_the_access_token() {
 
 #[test]
 fn a_caller_that_may_not_read_opens_what_it_has_closed() {
-    let directory = tempfile::tempdir().unwrap();
-    let (node, file) = (Single::start(directory.path(), "a", &[]), directory.path().join("job"));
-    let admin = form(&node, &directory.path().join("admin"));
-    let role =
-        command(&format!("access role put closing {admin} --rule")).arg("force prefix orders/").output();
-    assert!(role.unwrap().status.success());
-    done(&format!("access caller put job --role closing {admin}"));
-    done(&format!("access token new job --file {} {admin}", file.display()));
-    let job = format!("--endpoints {} --access-token-file {}", node.url(), file.display());
+    let nodes = formed();
+    let job = job(&nodes, "force prefix orders/");
 
-    refused(1, &format!("close --all --reason moving {job}"));
-    done(&format!("close orders/1 --reason moving {job}"));
-    assert!(done(&format!("open orders/1 {job}")).contains("opened"));
-    assert!(done(&format!("open orders/1 {job}")).contains("nothing to open"));
-    assert!(!done(&format!("closures {admin}")).contains("moving"));
+    nodes.refused_at(0, 1, &format!("close --all --reason moving {job}"));
+    nodes.done(&format!("close orders/1 --reason moving {job}"));
+
+    has(&nodes.done_at(0, &format!("open orders/1 {job}")), "opened");
+    has(&nodes.done_at(0, &format!("open orders/1 {job}")), "nothing to open");
+    assert!(!nodes.done_at(0, &format!("closures {AS_ADMIN}")).contains("moving"));
 }

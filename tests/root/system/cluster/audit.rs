@@ -1,57 +1,36 @@
 //! Which nodes of a cluster record a grant, with and without `audit_as_follower`.
 
-use kunci_harness::cluster::{acquire, cluster, done, until};
-use kunci_harness::node::{Node, free_port};
+use kunci_harness::cluster::{acquire, cluster, done};
+use kunci_harness::{Cluster, until, until_some};
 use serde_json::Value;
-use std::path::PathBuf;
-use tempfile::TempDir;
 
 const LEADER_ONLY: &str = "--audit-as-follower=false";
 
 /// Two nodes, of which the first leads.
-struct Pair {
-    nodes: Vec<Node>,
-    flags: [Vec<String>; 2],
-    directory: TempDir,
-}
+struct Pair(Cluster);
 
 impl Pair {
     fn form(replication: &str, setting: &str) -> Self {
-        let peers = [(); 2].map(|()| format!("127.0.0.1:{}", free_port()));
-        let of_mode = match replication {
-            "priority" => format!("--replication priority --preempt-ms off --peers {}", peers.join(",")),
-            _ => "--wait-for-cluster".to_owned(),
-        };
-        let flags = peers.map(|peer| {
-            format!("--peer {peer} {of_mode} {setting}").split_whitespace().map(str::to_owned).collect()
-        });
-        let mut pair = Self { nodes: Vec::new(), flags, directory: tempfile::tempdir().unwrap() };
-        pair.nodes = vec![pair.start(0, free_port()), pair.start(1, free_port())];
-        done(&format!("cluster form --open --endpoints {},{}", pair.nodes[0].http(), pair.nodes[1].http()));
+        let nodes = Cluster::of(2).flags(setting);
+        let pair = Self(
+            if replication == "priority" { nodes.priority().flags("--preempt-ms off") } else { nodes }
+                .start(),
+        );
         pair.let_lead(0);
         pair
     }
 
-    fn start(&self, index: usize, port: u16) -> Node {
-        let flags: Vec<&str> = self.flags[index].iter().map(String::as_str).collect();
-        Node::spawn(&self.data(index), port, &flags)
-    }
-
-    fn data(&self, index: usize) -> PathBuf {
-        self.directory.path().join(index.to_string())
-    }
-
     fn let_lead(&self, index: usize) {
-        let (http, id) = (self.nodes[index].http(), index + 1);
-        if until("there is a leader", || cluster(http)?["leader"].as_u64()) != id as u64 {
+        let (http, id) = (self.0.address(index), index + 1);
+        if until_some("there is a leader", || cluster(http)?["leader"].as_u64()) != id as u64 {
             done(&format!("cluster transfer {id} --endpoints {http}"));
         }
-        until("it leads", || (cluster(http)?["leader"] == id).then_some(()));
+        until_some("it leads", || (cluster(http)?["leader"] == id).then_some(()));
     }
 
     fn audit(&self, index: usize, options: &str) -> String {
-        until("there is an audit log", || self.data(index).join("audit.jsonl").exists().then_some(()));
-        done(&format!("audit --data {} {options}", self.data(index).display()))
+        until("there is an audit log", || self.0.data(index).join("audit.jsonl").exists());
+        done(&format!("audit --data {} {options}", self.0.data(index).display()))
     }
 
     /// The kinds of a node's grants and gaps, with their resources.
@@ -67,7 +46,7 @@ impl Pair {
     /// A node may have been a follower while the cluster was formed, so its records may begin with a gap.
     fn has_story(&self, index: usize, story: &str) {
         let is_recorded = || self.story(index).trim_start_matches("gap ") == story;
-        until(&format!("node {index} has recorded `{story}`"), || is_recorded().then_some(()));
+        until(&format!("node {index} has recorded `{story}`"), || is_recorded());
     }
 }
 
@@ -75,7 +54,7 @@ impl Pair {
 fn a_follower_records_the_grants_too() {
     let pair = Pair::form("quorum", "");
 
-    acquire(pair.nodes[0].http(), "first", "a");
+    acquire(pair.0.address(0), "first", "a");
 
     pair.has_story(0, "first");
     pair.has_story(1, "first");
@@ -88,7 +67,7 @@ fn with_leader_only_auditing_each_node_has_gaps_for_the_time_that_it_followed() 
 
         for (leader, resource) in [(0, "first"), (1, "second"), (0, "third")] {
             pair.let_lead(leader);
-            acquire(pair.nodes[leader].http(), resource, "a");
+            acquire(pair.0.address(leader), resource, "a");
         }
 
         pair.has_story(0, "first gap third");
@@ -102,12 +81,11 @@ fn with_leader_only_auditing_each_node_has_gaps_for_the_time_that_it_followed() 
 #[test]
 fn a_killed_leader_records_what_it_had_not_written_when_it_is_back() {
     let mut pair = Pair::form("quorum", LEADER_ONLY);
-    let http = pair.nodes[0].http();
-    acquire(http, "first", "a");
+    acquire(pair.0.address(0), "first", "a");
 
-    pair.nodes.remove(0).kill();
-    std::fs::remove_file(pair.data(0).join("audit.jsonl")).unwrap();
-    let _again = pair.start(0, http.port());
+    pair.0.kill(0);
+    std::fs::remove_file(pair.0.data(0).join("audit.jsonl")).unwrap();
+    pair.0.start_node(0);
 
-    until("it has recorded the grant", || pair.story(0).contains("first").then_some(()));
+    until("it has recorded the grant", || pair.story(0).contains("first"));
 }

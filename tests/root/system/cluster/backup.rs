@@ -1,7 +1,9 @@
 //! `kunci backup`, with real nodes.
 
-use kunci_harness::cluster::{Dev, acquire, cluster, done, free_base_port, refused, until, voters};
-use kunci_harness::node::{Node, call, free_port};
+use crate::helpers::AtNode as _;
+use kunci_harness::cluster::{acquire, cluster, done, refused, voters};
+use kunci_harness::node::{Node, call};
+use kunci_harness::{Cluster, free_port, tempdir, until};
 use serde_json::{Value, json};
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
@@ -10,12 +12,6 @@ use std::path::Path;
 
 fn json(line: &str) -> Value {
     serde_json::from_str(&done(&format!("{line} --json"))).unwrap()
-}
-
-fn single(data: &Path) -> Node {
-    let node = Node::spawn(data, free_port(), &["--peer", &format!("127.0.0.1:{}", free_port())]);
-    until("the node serves", || node.call("GET", "/readyz", None).ok().filter(|(status, _)| *status == 200));
-    node
 }
 
 fn names_in(directory: &Path) -> Vec<String> {
@@ -28,24 +24,23 @@ fn names_in(directory: &Path) -> Vec<String> {
 /// Guarantee S2: fencing tokens keep growing, also across a restore.
 #[test]
 fn a_lost_cluster_goes_on_from_its_backup_with_larger_tokens() {
-    let (old_directory, new_directory) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
-    let file = new_directory.path().join("nightly").display().to_string();
-    let old = Dev::start(old_directory.path(), free_base_port(), 3);
-    let follower = old.http((old.leader(&[0]) + 1) % 3);
+    let (old, mut new) = (Cluster::of(3).start(), Cluster::of(3).stopped());
+    let file = new.directory().join("nightly").display().to_string();
+    let follower = old.address((old.leader() + 1) % 3);
     let held = acquire(follower, "held", "a");
     done(&format!("close db/ --prefix --reason migration --endpoints {follower}"));
     let saved = json(&format!("backup save {file} --endpoints {follower}"));
     let later = acquire(follower, "later", "a")["fencingToken"].as_u64().unwrap();
     drop(old);
 
-    let data = new_directory.path().join("dev/node-0/data");
-    let restored = json(&format!("backup restore {file} --data {} --close-for 1h", data.display()));
-    let new = Dev::start(new_directory.path(), free_base_port(), 3);
+    let restored = json(&format!("backup restore {file} --data {} --close-for 1h", new.data(0).display()));
+    new.start_all();
+    new.form("--open");
 
     assert_eq!((&saved["leases"], &saved["closures"]), (&json!(1), &json!(1)), "{saved}");
     assert_eq!(restored["backup"], saved);
     assert_eq!(std::fs::metadata(&file).unwrap().permissions().mode() & 0o777, 0o600);
-    let reported = cluster(new.http(1)).unwrap();
+    let reported = cluster(new.address(1)).unwrap();
     assert_eq!(
         (voters(&reported), &reported["clusterId"]),
         (vec![1, 2, 3], &restored["clusterId"]),
@@ -53,13 +48,16 @@ fn a_lost_cluster_goes_on_from_its_backup_with_larger_tokens() {
     );
     assert_ne!(restored["clusterId"], saved["clusterId"]);
     // The nodes that joined have the state too, and know where the first one is.
-    done(&format!("cluster transfer 2 --endpoints {}", new.http(0)));
-    assert_eq!(reported["nodes"][0]["address"], new.http(0).to_string());
-    let at = new.http(0);
+    done(&format!("cluster transfer 2 --endpoints {}", new.address(0)));
+    assert_eq!(reported["nodes"][0]["address"], new.address(0).to_string());
+    let at = new.address(0);
     let tried = |resource: &str| refused(1, &format!("acquire {resource} --try --endpoints {at}"));
     assert!(tried("later").contains("restored from a backup"));
-    assert!(done(&format!("open --all --id restored --endpoints {at}")).contains("held stays closed for 9m"));
-    assert!(tried("held").contains("closed for another 9m"), "{}", tried("held"));
+    // The lease had ten minutes, and the restore closed everything else for an hour.
+    let is_rest_of_lease =
+        |said: &str, words: &str| (1..10).any(|minutes| said.contains(&format!("{words} {minutes}m")));
+    assert!(is_rest_of_lease(&new.done_at(0, "open --all --id restored"), "held stays closed for"));
+    assert!(is_rest_of_lease(&tried("held"), "closed for another"), "{}", tried("held"));
     assert!(tried("db/1").contains("migration"));
     let renewed =
         call(at, "POST", "/locks/held/renew", Some(&json!({ "leaseId": held["leaseId"] }))).unwrap();
@@ -71,8 +69,9 @@ fn a_lost_cluster_goes_on_from_its_backup_with_larger_tokens() {
 /// A second restore doesn't repeat the tokens of the first.
 #[test]
 fn tokens_grow_across_a_kill_of_a_restored_node_and_across_a_second_restore() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = tempdir();
     let (file, data) = (directory.path().join("nightly"), |name: &str| directory.path().join(name));
+    let single = |data: &Path| Node::serving(data, free_port(), &[]);
     let restore = |name: &str| {
         done(&format!("backup restore {} --data {} --close-for 0s", file.display(), data(name).display()));
     };
@@ -92,8 +91,8 @@ fn tokens_grow_across_a_kill_of_a_restored_node_and_across_a_second_restore() {
 
 #[test]
 fn a_file_or_a_directory_that_cannot_be_used_is_named_and_nothing_changes() {
-    let directory = tempfile::tempdir().unwrap();
-    let node = single(&directory.path().join("old"));
+    let directory = tempdir();
+    let node = Node::serving(&directory.path().join("old"), free_port(), &[]);
     let home = directory.path().join("home");
     std::fs::create_dir(&home).unwrap();
     let path = |name: &str| home.join(name).display().to_string();
@@ -137,15 +136,15 @@ fn stalled_reader(at: SocketAddr) -> (TcpStream, String) {
 
 #[test]
 fn readers_that_stall_hold_up_no_lock_and_are_cut_off_when_they_lose_the_right() {
-    let directory = tempfile::tempdir().unwrap();
-    let node = single(&directory.path().join("node"));
+    let directory = tempdir();
+    let node = Node::serving(&directory.path().join("node"), free_port(), &["--http-write-ms-max", "600000"]);
     let at = node.http();
     // Makes a backup of 8 MB, which is more than the socket buffers of both ends hold.
     let fill = |lane: u32| {
         for number in 0..100 {
             let names: Vec<_> = (0..16).map(|each| format!("{lane}-{number}-{each:0240}")).collect();
             let metadata = "m".repeat(1_000);
-            let body = json!({ "clientId": "a", "leaseDurationMs": 600_000, "resources": names, "metadata": metadata });
+            let body = json!({ "clientId": "a", "leaseDurationMs": 600_000, "resources": names, "waitTimeoutMs": 600_000, "metadata": metadata });
             let granted = call(at, "POST", "/acquire", Some(&body)).unwrap();
             assert_eq!(granted.0, 200, "{granted:?}");
         }
@@ -158,13 +157,13 @@ fn readers_that_stall_hold_up_no_lock_and_are_cut_off_when_they_lose_the_right()
     acquire(at, "meanwhile", "b");
     drop(readers);
     let saved = json(&format!(
-        "backup save {} --endpoints {at} --retry-timeout 30s",
+        "backup save {} --endpoints {at} --retry-timeout 2m",
         directory.path().join("f").display()
     ));
     assert_eq!(saved["leases"], 25_601);
-    until("the node says so", || node.words().contains("a backup was sent only in part").then_some(()));
+    until("the node says so", || node.words().contains("a backup was sent only in part"));
     until("one backup is counted", || {
-        kunci_harness::node::metrics_text(at).contains("\nkunci_backups_total 1\n").then_some(())
+        kunci_harness::node::metrics_text(at).contains("\nkunci_backups_total 1\n")
     });
 
     let (mut reader, _) = stalled_reader(at);
@@ -173,7 +172,7 @@ fn readers_that_stall_hold_up_no_lock_and_are_cut_off_when_they_lose_the_right()
         let changed = call(at, "PUT", path, Some(&body)).unwrap();
         assert_eq!(changed.0, 200, "{changed:?}");
     }
-    until("the node gives up", || node.words().contains("its caller has lost the right").then_some(()));
+    until("the node gives up", || node.words().contains("its caller has lost the right"));
     let mut rest = Vec::new();
     drop(reader.read_to_end(&mut rest));
     assert!(!rest.ends_with(b"\r\n0\r\n\r\n"), "the answer ends as if it were whole");

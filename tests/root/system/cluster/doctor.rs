@@ -1,11 +1,11 @@
 //! `kunci doctor`, with real nodes. Its unit tests cover the findings that need a faulty machine or a day's wait.
 
-use kunci_harness::cluster::{Single, acquire, done, kunci, until, words};
-use kunci_harness::node::call;
-use kunci_harness::node::metrics_text;
+use crate::helpers::until_seen;
+use kunci_harness::cluster::{acquire, done, kunci, words};
+use kunci_harness::node::{call, metrics_text};
+use kunci_harness::{Cluster, root, until_some};
 use serde_json::{Value, json};
 use std::net::SocketAddr;
-use std::path::Path;
 
 /// Each finding's kind and text, except for findings that may really be true of this machine.
 fn findings(at: SocketAddr) -> Vec<String> {
@@ -28,28 +28,24 @@ fn has(findings: &[String], beginning: &str) {
 
 #[test]
 fn a_sound_cluster_has_no_finding_and_a_node_that_is_down_is_one() {
-    let directory = tempfile::tempdir().unwrap();
-    let [a, b, c] = ["a", "b", "c"].map(|name| Single::start(directory.path(), name, &["--zone", name]));
-    has(&findings(a.http()), "members null: this node belongs to no cluster");
-    done(&format!("cluster form --open --endpoints {},{},{}", a.http(), b.http(), c.http()));
-    acquire(a.http(), "held", "a");
-    until("nothing is found", || findings(b.http()).is_empty().then_some(()));
+    let mut nodes = Cluster::of(3).each(|index, node| _ = node.arg(format!("--zone={index}"))).unformed();
+    has(&findings(nodes.address(0)), "members null: this node belongs to no cluster");
 
-    c.node.kill();
+    nodes.form("--open");
+    acquire(nodes.address(0), "held", "a");
+    until_seen("nothing is found", || findings(nodes.address(1)), Vec::is_empty);
 
-    has(&findings(b.http()), "not_checked 3: its machine can't be looked at");
+    nodes.kill(2);
+    has(&findings(nodes.address(1)), "not_checked 3: its machine can't be looked at");
 }
 
 #[test]
 fn zones_long_ttls_and_long_queues_are_found() {
-    let directory = tempfile::tempdir().unwrap();
-    let nodes = [("a", &["--zone", "one"][..]), ("b", &["--zone", "one"]), ("c", &[])];
-    let [a, b, c] = nodes.map(|(name, flags)| Single::start(directory.path(), name, flags));
-    let at = a.http();
-    done(&format!("cluster form --open --endpoints {at},{},{}", b.http(), c.http()));
+    let nodes = Cluster::of(3).each(|index, node| _ = node.args((index < 2).then_some("--zone=one"))).start();
+    let at = nodes.address(0);
     for number in 0..100 {
         let lease = json!({ "leaseId": acquire(at, &format!("short-{number}"), "a")["leaseId"] });
-        until("it is released", || {
+        until_some("it is released", || {
             call(at, "POST", &format!("/locks/short-{number}/release"), Some(&lease))
                 .ok()
                 .filter(|(status, _)| *status == 200)
@@ -62,9 +58,8 @@ fn zones_long_ttls_and_long_queues_are_found() {
         std::thread::spawn(move || drop(call(at, "POST", "/locks/hot/acquire", Some(&waiter))));
     }
 
-    let found = until("the queue is found", || {
-        Some(findings(at)).filter(|found| found.concat().contains("hot_resource"))
-    });
+    let found =
+        until_seen("the queue is found", || findings(at), |found| found.concat().contains("16 requests"));
 
     has(&found, "members null: nodes 1 and 2 are voters in one zone");
     has(&found, "members 3: it names no zone");
@@ -75,24 +70,23 @@ fn zones_long_ttls_and_long_queues_are_found() {
 /// `kunci doctor` reads metrics by name, so renaming one would silently disable a check.
 #[test]
 fn a_node_has_every_metric_that_is_looked_at_and_tells_when_it_sent_a_backup() {
-    let directory = tempfile::tempdir().unwrap();
-    let node = Single::start(directory.path(), "a", &[]);
-    done(&format!("cluster form --open --endpoints {}", node.http()));
+    let nodes = Cluster::of(1).start();
     let value = |name: &str| {
-        let text = metrics_text(node.http());
+        let text = metrics_text(nodes.address(0));
         text.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' ')?.parse::<f64>().ok()).unwrap()
     };
-    let code = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../crates/cli/src/commands/doctor");
+    let code = root().join("crates/cli/src/commands/doctor");
     let code =
         ["nodes.rs", "cluster.rs"].map(|name| std::fs::read_to_string(code.join(name)).unwrap()).concat();
     let is_name = |text: &&str| {
         ["kunci_", "process_"].iter().any(|first| text.starts_with(first)) && !text.contains([' ', '{'])
     };
-    let (names, there): (Vec<_>, _) = (code.split('"').filter(is_name).collect(), metrics_text(node.http()));
+    let (names, there): (Vec<_>, _) =
+        (code.split('"').filter(is_name).collect(), metrics_text(nodes.address(0)));
 
     assert!(names.len() >= 12, "{names:?}");
     assert!(names.iter().all(|name| there.contains(&format!("# TYPE {name} "))), "{names:?}");
     assert!(value("kunci_backup_time_seconds") < 1.0);
-    done(&format!("backup save {} --endpoints {}", directory.path().join("backup").display(), node.http()));
+    nodes.done("backup save backup");
     assert!((value("kunci_wall_time_seconds") - value("kunci_backup_time_seconds")).abs() < 60.0);
 }

@@ -1,97 +1,96 @@
 //! `kunci cluster form`, `kunci cluster repair` and the probes: what a supervisor or a job runs unattended.
 
-use kunci_harness::cluster::{
-    Single, acquire, done, endpoints, holder, kunci, refused, until, voters, words,
-};
-use std::path::Path;
+use crate::helpers::{AtNode as _, NOBODY, Running, has};
+use kunci_harness::cluster::{acquire, done, holder, kunci, refused, voters, words};
+use kunci_harness::processes::run;
+use kunci_harness::{Cluster, tempdir, until, until_some};
 
-fn three(directory: &Path) -> [Single; 3] {
-    ["a", "b", "c"].map(|name| Single::start(directory, name, &[]))
+/// The flag that names some nodes, in this order.
+fn endpoints(nodes: &Cluster, some: &[usize]) -> String {
+    let addresses: Vec<_> = some.iter().map(|index| nodes.address(*index).to_string()).collect();
+    format!("--endpoints {}", addresses.join(","))
 }
 
 #[test]
 fn form_waits_for_every_node_and_can_be_repeated_from_any_point() {
-    let directory = tempfile::tempdir().unwrap();
-    let nodes = three(directory.path());
+    let nodes = Cluster::of(3).unformed();
     let form =
-        |nodes: &[Single]| done(&format!("cluster form --open --token-floor 900 {}", endpoints(nodes)));
+        |some: &[usize]| done(&format!("cluster form --open --token-floor 900 {}", endpoints(&nodes, some)));
 
-    refused(69, &format!("cluster form --open --retry-timeout 0s {},127.0.0.1:1", endpoints(&nodes)));
-    assert!(nodes[0].cluster()["clusterId"].is_null(), "a silent node may belong to a cluster");
-    done(&format!("live {}", endpoints(&nodes[..1])));
-    refused(69, &format!("ready {}", endpoints(&nodes[..1])));
+    refused(
+        69,
+        &format!("cluster form --open --retry-timeout 0s --endpoints {},{NOBODY}", nodes.endpoints()),
+    );
+    assert!(nodes.status(0)["clusterId"].is_null(), "a silent node may belong to a cluster");
+    nodes.done_at(0, "live");
+    nodes.refused_at(0, 69, "ready");
 
-    form(&nodes[1..]);
-    let token = acquire(nodes[1].http(), "kept", "a")["fencingToken"].as_u64().unwrap();
-    let (whole, again) = (form(&nodes), form(&nodes));
+    form(&[1, 2]);
+    let token = acquire(nodes.address(1), "kept", "a")["fencingToken"].as_u64().unwrap();
+    let (whole, again) = (form(&[0, 1, 2]), form(&[0, 1, 2]));
 
     assert!(whole.ends_with("and 3 members\n") && again == whole, "{whole}{again}");
-    assert_eq!((voters(&nodes[1].cluster()), &nodes[0].cluster()["nodeId"]), (vec![1, 2, 3], &3.into()));
-    assert_eq!(until("a lock is read", || holder(nodes[0].http(), "kept")), ("a".to_owned(), token));
+    assert_eq!((voters(&nodes.status(1)), &nodes.status(0)["nodeId"]), (vec![1, 2, 3], &3.into()));
+    assert_eq!(until_some("a lock is read", || holder(nodes.address(0), "kept")), ("a".to_owned(), token));
     assert!(token > 900);
-    assert_eq!(done(&format!("ready {}", endpoints(&nodes[..1]))), "ready\n");
-    refused(2, &format!("ready {}", endpoints(&nodes)));
-    refused(69, "live --endpoints 127.0.0.1:1");
+    assert_eq!(nodes.done_at(0, "ready"), "ready\n");
+    refused(2, &format!("ready --endpoints {}", nodes.endpoints()));
+    refused(69, &format!("live --endpoints {NOBODY}"));
 
-    done(&format!("cluster remove 3 {}", endpoints(&nodes[1..2])));
-    let [removed, first, second] = nodes;
-    let nodes = [first, second, removed];
-    let said = refused(1, &format!("cluster form --open {}", endpoints(&nodes)));
-    assert!(said.contains("node 3 was removed"), "{said}");
+    nodes.done_at(1, "cluster remove 3");
+    has(&refused(1, &format!("cluster form --open {}", endpoints(&nodes, &[1, 2, 0]))), "node 3 was removed");
 }
 
 #[test]
 fn form_keeps_its_access_token_and_refuses_nodes_of_two_clusters() {
-    let directory = tempfile::tempdir().unwrap();
-    let nodes = three(directory.path());
-    let token = directory.path().join("admin.token").display().to_string();
-    let form =
-        |nodes: &[Single]| kunci(&format!("cluster form --admin-token-file {token} {}", endpoints(nodes)));
-    done(&format!("cluster init --open {}", endpoints(&nodes[2..])));
+    let nodes = Cluster::of(3).unformed();
+    let form = |some: &[usize]| format!("cluster form --admin-token-file admin {}", endpoints(&nodes, some));
+    nodes.done_at(2, "cluster init --open");
 
-    let [formed, again, mixed] = [form(&nodes[..2]), form(&nodes[..2]), form(&nodes)];
+    nodes.done(&form(&[0, 1]));
+    nodes.done(&form(&[0, 1]));
+    let mixed = run(&mut nodes.command(&form(&[0, 1, 2])));
 
-    assert!(formed.status.success() && again.status.success(), "{}{}", words(&formed), words(&again));
-    assert!(!mixed.status.success() && words(&mixed).contains("different clusters"), "{}", words(&mixed));
-    refused(1, &format!("acquire a {}", endpoints(&nodes[1..2])));
-    done(&format!("acquire a --access-token-file {token} {}", endpoints(&nodes[1..2])));
+    assert!(mixed.code != Some(0) && mixed.stderr.contains("different clusters"), "{mixed:?}");
+    nodes.refused_at(1, 1, "acquire a");
+    nodes.done_at(1, "acquire a --access-token-file admin");
 }
 
 #[test]
 fn mend_replaces_an_emptied_member_unless_its_data_comes_back_or_the_quorum_is_gone() {
-    let directory = tempfile::tempdir().unwrap();
-    let data = |name: &str| directory.path().join(name);
-    let nodes = three(directory.path());
-    let all = endpoints(&nodes);
-    done(&format!("cluster form --open {all}"));
-    let token = acquire(nodes[0].http(), "kept", "a")["fencingToken"].as_u64().unwrap();
-    let [a, b, c] = nodes;
+    let mut nodes = Cluster::of(3).start();
+    let token = acquire(nodes.address(0), "kept", "a")["fencingToken"].as_u64().unwrap();
+    let unmounted = nodes.directory().join("unmounted");
 
-    let a = a.with_directory(&data("unmounted"), &[]);
-    let waiting = std::fs::File::create(data("mend.log")).unwrap();
-    let mut mend = std::process::Command::new(kunci_harness::program());
-    mend.args(format!("cluster mend --after 8s {all}").split(' ')).stderr(waiting.try_clone().unwrap());
-    let mut mend = mend.stdout(waiting).spawn().unwrap();
-    let said = || std::fs::read_to_string(data("mend.log")).unwrap();
-    until("mend waits", || said().contains("without data: node 1").then_some(()));
-    let a = a.with_directory(&data("a"), &[]);
-    assert!(mend.wait().unwrap().success() && said().contains("no member that answers"), "{}", said());
+    nodes.kill(0);
+    std::fs::rename(nodes.data(0), &unmounted).unwrap();
+    nodes.start_node(0);
+    let mut mend = Running::start(&mut nodes.command("cluster mend --after 6s"));
+    mend.until_said("without data: node 1");
+    // It stands still until the data is back, however long that takes.
+    mend.signal("STOP");
+    nodes.kill(0);
+    std::fs::rename(&unmounted, nodes.data(0)).unwrap();
+    nodes.restart(0);
+    mend.signal("CONT");
+    assert!(mend.wait() == Some(0) && mend.said().contains("no member that answers"), "{}", mend.said());
 
-    let a = a.with_directory(&data("emptied"), &[]);
-    let mended = done(&format!("cluster mend --after 0s {all}"));
-    assert_eq!(mended, "node 4 is a voter, in the place of node 1\n");
-    until("the old member is gone", || (voters(&b.cluster()) == [2, 3, 4]).then_some(()));
-    assert_eq!(until("a lock is read", || holder(a.http(), "kept")), ("a".to_owned(), token));
+    nodes.empty(0);
+    assert_eq!(nodes.done("cluster mend --after 0s").stdout, "node 4 is a voter, in the place of node 1\n");
+    until("the old member is gone", || voters(&nodes.status(1)) == [2, 3, 4]);
+    assert_eq!(until_some("a lock is read", || holder(nodes.address(0), "kept")), ("a".to_owned(), token));
+    until("the third node knows", || voters(&nodes.status(2)) == [2, 3, 4]);
 
-    let _emptied = [a.with_directory(&data("lost-a"), &[]), b.with_directory(&data("lost-b"), &[])];
-    let said = refused(1, &format!("cluster mend --after 0s {all}"));
-    assert!(said.contains("only 1 of 3 voters have their data"), "{said}");
-    assert_eq!(voters(&c.cluster()), [2, 3, 4]);
+    nodes.empty(0);
+    nodes.empty(1);
+    let said = refused(1, &format!("cluster mend --after 0s --endpoints {}", nodes.endpoints()));
+    has(&said, "only 1 of 3 voters have their data");
+    assert_eq!(voters(&nodes.status(2)), [2, 3, 4]);
 }
 
 #[test]
 fn config_check_reads_the_files_that_settings_name() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = tempdir();
     let path = |name: &str| directory.path().join(name).display().to_string();
     let check = |settings: &str| {
         std::fs::write(path("kunci.toml"), format!("data = {:?}\n{settings}", path("data"))).unwrap();

@@ -1,22 +1,19 @@
 //! `/metrics` of three real nodes under real load, as Prometheus' own tool reads it.
 
-use kunci_harness::cluster::{Dev, free_base_port, signal, until};
 use kunci_harness::node::{call, metrics_text};
+use kunci_harness::processes::in_directory;
+use kunci_harness::{Cluster, until};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader, Write};
 use std::net::{SocketAddr, TcpStream};
-use std::process::{Command, Stdio};
-use std::time::Duration;
 
 /// The series of a node with their values.
 struct Scrape(BTreeMap<String, f64>);
 
 impl Scrape {
-    /// Reads the metrics of a node, and has Prometheus' own tool check them.
     fn of(http: SocketAddr) -> Self {
         let text = metrics_text(http);
-        check(&text);
         let samples = text.lines().filter(|line| !line.starts_with('#'));
         let samples = samples.map(|line| {
             let (series, value) = line.rsplit_once(' ').unwrap();
@@ -36,22 +33,18 @@ impl Scrape {
     }
 }
 
-fn check(text: &str) {
-    let mut promtool = Command::new("promtool")
-        .args(["check", "metrics"])
-        .stdin(Stdio::piped())
-        .stdout(Stdio::piped())
-        .stderr(Stdio::piped())
-        .spawn()
-        .unwrap();
-    promtool.stdin.take().unwrap().write_all(text.as_bytes()).unwrap();
-    let output = promtool.wait_with_output().unwrap();
-    let said = [output.stdout, output.stderr].concat();
-    assert!(output.status.success() && said.is_empty(), "{}\n{text}", String::from_utf8_lossy(&said));
+/// Has Prometheus' own tool check the metrics of a node.
+fn check(nodes: &Cluster, http: SocketAddr) {
+    let text = metrics_text(http);
+    assert_eq!(
+        in_directory(nodes.directory(), "promtool", "check metrics", &text),
+        (Some(0), String::new()),
+        "{text}"
+    );
 }
 
 fn acquire(http: SocketAddr, resource: &str, owner: &str, wait_ms: u64) -> (u16, Value) {
-    let body = json!({ "clientId": owner, "leaseDurationMs": 60_000, "waitTimeoutMs": wait_ms });
+    let body = json!({ "clientId": owner, "leaseDurationMs": 600_000, "waitTimeoutMs": wait_ms });
     call(http, "POST", &format!("/locks/{resource}/acquire"), Some(&body)).unwrap()
 }
 
@@ -85,7 +78,7 @@ fn load_http(http: SocketAddr) {
             assert_eq!(with_lease(http, "renew", &name, &grant), 409);
         }
     }
-    assert_eq!(acquire(http, "h9", "late", 200).0, 409);
+    assert_eq!(acquire(http, "h9", "late", 2_000).0, 409);
     assert_eq!(call(http, "POST", "/locks/h9/acquire", Some(&json!({ "no": 1 }))).unwrap().0, 400);
     assert_eq!(call(http, "GET", "/locks/h9", None).unwrap().0, 200);
     let rejection = json!({ "resource": "h9", "token": 1, "current": 2 });
@@ -96,12 +89,12 @@ fn load_native(native: SocketAddr) {
     let mut lines = Lines(BufReader::new(TcpStream::connect(native).unwrap()));
     let mut leases = Vec::new();
     for number in 0..9 {
-        let answer = lines.say(&format!("A n{number} 60 try"));
+        let answer = lines.say(&format!("A n{number} 600 try"));
         assert!(answer.starts_with("A A "), "{answer}");
         leases.push(answer.split("lease=").nth(1).unwrap().split(' ').next().unwrap().to_owned());
     }
     assert!(lines.say("A n0 60 try").starts_with("H A "));
-    assert!(lines.say("A n0 60 0.1").starts_with("T A "));
+    assert!(lines.say("A n0 60 2").starts_with("T A "));
     for (number, lease) in leases.iter().enumerate().take(4) {
         assert!(lines.say(&format!("N n{number} {lease}")).starts_with("N N "));
         assert!(lines.say(&format!("R n{number} {lease}")).starts_with("R R "));
@@ -113,32 +106,33 @@ fn load_native(native: SocketAddr) {
 /// Releases a lock for which somebody waits, and lets another lease expire.
 fn hand_off_and_expire(leads: SocketAddr) {
     let (_, grant) = acquire(leads, "handed", "first", 0);
-    let waiter = std::thread::spawn(move || acquire(leads, "handed", "second", 20_000).0);
-    until("somebody waits", || (Scrape::of(leads).get("kunci_waiters") > 0.0).then_some(()));
+    let waiter = std::thread::spawn(move || acquire(leads, "handed", "second", 600_000).0);
+    until("somebody waits", || Scrape::of(leads).get("kunci_waiters") > 0.0);
     assert_eq!(with_lease(leads, "release", "handed", &grant), 200);
     assert_eq!(waiter.join().unwrap(), 200);
     let body = json!({ "clientId": "w", "leaseDurationMs": 1_000 });
     assert_eq!(call(leads, "POST", "/locks/brief/acquire", Some(&body)).unwrap().0, 200);
     let expired = "kunci_events_total{kind=\"expired\"}";
-    until("it has expired", || (Scrape::of(leads).get(expired) >= 1.0).then_some(()));
+    until("it has expired", || Scrape::of(leads).get(expired) >= 1.0);
 }
 
 /// Each request over either protocol is counted once, by the node that the client asked.
 #[test]
 fn requests_over_both_protocols_count_once_each_and_the_numbers_are_well_formed() {
-    let directory = tempfile::tempdir().unwrap();
-    let dev = Dev::start(directory.path(), free_base_port(), 3);
-    let leader = dev.leader(&[0, 1, 2]);
-    let (leads, follows) = (dev.http(leader), dev.http((leader + 1) % 3));
+    let nodes = Cluster::of(3).start();
+    let leader = nodes.leader();
+    let (leads, follows) = (nodes.address(leader), nodes.address((leader + 1) % 3));
     let before = Scrape::of(leads);
     load_http(follows);
     load_native(leads);
     hand_off_and_expire(leads);
 
+    check(&nodes, leads);
+    check(&nodes, follows);
     let leads = Scrape::of(leads);
     until("the follower is as far", || {
         let is_far = Scrape::of(follows).get("kunci_applied_index") >= leads.get("kunci_applied_index");
-        is_far.then_some(())
+        is_far
     });
     let follows = Scrape::of(follows);
     let at_follower = |op, outcome| follows.requests("http", op, outcome);
@@ -200,22 +194,19 @@ fn requests_over_both_protocols_count_once_each_and_the_numbers_are_well_formed(
 /// The metrics of the remaining nodes show an election and its end.
 #[test]
 fn a_change_of_leader_shows_in_the_numbers_of_the_others() {
-    let directory = tempfile::tempdir().unwrap();
-    let dev = Dev::start(directory.path(), free_base_port(), 3);
-    let leader = dev.leader(&[0, 1, 2]);
-    let others = [(leader + 1) % 3, (leader + 2) % 3].map(|index| dev.http(index));
+    let mut nodes = Cluster::of(3).start();
+    let leader = nodes.leader();
+    let others = [(leader + 1) % 3, (leader + 2) % 3].map(|index| nodes.address(index));
     let before = others.map(Scrape::of);
 
-    signal(dev.pid(leader).unwrap(), "KILL");
+    nodes.kill(leader);
     until("one of them leads", || {
-        std::thread::sleep(Duration::from_millis(50));
         let leads: f64 = others.iter().map(|http| Scrape::of(*http).get("kunci_leads")).sum();
-        (leads > 0.0).then_some(())
+        leads > 0.0
     });
-    until("both know", || {
-        others.iter().all(|http| Scrape::of(*http).get("kunci_serving") > 0.0).then_some(())
-    });
+    until("both know", || others.iter().all(|http| Scrape::of(*http).get("kunci_serving") > 0.0));
 
+    check(&nodes, others[0]);
     let after = others.map(Scrape::of);
     for (before, after) in before.iter().zip(&after) {
         let moved = |series: &str| after.get(series) - before.get(series);
@@ -227,6 +218,6 @@ fn a_change_of_leader_shows_in_the_numbers_of_the_others() {
     let took_over: f64 = after.iter().map(|scrape| scrape.get("kunci_takeover_duration_seconds_count")).sum();
     assert!(took_over >= 1.0);
     until("the dead one isn't counted on", || {
-        others.iter().all(|http| Scrape::of(*http).get("kunci_members_healthy") < 3.0).then_some(())
+        others.iter().all(|http| Scrape::of(*http).get("kunci_members_healthy") < 3.0)
     });
 }

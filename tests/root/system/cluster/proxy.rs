@@ -2,47 +2,26 @@
 //! invites it to join, so the node never gets the log.
 
 use std::io::{Read, Write};
-use std::net::{TcpListener, TcpStream};
-use std::sync::{Arc, Mutex};
+use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::thread;
 
 /// The bytes before the body of a connection's first message: magic, length, checksum.
 const HEAD_BYTES: usize = 16;
 
-/// Listens until the test's process ends.
-pub(crate) struct Proxy {
-    address: String,
-    target: Arc<Mutex<Option<String>>>,
-}
-
-impl Proxy {
-    pub(crate) fn start() -> Self {
-        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-        let address = listener.local_addr().unwrap().to_string();
-        let target = Arc::new(Mutex::new(None::<String>));
-        let seen = Arc::clone(&target);
-        thread::spawn(move || {
-            for stream in listener.incoming().flatten() {
-                let target = seen.lock().unwrap().clone();
-                if let Some(target) = target {
-                    thread::spawn(move || drop(pass(stream, &target)));
-                }
-            }
-        });
-        Self { address, target }
-    }
-
-    pub(crate) fn address(&self) -> &str {
-        &self.address
-    }
-
-    pub(crate) fn leads_to(&self, peer: &str) {
-        *self.target.lock().unwrap() = Some(peer.to_owned());
-    }
+/// Starts a proxy for `peer`, and returns its address. It listens until the test's process ends.
+pub(crate) fn identifying_proxy(peer: SocketAddr) -> SocketAddr {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = listener.local_addr().unwrap();
+    thread::spawn(move || {
+        for stream in listener.incoming().flatten() {
+            thread::spawn(move || drop(pass(stream, peer)));
+        }
+    });
+    address
 }
 
 /// Forwards a connection if its first message names the purpose `identify`.
-fn pass(mut from: TcpStream, target: &str) -> std::io::Result<()> {
+fn pass(mut from: TcpStream, target: SocketAddr) -> std::io::Result<()> {
     let mut head = [0; HEAD_BYTES];
     from.read_exact(&mut head)?;
     let length = u32::from_be_bytes(head[8..12].try_into().unwrap_or_default()).min(4_096);

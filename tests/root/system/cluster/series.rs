@@ -1,11 +1,9 @@
 //! The metrics in alerts, panels and docs exist on a fresh node.
 
-use kunci_harness::cluster::until;
 use kunci_harness::node::metrics_text;
-use kunci_harness::node::{Node, free_port};
+use kunci_harness::{Cluster, root, until_some};
 use serde_json::Value;
 use std::collections::BTreeMap;
-use std::path::Path;
 
 /// Labels that Prometheus gives, or that a histogram has by itself.
 const NOT_OURS: [&str; 3] = ["job", "instance", "le"];
@@ -15,7 +13,7 @@ type Labels = BTreeMap<String, String>;
 type Lists = Vec<(String, Vec<String>)>;
 
 fn read(path: &str) -> String {
-    std::fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("../../..").join(path)).unwrap()
+    std::fs::read_to_string(root().join(path)).unwrap()
 }
 
 /// `a="x",b=~"y"` as label, operator and value.
@@ -118,11 +116,9 @@ fn documented() -> Vec<(String, Lists)> {
 /// Prometheus' `increase` misses the event that creates a series, so every series must exist from the start.
 #[test]
 fn a_fresh_node_shows_every_series_that_alerts_panels_and_docs_name() {
-    let directory = tempfile::tempdir().unwrap();
-    let node = Node::spawn(&directory.path().join("node"), free_port(), &["--peer", "127.0.0.1:0"]);
-    until("the node answers", || node.call("GET", "/livez", None).ok());
-    let text = until("it serves", || {
-        Some(metrics_text(node.http())).filter(|text| text.contains("\nkunci_serving 1\n"))
+    let nodes = Cluster::of(1).start();
+    let text = until_some("it serves", || {
+        Some(metrics_text(nodes.address(0))).filter(|text| text.contains("\nkunci_serving 1\n"))
     });
     let there = series_of(&text);
     let is_there = |name: &str, labels: &Labels| {

@@ -1,127 +1,128 @@
 //! A node that is asked to stop, as the clients of its cluster see it.
 
-use kunci_harness::cluster::{Dev, acquire, free_base_port, holder, is_alive, signal, until};
+use crate::helpers::has;
+use kunci_harness::cluster::{acquire, holder};
 use kunci_harness::node::call;
+use kunci_harness::processes::{is_alive, signal};
+use kunci_harness::{Cluster, until, until_some};
 use serde_json::{Value, json};
 use std::io::{ErrorKind, Write as _};
 use std::net::{SocketAddr, TcpStream};
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 use std::time::Duration;
+use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
 
-/// How a request failed.
-#[derive(Debug)]
-enum Failed {
-    /// Refused without effect; another attempt may succeed. Elections take long on a very busy machine.
-    Refused,
-    /// Failed in another way.
-    Otherwise(String),
-}
+/// How long a node holds a request back while it knows no leader. A refusal that comes sooner isn't due to a slow machine.
+const LEADERLESS_MAX: Duration = Duration::from_millis(400);
 
-/// Renews a lease repeatedly until the test stops it, or until the node accepts no more connections.
-fn keep_renewing(http: SocketAddr, lease: &Value, stop: &AtomicBool) -> Vec<Failed> {
-    let mut failed = Vec::new();
-    while !stop.load(Ordering::Relaxed) {
+/// Renews a lease repeatedly until the test stops it, or until the node accepts no more connections. No answer may be lost.
+/// Returns the times of the refusals.
+fn keep_renewing(
+    http: SocketAddr,
+    lease: &Value,
+    renewed: &AtomicUsize,
+    stop: &CancellationToken,
+) -> Vec<Instant> {
+    let mut refusals = Vec::new();
+    while !stop.is_cancelled() {
         match call(http, "POST", "/locks/r/renew", Some(lease)) {
-            Ok((200, _)) => {}
-            Ok((503, response)) if response["applied"] == "no" => failed.push(Failed::Refused),
+            Ok((200, _)) => _ = renewed.fetch_add(1, Ordering::Relaxed),
+            Ok((503, response)) if response["applied"] == "no" => refusals.push(Instant::now()),
             // No request was sent; a client would try another node.
             Err(error) if error.kind() == ErrorKind::ConnectionRefused => break,
-            other => failed.push(Failed::Otherwise(format!("{http}: {other:?}"))),
+            other => panic!("{http}: {other:?}"),
         }
         thread::sleep(Duration::from_millis(2));
     }
-    failed
+    refusals
 }
 
-/// Stops the leader of a new cluster by TERM while clients ask all nodes. Returns the requests that failed.
-fn failed_while_the_leader_stops() -> Vec<Failed> {
-    let directory = tempfile::tempdir().unwrap();
-    let dev = Dev::start(directory.path(), free_base_port(), 3);
-    let leader = dev.leader(&[0]);
-    let other = (leader + 1) % 3;
-    let grant = acquire(dev.http(other), "r", "w");
-    let lease = json!({ "leaseId": grant["leaseId"] });
-    let (stop, pid) = (AtomicBool::new(false), dev.pid(leader).unwrap());
-
-    let failed = thread::scope(|scope| {
-        let renew = |index| keep_renewing(dev.http(index), &lease, &stop);
-        let clients = [leader, leader, leader, 0, 1, 2].map(|index| scope.spawn(move || renew(index)));
-        thread::sleep(Duration::from_millis(300));
-        signal(pid, "TERM");
-        until("the node ends", || (!is_alive(pid)).then_some(()));
-        thread::sleep(Duration::from_millis(500));
-        stop.store(true, Ordering::Relaxed);
-        clients.into_iter().flat_map(|client| client.join().unwrap()).collect::<Vec<_>>()
-    });
-
-    let lost = failed.iter().find_map(|failed| match failed {
-        Failed::Refused => None,
-        Failed::Otherwise(what) => Some(what),
-    });
-    assert_eq!(lost, None, "{}", dev.log(leader));
-    assert!(dev.log(leader).contains("handed leadership over"), "{}", dev.log(leader));
-    until("its end is reported", || {
-        dev.words().contains(&format!("node-{leader} ended (exit code 0)")).then_some(())
-    });
-    assert_eq!(until("it is known who holds r", || holder(dev.http(other), "r")).0, "w");
-    failed
-}
-
-/// Leadership moves before the leader exits, and no request fails, at the leader or at any other node.
+/// Leadership moves before the leader exits. No request fails, at the leader or at any other node, unless the hand-over takes
+/// longer than a node holds a request back.
 #[test]
 fn a_leader_that_is_asked_to_stop_hands_over_and_fails_no_request() {
-    // No answer may ever be lost. On a machine that is overloaded by other tests a request may be refused, so this gets
-    // several rounds.
-    let rounds = std::iter::repeat_with(failed_while_the_leader_stops).take(4);
-    let failed: Vec<_> = rounds.take_while(|failed| !failed.is_empty()).collect();
-    assert!(failed.len() < 4, "in each round requests were refused");
+    let mut nodes = Cluster::of(3).start();
+    let (leader, addresses) = (nodes.leader(), [0, 1, 2].map(|index| nodes.address(index)));
+    let other = addresses[(leader + 1) % 3];
+    let lease = &json!({ "leaseId": acquire(other, "r", "w")["leaseId"] });
+    let (renewed, stop) = (&AtomicUsize::new(0), &CancellationToken::new());
+    let until_more_renewals = || {
+        let before = renewed.load(Ordering::Relaxed);
+        until("the clients renew", || renewed.load(Ordering::Relaxed) > before + 200);
+    };
+
+    thread::scope(|scope| {
+        let stopping = stop.drop_guard_ref();
+        let renew = |index: usize| scope.spawn(move || keep_renewing(addresses[index], lease, renewed, stop));
+        let clients = [leader, leader, leader, 0, 1, 2].map(renew);
+        until_more_renewals();
+        let asked_at = Instant::now();
+        nodes.node(leader).signal("TERM");
+        assert_eq!(nodes.node_mut(leader).wait().code(), Some(0));
+        until_more_renewals();
+        drop(stopping);
+        for refused_at in clients.into_iter().flat_map(|client| client.join().unwrap()) {
+            assert!(
+                refused_at < asked_at || refused_at >= asked_at + LEADERLESS_MAX,
+                "refused after {:?}",
+                refused_at - asked_at
+            );
+        }
+    });
+
+    has(&nodes.log(leader), "handed leadership over");
+    assert_eq!(until_some("it is known who holds r", || holder(other, "r")).0, "w");
+}
+
+/// Repeats an acquire until it is decided, as a client does.
+fn wait_at(http: SocketAddr, body: &Value) -> (u16, Value) {
+    let ask = || call(http, "POST", "/locks/r/acquire", Some(body)).unwrap();
+    until_some("it is decided", || Some(ask()).filter(|(status, _)| ![202, 503].contains(status)))
 }
 
 /// A waiter gets a response that asks it to retry, and keeps its place at another node. A stuck client doesn't delay the stop.
 #[test]
 fn a_waiter_of_a_node_that_stops_keeps_its_place_on_another() {
-    let directory = tempfile::tempdir().unwrap();
-    let dev = Dev::start(directory.path(), free_base_port(), 3);
-    let leader = dev.leader(&[0]);
+    let nodes = Cluster::of(3).start();
+    let leader = nodes.leader();
     let other = (leader + 1) % 3;
-    let grant = acquire(dev.http(leader), "r", "holder");
-    let wait = |owner: &str, ms: u64| json!({ "clientId": owner, "requestId": format!("of-{owner}"), "leaseDurationMs": 60_000, "waitTimeoutMs": ms });
+    let grant = acquire(nodes.address(leader), "r", "holder");
+    let wait = |owner: &str, ms: u64| json!({ "clientId": owner, "requestId": format!("of-{owner}"), "leaseDurationMs": 600_000, "waitTimeoutMs": ms });
     let queue = |http, at_least: usize| {
-        until("the queue is long enough", || match call(http, "GET", "/locks/r/queue", None) {
+        until_some("the queue is long enough", || match call(http, "GET", "/locks/r/queue", None) {
             Ok((200, body)) => (body["waiters"].as_array()?.len() >= at_least).then_some(body),
             _ => None,
         })
     };
     // Half a request; the rest is never sent.
-    let mut stuck = TcpStream::connect(dev.http(leader)).unwrap();
+    let mut stuck = TcpStream::connect(nodes.address(leader)).unwrap();
     stuck
         .write_all(b"POST /locks/r/acquire HTTP/1.1\r\nhost: localhost\r\ncontent-length: 9\r\n\r\n{")
         .unwrap();
 
     thread::scope(|scope| {
-        let (http, body) = (dev.http(leader), wait("first", 60_000));
+        let (http, body) = (nodes.address(leader), wait("first", 600_000));
         let waiting = scope.spawn(move || call(http, "POST", "/locks/r/acquire", Some(&body)));
-        queue(dev.http(other), 1);
-        let (there, body) = (dev.http(other), wait("second", 60_000));
-        let second = scope.spawn(move || call(there, "POST", "/locks/r/acquire", Some(&body)));
-        queue(dev.http(other), 2);
-        let pid = dev.pid(leader).unwrap();
+        queue(nodes.address(other), 1);
+        let (there, body) = (nodes.address(other), wait("second", 600_000));
+        let second = scope.spawn(move || wait_at(there, &body));
+        queue(nodes.address(other), 2);
+        let pid = nodes.node(leader).pid();
         signal(pid, "TERM");
         let (status, response) = waiting.join().unwrap().unwrap();
         assert_eq!((status, &response["applied"]), (503, &json!("unknown")), "{response}");
-        until("the node ends", || (!is_alive(pid)).then_some(()));
 
-        let body = wait("first", 60_000);
-        let back = scope.spawn(move || {
-            until("the first is answered", || match call(there, "POST", "/locks/r/acquire", Some(&body)) {
-                Ok((503, _)) => None,
-                other => Some(other.unwrap()),
-            })
+        let body = wait("first", 600_000);
+        let back = scope.spawn(move || wait_at(there, &body));
+        until("both are attached", || {
+            let waiters = queue(there, 2)["waiters"].take();
+            waiters[0]["attached"] == true && waiters[1]["attached"] == true
         });
-        thread::sleep(Duration::from_millis(500));
+        until("the node ends", || !is_alive(pid));
         let released = json!({ "leaseId": grant["leaseId"] });
-        until("it is released", || match call(there, "DELETE", "/locks/r", Some(&released)) {
+        until_some("it is released", || match call(there, "DELETE", "/locks/r", Some(&released)) {
             Ok((200, _)) => Some(()),
             _ => None,
         });

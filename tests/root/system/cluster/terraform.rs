@@ -1,13 +1,12 @@
 //! The lock of Terraform's http backend, asked with the bytes that Terraform and OpenTofu send. `cargo xtask recipes` has
 //! those programs themselves.
 
-use kunci_harness::cluster::{Dev, Single, acquire, done, free_base_port, until};
-use kunci_harness::node::call;
+use kunci_harness::cluster::{acquire, done};
+use kunci_harness::{Cluster, until, until_some};
 use serde_json::{Value, json};
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
 use std::path::Path;
-use tempfile::TempDir;
 
 const PATH: &str = "/terraform/tf%2Fprod";
 const JSON: &str = "Content-Type: application/json\r\n";
@@ -64,7 +63,7 @@ fn answer(node: SocketAddr, line: &str, headers: &str, body: &str) -> String {
 
 /// Status and body. Like the real clients it asks again after a 503.
 fn ask_with(node: SocketAddr, line: &str, headers: &str, body: &str) -> (u16, Value) {
-    until("the node can answer", || {
+    until_some("the node can answer", || {
         let answer = answer(node, line, headers, body);
         let status = answer.split(' ').nth(1).unwrap().parse().unwrap();
         let body = serde_json::from_str(answer.split_once("\r\n\r\n").unwrap().1).unwrap();
@@ -85,23 +84,12 @@ fn get(node: SocketAddr, path: &str) -> Value {
     ask_with(node, &format!("GET {path}"), "", "").1
 }
 
-fn one_node() -> (Single, TempDir) {
-    let directory = tempfile::tempdir().unwrap();
-    let single = Single::start(directory.path(), "a", &[]);
-    until("the cluster is formed", || {
-        let formed = call(single.http(), "POST", "/cluster/init", Some(&json!({})));
-        matches!(formed, Ok((200 | 409, _))).then_some(())
-    });
-    (single, directory)
-}
-
 #[test]
 fn runs_exclude_each_other_through_every_node_and_every_call_may_be_repeated() {
-    let directory = tempfile::tempdir().unwrap();
-    let dev = Dev::start(directory.path(), free_base_port(), 3);
+    let nodes = Cluster::of(3).start();
     let mut tokens = Vec::new();
     for (index, lock, unlock) in [(0, "LOCK", "UNLOCK"), (1, "LOCK", "UNLOCK"), (2, "POST", "DELETE")] {
-        let (node, other) = (dev.http(index), dev.http((index + 1) % 3));
+        let (node, other) = (nodes.address(index), nodes.address((index + 1) % 3));
         let own = run(&format!("ann{index}"));
         let (status, grant) = ask(node, lock, &own);
         assert!(status == 200 && grant["remainingMs"].as_u64().unwrap() > 3_500_000, "{grant}");
@@ -121,7 +109,7 @@ fn runs_exclude_each_other_through_every_node_and_every_call_may_be_repeated() {
     assert!(tokens.is_sorted_by(|older, newer| older < newer), "{tokens:?}");
 
     for index in 0..3 {
-        let metrics = answer(dev.http(index), "GET /metrics", "", "");
+        let metrics = answer(nodes.address(index), "GET /metrics", "", "");
         let counted = |labels: [&str; 2]| {
             let mut lines = metrics.lines().filter(|line| line.starts_with("kunci_requests_total{"));
             lines.any(|line| labels.iter().all(|label| line.contains(label)) && !line.ends_with(" 0"))
@@ -136,8 +124,8 @@ fn runs_exclude_each_other_through_every_node_and_every_call_may_be_repeated() {
 
 #[test]
 fn a_refusal_describes_the_holder_without_its_id_and_can_not_control_a_terminal() {
-    let (single, _directory) = one_node();
-    let node = single.http();
+    let nodes = Cluster::of(1).start();
+    let node = nodes.address(0);
     let hostile = run("ann").replace("OperationTypeApply", r"\u001b[2J").replace("2026-12-26T", "no time");
     assert_eq!(ask(node, "LOCK", &hostile).0, 200);
 
@@ -153,10 +141,10 @@ fn a_refusal_describes_the_holder_without_its_id_and_can_not_control_a_terminal(
 
 #[test]
 fn a_run_that_has_outlasted_its_lease_is_told_so_and_leaves_the_next_holder_alone() {
-    let (single, _directory) = one_node();
-    let node = single.http();
+    let nodes = Cluster::of(1).start();
+    let node = nodes.address(0);
     assert_eq!(ask_with(node, &format!("LOCK {PATH}?ttl=1s"), JSON, &run("ann")).0, 200);
-    until("the lease has expired", || (ask(node, "LOCK", &run("bob")).0 == 200).then_some(()));
+    until("the lease has expired", || ask(node, "LOCK", &run("bob")).0 == 200);
 
     let (status, late) = ask(node, "UNLOCK", &run("ann"));
 
@@ -166,8 +154,8 @@ fn a_run_that_has_outlasted_its_lease_is_told_so_and_leaves_the_next_holder_alon
 
 #[test]
 fn a_forced_unlock_ends_the_lease_that_it_names_or_else_one_of_terraform() {
-    let (single, _directory) = one_node();
-    let node = single.http();
+    let nodes = Cluster::of(1).start();
+    let node = nodes.address(0);
     let first = forcing(&ask(node, "LOCK", &run("ann")).1["fencingToken"].to_string());
     assert_eq!(ask(node, "UNLOCK", &first).1["holder"], "ann@host");
     assert_eq!(ask(node, "UNLOCK", &first).1["already"], true);
@@ -186,11 +174,11 @@ fn a_forced_unlock_ends_the_lease_that_it_names_or_else_one_of_terraform() {
 
 #[test]
 fn terraform_is_asked_to_wait_for_a_closed_resource() {
-    let (single, _directory) = one_node();
+    let nodes = Cluster::of(1).start();
     let closure = json!({ "prefix": "tf/", "reason": "freeze" }).to_string();
-    assert_eq!(ask_with(single.http(), "PUT /closures/c", JSON, &closure).0, 200);
+    assert_eq!(ask_with(nodes.address(0), "PUT /closures/c", JSON, &closure).0, 200);
 
-    let (status, refusal) = ask(single.http(), "LOCK", &run("ann"));
+    let (status, refusal) = ask(nodes.address(0), "LOCK", &run("ann"));
 
     assert_eq!((status, &refusal["ID"]), (423, &json!("closed")));
     assert!(
@@ -201,8 +189,8 @@ fn terraform_is_asked_to_wait_for_a_closed_resource() {
 
 #[test]
 fn what_is_malformed_or_comes_from_a_web_page_changes_nothing() {
-    let (single, _directory) = one_node();
-    let (node, ann) = (single.http(), run("ann"));
+    let nodes = Cluster::of(1).start();
+    let (node, ann) = (nodes.address(0), run("ann"));
     let held = ask(node, "LOCK", &ann).1["revision"].clone();
     let from_page = format!("{JSON}Origin: https://other.example\r\n");
     for (method, query, headers, body, refusal) in [
@@ -232,13 +220,13 @@ fn what_is_malformed_or_comes_from_a_web_page_changes_nothing() {
 
 #[test]
 fn an_odd_account_name_and_a_field_of_a_later_terraform_are_no_obstacle() {
-    let (single, _directory) = one_node();
+    let nodes = Cluster::of(1).start();
     let odd = run("ann").replace("ann@host", &"a".repeat(200)).replace("\"Info\"", "\"Later\"");
 
-    assert_eq!(ask(single.http(), "LOCK", &odd).0, 200);
+    assert_eq!(ask(nodes.address(0), "LOCK", &odd).0, 200);
 
-    assert_eq!(get(single.http(), "/locks/tf%2Fprod")["holder"], "terraform");
-    assert_eq!(ask(single.http(), "UNLOCK", &odd).0, 200);
+    assert_eq!(get(nodes.address(0), "/locks/tf%2Fprod")["holder"], "terraform");
+    assert_eq!(ask(nodes.address(0), "UNLOCK", &odd).0, 200);
 }
 
 /// Makes a caller for each password, with the rights that its name says, and then requires access.
@@ -262,11 +250,10 @@ fn close(node: SocketAddr, directory: &Path) {
 /// Guarantee S10: a call is executed only if the rules allow it to the authenticated caller.
 #[test]
 fn the_password_proves_a_caller_on_this_path_alone_and_each_call_needs_its_right() {
-    let directory = tempfile::tempdir().unwrap();
-    let dev = Dev::start(directory.path(), free_base_port(), 3);
-    let leader = dev.leader(&[0, 1, 2]);
-    let follower = dev.http((leader + 1) % 3);
-    close(dev.http(leader), directory.path());
+    let nodes = Cluster::of(3).start();
+    let leader = nodes.leader();
+    let follower = nodes.address((leader + 1) % 3);
+    close(nodes.address(leader), nodes.directory());
     let ask = |by: &str, method: &str, body: &str| {
         ask_with(follower, &format!("{method} {PATH}"), &format!("{JSON}{by}"), body)
     };
@@ -292,8 +279,8 @@ fn the_password_proves_a_caller_on_this_path_alone_and_each_call_needs_its_right
     assert_eq!(code(ask(LOCKS.header, "UNLOCK", &forcing(&token))), "403 forbidden");
     assert_eq!(ask(FORCES.header, "UNLOCK", "").0, 200);
 
-    let records = until("the audit log has the forced unlock", || {
-        let data = dev.of_node(leader, "data");
+    let records = until_some("the audit log has the forced unlock", || {
+        let data = nodes.data(leader);
         let text = done(&format!("audit tf/prod --json --data {}", data.display()));
         let records: Vec<Value> = text.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
         records.iter().any(|record| record["kind"] == "forced").then_some(records)
@@ -309,13 +296,12 @@ fn the_password_proves_a_caller_on_this_path_alone_and_each_call_needs_its_right
 
 #[test]
 fn a_priority_cluster_locks_only_for_an_address_that_accepts_best_effort() {
-    let directory = tempfile::tempdir().unwrap();
-    let dev = Dev::start_with(directory.path(), free_base_port(), 2, &["--replication", "priority"]);
+    let nodes = Cluster::of(2).priority().start();
 
-    let (status, refusal) = ask(dev.http(1), "LOCK", &run("ann"));
+    let (status, refusal) = ask(nodes.address(1), "LOCK", &run("ann"));
 
     assert_eq!((status, &refusal["ID"]), (409, &json!("")));
     assert!(refusal["Info"].as_str().unwrap().contains("set bestEffort=true"), "{refusal}");
-    assert_eq!(ask_with(dev.http(1), &format!("LOCK {PATH}?bestEffort=true"), JSON, &run("ann")).0, 200);
-    assert_eq!(ask(dev.http(1), "UNLOCK", &run("ann")).0, 200);
+    assert_eq!(ask_with(nodes.address(1), &format!("LOCK {PATH}?bestEffort=true"), JSON, &run("ann")).0, 200);
+    assert_eq!(ask(nodes.address(1), "UNLOCK", &run("ann")).0, 200);
 }

@@ -1,18 +1,18 @@
 //! `kunci exec` in a PID namespace, and with a command that changes its account. Both need root.
 
 use kunci_harness::fake::Fake;
-use kunci_harness::processes::{finish, is_alive, pids, signal, until};
+use kunci_harness::processes::{finish, is_alive, pids, signal};
+use kunci_harness::{tempdir, until};
 use std::io::{BufRead as _, BufReader};
 use std::os::unix::fs::PermissionsExt as _;
 use std::process::{Child, Command, Stdio};
-use std::time::Duration;
 
 /// The first process of a container inherits all orphaned processes. `kunci exec` must reap them, also while it
 /// waits for the lock.
 #[test]
 fn as_the_first_process_of_a_container_it_buries_everybody_and_knows_its_commands_end() {
     let fake = Fake::start();
-    let directory = tempfile::tempdir().unwrap();
+    let directory = tempdir();
     let count = directory.path().join("count");
     fake.take();
     // The shell replaces itself with `kunci exec`, which so inherits the shell's children.
@@ -36,7 +36,8 @@ fn as_the_first_process_of_a_container_it_buries_everybody_and_knows_its_command
 /// An ordinary account runs a program that becomes root and runs `script`, in which `$0` is a file. Returns the wrapper and the
 /// process id that the script writes there.
 fn exec_with_other_rights(fake: &Fake, options: &str, script: &str) -> (Child, u32) {
-    let directory = tempfile::tempdir().unwrap();
+    // A file system in memory usually ignores the set-user-id bit.
+    let directory = tempfile::TempDir::new().unwrap();
     std::fs::set_permissions(directory.path(), std::fs::Permissions::from_mode(0o755)).unwrap();
     let (root, file) = (directory.path().join("root"), directory.path().join("pids"));
     std::fs::copy("/usr/bin/setpriv", &root).unwrap();
@@ -58,7 +59,7 @@ fn exec_with_other_rights(fake: &Fake, options: &str, script: &str) -> (Child, u
 fn the_lock_is_kept_while_a_leftover_survives_kill_and_giving_up_is_no_success() {
     let fake = Fake::start();
     let (mut wrapper, leftover) =
-        exec_with_other_rights(&fake, "--ttl 9s --grace 100ms", "sleep 60 >/dev/null 2>&1 & echo $! >$0");
+        exec_with_other_rights(&fake, "--ttl 9s --grace 100ms", "sleep 1000 >/dev/null 2>&1 & echo $! >$0");
     let mut said = BufReader::new(wrapper.stderr.as_mut().unwrap()).lines();
     assert!(said.any(|line| line.unwrap().contains(&format!("KILL hasn't ended {leftover} (sleep)"))));
     let calls = fake.state().log.len();
@@ -73,27 +74,25 @@ fn the_lock_is_kept_while_a_leftover_survives_kill_and_giving_up_is_no_success()
 #[test]
 fn a_command_that_takes_other_rights_is_said_to_be_out_of_reach() {
     let fake = Fake::start();
-    let (wrapper, command) =
-        exec_with_other_rights(&fake, "--ttl 2s", "echo $$ >$0; exec sleep 1000 >/dev/null 2>&1");
-    std::thread::sleep(Duration::from_millis(1500));
+    let (mut wrapper, command) =
+        exec_with_other_rights(&fake, "--ttl 9s", "echo $$ >$0; exec sleep 1000 >/dev/null 2>&1");
+    let refused = "can't signal the command (Operation not permitted)";
+    let mut lines = BufReader::new(wrapper.stderr.take().unwrap()).lines().map(Result::unwrap);
+    let mut hear = |words: &str| {
+        let mut said = lines.by_ref().inspect(|line| assert!(!line.contains("sent "), "{line}"));
+        assert!(said.any(|line| line.contains(words)), "{words}");
+    };
+
+    hear(&format!("{refused}: it may run on beside the next holder, should the lock be lost"));
     signal(wrapper.id(), "TERM");
-    std::thread::sleep(Duration::from_millis(500));
+    hear(&format!("{refused}: it runs on, and keeps the lock on r"));
     assert!(is_alive(command) && !fake.is_free(), "it runs on and keeps its lock");
     fake.end_lease("forced");
-    let ran = finish(wrapper);
+    hear(&format!("an operator ended it: {refused}: it may run on beside"));
+    hear("a process of the command still runs, so the lock on r isn't given back");
+    assert_eq!(finish(wrapper).code, Some(76));
     assert!(is_alive(command));
     signal(command, "KILL");
-    let refused = "can't signal the command (Operation not permitted)";
-    assert_eq!(ran.code, Some(76), "{ran:?}");
-    for said in [
-        format!("{refused}: it may run on beside the next holder, should the lock be lost"),
-        format!("{refused}: it runs on, and keeps the lock on r"),
-        format!("an operator ended it: {refused}: it may run on beside"),
-        "a process of the command still runs, so the lock on r isn't given back".to_owned(),
-    ] {
-        assert!(ran.stderr.contains(&said), "{said}\n{}", ran.stderr);
-    }
-    assert!(!ran.stderr.contains("sent "), "{}", ran.stderr);
 }
 
 #[test]

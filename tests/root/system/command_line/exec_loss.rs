@@ -1,10 +1,12 @@
 //! `kunci exec`: the lock is lost, or nearly. The "wrapper" is the `kunci exec` process, and the "group" its command's processes.
 
-use crate::death_watch::DeathWatch;
-use kunci_harness::fake::commands::{Supervised, deaf_pair, exec, finish, is_alive, pids, run, until};
+use crate::death_watch::{DeathWatch, TTL, WITH_TTL};
+use crate::helpers::{Running, has, side_by_side};
+use kunci_harness::fake::commands::{Supervised, deaf_pair, exec, finish, is_alive, pids};
 use kunci_harness::fake::{Fake, NodeCondition};
+use kunci_harness::{tempdir, until};
 use std::path::Path;
-use std::time::Duration;
+use tokio::time::Instant;
 
 /// Scripts of two processes that write their ids: a background child, a pipeline, and a pair that ignores TERM.
 const PAIRS: [fn(&Path) -> String; 3] =
@@ -14,60 +16,59 @@ fn sleeper(file: &Path) -> String {
     format!("sh -c 'echo $$ >> {}; exec sleep 1000'", file.display())
 }
 
+/// Waits until the lease has just been renewed.
+fn until_renewed(fake: &Fake) {
+    let renewed_at = || fake.state().held.as_ref().expect("the lease lives").renewed_at;
+    let before = renewed_at();
+    until("it renews", || renewed_at() > before);
+}
+
 /// The server keeps the lease until its TTL after the last renewal that it saw; the group is dead before.
 #[test]
 fn when_the_server_falls_silent_the_whole_group_is_dead_before_the_lease_ends() {
-    for (number, pair) in PAIRS.into_iter().enumerate() {
-        for weather in [NodeCondition::Silent, NodeCondition::Broken, NodeCondition::NoQuorum] {
+    let weathers = [NodeCondition::Silent, NodeCondition::Broken, NodeCondition::NoQuorum];
+    side_by_side(
+        (0..PAIRS.len()).flat_map(|pair| weathers.map(|weather| (pair, weather))),
+        |(pair, weather)| {
             let fake = Fake::start();
-            let running = Supervised::start(pair, |script| exec(&fake, "--ttl 1s", script));
+            let running = Supervised::start(PAIRS[pair], |script| exec(&fake, WITH_TTL, script));
             let watch = DeathWatch::begin(&running.wrapper);
-            until("it renews", || fake.requests("renew").len() >= 2);
-            let renewed_at = {
-                let mut state = fake.state();
-                state.weather = weather;
-                state.held.as_ref().unwrap().renewed_at
-            };
-            let case = format!("{number} {weather:?}");
-            watch.expect_dead_before(renewed_at + Duration::from_secs(1), &case, || running.is_alive());
-            let lasted = renewed_at.elapsed();
-            // The first renewal that fails, a third of the TTL after the last good one, ends nothing yet.
-            assert!(
-                lasted > Duration::from_millis(450),
-                "{number} {weather:?}: dead after {lasted:?} already"
-            );
+            until_renewed(&fake);
+            fake.set(weather);
+            let renewed_at = fake.state().held.as_ref().unwrap().renewed_at;
+
+            let case = format!("{pair} {weather:?}");
+            watch.expect_kept_and_dead_before(renewed_at + TTL, &case, || running.is_alive());
             assert_eq!(finish(running.wrapper).code, Some(76));
-        }
-    }
+        },
+    );
 }
 
 #[test]
 fn failed_renewals_stop_nothing_when_one_gets_through_in_time() {
-    for weather in [
-        NodeCondition::Silent,
-        NodeCondition::Broken,
-        NodeCondition::NoQuorum,
-        NodeCondition::AnswerLost,
-        NodeCondition::Teapot,
-    ] {
+    use NodeCondition::{AnswerLost, Broken, NoQuorum, Silent, Teapot};
+    side_by_side([Silent, Broken, NoQuorum, AnswerLost, Teapot], |weather| {
         let fake = Fake::start();
-        let running = exec(&fake, "--ttl 2s", "sleep 2.5; exit 7").spawn().unwrap();
-        until("it holds", || !fake.is_free());
+        let mut running =
+            Running::start(&mut exec(&fake, "--ttl 12s --grace 100ms", "echo holding; cat; exit 7"));
+        running.until_said("holding");
         // An unanswered attempt takes a sixth of the TTL; the other failures come at once.
-        fake.shower(weather, if weather == NodeCondition::Silent { 1 } else { 3 });
-        let ran = finish(running);
-        assert_eq!(ran.code, Some(7), "{weather:?}: {ran:?}");
-        assert!(ran.stderr.contains("renew r: ") && ran.stderr.contains("done, the lock is safe"), "{ran:?}");
-    }
+        fake.shower(weather, if weather == Silent { 1 } else { 3 });
+
+        has(&running.until_said("done, the lock is safe"), "renew r: ");
+        assert_eq!(running.finish(), Some(7), "{weather:?}");
+    });
 }
 
 #[test]
-fn a_command_that_takes_five_ttls_keeps_the_lock() {
-    let fake = Fake::start();
-    let ran = run(&mut exec(&fake, "--ttl 2s", "sleep 10; exit 8"));
-    assert_eq!(ran.code, Some(8), "{ran:?}");
-    let renewals = fake.requests("renew").len();
-    assert!((12..=17).contains(&renewals), "{renewals} renewals");
+fn a_command_that_outlasts_its_ttl_keeps_the_lock_by_three_renewals_in_each() {
+    let (fake, began_at) = (Fake::start(), Instant::now());
+    let mut running = Running::start(&mut exec(&fake, WITH_TTL, "cat; exit 8"));
+
+    until("it has renewed five times", || fake.requests("renew").len() >= 5);
+
+    assert!(began_at.elapsed() > TTL, "it renews too often");
+    assert_eq!(running.finish(), Some(8), "{}", running.said());
 }
 
 /// After the server has ended the lease there is nothing to release and nothing to wait for.
@@ -76,7 +77,7 @@ fn after_the_server_has_ended_the_lease_nothing_is_released() {
     let fake = Fake::start();
     let file = tempfile::NamedTempFile::new().unwrap();
     let script = format!("echo $$ > {}; exec sleep 1000", file.path().display());
-    let running = exec(&fake, "--ttl 1s", &script).spawn().unwrap();
+    let running = exec(&fake, "", &script).spawn().unwrap();
     // `kunci exec` acquires again if the lease ends before the command starts, so wait until the command runs.
     pids(file.path(), 1);
     fake.end_lease("forced");
@@ -87,18 +88,18 @@ fn after_the_server_has_ended_the_lease_nothing_is_released() {
 #[test]
 fn nobody_who_leaves_standard_error_unread_keeps_the_group_alive_past_the_deadline() {
     let fake = Fake::start();
-    let directory = tempfile::tempdir().unwrap();
+    let directory = tempdir();
     let file = directory.path().join("pids");
     let deaf = "trap '' TERM; while :; do sleep 0.02; done";
     // The command fills the pipe that it shares with the wrapper.
     let script = format!("head -c 1000000 /dev/zero >&2 & echo $$ >> {}; {deaf}", file.display());
-    let mut wrapper = exec(&fake, "--ttl 1s", &script).spawn().unwrap();
+    let mut wrapper = exec(&fake, WITH_TTL, &script).spawn().unwrap();
     let command = pids(&file, 1)[0];
     let watch = DeathWatch::begin(&wrapper);
-    until("it renews", || fake.requests("renew").len() >= 2);
+    until_renewed(&fake);
     fake.set(NodeCondition::Silent);
     let renewed_at = fake.state().held.as_ref().unwrap().renewed_at;
-    watch.expect_dead_before(renewed_at + Duration::from_secs(1), "a full pipe", || is_alive(command));
+    watch.expect_dead_before(renewed_at + TTL, "a full pipe", || is_alive(command));
     // Now the pipe is read, and the wrapper can write its message.
     drop(wrapper.stderr.take());
     assert_eq!(finish(wrapper).code, Some(76));

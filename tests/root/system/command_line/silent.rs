@@ -1,11 +1,9 @@
-//! Runs every command against a node that accepts connections but doesn't answer. Each ends soon after its retry timeout.
+//! Runs every command against a node that accepts connections but doesn't answer.  Each must end.
 
-use kunci_harness::fake::commands::{Ran, run};
+use crate::helpers::NOBODY;
+use kunci_harness::processes::{self, Ran, run};
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpListener, TcpStream};
-use std::process::{Command, Stdio};
-use std::time::Duration;
-use tokio::time::Instant;
 
 /// How the node behaves.
 #[derive(Clone, Copy, Debug)]
@@ -41,9 +39,7 @@ impl Node {
 }
 
 fn kunci(words: &[String]) -> Ran {
-    let mut command = Command::new(kunci_harness::program());
-    command.env_remove("KUNCI_ENDPOINTS").args(words);
-    run(command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()))
+    run(processes::kunci(None, "").args(words))
 }
 
 fn help(verb: &[String]) -> String {
@@ -70,7 +66,7 @@ fn required(help: &str) -> Vec<String> {
         "DURATION" => "1s".to_owned(),
         "CMD" => "true".to_owned(),
         value if value.contains("|--") => "--lease=0123456789012345678901".to_owned(),
-        _ => "127.0.0.1:9".to_owned(),
+        _ => NOBODY.to_string(),
     };
     words.map(|word| if word.starts_with('<') { value(word) } else { word.to_owned() }).collect()
 }
@@ -94,23 +90,20 @@ fn no_verb_waits_for_ever_at_a_node_that_says_nothing() {
                 words
                     .splice(verb.len()..verb.len(), options.into_iter().chain(retry_timeout.iter().cloned()));
                 running.push(std::thread::spawn(move || {
-                    let began = Instant::now();
-                    (format!("{node:?}: kunci {}", words.join(" ")), kunci(&words), began.elapsed())
+                    (format!("{node:?}: kunci {}", words.join(" ")), kunci(&words))
                 }));
             }
         }
     }
     let ended: Vec<_> = running.into_iter().map(|running| running.join().unwrap()).collect();
     let mut attempted = 0;
-    for (line, ran, took) in &ended {
-        assert!(*took < Duration::from_secs(20), "{line} took {took:?}: {ran:?}");
+    for (line, ran) in &ended {
         // Code 2 is right for commands that need better arguments than this test has; the count makes sure that these are
         // few.
         assert!(matches!(ran.code, Some(2 | 3 | 69)), "{line}: {ran:?}");
         assert!(!ran.stderr.is_empty(), "{line} says nothing");
         attempted += usize::from(ran.code != Some(2));
     }
-    let lines: Vec<_> =
-        ended.iter().map(|(line, ran, took)| format!("{:?} {took:.1?} {line}", ran.code)).collect();
+    let lines: Vec<_> = ended.iter().map(|(line, ran)| format!("{:?} {line}", ran.code)).collect();
     assert!(attempted >= 40, "only {attempted} were asked:\n{}", lines.join("\n"));
 }

@@ -1,7 +1,8 @@
 //! Commands work where the lookup of a host name takes seconds, as it can in a container.
 
-use kunci_harness::node::{Node, free_port};
+use kunci_harness::node::Node;
 use kunci_harness::processes::{finish, kunci, run};
+use kunci_harness::{free_port, tempdir};
 use std::process::Command;
 
 /// Delays every lookup by a resolver's usual time for a retry, and a little more.
@@ -20,7 +21,7 @@ int getaddrinfo(const char *host, const char *port, const struct addrinfo *hints
 
 #[test]
 fn a_lookup_of_five_seconds_fails_no_command_on_either_protocol() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = tempdir();
     let (source, library) = (directory.path().join("slow.c"), directory.path().join("slow.so"));
     std::fs::write(&source, SLOW_RESOLVER).unwrap();
     let built = run(Command::new("cc").args(["-shared", "-fPIC", "-o"]).arg(&library).arg(&source));

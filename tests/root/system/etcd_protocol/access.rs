@@ -1,13 +1,14 @@
 //! Access tokens and rights over the etcd protocol.
 
-use crate::callers::Callers;
+use crate::callers::{AS_ADMIN, form_with_callers};
+use crate::etcd_protocol::calls::{PROTOCOLS, under};
 use crate::etcd_protocol::client::Client;
-use crate::etcd_protocol::node::{PROTOCOLS, soon, under};
+use crate::helpers::AtNode as _;
 use kunci_compat::etcd::wire::{
     AuthenticateRequest, AuthenticateResponse, EmptyMessage, HeaderResponse, LeaseName, RangeResponse,
     WatchCreateRequest, WatchRequest, WatchResponse,
 };
-use kunci_harness::cluster::{Single, done};
+use kunci_harness::{Cluster, finished};
 use std::process::Command;
 use tonic::Status;
 
@@ -28,11 +29,10 @@ fn text<T: std::fmt::Debug>(answer: Result<T, Status>) -> String {
 
 #[tokio::test]
 async fn each_call_needs_an_access_token_in_force_and_its_right() {
-    let directory = tempfile::tempdir().unwrap();
-    let node = Single::start(directory.path(), "a", &PROTOCOLS);
-    let Callers { as_admin, tokens: [one, two] } = Callers::form(&node, directory.path());
+    let mut nodes = Cluster::of(1).flags(PROTOCOLS).unformed();
+    let [one, two] = form_with_callers(&mut nodes);
 
-    let nobody = Client::to(node.http()).await;
+    let nobody = Client::to(nodes.address(0)).await;
     assert_eq!(text(nobody.grant(600).await), "etcdserver: user name is empty");
     let status = nobody.call::<_, HeaderResponse>("Maintenance/Status", EmptyMessage {}).await;
     assert_eq!(text(status), "etcdserver: user name is empty");
@@ -53,7 +53,7 @@ async fn each_call_needs_an_access_token_in_force_and_its_right() {
     assert_eq!(text(revoked), "etcdserver: requested lease not found");
 
     let gateway = |header: &str| {
-        let url = format!("{}/v3/lease/leases", node.url());
+        let url = format!("{}/v3/lease/leases", nodes.url(0));
         let output = Command::new("curl").args(["-s", "-d", "{}", "-H", header, &url]).output().unwrap();
         String::from_utf8(output.stdout).unwrap()
     };
@@ -62,15 +62,15 @@ async fn each_call_needs_an_access_token_in_force_and_its_right() {
 
     let (requests, mut answers) =
         second.open::<_, WatchResponse>("Watch/Watch", watch("other")).await.unwrap();
-    let mut next = async || soon(answers.message()).await.unwrap().unwrap();
+    let mut next = async || finished(answers.message()).await.unwrap().unwrap();
     assert_eq!(
         next().await.cancel_reason,
         "rpc error: code = PermissionDenied desc = etcdserver: permission denied"
     );
     requests.unbounded_send(watch("jobs/b")).unwrap();
     assert!(!next().await.canceled);
-    done(&format!("access caller remove two --end-leases {as_admin}"));
+    nodes.done(&format!("access caller remove two --end-leases {AS_ADMIN}"));
     assert!(next().await.canceled);
     assert_eq!(text(second.grant(600).await), "etcdserver: invalid auth token");
-    assert!(!node.node.words().contains(&one));
+    assert!(!nodes.log(0).contains(&one));
 }

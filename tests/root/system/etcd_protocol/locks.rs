@@ -1,21 +1,22 @@
 //! Locks and elections over the etcd protocol.
 
+use crate::etcd_protocol::calls::PROTOCOLS;
 use crate::etcd_protocol::client::Client;
-use crate::etcd_protocol::node::{PROTOCOLS, lone_node, soon};
 use kunci_compat::etcd::wire::{
     CampaignResponse, EmptyMessage, HeaderResponse, Kv, LeaderRequest, LeaderResponse, LeaseName,
     ProclaimRequest, QueueRequest, StatusResponse,
 };
-use kunci_harness::cluster::{Single, acquire, done, holder, until};
-use kunci_harness::processes::{kunci, run};
+use kunci_harness::cluster::{acquire, holder};
+use kunci_harness::processes::run;
+use kunci_harness::{Cluster, finished, until};
 use serde_json::json;
 use std::io::Write as _;
 use tonic::Code;
 
 #[tokio::test]
 async fn waiters_follow_in_order_and_one_that_goes_away_or_runs_out_is_passed_over() {
-    let (node, _directory) = lone_node();
-    let client = Client::to(node.http()).await;
+    let nodes = Cluster::of(1).flags(PROTOCOLS).start();
+    let client = Client::to(nodes.address(0)).await;
     let held = client.locked("q", client.grant(600).await.unwrap()).await;
     let (mut waiters, mut leases) = (Vec::new(), Vec::new());
     for length in 2..=5 {
@@ -42,46 +43,46 @@ async fn waiters_follow_in_order_and_one_that_goes_away_or_runs_out_is_passed_ov
 
 #[tokio::test]
 async fn an_operator_sees_the_holder_and_the_waiters_of_a_lock_and_ends_the_holders_turn() {
-    let (node, _directory) = lone_node();
-    let client = Client::to(node.http()).await;
-    let get = |path: &str| node.call("GET", path, None).unwrap().1;
+    let nodes = Cluster::of(1).flags(PROTOCOLS).start();
+    let client = Client::to(nodes.address(0)).await;
+    let get = |path: &str| nodes.node(0).call("GET", path, None).unwrap().1;
     let (first, second) = (client.grant(600).await.unwrap(), client.grant(600).await.unwrap());
     client.locked("q", first).await;
     let waiter = client.lock("q", second);
     let token = client.queue("q", 2).await[0].create_revision.cast_unsigned();
 
-    assert_eq!(holder(node.http(), "q"), Some((format!("etcd:{first:x}"), token)));
+    assert_eq!(holder(nodes.address(0), "q"), Some((format!("etcd:{first:x}"), token)));
     assert_eq!(get("/locks/q")["queueLength"], 1);
     assert_eq!(get("/locks/q/queue")["waiters"][0]["owner"], format!("etcd:{second:x}"));
     let listed = get("/locks?prefix=q")["locks"].as_array().unwrap().clone();
     assert_eq!(listed.len(), 2);
     assert!(listed.iter().all(|key| key["held"] == (key["fencingToken"] == token)), "{listed:?}");
 
-    let warned = run(&mut kunci(Some(&node.http().to_string()), "close q --reason repair")).stderr;
+    let warned = run(&mut nodes.command("close q --reason repair")).stderr;
     assert!(warned.contains("also close q/ with --prefix") && warned.contains("already wait"), "{warned}");
 
     let request = json!({ "fencingToken": token, "reason": "stuck" });
-    let force = || node.call("POST", "/locks/q/force-release", Some(&request)).unwrap();
+    let force = || nodes.node(0).call("POST", "/locks/q/force-release", Some(&request)).unwrap();
     assert_eq!(force().0, 200);
     assert_eq!(force().1["reason"], "other_lease");
     until("the lock's name finds the key's record", || {
-        (get("/audit?resource=q&kind=forced")["records"][0]["fencingToken"] == token).then_some(())
+        get("/audit?resource=q&kind=forced")["records"][0]["fencingToken"] == token
     });
     client.unlock(&waiter.await.unwrap().unwrap().key).await.unwrap();
-    assert_eq!(holder(node.http(), "q"), None);
+    assert_eq!(holder(nodes.address(0), "q"), None);
 }
 
 #[tokio::test]
 async fn a_waiters_key_is_ended_only_by_its_own_name_and_with_a_warning() {
-    let (node, _directory) = lone_node();
-    let client = Client::to(node.http()).await;
+    let nodes = Cluster::of(1).flags(PROTOCOLS).start();
+    let client = Client::to(nodes.address(0)).await;
     client.locked("q", client.grant(600).await.unwrap()).await;
     let _waiter = client.lock("q", client.grant(600).await.unwrap());
     let keys = client.queue("q", 2).await;
     let name_of = |place: usize| std::str::from_utf8(&keys[place].key).unwrap();
     let force = |name: &str, place: usize| {
         let command = format!("force-release {name} --token {} --reason stuck", keys[place].create_revision);
-        let ran = run(&mut kunci(Some(&node.http().to_string()), &command));
+        let ran = run(&mut nodes.command(&command));
         (ran.code, ran.stderr.contains("was only waiting"))
     };
 
@@ -92,32 +93,32 @@ async fn a_waiters_key_is_ended_only_by_its_own_name_and_with_a_warning() {
 
 #[test]
 fn a_name_that_may_be_a_path_of_zookeeper_gets_a_note() {
-    let (node, _directory) = lone_node();
+    let nodes = Cluster::of(1).flags(PROTOCOLS).start();
     for command in ["status /jobs/a", "audit --held /jobs/a", "close /jobs/a --reason repair"] {
-        let said = run(&mut kunci(Some(&node.http().to_string()), command)).stderr;
+        let said = run(&mut nodes.command(command)).stderr;
         assert!(said.contains("no leading slash: jobs/a"), "{command}: {said}");
     }
 }
 
 #[tokio::test]
 async fn readers_before_the_first_writer_are_shown_as_holders() {
-    let (node, _directory) = lone_node();
-    let client = Client::to(node.http()).await;
+    let nodes = Cluster::of(1).flags(PROTOCOLS).start();
+    let client = Client::to(nodes.address(0)).await;
     for (number, role) in ["read", "read", "write", "read"].into_iter().enumerate() {
         let lease = client.grant(600).await.unwrap();
         client.put(&format!("rw/{role}/180000000000000000{number}"), lease).await.unwrap();
     }
 
-    assert_eq!(node.call("GET", "/locks/rw", None).unwrap().1["queueLength"], 2);
-    let listed = node.call("GET", "/locks?prefix=rw", None).unwrap().1;
+    assert_eq!(nodes.node(0).call("GET", "/locks/rw", None).unwrap().1["queueLength"], 2);
+    let listed = nodes.node(0).call("GET", "/locks?prefix=rw", None).unwrap().1;
     let held: Vec<_> = listed["locks"].as_array().unwrap().iter().map(|key| key["held"] == true).collect();
     assert_eq!(held, [true, true, false, false]);
 }
 
 #[tokio::test]
 async fn a_repeated_unlock_spares_the_next_turn_of_its_session() {
-    let (node, _directory) = lone_node();
-    let client = Client::to(node.http()).await;
+    let nodes = Cluster::of(1).flags(PROTOCOLS).start();
+    let client = Client::to(nodes.address(0)).await;
     let lease = client.grant(600).await.unwrap();
     let first = client.locked("q", lease).await;
     assert_eq!(client.locked("q", lease).await, first);
@@ -134,21 +135,21 @@ async fn a_repeated_unlock_spares_the_next_turn_of_its_session() {
 
 #[tokio::test]
 async fn a_key_and_a_native_lease_exclude_each_other_and_share_their_tokens() {
-    let (node, _directory) = lone_node();
-    let client = Client::to(node.http()).await;
+    let nodes = Cluster::of(1).flags(PROTOCOLS).start();
+    let client = Client::to(nodes.address(0)).await;
     let lease = client.grant(600).await.unwrap();
     let token = client.put("one", lease).await.unwrap().header.unwrap().revision.cast_unsigned();
-    assert_eq!(holder(node.http(), "one"), Some((format!("etcd:{lease:x}"), token)));
+    assert_eq!(holder(nodes.address(0), "one"), Some((format!("etcd:{lease:x}"), token)));
     let (status, refusal) =
-        node.call("POST", "/locks/one/acquire", Some(&json!({"clientId": "native"}))).unwrap();
+        nodes.node(0).call("POST", "/locks/one/acquire", Some(&json!({"clientId": "native"}))).unwrap();
     assert_eq!((status, &refusal["code"]), (409, &json!("held")), "{refusal}");
 
     client.call::<_, HeaderResponse>("Lease/LeaseRevoke", LeaseName { id: lease }).await.unwrap();
-    assert!(acquire(node.http(), "one", "native")["fencingToken"].as_u64().unwrap() > token);
+    assert!(acquire(nodes.address(0), "one", "native")["fencingToken"].as_u64().unwrap() > token);
     let refused = client.put("one", client.grant(600).await.unwrap()).await.unwrap_err();
     assert!(refused.code() == Code::FailedPrecondition && refused.message().contains("held"), "{refused}");
     let change = json!({ "policy": { "keysWithoutEndMax": 0 }, "replaces": 0 });
-    assert_eq!(node.call("PUT", "/policy", Some(&change)).unwrap().0, 200);
+    assert_eq!(nodes.node(0).call("PUT", "/policy", Some(&change)).unwrap().0, 200);
     let endless = client.put("two", 0).await.unwrap_err();
     assert!(
         endless.code() == Code::InvalidArgument && endless.message().ends_with("docs/etcd.md"),
@@ -158,16 +159,16 @@ async fn a_key_and_a_native_lease_exclude_each_other_and_share_their_tokens() {
 
 #[tokio::test]
 async fn an_observer_sees_each_value_of_each_leader_and_a_stale_proof_changes_nothing() {
-    let (node, _directory) = lone_node();
-    let client = Client::to(node.http()).await;
+    let nodes = Cluster::of(1).flags(PROTOCOLS).start();
+    let client = Client::to(nodes.address(0)).await;
     let campaign = |value: &str, lease| {
         let request = QueueRequest { name: b"e".into(), lease, value: value.into() };
-        tokio::spawn(soon(client.call::<_, CampaignResponse>("Election/Campaign", request)))
+        tokio::spawn(finished(client.call::<_, CampaignResponse>("Election/Campaign", request)))
     };
     let observe = futures::stream::iter([LeaderRequest { name: b"e".into() }]);
     let mut observed = client.begin::<_, LeaderResponse>("Election/Observe", observe).await.unwrap();
     let mut sees = async |value: &str| {
-        assert_eq!(soon(observed.message()).await.unwrap().unwrap().kv.unwrap().value, value.as_bytes());
+        assert_eq!(finished(observed.message()).await.unwrap().unwrap().kv.unwrap().value, value.as_bytes());
     };
     let leader = campaign("one", client.grant(600).await.unwrap()).await.unwrap().unwrap().leader;
     sees("one").await;
@@ -185,10 +186,10 @@ async fn an_observer_sees_each_value_of_each_leader_and_a_stale_proof_changes_no
 
 #[tokio::test]
 async fn a_waiter_of_the_gateway_that_hangs_up_leaves_the_queue() {
-    let (node, _directory) = lone_node();
-    let client = Client::to(node.http()).await;
+    let nodes = Cluster::of(1).flags(PROTOCOLS).start();
+    let client = Client::to(nodes.address(0)).await;
     client.locked("q", 0).await;
-    let (mut stream, body) = (std::net::TcpStream::connect(node.http()).unwrap(), r#"{"name":"cQ=="}"#);
+    let (mut stream, body) = (std::net::TcpStream::connect(nodes.address(0)).unwrap(), r#"{"name":"cQ=="}"#);
     write!(
         stream,
         "POST /v3/lock/lock HTTP/1.1\r\nHost: localhost\r\nContent-Length: {}\r\n\r\n{body}",
@@ -204,27 +205,15 @@ async fn a_waiter_of_the_gateway_that_hangs_up_leaves_the_queue() {
 
 #[tokio::test]
 async fn a_waiter_at_a_follower_keeps_its_place_when_the_leader_is_killed() {
-    let directory = tempfile::tempdir().unwrap();
-    let mut nodes = Vec::from(["a", "b", "c"].map(|name| Single::start(directory.path(), name, &PROTOCOLS)));
-    done(&format!("cluster init --open --endpoints {}", nodes[0].url()));
-    for node in &nodes[1..] {
-        done(&format!("cluster add {} --endpoints {}", node.peer, nodes[0].url()));
-    }
-    let leader = until("a node leads", || {
-        nodes.iter().position(|node| {
-            let cluster = node.cluster();
-            let is_leader = |member: &&serde_json::Value| member["id"] == cluster["leader"];
-            let leader = cluster["nodes"].as_array().and_then(|members| members.iter().find(is_leader));
-            leader.is_some_and(|leader| leader["address"] == node.http().to_string())
-        })
-    });
-    let leader = nodes.remove(leader);
-    let (one, other) = (Client::to(nodes[0].http()).await, Client::to(nodes[1].http()).await);
+    let mut nodes = Cluster::of(3).flags(PROTOCOLS).start();
+    let leader = nodes.leader();
+    let follower = |after: usize| Client::to(nodes.address((leader + after) % 3));
+    let (one, other) = (follower(1).await, follower(2).await);
     let held = one.locked("q", one.grant(600).await.unwrap()).await;
     let waiter = other.lock("q", other.grant(600).await.unwrap());
     let queue = one.queue("q", 2).await;
 
-    leader.node.kill();
+    nodes.kill(leader);
     // The answer to the waiter's put may be lost with the leader. Its key is then put again, and keeps its place.
     let places = |keys: &[Kv]| keys.iter().map(|kv| (kv.key.clone(), kv.create_revision)).collect::<Vec<_>>();
     assert_eq!(places(&other.queue("q", 2).await), places(&queue));

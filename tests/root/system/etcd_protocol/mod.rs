@@ -3,10 +3,10 @@
 //! Third-party clients are tested in tests/programs/foreign.
 
 mod access;
+mod calls;
 #[path = "../../../../crates/compat/src/etcd/tests/client.rs"]
 mod client;
 mod locks;
-mod node;
 mod oracle;
 mod page;
 mod tls;

@@ -4,18 +4,19 @@
 //! transaction's branch has one write, because etcd gives all writes of a transaction one revision. What docs/etcd.md lists as
 //! different is not generated, or is blanked in both answers.
 
+use crate::etcd_protocol::calls::{PROTOCOLS, under};
 use crate::etcd_protocol::client::Client;
-use crate::etcd_protocol::node::{lone_node, soon, under};
+use crate::helpers::Running;
 use kunci_compat::etcd::wire::*;
-use kunci_harness::cluster::until;
-use kunci_harness::node::{call, free_port};
+use kunci_harness::node::call;
+use kunci_harness::{Cluster, finished, free_port, until_some};
 use proptest::collection::vec;
 use proptest::option;
 use proptest::prelude::*;
 use proptest::test_runner::{Config, RngAlgorithm, TestRng, TestRunner};
 use std::cell::Cell;
 use std::net::SocketAddr;
-use std::process::{Child, Command, Stdio};
+use std::process::Command;
 use tonic::Status;
 
 const CASES: u32 = 32;
@@ -317,28 +318,21 @@ async fn answers(client: &Client, case: i64, program: &[Step]) -> Vec<String> {
     answers
 }
 
-/// A running etcd; killed when dropped.
-struct RealEtcd(Child);
-
-impl Drop for RealEtcd {
-    fn drop(&mut self) {
-        drop(self.0.kill());
-        drop(self.0.wait());
-    }
-}
-
 #[test]
 fn a_random_program_gets_the_answers_that_etcd_gives() {
-    let (node, directory) = lone_node();
+    let nodes = Cluster::of(1).flags(PROTOCOLS).start();
     let [address, peer] = [free_port(), free_port()].map(|port| SocketAddr::from(([127, 0, 0, 1], port)));
     let (url, peer) = (format!("http://{address}"), format!("http://{peer}"));
     let mut etcd = Command::new("etcd");
     etcd.args(["--listen-client-urls", &url, "--advertise-client-urls", &url, "--listen-peer-urls", &peer]);
-    let _etcd = RealEtcd(etcd.current_dir(directory.path()).stderr(Stdio::null()).spawn().unwrap());
-    until("etcd serves", || call(address, "GET", "/health", None).ok().filter(|(status, _)| *status == 200));
+    let _etcd = Running::start(etcd.current_dir(nodes.directory()));
+    until_some("etcd serves", || {
+        call(address, "GET", "/health", None).ok().filter(|(status, _)| *status == 200)
+    });
 
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-    let (ours, etcd) = runtime.block_on(async { (Client::to(node.http()).await, Client::to(address).await) });
+    let (ours, etcd) =
+        runtime.block_on(async { (Client::to(nodes.address(0)).await, Client::to(address).await) });
     let config =
         Config { cases: CASES, max_shrink_iters: 200, failure_persistence: None, ..Config::default() };
     let cases = Cell::new(0);
@@ -347,7 +341,7 @@ fn a_random_program_gets_the_answers_that_etcd_gives() {
     let ran = runner.run(&vec(step().boxed(), 1..40), |program| {
         let case = cases.replace(cases.get() + 1) + 1;
         let both = futures::future::join(answers(&ours, case, &program), answers(&etcd, case, &program));
-        let (found, expected) = runtime.block_on(soon(both));
+        let (found, expected) = runtime.block_on(finished(both));
         for (found, expected) in found.iter().zip(&expected) {
             prop_assert_eq!(found, expected, "kunci's answer, and etcd's");
         }

@@ -1,12 +1,9 @@
 //! Requests written byte by byte, so that a test controls exactly what is sent.
 
+use kunci_harness::HANG;
 use serde_json::Value;
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
-use std::time::Duration;
-
-/// The timeout: longer than any step of these tests.
-const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// An answer as it came.
 #[derive(Clone, Debug)]
@@ -38,7 +35,7 @@ impl Answer {
 
 pub(crate) fn connect(to: SocketAddr) -> TcpStream {
     let stream = TcpStream::connect(to).unwrap();
-    stream.set_read_timeout(Some(TIMEOUT)).unwrap();
+    stream.set_read_timeout(Some(HANG)).unwrap();
     stream.set_nodelay(true).unwrap();
     stream
 }
@@ -54,10 +51,9 @@ pub(crate) fn raw(to: SocketAddr, text: &str) -> Answer {
 /// Everything until the connection is closed.
 pub(crate) fn rest(stream: &mut TcpStream) -> Vec<u8> {
     let mut bytes = Vec::new();
-    let mut buffer = [0; 64 << 10];
-    while let Ok(count @ 1..) = stream.read(&mut buffer) {
-        bytes.extend_from_slice(&buffer[..count]);
-    }
+    // A reset ends the connection too.
+    let failure = stream.read_to_end(&mut bytes).err().map(|error| error.kind());
+    assert_ne!(failure, Some(std::io::ErrorKind::WouldBlock), "the connection stays open");
     bytes
 }
 

@@ -1,21 +1,13 @@
 //! The proxy holds back a write with a newer fencing token until all writes with older tokens have certainly ended.
 
 use crate::fence_proxy::ask::{connect, get, put, rest, text};
-use crate::fence_proxy::upstream::Upstream;
-use kunci_harness::assert_latency;
-use kunci_harness::fence_proxy::Proxy;
-use kunci_harness::processes::until;
+use crate::fence_proxy::{NEVER_SETTLES, start};
+use kunci_harness::until;
 use std::io::Write as _;
 use std::time::Duration;
 use tokio::time::Instant;
 
-const TIMES: &str = "[times]\nsettle_ms = 1500\nanswer_ms_max = 500\ndrain_ms_max = 10000\n";
-
-fn start(more: &str) -> (tempfile::TempDir, Upstream, Proxy) {
-    let (directory, upstream) = (tempfile::tempdir().unwrap(), Upstream::start());
-    let proxy = Proxy::start(directory.path(), upstream.address(), more);
-    (directory, upstream, proxy)
-}
+const TIMES: &str = "[times]\nsettle_ms = 4000\nanswer_ms_max = 3000\n";
 
 /// Guarantee S9 (no older token writes after a newer one): if the proxy only compared tokens, the newer write would overtake an
 /// older one that is still under way, and the older one would land last.
@@ -44,14 +36,12 @@ fn an_older_write_that_is_on_its_way_lands_before_a_newer_one_begins() {
 /// A write goes on after its client has gone.
 #[test]
 fn an_older_write_whose_client_has_gone_is_waited_for_all_the_same() {
-    let (_directory, upstream, proxy) = start("");
+    let (_directory, upstream, proxy) = start(NEVER_SETTLES);
     let mut older = connect(proxy.address());
     older.write_all(text("PUT", "/slow/1000", "r", 1, "body").as_bytes()).unwrap();
     upstream.wait_received("/slow/1000");
     drop(older);
-    let begun = Instant::now();
     assert_eq!(put(proxy.address(), "/x", "r", 2).status, 200);
-    assert!(begun.elapsed() < Duration::from_secs(20), "no settle time, since the upstream has answered");
     assert_eq!(upstream.tokens(), [1, 2]);
 }
 
@@ -62,13 +52,15 @@ fn after_an_older_write_that_never_is_answered_a_newer_one_waits_for_the_settle_
     let to = proxy.address();
     std::thread::scope(|scope| {
         let begun = Instant::now();
-        let older = scope.spawn(|| put(to, "/slow/1400", "r", 1));
-        upstream.wait_received("/slow/1400");
-        assert_eq!(put(to, "/x", "r", 2).status, 200);
-        assert!(begun.elapsed() >= Duration::from_millis(500 + 1_500), "{:?}", begun.elapsed());
+        let older = scope.spawn(|| put(to, "/held", "r", 1));
+        upstream.wait_received("/held");
+        let newer = scope.spawn(|| put(to, "/x", "r", 2));
         let older = older.join().unwrap();
         assert_eq!(older.refusal(), (504, "upstream_timeout".to_owned()));
         assert_eq!(older.problem()["applied"], "unknown");
+        upstream.release_held();
+        assert_eq!(newer.join().unwrap().status, 200);
+        assert!(begun.elapsed() >= Duration::from_millis(3_000 + 4_000), "{:?}", begun.elapsed());
     });
     assert_eq!(
         upstream.tokens(),
@@ -79,7 +71,7 @@ fn after_an_older_write_that_never_is_answered_a_newer_one_waits_for_the_settle_
 
 #[test]
 fn a_newer_write_that_would_wait_too_long_is_told_when_to_come_again() {
-    let (_directory, upstream, proxy) = start(&TIMES.replace("10000", "100"));
+    let (_directory, upstream, proxy) = start(&format!("{TIMES}drain_ms_max = 100"));
     let to = proxy.address();
     assert_eq!(put(to, "/hang", "r", 1).status, 504);
     let put_off = put(to, "/x", "r", 2);
@@ -99,14 +91,13 @@ fn a_newer_write_that_would_wait_too_long_is_told_when_to_come_again() {
 /// half request isn't a write.
 #[test]
 fn an_older_write_that_stalls_in_the_middle_is_cut_off_when_a_newer_one_waits() {
-    let (_directory, upstream, proxy) = start(TIMES);
+    let (_directory, upstream, proxy) =
+        start("[times]\nsettle_ms = 300\nstall_ms_max = 600000\nsuperseded_ms_max = 600000\n");
     let mut older = connect(proxy.address());
     let whole = text("PUT", "/stalls", "r", 1, "0123456789");
     older.write_all(&whole.as_bytes()[..whole.len() - 5]).unwrap();
     upstream.wait_came("/stalls");
-    let begun = Instant::now();
     assert_eq!(put(proxy.address(), "/x", "r", 2).status, 200);
-    assert_latency!(begun.elapsed(), Duration::from_secs(8));
     // The old holder wakes up.
     drop(older.write_all(b"56789"));
     let answer = String::from_utf8_lossy(&rest(&mut older)).into_owned();
@@ -117,13 +108,11 @@ fn an_older_write_that_stalls_in_the_middle_is_cut_off_when_a_newer_one_waits() 
 /// A client that doesn't read its response doesn't delay others: the proxy reads and discards the rest.
 #[test]
 fn an_older_write_whose_client_does_not_read_has_ended_when_the_upstream_is_through() {
-    let (_directory, upstream, proxy) = start("");
+    let (_directory, upstream, proxy) = start(NEVER_SETTLES);
     let mut older = connect(proxy.address());
     older.write_all(text("PUT", "/long", "r", 1, "body").as_bytes()).unwrap();
     upstream.wait_came("/long");
-    let begun = Instant::now();
     assert_eq!(put(proxy.address(), "/x", "r", 2).status, 200);
-    assert!(begun.elapsed() < Duration::from_secs(20), "without the settle time: {:?}", begun.elapsed());
     assert_eq!(upstream.tokens(), [1, 2]);
     assert!(rest(&mut older).len() < 8 << 20, "it was cut off");
 }

@@ -1,17 +1,13 @@
 //! The form of requests and errors.
 
 use crate::fence_proxy::ask::{Answer, get, put, raw, text};
-use crate::fence_proxy::upstream::Upstream;
+use crate::fence_proxy::{NEVER_SETTLES, start};
+use crate::helpers::NOBODY;
 use kunci_harness::fence_proxy::Proxy;
+use kunci_harness::tempdir;
 use serde_json::json;
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::TcpListener;
-
-fn start(more: &str) -> (tempfile::TempDir, Upstream, Proxy) {
-    let (directory, upstream) = (tempfile::tempdir().unwrap(), Upstream::start());
-    let proxy = Proxy::start(directory.path(), upstream.address(), more);
-    (directory, upstream, proxy)
-}
 
 /// Guarantee S9: once a token was accepted, a request with a smaller one is rejected.
 #[test]
@@ -180,9 +176,8 @@ fn the_upstream_sees_the_client_and_no_header_that_was_meant_for_the_proxy() {
 
 #[test]
 fn an_upstream_that_is_not_there_is_said_so_and_nothing_waits_for_what_was_never_sent() {
-    let directory = tempfile::tempdir().unwrap();
-    let nobody = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
-    let proxy = Proxy::start(directory.path(), nobody, "");
+    let directory = tempdir();
+    let proxy = Proxy::start(directory.path(), NOBODY.to_string().parse().unwrap(), NEVER_SETTLES);
     for token in [1, 2, 3] {
         let answer = put(proxy.address(), "/x", "r", token);
         assert_eq!(answer.refusal(), (502, "upstream_unreachable".to_owned()));
@@ -193,10 +188,9 @@ fn an_upstream_that_is_not_there_is_said_so_and_nothing_waits_for_what_was_never
 #[test]
 fn settings_that_can_not_be_used_end_it_with_2_and_a_gate_in_use_with_1() {
     let (directory, upstream, proxy) = start("");
-    let mut refused =
-        Proxy::spawn(tempfile::tempdir().unwrap().path(), "listen = '127.0.0.1:0'\nupstrem = 'x'\n");
+    let mut refused = Proxy::spawn(tempdir().path(), "listen = '127.0.0.1:0'\nupstrem = 'x'\n");
     assert_eq!(refused.ended().code(), Some(2));
-    let other = tempfile::tempdir().unwrap();
+    let other = tempdir();
     let settings = format!(
         "listen = '127.0.0.1:0'\nupstream = 'http://{}'\ngate = '{}'\n",
         upstream.address(),
@@ -237,7 +231,7 @@ fn a_thousand_resources_are_written_at_the_same_time() {
     let mut files = rustix::process::getrlimit(rustix::process::Resource::Nofile);
     files.current = files.maximum;
     rustix::process::setrlimit(rustix::process::Resource::Nofile, files).unwrap();
-    let (_directory, upstream, proxy) = start("");
+    let (_directory, upstream, proxy) = start("[times]\nconnect_ms_max = 120000\nhead_ms_max = 120000\n");
     let to = proxy.address();
     let one = |number: u64| put(to, "/slow/100", &format!("r/{number}"), number + 1).status;
     let answers: Vec<u16> = std::thread::scope(|scope| {

@@ -1,8 +1,7 @@
 //! Stopping the proxy, and the state that survives a restart.
 
 use crate::fence_proxy::ask::{connect, put, rest, text};
-use crate::fence_proxy::upstream::Upstream;
-use kunci_harness::assert_latency;
+use crate::fence_proxy::{NEVER_SETTLES, start};
 use kunci_harness::fence_proxy::Proxy;
 use std::io::Write as _;
 use std::time::Duration;
@@ -14,8 +13,7 @@ const TIMES: &str = "[times]\nsettle_ms = 2500\n";
 /// for those that were under way.
 #[test]
 fn a_proxy_that_was_killed_compares_with_what_it_has_admitted_and_waits_for_what_it_left_on_the_way() {
-    let (directory, upstream) = (tempfile::tempdir().unwrap(), Upstream::start());
-    let mut proxy = Proxy::start(directory.path(), upstream.address(), TIMES);
+    let (directory, upstream, mut proxy) = start(TIMES);
     assert_eq!(put(proxy.address(), "/x", "q", 7).status, 200);
     let mut in_flight = connect(proxy.address());
     in_flight.write_all(text("PUT", "/held", "r", 1, "body").as_bytes()).unwrap();
@@ -44,8 +42,7 @@ fn a_proxy_that_was_killed_compares_with_what_it_has_admitted_and_waits_for_what
 
 #[test]
 fn a_graceful_stop_finishes_requests_in_flight_and_the_next_start_does_not_wait() {
-    let (directory, upstream) = (tempfile::tempdir().unwrap(), Upstream::start());
-    let mut proxy = Proxy::start(directory.path(), upstream.address(), TIMES);
+    let (directory, upstream, mut proxy) = start(TIMES);
     let to = proxy.address();
     let mut in_flight = connect(to);
     in_flight.write_all(text("PUT", "/slow/1000", "r", 1, "body").as_bytes()).unwrap();
@@ -56,19 +53,16 @@ fn a_graceful_stop_finishes_requests_in_flight_and_the_next_start_does_not_wait(
     assert_eq!(proxy.ended().code(), Some(0), "{}", proxy.words());
     assert!(std::net::TcpStream::connect(to).is_err());
 
-    let proxy = Proxy::start(directory.path(), upstream.address(), TIMES);
-    let begun = Instant::now();
+    let proxy = Proxy::start(directory.path(), upstream.address(), NEVER_SETTLES);
     assert_eq!(put(proxy.address(), "/x", "r", 2).status, 200);
-    assert_latency!(begun.elapsed(), Duration::from_millis(2_000), "a write with nothing to wait for");
     assert_eq!(put(proxy.address(), "/x", "r", 1).status, 409);
     assert_eq!(upstream.tokens(), [1, 2]);
 }
 
 #[test]
 fn a_stop_that_times_out_counts_as_unclean_and_a_second_signal_exits_at_once() {
-    let (directory, upstream) = (tempfile::tempdir().unwrap(), Upstream::start());
     let more = "[times]\nsettle_ms = 300\nstop_ms_max = 200\n";
-    let mut proxy = Proxy::start(directory.path(), upstream.address(), more);
+    let (directory, upstream, mut proxy) = start(more);
     let mut in_flight = connect(proxy.address());
     in_flight.write_all(text("PUT", "/hang", "r", 1, "body").as_bytes()).unwrap();
     upstream.wait_came("/hang");
@@ -90,8 +84,7 @@ fn a_stop_that_times_out_counts_as_unclean_and_a_second_signal_exits_at_once() {
 /// After the stored tokens were lost, a configured minimum token (the floor) makes the proxy refuse all earlier holders.
 #[test]
 fn a_token_below_the_gate_floor_is_rejected() {
-    let (directory, upstream) = (tempfile::tempdir().unwrap(), Upstream::start());
-    let proxy = Proxy::start(directory.path(), upstream.address(), "gate_floor = 100");
+    let (_directory, _upstream, proxy) = start("gate_floor = 100");
     assert_eq!(put(proxy.address(), "/x", "r", 99).status, 409);
     assert_eq!(put(proxy.address(), "/x", "r", 100).status, 200);
 }

@@ -1,16 +1,10 @@
 //! Bodies are streamed in both directions.
 
 use crate::fence_proxy::ask::{connect, raw, rest, text};
-use crate::fence_proxy::upstream::Upstream;
-use kunci_harness::fence_proxy::Proxy;
+use crate::fence_proxy::start;
+use crate::helpers::side_by_side;
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
-
-fn start() -> (tempfile::TempDir, Upstream, Proxy) {
-    let (directory, upstream) = (tempfile::tempdir().unwrap(), Upstream::start());
-    let proxy = Proxy::start(directory.path(), upstream.address(), "[times]\nhead_ms_max = 500\n");
-    (directory, upstream, proxy)
-}
 
 fn chunked(path: &str, token: u64) -> String {
     text("PUT", path, "r", token, "").replace("Content-Length: 0", "Transfer-Encoding: chunked")
@@ -28,7 +22,7 @@ fn read_until(stream: &mut TcpStream, wanted: &str) -> String {
 
 #[test]
 fn each_piece_of_a_body_comes_back_before_the_next_one_is_sent() {
-    let (_directory, _upstream, proxy) = start();
+    let (_directory, _upstream, proxy) = start("");
     let mut stream = connect(proxy.address());
     stream.write_all(chunked("/echo", 1).as_bytes()).unwrap();
     for number in 0..20 {
@@ -43,7 +37,7 @@ fn each_piece_of_a_body_comes_back_before_the_next_one_is_sent() {
 
 #[test]
 fn a_large_body_goes_through_whole_and_a_client_may_send_all_of_it_before_it_reads() {
-    let (_directory, _upstream, proxy) = start();
+    let (_directory, _upstream, proxy) = start("");
     let body = "0123456789abcdef".repeat(2 << 16);
     for text in [
         text("PUT", "/echo", "r", 1, &body),
@@ -65,7 +59,7 @@ fn a_large_body_goes_through_whole_and_a_client_may_send_all_of_it_before_it_rea
 /// The proxy mustn't add the end mark to half a chunked body: it would look complete.
 #[test]
 fn a_body_that_breaks_off_is_no_write_upstream() {
-    let (_directory, upstream, proxy) = start();
+    let (_directory, upstream, proxy) = start("");
     let mut stream = connect(proxy.address());
     stream.write_all(format!("{}4\r\nhalf\r\n", chunked("/breaks", 1)).as_bytes()).unwrap();
     upstream.wait_came("/breaks");
@@ -81,7 +75,7 @@ fn a_body_that_breaks_off_is_no_write_upstream() {
 
 #[test]
 fn an_answer_before_the_end_of_the_body_reaches_the_client() {
-    let (_directory, _upstream, proxy) = start();
+    let (_directory, _upstream, proxy) = start("");
     let mut stream = connect(proxy.address());
     stream.write_all(format!("{}4\r\nhalf\r\n", chunked("/early", 1)).as_bytes()).unwrap();
     let answer = read_until(&mut stream, "too much");
@@ -90,7 +84,7 @@ fn an_answer_before_the_end_of_the_body_reaches_the_client() {
 
 #[test]
 fn the_answer_to_a_head_request_says_how_long_a_get_would_be() {
-    let (_directory, _upstream, proxy) = start();
+    let (_directory, _upstream, proxy) = start("");
     let answer = raw(proxy.address(), "HEAD /x HTTP/1.1\r\nHost: h\r\nConnection: close\r\n\r\n");
     assert!(answer.status == 200 && answer.head.contains("content-length: 4"), "{answer:?}");
     assert_eq!(answer.body, "");
@@ -98,21 +92,17 @@ fn the_answer_to_a_head_request_says_how_long_a_get_would_be() {
 
 #[test]
 fn a_client_that_sends_no_whole_head_is_cut_off() {
-    let (_directory, upstream, proxy) = start();
-    for text in ["", "PUT /x HT", "PUT /x HTTP/1.1\r\nHost: h\r\n"] {
-        let mut stream = connect(proxy.address());
-        stream.write_all(text.as_bytes()).unwrap();
-        rest(&mut stream);
-    }
-    let mut stream = connect(proxy.address());
-    stream.write_all(text("GET", "/x", "r", 1, "").replace("Connection: close\r\n", "").as_bytes()).unwrap();
-    rest(&mut stream);
+    let (_directory, upstream, proxy) = start("[times]\nhead_ms_max = 4000\n");
+    let idle_after_a_request = text("GET", "/x", "r", 1, "").replace("Connection: close\r\n", "");
+    side_by_side(["", "PUT /x HT", "PUT /x HTTP/1.1\r\nHost: h\r\n", &idle_after_a_request], |text| {
+        raw(proxy.address(), text);
+    });
     assert_eq!(upstream.came(), ["GET /x"]);
 }
 
 #[test]
 fn a_rejected_write_is_not_asked_for_its_body() {
-    let (_directory, _upstream, proxy) = start();
+    let (_directory, _upstream, proxy) = start("");
     assert_eq!(raw(proxy.address(), &text("PUT", "/x", "r", 2, "")).status, 200);
     let late = text("PUT", "/x", "r", 1, "")
         .replace("Content-Length: 0", "Content-Length: 4\r\nExpect: 100-continue");

@@ -3,11 +3,12 @@
 //! In an `sql` block a statement ends with a line that ends in `;`. A line `--> ` below it shows the result: rows, the command
 //! tag, or `ERROR <SQLSTATE>: <message>`.
 
-use crate::fencing::{empty, in_shell, started};
+use crate::fencing::{empty, in_shell};
+use crate::shell;
+use kunci_harness::Cluster;
+use kunci_harness::cluster::words;
 use kunci_harness::console::{Step, blocks, is_as_shown, steps};
-use kunci_harness::node::Node;
 use kunci_harness::postgres::{Database, Session};
-use std::path::Path;
 
 /// A statement, and what the page shows of its result.
 #[derive(Debug, PartialEq, Eq)]
@@ -60,28 +61,20 @@ fn check_statement(session: &mut Session, statement: &Statement) {
     );
 }
 
-fn check_command(page: &str, directory: &Path, node: &Node, database: &Database, step: &Step<'_>) {
-    let mut shell = in_shell(&format!("exec 2>&1; {}", step.command), node, database);
-    let output = shell.current_dir(directory).output().unwrap();
-    let found = String::from_utf8(output.stdout).unwrap();
-    let shown = step.shown.join("\n");
-    assert!(
-        is_as_shown(&shown, found.trim_end()),
-        "docs/{page}.md:{}: `{}` shows\n{shown}\nbut says\n{found}",
-        step.line,
-        step.command
-    );
+fn check_command(nodes: &Cluster, database: &Database, step: &Step<'_>) {
+    let mut shell = in_shell(&format!("exec 2>&1; {}", step.command), nodes, database);
+    shell::assert_as_shown(step, &words(&shell.current_dir(nodes.directory()).output().unwrap()));
 }
 
 #[test]
 fn every_command_and_statement_of_the_page_gives_what_it_shows() {
     let page = include_str!("../../../../docs/fencing.md");
-    let directory = tempfile::tempdir().unwrap();
-    let node = started(&directory.path().join("data"));
+    let nodes = Cluster::of(1).start();
     // The page uses tokens up to 36, so the cluster has to grant as many first.
     for number in 0..40 {
         let asked = serde_json::json!({ "clientId": "before" });
-        let answer = node.call("POST", &format!("/locks/before%2F{number}/acquire"), Some(&asked)).unwrap();
+        let answer =
+            nodes.node(0).call("POST", &format!("/locks/before%2F{number}/acquire"), Some(&asked)).unwrap();
         assert_eq!(answer.0, 200);
     }
     let database = empty("shop");
@@ -92,25 +85,24 @@ fn every_command_and_statement_of_the_page_gives_what_it_shows() {
 
     for statement in &statements {
         while let Some(step) = commands.next_if(|step| step.line < statement.line) {
-            check_command("fencing", directory.path(), &node, &database, &step);
+            check_command(&nodes, &database, &step);
         }
         check_statement(&mut session, statement);
     }
-    commands.for_each(|step| check_command("fencing", directory.path(), &node, &database, &step));
+    commands.for_each(|step| check_command(&nodes, &database, &step));
 }
 
 #[test]
 fn every_command_about_migrations_gives_what_it_shows() {
     let page = include_str!("../../../../docs/how-to/migrations.md");
-    let directory = tempfile::tempdir().unwrap();
-    let (node, database) = (started(&directory.path().join("data")), empty("migrations"));
+    let (nodes, database) = (Cluster::of(1).start(), empty("migrations"));
     let [(_, script)] = &blocks(page, "sh")[..] else { panic!("expected one `sh` block") };
-    std::fs::write(directory.path().join("migrate.sh"), script).unwrap();
+    std::fs::write(nodes.directory().join("migrate.sh"), script).unwrap();
     let commands = steps(page);
     assert!(commands.len() >= 10, "the page has lost its examples");
 
     for step in &commands {
-        check_command("how-to/migrations", directory.path(), &node, &database, step);
+        check_command(&nodes, &database, step);
     }
 }
 

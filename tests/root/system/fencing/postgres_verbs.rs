@@ -1,7 +1,7 @@
 //! `kunci fence postgres` and `kunci exec --fence-postgres`.
 
-use crate::fencing::{empty, in_shell, started};
-use kunci_harness::node::Node;
+use crate::fencing::{empty, in_shell};
+use kunci_harness::Cluster;
 use kunci_harness::postgres::Database;
 use serde_json::{Value, json};
 use std::io::{Read as _, Write as _};
@@ -89,9 +89,8 @@ fn check_exits_with_1_when_a_role_may_change_the_tokens() {
 /// and admits the old ones.
 #[test]
 fn check_finds_a_token_that_the_cluster_has_not_given_out() {
-    let directory = tempfile::tempdir().unwrap();
-    let node = started(&directory.path().join("data"));
-    let url = format!("http://{}", node.http());
+    let nodes = Cluster::of(1).start();
+    let url = format!("http://{}", nodes.address(0));
     let database = empty("remembering");
     let check = || ended(&mut kunci(&database, &["check", "--endpoints", &url]));
     assert_eq!(ended(&mut kunci(&database, &["install"])).0, Some(0));
@@ -125,11 +124,10 @@ fn a_database_that_is_not_there_or_refuses_is_told_of_in_words() {
 /// psql works on a terminal under `exec`: it asks for a password, edits lines, and ends on Ctrl-D.
 #[test]
 fn psql_on_a_terminal_works_under_a_lock_as_without() {
-    let directory = tempfile::tempdir().unwrap();
-    let node = started(&directory.path().join("data"));
+    let nodes = Cluster::of(1).start();
     let database = empty("asked");
     let script = "exec script --quiet --return --command 'kunci exec r -- psql -X --password' /dev/null";
-    let mut shell = in_shell(script, &node, &database);
+    let mut shell = in_shell(script, &nodes, &database);
     let mut shell = shell.env("PAGER", "cat").stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
     let (mut keys, mut screen) = (shell.stdin.take().unwrap(), shell.stdout.take().unwrap());
     for (shown, pressed) in [("Password", "none\n"), ("asked=", "SELECT 6 * 7;\n"), ("42", "\\q\n")] {
@@ -143,14 +141,14 @@ fn psql_on_a_terminal_works_under_a_lock_as_without() {
     }
     screen.read_to_end(&mut Vec::new()).unwrap();
     assert_eq!(shell.wait().unwrap().code(), Some(0));
-    assert_eq!(node.call("GET", "/locks/r", None).unwrap().1["held"], false);
+    assert_eq!(nodes.node(0).call("GET", "/locks/r", None).unwrap().1["held"], false);
 }
 
 /// The settings that the command of `exec` gets, read back from the server.
-fn settings_under_exec(node: &Node, database: &Database, resource: &str, options: &str) -> String {
+fn settings_under_exec(nodes: &Cluster, database: &Database, resource: &str, options: &str) -> String {
     let ask = "SELECT current_setting('kunci.resource'), current_setting('kunci.token'), current_setting('work_mem')";
     let script = format!("exec kunci exec \"$RESOURCE\" --fence-postgres -- psql -XAtqc \"{ask}\"");
-    let mut shell = in_shell(&script, node, database);
+    let mut shell = in_shell(&script, nodes, database);
     let (code, said, why) = ended(shell.env("RESOURCE", resource).env("PGOPTIONS", options));
     assert_eq!(code, Some(0), "{resource}: {why}");
     said
@@ -158,12 +156,11 @@ fn settings_under_exec(node: &Node, database: &Database, resource: &str, options
 
 #[test]
 fn exec_tells_postgres_the_resource_as_it_is_called_and_the_token_and_keeps_other_options() {
-    let directory = tempfile::tempdir().unwrap();
-    let node = started(&directory.path().join("data"));
+    let nodes = Cluster::of(1).start();
     let database = empty("told");
     let mut last = 0;
     for resource in ["orders/42", "a  b c", r"back\slash \", "it's \"so\" = -c x", "é 日本 🔑"] {
-        let said = settings_under_exec(&node, &database, resource, r"-c work_mem=7MB -c kunci.token=1 \");
+        let said = settings_under_exec(&nodes, &database, resource, r"-c work_mem=7MB -c kunci.token=1 \");
         let fields: Vec<_> = said.split('|').collect();
         assert_eq!((fields[0], fields[2]), (resource, "7MB"), "{said}");
         let token = fields[1].parse::<u64>().unwrap();

@@ -5,7 +5,8 @@ use crate::fencing::page::statements;
 use kunci_fence::mysql::{REJECTED, SQL, VERSION};
 use kunci_harness::console::{is_as_shown, steps};
 use kunci_harness::mysql::{Connection, Mysqld};
-use kunci_harness::processes::{Ran, finish, kunci, run, until};
+use kunci_harness::processes::{Ran, finish, kunci, run};
+use kunci_harness::until;
 
 const INSTALL: [&str; 4] = ["fence", "mariadb", "install", "--json"];
 

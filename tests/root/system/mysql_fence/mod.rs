@@ -7,7 +7,7 @@ mod interrupted;
 mod order;
 
 use kunci_harness::mysql::{Connection, Mysqld};
-use kunci_harness::processes::until;
+use kunci_harness::until;
 use std::sync::LazyLock;
 use std::thread::JoinHandle;
 

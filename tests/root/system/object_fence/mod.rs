@@ -6,6 +6,7 @@ mod s3;
 use bytes::Bytes;
 use kunci_fence::Admitted;
 use kunci_fence::object::{Current, FencedObject, Unfit, WriteError, probe};
+use kunci_harness::tempdir;
 use kunci_types::{FencingToken, ResourceName};
 use object_store::local::LocalFileSystem;
 use object_store::memory::InMemory;
@@ -199,7 +200,7 @@ async fn a_store_that_can_not_write_on_a_condition_is_found_out() {
     probe(&in_memory(), &scratch).await.unwrap();
     probe(&S3Server::start(Faults::default()).await.store(), &scratch).await.unwrap();
 
-    let directory = tempfile::tempdir().unwrap();
+    let directory = tempdir();
     let files: Arc<dyn ObjectStore> = Arc::new(LocalFileSystem::new_with_prefix(directory.path()).unwrap());
     assert!(matches!(probe(&files, &scratch).await, Err(Unfit::NotSupported(_))));
     object(&files).put(token(5), "first").await.unwrap();

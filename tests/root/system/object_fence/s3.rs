@@ -10,6 +10,7 @@ use hyper::service::service_fn;
 use hyper_util::client::legacy::Client;
 use hyper_util::client::legacy::connect::HttpConnector as TcpConnector;
 use hyper_util::rt::{TokioExecutor, TokioIo};
+use kunci_harness::tempdir;
 use object_store::aws::AmazonS3Builder;
 use object_store::client::{
     HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpRequestBody, HttpResponse,
@@ -58,7 +59,7 @@ pub(crate) struct S3Server {
 
 impl S3Server {
     pub(crate) async fn start(faults: Faults) -> Self {
-        let directory = tempfile::tempdir().unwrap();
+        let directory = tempdir();
         std::fs::create_dir(directory.path().join(BUCKET)).unwrap();
         let mut builder = S3ServiceBuilder::new(s3s_fs::FileSystem::new(directory.path()).unwrap());
         // A signature covers the headers, so signatures aren't checked when the front removes a header.

@@ -11,9 +11,9 @@ mod upkeep;
 mod ways;
 
 use kunci_harness::postgres::{Database, Refused, Rows, Server, Session};
+use kunci_harness::until;
 use std::sync::OnceLock;
 use std::thread::JoinHandle;
-use std::time::Duration;
 
 /// The database server ends with this process: it stops when its standard input is closed.
 static SERVER: OnceLock<Server> = OnceLock::new();
@@ -50,14 +50,9 @@ impl Pending {
         let waits = format!(
             "SELECT count(*) FROM pg_stat_activity WHERE pid = {process} AND wait_event_type = 'Lock'"
         );
-        for _ in 0..1_000 {
-            assert!(!pending.0.is_finished(), "expected to wait, ended with {:?}", pending.end().1);
-            if observer.value(&waits) == "1" {
-                return pending;
-            }
-            std::thread::sleep(Duration::from_millis(5));
-        }
-        panic!("expected to wait for a lock");
+        until("it waits for a lock", || pending.0.is_finished() || observer.value(&waits) == "1");
+        assert!(!pending.0.is_finished(), "expected to wait, ended with {:?}", pending.end().1);
+        pending
     }
 
     fn end(self) -> (Session, Result<Rows, Refused>) {

@@ -1,7 +1,9 @@
 //! Who waits for whom: tokens and writes commit together, in the order of the tokens.
 
 use super::{LEVELS, Pending, fenced};
+use kunci_harness::HANG;
 use std::time::Duration;
+use tokio::time::Instant;
 
 /// Guarantee S9 (no older token writes after a newer one): what was admitted first is written first.
 #[test]
@@ -137,11 +139,12 @@ fn transactions_of_one_token_go_side_by_side_after_its_first_commit() {
 fn transactions_of_an_older_token_that_overlap_without_end_let_a_newer_one_have_its_turn() {
     let database = fenced("overlap");
     let mut newer = database.session();
-    newer.run("SELECT kunci.admit('r', 5); SET statement_timeout = '10s'");
+    newer.run("SELECT kunci.admit('r', 5)");
     let older = |delay: u64| {
         let mut session = database.session();
         std::thread::sleep(Duration::from_millis(delay));
-        for _ in 0..400 {
+        let began_at = Instant::now();
+        while began_at.elapsed() < HANG {
             let result = session.query("BEGIN; SELECT kunci.admit('r', 5); SELECT pg_sleep(0.05); COMMIT");
             if let Err(refused) = result {
                 return refused.code;
@@ -188,11 +191,13 @@ fn the_transaction_of_a_stopped_writer_is_ended_by_the_server_after_its_time() {
     let database = fenced("stopped");
     let mut observer = database.session();
     observer.run("CREATE TABLE word (token bigint)");
-    let mut stopped = database.session_with("postgres", "-c idle_in_transaction_session_timeout=300");
+    let mut stopped = database.session();
     stopped.run("BEGIN; SELECT kunci.admit('r', 5); INSERT INTO word VALUES (5)");
 
     let sql = "BEGIN; SELECT kunci.admit('r', 6); INSERT INTO word VALUES (6); COMMIT";
-    Pending::blocked(&mut observer, database.session(), sql).end().1.unwrap();
+    let pending = Pending::blocked(&mut observer, database.session(), sql);
+    stopped.run("SET idle_in_transaction_session_timeout = 300");
+    pending.end().1.unwrap();
 
     let refused = stopped.refused("INSERT INTO word VALUES (5); COMMIT");
     assert!(["25P03", "08006"].contains(&refused.code.as_str()), "its session has ended: {refused}");

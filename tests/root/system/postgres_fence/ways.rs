@@ -1,6 +1,7 @@
 //! Writes that reach a guarded table without naming it. `kunci fence postgres check` reports the ways that stay open.
 
 use super::{Pending, empty, fenced};
+use kunci_harness::HANG;
 use kunci_harness::postgres::{Database, Session};
 use std::time::Duration;
 
@@ -160,9 +161,9 @@ fn each_way_to_bypass_a_guard_is_reported_with_its_fix() {
     }
 }
 
-/// Whether the query gives this value within 30 s.
+/// Whether the query gives this value before the limit for hangs.
 fn becomes(session: &mut Session, query: &str, value: &str) -> bool {
-    (0..600).any(|_| {
+    (0..HANG.as_millis() / 50).any(|_| {
         std::thread::sleep(Duration::from_millis(50));
         session.value(query) == value
     })

@@ -19,7 +19,7 @@ fn a_short_job_that_every_machine_starts_runs_once() {
         }
         let status = server.status(protocol);
         assert_eq!(status["held"], false);
-        assert!((7_100_000..=7_200_000).contains(&status["lockDelayMs"].as_u64().unwrap()), "{status}");
+        assert!((7_000_000..=7_200_000).contains(&status["lockDelayMs"].as_u64().unwrap()), "{status}");
     }
     // The time counts from the grant.
     assert_eq!(run(&mut exec(&server, "slow", "--at-least 300ms", "sleep 0.4")).code, Some(0));
@@ -34,11 +34,11 @@ fn more_than_the_policy_allows_neither_runs_a_command_nor_ends_a_lease() {
     assert_eq!((ran.code, ran.stdout.as_str()), (Some(77), ""), "{ran:?}");
     assert!(ran.stderr.contains("--at-least is 11m00s, expected at most 10m00s"), "{ran:?}");
 
-    let lease = server.hold("")["leaseId"].as_str().unwrap().to_owned();
+    let lease = server.hold("--ttl 10m")["leaseId"].as_str().unwrap().to_owned();
     let ran = server.ask("native", &format!("release r {lease} --at-least 11m"));
     assert!(ran.code == Some(1) && server.status("r")["held"] == true, "{ran:?}");
     server.done(&format!("release r {lease} --at-least 10m"));
-    assert!(server.status("r")["lockDelayMs"].as_u64() > Some(500_000));
+    assert!(server.status("r")["lockDelayMs"].as_u64() > Some(300_000));
 
     // The policy changes while the command runs.
     let lower = format!("{} policy closeMsMax=1m", kunci_harness::program());

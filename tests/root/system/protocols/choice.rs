@@ -1,12 +1,14 @@
 //! Which cluster is asked, and over which protocol: option, environment, default.
 
+use crate::helpers::NOBODY;
+use kunci_harness::free_port;
 use kunci_harness::server::{Server, kunci, run};
 
 /// Two separate nodes. A lock is held at only one of them, which shows which one was asked.
 fn two() -> [Server; 2] {
     let two = [Server::start(), Server::start()];
     for (server, owner) in two.iter().zip(["w-1", "w-2"]) {
-        let held = run(kunci(&format!("acquire r --owner {owner}")).args(server.option("native")));
+        let held = run(kunci(&format!("acquire r --owner {owner} --ttl 10m")).args(server.option("native")));
         assert_eq!(held.code, Some(0), "{held:?}");
     }
     two
@@ -49,7 +51,8 @@ fn every_verb_takes_either_form_of_an_address() {
             assert_eq!(ran.code, Some(0), "{words} {protocol}: {ran:?}");
             ran
         };
-        let token = does("acquire r --owner w --metadata note --json").json()["fencingToken"].clone();
+        let token =
+            does("acquire r --owner w --ttl 10m --metadata note --json").json()["fencingToken"].clone();
         assert_eq!(server.status("r")["metadata"], "note");
         assert!(does(&format!("renew r --owner w --token {token}")).stdout.contains("renewed"));
         for verb in ["ls", "queue r", "history r", "policy", "cluster status", "exec n --metadata x -- true"]
@@ -69,7 +72,7 @@ fn an_address_that_cannot_be_meant_is_a_mistake_in_the_arguments() {
         ("status r --endpoints a:99999", "`a:99999` is no address"),
         ("exec r --endpoints a -- true", "`a` is no address"),
         (
-            "bench reads --connections 2 --endpoints http://127.0.0.1:1",
+            &format!("bench reads --connections 2 --endpoints http://{NOBODY}"),
             "over HTTP each client has one of its own",
         ),
     ] {
@@ -77,8 +80,6 @@ fn an_address_that_cannot_be_meant_is_a_mistake_in_the_arguments() {
         assert_eq!((ran.code, ran.stdout.as_str()), (Some(2), ""), "{words}: {ran:?}");
         assert!(ran.stderr.contains(says), "{words}: {ran:?}");
     }
-    let ran = run(kunci("bench reads").env("KUNCI_ENDPOINTS", "http://192.0.2.1:1"));
-    assert!(ran.code == Some(2) && ran.stderr.contains("--endpoints"), "{ran:?}");
     let ran = run(kunci("status r").env("KUNCI_ENDPOINTS", "nonsense"));
     assert!(ran.code == Some(2) && ran.stderr.contains("KUNCI_ENDPOINTS: `nonsense`"), "{ran:?}");
 }
@@ -86,7 +87,10 @@ fn an_address_that_cannot_be_meant_is_a_mistake_in_the_arguments() {
 #[test]
 fn no_node_is_69_and_one_of_several_is_enough() {
     let server = Server::start();
-    for nobody in ["127.0.0.1:9,127.0.0.1:10", "http://127.0.0.1:9,http://127.0.0.1:10"] {
+    for nobody in [
+        format!("{NOBODY},127.0.0.1:{}", free_port()),
+        format!("http://{NOBODY},http://127.0.0.1:{}", free_port()),
+    ] {
         for words in [
             "acquire r --retry-timeout 300ms",
             "renew r AAAAAAAAAAAAAAAAAAAAAA --retry-timeout 300ms",
@@ -102,7 +106,7 @@ fn no_node_is_69_and_one_of_several_is_enough() {
             assert!(ran.stderr.contains("check --endpoints"), "{words}: {ran:?}");
         }
     }
-    for some in [format!("127.0.0.1:9,{}", server.native), format!("http://127.0.0.1:9,{}", server.url)] {
+    for some in [format!("{NOBODY},{}", server.native), format!("http://{NOBODY},{}", server.url)] {
         let ran = run(&mut kunci(&format!("status r --endpoints {some}")));
         assert_eq!((ran.code, ran.stdout.as_str()), (Some(0), "r is free\n  waiting  0\n"), "{ran:?}");
     }

@@ -1,19 +1,20 @@
 //! `kunci elect`: what the sidecar reports, and when.
 
-use kunci_harness::node::{call, free_port};
+use crate::helpers::Running;
+use kunci_harness::node::call;
 use kunci_harness::processes::{is_alive, pids};
-use kunci_harness::server::{Server, deaf_pair, kunci, signal, until};
+use kunci_harness::server::{Server, deaf_pair, kunci, signal};
+use kunci_harness::{HANG, free_port, tempdir, until};
 use serde_json::Value;
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
-use std::process::{Child, Stdio};
 use std::time::Duration;
 use tempfile::TempDir;
 use tokio::time::Instant;
 
 /// A running `kunci elect r`, in a directory of its own; killed when dropped.
 struct Elector {
-    process: Child,
+    process: Running,
     address: SocketAddr,
     directory: TempDir,
 }
@@ -24,15 +25,12 @@ impl Elector {
     }
 
     fn with_hooks(server: &Server, options: &str, hooks: &[&str]) -> Self {
-        let (address, directory) =
-            (SocketAddr::from(([127, 0, 0, 1], free_port())), tempfile::tempdir().unwrap());
+        let (address, directory) = (SocketAddr::from(([127, 0, 0, 1], free_port())), tempdir());
         let mut command = kunci(&format!("elect r --listen {address} {options}"));
         command.args(server.option("native")).args(hooks);
-        let log = std::fs::File::create(directory.path().join("log")).unwrap();
-        let process = command.current_dir(&directory).stdout(Stdio::null()).stderr(log).spawn().unwrap();
-        let elector = Self { process, address, directory };
-        until("it listens", || elector.read("log").contains("serving at"));
-        elector
+        let process = Running::start(command.current_dir(&directory));
+        process.until_said("serving at");
+        Self { process, address, directory }
     }
 
     fn read(&self, file: &str) -> String {
@@ -49,7 +47,7 @@ impl Elector {
 
     fn send(&self, request: &str) -> TcpStream {
         let mut stream = TcpStream::connect(self.address).unwrap();
-        stream.set_read_timeout(Some(Duration::from_secs(20))).unwrap();
+        stream.set_read_timeout(Some(HANG)).unwrap();
         stream.write_all(request.as_bytes()).unwrap();
         stream
     }
@@ -60,18 +58,6 @@ impl Elector {
         let names = lines.filter_map(|line| line.strip_prefix("event: ").map(str::to_owned));
         // The limit ends a test whose change never comes.
         names.take(200).filter(|name| name != "state")
-    }
-
-    fn exit_code(&mut self) -> Option<i32> {
-        until("it ends", || self.process.try_wait().unwrap().is_some());
-        self.process.wait().unwrap().code()
-    }
-}
-
-impl Drop for Elector {
-    fn drop(&mut self) {
-        drop(self.process.kill());
-        drop(self.process.wait());
     }
 }
 
@@ -95,13 +81,13 @@ fn at_term_a_leader_steps_down_and_keeps_the_lock_until_on_loss_has_ended() {
     let mut changes = second.changes();
     assert_eq!(changes.next().unwrap(), "loss");
 
-    signal(first.process.id(), "TERM");
+    first.process.signal("TERM");
     until("--on-loss runs", || first.read("hooks") == "begun\n");
     assert_eq!((first.leader().0, second.leader().0), (503, 503));
     assert_eq!(server.status("r")["holder"], "a");
     std::fs::write(first.directory.path().join("go"), "").unwrap();
 
-    assert_eq!(first.exit_code(), Some(0));
+    assert_eq!(first.process.wait(), Some(0));
     assert_eq!(changes.next().unwrap(), "gain");
     until("--on-gain has run", || second.read("hooks") == "gain 4\n");
     server.force("r");
@@ -112,7 +98,7 @@ fn at_term_a_leader_steps_down_and_keeps_the_lock_until_on_loss_has_ended() {
 #[test]
 fn without_an_answer_a_leader_steps_down_before_its_lease_ends() {
     let server = Server::start();
-    let elector = Elector::start(&server, "--ttl 5s --grace 2s", NOTING);
+    let elector = Elector::start(&server, "--ttl 12s --grace 5s", NOTING);
     until("it leads", || elector.read("hooks") == "gain 1\n");
     let ends_at = Instant::now() + Duration::from_millis(server.status("r")["remainingMs"].as_u64().unwrap());
 
@@ -129,14 +115,14 @@ fn without_an_answer_a_leader_steps_down_before_its_lease_ends() {
 #[test]
 fn a_request_that_waited_through_a_pause_is_not_told_that_it_leads() {
     let server = Server::start();
-    let elector = Elector::start(&server, "--ttl 2s", NOTING);
+    let elector = Elector::start(&server, "--ttl 3s", NOTING);
     elector.until_it_leads();
     let mut begun = elector.send("GET /leader HTTP/1.0\r\n");
-    signal(elector.process.id(), "STOP");
-    server.hold("");
+    elector.process.signal("STOP");
+    server.hold("--ttl 10m");
     begun.write_all(b"\r\n").unwrap();
 
-    signal(elector.process.id(), "CONT");
+    elector.process.signal("CONT");
 
     assert_eq!(status_of(&begun), 503);
     until("--on-loss has run", || elector.read("hooks").contains("loss"));
@@ -145,40 +131,40 @@ fn a_request_that_waited_through_a_pause_is_not_told_that_it_leads() {
 #[test]
 fn a_hanging_on_gain_is_killed_and_the_lease_is_renewed_during_a_hanging_on_loss() {
     let server = Server::start();
-    let hooks = [&deaf_pair("pids".as_ref()), "echo $$ >> pids; exec sleep 60"];
-    let mut elector = Elector::start(&server, "--ttl 3s --gain-timeout 3500ms", hooks);
+    let hooks = [&deaf_pair("pids".as_ref()), "echo $$ >> pids; exec sleep 600"];
+    let mut elector = Elector::start(&server, "--ttl 6s --gain-timeout 3500ms", hooks);
     let hooks = pids(&elector.directory.path().join("pids"), 3);
 
-    assert_eq!(server.ask("native", "acquire r --wait 4s").code, Some(1));
+    assert_eq!(server.ask("native", "acquire r --wait 7s").code, Some(1));
 
     assert_eq!(hooks.iter().map(|pid| is_alive(*pid)).collect::<Vec<_>>(), [false, false, true]);
-    let log = elector.read("log");
+    let log = elector.process.said();
     assert!(log.contains("no longer leading r: --on-gain got KILL after 3.5s"), "{log}");
-    assert!(log.contains("--on-loss takes longer than the --grace of 750ms"), "{log}");
+    assert!(log.contains("--on-loss takes longer than the --grace of 1.5s"), "{log}");
     signal(hooks[2], "KILL");
-    assert_eq!(elector.exit_code(), Some(76));
+    assert_eq!(elector.process.wait(), Some(76));
 }
 
 #[test]
 fn without_on_loss_the_lock_is_kept_for_the_time_that_a_client_was_promised() {
     let server = Server::start();
     for (hooks, name) in [(&[][..], "TERM"), (&["--on-loss="], "INT")] {
-        let mut elector = Elector::with_hooks(&server, "--ttl 4s", hooks);
+        let mut elector = Elector::with_hooks(&server, "--ttl 6s", hooks);
         elector.until_it_leads();
         let promised =
             Instant::now() + Duration::from_millis(elector.leader().1["remainingMs"].as_u64().unwrap());
 
-        signal(elector.process.id(), name);
+        elector.process.signal(name);
 
         until("the lock is free", || server.is_free("r"));
         assert!(Instant::now() >= promised, "{name}");
-        assert_eq!(elector.exit_code(), Some(0));
+        assert_eq!(elector.process.wait(), Some(0));
     }
 
     let mut elector = Elector::with_hooks(&server, "--ttl 5m", &["--on-loss="]);
     elector.until_it_leads();
-    signal(elector.process.id(), "TERM");
-    assert_eq!((elector.exit_code(), server.is_free("r")), (Some(0), true));
+    elector.process.signal("TERM");
+    assert_eq!((elector.process.wait(), server.is_free("r")), (Some(0), true));
 }
 
 #[test]
@@ -192,9 +178,9 @@ fn a_loss_ends_on_gain_and_a_failed_on_gain_ends_the_lead() {
 
     until("it has led twice", || elector.read("hooks").starts_with("loss 1\nloss 3\n"));
     assert!(!is_alive(hook));
-    assert!(elector.read("log").contains("--on-gain failed (exit status: 3)"));
+    assert!(elector.process.said().contains("--on-gain failed (exit status: 3)"));
     // A retry can't fix a TTL that is too long, so the command exits.
-    assert_eq!(Elector::start(&server, "--ttl 100h", NOTING).exit_code(), Some(1));
+    assert_eq!(Elector::start(&server, "--ttl 100h", NOTING).process.wait(), Some(1));
 }
 
 #[test]

@@ -1,13 +1,12 @@
 //! Modes, several locks, transfers and maintenance blocks (closures) on the command line, and docs/kinds.md.
 
+use crate::helpers::NOBODY;
+use crate::shell;
 use kunci_harness::console::{is_as_shown, steps};
-use kunci_harness::node::free_port;
-use kunci_harness::program;
-use kunci_harness::server::{Server, exec, finish, kunci, run, until};
+use kunci_harness::server::{Server, exec, finish, kunci, run};
+use kunci_harness::{free_port, program, tempdir, until};
 use serde_json::json;
 use std::io::{BufRead as _, BufReader};
-use std::path::Path;
-use std::process::{Command, Stdio};
 
 #[track_caller]
 fn assert_shown(found: &str, shown: &str) {
@@ -16,27 +15,13 @@ fn assert_shown(found: &str, shown: &str) {
 
 #[test]
 fn every_command_of_the_page_does_what_it_shows() {
-    let (server, directory) = (Server::start(), tempfile::tempdir().unwrap());
+    let (server, directory) = (Server::start(), tempdir());
     let page = include_str!("../../../../docs/kinds.md").to_owned();
     let page =
         [":7471", ":7472"].iter().fold(page, |page, port| page.replace(port, &format!(":{}", free_port())));
-    let steps = steps(&page);
-    let script: String = steps.iter().map(|step| format!("{}\nprintf '\\036'\n", step.command)).collect();
-    let path =
-        format!("{}:{}", Path::new(program()).parent().unwrap().display(), std::env::var("PATH").unwrap());
-    // At its limit `timeout` ends its whole process group, and so the candidates in the background too.
-    let mut shell = Command::new("timeout");
-    shell.args(["60", "bash", "-c", &format!("exec 2>&1\n{script}")]).stdin(Stdio::null());
-    shell.current_dir(&directory).env("PATH", path).env("KUNCI_ENDPOINTS", &server.native);
-    let said = String::from_utf8(shell.output().unwrap().stdout).unwrap();
-
-    assert!(steps.len() >= 30 && said.matches('\u{1e}').count() == steps.len(), "{said}");
-    for (step, found) in steps.iter().zip(said.split('\u{1e}')) {
-        // On a busy machine a response may take long enough to cause a message about the wait.
-        let found: Vec<_> = found.lines().filter(|line| !line.starts_with("kunci: waiting for")).collect();
-        let (shown, found) = (step.shown.join("\n"), found.join("\n"));
-        assert!(is_as_shown(&shown, &found), "docs/kinds.md:{} shows\n{shown}\nbut says\n{found}", step.line);
-    }
+    shell::check(&steps(&page), 30, |shell| {
+        shell.current_dir(&directory).env("KUNCI_ENDPOINTS", &server.native)
+    });
 }
 
 /// No node runs, so any other exit code would show that one was asked.
@@ -55,7 +40,7 @@ fn what_cannot_be_granted_is_a_mistake_in_the_arguments() {
         ("close --prefix --reason x", "NAME"),
         ("elect r --ttl 2s --grace 2s", "too long for --ttl"),
     ] {
-        let ran = run(kunci(words).env("KUNCI_ENDPOINTS", "127.0.0.1:1"));
+        let ran = run(kunci(words).env("KUNCI_ENDPOINTS", NOBODY.to_string()));
         assert!(ran.code == Some(2) && ran.stderr.contains(said), "{words}: {ran:?}");
     }
 }
@@ -70,7 +55,7 @@ fn a_command_cannot_upgrade_its_lock_but_may_share_it_again() {
         assert_eq!(ran.code, Some(0), "{ran:?}");
     }
     // `KUNCI_HELD` names a lock that an outer `kunci exec` no longer holds.
-    server.hold("--shared");
+    server.hold("--shared --ttl 10m");
     assert_eq!(run(exec(&server, "r", "--try", "true").env("KUNCI_HELD", "1 r")).code, Some(75));
     assert_eq!(run(&mut exec(&server, "r", "--permits 1/2 --skip-ok", "true")).code, Some(77));
 }
@@ -79,7 +64,7 @@ fn a_command_cannot_upgrade_its_lock_but_may_share_it_again() {
 fn several_locks_are_waited_for_and_held_as_one() {
     let server = Server::start();
     for protocol in ["native", "http"] {
-        server.hold("--owner w");
+        server.hold("--owner w --ttl 10m");
         assert_shown(&server.ask(protocol, "acquire a r --try").stderr, "…kunci: r is held by w …");
         let script = format!("echo $KUNCI_RESOURCE; {} renew a", program());
         let mut both = kunci("exec r a");
@@ -99,7 +84,7 @@ fn several_locks_are_waited_for_and_held_as_one() {
 fn a_transfer_whose_answer_was_not_read_is_repeated_by_its_request_id() {
     let server = Server::start();
     for protocol in ["native", "http"] {
-        let old = server.hold("");
+        let old = server.hold("--ttl 10m");
         let transfer = format!("transfer r {} --to next --ttl 5m --json", old["leaseId"].as_str().unwrap());
         let full = std::fs::File::create("/dev/full").unwrap();
         let unread = run(kunci(&transfer).args(server.option(protocol)).stdout(full));

@@ -10,19 +10,19 @@ const EACH_TIME: [&str; 6] = ["leaseId", "requestId", "fencingToken", "remaining
 
 /// The steps: a command, in which `{}` is the resource and `{lease}` the lease of the first step, and its exit code.
 const STEPS: [(&str, i32); 21] = [
-    ("acquire {} --try --owner w-7 --ttl 10s --request-id q1", 0),
-    ("acquire {} --try --owner w-7 --ttl 10s --request-id q1", 0),
-    ("acquire {} --try --owner w-7 --ttl 11s --request-id q1", 1),
+    ("acquire {} --try --owner w-7 --ttl 10m --request-id q1", 0),
+    ("acquire {} --try --owner w-7 --ttl 10m --request-id q1", 0),
+    ("acquire {} --try --owner w-7 --ttl 11m --request-id q1", 1),
     ("acquire {} --try --owner w-8", 1),
     ("acquire {} --wait 40ms --owner w-8", 1),
     ("status {}", 0),
     ("renew {} --lease {lease}", 0),
-    ("renew {} {lease} --ttl 20s", 0),
+    ("renew {} {lease} --ttl 20m", 0),
     ("renew {} {lease} --ttl 2h", 1),
     ("release {} {lease}", 0),
     ("release {} --lease {lease}", 0),
     ("renew {} {lease}", 1),
-    ("acquire {} --try --owner w-7 --ttl 10s --request-id q1", 1),
+    ("acquire {} --try --owner w-7 --ttl 10m --request-id q1", 1),
     ("release {} --token 1 --owner nobody", 1),
     ("status {}", 0),
     ("cancel {} --owner w-7 --request-id q2", 0),
@@ -63,7 +63,8 @@ fn shape(text: &str) -> String {
     let words = text.replace("same/native", "same/http");
     let lines = words.lines().filter(|line| {
         let name = line.trim_start().split("  ").next().unwrap_or_default();
-        !["ends at", "ttl", "metadata"].contains(&name)
+        // A slow answer is enough for a message about the wait.
+        !["ends at", "ttl", "metadata"].contains(&name) && !line.starts_with("kunci: waiting for")
     });
     let plain = |word: &str| {
         let is_like_an_id = word.len() == 22 && !word.contains('/');

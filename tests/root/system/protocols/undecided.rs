@@ -1,5 +1,6 @@
 //! Requests that a node doesn't decide: the message, and the exit code.
 
+use crate::helpers::side_by_side;
 use kunci_harness::server::{Ran, kunci, run};
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::net::{TcpListener, TcpStream};
@@ -30,7 +31,7 @@ impl Scripted {
     }
 
     fn run(&self, words: &str) -> Ran {
-        run(&mut kunci(&format!("{words} --json --retry-timeout 500ms --endpoints {}", self.address)))
+        run(&mut kunci(&format!("{words} --json --retry-timeout 2500ms --endpoints {}", self.address)))
     }
 }
 
@@ -55,7 +56,7 @@ fn serve(stream: TcpStream, answer: &str, log: &Mutex<Vec<String>>) -> std::io::
 /// The code is 3 if the request may have been applied, and the message names the request id for a repetition.
 #[test]
 fn an_outcome_that_stays_unknown_is_3() {
-    for answer in ["", "E A r code=outcome_unknown applied=unknown req=abc detail=cut"] {
+    side_by_side(["", "E A r code=outcome_unknown applied=unknown req=abc detail=cut"], |answer| {
         let node = Scripted::start(answer);
         let ran = node.run("acquire r --try --request-id abc");
         assert_eq!(
@@ -67,7 +68,7 @@ fn an_outcome_that_stays_unknown_is_3() {
         let mut asked = node.asked.lock().unwrap().clone();
         asked.retain(|line| line.starts_with("A "));
         assert!(asked.len() > 1 && asked.iter().all(|line| line.contains(" req=abc ")), "{asked:?}");
-    }
+    });
     let ran = Scripted::start("").run("release r AAAAAAAAAAAAAAAAAAAAAA");
     assert_eq!((ran.code, ran.json()["applied"].as_str()), (Some(3), Some("unknown")), "{ran:?}");
 }
@@ -75,15 +76,16 @@ fn an_outcome_that_stays_unknown_is_3() {
 /// The code is 69 if the request certainly wasn't applied.
 #[test]
 fn no_quorum_no_leader_and_a_redirect_in_a_circle_are_69() {
-    for (answer, says) in [
+    let cases = [
         ("E A r code=no_quorum applied=no detail=alone", "alone; try again in a moment"),
         ("E A r code=no_leader applied=no detail=none%20leads", "none leads"),
         ("M A r leader=OWN req=abc", "redirected in a circle"),
-    ] {
+    ];
+    side_by_side(cases, |(answer, says)| {
         let ran = Scripted::start(answer).run("acquire r --try --request-id abc");
         assert_eq!((ran.code, ran.json()["applied"].as_str()), (Some(69), Some("no")), "{answer}: {ran:?}");
         assert!(ran.stderr.contains(says) && !ran.stderr.contains("no decision within"), "{answer}: {ran:?}");
-    }
+    });
 }
 
 /// An error with a code and fields from a later version is still understood as a refused request.

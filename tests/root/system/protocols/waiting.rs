@@ -1,6 +1,8 @@
 //! A user who waits for a lock, or is refused, sees who holds it. The text is the same for each command and both protocols.
 
-use kunci_harness::server::{Server, exec, finish, kunci, run, until};
+use crate::helpers::{Running, side_by_side};
+use kunci_harness::server::{Server, exec, kunci, run};
+use kunci_harness::until;
 use std::time::Duration;
 
 /// The messages without times.
@@ -11,12 +13,13 @@ fn without_times(words: &str) -> String {
 
 #[test]
 fn who_waits_and_who_is_refused_is_told_who_has_the_lock_in_the_same_words() {
-    let server = Server::start();
-    let held = run(kunci("acquire r --ttl 1m --owner w-7").args(server.option("native")));
-    assert_eq!(held.code, Some(0), "{held:?}");
     let by = "held by w-7 under fencing token 1, for so far";
-    for protocol in ["native", "http"] {
-        for (verb, code, ends) in [("exec", 75, "; the command was not started"), ("acquire", 1, "")] {
+    let verbs = [("exec", 75, "; the command was not started"), ("acquire", 1, "")];
+    side_by_side(
+        verbs.into_iter().flat_map(|verb| [("native", verb), ("http", verb)]),
+        |(protocol, (verb, code, ends))| {
+            let server = Server::start();
+            server.hold("--ttl 10m --owner w-7");
             let ask = |options: &str| {
                 let mut command = kunci(verb);
                 command.args(server.option(protocol)).args(options.split(' ')).arg("r");
@@ -30,35 +33,32 @@ fn who_waits_and_who_is_refused_is_told_who_has_the_lock_in_the_same_words() {
             let begins = if verb == "exec" { "kunci: r:" } else { "kunci:" };
             assert_eq!(ask("--try"), format!("{begins} {by}; use --wait to queue for it{ends}\n"));
             assert_eq!(
-                ask("--wait 1s"),
+                ask("--wait 5s"),
                 format!(
                     "kunci: waiting for r (first in the queue): {by}\n\
                      {begins} the wait is over (first in the queue), and it is {by}; use a longer --wait{ends}\n"
                 )
             );
-        }
-    }
+        },
+    );
 }
 
 /// The message isn't repeated while nothing changes.
 #[test]
 fn a_waiter_prints_one_message_for_each_holder() {
     let server = Server::start();
-    let grant = |owner: &str| {
-        let ran = run(kunci(&format!("acquire r --json --owner {owner}")).args(server.option("http")));
-        ran.json()["leaseId"].as_str().unwrap().to_owned()
-    };
-    let first = grant("w-1");
-    let second = exec(&server, "r", "--owner w-2", "sleep 4").spawn().unwrap();
+    server.hold("--ttl 10m --owner w-1");
+    let mut second = Running::start(&mut exec(&server, "r", "--owner w-2", "cat"));
     until("it waits", || server.status("r")["queueLength"] == 1);
-    let third = exec(&server, "r", "--owner w-3", "true").spawn().unwrap();
-    until("both wait", || server.status("r")["queueLength"] == 2);
-    std::thread::sleep(Duration::from_millis(2500));
-    assert_eq!(run(kunci("release r").arg(first).args(server.option("http"))).code, Some(0));
-    assert_eq!(finish(second).code, Some(0));
-    let ran = finish(third);
-    assert_eq!(ran.code, Some(0), "{ran:?}");
-    let said: Vec<String> = ran.stderr.lines().map(without_times).collect();
+    let mut third = Running::start(&mut exec(&server, "r", "--owner w-3", "true"));
+    third.until_said("held by w-1");
+    // It asks again in this time.
+    std::thread::sleep(Duration::from_millis(1_500));
+    server.force("r");
+    third.until_said("held by w-2");
+
+    assert_eq!([second.finish(), third.finish()], [Some(0); 2]);
+    let said: Vec<String> = third.said().lines().map(without_times).collect();
     assert_eq!(said.len(), 2, "{said:?}");
     assert!(
         said[0].starts_with("kunci: waiting for r (at most number") && said[0].contains("held by w-1"),

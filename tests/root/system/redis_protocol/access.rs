@@ -1,24 +1,26 @@
 //! Access tokens and rights over the Redis protocol.
 
-use crate::callers::Callers;
+use crate::callers::{AS_ADMIN, form_with_callers};
 use crate::redis_protocol::client::{Client, PROTOCOLS};
-use kunci_harness::cluster::{Single, done, until};
+use kunci_harness::cluster::done;
+use kunci_harness::{Cluster, until_some};
 
 #[test]
 fn each_command_needs_an_access_token_in_force_and_its_right() {
-    let directory = tempfile::tempdir().unwrap();
-    let node = Single::start(directory.path(), "a", &PROTOCOLS);
-    assert!(Client::to(node.http()).ask("GET a").starts_with("-LOADING"));
-    let file = |name: &str| directory.path().join(name).display().to_string();
-    let Callers { as_admin, tokens: [one, two] } = Callers::form(&node, directory.path());
+    let mut nodes = Cluster::of(1).flags(PROTOCOLS).unformed();
+    assert!(Client::to(nodes.address(0)).ask("GET a").starts_with("-LOADING"));
+    let [one, two] = form_with_callers(&mut nodes);
 
-    let [mut first, mut second, mut listening, mut forcing] = [(); 4].map(|()| Client::to(node.http()));
+    let [mut first, mut second, mut listening, mut forcing] = [(); 4].map(|()| Client::to(nodes.address(0)));
     assert_eq!(first.ask("GET jobs/a"), "-NOAUTH Authentication required.");
     assert!(first.ask("AUTH wrong").starts_with("-WRONGPASS"));
     assert_eq!(first.ask(&format!("AUTH {one}")), "+OK");
     assert!(second.ask(&format!("HELLO 3 AUTH default {two}")).starts_with("%7"));
     assert_eq!(
-        forcing.ask(&format!("AUTH {}", std::fs::read_to_string(file("admin")).unwrap().trim())),
+        forcing.ask(&format!(
+            "AUTH {}",
+            std::fs::read_to_string(nodes.directory().join("admin")).unwrap().trim()
+        )),
         "+OK"
     );
 
@@ -36,14 +38,15 @@ fn each_command_needs_an_access_token_in_force_and_its_right() {
 
     assert_eq!(listening.ask(&format!("AUTH user {one}")), "+OK");
     assert_eq!(listening.ask("SUBSCRIBE jobs/c"), "*3 $subscribe $jobs/c :1");
-    done(&format!("access token remove {} {as_admin}", one.split('_').nth(1).unwrap()));
+    nodes.done(&format!("access token remove {} {AS_ADMIN}", one.split('_').nth(1).unwrap()));
     assert_eq!(first.ask("GET jobs/a"), "-NOAUTH Authentication required.");
     assert_eq!(listening.answer(), "closed");
 
-    let audit = until("the key is in the audit log", || {
-        Some(done(&format!("audit --json --data {}", file("a")))).filter(|audit| audit.contains("jobs/a"))
+    let audit = until_some("the key is in the audit log", || {
+        Some(done(&format!("audit --json --data {}", nodes.data(0).display())))
+            .filter(|audit| audit.contains("jobs/a"))
     });
     for secret in ["hunter2", &one, &two] {
-        assert!(!audit.contains(secret) && !node.node.words().contains(secret));
+        assert!(!audit.contains(secret) && !nodes.log(0).contains(secret));
     }
 }

@@ -1,19 +1,11 @@
-//! A node that serves the Redis protocol, and a client that shows responses as they are on the wire.
+//! A Redis client that shows responses as they are on the wire.
 
-use kunci_harness::node::{Node, free_port};
+use kunci_harness::HANG;
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
-use std::time::Duration;
-use tempfile::TempDir;
 
-pub(crate) const PROTOCOLS: [&str; 2] = ["--protocols", "http,native,redis"];
-
-/// A cluster of one node that serves.
-pub(crate) fn lone_node(flags: &[&str]) -> (Node, TempDir) {
-    let directory = tempfile::tempdir().unwrap();
-    let node = Node::serving(&directory.path().join("data"), free_port(), &[&PROTOCOLS, flags].concat());
-    (node, directory)
-}
+/// The flag with which a node serves this protocol.
+pub(crate) const PROTOCOLS: &str = "--protocols http,native,redis";
 
 /// A Redis client. It returns an answer as its lines joined by spaces, a string as `$` and its bytes, and the end of the
 /// connection as `closed`.
@@ -23,7 +15,7 @@ impl Client {
     pub(crate) fn to(address: SocketAddr) -> Self {
         let stream = TcpStream::connect(address).unwrap();
         stream.set_nodelay(true).unwrap();
-        stream.set_read_timeout(Some(Duration::from_secs(60))).unwrap();
+        stream.set_read_timeout(Some(HANG)).unwrap();
         Self(BufReader::new(stream))
     }
 
@@ -48,7 +40,7 @@ impl Client {
             let mut line = String::new();
             match self.0.read_line(&mut line) {
                 Err(error) if error.kind() == std::io::ErrorKind::WouldBlock => {
-                    panic!("no answer in a minute")
+                    panic!("no answer")
                 }
                 Ok(0) | Err(_) => return "closed".to_owned(),
                 Ok(_) => {}

@@ -1,24 +1,25 @@
 //! One table of locks: keys beside leases, and across the nodes of a cluster.
 
-use crate::redis_protocol::client::{Client, PROTOCOLS, lone_node};
-use kunci_harness::cluster::{Single, acquire, done, holder, until};
+use crate::redis_protocol::client::{Client, PROTOCOLS};
+use kunci_harness::cluster::{acquire, done, holder};
+use kunci_harness::{Cluster, until};
 use serde_json::json;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 #[test]
 fn a_key_and_a_lease_exclude_each_other_and_share_one_count_of_tokens() {
-    let (node, _directory) = lone_node(&[]);
-    let mut client = Client::to(node.http());
+    let nodes = Cluster::of(1).flags(PROTOCOLS).start();
+    let mut client = Client::to(nodes.address(0));
     client.ask("CLIENT SETNAME worker-3");
     assert_eq!(client.ask("SET job mine NX PX 600000"), "+OK");
     let token = client.number("KUNCI.TOKEN job mine");
-    assert_eq!(holder(node.http(), "job"), Some(("redis:worker-3".to_owned(), token)));
+    assert_eq!(holder(nodes.address(0), "job"), Some(("redis:worker-3".to_owned(), token)));
 
     let body = json!({ "clientId": "native", "leaseDurationMs": 600_000, "waitTimeoutMs": 60_000 });
     let grant = std::thread::scope(|scope| {
-        let waiter = scope.spawn(|| node.call("POST", "/locks/job/acquire", Some(&body)).unwrap());
+        let waiter = scope.spawn(|| nodes.node(0).call("POST", "/locks/job/acquire", Some(&body)).unwrap());
         until("the native client waits", || {
-            (node.call("GET", "/locks/job", None).unwrap().1["queueLength"] == 1).then_some(())
+            nodes.node(0).call("GET", "/locks/job", None).unwrap().1["queueLength"] == 1
         });
         assert_eq!(client.ask("DEL job"), ":1");
         assert_eq!(client.ask("SET job again NX PX 600000"), "$-1");
@@ -31,13 +32,13 @@ fn a_key_and_a_lease_exclude_each_other_and_share_one_count_of_tokens() {
         let answer = client.ask(write);
         assert!(answer.starts_with("-ERR kunci: job is held by a lease"), "{write}: {answer}");
     }
-    assert_eq!(holder(node.http(), "job").unwrap().0, "native");
+    assert_eq!(holder(nodes.address(0), "job").unwrap().0, "native");
 }
 
 #[test]
 fn a_closed_name_looks_held_and_a_forced_key_is_gone() {
-    let (node, _directory) = lone_node(&[]);
-    let (mut client, endpoints) = (Client::to(node.http()), format!("--endpoints {}", node.http()));
+    let nodes = Cluster::of(1).flags(PROTOCOLS).start();
+    let (mut client, endpoints) = (Client::to(nodes.address(0)), format!("--endpoints {}", nodes.address(0)));
     assert_eq!(client.ask("SET jobs/a secret NX PX 600000"), "+OK");
     done(&format!("close jobs/ --prefix --reason migration {endpoints}"));
     assert_eq!(client.ask("SET jobs/b mine NX PX 600000"), "$-1");
@@ -50,38 +51,26 @@ fn a_closed_name_looks_held_and_a_forced_key_is_gone() {
 
 #[test]
 fn a_life_is_never_longer_than_the_policy_allows_and_ends_by_itself() {
-    let (node, _directory) = lone_node(&[]);
-    let mut client = Client::to(node.http());
+    let nodes = Cluster::of(1).flags(PROTOCOLS).start();
+    let mut client = Client::to(nodes.address(0));
     assert_eq!(client.ask("SETNX endless a"), ":1");
     assert!((86_000..=86_400).contains(&client.number("TTL endless")));
     assert_eq!([client.ask("EXPIRE endless 600 NX"), client.ask("EXPIRE endless 9 NX")], [":1", ":0"]);
     assert!(client.ask("SET long a EX 86401").starts_with("-ERR kunci:"));
     assert_eq!(client.ask("SET short a NX PX 50"), "+OK");
-    until("the key has ended", || (client.ask("SET short b NX PX 600000") == "+OK").then_some(()));
+    until("the key has ended", || client.ask("SET short b NX PX 600000") == "+OK");
 }
 
 #[test]
 fn an_extension_beyond_the_total_hold_is_an_error_that_a_script_cannot_overlook() {
-    let (node, _directory) = lone_node(&[]);
+    let nodes = Cluster::of(1).flags(PROTOCOLS).start();
     let change = json!({ "policy": { "keyHoldMsMax": 600_000 }, "replaces": 0 });
-    assert_eq!(node.call("PUT", "/policy", Some(&change)).unwrap().0, 200);
-    let mut client = Client::to(node.http());
+    assert_eq!(nodes.node(0).call("PUT", "/policy", Some(&change)).unwrap().0, 200);
+    let mut client = Client::to(nodes.address(0));
     assert_eq!(client.ask("SET job mine NX PX 500000"), "+OK");
     let answer = client.ask("EVAL redis.pcall('pexpire',KEYS[1],700000)return(1) 1 job");
     assert!(answer.starts_with("-ERR kunci:"), "{answer}");
     assert!(client.number("PTTL job") <= 500_000);
-}
-
-fn three(directory: &std::path::Path) -> [Single; 3] {
-    let nodes = ["a", "b", "c"].map(|name| Single::start(directory, name, &PROTOCOLS));
-    done(&format!("cluster init --open --endpoints {}", nodes[0].url()));
-    for node in &nodes[1..] {
-        done(&format!("cluster add {} --endpoints {}", node.peer, nodes[0].url()));
-    }
-    for node in &nodes {
-        until("the node serves", || (Client::to(node.http()).ask("GET none") == "$-1").then_some(()));
-    }
-    nodes
 }
 
 /// Takes the lock ten times. Each holder must find that its predecessor has left, under a lower token.
@@ -103,25 +92,24 @@ fn contend(mut client: Client, me: &str, inside: &AtomicU64, last_token: &Atomic
 
 #[test]
 fn the_nodes_of_a_cluster_are_one_redis_that_outlives_its_leader() {
-    let directory = tempfile::tempdir().unwrap();
-    let nodes = three(directory.path());
+    let mut nodes = Cluster::of(3).flags(PROTOCOLS).start();
     let (inside, last_token) = (&AtomicU64::new(0), &AtomicU64::new(0));
     std::thread::scope(|scope| {
-        for (index, node) in nodes.iter().cycle().take(6).enumerate() {
-            scope.spawn(move || contend(Client::to(node.http()), &index.to_string(), inside, last_token));
+        for index in 0..6 {
+            let client = Client::to(nodes.address(index % 3));
+            scope.spawn(move || contend(client, &index.to_string(), inside, last_token));
         }
     });
 
-    let leader = nodes[0].cluster()["leader"].as_u64().unwrap();
-    let mut nodes = Vec::from(nodes);
-    let leader = nodes.remove(usize::try_from(leader).unwrap() - 1);
-    let [mut holding, mut waiting, mut listening] = [0, 1, 1].map(|index| Client::to(nodes[index].http()));
+    let leader = nodes.leader();
+    let [mut holding, mut waiting, mut listening] =
+        [1, 2, 2].map(|after| Client::to(nodes.address((leader + after) % 3)));
     assert_eq!(listening.ask("SUBSCRIBE released"), "*3 $subscribe $released :1");
     assert_eq!(holding.ask("SET kept mine NX PX 600000"), "+OK");
     let token = holding.ask("KUNCI.TOKEN kept mine");
-    leader.node.kill();
+    nodes.kill(leader);
 
-    acquire(nodes[0].http(), "another", "native");
+    acquire(nodes.address((leader + 1) % 3), "another", "native");
     let mut answers = std::iter::repeat_with(|| waiting.ask("GET kept"));
     assert_eq!(answers.find(|answer| !answer.starts_with("-LOADING")).unwrap(), "$mine");
     assert_eq!(holding.ask("KUNCI.TOKEN kept mine"), token);

@@ -1,6 +1,7 @@
 //! The same random commands and scripts get the same responses from kunci and from a real Redis.
 
-use crate::redis_protocol::client::{Client, lone_node};
+use crate::redis_protocol::client::{Client, PROTOCOLS};
+use kunci_harness::Cluster;
 use kunci_harness::redis_server::RedisServer;
 use proptest::collection::vec;
 use proptest::prelude::*;
@@ -129,13 +130,13 @@ fn beside_redis<S: Strategy>(
     strategy: &S,
     check: impl Fn(S::Value, &mut [Client; 2]) -> Result<(), TestCaseError>,
 ) {
-    let (node, directory) = lone_node(&["--redis-flush"]);
+    let nodes = Cluster::of(1).flags(PROTOCOLS).flags("--redis-flush").start();
     let change = json!({ "policy": { "keysWithoutEnd": true }, "replaces": 0 });
-    let (status, said) = node.call("PUT", "/policy", Some(&change)).unwrap();
+    let (status, said) = nodes.node(0).call("PUT", "/policy", Some(&change)).unwrap();
     assert_eq!(status, 200, "{said}");
-    let redis = RedisServer::start(directory.path(), &[]);
+    let redis = RedisServer::start(nodes.directory(), &[]);
     let redis_address = redis.url().strip_prefix("redis://").unwrap().parse().unwrap();
-    let clients = RefCell::new([node.http(), redis_address].map(Client::to));
+    let clients = RefCell::new([nodes.address(0), redis_address].map(Client::to));
     let config = Config { cases, failure_persistence: None, max_shrink_iters: 200, ..Config::default() };
     let ran = TestRunner::new(config).run(strategy, |case| check(case, &mut clients.borrow_mut()));
     ran.unwrap_or_else(|fault| panic!("{fault}"));

@@ -2,8 +2,7 @@
 
 use kunci_core::command::{Acquire, Command, Proof, Release};
 use kunci_core::reply::{AcquireReply, ReleaseReply, Repeated, Reply};
-use kunci_harness::commands;
-use kunci_harness::replica;
+use kunci_harness::{HANG, commands, replica, tempdir};
 use kunci_replica::{Member, Replica, ReplicaConfig};
 use kunci_types::{LeaseId, Metadata, ResourceName, Ttl};
 use std::collections::BTreeMap;
@@ -12,7 +11,7 @@ use std::path::Path;
 use std::process::{Command as Process, Stdio};
 use std::time::Duration;
 
-const KILLS: u64 = 12;
+const KILLS: u64 = 36;
 const DATA: &str = "KUNCI_TEST_KILL_DATA";
 const FROM: &str = "KUNCI_TEST_KILL_FROM";
 
@@ -25,11 +24,11 @@ fn acquire(number: u64) -> Acquire {
 }
 
 async fn open(data: &Path) -> Replica {
-    // Take a snapshot every few entries, so that about half of the kills interrupt one.
+    // Take a snapshot every few entries, so that kills interrupt some.
     let config =
         ReplicaConfig { snapshot_every_bytes: 8 << 10, ..ReplicaConfig::new(data, Member::default()) };
     let replica = replica::alone(config).await.unwrap();
-    assert!(replica.serving(Duration::from_secs(10)).await, "the replica doesn't serve");
+    assert!(replica.serving(HANG).await, "the replica doesn't serve");
     replica
 }
 
@@ -100,17 +99,17 @@ fn work_and_kill(data: &Path, from: u64, after: Duration) -> Vec<(String, u64, u
 /// and S5 (one grant per request).
 #[tokio::test]
 async fn nothing_acknowledged_is_lost_at_any_kill() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = tempdir();
     let data = directory.path().join("data");
     let mut granted = BTreeMap::new();
     let mut released = BTreeMap::new();
     for round in 0..10 * KILLS {
-        // A slow disk needs more rounds.
+        // A slow machine needs more rounds.
         if round >= KILLS && granted.len() > 200 {
             break;
         }
         let from = granted.keys().last().map_or(0, |last| last + 1_000);
-        for (what, number, token) in work_and_kill(&data, from, Duration::from_millis(600 + 53 * round)) {
+        for (what, number, token) in work_and_kill(&data, from, Duration::from_millis(5 + 3 * round)) {
             let earlier = if what == "granted" { &mut granted } else { &mut released }.insert(number, token);
             assert_eq!(earlier, None, "{what} {number} twice");
         }

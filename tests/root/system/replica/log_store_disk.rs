@@ -2,6 +2,7 @@
 
 use kunci_harness::log_store::{append, at_once, entry, membership, small_files, texts, vote};
 use kunci_harness::small_disk::SmallDisk;
+use kunci_harness::tempdir;
 use kunci_replica::data_directory::{DataDirectory, Expected};
 use kunci_replica::log_store::{LogOptions, LogStore};
 use kunci_replica::raft_types::{LogId, SnapshotMeta, StoredMembership};
@@ -46,7 +47,7 @@ async fn traced_child() {
 /// itself was created by somebody who didn't sync its name.
 #[test]
 fn nothing_is_acknowledged_before_its_data_and_directory_entry_are_synced() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = tempdir();
     let trace = directory.path().join("trace");
     let data = directory.path().join("DATA");
     fs::create_dir(&data).unwrap();
@@ -194,7 +195,7 @@ fn is_data(path: &str) -> bool {
 /// A full disk fails writes cleanly; with room again, the node starts with all it acknowledged.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_full_disk_loses_nothing_acknowledged_and_a_restart_with_room_goes_on() {
-    let parent = tempfile::tempdir().unwrap();
+    let parent = tempdir();
     let disk = SmallDisk::mount(parent.path(), 1_024);
     let (directory, filler) = (disk.path.join("log"), disk.path.join("filler"));
     fs::create_dir(&directory).unwrap();
@@ -233,7 +234,7 @@ async fn a_full_disk_loses_nothing_acknowledged_and_a_restart_with_room_goes_on(
 fn a_snapshot_that_finds_no_room_leaves_the_old_one_and_no_file() {
     use kunci_replica::snapshot_store::SnapshotStore;
 
-    let parent = tempfile::tempdir().unwrap();
+    let parent = tempdir();
     let disk = SmallDisk::mount(parent.path(), 1_024);
     let store =
         at_once(SnapshotStore::open(&disk.path, kunci_replica::random_cluster_id().unwrap(), None)).unwrap();

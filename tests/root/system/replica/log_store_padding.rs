@@ -1,6 +1,7 @@
 //! The zeros that pad an open log behind its last record, and how recovery treats them.
 
 use kunci_harness::log_store::{append, copy_of, entry, log_files, small_files, texts, vote};
+use kunci_harness::tempdir;
 use kunci_replica::data_directory::DirectoryError;
 use kunci_replica::log_store::{LogOptions, LogStore};
 use openraft::storage::RaftLogStorage;
@@ -14,7 +15,7 @@ fn lengths(directory: &Path) -> Vec<u64> {
 
 #[tokio::test]
 async fn only_the_last_file_of_an_open_log_is_padded_and_a_start_cuts_that_without_a_word() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = tempdir();
     let (mut log, _) = LogStore::open(directory.path(), &small_files()).await.unwrap();
     for index in 1..=12 {
         append(&mut log, [entry(index, "text")]).await.unwrap();
@@ -33,7 +34,7 @@ async fn only_the_last_file_of_an_open_log_is_padded_and_a_start_cuts_that_witho
 
 #[tokio::test]
 async fn short_writes_overwrite_written_zeros_and_a_long_one_gets_none() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = tempdir();
     let (mut log, _) = LogStore::open(directory.path(), &LogOptions::default()).await.unwrap();
     let mut seen = Vec::new();
     for index in 1..=30 {
@@ -55,7 +56,7 @@ async fn short_writes_overwrite_written_zeros_and_a_long_one_gets_none() {
 
 #[tokio::test]
 async fn synced_records_that_have_become_padding_again_count_as_lost() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = tempdir();
     let (mut log, _) = LogStore::open(directory.path(), &LogOptions::default()).await.unwrap();
     append(&mut log, [entry(1, "text")]).await.unwrap();
     let file = log_files(directory.path()).remove(0);
@@ -72,7 +73,7 @@ async fn synced_records_that_have_become_padding_again_count_as_lost() {
 /// Returns a log directory as a killed node leaves it, and the offsets at which its last record begins and ends. That record is
 /// an entry with `text` whose checksum ends in the byte `wanted`, or a vote if `wanted` is `None`.
 async fn killed_after(wanted: Option<u8>, text: &str) -> (tempfile::TempDir, usize, usize) {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = tempdir();
     let (mut log, _) = LogStore::open(directory.path(), &LogOptions::default()).await.unwrap();
     for index in 1.. {
         log.sync().await.unwrap();
@@ -126,7 +127,7 @@ async fn a_last_record_whose_next_sector_is_still_padding_is_cut() {
     // In some of these records the lost byte has only one bit set, so the loss looks like a flipped bit.
     let lacks_one_byte = (0..64).map(|index| (fills_sector + 1, index));
     for (length, index) in ends_anywhere.chain(lacks_one_byte) {
-        let directory = tempfile::tempdir().unwrap();
+        let directory = tempdir();
         let (mut log, _) = LogStore::open(directory.path(), &LogOptions::default()).await.unwrap();
         let start = log.bytes_on_disk().unwrap();
         append(&mut log, [entry(index, &"x".repeat(length))]).await.unwrap();

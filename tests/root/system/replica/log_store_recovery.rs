@@ -3,6 +3,7 @@
 use kunci_harness::log_store::{
     append, copy_of, entry, log_files, refusal, small_files, texts, vote, write_every_kind_of_record,
 };
+use kunci_harness::tempdir;
 use kunci_replica::data_directory::{DataDirectory, DirectoryError, Expected};
 use kunci_replica::log_store::{LogOptions, LogStore};
 use kunci_replica::repair::repair;
@@ -46,7 +47,7 @@ async fn expect_recovery(original: &Path, content: &[u8], whole: usize, what: &s
 /// Every whole record stays, and what is written afterwards isn't hidden behind the torn one.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_log_cut_at_any_byte_of_its_last_three_records_starts_with_all_whole_ones_and_goes_on() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = tempdir();
     let ends = five_entries(directory.path()).await;
     let content = fs::read(&log_files(directory.path())[0]).unwrap();
     for cut in ends[1]..=content.len() {
@@ -58,7 +59,7 @@ async fn a_log_cut_at_any_byte_of_its_last_three_records_starts_with_all_whole_o
 /// After a crash, a file may have its new length on disk but zeros in place of its new bytes.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_log_that_goes_on_in_zeros_from_any_byte_of_its_last_three_records_starts_with_all_whole_ones() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = tempdir();
     let ends = five_entries(directory.path()).await;
     let content = fs::read(&log_files(directory.path())[0]).unwrap();
     for cut in ends[1]..=content.len() {
@@ -80,7 +81,7 @@ async fn a_log_that_goes_on_in_zeros_from_any_byte_of_its_last_three_records_sta
 /// that forgot its last entry could elect a leader without it.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_log_that_lost_its_synced_end_keeps_its_vote_and_knows_the_lost_entry_until_it_is_back() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = tempdir();
     let open = async || LogStore::open(directory.path(), &LogOptions::default()).await.unwrap().0;
     let kept = five_entries(directory.path()).await[2];
     open().await.save_vote(&vote(2)).await.unwrap();
@@ -100,7 +101,7 @@ async fn a_log_that_lost_its_synced_end_keeps_its_vote_and_knows_the_lost_entry_
 /// Writes five entries, and then ten more in one write of several pages. The file `synced` covers that write only if `is_synced`.
 /// Returns the directory, the log file's length before that write, and its content afterwards.
 async fn with_a_long_write(is_synced: bool) -> (tempfile::TempDir, usize, Vec<u8>) {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = tempdir();
     let before = *five_entries(directory.path()).await.last().unwrap();
     let mark = directory.path().join("synced");
     let marked_before = fs::read(&mark).unwrap();
@@ -176,7 +177,7 @@ async fn a_log_that_lacks_a_piece_of_a_synced_write_refuses_to_open() {
 /// A crash right after a new file was begun.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_newly_begun_file_without_its_whole_first_record_is_taken_away() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = tempdir();
     let (mut log, _) = LogStore::open(directory.path(), &small_files()).await.unwrap();
     log.save_vote(&vote(1)).await.unwrap();
     // One checkpoint, one vote and four entries fill the first file of six records; the second is begun.
@@ -212,7 +213,7 @@ async fn a_newly_begun_file_without_its_whole_first_record_is_taken_away() {
 /// which may have been acknowledged.
 #[tokio::test]
 async fn a_flipped_bit_anywhere_in_the_log_refuses_to_open() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = tempdir();
     write_every_kind_of_record(directory.path()).await;
     let files = log_files(directory.path());
     assert!(files.len() > 2, "the log has only {} files", files.len());
@@ -241,7 +242,7 @@ async fn a_flipped_bit_anywhere_in_the_log_refuses_to_open() {
 /// A flipped bit in the log's last record is detected, whatever kind of record that is.
 #[tokio::test]
 async fn a_flipped_bit_in_a_last_record_of_any_kind_refuses_to_open() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = tempdir();
     write_every_kind_of_record(directory.path()).await;
     let file = log_files(directory.path()).pop().unwrap();
     let content = fs::read(&file).unwrap();
@@ -268,7 +269,7 @@ async fn a_flipped_bit_in_a_last_record_of_any_kind_refuses_to_open() {
 /// Only the end of a log can be unfinished. The last file is cut at each byte, too: it keeps what is whole.
 #[tokio::test]
 async fn a_log_cut_at_any_byte_of_any_file_keeps_all_whole_records_or_refuses_to_open() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = tempdir();
     write_every_kind_of_record(directory.path()).await;
     let files = log_files(directory.path());
     let (last, earlier) = files.split_last().unwrap();
@@ -300,7 +301,7 @@ async fn a_log_cut_at_any_byte_of_any_file_keeps_all_whole_records_or_refuses_to
 
 #[tokio::test]
 async fn a_missing_file_in_the_middle_of_the_log_refuses_to_open() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = tempdir();
     write_every_kind_of_record(directory.path()).await;
     fs::remove_file(&log_files(directory.path())[1]).unwrap();
 
@@ -309,7 +310,7 @@ async fn a_missing_file_in_the_middle_of_the_log_refuses_to_open() {
 
 #[tokio::test]
 async fn a_missing_first_file_refuses_to_open_unless_it_was_purged() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = tempdir();
     write_every_kind_of_record(directory.path()).await;
     fs::remove_file(&log_files(directory.path())[0]).unwrap();
 
@@ -319,7 +320,7 @@ async fn a_missing_first_file_refuses_to_open_unless_it_was_purged() {
 /// A flipped bit, a misdirected write and a cut, all after the log was opened: no reader gets another entry than was written.
 #[tokio::test]
 async fn damage_to_an_open_log_is_found_when_the_entry_is_read() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = tempdir();
     let (mut log, _) = LogStore::open(directory.path(), &small_files()).await.unwrap();
     for index in 1..=9 {
         append(&mut log, [entry(index, "text")]).await.unwrap();
@@ -341,7 +342,7 @@ async fn damage_to_an_open_log_is_found_when_the_entry_is_read() {
 
 #[tokio::test]
 async fn garbage_behind_the_last_record_refuses_to_open_and_says_what_to_do() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = tempdir();
     five_entries(directory.path()).await;
     let file = &log_files(directory.path())[0];
     let mut content = fs::read(file).unwrap();
@@ -356,7 +357,7 @@ async fn garbage_behind_the_last_record_refuses_to_open_and_says_what_to_do() {
 
 #[tokio::test]
 async fn repair_cuts_only_an_unfinished_last_record_and_reports_it() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = tempdir();
     let data = DataDirectory::open(directory.path(), Expected::default()).await.unwrap();
     let mut log = data.open_stores(&LogOptions::default()).await.unwrap().log;
     log.save_vote(&vote(1)).await.unwrap();

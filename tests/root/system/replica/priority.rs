@@ -1,9 +1,10 @@
-//! Replicas of a priority cluster in one process, on real disks. This covers what the unit tests and the simulator don't reach.
+//! Replicas of a priority cluster in one process. This covers what the unit tests and the simulator don't reach.
 
 use kunci_core::LockTable;
 use kunci_core::command::{Acquire, Command, RaiseRevision};
 use kunci_harness::commands::{acquire, grant, granted, held};
 use kunci_harness::replica::{endpoint, log, until};
+use kunci_harness::tempdir;
 use kunci_replica::{
     ChangeRefused, Lead, Member, OpenError, PeerEndpoint, PeerSecurity, PrioritySettings, Removal, Replica,
     ReplicaConfig, ReplicationSettings,
@@ -26,7 +27,7 @@ impl Machines {
             taken.push(endpoint().await);
         }
         let peers = taken.into_iter().map(|(_, member)| member.peer).collect();
-        Self { peers, directory: tempfile::tempdir().unwrap(), preempt_after: None }
+        Self { peers, directory: tempdir(), preempt_after: None }
     }
 
     /// The configuration of the machine with this number, from 1. Its `peers` are the machines whose numbers are in `among`.

@@ -4,25 +4,32 @@
 mod lost_end;
 mod upgrade;
 
+use crate::helpers::Running;
 use kunci_core::LockTable;
 use kunci_core::command::{Command, Proof, Release, SetPolicy};
 use kunci_core::reply::{Reply, SetPolicyReply};
 use kunci_harness::commands::{acquire, decided, final_reply, grant, held};
+use kunci_harness::processes::is_alive;
 use kunci_harness::replica_cluster::{Cluster, NewNode, Node, until};
+use kunci_harness::{ELECTION_TIMEOUT, replica, tempdir};
 use kunci_replica::{Lead, Member, PeerEndpoint, PeerSecurity, Replica, ReplicaConfig};
 use kunci_types::{LeaseId, NodeId, Policy, ResourceName, Revision};
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::path::Path;
-use std::process::{Command as Process, Stdio};
+use std::process::Command as Process;
 use std::time::Duration;
 use tokio::time::sleep;
 
 /// A snapshot after each 8 KiB of log, with only 5 entries kept, so that a member that was away for a moment needs a snapshot.
 const OFTEN: (u64, u64) = (8 << 10, 5);
+/// Nodes that could elect a leader would have done so in this time.
+const ELECTED_WITHIN: Duration = ELECTION_TIMEOUT.saturating_mul(5);
 const KILLS_MIN: u64 = 30;
 /// The most kills to attempt. On a busy machine a member starts slowly, so many kills come before it gets the snapshot.
 const KILLS_MAX: u64 = 120;
+/// What the member that is killed prints when its process has started.
+const OPENING: &str = "the member opens its data";
 const DATA: &str = "KUNCI_TEST_REJOIN_DATA";
 const PEER: &str = "KUNCI_TEST_REJOIN_PEER";
 
@@ -99,7 +106,9 @@ async fn a_snapshot_brings_the_membership_along() {
             cluster.cuts.cut_both_ways(&one.member.peer, &other.member.peer);
         }
     }
-    sleep(Duration::from_secs(3)).await;
+    until("the leader steps down", || cluster.nodes.iter().all(|node| node.replica.lead() != Lead::Here))
+        .await;
+    sleep(ELECTED_WITHIN).await;
     let leading: Vec<NodeId> = cluster
         .nodes
         .iter()
@@ -150,23 +159,26 @@ async fn member_to_kill() {
     );
     let (snapshot_every_bytes, entries_kept) = OFTEN;
     let member = Member { peer, ..Member::default() };
-    let config = ReplicaConfig { snapshot_every_bytes, entries_kept, ..ReplicaConfig::new(data, member) };
+    let config =
+        ReplicaConfig { snapshot_every_bytes, entries_kept, ..replica::config(data.as_ref(), member) };
+    println!("{OPENING}");
     let replica = Replica::open(config, endpoint).await.unwrap();
     println!("{}", replica.failed().await);
 }
 
 fn return_and_die(node: &Node, data: &Path, after: Duration) {
-    let mut process = Process::new(std::env::current_exe().unwrap())
-        .args(["--exact", "replica::rejoin::member_to_kill", "--ignored", "--nocapture", "--test-threads=1"])
-        .env(DATA, data)
-        .env(PEER, &node.member.peer)
-        .stdout(Stdio::null())
-        .spawn()
-        .unwrap();
+    let mut command = Process::new(std::env::current_exe().unwrap());
+    command.args([
+        "--exact",
+        "replica::rejoin::member_to_kill",
+        "--ignored",
+        "--nocapture",
+        "--test-threads=1",
+    ]);
+    let member = Running::start(command.env(DATA, data).env(PEER, &node.member.peer));
+    member.until_said(OPENING);
     std::thread::sleep(after);
-    assert_eq!(process.try_wait().unwrap(), None, "the member ended by itself");
-    process.kill().unwrap();
-    process.wait().unwrap();
+    assert!(is_alive(member.id()), "the member ended by itself: {}", member.said());
 }
 
 /// The log of an isolated leader ends in entries that no other node accepted. The node is killed while it installs the snapshot
@@ -206,7 +218,7 @@ async fn killed_at_any_moment_of_its_return_a_member_takes_nothing_that_was_not_
         written += 20;
         // The next snapshot is made once the log has grown by the size of the last snapshot.
         grow_log(&leader, 300 * written).await;
-        return_and_die(&away, &away.data, Duration::from_millis(60 + 11 * round));
+        return_and_die(&away, &away.data, Duration::from_millis(11 * round));
         taken_in.extend(
             std::fs::read_dir(away.data.join("snapshots")).unwrap().map(|file| file.unwrap().file_name()),
         );
@@ -265,7 +277,7 @@ async fn a_member_that_never_heard_of_anything_starts_again_whatever_is_asked_of
     let NewNode { mut endpoint, member, .. } = new;
     let invited = endpoint.invitation(&member, None).await;
     cluster.cuts.cut_both_ways(&cluster.nodes[0].member.peer, &peer);
-    let data = tempfile::tempdir().unwrap();
+    let data = tempdir();
     let config = cluster.config(data.path(), &member);
     let replica = Replica::join(config, endpoint, invited).await.unwrap();
 

@@ -2,6 +2,7 @@
 //!
 //! A [`Site`](super::site::Site) fails its test unless that has followed all the advice that the list gives it.
 
+use kunci_harness::root;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
@@ -14,10 +15,6 @@ const IMPLIED: &str =
 /// The files whose texts are help, and answer no problem.
 const HELP: [&str; 5] =
     ["exec/help.rs", "command_line/overview.rs", "server/flags.rs", "setting/rows.rs", "http/backup.rs"];
-
-pub(super) fn root() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("../../..")
-}
 
 /// The commands in a text, each as its subcommands and flags, without values.
 pub(super) fn commands_in(text: &str) -> Vec<String> {

@@ -1,7 +1,8 @@
 //! Joining secured clusters, moving names between them, and restoring, replacing and giving up one.
 
 use super::advice::messages;
-use super::site::{Site, has, until};
+use super::site::Site;
+use crate::helpers::{has, until_seen};
 
 /// Forms the cluster whose files are in `eu`, with one node on `db4`.
 fn form_eu(site: &mut Site) {
@@ -55,7 +56,7 @@ fn a_second_secured_cluster_is_joined_renewed_and_restored() {
     site.start("db4");
     let finding = site.until_says("kunci doctor --endpoints db4:7400", "cell_restored");
     let replace = site.advised(&finding, "kunci cells join eu db4:7400 --replace");
-    until(
+    until_seen(
         "the lost cell has been silent for long enough",
         || site.run_on("", replace),
         |(is_done, _)| *is_done,
@@ -83,7 +84,7 @@ fn lose_without_a_backup(site: &mut Site) {
     let replace = "kunci cells join eu db4:7400 --replace --without-backup";
     site.advised(&site.fails("kunci cells remove root --lost"), replace);
     let replace = format!("{replace} --cell-access-token-file eu/admin.token");
-    let (_, replaced) = until(
+    let (_, replaced) = until_seen(
         "the lost cell has been silent for long enough",
         || site.run_on("", &replace),
         |(is_done, _)| *is_done,

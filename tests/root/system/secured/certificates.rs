@@ -1,7 +1,8 @@
 //! Renewing certificates, changing their authorities, and the mistakes that both allow.
 
 use super::advice::runbook;
-use super::site::{HOSTS, Site, days_later, has, recipe, server};
+use super::site::{HOSTS, Site, days_later, recipe, server};
+use crate::helpers::has;
 use kunci_harness::console::Step;
 
 /// The serial number of the certificate that a node shows its clients.

@@ -1,7 +1,8 @@
 //! The advice about an import from another server, and about its tokens.
 
 use super::advice::messages;
-use super::site::{HOSTS, Site, has, recipe, server};
+use super::site::{HOSTS, Site, recipe, server};
+use crate::helpers::has;
 use kunci_harness::redis_server::RedisServer;
 
 #[test]

@@ -1,7 +1,8 @@
 //! The runbook for a stuck lock, and the advice that callers get.
 
 use super::advice::{messages, runbook};
-use super::site::{Site, has, until};
+use super::site::Site;
+use crate::helpers::{has, until_seen};
 
 #[test]
 fn each_kind_of_stuck_lock_is_recognised_and_cured() {
@@ -67,7 +68,7 @@ fn a_refused_caller_gets_on_by_its_advice() {
     let lease = site.json(site.advised(&guessed, "kunci acquire a"));
     std::fs::write(site.directory("").join("lease"), lease["leaseId"].as_str().unwrap()).unwrap();
     site.follow(&site.fails("kunci unlock a"), "kunci release a --lease-file lease");
-    until(
+    until_seen(
         "events come",
         || site.done("kunci exec a --try -- true") + &watch.said(),
         |said| said.contains("granted"),

@@ -1,8 +1,10 @@
 //! Forming a cluster, replacing its nodes, and bringing it back after a loss.
 
-use super::advice::{messages, root, runbook, section};
-use super::site::{HOSTS, Site, days_later, has, recipe, server, until};
+use super::advice::{messages, runbook, section};
+use super::site::{HOSTS, Site, days_later, recipe, server};
+use crate::helpers::{has, until_seen};
 use kunci_harness::console::steps;
+use kunci_harness::root;
 
 const AS_NEW: &str = "--expect-data=false --wait-for-cluster";
 
@@ -177,7 +179,7 @@ fn the_feature_level_of_an_old_backup_is_raised() {
     site.follow(&site.finding("level 2 is in force"), "kunci cluster raise-level --yes");
 
     site.until_cured("is in force");
-    until(
+    until_seen(
         "sessions work",
         || site.run_on("", "kunci guard -- kunci exec new/1 -- true"),
         |(is_done, _)| *is_done,

@@ -3,17 +3,17 @@
 //! Commands and their output name them as the page does: `db1` to `db5`, with the ports 7400 and 7401.
 
 use super::advice::{commands_in, due_at, section};
+use crate::helpers::{Running, until_seen};
+use crate::shell;
 use kunci_harness::console::{Step, is_as_shown, steps};
-use kunci_harness::node::free_base_port;
-use kunci_harness::processes::signal;
+use kunci_harness::node::tolerate_slowness;
+use kunci_harness::{free_base_port, tempdir};
 use serde_json::Value;
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs::{self, File};
-use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
-use std::time::Duration;
-use tokio::time::Instant;
+use std::fs::{self};
+use std::path::PathBuf;
+use std::process::Command;
 
 const PAGE: &str = include_str!("../../../../docs/secure-cluster.md");
 pub(super) const HOSTS: [&str; 3] = ["db1", "db2", "db3"];
@@ -22,71 +22,12 @@ const STAND_INS: &str = r#"
 scp() { local to=${*: -1}; mkdir -p "$HOME/${to%%:*}"; cp "${@:1:$#-1}" "$HOME/${to/://}"; }
 sleep() { :; }"#;
 
-/// A process, which is killed when this is dropped.
-pub(super) struct Running {
-    process: Child,
-    log: PathBuf,
-}
-
-impl Running {
-    pub(super) fn said(&self) -> String {
-        fs::read_to_string(&self.log).unwrap()
-    }
-
-    pub(super) fn until_said(&self, text: &str) -> String {
-        until(text, || self.said(), |said| said.contains(text))
-    }
-
-    pub(super) fn id(&self) -> u32 {
-        self.process.id()
-    }
-
-    pub(super) fn signal(&self, name: &str) {
-        signal(self.id(), name);
-    }
-
-    /// Closes its input, and returns its exit code.
-    pub(super) fn finish(&mut self) -> Option<i32> {
-        drop(self.process.stdin.take());
-        until("it ends", || self.process.try_wait().unwrap(), Option::is_some).unwrap().code()
-    }
-}
-
-impl Drop for Running {
-    fn drop(&mut self) {
-        drop((self.process.kill(), self.process.wait()));
-    }
-}
-
-/// Polls for up to a minute, and shows the last value if that doesn't suffice.
-#[track_caller]
-pub(super) fn until<T: std::fmt::Debug>(
-    what: &str,
-    mut look: impl FnMut() -> T,
-    is_so: impl Fn(&T) -> bool,
-) -> T {
-    let began_at = Instant::now();
-    loop {
-        let seen = look();
-        if is_so(&seen) {
-            return seen;
-        }
-        assert!(began_at.elapsed() < Duration::from_secs(60), "not so after a minute: {what}\n{seen:?}");
-        std::thread::sleep(Duration::from_millis(10).max(began_at.elapsed() / 8));
-    }
-}
-
 /// The command with its wall clock shifted by so many days.
 ///
 /// The program `faketime` won't do: it fails if a killed process with the same id has left its semaphore behind.
 pub(super) fn days_later(days: i32, command: &str) -> String {
     let library = "'/usr/$LIB/faketime/libfaketimeMT.so.1'";
     format!("env LD_PRELOAD={library} FAKETIME={days:+}d FAKETIME_DONT_FAKE_MONOTONIC=1 {command}")
-}
-
-#[track_caller]
-pub(super) fn has(said: &str, part: &str) {
-    assert!(said.contains(part), "{part:?} isn't in:\n{said}");
 }
 
 pub(super) struct Site {
@@ -110,7 +51,7 @@ impl Site {
                 .map(|step| format!("{}\n", step.command))
                 .collect(),
             port: free_base_port(),
-            home: tempfile::tempdir().unwrap(),
+            home: tempdir(),
         };
         recipe("Set it up")[..5].iter().for_each(|step| site.step(step));
         site
@@ -162,17 +103,12 @@ impl Site {
 
     fn shell(&self, machine: &str, command: &str) -> Running {
         let profile = if machine.is_empty() { &self.profile } else { "" };
-        let built = Path::new(kunci_harness::program()).parent().unwrap();
-        let log = tempfile::NamedTempFile::new_in(&self.home).unwrap().keep().unwrap().1;
-        let process = Command::new("bash")
-            .args(["-ec", &self.here(&format!("exec 2>&1{STAND_INS}\n{profile}{command}"))])
-            .current_dir(self.directory(machine))
-            .env("PATH", format!("{}:{}", built.display(), std::env::var("PATH").unwrap()))
-            .envs(["HOME", "XDG_CONFIG_HOME"].map(|name| (name, self.home.path())))
-            .stdin(Stdio::piped())
-            .stdout(File::create(&log).unwrap())
-            .spawn();
-        Running { process: process.unwrap(), log }
+        let mut bash = Command::new("bash");
+        bash.args(["-ec", &self.here(&format!("{STAND_INS}\n{profile}{command}"))])
+            .current_dir(self.directory(machine));
+        bash.env("PATH", shell::search_path())
+            .envs(["HOME", "XDG_CONFIG_HOME"].map(|name| (name, self.home.path())));
+        Running::start(tolerate_slowness(&mut bash))
     }
 
     /// Starts a program on the operator's machine.
@@ -215,7 +151,7 @@ impl Site {
     /// Repeats a command until its output has `text`.
     #[track_caller]
     pub(super) fn until_says(&self, command: &str, text: &str) -> String {
-        until(text, || self.run_on("", command).1, |said| said.contains(text))
+        until_seen(text, || self.run_on("", command).1, |said| said.contains(text))
     }
 
     /// Checks that `said` advises this command, with no flag more or less, and counts the advice as followed.
@@ -244,13 +180,13 @@ impl Site {
             let count = || node.said().matches("HUP received").count();
             let before = count();
             node.signal("HUP");
-            until("the node reads its files", count, |count| *count > before);
+            until_seen("the node reads its files", count, |count| *count > before);
         }
     }
 
     pub(super) fn start_as(&mut self, machine: &str, command: &str) {
         let node = self.shell(machine, &format!("exec {command}"));
-        let said = until("it starts", || node.said(), |said| said.contains("INFO data directory"));
+        let said = until_seen("it starts", || node.said(), |said| said.contains("INFO data directory"));
         assert!(self.nodes.insert(machine.to_owned(), node).is_none(), "{said}");
     }
 
@@ -272,7 +208,7 @@ impl Site {
                 && !said.contains("heard of")
                 && !said.contains("no leader")
         };
-        until("all are healthy", || self.run_on("", "kunci cluster status").1, is_so)
+        until_seen("all are healthy", || self.run_on("", "kunci cluster status").1, is_so)
     }
 
     /// Waits until `doctor` reports `text`, and returns that finding.
@@ -294,23 +230,26 @@ impl Site {
         let is_so = |said: &String| {
             said.contains("looked at ") && !said.contains("not_checked") && !said.contains(text)
         };
-        until(&format!("no {text}"), || self.run_on("", "kunci doctor").1, is_so);
+        until_seen(&format!("no {text}"), || self.run_on("", "kunci doctor").1, is_so);
     }
 
     /// Runs `work` while a client holds a lock, and checks that the client still renews the same lease afterwards.
     pub(super) fn while_a_lock_is_held(&mut self, work: impl FnOnce(&mut Self)) {
-        let mut holder = self.spawn("kunci exec kept --ttl 9s --grace 100ms -- sh -c 'echo holding; cat'");
+        let mut holder = self.spawn("kunci exec kept --ttl 18s --grace 100ms -- sh -c 'echo holding; cat'");
         holder.until_said("holding");
         let token = self.json("kunci status kept")["fencingToken"].as_u64().unwrap();
         work(self);
         let end = || {
-            let lease =
-                until("it is read", || self.json("kunci status kept"), |lease| lease["held"].is_boolean());
+            let lease = until_seen(
+                "it is read",
+                || self.json("kunci status kept"),
+                |lease| lease["held"].is_boolean(),
+            );
             assert_eq!(lease["fencingToken"], token, "{}", holder.said());
             lease["heldMs"].as_u64().unwrap() + lease["remainingMs"].as_u64().unwrap()
         };
         let before = end();
-        until("it is renewed", end, |end| *end > before);
+        until_seen("it is renewed", end, |end| *end > before);
         assert_eq!(holder.finish(), Some(0), "{}", holder.said());
     }
 }

@@ -1,12 +1,7 @@
 //! Thousands of idle native connections, and a node without file descriptors. Alone in its process, because it changes the
 //! process's limits.
 
-#![expect(
-    clippy::unwrap_used,
-    clippy::print_stdout,
-    reason = "test helpers fail by panicking, and say what they measured"
-)]
-
+use kunci_harness::finished;
 use kunci_harness::native_node::{Client, Node, field, until};
 use kunci_server::native::NativeLimits;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
@@ -17,7 +12,7 @@ use std::process::Stdio;
 use std::time::Duration;
 use tokio::io::AsyncBufReadExt as _;
 use tokio::net::TcpSocket;
-use tokio::time::{sleep, timeout};
+use tokio::time::sleep;
 
 const CONNECTIONS: usize = 10_000;
 const BYTES_MAX: u64 = 200 << 20;
@@ -44,7 +39,7 @@ async fn idle_connections_are_cheap_and_without_descriptors_the_server_waits() {
     }
     let node = Node::start_with(NativeLimits::default()).await;
     let mut holder = node.connect().await;
-    let granted = holder.ask("A k 60 try").await;
+    let granted = holder.ask("A k 600 try").await;
     let renew = format!("N k {}", field(&granted, "lease"));
     let before = getrlimit(Resource::Nofile);
 
@@ -101,7 +96,7 @@ async fn many_idle(node: &Node, before: Rlimit) {
     let open = descriptors();
     let mut said = tokio::io::BufReader::new(clients.stdout.take().unwrap()).lines();
     let all_open = async { while said.next_line().await.unwrap().unwrap() != ALL_OPEN {} };
-    timeout(Duration::from_secs(60), all_open).await.unwrap();
+    finished(all_open).await;
     let taken = resident_bytes().saturating_sub(at_first);
     println!("{CONNECTIONS} idle connections take {} MB", taken >> 20);
     assert!(taken < BYTES_MAX, "{CONNECTIONS} connections take {} MB", taken >> 20);

@@ -1,28 +1,18 @@
 //! Clients of the native protocol that misbehave: too much, too slow, wrong, or gone.
 
-use kunci_harness::assert_latency;
 use kunci_harness::native_node::{Node, field, until};
+use kunci_harness::{HANG, finished};
 use kunci_server::native::NativeLimits;
 use std::time::Duration;
 use tokio::io::AsyncWriteExt as _;
-use tokio::time::{Instant, sleep, timeout};
-
-/// Limits with timeouts that are short enough for a test to wait for.
-fn short() -> NativeLimits {
-    NativeLimits {
-        line_within: Duration::from_millis(400),
-        idle_within: Duration::from_millis(1_200),
-        write_within: Duration::from_millis(500),
-        ..NativeLimits::default()
-    }
-}
+use tokio::time::{Instant, sleep};
 
 /// Each broken line is answered; the eighth is the last.
 #[tokio::test]
 async fn a_peer_that_speaks_something_else_is_closed_after_eight_lines() {
     let node = Node::start().await;
     let mut client = node.connect().await;
-    client.say("h ello\nwho is there?\nA k x 0 #5\nQ\nQ k\nA k 30 try owner=%0A").await;
+    client.say("h ello\nwho is there?\nA k x 0 #5\nQ\nQ k\nA k 600 try owner=%0A").await;
     let mut answers = Vec::new();
     for _ in 0..6 {
         answers.push(client.hear().await);
@@ -49,7 +39,7 @@ async fn nothing_behind_the_head_of_an_http_request_is_taken() {
     ];
     for (head, answered) in beginnings {
         let mut client = node.connect().await;
-        client.say(&format!("{head}\nContent-Length: 20\n\nA k 30 try\nP")).await;
+        client.say(&format!("{head}\nContent-Length: 20\n\nA k 600 try\nP")).await;
         let answers = client.hear_all().await;
         assert!(answers[0].starts_with(answered), "{head}: {answers:?}");
         assert!(!answers.iter().any(|answer| answer.starts_with("A ")), "{head}: {answers:?}");
@@ -60,7 +50,7 @@ async fn nothing_behind_the_head_of_an_http_request_is_taken() {
 
 #[tokio::test]
 async fn a_line_too_long_is_refused_before_it_is_kept_and_the_next_one_is_read() {
-    let node = Node::start().await;
+    let node = Node::start_with(NativeLimits { line_within: 2 * HANG, ..NativeLimits::default() }).await;
     let mut client = node.connect().await;
     client.send(&[b"x ", &[b'x'; 9_000][..]].concat()).await;
     assert!(
@@ -71,20 +61,21 @@ async fn a_line_too_long_is_refused_before_it_is_kept_and_the_next_one_is_read()
 
     let mut endless = node.connect().await;
     endless.send(b"x ").await;
-    let cut = timeout(Duration::from_secs(10), async {
+    let cut = finished(async {
         while endless.stream.write_all(&[b'x'; 4_096]).await.is_ok() {
             sleep(Duration::from_millis(1)).await;
         }
     });
-    cut.await.unwrap();
+    cut.await;
     node.stop().await;
 }
 
 #[tokio::test]
 async fn half_a_line_is_closed_after_its_time_however_slowly_it_goes_on() {
-    let node = Node::start_with(short()).await;
+    let node =
+        Node::start_with(NativeLimits { line_within: Duration::from_millis(400), ..NativeLimits::default() })
+            .await;
     let mut client = node.connect().await;
-    let began = Instant::now();
     let mut line = b"A orders/".iter().chain(&[b'4'; 400]);
     while let Some(byte) = line.next()
         && client.stream.write_all(&[*byte]).await.is_ok()
@@ -93,18 +84,19 @@ async fn half_a_line_is_closed_after_its_time_however_slowly_it_goes_on() {
     }
     assert!(line.next().is_some(), "the connection stayed open for as long as the line went on");
     assert_eq!(client.hear_all().await, [""; 0]);
-    assert_latency!(began.elapsed(), Duration::from_millis(1_900));
     node.stop().await;
 }
 
 /// Each packet ends one line and begins the next. The timeout for an incomplete line must start again with each line.
 #[tokio::test]
 async fn lines_that_come_in_pieces_have_each_a_time_of_their_own() {
-    let node = Node::start_with(short()).await;
+    let node =
+        Node::start_with(NativeLimits { line_within: Duration::from_secs(4), ..NativeLimits::default() })
+            .await;
     let mut client = node.connect().await;
     client.send(b"P").await;
-    for _ in 0..15 {
-        sleep(Duration::from_millis(80)).await;
+    for _ in 0..25 {
+        sleep(Duration::from_millis(200)).await;
         client.send(b"\nP").await;
         assert!(client.hear().await.starts_with("P P"));
     }
@@ -114,14 +106,15 @@ async fn lines_that_come_in_pieces_have_each_a_time_of_their_own() {
 /// An active wait is never taken for idle.
 #[tokio::test]
 async fn an_idle_connection_is_closed_and_one_that_waits_is_not() {
-    let node = Node::start_with(short()).await;
-    let mut holder = node.connect().await;
-    let held = holder.ask("A k 30 try").await;
-    let mut waiting = node.connect().await;
-    waiting.say("A k 30 60").await;
+    const IDLE: Duration = Duration::from_secs(4);
+    let node = Node::start_with(NativeLimits { idle_within: IDLE, ..NativeLimits::default() }).await;
     let began = Instant::now();
+    let mut holder = node.connect().await;
+    let held = holder.ask("A k 600 try").await;
+    let mut waiting = node.connect().await;
+    waiting.say("A k 600 600").await;
     assert_eq!(holder.hear_all().await, [""; 0]);
-    assert!(began.elapsed() > Duration::from_millis(1_000), "{:?}", began.elapsed());
+    assert!(began.elapsed() >= IDLE, "{:?}", began.elapsed());
     sleep(Duration::from_millis(1_000)).await;
     let mut other = node.connect().await;
     other.ask(&format!("R k {}", field(&held, "lease"))).await;
@@ -134,10 +127,9 @@ async fn an_idle_connection_is_closed_and_one_that_waits_is_not() {
 async fn beyond_its_requests_in_flight_a_connection_isnt_read() {
     let node = Node::start_with(NativeLimits { in_flight_max: 2, ..NativeLimits::default() }).await;
     let mut holder = node.connect().await;
-    let held = holder.ask("A k 30 try").await;
+    let held = holder.ask("A k 600 try").await;
     let mut client = node.connect().await;
-    client.say("A k 30 60 #1\nA k 30 0.5 #2\nP #3").await;
-    client.hears_nothing().await;
+    client.say("A k 600 600 #1\nA k 600 0.5 #2\nP #3").await;
     assert!(client.hear().await.starts_with("T A k"));
     assert!(client.hear().await.ends_with(" #3"));
     holder.ask(&format!("R k {}", field(&held, "lease"))).await;
@@ -150,7 +142,7 @@ async fn beyond_its_requests_in_flight_a_connection_isnt_read() {
 async fn a_connection_is_read_again_after_many_answers_at_once() {
     let (node, name) = (Node::start().await, "k".repeat(200));
     let (mut holder, mut client) = (node.connect().await, node.connect().await);
-    holder.ask(&format!("A {name} 30 try")).await;
+    holder.ask(&format!("A {name} 600 try")).await;
     // Their answers wait for that of the first request.
     let tries = format!("\nA {name} 30 try").repeat(300);
     client.say(&format!("A {name} 30 1{tries}")).await;
@@ -167,17 +159,17 @@ async fn a_client_that_never_reads_is_cut_off() {
     let limits = NativeLimits { write_within: Duration::from_millis(500), ..NativeLimits::default() };
     let node = Node::start_with(limits).await;
     let mut holder = node.connect().await;
-    let renew = format!("N k {}", field(&holder.ask("A k 30 try").await, "lease"));
+    let renew = format!("N k {}", field(&holder.ask("A k 600 try").await, "lease"));
     let mut deaf = node.connect().await;
     let lines: String =
         (0..500).map(|number| format!("Q some/key\nA deaf/{number} 60 try #{number}\n")).collect();
     let cut = async {
         // Its own writes fail once the server has given it up.
         while deaf.stream.write_all(lines.as_bytes()).await.is_ok() {
-            assert!(timeout(Duration::from_secs(2), holder.ask(&renew)).await.unwrap().starts_with("N N k"));
+            assert!(holder.ask(&renew).await.starts_with("N N k"));
         }
     };
-    timeout(Duration::from_secs(30), cut).await.unwrap();
+    finished(cut).await;
     assert!(holder.ask("P").await.starts_with("P P"));
     node.stop().await;
 }

@@ -23,7 +23,7 @@ async fn clients_that_never_read_take_a_bounded_part_of_the_nodes_memory() {
     }
     let node = Node::start().await;
     let mut holder = node.connect().await;
-    let granted = holder.ask("A slow 60 try").await;
+    let granted = holder.ask("A slow 600 try").await;
     let renew = format!("N slow {}", field(&granted, "lease"));
     let at_first = resident_bytes();
 
@@ -42,7 +42,7 @@ async fn clients_that_never_read_take_a_bounded_part_of_the_nodes_memory() {
             drop(timeout(Duration::from_millis(5), client.stream.write_all(lines.as_bytes())).await);
         }
         most = most.max(resident_bytes().saturating_sub(at_first));
-        let renewed = timeout(Duration::from_secs(2), holder.ask(&renew)).await.unwrap();
+        let renewed = holder.ask(&renew).await;
         assert!(renewed.starts_with("N N slow"), "{renewed}");
     }
     assert!(most < BYTES_MAX, "{DEAF} clients that never read take {} MB", most >> 20);

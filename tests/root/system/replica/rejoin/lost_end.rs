@@ -1,7 +1,8 @@
 //! Members whose disks lost the end of the log, although they had confirmed it.
 
-use crate::replica::rejoin::{cut_off, follower, until_same_state, write};
+use crate::replica::rejoin::{ELECTED_WITHIN, cut_off, follower, until_same_state, write};
 use kunci_harness::commands::held;
+use kunci_harness::eventually;
 use kunci_harness::replica_cluster::{Cluster, Node};
 use kunci_process::files::at_once;
 use kunci_replica::Lead;
@@ -9,7 +10,6 @@ use kunci_replica::data_directory::{DataDirectory, Expected};
 use kunci_replica::log_store::LogOptions;
 use kunci_types::NodeId;
 use std::path::Path;
-use std::time::Duration;
 use tokio::time::sleep;
 
 /// Takes a node out of the cluster, and stops it.
@@ -33,15 +33,11 @@ async fn stop_and_lose(cluster: &mut Cluster, node_id: NodeId, bytes: u64) -> No
 
 /// Waits until the tasks of a stopped replica have closed its log.
 async fn until_closed(data: &Path) {
-    for _ in 0..100 {
-        if let Ok(directory) = at_once(DataDirectory::open(data, Expected::default()))
-            && directory.open_stores(&LogOptions::default()).await.is_ok()
-        {
-            return;
-        }
-        sleep(Duration::from_millis(50)).await;
-    }
-    panic!("the log of a stopped replica is still open after 5 s");
+    eventually("the log of a stopped replica is closed", async || {
+        let Ok(directory) = at_once(DataDirectory::open(data, Expected::default())) else { return false };
+        directory.open_stores(&LogOptions::default()).await.is_ok()
+    })
+    .await;
 }
 
 async fn start(cluster: &mut Cluster, stopped: &Node) {
@@ -90,7 +86,7 @@ async fn a_member_that_lost_the_end_of_its_log_elects_no_node_that_lacks_those_e
     stop(&mut cluster, loser.replica.node_id()).await;
 
     start(&mut cluster, &loser).await;
-    sleep(Duration::from_secs(3)).await;
+    sleep(ELECTED_WITHIN).await;
 
     assert!(
         cluster.nodes.iter().all(|node| node.replica.lead() != Lead::Here),

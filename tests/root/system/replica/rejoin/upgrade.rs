@@ -5,6 +5,7 @@ use kunci_core::reply::Repeated;
 use kunci_harness::commands::{grant, held};
 use kunci_harness::replica::endpoint;
 use kunci_harness::replica_cluster::{Cluster, until};
+use kunci_harness::{HANG, tempdir};
 use kunci_replica::{ChangeRefused, Member, NodeVersion, OpenError, Replica, ReplicaConfig};
 use kunci_types::Origin;
 use std::time::Duration;
@@ -53,7 +54,7 @@ async fn raised() -> Cluster {
 /// Downgrades a node to this release, and returns the error with which it stops, at its start or later when it reads its log.
 async fn way_back(cluster: &mut Cluster, at: usize) -> String {
     match restart(cluster, at, NodeVersion::default()).await {
-        Ok(()) => timeout(Duration::from_secs(20), cluster.nodes[at].replica.failed()).await.unwrap(),
+        Ok(()) => timeout(HANG, cluster.nodes[at].replica.failed()).await.unwrap(),
         Err(error) => error.to_string(),
     }
 }
@@ -121,11 +122,11 @@ async fn a_new_node_of_the_release_before_is_not_taken_in() {
 
 #[tokio::test]
 async fn a_new_cluster_begins_at_the_level_of_its_release() {
-    let (directory, (endpoint, member)) = (tempfile::tempdir().unwrap(), endpoint().await);
+    let (directory, (endpoint, member)) = (tempdir(), endpoint().await);
     let config = ReplicaConfig::new(directory.path(), Member { version: next(), ..member });
 
     let replica = Replica::form(config, endpoint, None).await.unwrap();
 
-    assert!(replica.serving(Duration::from_secs(20)).await);
+    assert!(replica.serving(HANG).await);
     assert_eq!(replica.status().feature_level, NEXT_LEVEL);
 }

@@ -1,31 +1,19 @@
-//! Nodes that serve the etcd protocol, and the calls that most tests make.
+//! The calls that most tests make.
 
 use crate::etcd_protocol::client::Client;
 use kunci_compat::etcd::wire::{
     HeaderResponse, Kv, LeaseGrantRequest, LeaseResponse, LockResponse, PutRequest, PutResponse,
     QueueRequest, RangeRequest, RangeResponse, SortOrder, SortTarget, UnlockRequest,
 };
-use kunci_harness::node::{Node, free_port};
+use kunci_harness::finished;
 use std::net::SocketAddr;
 use std::time::Duration;
-use tempfile::TempDir;
 use tokio::net::TcpStream;
 use tokio::task::JoinHandle;
 use tonic::Status;
 
-pub(crate) const PROTOCOLS: [&str; 2] = ["--protocols", "http,native,etcd"];
-
-/// A cluster of one node that serves.
-pub(crate) fn lone_node() -> (Node, TempDir) {
-    let directory = tempfile::tempdir().unwrap();
-    let node = Node::serving(&directory.path().join("data"), free_port(), &PROTOCOLS);
-    (node, directory)
-}
-
-/// Awaits the future, and fails the test if that takes a minute.
-pub(crate) async fn soon<T>(future: impl Future<Output = T>) -> T {
-    tokio::time::timeout(Duration::from_secs(60), future).await.unwrap()
-}
+/// The flag with which a node serves this protocol.
+pub(crate) const PROTOCOLS: &str = "--protocols http,native,etcd";
 
 /// The range of all keys that begin with `name/`.
 pub(crate) fn under(name: &str) -> RangeRequest {
@@ -53,7 +41,9 @@ impl Client {
     }
 
     pub(crate) fn lock(&self, name: &str, lease: i64) -> JoinHandle<Result<LockResponse, Status>> {
-        tokio::spawn(soon(self.call("Lock/Lock", QueueRequest { name: name.into(), lease, value: vec![] })))
+        tokio::spawn(finished(
+            self.call("Lock/Lock", QueueRequest { name: name.into(), lease, value: vec![] }),
+        ))
     }
 
     pub(crate) async fn locked(&self, name: &str, lease: i64) -> Vec<u8> {
@@ -68,7 +58,7 @@ impl Client {
     pub(crate) async fn queue(&self, name: &str, length: usize) -> Vec<Kv> {
         let (sort_target, sort_order) = (SortTarget::Create as i32, SortOrder::Ascend as i32);
         let request = RangeRequest { sort_target, sort_order, ..under(name) };
-        soon(async {
+        finished(async {
             loop {
                 match self.call::<_, RangeResponse>("KV/Range", request.clone()).await {
                     Ok(found) if found.kvs.len() == length => return found.kvs,

@@ -1,0 +1,153 @@
+//! What many of these tests share, besides the test bed: a process that runs beside its test, and commands at one node.
+
+use kunci_harness::cluster::cluster;
+use kunci_harness::processes::{is_alive, run, signal};
+use kunci_harness::{Cluster, HANG, free_port, tempdir, until_some};
+use serde_json::Value;
+use std::fmt;
+use std::fs::{self, File};
+use std::process::{Child, Command, Stdio};
+use std::sync::LazyLock;
+use std::time::Duration;
+use tempfile::TempDir;
+use tokio::time::Instant;
+
+/// An address at which nobody listens. This process has reserved its port.
+pub(crate) const NOBODY: Nobody = Nobody;
+
+pub(crate) struct Nobody;
+
+impl fmt::Display for Nobody {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        static PORT: LazyLock<u16> = LazyLock::new(free_port);
+        write!(f, "127.0.0.1:{}", *PORT)
+    }
+}
+
+/// A process whose output is kept in a file. It is killed when this is dropped.
+pub(crate) struct Running {
+    process: Child,
+    directory: TempDir,
+}
+
+impl Running {
+    /// Starts the command. Its input stays open until [`Running::finish`], so `cat` runs for as long as a test needs it.
+    pub(crate) fn start(command: &mut Command) -> Self {
+        let directory = tempdir();
+        let log = File::create(directory.path().join("log")).unwrap();
+        command.stdin(Stdio::piped()).stdout(log.try_clone().unwrap()).stderr(log);
+        Self { process: command.spawn().unwrap(), directory }
+    }
+
+    /// Both of its outputs so far.
+    pub(crate) fn said(&self) -> String {
+        fs::read_to_string(self.directory.path().join("log")).unwrap()
+    }
+
+    /// Waits until its output has `text`, and returns all of it.
+    #[track_caller]
+    pub(crate) fn until_said(&self, text: &str) -> String {
+        let look = || (is_alive(self.id()), self.said());
+        let (_, said) = until_seen(text, look, |(runs, said)| !runs || said.contains(text));
+        has(&said, text);
+        said
+    }
+
+    pub(crate) fn id(&self) -> u32 {
+        self.process.id()
+    }
+
+    pub(crate) fn signal(&self, name: &str) {
+        signal(self.id(), name);
+    }
+
+    /// Waits for its end, and returns its exit code.
+    #[track_caller]
+    pub(crate) fn wait(&mut self) -> Option<i32> {
+        until_some("the process ends", || self.process.try_wait().unwrap()).code()
+    }
+
+    /// Closes its input, and waits for its end.
+    #[track_caller]
+    pub(crate) fn finish(&mut self) -> Option<i32> {
+        drop(self.process.stdin.take());
+        self.wait()
+    }
+}
+
+impl Drop for Running {
+    fn drop(&mut self) {
+        drop((self.process.kill(), self.process.wait()));
+    }
+}
+
+/// Polls for something that is costly to look at, and shows the last value if the test hangs.
+#[track_caller]
+pub(crate) fn until_seen<T: fmt::Debug>(
+    what: &str,
+    mut look: impl FnMut() -> T,
+    is_so: impl Fn(&T) -> bool,
+) -> T {
+    let began_at = Instant::now();
+    loop {
+        let seen = look();
+        if is_so(&seen) {
+            return seen;
+        }
+        assert!(began_at.elapsed() < HANG, "not so after {HANG:?}: {what}\n{seen:?}");
+        std::thread::sleep((began_at.elapsed() / 8).clamp(Duration::from_millis(10), Duration::from_secs(2)));
+    }
+}
+
+#[track_caller]
+pub(crate) fn has(said: &str, part: &str) {
+    assert!(said.contains(part), "{part:?} isn't in:\n{said}");
+}
+
+/// Runs cases that mostly wait, each in a thread of its own.
+pub(crate) fn side_by_side<T: Send>(cases: impl IntoIterator<Item = T>, test: impl Fn(T) + Sync) {
+    let test = &test;
+    std::thread::scope(|scope| cases.into_iter().for_each(|case| drop(scope.spawn(move || test(case)))));
+}
+
+/// Asks one node of a cluster.
+pub(crate) trait AtNode {
+    /// Its address for commands that should use HTTP.
+    fn url(&self, index: usize) -> String;
+    /// Its answer to `GET /cluster`.
+    fn status(&self, index: usize) -> Value;
+    /// Runs a command that has to succeed, and returns its standard output.
+    fn done_at(&self, index: usize, words: &str) -> String;
+    /// Runs a command that has to end with this code, and returns its messages.
+    fn refused_at(&self, index: usize, code: i32, words: &str) -> String;
+    /// Kills the node, and starts it with an empty data directory.
+    fn empty(&mut self, index: usize);
+}
+
+impl AtNode for Cluster {
+    fn url(&self, index: usize) -> String {
+        format!("http://{}", self.address(index))
+    }
+
+    fn status(&self, index: usize) -> Value {
+        until_some("the node answers", || cluster(self.address(index)))
+    }
+
+    #[track_caller]
+    fn done_at(&self, index: usize, words: &str) -> String {
+        self.done(&format!("{words} --endpoints {}", self.url(index))).stdout
+    }
+
+    #[track_caller]
+    fn refused_at(&self, index: usize, code: i32, words: &str) -> String {
+        let ran = run(self.command(words).args(["--endpoints", &self.url(index)]));
+        assert_eq!(ran.code, Some(code), "kunci {words}: {ran:?}");
+        ran.stdout + &ran.stderr
+    }
+
+    fn empty(&mut self, index: usize) {
+        self.kill(index);
+        fs::remove_dir_all(self.data(index)).unwrap();
+        self.start_node(index);
+    }
+}
