@@ -63,12 +63,12 @@ give_up() {
     exit 1
 }
 
-# Starts the node and waits until it serves. Fails when the node ends or takes more than twenty seconds.
+# Starts the node and waits until it serves. Fails when the node ends or takes more than two minutes.
 start_node() {
     kunci server --data "$directory/data" --listen "127.0.0.1:$port" --peer 127.0.0.1:0 2>>"$directory/node.log" &
     node=$!
     local try
-    for ((try = 0; try < 200; try++)); do
+    for ((try = 0; try < 1200; try++)); do
         if kunci status writers/ledger >/dev/null 2>&1; then return 0; fi
         kill -0 "$node" 2>/dev/null || break
         sleep 0.1

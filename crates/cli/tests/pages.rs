@@ -1,7 +1,8 @@
-//! Flags, variables, metrics, kinds of events and log lines that the pages name exist.
+//! Flags, variables, metrics and kinds of events that the pages name exist.
 
-#![expect(clippy::unwrap_used, clippy::panic, reason = "a test that can't go on should fail on the spot")]
+#![expect(clippy::unwrap_used, reason = "a test that can't go on should fail on the spot")]
 
+use kunci_harness::root;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -30,10 +31,6 @@ const OF_OTHERS: [&str; 15] = [
 /// Manual pages don't show aliases. `command_line::aliases` tests that these work.
 const ALIASES: [&str; 5] = ["--agreement", "--audit-folder", "--doors", "--folder", "--patience"];
 
-fn root() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("../..")
-}
-
 fn files_below(directory: &Path, extension: &str) -> Vec<PathBuf> {
     let items = std::fs::read_dir(directory).unwrap().map(|item| item.unwrap().path());
     items
@@ -56,7 +53,7 @@ fn pages() -> Vec<(String, String)> {
 
 /// The text of all manual pages.
 fn manual() -> String {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = kunci_harness::tempdir();
     let made = Command::new(env!("CARGO_BIN_EXE_kunci")).arg("man").arg(directory.path()).output().unwrap();
     assert!(made.status.success(), "{made:?}");
     let pages = std::fs::read_dir(directory.path()).unwrap().map(|item| item.unwrap().path());
@@ -114,32 +111,6 @@ fn metrics_that_the_pages_for_operators_name_exist() {
     let mut named = words(&text, "kunci_", is_of_name);
     named.retain(|name| !there.iter().any(|found| found.starts_with(name)));
     assert!(named.is_empty(), "docs/metrics.md doesn't have {named:?}");
-}
-
-/// The first cells of the table below a heading, each split at its `…`.
-fn first_cells<'page>(page: &'page str, heading: &str) -> Vec<Vec<&'page str>> {
-    let section = page.split_once(heading).unwrap_or_else(|| panic!("no heading {heading}")).1;
-    let section = section.split("\n## ").next().unwrap();
-    let cells =
-        section.lines().filter_map(|line| line.strip_prefix("| `")?.split_once('|')).map(|(cell, _)| cell);
-    cells.map(|cell| cell.split(['`', '…']).map(str::trim).filter(|part| part.len() > 1).collect()).collect()
-}
-
-#[test]
-fn log_lines_that_the_on_call_page_quotes_are_in_the_source() {
-    let source: String = files_below(&root().join("crates"), "rs")
-        .iter()
-        .filter(|path| path.components().any(|part| part.as_os_str() == "src"))
-        .map(|path| std::fs::read_to_string(path).unwrap())
-        .collect();
-    // A text may go on in the next line of the source.
-    let source: String = source.split("\\\n").map(str::trim_start).collect();
-    let page = std::fs::read_to_string(root().join("docs/on-call.md")).unwrap();
-    let quoted = first_cells(&page, "\n## What the log says, and what to do");
-    assert!(quoted.len() >= 8, "{quoted:?}");
-    for part in quoted.into_iter().flatten() {
-        assert!(source.contains(part), "no part of kunci says {part:?}");
-    }
 }
 
 #[test]

@@ -3,8 +3,7 @@
 
 #![expect(clippy::unwrap_used, reason = "a test that can't go on should fail on the spot")]
 
-use kunci_harness::cluster::until;
-use kunci_harness::node::{Node, free_port};
+use kunci_harness::Cluster;
 use kunci_server::config::Setting;
 use serde_json::Value;
 use std::collections::BTreeSet;
@@ -59,13 +58,12 @@ fn with_links(help: &str) -> String {
 
 #[test]
 fn the_policy_help_has_the_fields_and_defaults_of_a_new_cluster() {
-    let directory = tempfile::tempdir().unwrap();
-    let node = Node::spawn(&directory.path().join("data"), free_port(), &["--peer", "127.0.0.1:0"]);
+    let cluster = Cluster::of(1).start();
     let policy = |changes: &str| {
-        let answer = kunci(&format!("policy --json --endpoints {} {changes}", node.http()));
+        let answer = kunci(&format!("policy --json --endpoints {} {changes}", cluster.endpoints()));
         answer.map(|json| serde_json::from_str::<Value>(&json).unwrap()["policy"].take())
     };
-    let defaults = until("the node serves", || policy("").ok());
+    let defaults = policy("").unwrap();
     let fields = policy_fields();
 
     let names: BTreeSet<_> = fields.iter().map(|[name, ..]| name).collect();

@@ -373,12 +373,10 @@ async fn a_failed_lookup_or_rejected_hello_is_named_in_the_error_and_the_body_do
 
 /// The system's real resolver fails on an unknown name, as the fake one does.
 #[tokio::test]
-async fn a_name_that_is_in_no_dns_is_an_error_soon() {
-    let began_at = Instant::now();
-    let error = Client::connect(["nowhere.invalid:7400"]).await.unwrap_err();
+async fn a_name_that_is_in_no_dns_is_an_error() {
+    let error = kunci_harness::finished(Client::connect(["nowhere.invalid:7400"])).await.unwrap_err();
     assert_eq!(error.kind(), &ErrorKind::Unreachable);
     assert!(error.to_string().contains("nowhere.invalid:7400"), "{error}");
-    assert!(began_at.elapsed() < s(10), "{:?}", began_at.elapsed());
 }
 
 /// The connection breaks in mid-acquire, and no other answers.

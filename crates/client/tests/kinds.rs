@@ -24,8 +24,11 @@ const fn s(seconds: u64) -> Duration {
 fn over_both(test: impl AsyncFn(&Client) + Copy) {
     for scheme in ["", "http://"] {
         node::run(async |address| {
-            let client = Client::connect([format!("{scheme}{address}")]).await?;
-            Ok(timeout(s(60), test(&client)).await?)
+            let client = Client::builder()
+                .retry_timeout(kunci_harness::HANG)
+                .connect([format!("{scheme}{address}")])
+                .await?;
+            Ok(timeout(kunci_harness::HANG, test(&client)).await?)
         });
     }
 }

@@ -14,16 +14,16 @@ use kunci_api::{Forced, ListedSessionBody, Proof, parse_session_id};
 use kunci_client::blocking::BlockingClient;
 use kunci_client::unstable::{Calls, MovableClock};
 use kunci_client::{Client, ClientBuilder, Ending, HeldLock, Loss, State, Status};
+use kunci_harness::{HANG, eventually as until};
 use kunci_types::Reason;
 use std::time::Duration;
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 
 /// Long enough that no lease expires in real time during a test. Tests move the client's clock instead.
 const TTL: Duration = Duration::from_secs(900);
-const WITHIN: Duration = Duration::from_secs(30);
 
 fn builder() -> ClientBuilder {
-    Client::builder().sessions(true)
+    Client::builder().sessions(true).retry_timeout(HANG)
 }
 
 fn both_protocols(address: &str) -> [String; 2] {
@@ -48,15 +48,6 @@ async fn is_held(client: &Client, resource: &str) -> bool {
     matches!(client.status(resource).await.unwrap(), Status::Held { .. })
 }
 
-async fn until(what: &str, is_so: impl AsyncFn() -> bool) {
-    let waiting = async {
-        while !is_so().await {
-            sleep(Duration::from_millis(10)).await;
-        }
-    };
-    assert!(timeout(WITHIN, waiting).await.is_ok(), "never: {what}");
-}
-
 /// Makes a keep due, and waits until `lock` has its answer.
 async fn keep_once(clock: &MovableClock, lock: &HeldLock) {
     clock.advance(TTL * 2 / 5);
@@ -68,7 +59,7 @@ fn a_lease_that_somebody_else_released_is_found_in_a_list_of_several_pages() {
     node::run(async |address| {
         for endpoint in both_protocols(&address) {
             let clock = MovableClock::default();
-            let client = builder().clock(clock.clone()).connect([endpoint]).await?;
+            let client = builder().through_outages(HANG).clock(clock.clone()).connect([endpoint]).await?;
             // All at once, they could take an unoptimised node on a busy machine longer than the retry timeout.
             let mut locks = Vec::new();
             for batch in 0..10 {
@@ -104,13 +95,13 @@ fn a_lock_with_metadata_is_in_the_session_and_hears_of_its_end() {
             let (calls, reason) = (Calls::of(&client), Reason::parse("a test")?);
             let forced = Forced { token: noted.grant_token(), reason: reason.clone() };
             calls.force_release(noted.resource(), &forced).await?;
-            assert_eq!(timeout(WITHIN, noted.lost()).await?, Loss::Ended(Ending::Forced));
+            assert_eq!(timeout(HANG, noted.lost()).await?, Loss::Ended(Ending::Forced));
             assert_eq!(several.state(), State::Held);
 
             let id = parse_session_id("id", &sessions(&client).await[0].session_id)?;
             assert_eq!(calls.session(id, None, Some(1)).await?.leases[0].resource, "a");
             calls.force_end_session(id, &reason).await?;
-            assert_eq!(timeout(WITHIN, several.lost()).await?, Loss::Ended(Ending::Forced));
+            assert_eq!(timeout(HANG, several.lost()).await?, Loss::Ended(Ending::Forced));
             take(&client, "a").await.release().await?;
             client.close().await;
         }
@@ -187,7 +178,7 @@ fn a_grant_in_a_session_that_the_client_has_lost_is_released_and_asked_for_again
         assert_eq!(witness.lost().await, Loss::Deadline);
 
         first.release().await?;
-        let lock = timeout(WITHIN, waiting).await???;
+        let lock = timeout(HANG, waiting).await???;
         assert_eq!((lock.state(), lease_counts(&other).await), (State::Held, vec![1, 1]));
         Ok(())
     });

@@ -42,7 +42,7 @@ const SENT_WITHIN: Duration = Duration::from_secs(10);
 /// use kunci_fence::FileGate;
 /// use kunci_fence::layer::FenceLayer;
 ///
-/// # let directory = tempfile::tempdir().unwrap();
+/// # let directory = kunci_harness::tempdir();
 /// # let directory = directory.path();
 /// let fence = FenceLayer::new(FileGate::open(directory).unwrap());
 /// let app: Router = Router::new().route("/orders/{id}", put(async || "written")).layer(fence);

@@ -63,7 +63,7 @@ fn the_other_process() {
 /// one had reported as admitted.
 #[test]
 fn whatever_was_admitted_is_kept_when_the_process_is_killed_under_load() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = kunci_harness::tempdir();
     let mut admitted: HashMap<String, u64> = HashMap::new();
     for round in 0..8 {
         let mut process = process("load", directory.path());
@@ -97,7 +97,7 @@ fn whatever_was_admitted_is_kept_when_the_process_is_killed_under_load() {
 
 #[test]
 fn a_directory_has_one_process_at_a_time_and_a_killed_one_stops_nobody() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = kunci_harness::tempdir();
     let mut holder = process("hold", directory.path());
     let mut said = BufReader::new(holder.stdout.take().unwrap()).lines();
     assert!(said.any(|line| line.unwrap() == "open"));
@@ -111,7 +111,7 @@ fn a_directory_has_one_process_at_a_time_and_a_killed_one_stops_nobody() {
 
 #[test]
 fn a_gate_of_this_process_is_in_use_until_it_is_dropped() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = kunci_harness::tempdir();
     let gate = FileGate::open(directory.path()).unwrap();
     assert!(matches!(FileGate::open(directory.path()), Err(OpenError::InUse { .. })));
     drop(gate);
@@ -130,7 +130,7 @@ fn left_behind(directory: &Path) -> Vec<u8> {
 
 #[test]
 fn a_file_cut_anywhere_opens_with_what_is_whole_or_is_refused_and_left_alone() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = kunci_harness::tempdir();
     let bytes = left_behind(directory.path());
     let path = directory.path().join("tokens");
     let mut last = None;
@@ -158,7 +158,7 @@ fn a_file_cut_anywhere_opens_with_what_is_whole_or_is_refused_and_left_alone() {
 
 #[test]
 fn damage_is_refused_in_words_that_say_what_to_do_and_a_floor_helps() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = kunci_harness::tempdir();
     let mut bytes = left_behind(directory.path());
     bytes[40] ^= 1;
     std::fs::write(directory.path().join("tokens"), &bytes).unwrap();
@@ -178,7 +178,7 @@ fn damage_is_refused_in_words_that_say_what_to_do_and_a_floor_helps() {
 
 #[tokio::test]
 async fn a_long_file_is_written_anew_and_keeps_everything() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = kunci_harness::tempdir();
     let gate = std::sync::Arc::new(FileGate::open(directory.path()).unwrap());
     let names: Vec<_> = (0..2_000).map(|number| name(&format!("{:0>200}", format!("r/{number}")))).collect();
     // Each round appends about 420 KiB to the file.
@@ -205,13 +205,13 @@ async fn a_long_file_is_written_anew_and_keeps_everything() {
 
 #[tokio::test]
 async fn many_tasks_on_one_thread_wait_for_the_same_disk() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = kunci_harness::tempdir();
     let gate = std::sync::Arc::new(FileGate::open(directory.path()).unwrap());
     let mut tasks = tokio::task::JoinSet::new();
     for number in 1..=1_000 {
         let gate = std::sync::Arc::clone(&gate);
         tasks.spawn(async move { gate.admit(&name(&format!("r/{number}")), token(number)).await });
     }
-    let all = tokio::time::timeout(Duration::from_secs(30), tasks.join_all()).await.unwrap();
+    let all = kunci_harness::finished(tasks.join_all()).await;
     assert_eq!(all, vec![Ok(Admitted::Newer); 1_000]);
 }

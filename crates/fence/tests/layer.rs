@@ -69,9 +69,9 @@ async fn text<B: http_body::Body<Data = bytes::Bytes, Error: std::fmt::Debug>>(
 }
 
 /// Guarantee S9: once a token was admitted, no request with a smaller one reaches the handler.
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_handler_sees_only_claims_that_were_admitted() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = kunci_harness::tempdir();
     let store = Store::default();
     let reported = Arc::new(Mutex::new(Vec::new()));
     let reporting = Arc::clone(&reported);
@@ -96,7 +96,7 @@ async fn a_handler_sees_only_claims_that_were_admitted() {
     assert_eq!(*reported.lock().unwrap(), [(6, 7)]);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_newer_request_waits_until_the_older_ones_response_is_sent() {
     let store = Store::default();
     let fence = FenceLayer::new(Gate::default());
@@ -130,7 +130,7 @@ async fn a_response_that_nobody_reads_keeps_no_newer_request_out() {
     assert!(older.into_body().collect().await.is_err());
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_handler_that_was_dropped_has_ended() {
     let store = Store::default();
     let service = store.service(FenceLayer::new(Gate::default()));
@@ -146,7 +146,7 @@ async fn a_handler_that_was_dropped_has_ended() {
     assert_eq!(store.written(), [2]);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_wait_is_bounded() {
     let store = Store::default();
     let service = store.service(FenceLayer::draining_within(Gate::default(), Duration::from_millis(20)));

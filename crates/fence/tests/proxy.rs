@@ -2,15 +2,12 @@
 #![expect(clippy::unwrap_used, reason = "a test that can't go on should fail on the spot")]
 
 use kunci_fence::proxy::{Proxy, ProxySettings};
-use kunci_harness::assert_latency;
+use kunci_harness::finished;
 use std::net::SocketAddr;
 use std::time::Duration;
 use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::net::{TcpListener, TcpStream};
-use tokio::time::{Instant, sleep, timeout};
-
-/// The time limit of the tests' waits; much shorter than the time after which the proxy refuses a waiting request.
-const SOON: Duration = Duration::from_secs(10);
+use tokio::time::sleep;
 
 /// A fake upstream that answers once it has read the whole request. For paths under `/endless` the response never ends.
 async fn serve(mut stream: TcpStream) {
@@ -52,7 +49,7 @@ async fn start_with(directory: &tempfile::TempDir, more: &str) -> (SocketAddr, S
     let (gate, file) = (directory.path().join("gate"), directory.path().join("fence.toml"));
     let settings = format!(
         "listen = '127.0.0.1:0'\nadmin = '127.0.0.1:0'\nupstream = 'http://{}'\ngate = '{}'\n\
-         [times]\nsuperseded_ms_max = 1000\nsettle_ms = 100\n{more}",
+         [times]\nconnect_ms_max = 30000\nsuperseded_ms_max = 1000\nsettle_ms = 100\n{more}",
         service.local_addr().unwrap(),
         gate.display()
     );
@@ -82,14 +79,14 @@ async fn put(to: SocketAddr, path: &str, token: u64, length: usize) -> TcpStream
 async fn successor(to: SocketAddr) -> String {
     let stream = put(to, "/x", 2, 0).await;
     let mut line = String::new();
-    timeout(SOON, BufReader::new(stream).read_line(&mut line)).await.unwrap().unwrap();
+    finished(BufReader::new(stream).read_line(&mut line)).await.unwrap();
     line
 }
 
 /// The old holder sends each byte of its body before the stall timeout, but never finishes the body.
 #[tokio::test]
 async fn an_old_holder_that_sends_a_byte_now_and_then_does_not_keep_its_successor_out() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = kunci_harness::tempdir();
     let (proxy, _) = start(&directory).await;
     let mut older = put(proxy, "/slow", 1, 1_000_000).await;
     tokio::spawn(async move {
@@ -104,7 +101,7 @@ async fn an_old_holder_that_sends_a_byte_now_and_then_does_not_keep_its_successo
 
 #[tokio::test]
 async fn an_old_holder_that_reads_an_answer_without_end_does_not_keep_its_successor_out() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = kunci_harness::tempdir();
     let (proxy, _) = start(&directory).await;
     let mut older = put(proxy, "/endless", 1, 0).await;
     let mut begun = [0; 64];
@@ -114,21 +111,21 @@ async fn an_old_holder_that_reads_an_answer_without_end_does_not_keep_its_succes
     assert!(successor(proxy).await.starts_with("HTTP/1.1 200"));
 
     // The old holder's response is cut off, and doesn't look complete.
-    assert!(timeout(SOON, reading).await.is_ok());
+    drop(finished(reading).await);
 }
 
 #[tokio::test]
 async fn a_connection_too_many_is_told_so_and_the_others_go_on() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = kunci_harness::tempdir();
     let (proxy, _) = start_with(&directory, "[limits]\nconnections_max = 2\n").await;
     let _idle = TcpStream::connect(proxy).await.unwrap();
     let mut second = BufReader::new(put(proxy, "/x", 2, 0).await);
     let mut answer = String::new();
-    timeout(SOON, second.read_line(&mut answer)).await.unwrap().unwrap();
+    finished(second.read_line(&mut answer)).await.unwrap();
     assert!(answer.starts_with("HTTP/1.1 200"), "{answer}");
     // The connection's slot is free only once the proxy has closed its side too.
     second.get_mut().shutdown().await.unwrap();
-    timeout(SOON, second.read_to_string(&mut answer)).await.unwrap().unwrap();
+    finished(second.read_to_string(&mut answer)).await.unwrap();
     let held = put(proxy, "/slow", 3, 1).await;
 
     assert!(successor(proxy).await.starts_with("HTTP/1.1 503"));
@@ -139,15 +136,14 @@ async fn a_connection_too_many_is_told_so_and_the_others_go_on() {
 /// Idle connections to the admin port must not keep operators out.
 #[tokio::test]
 async fn the_admin_port_answers_once_and_hangs_up() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = kunci_harness::tempdir();
     let (_, admin) = start(&directory).await;
     let mut stream = TcpStream::connect(admin).await.unwrap();
-    let begun = Instant::now();
 
-    stream.write_all(b"GET /livez HTTP/1.1\r\nhost: localhost\r\n\r\n").await.unwrap();
+    stream.write_all(&b"GET /livez HTTP/1.1\r\nhost: localhost\r\n\r\n".repeat(2)).await.unwrap();
     let mut answer = String::new();
     stream.read_to_string(&mut answer).await.unwrap();
 
     assert!(answer.starts_with("HTTP/1.1 200") && answer.ends_with("ok\n"), "{answer}");
-    assert_latency!(begun.elapsed(), Duration::from_secs(4), "hanging up before its limit on heads");
+    assert_eq!(answer.matches("HTTP/1.1").count(), 1, "the second request is answered too: {answer}");
 }

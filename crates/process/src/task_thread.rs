@@ -183,7 +183,7 @@ mod tests {
             }
         };
         let thread = TaskThread::start("test").unwrap();
-        crate::timeout(Duration::from_secs(30), thread.run(Box::pin(rounds))).await.unwrap();
+        crate::timeout(kunci_harness::HANG, thread.run(Box::pin(rounds))).await.unwrap();
     }
 
     #[tokio::test]

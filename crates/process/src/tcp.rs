@@ -96,7 +96,7 @@ mod tests {
         let mut closed = std::pin::pin!(closed_by_peer(&served));
         assert!(timeout(Duration::from_millis(50), &mut closed).await.is_err());
         drop(client);
-        timeout(Duration::from_secs(30), closed).await.unwrap();
+        timeout(kunci_harness::HANG, closed).await.unwrap();
         assert_eq!(served.try_read(&mut [0; 4]).unwrap(), 3);
     }
 

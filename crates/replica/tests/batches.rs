@@ -6,6 +6,7 @@ use kunci_core::command::{Acquire, Command, Proof, Release};
 use kunci_core::reply::{AcquireRefusal, AcquireReply, ReleaseReply, Repeated, Reply};
 use kunci_harness::commands::{acquire, final_reply, granted};
 use kunci_harness::replica;
+use kunci_harness::virtual_time;
 use kunci_replica::{Decision, LogAnswer, Replica};
 use kunci_types::{Origin, ResourceName, Wait};
 use std::time::Duration;
@@ -44,9 +45,9 @@ async fn decisions<const N: usize>(replica: &Replica, commands: [Command; N]) ->
     replica.submit(commands.into(), Origin::UNKNOWN).await.try_into().ok().unwrap()
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn each_waiter_of_two_batches_in_one_entry_gets_its_own_grant() {
-    let data = tempfile::tempdir().unwrap();
+    let data = kunci_harness::tempdir();
     let replica = replica::serving(data.path()).await;
     let first = [acquire_of(0, 0, LONG_WAIT), acquire_of(1, 0, LONG_WAIT), acquire_of(2, 2, LONG_WAIT)];
     // The release grants the waiter of the first batch within the same entry.
@@ -63,31 +64,29 @@ async fn each_waiter_of_two_batches_in_one_entry_gets_its_own_grant() {
         assert_eq!(lease_of(decision).await, Some(number));
     }
     assert_eq!(replica.waiting_calls(), 0);
-    replica.stop().await;
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn a_late_acquire_times_out_and_the_rest_of_its_batch_takes_effect() {
-    let data = tempfile::tempdir().unwrap();
+    let data = kunci_harness::tempdir();
     let replica = replica::serving(data.path()).await;
     granted(&replica, acquire(0)).await.unwrap();
     let commands = vec![acquire_of(1, 0, LONG_WAIT), acquire_of(2, 2, Wait::UpToMs(1)), release_of(0, 0)];
 
     let submitted = replica.submit(commands, Origin::UNKNOWN);
-    // On this one thread nothing is proposed meanwhile.
-    std::thread::sleep(Duration::from_millis(10));
+    // The clock jumps before anything is proposed.
+    tokio::time::advance(Duration::from_millis(10)).await;
     let [waited, late, released] = submitted.await.try_into().ok().unwrap();
 
     assert!(is_released(&released));
     assert_eq!(final_reply(late).await, Ok(AcquireReply::Refused(AcquireRefusal::TimedOut(Repeated::No))));
     assert_eq!(lease_of(waited).await, Some(1));
-    replica.stop().await;
 }
 
 /// Checks guarantee L3 (gone waiters leave).
-#[tokio::test]
+#[virtual_time::test]
 async fn the_waiters_of_a_batch_that_nobody_awaits_are_detached() {
-    let data = tempfile::tempdir().unwrap();
+    let data = kunci_harness::tempdir();
     let replica = replica::serving(data.path()).await;
     granted(&replica, acquire(0)).await.unwrap();
 
@@ -98,18 +97,16 @@ async fn the_waiters_of_a_batch_that_nobody_awaits_are_detached() {
         queue.iter().filter(|waiter| !waiter.attached).count()
     };
     kunci_harness::replica_cluster::until("both are detached", || detached() == 2).await;
-    replica.stop().await;
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn each_command_of_a_batch_that_took_too_long_counts_as_slow() {
-    let data = tempfile::tempdir().unwrap();
+    let data = kunci_harness::tempdir();
     let replica = replica::serving(data.path()).await;
 
     let submitted = replica.submit(vec![release_of(0, 0), release_of(1, 1)], Origin::UNKNOWN);
-    std::thread::sleep(Duration::from_millis(250));
+    tokio::time::advance(Duration::from_millis(250)).await;
     submitted.await;
 
     assert_eq!(replica.measures().slow_requests.get(), 2);
-    replica.stop().await;
 }

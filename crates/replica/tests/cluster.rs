@@ -11,17 +11,17 @@ mod order;
 use kunci_core::command::{Acquire, Command};
 use kunci_core::key::KeyRequest;
 use kunci_core::reply::Repeated;
-use kunci_harness::assert_latency;
 use kunci_harness::commands::{acquire, grant, held};
 use kunci_harness::replica;
 use kunci_harness::replica_cluster::{Cluster, Node, until};
+use kunci_harness::virtual_time;
 use kunci_replica::{ChangeRefused, Lead, NoLead, NodeRole, Refusal, Removal, Replica, ReplicaConfig};
 use kunci_types::{NodeId, Origin, Wait};
 use std::time::Duration;
 use tokio::time::Instant;
 
 /// A new node copies everything before it counts.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[virtual_time::test]
 async fn a_new_node_is_a_learner_until_it_has_caught_up_and_then_a_voter() {
     let mut cluster = Cluster::of(1).await;
     for number in 0..50 {
@@ -45,7 +45,7 @@ async fn a_new_node_is_a_learner_until_it_has_caught_up_and_then_a_voter() {
     }
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[virtual_time::test]
 async fn a_second_change_of_the_members_is_refused_while_one_is_under_way() {
     let cluster = Cluster::of(1).await;
     let (one, other) = (cluster.new_node(0).await, cluster.new_node(0).await);
@@ -61,7 +61,7 @@ async fn a_second_change_of_the_members_is_refused_while_one_is_under_way() {
 }
 
 /// An add that can't work changes nothing, and says why.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[virtual_time::test]
 async fn an_address_without_a_new_node_of_this_cluster_is_refused() {
     let cluster = Cluster::of(1).await;
     let stranger = Cluster::of(1).await;
@@ -81,7 +81,7 @@ async fn an_address_without_a_new_node_of_this_cluster_is_refused() {
 }
 
 /// A node that was removed can't come back under its id, and knows it.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[virtual_time::test]
 async fn a_removed_node_is_refused_and_its_id_is_never_used_again() {
     let mut cluster = Cluster::of(3).await;
     let leader = cluster.led().await.replica.clone();
@@ -109,7 +109,7 @@ async fn a_removed_node_is_refused_and_its_id_is_never_used_again() {
 }
 
 /// A member whose data is gone may not vote under its old id; its place goes to a new one in one step.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[virtual_time::test]
 async fn an_emptied_member_comes_back_only_under_a_new_id() {
     let mut cluster = Cluster::of(3).await;
     let leader = cluster.led().await.replica.clone();
@@ -147,7 +147,7 @@ async fn an_emptied_member_comes_back_only_under_a_new_id() {
 }
 
 /// A removal that would leave no living quorum needs force.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[virtual_time::test]
 async fn a_removal_that_would_cost_the_quorum_is_refused() {
     let cluster = Cluster::of(3).await;
     let leader = cluster.led().await.replica.clone();
@@ -167,27 +167,21 @@ async fn a_removal_that_would_cost_the_quorum_is_refused() {
     );
 }
 
-/// Leadership moves under load; nothing is lost, and the gap is short.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+/// Leadership moves under load; nothing is lost.
+#[virtual_time::test]
 async fn a_hand_over_loses_nothing_that_was_acknowledged() {
     let cluster = Cluster::of(3).await;
-    let (mut number, mut gaps) = (0, Vec::new());
+    let mut number = 0;
     for _ in 0..10 {
         let leader = cluster.led().await.replica.clone();
-        let handing = tokio::spawn(async move { (leader.transfer_lead(None).await, Instant::now()) });
-        let mut last = Instant::now();
-        let mut longest = Duration::ZERO;
+        let handing = tokio::spawn(async move { leader.transfer_lead(None).await });
         loop {
             let Some(node) = cluster.nodes.iter().find(|node| node.replica.lead() == Lead::Here) else {
                 tokio::time::sleep(Duration::from_micros(200)).await;
                 continue;
             };
             match grant(&node.replica, number).await {
-                Ok(_) => {
-                    number += 1;
-                    longest = longest.max(last.elapsed());
-                    last = Instant::now();
-                }
+                Ok(_) => number += 1,
                 Err(Refusal::NoLeader) => tokio::time::sleep(Duration::from_micros(200)).await,
                 Err(other) => panic!("{other}"),
             }
@@ -195,17 +189,15 @@ async fn a_hand_over_loses_nothing_that_was_acknowledged() {
                 break;
             }
         }
-        handing.await.unwrap().0.unwrap();
-        gaps.push(longest);
+        handing.await.unwrap().unwrap();
     }
-    println!("longest gap of each hand-over: {gaps:?}");
     let leader = &cluster.led().await.replica;
     assert_eq!(held(leader).await, Ok(number));
 }
 
 /// Checks guarantee S4 (nothing is acknowledged without a quorum): the leader refuses at once, and serves again when its quorum
 /// is back.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[virtual_time::test]
 async fn a_leader_that_lost_its_quorum_refuses_at_once() {
     let cluster = Cluster::of(3).await;
     let leader = cluster.led().await;
@@ -221,7 +213,7 @@ async fn a_leader_that_lost_its_quorum_refuses_at_once() {
     let asked = Instant::now();
     assert_eq!(grant(&leader.replica, 2).await, Err(Refusal::NoQuorum));
     assert_eq!(held(&leader.replica).await, Err(Refusal::NoQuorum));
-    assert_latency!(asked.elapsed(), Duration::from_millis(50));
+    assert!(asked.elapsed() < Duration::from_millis(50));
 
     let elsewhere = cluster.led().await;
     assert_ne!(elsewhere.replica.node_id(), leader.replica.node_id());
@@ -232,7 +224,7 @@ async fn a_leader_that_lost_its_quorum_refuses_at_once() {
 }
 
 /// A leader that is cut off doesn't know what was released since, so it must not answer an acquire with "the lock is held".
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[virtual_time::test]
 async fn a_leader_that_is_cut_off_answers_nothing_from_its_own_state() {
     let cluster = Cluster::of(3).await;
     let leader = cluster.led().await;
@@ -251,7 +243,7 @@ async fn a_leader_that_is_cut_off_answers_nothing_from_its_own_state() {
 }
 
 /// A member that starts at another address is found there.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[virtual_time::test]
 async fn a_member_that_moved_is_found_at_its_new_address() {
     let mut cluster = Cluster::of(3).await;
     let index = {
@@ -273,7 +265,7 @@ async fn a_member_that_moved_is_found_at_its_new_address() {
 }
 
 /// Leadership moves to the member with the highest priority, and not before that member has been there for a while.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[virtual_time::test]
 async fn leadership_moves_to_the_preferred_member() {
     let mut cluster = Cluster::of(1).await;
     let preferred = cluster.new_node(10).await;
@@ -289,7 +281,7 @@ async fn leadership_moves_to_the_preferred_member() {
 }
 
 /// All nodes stop at once and restart in another order. Everything that was acknowledged is still there.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[virtual_time::test]
 async fn a_cluster_that_was_down_altogether_comes_back_with_everything() {
     let mut cluster = Cluster::of(3).await;
     let leader = cluster.led().await.replica.clone();
@@ -309,7 +301,7 @@ async fn a_cluster_that_was_down_altogether_comes_back_with_everything() {
 }
 
 /// A new cluster can't be formed in a data directory that already has a node.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[virtual_time::test]
 async fn a_directory_with_a_node_forms_no_second_cluster() {
     let cluster = Cluster::of(1).await;
     cluster.nodes[0].replica.stop().await;

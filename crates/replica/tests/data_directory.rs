@@ -20,7 +20,7 @@ fn open(directory: &Path) -> Result<(DataDirectory, Stores), DirectoryError> {
 
 /// A node that voted, wrote three entries, made a snapshot of two and purged one.
 async fn a_used_directory() -> tempfile::TempDir {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = kunci_harness::tempdir();
     let (_data, mut stores) = open(directory.path()).unwrap();
     stores.log.save_vote(&vote(1)).await.unwrap();
     append(&mut stores.log, (1..=3).map(|index| entry(index, "text"))).await.unwrap();
@@ -34,7 +34,7 @@ async fn a_used_directory() -> tempfile::TempDir {
 
 #[tokio::test]
 async fn a_directory_keeps_its_cluster_and_node_over_restarts() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = kunci_harness::tempdir();
     let nested = directory.path().join("a/b");
     let expected = Expected { node_id: Some(NodeId::new(7)), ..Expected::default() };
     let first = *DataDirectory::open(&nested, expected).await.unwrap().identity();
@@ -58,7 +58,7 @@ async fn a_directory_keeps_its_cluster_and_node_over_restarts() {
 
 #[test]
 fn a_second_process_is_refused_and_told_who_has_the_directory() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = kunci_harness::tempdir();
     let _first = at_once(DataDirectory::open(directory.path(), Expected::default())).unwrap();
 
     let words = at_once(DataDirectory::open(directory.path(), Expected::default())).unwrap_err().to_string();
@@ -105,7 +105,7 @@ async fn a_node_that_voted_refuses_to_start_without_its_vote() {
 /// A node votes before it gets entries, so such a log has lost data.
 #[tokio::test]
 async fn a_log_with_entries_and_no_vote_is_refused() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = kunci_harness::tempdir();
     let (data, mut stores) = open(directory.path()).unwrap();
     append(&mut stores.log, [entry(1, "text")]).await.unwrap();
     drop((data, stores));
@@ -150,7 +150,7 @@ async fn a_damaged_identity_is_refused_at_every_bit_and_every_length() {
 
 #[test]
 fn a_directory_of_a_later_version_is_refused_by_its_format() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = kunci_harness::tempdir();
     let body = "kunci data folder\nformat 2\nsomething new\n";
     let text = format!("{body}checksum {:08x}\n", crc32fast::hash(body.as_bytes()));
     fs::write(directory.path().join("identity"), text).unwrap();

@@ -16,7 +16,7 @@ struct InTemporaryDirectory(ClusterId);
 
 impl StoreBuilder<TypeConfig, LogStore, StateMachine, (TempDir, TempDir)> for InTemporaryDirectory {
     async fn build(&self) -> Result<((TempDir, TempDir), LogStore, StateMachine), StorageError<TypeConfig>> {
-        let (log, snapshots) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+        let (log, snapshots) = (kunci_harness::tempdir(), kunci_harness::tempdir());
         let (store, _) = LogStore::open(log.path(), &LogOptions::default()).await.unwrap();
         let snapshot_store = SnapshotStore::open(snapshots.path(), self.0, None).await.unwrap();
         Ok(((log, snapshots), store, StateMachine::open(snapshot_store).unwrap()))
@@ -32,7 +32,7 @@ fn the_storage_contract_of_the_consensus_library_holds() {
 
 #[tokio::test]
 async fn vote_entries_and_purge_are_there_after_a_restart() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = kunci_harness::tempdir();
     let (mut log, _) = LogStore::open(directory.path(), &LogOptions::default()).await.unwrap();
     log.save_vote(&vote(3)).await.unwrap();
     append(&mut log, (1..=5).map(|index| entry(index, &format!("entry {index}")))).await.unwrap();
@@ -51,7 +51,7 @@ async fn vote_entries_and_purge_are_there_after_a_restart() {
 
 #[tokio::test]
 async fn truncating_past_the_end_of_the_log_changes_nothing() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = kunci_harness::tempdir();
     let (mut log, _) = LogStore::open(directory.path(), &LogOptions::default()).await.unwrap();
     append(&mut log, [entry(1, "one")]).await.unwrap();
 
@@ -62,7 +62,7 @@ async fn truncating_past_the_end_of_the_log_changes_nothing() {
 
 #[tokio::test]
 async fn one_read_gives_back_a_bounded_number_of_bytes() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = kunci_harness::tempdir();
     let (mut log, _) = LogStore::open(directory.path(), &LogOptions::default()).await.unwrap();
     let megabyte = "x".repeat(1 << 20);
     append(&mut log, (1..=12).map(|index| entry(index, &megabyte))).await.unwrap();

@@ -3,27 +3,29 @@
 #![expect(clippy::disallowed_methods, reason = "a test is the real process, with the real clock")]
 #![expect(clippy::unwrap_used, clippy::panic, reason = "a test that can't go on should fail on the spot")]
 
-use kunci_core::command::{Acquire, Command, Proof, Release, Renew, Renewal, RequestIdFrom};
+use kunci_core::command::{Acquire, Command, Proof, Release, Renew, Renewal};
 use kunci_core::reply::{AcquireRefusal, AcquireReply, Grant, LeaseEnd, ReleaseReply, Repeated, Reply};
-use kunci_harness::assert_latency;
 use kunci_harness::commands::{self, decided};
+use kunci_harness::eventually as until;
 use kunci_harness::log_store;
 use kunci_harness::replica;
+use kunci_harness::virtual_time;
 use kunci_replica::data_directory::{DataDirectory, Expected};
 use kunci_replica::log_store::LogOptions;
 use kunci_replica::raft_types::{EntryBytes, LogId, Payload};
 use kunci_replica::{Decision, Member, QueuedCall, Refusal, Replica, ReplicaConfig};
-use kunci_types::{
-    Attempt, Caller, CallerName, LeaseId, LockDelay, Origin, Owner, RequestId, ResourceName, Ttl, Wait,
-};
+use kunci_types::{Caller, CallerName, LeaseId, Origin, Owner, RequestId, ResourceName, Ttl, Wait};
 use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
+use tempfile::TempDir;
 
 const HOLD: Duration = Duration::from_secs(20);
 
-async fn open(data: &Path) -> Replica {
-    replica::serving(data).await
+/// A serving replica, and its directory.
+async fn start() -> (Replica, TempDir) {
+    let data = kunci_harness::tempdir();
+    (replica::serving(data.path()).await, data)
 }
 
 fn name(text: &str) -> ResourceName {
@@ -40,14 +42,9 @@ fn acquire(owner: &str, wait: Wait) -> Acquire {
         caller: Caller::Unproven(owner.clone()),
         request_id: RequestId::parse(owner.as_str()).unwrap(),
         owner,
-        request_id_from: RequestIdFrom::Client,
         ttl: Some(Ttl::from_ms(30_000)),
         wait,
-        lock_delay: LockDelay::from_ms(0),
-        metadata: None,
-        lease_id: LeaseId::from_bytes(u128::from(number).to_be_bytes()),
-        attempt: Attempt::new(number),
-        session: None,
+        ..commands::acquire(number)
     }
 }
 
@@ -79,29 +76,18 @@ async fn release(replica: &Replica, grant: Grant) -> ReleaseReply {
     }
 }
 
-async fn until(what: &str, mut is_so: impl AsyncFnMut() -> bool) {
-    for _ in 0..300 {
-        if is_so().await {
-            return;
-        }
-        tokio::time::sleep(Duration::from_millis(50)).await;
-    }
-    panic!("15 s passed, and still not: {what}");
-}
-
 /// Checks guarantees S2 (tokens grow) and S5 (a request is granted at most once): leases, outcomes and the token counter outlive
 /// the process.
 #[tokio::test]
 async fn what_was_acknowledged_is_there_after_a_restart() {
-    let data = tempfile::tempdir().unwrap();
-    let replica = open(data.path()).await;
+    let (replica, data) = start().await;
     let first = granted(&replica, acquire("a", Wait::Try)).await;
     assert_eq!(release(&replica, first).await, ReleaseReply::Released(Repeated::No));
     let second = granted(&replica, acquire("b", Wait::Try)).await;
     replica.stop().await;
     drop(replica);
 
-    let replica = open(data.path()).await;
+    let replica = replica::serving(data.path()).await;
     let status = replica.read(|table| table.status(&name("r"))).await.unwrap().value;
     assert_eq!(status.holder.unwrap().token, second.token);
     assert_eq!(release(&replica, first).await, ReleaseReply::Released(Repeated::Yes));
@@ -114,8 +100,7 @@ async fn what_was_acknowledged_is_there_after_a_restart() {
 /// Checks guarantees S2 (tokens grow) and S5 (a request is granted at most once) across a snapshot and the purge of the log.
 #[tokio::test]
 async fn a_repeated_acquire_gets_the_same_lease_after_a_snapshot_and_a_restart() {
-    let data = tempfile::tempdir().unwrap();
-    let replica = open(data.path()).await;
+    let (replica, data) = start().await;
     let held = granted(&replica, acquire("a", Wait::Try)).await;
     replica.trigger_snapshot().await;
     let snapshots = data.path().join("snapshots");
@@ -128,17 +113,16 @@ async fn a_repeated_acquire_gets_the_same_lease_after_a_snapshot_and_a_restart()
     replica.stop().await;
     drop(replica);
 
-    let replica = open(data.path()).await;
+    let replica = replica::serving(data.path()).await;
     let again = granted(&replica, acquire("a", Wait::Try)).await;
     assert_eq!((again.lease_id, again.token, again.repeated), (held.lease_id, held.token, Repeated::Yes));
     replica.stop().await;
 }
 
 /// Checks guarantee S6 (waiters are served in order): a release grants the lock to the waiter, whose call gets the answer.
-#[tokio::test]
+#[virtual_time::test]
 async fn a_release_hands_over_to_the_waiting_call() {
-    let data = tempfile::tempdir().unwrap();
-    let replica = open(data.path()).await;
+    let (replica, _data) = start().await;
     let mut held = granted(&replica, acquire("first", Wait::Try)).await;
     for round in 0..50 {
         let waiter = decided(&replica, acquire(&format!("w{round}"), Wait::UpToMs(60_000))).await;
@@ -147,14 +131,12 @@ async fn a_release_hands_over_to_the_waiting_call() {
         assert!(grant.token > held.token);
         held = grant;
     }
-    replica.stop().await;
 }
 
 /// Checks guarantee L3 (gone waiters leave): a waiter whose call went away is skipped at once.
-#[tokio::test]
+#[virtual_time::test]
 async fn a_waiter_whose_call_went_away_is_passed_over() {
-    let data = tempfile::tempdir().unwrap();
-    let replica = open(data.path()).await;
+    let (replica, _data) = start().await;
     let held = granted(&replica, acquire("a", Wait::Try)).await;
     let gone = decided(&replica, acquire("b", Wait::UpToMs(60_000))).await;
     let stays = decided(&replica, acquire("c", Wait::UpToMs(60_000))).await;
@@ -166,14 +148,12 @@ async fn a_waiter_whose_call_went_away_is_passed_over() {
     .await;
     release(&replica, held).await;
     assert!(matches!(final_reply(stays).await, AcquireReply::Granted(_)));
-    replica.stop().await;
 }
 
 /// The lease of a grant that was never delivered ends after the waiter grace, the time that its client has to call again.
-#[tokio::test]
+#[virtual_time::test]
 async fn a_grant_that_nobody_saw_is_abandoned_after_the_grace() {
-    let data = tempfile::tempdir().unwrap();
-    let replica = open(data.path()).await;
+    let (replica, _data) = start().await;
     let call = decided(&replica, acquire("a", Wait::Try)).await;
     assert!(matches!(call, Decision::Granted(..)));
     drop(call);
@@ -188,26 +168,22 @@ async fn a_grant_that_nobody_saw_is_abandoned_after_the_grace() {
         matches!(ended, AcquireReply::Refused(AcquireRefusal::LeaseEnded { how: LeaseEnd::Abandoned, .. })),
         "{ended:?}"
     );
-    replica.stop().await;
 }
 
 /// A client that calls again within the waiter grace gets its undelivered grant, and keeps it.
-#[tokio::test]
+#[virtual_time::test]
 async fn a_client_that_comes_back_in_time_keeps_its_unseen_grant() {
-    let data = tempfile::tempdir().unwrap();
-    let replica = open(data.path()).await;
+    let (replica, _data) = start().await;
     drop(decided(&replica, acquire("a", Wait::Try)));
     tokio::time::sleep(Duration::from_secs(1)).await;
     let back = granted(&replica, acquire("a", Wait::Try)).await;
     tokio::time::sleep(Duration::from_secs(11)).await;
     assert_eq!(release(&replica, back).await, ReleaseReply::Released(Repeated::No));
-    replica.stop().await;
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn a_call_that_was_held_long_enough_is_told_its_place_and_detached() {
-    let data = tempfile::tempdir().unwrap();
-    let replica = open(data.path()).await;
+    let (replica, _data) = start().await;
     let held = granted(&replica, acquire("a", Wait::Try)).await;
     let call = queued(&replica, "b").await;
     let outcome = call.answer(Duration::from_millis(100)).await;
@@ -216,14 +192,12 @@ async fn a_call_that_was_held_long_enough_is_told_its_place_and_detached() {
     // The waiter was skipped while it had no open call. So the resource is free, and the waiter gets it when it calls again.
     let back = granted(&replica, acquire("b", Wait::UpToMs(60_000))).await;
     assert_eq!(back.repeated, Repeated::No);
-    replica.stop().await;
 }
 
 /// Checks guarantee S2 (tokens grow in the log's order): a grant reports the log position of the step that made it.
-#[tokio::test]
+#[virtual_time::test]
 async fn a_grant_that_comes_just_before_a_call_is_sent_away_keeps_its_position() {
-    let data = tempfile::tempdir().unwrap();
-    let replica = open(data.path()).await;
+    let (replica, _data) = start().await;
     let held = granted(&replica, acquire("a", Wait::Try)).await;
     let call = queued(&replica, "b").await;
     let mut answer = std::pin::pin!(call.answer(Duration::from_millis(100)));
@@ -237,13 +211,11 @@ async fn a_grant_that_comes_just_before_a_call_is_sent_away_keeps_its_position()
 
     let Decision::Granted(answered, _) = outcome else { panic!("not granted") };
     assert_eq!(answered.position, released.unwrap().position);
-    replica.stop().await;
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn stopping_ends_waiting_calls_and_refuses_new_ones() {
-    let data = tempfile::tempdir().unwrap();
-    let replica = open(data.path()).await;
+    let (replica, _data) = start().await;
     granted(&replica, acquire("a", Wait::Try)).await;
     let call = queued(&replica, "b").await;
     let waiting = tokio::spawn(async move { call.answer(HOLD).await });
@@ -258,10 +230,9 @@ async fn stopping_ends_waiting_calls_and_refuses_new_ones() {
 }
 
 /// Checks guarantee L1 (a dead holder's lock is freed): time alone ends a lease, and the next waiter gets the resource.
-#[tokio::test]
+#[virtual_time::test]
 async fn a_lease_ends_by_time_and_the_next_waiter_is_granted() {
-    let data = tempfile::tempdir().unwrap();
-    let replica = open(data.path()).await;
+    let (replica, _data) = start().await;
     let short = Acquire { ttl: Some(Ttl::from_ms(1_000)), ..acquire("a", Wait::Try) };
     let held = granted(&replica, short).await;
     let begun = tokio::time::Instant::now();
@@ -269,16 +240,14 @@ async fn a_lease_ends_by_time_and_the_next_waiter_is_granted() {
     assert!(matches!(final_reply(waiter).await, AcquireReply::Granted(_)));
     let took = begun.elapsed();
     assert!(took >= Duration::from_millis(950), "{took:?}");
-    assert_latency!(took, Duration::from_millis(2_000));
+    assert!(took < Duration::from_millis(2_000));
     assert!(matches!(release(&replica, held).await, ReleaseReply::NotHolder(_)));
-    replica.stop().await;
 }
 
 /// The watch sees each event once, in order, and goes on where it stopped.
-#[tokio::test]
+#[virtual_time::test]
 async fn events_are_watched_in_order_of_revision() {
-    let data = tempfile::tempdir().unwrap();
-    let replica = open(data.path()).await;
+    let (replica, _data) = start().await;
     let mut watch = replica.watch(None).unwrap();
     let held = granted(&replica, acquire("a", Wait::Try)).await;
     release(&replica, held).await;
@@ -293,10 +262,9 @@ async fn events_are_watched_in_order_of_revision() {
 }
 
 /// An entry of a later release stops the node with a clear message, instead of being skipped.
-#[tokio::test]
+#[virtual_time::test]
 async fn an_unknown_entry_stops_the_replica_in_plain_words() {
-    let data = tempfile::tempdir().unwrap();
-    let replica = open(data.path()).await;
+    let (replica, data) = start().await;
     granted(&replica, acquire("a", Wait::Try)).await;
     replica.stop().await;
     drop(replica);
@@ -304,7 +272,7 @@ async fn an_unknown_entry_stops_the_replica_in_plain_words() {
 
     let opened = replica::alone(ReplicaConfig::new(data.path(), Member::default())).await;
     let why = match opened {
-        Ok(replica) => tokio::time::timeout(Duration::from_secs(10), replica.failed()).await.unwrap(),
+        Ok(replica) => tokio::time::timeout(kunci_harness::HANG, replica.failed()).await.unwrap(),
         Err(error) => error.to_string(),
     };
     assert!(why.contains("command 200, which this kunci doesn't know"), "{why}");
@@ -313,7 +281,7 @@ async fn an_unknown_entry_stops_the_replica_in_plain_words() {
 /// If the log's writer fails in a purge, which no caller waits for, the node fails even though it has nothing to write.
 #[tokio::test]
 async fn a_failed_purge_ends_an_idle_replica() {
-    let data = tempfile::tempdir().unwrap();
+    let data = kunci_harness::tempdir();
     let config = ReplicaConfig {
         entries_kept: 0,
         // Allow only one purge, so that no later purge notices the failure.
@@ -322,14 +290,14 @@ async fn a_failed_purge_ends_an_idle_replica() {
         ..ReplicaConfig::new(data.path(), Member::default())
     };
     let replica = replica::alone(config).await.unwrap();
-    assert!(replica.serving(Duration::from_secs(10)).await);
+    assert!(replica.serving(kunci_harness::HANG).await);
     let oldest = log_store::log_files(&data.path().join("log")).remove(0);
     std::fs::remove_file(oldest).unwrap();
 
     // The snapshot causes a purge, which fails to remove the file that was just deleted.
     replica.trigger_snapshot().await;
 
-    let why = tokio::time::timeout(Duration::from_secs(10), replica.failed()).await.unwrap();
+    let why = tokio::time::timeout(kunci_harness::HANG, replica.failed()).await.unwrap();
     assert!(why.contains("keep the log"), "{why}");
 }
 
@@ -349,10 +317,9 @@ async fn append_of_a_later_release(data: &Path) {
 }
 
 /// No quota limits renewals, so a caller can send any number of them. That must delay only this caller.
-#[tokio::test]
+#[virtual_time::test]
 async fn a_flood_of_renewals_holds_up_no_other_callers_renewal_or_release() {
-    let data = tempfile::tempdir().unwrap();
-    let replica = open(data.path()).await;
+    let (replica, _data) = start().await;
     let of = |caller| Origin { caller: Some(CallerName::from_log(caller)), address: None };
     let proof = || Proof::LeaseId(LeaseId::from_bytes([9; 16]));
     let renew = |count| {
@@ -370,15 +337,13 @@ async fn a_flood_of_renewals_holds_up_no_other_callers_renewal_or_release() {
     let entries: Vec<_> = answers.into_iter().map(|answer| answer.unwrap().position.index).collect();
     assert!(entries[0] < entries[19], "the flood takes several entries");
     assert_eq!(entries[20..], [entries[0]; 2]);
-    replica.stop().await;
 }
 
 /// An acquire whose timeout passed in the node's queue times out, unless the table knows its request id. Then it gets that
 /// request's answer.
-#[tokio::test]
+#[virtual_time::test]
 async fn an_acquire_with_a_known_request_id_gets_its_outcome_even_after_its_timeout() {
-    let data = tempfile::tempdir().unwrap();
-    let replica = open(data.path()).await;
+    let (replica, _data) = start().await;
     let held = granted(&replica, acquire("a", Wait::Try)).await;
     let on = |resource: &str, acquire: Acquire| Acquire { locks: name(resource).into(), ..acquire };
     let (long_wait, hasty) = (Wait::UpToMs(10_000), Wait::UpToMs(1));
@@ -394,8 +359,8 @@ async fn an_acquire_with_a_known_request_id_gets_its_outcome_even_after_its_time
     for acquire in acquires {
         calls.push(decided(&replica, acquire));
     }
-    // On this one thread nothing is proposed meanwhile.
-    std::thread::sleep(Duration::from_millis(10));
+    // The clock jumps before anything is proposed.
+    tokio::time::advance(Duration::from_millis(10)).await;
     let mut answers = Vec::new();
     for call in calls {
         answers.push(final_reply(call.await).await);
@@ -412,7 +377,6 @@ async fn an_acquire_with_a_known_request_id_gets_its_outcome_even_after_its_time
         "{answers:?}"
     );
     assert_eq!(answers[4], AcquireReply::Refused(AcquireRefusal::TimedOut(Repeated::No)));
-    replica.stop().await;
 }
 
 /// The log index of each answer, for acquires that are all submitted before the first is proposed.
@@ -427,12 +391,11 @@ async fn decided_together(replica: &Replica, acquires: Vec<Acquire>) -> Vec<(Acq
         .collect()
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn tries_on_a_held_lock_cost_no_log_entry() {
-    let data = tempfile::tempdir().unwrap();
-    let replica = open(data.path()).await;
+    let (replica, _data) = start().await;
     granted(&replica, acquire("a", Wait::Try)).await;
-    let (began, before) = (std::time::Instant::now(), replica.local_view(|_| ()).position.index.get());
+    let (began, before) = (tokio::time::Instant::now(), replica.local_view(|_| ()).position.index.get());
 
     let mut last = before;
     for _ in 0..300 {
@@ -444,15 +407,13 @@ async fn tries_on_a_held_lock_cost_no_log_entry() {
 
     // Cluster time is committed once a second: by the leader's timer, by the acquires that arrive just then, or by both.
     assert!(last - before <= 3 * (began.elapsed().as_secs() + 1), "{} entries", last - before);
-    replica.stop().await;
 }
 
 /// A client may send a release and then at once an acquire without a wait (a try). Here the try follows after a varying number of
 /// task switches, so that the release is in the same entry, on its way to the disk, or applied.
-#[tokio::test]
+#[virtual_time::test]
 async fn a_try_acquire_never_overtakes_the_release_sent_before_it() {
-    let data = tempfile::tempdir().unwrap();
-    let replica = open(data.path()).await;
+    let (replica, _data) = start().await;
     let mut held = granted(&replica, acquire("first", Wait::Try)).await;
 
     for turns in 0..20 {
@@ -464,5 +425,4 @@ async fn a_try_acquire_never_overtakes_the_release_sent_before_it() {
         };
         (_, held) = futures::future::join(release(&replica, held), next).await;
     }
-    replica.stop().await;
 }

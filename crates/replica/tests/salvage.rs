@@ -40,7 +40,7 @@ struct Filled {
 impl Filled {
     /// A node with the entries 0 and 1, which raise the feature level.
     async fn new(replication: ReplicationMode) -> Self {
-        let directory = tempfile::tempdir().unwrap();
+        let directory = kunci_harness::tempdir();
         let expected = Expected { replication: Some(replication), ..Expected::default() };
         let data = DataDirectory::open(directory.path(), expected).await.unwrap();
         let mut stores = data.open_stores(&LogOptions::default()).await.unwrap();
@@ -128,7 +128,7 @@ fn salvaged(directory: &TempDir) -> (Backup, Salvage) {
 }
 
 async fn restored(backup: &Backup, close_ms: Option<u64>) -> (RestoredCluster, TempDir) {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = kunci_harness::tempdir();
     let options = RestoreOptions { close_for: close_ms.map(CloseFor::from_ms), ..RestoreOptions::default() };
     (backup.restore(directory.path(), options).await.unwrap(), directory)
 }
@@ -278,7 +278,7 @@ async fn a_backup_that_ends_before_its_cluster_became_a_cell_is_restored_only_to
     let of_cell = Command::Cell(kunci_core::cell::CellCommand::SetMembers(Vec::new()).into());
     let directory = Filled::of([lease(1, MINUTE_MS), lease(2, MINUTE_MS), of_cell]).await.stop().await;
     damage(&log_file(&directory), b"r/2");
-    let ((backup, _), new) = (salvaged(&directory), tempfile::tempdir().unwrap());
+    let ((backup, _), new) = (salvaged(&directory), kunci_harness::tempdir());
 
     let refused = backup.restore(new.path(), RestoreOptions::default()).await;
 

@@ -41,7 +41,7 @@ fn names(directory: &Path) -> Vec<String> {
 
 /// A directory with one snapshot at index 10, and its path.
 fn one_snapshot() -> (tempfile::TempDir, PathBuf) {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = kunci_harness::tempdir();
     let store = open(directory.path(), None).unwrap();
     let chunks = [b"first chunk".to_vec(), vec![7; 300], b"last".to_vec()];
     let snapshot = at_once(store.write(covering(10), NodeId::new(3), chunks)).unwrap();
@@ -117,7 +117,7 @@ fn a_damaged_newest_snapshot_is_set_aside_while_the_log_covers_it() {
 
 #[test]
 fn a_purged_log_without_a_snapshot_is_refused() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = kunci_harness::tempdir();
 
     let words = open(directory.path(), Some(5)).unwrap_err().to_string();
 
@@ -171,7 +171,7 @@ fn a_snapshot_of_a_later_format_is_refused_and_left_alone() {
 fn a_snapshot_received_in_pieces_counts_once_it_is_whole_and_kept() {
     let (_from, path) = one_snapshot();
     let content = fs::read(&path).unwrap();
-    let directory = tempfile::tempdir().unwrap();
+    let directory = kunci_harness::tempdir();
     let store = open(directory.path(), None).unwrap();
 
     let mut broken = store.receive().unwrap();

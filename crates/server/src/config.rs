@@ -117,7 +117,7 @@ mod tests {
     }
 
     fn layers(flag: Option<&str>, variable: Option<&str>, file: Option<&str>) -> Result<Layers, ConfigError> {
-        let directory = tempfile::tempdir().unwrap();
+        let directory = kunci_harness::tempdir();
         let path = directory.path().join("kunci.toml");
         if let Some(text) = file {
             std::fs::write(&path, text).unwrap();
@@ -159,7 +159,7 @@ mod tests {
 
     #[test]
     fn the_environment_can_name_the_file() {
-        let directory = tempfile::tempdir().unwrap();
+        let directory = kunci_harness::tempdir();
         let path = directory.path().join("other.toml");
         std::fs::write(&path, "listen = \"[::1]:9\"").unwrap();
 

@@ -95,7 +95,7 @@ mod tests {
 
     #[tokio::test]
     async fn the_node_token_counts_while_its_file_is_there() {
-        let directory = tempfile::tempdir().unwrap();
+        let directory = kunci_harness::tempdir();
         let file = directory.path().join("token");
         let settings = ProofSettings { must_prove: true, node_token_file: Some(file.clone()) };
         let secret = "0123456789abcdef0123456789abcdef";

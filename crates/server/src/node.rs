@@ -251,7 +251,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_node_that_waits_for_a_cluster_takes_up_a_new_certificate() {
-        let directory = tempfile::tempdir().unwrap();
+        let directory = kunci_harness::tempdir();
         let [cert, key, data] = ["cert", "key", "data"].map(|name| directory.path().join(name));
         let files = ClientTlsFiles {
             cert,

@@ -61,7 +61,7 @@ async fn allocations_per_acquire(nodes: &[WholeNode]) -> f64 {
     // Unoptimised, one write would use up its caller's slice of time, and get an entry of its own. So the clock stands still,
     // which it does for as long as a blocking task runs.
     let (go_on, stands_still) = std::sync::mpsc::channel::<()>();
-    tokio::task::spawn_blocking(move || stands_still.recv_timeout(Duration::from_secs(60)));
+    tokio::task::spawn_blocking(move || stands_still.recv_timeout(kunci_harness::HANG));
     tokio::time::pause();
     let busy = Count::begin();
     for round in writes.chunks(connections.len()) {

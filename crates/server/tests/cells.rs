@@ -8,6 +8,7 @@ mod moves;
 
 use kunci_harness::http_node::cluster::{leader, three};
 use kunci_harness::http_node::{Connection, Node, Reply, request, until};
+use kunci_harness::virtual_time;
 use serde_json::{Value, json};
 
 pub(crate) async fn join(root: &Node, name: &str, new: &Node) {
@@ -69,7 +70,7 @@ fn column(reply: &Reply, list: &str, field: &str) -> Value {
     reply.body[list].as_array().unwrap().iter().map(|item| item[field].clone()).collect()
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn any_cell_serves_any_name_over_http_and_redirects_native_clients() {
     let (root, eu) = two_cells().await;
     let (root_id, eu_id) = (root.replica.cluster_id().to_string(), eu.replica.cluster_id().to_string());
@@ -99,7 +100,7 @@ async fn any_cell_serves_any_name_over_http_and_redirects_native_clients() {
     sent(&eu, "H 3\n").await.read_until(&format!(" federation={root_id} ")).await;
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn no_client_reaches_the_paths_between_cells() {
     let (root, eu) = two_cells().await;
 
@@ -113,7 +114,7 @@ async fn no_client_reaches_the_paths_between_cells() {
     assert!(opened.err().unwrap().to_string().contains("as another cell"));
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn a_list_has_all_cells_or_fails_and_a_dead_cell_fails_only_its_own_names() {
     let (root, eu) = two_cells().await;
     let mut leases = Vec::new();
@@ -147,7 +148,7 @@ async fn a_list_has_all_cells_or_fails_and_a_dead_cell_fails_only_its_own_names(
     ok(eu.acquire("eu%2F2", "a").await);
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn a_watch_of_several_cells_resumes_from_a_cursor_and_ends_at_a_move() {
     let (root, eu) = two_cells().await;
     let watch =
@@ -165,7 +166,7 @@ async fn a_watch_of_several_cells_resumes_from_a_cursor_and_ends_at_a_move() {
     assert!(!resumed.read_until("event: compacted").await.contains("granted"));
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn a_change_of_the_settings_is_in_force_everywhere_or_names_the_cells_that_lack_it() {
     let (root, eu) = two_cells().await;
     let close = json!({"prefix": "eu/", "reason": "migration"});
@@ -185,7 +186,7 @@ async fn a_change_of_the_settings_is_in_force_everywhere_or_names_the_cells_that
     );
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn a_session_is_found_from_any_cell_and_never_called_unknown_by_another() {
     let (root, eu) = two_cells().await;
     let (secret, guard) = ("mC1uJ0x9Rk2fVq7sYp3LeA", "AAAAAAAAAAAAAAAAAAAAAQ");
@@ -202,7 +203,7 @@ async fn a_session_is_found_from_any_cell_and_never_called_unknown_by_another() 
     assert_eq!(ok(root.post("/guards/end", json!({"guard": guard})).await).body["sessions"], 1);
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn a_cell_is_reached_after_the_death_of_its_leader() {
     let (root, [first, second, third]) = tokio::join!(Node::start(), three());
     join(&root, "eu", &second).await;
@@ -216,7 +217,7 @@ async fn a_cell_is_reached_after_the_death_of_its_leader() {
     assign(&[&third, &root], "later", "0-1023", "eu").await;
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn a_bad_join_or_move_says_what_was_expected_and_changes_nothing() {
     let ((root, _eu), used) = tokio::join!(two_cells(), Node::start());
     let before = root.get("/cells").await.body["placements"].take();
@@ -250,7 +251,7 @@ async fn a_bad_join_or_move_says_what_was_expected_and_changes_nothing() {
 }
 
 /// Libraries repeat an acquire with what is left of its wait. A timeout would tell them that the lock isn't free.
-#[tokio::test]
+#[virtual_time::test]
 async fn an_acquire_whose_wait_is_over_in_the_node_still_hears_of_the_move() {
     let (root, _eu) = two_cells().await;
     ok(root.post("/acquire", json!({"clientId": "a", "resources": ["busy/1", "x"]})).await);

@@ -3,8 +3,8 @@
 #![expect(clippy::unwrap_used, reason = "a test that can't go on should fail on the spot")]
 #![expect(clippy::disallowed_methods, reason = "a test is the real process, with the real clock")]
 
-use kunci_harness::assert_latency;
-use kunci_harness::http_node::{Node, SOON};
+use kunci_harness::http_node::Node;
+use kunci_harness::{finished, virtual_time};
 use kunci_replica::Member;
 use kunci_server::clients::{self, ClientTls, ClientTlsFiles};
 use kunci_server::http::{HttpLimits, HttpServer};
@@ -16,7 +16,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep};
 use tokio_rustls::TlsConnector;
 use tokio_util::sync::CancellationToken;
 
@@ -32,11 +32,11 @@ async fn answer(node: &Node, pieces: &[&[u8]]) -> Vec<u8> {
         stream.shutdown().await.unwrap();
     }
     let mut answer = Vec::new();
-    timeout(SOON, stream.read_to_end(&mut answer)).await.unwrap().unwrap();
+    finished(stream.read_to_end(&mut answer)).await.unwrap();
     answer
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn a_connection_speaks_what_it_began_with() {
     let node = Node::start().await;
     let get = b"GET /livez HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n";
@@ -51,7 +51,7 @@ async fn a_connection_speaks_what_it_began_with() {
     node.stop().await;
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn another_protocol_is_refused_in_its_own_words() {
     let node = Node::start().await;
     let redis = answer(&node, &[b"*1\r\n$4\r\nPING\r\n"]).await;
@@ -66,7 +66,7 @@ async fn another_protocol_is_refused_in_its_own_words() {
 }
 
 /// On the address that all clients share, a silent connection delays nobody and is closed in time.
-#[tokio::test]
+#[virtual_time::test]
 async fn silent_connections_time_out_and_delay_no_other_client() {
     let limits =
         HttpLimits { head_within: Duration::from_millis(700), connections_max: 8, ..HttpLimits::default() };
@@ -80,15 +80,15 @@ async fn silent_connections_time_out_and_delay_no_other_client() {
     for connection in &mut silent {
         connection.closed().await;
     }
-    assert_latency!(began.elapsed(), Duration::from_secs(3));
+    assert!(began.elapsed() < Duration::from_secs(3));
     node.stop().await;
 }
 
 /// A peer that begins a TLS handshake and then says nothing delays no other client.
-#[tokio::test]
+#[virtual_time::test]
 async fn silent_handshakes_hold_up_no_other() {
     let made = rcgen::generate_simple_self_signed(vec!["localhost".to_owned()]).unwrap();
-    let directory = tempfile::tempdir().unwrap();
+    let directory = kunci_harness::tempdir();
     let (cert, key) = (directory.path().join("cert"), directory.path().join("key"));
     std::fs::write(&cert, made.cert.pem()).unwrap();
     std::fs::write(&key, made.signing_key.serialize_pem()).unwrap();
@@ -119,11 +119,11 @@ async fn silent_handshakes_hold_up_no_other() {
         stream.write_all(b"\x16\x03\x01\x02\x00").await.unwrap();
         silent.push(stream);
     }
-    let answered = timeout(Duration::from_secs(3), get_over_tls(address, made.cert.der().clone()));
-    assert!(answered.await.unwrap().starts_with("HTTP/1.1 200 OK\r\n"));
+    let answer = virtual_time::promptly(get_over_tls(address, made.cert.der().clone())).await;
+    assert!(answer.starts_with("HTTP/1.1 200 OK\r\n"));
     drop(silent);
     stop.cancel();
-    timeout(SOON, serving).await.unwrap().unwrap();
+    finished(serving).await.unwrap();
 }
 
 async fn get_over_tls(address: std::net::SocketAddr, authority: CertificateDer<'static>) -> String {

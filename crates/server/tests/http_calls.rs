@@ -3,6 +3,7 @@
 mod http_kinds;
 
 use kunci_harness::http_node::{Node, until};
+use kunci_harness::virtual_time;
 use kunci_server::http::openapi_json;
 use serde_json::{Value, json};
 
@@ -21,7 +22,7 @@ fn every_field_and_call_of_the_openapi_document_says_what_it_is() {
     }
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn a_lock_is_acquired_renewed_released_and_then_granted_with_a_larger_token() {
     let node = Node::start().await;
     let first = node.acquire("orders%2F42", "a").await;
@@ -76,11 +77,10 @@ async fn a_lock_is_acquired_renewed_released_and_then_granted_with_a_larger_toke
     assert_eq!((free.status, &free.body["held"]), (200, &json!(false)));
     let second = node.acquire("orders%2F42", "b").await;
     assert!(second.body["fencingToken"].as_u64() > first.body["fencingToken"].as_u64());
-    node.stop().await;
 }
 
 /// Defends S3 (only the holder can renew or release): the proof is the lease id, or owner and token where the policy allows it.
-#[tokio::test]
+#[virtual_time::test]
 async fn a_wrong_lease_id_is_refused_and_owner_and_token_work_only_if_the_policy_allows() {
     let node = Node::start().await;
     let grant = node.acquire("r", "a").await;
@@ -118,11 +118,10 @@ async fn a_wrong_lease_id_is_refused_and_owner_and_token_work_only_if_the_policy
         "{}",
         by_token.text
     );
-    node.stop().await;
 }
 
 /// The response is 422 with the bounds, and never a panic.
-#[tokio::test]
+#[virtual_time::test]
 async fn values_out_of_policy_are_refused_with_its_bounds() {
     let node = Node::start().await;
     for (field, ms) in [
@@ -141,10 +140,9 @@ async fn values_out_of_policy_are_refused_with_its_bounds() {
         assert!(refused.body["maxMs"].is_u64() && refused.body["minMs"].is_u64());
     }
     assert_eq!(node.get("/locks/r").await.body["held"], false);
-    node.stop().await;
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn each_lease_of_a_batch_renewal_gets_its_own_result() {
     let node = Node::start().await;
     let (a, b) = (node.acquire("a", "x").await, node.acquire("b", "x").await);
@@ -162,10 +160,9 @@ async fn each_lease_of_a_batch_renewal_gets_its_own_result() {
     let bad = node.post("/leases/renew", bad).await;
     assert!(bad.is(400, "invalid") && bad.body["field"] == "leases[1].resource", "{}", bad.text);
     assert!(node.post("/leases/renew", json!({"leases": []})).await.is(400, "invalid"));
-    node.stop().await;
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn lists_come_in_pages_and_histories_in_order() {
     let node = Node::start().await;
     for name in ["p%2Fa", "p%2Fb", "p%2Fc", "q"] {
@@ -197,10 +194,9 @@ async fn lists_come_in_pages_and_histories_in_order() {
     assert_eq!(history.body["events"][0]["kind"], "granted");
     assert_eq!(history.body["events"][0]["owner"], "x");
     assert_eq!(names(&node.get("/hot").await.body), [""; 0]);
-    node.stop().await;
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn the_next_lease_to_end_comes_first_and_a_history_can_be_cut_to_its_last_events() {
     let node = Node::start().await;
     for (name, ms) in [("late", 90_000), ("soon", 20_000), ("next", 30_000)] {
@@ -225,10 +221,9 @@ async fn the_next_lease_to_end_comes_first_and_a_history_can_be_cut_to_its_last_
     assert_eq!(kinds, ["granted", "released"], "the last two, oldest first");
     let last = history["events"][1]["clusterTimeMs"].as_u64().unwrap();
     assert!(history["clusterTimeMs"].as_u64().unwrap() >= last, "{history}");
-    node.stop().await;
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn a_forced_release_ends_only_the_lease_with_the_given_token() {
     let node = Node::start().await;
     let grant = node.acquire("r", "a").await;
@@ -243,10 +238,9 @@ async fn a_forced_release_ends_only_the_lease_with_the_given_token() {
     assert!(none.is(409, "not_holder") && none.body["reason"] == "not_held", "{}", none.text);
     let renewed = node.post("/locks/r/renew", json!({"leaseId": grant.body["leaseId"]})).await;
     assert!(renewed.is(409, "lease_ended") && renewed.body["reason"] == "forced", "{}", renewed.text);
-    node.stop().await;
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn a_lock_delay_follows_a_forced_release_and_a_try_hears_of_it() {
     let node = Node::start().await;
     let grant = node.post("/locks/r/acquire", json!({"clientId": "a", "lockDelayMs": 30_000})).await;
@@ -258,7 +252,6 @@ async fn a_lock_delay_follows_a_forced_release_and_a_try_hears_of_it() {
     let status = node.get("/locks/r").await;
     assert_eq!(status.body["held"], false);
     assert!(status.body["lockDelayMs"].is_u64());
-    node.stop().await;
 }
 
 async fn change_policy(node: &Node, policy: Value) {
@@ -267,7 +260,7 @@ async fn change_policy(node: &Node, policy: Value) {
     assert_eq!(changed.status, 200, "{}", changed.text);
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn a_renewal_at_the_total_hold_limit_is_final_and_an_expired_lease_is_told_so() {
     let node = Node::start().await;
     change_policy(&node, json!({"ttlMsMax": 1_000, "ttlMsDefault": 1_000, "totalHoldMsMax": 1_000})).await;
@@ -283,10 +276,9 @@ async fn a_renewal_at_the_total_hold_limit_is_final_and_an_expired_lease_is_told
     let request_id = grant.body["requestId"].clone();
     let again = node.post("/locks/r/acquire", json!({"clientId": "a", "requestId": request_id})).await;
     assert!(again.is(409, "lease_ended") && again.body["repeated"] == true, "{}", again.text);
-    node.stop().await;
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn a_limit_that_is_reached_is_named_and_says_when_to_come_back() {
     let node = Node::start().await;
     change_policy(&node, json!({"waitersPerResourceMax": 0, "leasesPerNamespaceMax": 1})).await;
@@ -303,10 +295,9 @@ async fn a_limit_that_is_reached_is_named_and_says_when_to_come_back() {
         (&refused.body["limit"], &refused.body["acquired"]),
         (&json!("leasesPerNamespaceMax"), &json!(false))
     );
-    node.stop().await;
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn a_fencing_token_of_zero_or_beyond_53_bits_is_refused() {
     let node = Node::start().await;
     node.acquire("r", "a").await;
@@ -315,10 +306,9 @@ async fn a_fencing_token_of_zero_or_beyond_53_bits_is_refused() {
         assert!(refused.is(400, "invalid") && refused.body["field"] == "fencingToken", "{}", refused.text);
     }
     assert_eq!(node.get("/locks/r").await.body["held"], true);
-    node.stop().await;
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn a_stale_token_is_reported_and_counted() {
     let node = Node::start().await;
     let report = json!({"resource": "r", "token": 3, "current": 5});
@@ -327,10 +317,9 @@ async fn a_stale_token_is_reported_and_counted() {
     let wrong = node.post("/fencing-rejections", json!({"resource": "r", "token": 5, "current": 5})).await;
     assert!(wrong.is(400, "invalid"), "{}", wrong.text);
     assert!(node.get("/metrics").await.text.contains("kunci_fencing_rejections_total 1\n"));
-    node.stop().await;
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn a_node_serves_its_status_health_checks_openapi_document_and_metrics() {
     let node = Node::start().await;
     let cluster = node.get("/cluster").await;
@@ -346,11 +335,10 @@ async fn a_node_serves_its_status_health_checks_openapi_document_and_metrics() {
     let metrics = node.get("/metrics").await;
     assert!(metrics.text.contains("kunci_serving 1\n"), "{}", metrics.text);
     assert_eq!(metrics.headers["kunci-cluster"].len(), 32);
-    node.stop().await;
 }
 
 /// Malformed requests, and input that isn't a request at all.
-#[tokio::test]
+#[virtual_time::test]
 async fn what_is_malformed_is_refused_with_a_code() {
     let node = Node::start().await;
     for (method, path, status, code) in [
@@ -387,10 +375,9 @@ async fn what_is_malformed_is_refused_with_a_code() {
     assert!(connection.reply().await.is(415, "unsupported_media_type"));
     connection.send(&format!("{head}content-type: application/json; charset=utf-8\r\n\r\n{body}")).await;
     assert_eq!(connection.reply().await.status, 200);
-    node.stop().await;
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn names_of_any_script_come_through_as_they_are() {
     let node = Node::start().await;
     for (encoded, name) in
@@ -400,5 +387,4 @@ async fn names_of_any_script_come_through_as_they_are() {
         let status = node.get(&format!("/locks/{encoded}")).await;
         assert_eq!((&status.body["resource"], &status.body["holder"]), (&json!(name), &json!("é")));
     }
-    node.stop().await;
 }

@@ -5,16 +5,16 @@
 
 use kunci_harness::http_node;
 use kunci_harness::http_node::cluster::three;
-use kunci_harness::http_node::{Node, Opening, Reply, SOON, connect, until};
+use kunci_harness::http_node::{Node, Opening, Reply, connect, until};
+use kunci_harness::{finished, virtual_time};
 use kunci_replica::{Replica, ReplicaConfig};
 use kunci_server::http::{HttpLimits, openapi_json};
 use kunci_server::service::Service;
 use kunci_types::NodeId;
 use serde_json::{Value, json};
-use tokio::time::timeout;
 
 async fn opening() -> Opening {
-    Opening::new(tempfile::tempdir().unwrap(), HttpLimits::default()).await
+    Opening::new(kunci_harness::tempdir(), HttpLimits::default()).await
 }
 
 /// Checks that a body has the fields that the OpenAPI document says it has, and no others.
@@ -62,7 +62,7 @@ fn check_value(document: &Value, schema: &Value, value: &Value, at: &str) {
     }
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn a_node_of_no_cluster_says_so_and_serves_nothing_else() {
     let node = opening().await;
     let cluster = node.call("GET", "/cluster", Value::Null).await;
@@ -101,10 +101,10 @@ async fn a_node_of_no_cluster_says_so_and_serves_nothing_else() {
     }
     assert!(node.call("GET", "/nowhere", Value::Null).await.is(404, "not_found"));
     node.stop.cancel();
-    timeout(SOON, node.serving).await.unwrap().unwrap();
+    finished(node.serving).await.unwrap();
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn init_forms_a_cluster_once_and_open_connections_are_served_by_it() {
     let node = opening().await;
     let mut early = connect(node.address).await;
@@ -143,12 +143,11 @@ async fn init_forms_a_cluster_once_and_open_connections_are_served_by_it() {
     assert!(again.is(409, "already_formed"), "{}", again.text);
     check_body(&again, "post", "/cluster/init");
     stop.cancel();
-    timeout(SOON, serving).await.unwrap().unwrap();
-    replica.stop().await;
+    finished(serving).await.unwrap();
 }
 
 /// A member invites the node into its cluster while a call to form a new cluster is waiting there.
-#[tokio::test]
+#[virtual_time::test]
 async fn a_node_that_was_taken_in_meanwhile_refuses_to_form_a_cluster() {
     let member = Node::start().await;
     let mut new = opening().await;
@@ -164,15 +163,14 @@ async fn a_node_that_was_taken_in_meanwhile_refuses_to_form_a_cluster() {
         new.http.enter(Service::new(replica.clone()));
         replica
     };
-    let (added, replica) = tokio::join!(member.post("/cluster/add", json!({"peer": peer})), invited);
+    let (added, _replica) = tokio::join!(member.post("/cluster/add", json!({"peer": peer})), invited);
     assert_eq!(added.status, 200, "{}", added.text);
     let refused = init.reply().await;
     assert!(refused.is(409, "already_formed"), "{}", refused.text);
-    replica.stop().await;
 }
 
 /// Its certificate names the id, so with another one it could never join.
-#[tokio::test]
+#[virtual_time::test]
 async fn a_node_that_misses_its_invitation_gets_the_same_id_at_the_repeat() {
     let (member, mut new) = (Node::start().await, opening().await);
     let body = json!({ "peer": new.me.peer });
@@ -185,14 +183,13 @@ async fn a_node_that_misses_its_invitation_gets_the_same_id_at_the_repeat() {
         Replica::join(ReplicaConfig::new(new.data.path(), new.me.clone()), new.peers, invited).await.unwrap()
     };
 
-    let ([first, repeat], replica) = tokio::join!(asked, invited);
+    let ([first, repeat], _replica) = tokio::join!(asked, invited);
 
     assert!(first.is(503, "outcome_unknown"), "{}", first.text);
     assert_eq!(repeat.body["nodeId"], 2, "{}", repeat.text);
-    replica.stop().await;
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn every_node_reports_the_same_leader_and_members() {
     let nodes = three().await;
     for node in &nodes {
@@ -217,7 +214,7 @@ async fn every_node_reports_the_same_leader_and_members() {
     }
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn members_are_added_replaced_removed_and_moved_by_any_node() {
     let [first, second, third] = three().await;
     let again = second.post("/cluster/add", json!({"peer": third.peer})).await;
@@ -254,7 +251,7 @@ async fn members_are_added_replaced_removed_and_moved_by_any_node() {
     assert!(warned[0].as_str().unwrap().starts_with("the cluster has 2 voters"), "{warned}");
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn changes_that_cant_be_made_are_refused_with_a_code() {
     let node = Node::start().await;
     let other = Node::start().await;

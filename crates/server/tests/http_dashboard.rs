@@ -1,10 +1,11 @@
 //! The dashboard as a browser gets it: its files, and what their headers forbid.
 
 use kunci_harness::http_node::Node;
+use kunci_harness::virtual_time;
 use serde_json::Value;
 
 /// The page is there without Node, asks no other host, and can't be framed.
-#[tokio::test]
+#[virtual_time::test]
 async fn the_page_and_each_file_that_it_names_are_served_with_a_strict_policy() {
     let node = Node::start().await;
     let page = node.get("/").await;
@@ -30,11 +31,10 @@ async fn the_page_and_each_file_that_it_names_are_served_with_a_strict_policy() 
         }
         assert!(!policy.contains("unsafe") && !policy.contains("http"), "{path}: {policy}");
     }
-    node.stop().await;
 }
 
 /// A browser keeps the files and asks whether they changed.
-#[tokio::test]
+#[virtual_time::test]
 async fn a_file_that_a_browser_has_is_not_sent_again() {
     let node = Node::start().await;
     let first = node.get("/ui/app.js").await;
@@ -45,15 +45,13 @@ async fn a_file_that_a_browser_has_is_not_sent_again() {
     let again = connection.reply().await;
     assert_eq!((again.status, again.text.as_str()), (304, ""));
     assert_eq!(again.headers["etag"], tag);
-    node.stop().await;
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn the_page_is_only_read() {
     let node = Node::start().await;
     for method in ["POST", "PUT", "DELETE"] {
         assert_eq!(node.call(method, "/", Value::Null).await.status, 405, "{method}");
     }
     assert!(node.get("/ui/other.js").await.is(404, "not_found"));
-    node.stop().await;
 }

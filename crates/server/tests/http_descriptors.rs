@@ -35,13 +35,13 @@ async fn without_descriptors_the_server_waits_and_open_connections_go_on() {
         idle.push(socket.connect(node.address).await.unwrap());
     }
     let renew = json!({"leaseId": grant.body["leaseId"]});
-    let began = processor_time();
+    let (began, began_at) = (processor_time(), tokio::time::Instant::now());
     for _ in 0..10 {
         assert_eq!(holder.call("POST", "/locks/r/renew", renew.clone()).await.status, 200);
         sleep(Duration::from_millis(100)).await;
     }
-    let used = processor_time() - began;
-    assert!(used < Duration::from_millis(700), "it spins: {used:?} of processor time in a second");
+    let (used, took) = (processor_time() - began, began_at.elapsed());
+    assert!(used < took * 7 / 10, "it spins: {used:?} of processor time in {took:?}");
 
     drop(idle);
     until("the server takes connections again", async || {

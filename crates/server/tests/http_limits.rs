@@ -2,8 +2,8 @@
 
 #![expect(clippy::disallowed_methods, reason = "a test is the real process, with the real clock")]
 
-use kunci_harness::assert_latency;
 use kunci_harness::http_node::{Node, request, until};
+use kunci_harness::virtual_time;
 use kunci_server::http::HttpLimits;
 use serde_json::{Value, json};
 use std::time::Duration;
@@ -22,7 +22,7 @@ fn short() -> HttpLimits {
 
 const HEAD: &str = "POST /locks/r/acquire HTTP/1.1\r\nhost: localhost\r\ncontent-type: application/json\r\n";
 
-#[tokio::test]
+#[virtual_time::test]
 async fn half_a_head_is_closed_after_its_time_however_slowly_it_goes_on() {
     let node = Node::start_with(short()).await;
     let mut silent = node.connect().await;
@@ -31,7 +31,7 @@ async fn half_a_head_is_closed_after_its_time_however_slowly_it_goes_on() {
     let began = Instant::now();
     silent.closed().await;
     half.closed().await;
-    assert_latency!(began.elapsed(), Duration::from_millis(1_100));
+    assert!(began.elapsed() < Duration::from_millis(1_100));
 
     // A byte now and then doesn't extend the time limit for a head, not even in a connection's second request.
     let mut slow = node.connect().await;
@@ -45,12 +45,12 @@ async fn half_a_head_is_closed_after_its_time_however_slowly_it_goes_on() {
         }
         sleep(Duration::from_millis(50)).await;
     };
-    assert_latency!(closed, Duration::from_millis(1_100));
+    assert!(closed < Duration::from_millis(1_100));
     node.stop().await;
 }
 
 /// An acquire whose body doesn't arrive in time is refused, and takes no lock.
-#[tokio::test]
+#[virtual_time::test]
 async fn a_slow_body_is_refused_in_its_time() {
     let node = Node::start_with(short()).await;
     let mut slow = node.connect().await;
@@ -62,7 +62,7 @@ async fn a_slow_body_is_refused_in_its_time() {
     node.stop().await;
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn an_idle_connection_is_kept_longer_than_half_a_head_and_then_closed() {
     let node = Node::start_with(short()).await;
     let mut connection = node.connect().await;
@@ -78,7 +78,7 @@ async fn an_idle_connection_is_kept_longer_than_half_a_head_and_then_closed() {
 }
 
 /// A connection whose acquire waits in a queue isn't closed as idle.
-#[tokio::test]
+#[virtual_time::test]
 async fn a_call_that_waits_isnt_idle() {
     let node = Node::start_with(short()).await;
     let held = node.acquire("r", "a").await;
@@ -92,7 +92,7 @@ async fn a_call_that_waits_isnt_idle() {
 }
 
 /// A body over its limit is refused before it is read.
-#[tokio::test]
+#[virtual_time::test]
 async fn what_is_too_large_is_refused() {
     let node = Node::start().await;
     let mut declared = node.connect().await;
@@ -127,7 +127,7 @@ async fn what_is_too_large_is_refused() {
 }
 
 /// A connection over the limit gets an error, and there is room again when one ends.
-#[tokio::test]
+#[virtual_time::test]
 async fn a_connection_too_many_is_refused_politely() {
     let node = Node::start_with(HttpLimits { connections_max: 2, ..HttpLimits::default() }).await;
     let mut first = node.connect().await;
@@ -149,7 +149,7 @@ async fn a_connection_too_many_is_refused_politely() {
 }
 
 /// A client that never reads its answers is cut off; its requests aren't piled up.
-#[tokio::test]
+#[virtual_time::test]
 async fn a_client_that_never_reads_is_cut_off() {
     let node = Node::start_with(short()).await;
     let mut deaf = node.connect().await;
@@ -163,24 +163,22 @@ async fn a_client_that_never_reads_is_cut_off() {
     node.stop().await;
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn streams_of_events_are_bounded() {
     let node = Node::start_with(HttpLimits { streams_max: 1, ..HttpLimits::default() }).await;
-    let mut first = node.connect().await;
-    first.send(&request("GET", "/events", &Value::Null)).await;
+    let mut first = node.sent("GET", "/events", &Value::Null).await;
     first.read_until("after revision").await;
     assert!(node.get("/events").await.is(503, "overloaded"));
     drop(first);
     until("there is room again", async || {
-        let mut again = node.connect().await;
-        again.send(&request("GET", "/events", &Value::Null)).await;
+        let mut again = node.sent("GET", "/events", &Value::Null).await;
         again.head().await.unwrap().0 == 200
     })
     .await;
     node.stop().await;
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn pipelined_requests_are_answered_in_order() {
     let node = Node::start().await;
     let mut connection = node.connect().await;

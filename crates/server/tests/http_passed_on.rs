@@ -10,26 +10,22 @@ use http_body_util::{BodyExt as _, Full};
 use hyper::body::Bytes;
 use hyper::client::conn::http2;
 use hyper_util::rt::{TokioExecutor, TokioIo};
-use kunci_harness::assert_latency;
+use kunci_harness::finished;
 use kunci_harness::http_node::cluster::{join, leader, three, three_with};
-use kunci_harness::http_node::{Connection, Node, Reply, SOON, request, until};
+use kunci_harness::http_node::{Connection, Node, Reply, until};
+use kunci_harness::virtual_time::{self, promptly};
 use kunci_replica::Lead;
 use kunci_server::http::HttpLimits;
 use serde_json::{Value, json};
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
 
-/// A generous timeout for things that should happen immediately.
-const AT_ONCE: Duration = Duration::from_secs(3);
-
 fn wait(owner: &str, request_id: &str) -> Value {
     json!({"clientId": owner, "requestId": request_id, "waitTimeoutMs": 600_000})
 }
 
 async fn waiting(node: &Node, body: &Value) -> Connection {
-    let mut connection = node.connect().await;
-    connection.send(&request("POST", "/locks/r/acquire", body)).await;
-    connection
+    node.sent("POST", "/locks/r/acquire", body).await
 }
 
 /// Checks that a response has the cluster's headers, and none of those that are used only between nodes.
@@ -42,7 +38,7 @@ fn check_headers(reply: &Reply, leader: &Node) {
     }
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn every_call_is_answered_by_every_node() {
     let [first, second, third] = three().await;
     let grant = second.acquire("orders%2F42", "a").await;
@@ -98,7 +94,7 @@ async fn every_call_is_answered_by_every_node() {
     }
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn limits_hold_at_the_node_that_the_client_has_chosen() {
     let [_first, second, _third] = three().await;
     const HEAD: &str =
@@ -123,7 +119,7 @@ async fn limits_hold_at_the_node_that_the_client_has_chosen() {
     assert!(plain.reply().await.is(415, "unsupported_media_type"));
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn waits_and_cancels_go_through_any_node() {
     let [first, second, third] = three().await;
     let grant = first.acquire("r", "a").await;
@@ -133,18 +129,18 @@ async fn waits_and_cancels_go_through_any_node() {
     third.attached("r", 2).await;
     // The newest call of a request gets the answer, wherever it came in.
     let mut again = waiting(&third, &wait("b", "b-1")).await;
-    assert!(timeout(AT_ONCE, b.reply()).await.unwrap().is(409, "superseded"));
+    assert!(promptly(b.reply()).await.is(409, "superseded"));
 
     second.release("r", &grant).await;
-    let handed = timeout(AT_ONCE, again.reply()).await.unwrap();
+    let handed = promptly(again.reply()).await;
     assert_eq!((handed.status, &handed.body["requestId"]), (200, &json!("b-1")), "{}", handed.text);
     check_headers(&handed, &first);
     let cancelled = second.post("/locks/r/cancel", json!({"clientId": "c", "requestId": "c-1"})).await;
     assert_eq!((cancelled.status, &cancelled.body["cancelled"]), (200, &json!(true)), "{}", cancelled.text);
-    assert!(timeout(AT_ONCE, c.reply()).await.unwrap().is(409, "cancelled"));
+    assert!(promptly(c.reply()).await.is(409, "cancelled"));
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn a_wait_through_another_node_is_sent_away_in_time_too() {
     let limits = HttpLimits { hold: Duration::from_millis(300), ..HttpLimits::default() };
     let [first, second, _third] = three_with(limits).await;
@@ -155,7 +151,7 @@ async fn a_wait_through_another_node_is_sent_away_in_time_too() {
 }
 
 /// L3 (a waiter whose client is gone leaves the queue) through a follower: a forwarded call ends with its client's connection.
-#[tokio::test]
+#[virtual_time::test]
 async fn a_client_that_goes_away_from_one_node_keeps_its_place_at_another() {
     let [first, second, third] = three().await;
     let grant = first.acquire("r", "a").await;
@@ -165,7 +161,7 @@ async fn a_client_that_goes_away_from_one_node_keeps_its_place_at_another() {
     first.attached("r", 2).await;
 
     drop(b);
-    timeout(AT_ONCE, first.attached("r", 1)).await.unwrap();
+    promptly(first.attached("r", 1)).await;
     let mut back = waiting(&third, &wait("b", "b-1")).await;
     first.attached("r", 2).await;
     let queue = first.get("/locks/r/queue").await;
@@ -174,30 +170,30 @@ async fn a_client_that_goes_away_from_one_node_keeps_its_place_at_another() {
         (&json!("b"), &json!("c"))
     );
     second.release("r", &grant).await;
-    let granted = timeout(AT_ONCE, back.reply()).await.unwrap();
+    let granted = promptly(back.reply()).await;
     assert_eq!((granted.status, &granted.body["requestId"]), (200, &json!("b-1")), "{}", granted.text);
     third.release("r", &granted).await;
-    assert_eq!(timeout(AT_ONCE, c.reply()).await.unwrap().body["requestId"], "c-1");
+    assert_eq!(promptly(c.reply()).await.body["requestId"], "c-1");
 }
 
 /// The client never learned the request id that a node generated, so it can't resume its wait, whichever node that was.
-#[tokio::test]
+#[virtual_time::test]
 async fn a_client_without_a_request_id_leaves_the_queue_with_its_connection() {
     let [first, second, _third] = three().await;
     first.acquire("r", "a").await;
     let b = waiting(&second, &json!({"clientId": "b", "waitTimeoutMs": 600_000})).await;
     first.attached("r", 1).await;
     drop(b);
-    until("the queue is empty", async || first.get("/locks/r").await.body["queueLength"] == 0).await;
+    promptly(until("the queue is empty", async || first.get("/locks/r").await.body["queueLength"] == 0))
+        .await;
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn events_come_through_any_node_and_end_with_their_client() {
     let limits =
         HttpLimits { streams_max: 1, alive_every: Duration::from_millis(200), ..HttpLimits::default() };
     let [first, second, third] = three_with(limits).await;
-    let mut stream = second.connect().await;
-    stream.send(&request("GET", "/events?prefix=p", &Value::Null)).await;
+    let mut stream = second.sent("GET", "/events?prefix=p", &Value::Null).await;
     let (status, headers) = stream.head().await.unwrap();
     assert_eq!((status, headers["content-type"].as_str()), (200, "text/event-stream"));
     stream.read_until("id: 0\n\n").await;
@@ -209,8 +205,7 @@ async fn events_come_through_any_node_and_end_with_their_client() {
     assert!(third.get("/events").await.is(503, "overloaded"));
     drop(stream);
     until("the leader has room for another stream", async || {
-        let mut again = third.connect().await;
-        again.send(&request("GET", "/events?after=0", &Value::Null)).await;
+        let mut again = third.sent("GET", "/events?after=0", &Value::Null).await;
         again.head().await.unwrap().0 == 200
     })
     .await;
@@ -233,7 +228,7 @@ async fn passed_on(from: &Node, to: &Node, path: &str, body: &Value) -> (u16, Va
 }
 
 /// A forwarded call is answered where it arrives, even by a node that doesn't lead.
-#[tokio::test]
+#[virtual_time::test]
 async fn a_call_is_never_passed_on_twice() {
     let [first, second, third] = three().await;
     let body = json!({"clientId": "a"});
@@ -248,7 +243,7 @@ async fn a_call_is_never_passed_on_twice() {
 }
 
 /// A call counts as forwarded only by the connection that it came on, never by a header that a client sends.
-#[tokio::test]
+#[virtual_time::test]
 async fn forwarding_headers_sent_by_a_client_are_ignored() {
     let [_first, second, _third] = three().await;
     let mut client = second.connect().await;
@@ -270,7 +265,7 @@ async fn forwarding_headers_sent_by_a_client_are_ignored() {
 
 /// Defends S10 (the access rules decide every call). On a link `Kunci-Credentials` says what the client presented to the other
 /// node; a client can't set that header itself.
-#[tokio::test]
+#[virtual_time::test]
 async fn a_client_that_sends_the_credentials_of_a_link_proves_nothing() {
     let [first, second, _third] = three().await;
     let (id, hash) = ("0123456789abcdef", "a4256446fb0718523a93a0ac0055184fed8c7ed1dd09d92ffa03f1cdc62d2289");
@@ -294,11 +289,10 @@ async fn a_client_that_sends_the_credentials_of_a_link_proves_nothing() {
     }
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn a_stream_of_events_ends_when_its_node_stops_leading_and_goes_on_elsewhere() {
     let [first, second, third] = three().await;
-    let mut stream = second.connect().await;
-    stream.send(&request("GET", "/events?after=0", &Value::Null)).await;
+    let mut stream = second.sent("GET", "/events?after=0", &Value::Null).await;
     stream.read_until("id: 0\n\n").await;
     third.acquire("r", "a").await;
     stream.read_until("id: 1\nevent: granted").await;
@@ -314,7 +308,7 @@ async fn a_stream_of_events_ends_when_its_node_stops_leading_and_goes_on_elsewhe
 
 /// A forwarded call ends with its link, which is dead after a second of silence. The client gets an error with a request id to
 /// retry with.
-#[tokio::test]
+#[virtual_time::test]
 async fn a_silent_link_ends_its_calls_at_both_ends() {
     let [first, second, third] = three().await;
     first.acquire("r", "a").await;
@@ -327,21 +321,21 @@ async fn a_silent_link_ends_its_calls_at_both_ends() {
 
     second.wire.cut();
     let began = Instant::now();
-    let ended = timeout(AT_ONCE, b.reply()).await.unwrap();
+    let ended = promptly(b.reply()).await;
     assert!(ended.is(503, "outcome_unknown"), "{}", ended.text);
     assert_eq!((&ended.body["applied"], &ended.body["requestId"]), (&json!("unknown"), &json!("b-1")));
-    let ended = timeout(AT_ONCE, unnamed.reply()).await.unwrap();
+    let ended = promptly(unnamed.reply()).await;
     assert!(ended.is(503, "outcome_unknown"), "{}", ended.text);
     assert_eq!(ended.body["requestId"].as_str().map(str::len), Some(22));
     first.attached("r", 1).await;
-    assert_latency!(began.elapsed(), Duration::from_secs(2));
+    assert!(began.elapsed() < Duration::from_secs(2));
     // A call that doesn't use the dead link keeps waiting.
     assert!(timeout(Duration::from_millis(200), c.reply()).await.is_err());
 
     // A node that is cut off says so at once instead of keeping its clients waiting.
     until("the node knows that it is cut off", async || !second.replica.serving(Duration::ZERO).await).await;
     sleep(Duration::from_millis(400)).await;
-    let mut fastest = AT_ONCE;
+    let mut fastest = Duration::from_secs(3);
     for _ in 0..5 {
         let asked = Instant::now();
         let refused = second.acquire("q", "a").await;
@@ -350,7 +344,7 @@ async fn a_silent_link_ends_its_calls_at_both_ends() {
         assert_eq!((&refused.body["applied"], &refused.body["acquired"]), (&json!("no"), &json!(false)));
         assert!(refused.headers.contains_key("retry-after") && !refused.headers.contains_key("kunci-leader"));
     }
-    assert_latency!(fastest, Duration::from_millis(200));
+    assert!(fastest < Duration::from_millis(200));
     assert!(second.get("/readyz").await.status == 503 && second.get("/livez").await.status == 200);
     assert_eq!(second.get("/cluster").await.body["leader"], Value::Null);
     assert_eq!(third.acquire("q", "a").await.status, 200);
@@ -358,7 +352,7 @@ async fn a_silent_link_ends_its_calls_at_both_ends() {
 
 /// L4 (a new leader serves within a second) as a client sees it: no response takes longer than a second, and soon requests
 /// succeed again.
-#[tokio::test]
+#[virtual_time::test]
 async fn a_leader_that_is_cut_off_is_replaced_and_nobody_hangs() {
     let [first, second, third] = three().await;
     let grant = second.acquire("r", "a").await;
@@ -371,42 +365,42 @@ async fn a_leader_that_is_cut_off_is_replaced_and_nobody_hangs() {
     let read = async {
         let read = second.get("/locks/r").await;
         assert!(read.body["holder"] == "a" || read.body["applied"] == "no", "{}", read.text);
-        assert_latency!(began.elapsed(), Duration::from_millis(1_800));
+        assert!(began.elapsed() < Duration::from_millis(1_800));
     };
     let renew = json!({"leaseId": grant.body["leaseId"]});
     let renewing = async {
         loop {
             let asked = Instant::now();
             let reply = second.post("/locks/r/renew", renew.clone()).await;
-            assert_latency!(asked.elapsed(), Duration::from_millis(1_800));
+            assert!(asked.elapsed() < Duration::from_millis(1_800));
             if reply.status == 200 {
                 break reply;
             }
             assert_eq!(reply.status, 503, "{}", reply.text);
-            assert!(began.elapsed() < AT_ONCE, "{}", reply.text);
+            assert!(began.elapsed() < Duration::from_secs(3), "{}", reply.text);
             sleep(Duration::from_millis(50)).await;
         }
     };
     let ((), renewed) = tokio::join!(read, renewing);
     let (new, others) = (leader(&[&second, &third]).await, [&second, &third]);
     assert_eq!(renewed.headers["kunci-leader"], others[new].address.to_string());
-    let ended = timeout(AT_ONCE, b.reply()).await.unwrap();
+    let ended = promptly(b.reply()).await;
     assert!(ended.is(503, "outcome_unknown") && ended.body["requestId"] == "b-1", "{}", ended.text);
     let mut back = waiting(&second, &wait("b", "b-1")).await;
     third.attached("r", 1).await;
     third.release("r", &grant).await;
-    assert_eq!(timeout(AT_ONCE, back.reply()).await.unwrap().status, 200);
+    assert_eq!(promptly(back.reply()).await.status, 200);
 
     // S4 (nothing is acknowledged without a quorum): the old leader refuses requests at once.
     until("the old leader knows", async || first.replica.lead() != Lead::Here).await;
     let asked = Instant::now();
     let refused = first.acquire("x", "a").await;
     assert!(refused.is(503, "no_quorum") || refused.is(503, "no_leader"), "{}", refused.text);
-    assert_latency!(asked.elapsed(), Duration::from_secs(1));
+    assert!(asked.elapsed() < Duration::from_secs(1));
 }
 
 /// A leader that stops gracefully transfers leadership first, and no request fails meanwhile.
-#[tokio::test]
+#[virtual_time::test]
 async fn a_graceful_stop_of_the_leader_fails_no_request() {
     let [first, second, third] = three().await;
     first.attached("none", 0).await;
@@ -449,32 +443,31 @@ async fn a_graceful_stop_of_the_leader_fails_no_request() {
     };
     let (a, b, c, ()) = tokio::join!(busy(&first, "a"), busy(&second, "b"), busy(&third, "c"), stop);
     for slowest in [a, b, c] {
-        assert_latency!(slowest, Duration::from_secs(1));
+        assert!(slowest < Duration::from_secs(1));
     }
     first.stop().await;
     assert_eq!(second.acquire("r", "a").await.status, 200);
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn a_forwarding_node_that_stops_ends_its_waiting_calls_with_outcome_unknown() {
     let [first, second, _third] = three().await;
     let grant = first.acquire("r", "a").await;
     let mut b = waiting(&second, &wait("b", "b-1")).await;
     first.attached("r", 1).await;
-    let mut stream = second.connect().await;
-    stream.send(&request("GET", "/events", &Value::Null)).await;
+    let mut stream = second.sent("GET", "/events", &Value::Null).await;
     stream.read_until("after revision").await;
     second.stop.cancel();
-    let ended = timeout(AT_ONCE, b.reply()).await.unwrap();
+    let ended = promptly(b.reply()).await;
     assert!(ended.is(503, "outcome_unknown") && ended.body["requestId"] == "b-1", "{}", ended.text);
     stream.closed().await;
-    timeout(AT_ONCE, second.serving).await.unwrap().unwrap();
-    timeout(AT_ONCE, first.attached("r", 0)).await.unwrap();
+    promptly(second.serving).await.unwrap();
+    promptly(first.attached("r", 0)).await;
     first.release("r", &grant).await;
 }
 
 /// Every node reports the address of the current leader.
-#[tokio::test]
+#[virtual_time::test]
 async fn every_node_knows_the_way_after_the_members_have_changed() {
     let [first, second, third] = three().await;
     let fourth = join(&first, HttpLimits::default()).await;
@@ -496,5 +489,5 @@ async fn every_node_knows_the_way_after_the_members_have_changed() {
         refused.is(503, "no_leader")
     })
     .await;
-    timeout(SOON, fourth.stop()).await.unwrap();
+    finished(fourth.stop()).await;
 }

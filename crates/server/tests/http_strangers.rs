@@ -1,6 +1,7 @@
 //! Requests with a foreign host name, from another site, or with unknown parameters.
 
 use kunci_harness::http_node::{Node, Reply};
+use kunci_harness::virtual_time;
 use kunci_server::http::{HttpLimits, openapi_json};
 use serde_json::{Value, json};
 
@@ -15,7 +16,7 @@ async fn ask(node: &Node, version: &str, headers: &str) -> Reply {
 }
 
 /// A site may let its own name lead to 127.0.0.1: then a browser takes its pages for this node's.
-#[tokio::test]
+#[virtual_time::test]
 async fn a_node_on_loopback_accepts_only_loopback_or_configured_host_names() {
     let limits = HttpLimits { hosts: vec!["locks.example.org".to_owned()], ..HttpLimits::default() };
     let node = Node::start_with(limits).await;
@@ -45,10 +46,9 @@ async fn a_node_on_loopback_accepts_only_loopback_or_configured_host_names() {
         reader.send(&format!("GET /locks/r HTTP/{version}\r\n{header}\r\n")).await;
         assert_eq!(reader.reply().await.status, 200, "{host}");
     }
-    node.stop().await;
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn a_missing_repeated_or_malformed_host_header_is_refused() {
     let node = Node::start().await;
     for headers in [
@@ -66,10 +66,9 @@ async fn a_missing_repeated_or_malformed_host_header_is_refused() {
     let mut absolute = node.connect().await;
     absolute.send("GET http://evil.example/locks/r HTTP/1.1\r\nhost: localhost\r\n\r\n").await;
     assert!(absolute.reply().await.is(403, "host_not_allowed"));
-    node.stop().await;
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn cross_site_browser_requests_are_refused_and_same_origin_ones_are_served() {
     let node = Node::start().await;
     for headers in [
@@ -102,11 +101,10 @@ async fn cross_site_browser_requests_are_refused_and_same_origin_ones_are_served
     let followed = "sec-fetch-site: cross-site\r\nsec-fetch-mode: navigate\r\n";
     link.send(&format!("GET / HTTP/1.1\r\nhost: localhost\r\n{followed}\r\n")).await;
     assert_eq!(link.reply().await.status, 200);
-    node.stop().await;
 }
 
 /// Whoever misspells a parameter learns it, whatever the call.
-#[tokio::test]
+#[virtual_time::test]
 async fn every_call_refuses_parameters_that_it_does_not_know_or_that_come_twice() {
     let node = Node::start().await;
     let document: Value = serde_json::from_str(openapi_json()).unwrap();
@@ -132,5 +130,4 @@ async fn every_call_refuses_parameters_that_it_does_not_know_or_that_come_twice(
             }
         }
     }
-    node.stop().await;
 }

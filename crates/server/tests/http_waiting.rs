@@ -2,15 +2,13 @@
 
 #![expect(clippy::disallowed_methods, reason = "a test is the real process, with the real clock")]
 
-use kunci_harness::assert_latency;
-use kunci_harness::http_node::{Node, SOON, request, until};
+use kunci_harness::finished;
+use kunci_harness::http_node::{Node, request, until};
+use kunci_harness::virtual_time::{self, promptly};
 use kunci_server::http::HttpLimits;
 use serde_json::{Value, json};
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
-
-/// A generous timeout for things that should happen immediately.
-const AT_ONCE: Duration = Duration::from_secs(3);
 
 fn wait(owner: &str, request_id: &str) -> Value {
     json!({"clientId": owner, "requestId": request_id, "waitTimeoutMs": 600_000})
@@ -23,12 +21,11 @@ async fn short_grace(node: &Node, ms: u64) {
     assert_eq!(node.call("PUT", "/policy", change).await.status, 200);
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn a_release_hands_over_to_the_call_that_waits() {
     let node = Node::start().await;
     let first = node.acquire("r", "a").await;
-    let mut b = node.connect().await;
-    b.send(&request("POST", "/locks/r/acquire", &wait("b", "b-1"))).await;
+    let mut b = node.sent("POST", "/locks/r/acquire", &wait("b", "b-1")).await;
     node.attached("r", 1).await;
     let queue = node.get("/locks/r/queue").await;
     let waiter = &queue.body["waiters"][0];
@@ -38,14 +35,14 @@ async fn a_release_hands_over_to_the_call_that_waits() {
     assert_eq!(node.get("/hot").await.body["locks"][0]["queueLength"], 1);
 
     node.release("r", &first).await;
-    let granted = timeout(AT_ONCE, b.reply()).await.unwrap();
+    let granted = promptly(b.reply()).await;
     assert_eq!((granted.status, &granted.body["requestId"]), (200, &json!("b-1")), "{}", granted.text);
     assert!(granted.body["fencingToken"].as_u64() > first.body["fencingToken"].as_u64());
     node.stop().await;
 }
 
 /// A request that waits longer than a call may stay open gets 202, and the next call resumes its place.
-#[tokio::test]
+#[virtual_time::test]
 async fn a_long_wait_gets_202_and_the_next_call_keeps_its_place_in_the_queue() {
     let limits = HttpLimits { hold: Duration::from_millis(300), ..HttpLimits::default() };
     let node = Node::start_with(limits).await;
@@ -61,8 +58,7 @@ async fn a_long_wait_gets_202_and_the_next_call_keeps_its_place_in_the_queue() {
     // A second waiter queues behind the first, which keeps its place between calls.
     let behind = node.post("/locks/r/acquire", wait("c", "c-1")).await;
     assert_eq!(behind.body["position"], 2);
-    let mut back = node.connect().await;
-    back.send(&request("POST", "/locks/r/acquire", &wait("b", "b-1"))).await;
+    let mut back = node.sent("POST", "/locks/r/acquire", &wait("b", "b-1")).await;
     node.attached("r", 1).await;
     node.release("r", &first).await;
     let granted = back.reply().await;
@@ -74,21 +70,19 @@ async fn a_long_wait_gets_202_and_the_next_call_keeps_its_place_in_the_queue() {
 }
 
 /// L3 (gone waiters leave): a waiter whose client closed its connection is skipped at once, and dropped after the grace period.
-#[tokio::test]
+#[virtual_time::test]
 async fn a_disconnected_waiter_is_skipped_and_then_dropped_after_the_grace_period() {
     let node = Node::start().await;
     short_grace(&node, 1_500).await;
     let first = node.acquire("r", "a").await;
-    let mut b = node.connect().await;
-    b.send(&request("POST", "/locks/r/acquire", &wait("b", "b-1"))).await;
+    let b = node.sent("POST", "/locks/r/acquire", &wait("b", "b-1")).await;
     node.attached("r", 1).await;
-    let mut c = node.connect().await;
-    c.send(&request("POST", "/locks/r/acquire", &wait("c", "c-1"))).await;
+    let mut c = node.sent("POST", "/locks/r/acquire", &wait("c", "c-1")).await;
     node.attached("r", 2).await;
     drop(b);
     node.attached("r", 1).await;
     node.release("r", &first).await;
-    let granted = timeout(AT_ONCE, c.reply()).await.unwrap();
+    let granted = promptly(c.reply()).await;
     assert_eq!(granted.status, 200, "{}", granted.text);
     until("the absent waiter is dropped", async || node.get("/locks/r").await.body["queueLength"] == 0).await;
     let late = node.post("/locks/r/acquire", wait("b", "b-1")).await;
@@ -97,7 +91,7 @@ async fn a_disconnected_waiter_is_skipped_and_then_dropped_after_the_grace_perio
 }
 
 /// Unread pipelined requests don't hide that the client is gone.
-#[tokio::test]
+#[virtual_time::test]
 async fn pipelined_requests_dont_hide_that_their_client_is_gone() {
     let node = Node::start().await;
     let first = node.acquire("r", "a").await;
@@ -109,19 +103,18 @@ async fn pipelined_requests_dont_hide_that_their_client_is_gone() {
     }
     b.send(&pipelined).await;
     node.attached("r", 1).await;
-    let mut c = node.connect().await;
-    c.send(&request("POST", "/locks/r/acquire", &wait("c", "c-1"))).await;
+    let mut c = node.sent("POST", "/locks/r/acquire", &wait("c", "c-1")).await;
     node.attached("r", 2).await;
     drop(b);
-    timeout(AT_ONCE, node.attached("r", 1)).await.unwrap();
+    promptly(node.attached("r", 1)).await;
     node.release("r", &first).await;
-    let granted = timeout(AT_ONCE, c.reply()).await.unwrap();
+    let granted = promptly(c.reply()).await;
     assert_eq!(granted.status, 200, "{}", granted.text);
     node.stop().await;
 }
 
 /// A waiter whose request id the server generated leaves the queue at once, since its client can't resume without that id.
-#[tokio::test]
+#[virtual_time::test]
 async fn a_client_without_a_request_id_leaves_the_queue_with_its_connection() {
     let node = Node::start().await;
     node.acquire("r", "a").await;
@@ -130,12 +123,12 @@ async fn a_client_without_a_request_id_leaves_the_queue_with_its_connection() {
     b.send(&request("POST", "/locks/r/acquire", &body)).await;
     node.attached("r", 1).await;
     drop(b);
-    until("the queue is empty", async || node.get("/locks/r").await.body["queueLength"] == 0).await;
+    promptly(until("the queue is empty", async || node.get("/locks/r").await.body["queueLength"] == 0)).await;
     node.stop().await;
 }
 
 /// The newest connection gets the answer.
-#[tokio::test]
+#[virtual_time::test]
 async fn a_second_call_with_the_same_request_id_supersedes_the_first() {
     let node = Node::start().await;
     let first = node.acquire("r", "a").await;
@@ -143,7 +136,7 @@ async fn a_second_call_with_the_same_request_id_supersedes_the_first() {
     older.send(&request("POST", "/locks/r/acquire", &wait("b", "b-1"))).await;
     node.attached("r", 1).await;
     newer.send(&request("POST", "/locks/r/acquire", &wait("b", "b-1"))).await;
-    let superseded = timeout(AT_ONCE, older.reply()).await.unwrap();
+    let superseded = promptly(older.reply()).await;
     assert!(superseded.is(409, "superseded"), "{}", superseded.text);
     assert_eq!(superseded.body["applied"], "unknown");
     assert!(superseded.body.get("acquired").is_none());
@@ -156,12 +149,11 @@ async fn a_second_call_with_the_same_request_id_supersedes_the_first() {
 }
 
 /// A cancel from another connection ends the wait at once.
-#[tokio::test]
+#[virtual_time::test]
 async fn a_cancel_ends_the_call_that_waits() {
     let node = Node::start().await;
     let held = node.acquire("r", "a").await;
-    let mut b = node.connect().await;
-    b.send(&request("POST", "/locks/r/acquire", &wait("b", "b-1"))).await;
+    let mut b = node.sent("POST", "/locks/r/acquire", &wait("b", "b-1")).await;
     node.attached("r", 1).await;
     let cancel = json!({"clientId": "b", "requestId": "b-1"});
     let cancelled = node.post("/locks/r/cancel", cancel.clone()).await;
@@ -181,7 +173,7 @@ async fn a_cancel_ends_the_call_that_waits() {
     node.stop().await;
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn a_wait_that_is_over_is_refused_and_stays_refused() {
     let node = Node::start().await;
     let held = node.acquire("r", "a").await;
@@ -196,7 +188,7 @@ async fn a_wait_that_is_over_is_refused_and_stays_refused() {
 }
 
 /// A grant that was never sent to a client is ended after the waiter grace, and the next waiter gets the lock.
-#[tokio::test]
+#[virtual_time::test]
 async fn a_grant_that_reached_nobody_is_given_to_the_next() {
     let node = Node::start().await;
     short_grace(&node, 300).await;
@@ -212,41 +204,38 @@ async fn a_grant_that_reached_nobody_is_given_to_the_next() {
         let mut next = node.connect().await;
         let path = format!("/locks/r{number}/acquire");
         next.send(&request("POST", &path, &wait("n", &format!("n-{number}")))).await;
-        assert_eq!(timeout(SOON, next.reply()).await.unwrap().status, 200);
+        assert_eq!(finished(next.reply()).await.status, 200);
     }
     node.stop().await;
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn a_stopping_node_ends_waiting_calls_with_outcome_unknown_and_closes_streams() {
     let node = Node::start().await;
     node.acquire("r", "a").await;
-    let mut b = node.connect().await;
-    b.send(&request("POST", "/locks/r/acquire", &wait("b", "b-1"))).await;
+    let mut b = node.sent("POST", "/locks/r/acquire", &wait("b", "b-1")).await;
     node.attached("r", 1).await;
-    let mut stream = node.connect().await;
-    stream.send(&request("GET", "/events", &Value::Null)).await;
+    let mut stream = node.sent("GET", "/events", &Value::Null).await;
     stream.read_until("after revision").await;
     let idle = node.connect().await;
     sleep(Duration::from_millis(50)).await;
 
     node.stop.cancel();
-    let ended = timeout(AT_ONCE, b.reply()).await.unwrap();
+    let ended = promptly(b.reply()).await;
     assert!(ended.is(503, "outcome_unknown"), "{}", ended.text);
     assert_eq!((&ended.body["applied"], &ended.body["requestId"]), (&json!("unknown"), &json!("b-1")));
     assert!(ended.headers.contains_key("retry-after"));
     stream.closed().await;
-    timeout(AT_ONCE, node.serving).await.unwrap().unwrap();
+    promptly(node.serving).await.unwrap();
     drop(idle);
     node.replica.stop().await;
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn events_go_on_where_a_reader_stopped() {
     let limits = HttpLimits { alive_every: Duration::from_millis(200), ..HttpLimits::default() };
     let node = Node::start_with(limits).await;
-    let mut stream = node.connect().await;
-    stream.send(&request("GET", "/events?prefix=p", &Value::Null)).await;
+    let mut stream = node.sent("GET", "/events?prefix=p", &Value::Null).await;
     let (status, headers) = stream.head().await.unwrap();
     assert_eq!((status, headers["content-type"].as_str()), (200, "text/event-stream"));
     assert!(headers.contains_key("kunci-position") && headers.contains_key("kunci-cluster"));
@@ -282,7 +271,7 @@ async fn events_go_on_where_a_reader_stopped() {
 }
 
 /// A revision from another cluster's history, such as the cluster that was at this address before.
-#[tokio::test]
+#[virtual_time::test]
 async fn a_future_revision_or_another_cluster_id_is_refused_as_other_history() {
     let node = Node::start().await;
     let grant = node.acquire("r", "a").await;
@@ -313,7 +302,7 @@ async fn a_future_revision_or_another_cluster_id_is_refused_as_other_history() {
 }
 
 /// An operator ends a lease of an hour, and the holder's waiting call to `/ended` is answered at once.
-#[tokio::test]
+#[virtual_time::test]
 async fn a_held_call_tells_the_holder_that_his_lease_has_ended() {
     let node = Node::start_with(HttpLimits { hold: Duration::from_secs(1), ..HttpLimits::default() }).await;
     let grant = node.acquire("r", "a").await;
@@ -332,14 +321,14 @@ async fn a_held_call_tells_the_holder_that_his_lease_has_ended() {
     };
     let ((ended, notified_at), forced_at) = tokio::join!(ended, forced);
     assert!(ended.is(409, "lease_ended") && ended.body["reason"] == "forced", "{}", ended.text);
-    assert_latency!(notified_at.saturating_duration_since(forced_at), Duration::from_millis(400));
+    assert!(notified_at.saturating_duration_since(forced_at) < Duration::from_millis(400));
     // A client with a wrong lease id learns nothing.
     let unknown = node.post("/locks/r/ended", json!({ "leaseId": "A".repeat(22) })).await;
     assert!(unknown.is(409, "not_holder"), "{}", unknown.text);
     node.stop().await;
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn events_that_are_no_longer_kept_are_gone_in_plain_words() {
     let node = Node::start().await;
     let grant = node.acquire("r", "a").await;
@@ -349,8 +338,7 @@ async fn events_that_are_no_longer_kept_are_gone_in_plain_words() {
     assert!(gone.is(410, "compacted"), "{}", gone.text);
     let oldest = gone.body["oldest"].as_u64().unwrap();
     assert_eq!(oldest, node.get("/locks").await.body["revision"].as_u64().unwrap());
-    let mut stream = node.connect().await;
-    stream.send(&request("GET", &format!("/events?after={oldest}"), &Value::Null)).await;
+    let mut stream = node.sent("GET", &format!("/events?after={oldest}"), &Value::Null).await;
     stream.read_until("after revision").await;
     node.stop().await;
 }

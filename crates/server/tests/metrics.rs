@@ -1,6 +1,7 @@
 //! Tests `docs/metrics.md` and one node's metrics. Those of a cluster under load are in `tests/root/system/cluster/metrics.rs`.
 
 use kunci_harness::http_node::{Node, until};
+use kunci_harness::virtual_time;
 use kunci_server::metrics::page;
 use serde_json::json;
 use std::collections::BTreeSet;
@@ -23,7 +24,7 @@ fn series(text: &str) -> BTreeSet<String> {
 }
 
 /// Names of locks, clients and requests make no series, whatever is in them, and the text stays as long.
-#[tokio::test]
+#[virtual_time::test]
 async fn there_are_as_many_series_with_many_names_as_with_one() {
     let node = Node::start().await;
     let mut connection = node.connect().await;
@@ -43,11 +44,10 @@ async fn there_are_as_many_series_with_many_names_as_with_one() {
     assert_eq!(series(&before.text), series(&after.text));
     assert!(after.text.len() < before.text.len() + 2_000, "{} {}", before.text.len(), after.text.len());
     assert!(!after.text.contains("n299") && !after.text.contains("c299"));
-    node.stop().await;
 }
 
 /// Every number of the page is shown by a member, with the labels that the page says.
-#[tokio::test]
+#[virtual_time::test]
 async fn a_node_shows_every_metric_of_the_page_with_its_labels() {
     let (node, other) = tokio::join!(Node::start(), Node::start());
     let alone = node.get("/metrics").await.text;
@@ -71,11 +71,10 @@ async fn a_node_shows_every_metric_of_the_page_with_its_labels() {
             shown.split(['{', ',', '}']).filter_map(|pair| pair.split_once("=\"")).map(|(label, _)| label);
         assert_eq!(shown.collect::<BTreeSet<&str>>(), labels, "{name}");
     }
-    node.stop().await;
 }
 
 /// A restarted node doesn't count the entries that it replays: the previous process has counted them.
-#[tokio::test]
+#[virtual_time::test]
 async fn a_restart_counts_nothing_twice() {
     let node = Node::start().await;
     for name in ["a", "b", "c"] {
@@ -89,10 +88,9 @@ async fn a_restart_counts_nothing_twice() {
     assert!(node.get("/metrics").await.text.contains(&format!("{granted} 0\n")));
     assert_eq!(node.acquire("d", "w").await.status, 200);
     assert!(node.get("/metrics").await.text.contains(&format!("{granted} 1\n")));
-    node.stop().await;
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn a_full_state_refuses_an_acquire_by_the_name_of_its_limit_and_no_release() {
     let node = Node::start().await;
     let grant = node.acquire("r", "a").await;
@@ -108,5 +106,4 @@ async fn a_full_state_refuses_an_acquire_by_the_name_of_its_limit_and_no_release
     for line in ["\nkunci_state_bytes 128\n", "\nkunci_limits_hit_total{limit=\"stateBytesMax\"} 1\n"] {
         assert!(shown.contains(line), "{line} is missing in {shown}");
     }
-    node.stop().await;
 }

@@ -2,16 +2,15 @@
 
 #![expect(clippy::disallowed_methods, reason = "a test is the real process, with the real clock")]
 
-use kunci_harness::assert_latency;
-use kunci_harness::native_node::{Client, Node, Opening, field, gist, three, until};
+use kunci_harness::http_node::Opening;
+use kunci_harness::native_node::{Client, Node, field, gist, three, until};
+use kunci_harness::virtual_time::{self, promptly};
 use kunci_replica::{Lead, NoLead};
-use kunci_server::native::NativeLimits;
+use kunci_server::http::HttpLimits;
 use std::time::Duration;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep};
 
-const AT_ONCE: Duration = Duration::from_secs(3);
-
-#[tokio::test]
+#[virtual_time::test]
 async fn a_lock_is_taken_renewed_seen_and_released() {
     let node = Node::start().await;
     let mut client = node.connect().await;
@@ -32,10 +31,9 @@ async fn a_lock_is_taken_renewed_seen_and_released() {
     assert_eq!(gist(&client.ask(&format!("R orders/42 {lease}")).await), "R R orders/42");
     assert_eq!(gist(&client.ask(&format!("R orders/42 {lease}")).await), "R R orders/42 already=true");
     assert_eq!(gist(&other.ask("Q orders/42").await), "Q Q orders/42 held=false queue=0");
-    node.stop().await;
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn a_refused_renewal_or_release_says_how_the_lease_ended() {
     let node = Node::start().await;
     let mut client = node.connect().await;
@@ -56,11 +54,10 @@ async fn a_refused_renewal_or_release_says_how_the_lease_ended() {
     let other = client.ask(&format!("R k token={token},owner=b")).await;
     assert_eq!(gist(&other), "E R k code=unknown_lease applied=no");
     assert_eq!(gist(&client.ask(&format!("R k token={token},owner=a")).await), "R R k");
-    node.stop().await;
 }
 
 /// A request is repeated with its id and its owner, on any connection.
-#[tokio::test]
+#[virtual_time::test]
 async fn a_repeated_acquire_is_the_same_lease() {
     let node = Node::start().await;
     let mut client = node.connect().await;
@@ -71,11 +68,10 @@ async fn a_repeated_acquire_is_the_same_lease() {
     assert_eq!(field(&repeated, "repeated"), "true");
     let reused = other.ask("A other 30 try req=r owner=a").await;
     assert!(reused.starts_with("E A other code=request_id_reused applied=no"), "{reused}");
-    node.stop().await;
 }
 
 /// Two connections that name no owner are two callers, whatever request ids they choose.
-#[tokio::test]
+#[virtual_time::test]
 async fn connections_that_name_no_owner_get_different_default_owners() {
     let node = Node::start().await;
     let (mut one, mut two) = (node.connect().await, node.connect().await);
@@ -84,12 +80,11 @@ async fn connections_that_name_no_owner_get_different_default_owners() {
     assert!(held.starts_with("H A k holder=conn-"), "{held}");
     let number = field(&held, "holder").strip_prefix("conn-").unwrap();
     assert!(number.parse::<u64>().is_ok(), "{number}");
-    node.stop().await;
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn hello_and_ping_are_answered_by_any_node() {
-    let opening = Opening::new(NativeLimits::default()).await;
+    let opening = Opening::new(kunci_harness::tempdir(), HttpLimits::default()).await;
     let mut client = Client::connect(opening.address).await;
     assert_eq!(client.ask("H 1 token=secret #1").await, "W H version=1 at=0.0 #1");
     assert_eq!(client.ask("P").await, "P P at=0.0");
@@ -102,10 +97,9 @@ async fn hello_and_ping_are_answered_by_any_node() {
     let welcome = client.ask("H 7").await;
     assert!(welcome.starts_with(&format!("W H version=3 cluster={cluster} leader={} at=", node.address)));
     assert!(client.ask("A k 30 try").await.starts_with("A A k token="));
-    node.stop().await;
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn values_out_of_policy_are_refused_with_what_is_allowed() {
     let node = Node::start().await;
     let mut client = node.connect().await;
@@ -121,11 +115,10 @@ async fn values_out_of_policy_are_refused_with_what_is_allowed() {
         assert_eq!((field(&refused, "field"), field(&refused, "max_ms")), (field_name, max));
     }
     assert!(!node.is_held("k").await);
-    node.stop().await;
 }
 
 /// `0` waits for as long as the policy allows, `try` not at all.
-#[tokio::test]
+#[virtual_time::test]
 async fn a_wait_of_zero_is_bounded_by_the_policy() {
     let node = Node::start().await;
     node.change_policy(r#""waitMsMax":700"#).await;
@@ -134,16 +127,15 @@ async fn a_wait_of_zero_is_bounded_by_the_policy() {
     let mut client = node.connect().await;
     let began = Instant::now();
     assert!(client.ask("A k 30 try").await.starts_with("H A k"));
-    assert_latency!(began.elapsed(), Duration::from_millis(500));
+    assert!(began.elapsed() < Duration::from_millis(500));
     let timed_out = client.ask("A k 30 0 req=r").await;
     assert_eq!(gist(&timed_out), "T A k req=r");
     assert!(began.elapsed() >= Duration::from_millis(700), "{:?}", began.elapsed());
     assert_eq!(gist(&client.ask("A k 30 0 req=r").await), "T A k req=r repeated=true");
-    node.stop().await;
 }
 
 /// A wait ends when it is over, and its end can't be mistaken for a grant.
-#[tokio::test]
+#[virtual_time::test]
 async fn a_wait_ends_in_its_time_with_a_result_of_its_own() {
     let node = Node::start().await;
     let mut holder = node.connect().await;
@@ -153,12 +145,11 @@ async fn a_wait_ends_in_its_time_with_a_result_of_its_own() {
     assert_eq!(gist(&client.ask("A k 30 0.8 req=r #4").await), "T A k req=r #4");
     let took = began.elapsed();
     assert!(took >= Duration::from_millis(800), "{took:?}");
-    assert_latency!(took, Duration::from_millis(1_800));
-    node.stop().await;
+    assert!(took < Duration::from_millis(1_800));
 }
 
 /// A cancelled wait ends at once with its own result. A cancel that comes too late returns the grant.
-#[tokio::test]
+#[virtual_time::test]
 async fn a_wait_can_be_cancelled_from_another_connection() {
     let node = Node::start().await;
     let mut holder = node.connect().await;
@@ -168,7 +159,7 @@ async fn a_wait_can_be_cancelled_from_another_connection() {
     node.attached("k", 1).await;
     let mut other = node.connect().await;
     assert_eq!(gist(&other.ask("C k r owner=a").await), "C C k req=r");
-    assert_eq!(gist(&timeout(AT_ONCE, client.hear()).await.unwrap()), "C A k req=r");
+    assert_eq!(gist(&promptly(client.hear()).await), "C A k req=r");
     assert_eq!(gist(&other.ask("C k r owner=a").await), "C C k req=r repeated=true");
 
     let late = other.ask("C k h owner=h").await;
@@ -177,11 +168,10 @@ async fn a_wait_can_be_cancelled_from_another_connection() {
     // A request id that the cluster doesn't know yet can be cancelled, and a later acquire with it is refused.
     other.ask("C k later owner=a").await;
     assert_eq!(gist(&client.ask("A k 30 600 req=later owner=a").await), "C A k req=later repeated=true");
-    node.stop().await;
 }
 
 /// A node that doesn't lead names the one that does, with a request id to go there with.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[virtual_time::test]
 async fn a_node_that_doesnt_lead_names_the_leader() {
     let [leader, follower, third] = three().await;
     let mut client = follower.connect().await;
@@ -201,7 +191,7 @@ async fn a_node_that_doesnt_lead_names_the_leader() {
     there.say("A k 30 60 req=waits").await;
     leader.attached("k", 1).await;
     leader.replica.transfer_lead(None).await.unwrap();
-    let ended = timeout(AT_ONCE, there.hear()).await.unwrap();
+    let ended = promptly(there.hear()).await;
     assert!(ended.starts_with("E A k code=outcome_unknown applied=unknown"), "{ended}");
     assert_eq!(field(&ended, "req"), "waits");
     until("it names the new leader", async || there.ask("Q k").await.starts_with("M Q k leader=")).await;
@@ -211,7 +201,7 @@ async fn a_node_that_doesnt_lead_names_the_leader() {
 }
 
 /// A node that has had no quorum for longer than a quick election takes refuses each request at once.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[virtual_time::test]
 async fn without_a_leader_a_request_is_held_for_a_moment_and_then_refused() {
     let [leader, follower, third] = three().await;
     let mut client = leader.connect().await;
@@ -225,7 +215,7 @@ async fn without_a_leader_a_request_is_held_for_a_moment_and_then_refused() {
     let refused = client.ask("A k 30 try req=r").await;
     assert!(refused.starts_with("E A k code=no_quorum applied=no retry_ms=500"), "{refused}");
     assert_eq!(field(&refused, "req"), "r");
-    assert_latency!(began.elapsed(), Duration::from_millis(600));
+    assert!(began.elapsed() < Duration::from_millis(600));
     assert!(client.ask("P").await.starts_with("P P at="));
     leader.stop().await;
 }

@@ -8,6 +8,7 @@ use kunci_api::native::{ClientLine, Op, ServerLine};
 use kunci_core::command::{AccessChange, ChangeAccess, Command};
 use kunci_core::reply::{ChangeAccessReply, Reply};
 use kunci_harness::native_node::{Client, Node, three, until};
+use kunci_harness::virtual_time;
 use kunci_types::{
     AccessMode, AccessRight, AccessRule, AccessTokenKind, AccessTokenRecord, CallerName, CallerRecord,
     ResourceScope, RoleName,
@@ -129,7 +130,7 @@ async fn client<'a>(
 
 /// Runs each example in the page's order. If the page shows a request's answer only later, the test waits until the request is
 /// queued before it sends the next.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[virtual_time::test]
 async fn the_examples_are_what_a_node_answers() {
     let nodes = three().await;
     let (mut clients, mut known) = (HashMap::new(), PageValues::default());

@@ -3,13 +3,12 @@
 #![expect(clippy::disallowed_methods, reason = "a test is the real process, with the real clock")]
 
 use kunci_harness::native_node::{Client, Node, field, gist, until};
+use kunci_harness::virtual_time::{self, promptly};
 use kunci_server::native::NativeLimits;
 use std::collections::BTreeSet;
 use std::time::Duration;
 use tokio::io::AsyncWriteExt as _;
-use tokio::time::{sleep, timeout};
-
-const AT_ONCE: Duration = Duration::from_secs(3);
+use tokio::time::sleep;
 
 /// Lets another client hold `k`, and sends `lines`, which wait for it. Returns their connection, and the line that releases `k`.
 async fn waits(node: &Node, lines: &str) -> (Client, String) {
@@ -21,24 +20,24 @@ async fn waits(node: &Node, lines: &str) -> (Client, String) {
     (client, format!("R k {}", field(&granted, "lease")))
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn a_release_hands_over_to_the_wait_at_the_head() {
     let node = Node::start().await;
     let (mut client, release) = waits(&node, "A k 30 60 req=1 #1\nA k 30 60 req=2 #2").await;
     let mut other = node.connect().await;
     other.ask(&release).await;
-    let first = timeout(AT_ONCE, client.hear()).await.unwrap();
+    let first = promptly(client.hear()).await;
     assert!(first.starts_with("A A k token=") && first.ends_with(" #1"), "{first}");
     client.hears_nothing().await;
     other.ask(&format!("R k {}", field(&first, "lease"))).await;
-    let second = timeout(AT_ONCE, client.hear()).await.unwrap();
+    let second = promptly(client.hear()).await;
     assert!(second.ends_with(" #2"), "{second}");
     assert!(field(&second, "token").parse::<u64>().unwrap() > field(&first, "token").parse().unwrap());
     node.stop().await;
 }
 
 /// With tags the answers go to the requests that they are for, as soon as they are ready.
-#[tokio::test]
+#[virtual_time::test]
 async fn a_tagged_answer_waits_for_nobody() {
     let node = Node::start().await;
     let (mut client, release) = waits(&node, "A k 30 60 req=1 #1").await;
@@ -55,7 +54,7 @@ async fn a_tagged_answer_waits_for_nobody() {
 }
 
 /// Without tags the same operation and key are answered in the order sent, whichever is ready first.
-#[tokio::test]
+#[virtual_time::test]
 async fn untagged_answers_keep_the_order_of_their_requests() {
     let node = Node::start().await;
     let (mut client, release) = waits(&node, "A k 30 60 req=1").await;
@@ -72,12 +71,12 @@ async fn untagged_answers_keep_the_order_of_their_requests() {
 }
 
 /// The same request twice: the newer call gets the answer, and the older one gets an error.
-#[tokio::test]
+#[virtual_time::test]
 async fn of_two_calls_of_one_request_the_newer_gets_the_answer() {
     let node = Node::start().await;
     let (mut client, release) = waits(&node, "A k 30 60 req=1 owner=a").await;
     client.say("A k 30 60 req=1 owner=a").await;
-    let superseded = timeout(AT_ONCE, client.hear()).await.unwrap();
+    let superseded = promptly(client.hear()).await;
     assert!(superseded.starts_with("E A k code=superseded applied=unknown req=1"), "{superseded}");
     // And on another connection.
     let mut newer = node.connect().await;
@@ -91,7 +90,7 @@ async fn of_two_calls_of_one_request_the_newer_gets_the_answer() {
 }
 
 /// L3 (gone waiters leave): a waiter whose connection ends is skipped at once, and dropped after its grace period.
-#[tokio::test]
+#[virtual_time::test]
 async fn a_client_that_goes_away_is_passed_over_and_its_place_is_kept_for_a_while() {
     let node = Node::start().await;
     node.change_policy(r#""waiterGraceMs":1500"#).await;
@@ -102,7 +101,7 @@ async fn a_client_that_goes_away_is_passed_over_and_its_place_is_kept_for_a_whil
     drop(client);
     node.attached("k", 1).await;
     node.connect().await.ask(&release).await;
-    let granted = timeout(AT_ONCE, behind.hear()).await.unwrap();
+    let granted = promptly(behind.hear()).await;
     assert_eq!(field(&granted, "req"), "2");
     until("the absent waiter is dropped", async || behind.ask("Q k").await.contains(" queue=0 ")).await;
     let late = behind.ask("A k 30 60 req=1 owner=a").await;
@@ -111,7 +110,7 @@ async fn a_client_that_goes_away_is_passed_over_and_its_place_is_kept_for_a_whil
 }
 
 /// A client that returns resumes its place, on any connection.
-#[tokio::test]
+#[virtual_time::test]
 async fn a_client_that_comes_back_takes_up_its_place() {
     let node = Node::start().await;
     let (client, release) = waits(&node, "A k 30 60 req=1 owner=a").await;
@@ -124,13 +123,13 @@ async fn a_client_that_comes_back_takes_up_its_place() {
     back.say("A k 30 60 req=1 owner=a").await;
     node.attached("k", 2).await;
     node.connect().await.ask(&release).await;
-    assert_eq!(field(&timeout(AT_ONCE, back.hear()).await.unwrap(), "req"), "1");
+    assert_eq!(field(&promptly(back.hear()).await, "req"), "1");
     behind.hears_nothing().await;
     node.stop().await;
 }
 
 /// Requests that nobody read yet don't hide that their client is gone.
-#[tokio::test]
+#[virtual_time::test]
 async fn unread_requests_dont_hide_that_their_client_is_gone() {
     let node = Node::start_with(NativeLimits { in_flight_max: 20, ..NativeLimits::default() }).await;
     let (mut client, release) = waits(&node, "A k 30 60 req=1 owner=a").await;
@@ -140,17 +139,17 @@ async fn unread_requests_dont_hide_that_their_client_is_gone() {
     client.send(format!("{waits}{unread}").as_bytes()).await;
     node.attached("k", 20).await;
     drop(client);
-    timeout(AT_ONCE, node.attached("k", 0)).await.unwrap();
+    promptly(node.attached("k", 0)).await;
     let mut other = node.connect().await;
     other.say("A k 30 60 req=c owner=c").await;
     node.attached("k", 1).await;
     node.connect().await.ask(&release).await;
-    assert_eq!(field(&timeout(AT_ONCE, other.hear()).await.unwrap(), "req"), "c");
+    assert_eq!(field(&promptly(other.hear()).await, "req"), "c");
     node.stop().await;
 }
 
 /// After a half-close, the node treats the client's waiters as disconnected, sends the answers that are decided, and closes.
-#[tokio::test]
+#[virtual_time::test]
 async fn after_a_half_close_what_is_decided_is_answered_and_what_waits_is_detached() {
     let node = Node::start().await;
     let (mut client, _release) = waits(&node, "A k 30 60 req=1 owner=a").await;
@@ -172,7 +171,7 @@ async fn after_a_half_close_what_is_decided_is_answered_and_what_waits_is_detach
 }
 
 /// `printf 'A k 30 try\nQ k\n' | nc -N host 7400`
-#[tokio::test]
+#[virtual_time::test]
 async fn lines_from_a_pipe_are_all_answered() {
     let node = Node::start().await;
     let mut client = node.connect().await;
@@ -186,7 +185,7 @@ async fn lines_from_a_pipe_are_all_answered() {
 }
 
 /// A node that stops sends waiters an error, and still sends the responses that are in progress.
-#[tokio::test]
+#[virtual_time::test]
 async fn a_stopping_node_answers_its_waiters_with_outcome_unknown() {
     let node = Node::start().await;
     let (mut client, _) = waits(&node, "A k 30 60 req=1 owner=a").await;
@@ -201,7 +200,7 @@ async fn a_stopping_node_answers_its_waiters_with_outcome_unknown() {
 }
 
 /// Many renewals in one write become one log entry, and many statuses one read of the lock table. Each gets its own answer.
-#[tokio::test]
+#[virtual_time::test]
 async fn pipelined_renewals_share_log_entries_and_each_request_gets_its_own_response() {
     let node = Node::start().await;
     let mut client = node.connect().await;
@@ -239,7 +238,7 @@ async fn pipelined_renewals_share_log_entries_and_each_request_gets_its_own_resp
 }
 
 /// Calls begin in the order of their lines, even where some of them could be batched.
-#[tokio::test]
+#[virtual_time::test]
 async fn a_renewal_before_a_release_isnt_overtaken_by_it() {
     let node = Node::start().await;
     let mut client = node.connect().await;
@@ -255,7 +254,7 @@ async fn a_renewal_before_a_release_isnt_overtaken_by_it() {
 }
 
 /// When an operator ends a lease, only the connection that last acquired or renewed it is notified, at once.
-#[tokio::test]
+#[virtual_time::test]
 async fn a_forced_release_is_told_to_the_connection_that_has_the_lease() {
     let node = Node::start().await;
     let force = async |token: &str| {
@@ -274,7 +273,7 @@ async fn a_forced_release_is_told_to_the_connection_that_has_the_lease() {
     other.ask("A l 30 try owner=b").await;
     let first = holder.ask("A k 3600 try owner=a").await;
     force(field(&first, "token")).await;
-    let news = timeout(AT_ONCE, holder.hear()).await.unwrap();
+    let news = promptly(holder.hear()).await;
     assert_eq!(gist(&news), format!("L ? key=k token={} reason=forced", field(&first, "token")));
     // Each end is reported once, and a holder's own release isn't reported.
     let released = holder.ask("A k 3600 try owner=a").await;
@@ -286,7 +285,7 @@ async fn a_forced_release_is_told_to_the_connection_that_has_the_lease() {
     again.ask("H 2").await;
     again.ask(&format!("N k {}", field(&second, "lease"))).await;
     force(field(&second, "token")).await;
-    let news = timeout(AT_ONCE, again.hear()).await.unwrap();
+    let news = promptly(again.hear()).await;
     assert!(news.contains("reason=forced") && !news.contains(field(&second, "lease")), "{news}");
     other.hears_nothing().await;
     // A client that hasn't announced support for these notifications gets none, because it would take one for an answer.

@@ -2,6 +2,7 @@
 
 use kunci_harness::http_node;
 use kunci_harness::native_node::{Client, Node, field, three};
+use kunci_harness::virtual_time;
 use serde_json::json;
 
 const SECRET: &str = "mC1uJ0x9Rk2fVq7sYp3LeA";
@@ -12,7 +13,7 @@ async fn begin(client: &mut Client, rest: &str) -> String {
     field(&client.ask(&format!("B {SECRET} {rest}")).await, "session").to_owned()
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn each_error_about_a_session_names_its_cause() {
     let node = Node::start().await;
     let mut client = node.connect().await;
@@ -41,10 +42,9 @@ async fn each_error_about_a_session_names_its_cause() {
         let found = client.ask(&line).await;
         assert!(found.contains(wanted) && !found.contains(SECRET), "{line}: {found}");
     }
-    node.stop().await;
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn a_closed_connection_ends_nothing_and_the_one_that_keeps_is_told_of_an_end() {
     let node = Node::start().await;
     let mut first = node.connect().await;
@@ -66,10 +66,9 @@ async fn a_closed_connection_ends_nothing_and_the_one_that_keeps_is_told_of_an_e
             .starts_with(&format!("L ? key=r token={} reason=expired", field(&grant, "token")))
     );
     assert!(waiter.hear().await.starts_with("A A r "));
-    node.stop().await;
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn the_leases_of_a_session_come_in_pages() {
     let node = Node::start().await;
     let mut client = node.connect().await;
@@ -87,10 +86,9 @@ async fn the_leases_of_a_session_come_in_pages() {
     let tokens = format!("{},{}", field(&first, "tokens"), field(&second, "tokens"));
     assert!(tokens.split(',').eq((1..=300).map(|token| token.to_string())), "{tokens}");
     assert!(first.contains(" more=true") && !second.contains("more="));
-    node.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[virtual_time::test]
 async fn only_a_client_of_version_3_is_told_the_members_and_a_follower_names_the_leader() {
     let nodes = three().await;
     let (mut old, mut new) = (nodes[1].connect().await, nodes[1].connect().await);
@@ -113,7 +111,7 @@ async fn only_a_client_of_version_3_is_told_the_members_and_a_follower_names_the
     }
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn over_http_a_session_outlasts_a_restart_and_an_operator_ends_it() {
     let node = http_node::Node::start().await;
     let begun = node.post("/sessions", json!({"secret": SECRET, "clientId": "w", "ttlMs": 60_000})).await;
@@ -146,5 +144,4 @@ async fn over_http_a_session_outlasts_a_restart_and_an_operator_ends_it() {
     let refused = call("keep").await;
     assert!(refused.is(409, "lease_ended") && refused.body["reason"] == "session_forced");
     assert_eq!(node.get("/locks/kept").await.body["held"], false);
-    node.stop().await;
 }

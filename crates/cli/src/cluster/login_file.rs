@@ -111,7 +111,7 @@ mod tests {
 
     #[test]
     fn a_login_over_tls_remembers_its_authority_and_is_never_shown_in_plain_text() {
-        let home = tempfile::tempdir().unwrap();
+        let home = kunci_harness::tempdir();
         let (logins, ca) = (Logins { directory: home.path().join("logins") }, home.path().join("ca.pem"));
         fs::write(&ca, "authority").unwrap();
         logins.keep(&at("a:1"), None, "before").unwrap();
@@ -131,7 +131,7 @@ mod tests {
 
     #[test]
     fn a_login_is_kept_from_other_addresses_and_other_accounts() {
-        let home = tempfile::tempdir().unwrap();
+        let home = kunci_harness::tempdir();
         let logins = Logins { directory: home.path().join("logins") };
         logins.keep(&at("a:1,b:1"), None, "one").unwrap();
         logins.keep(&at("c:1"), None, "another").unwrap();

@@ -168,7 +168,7 @@ mod tests {
     /// A lease id needn't be an argument, which `ps` would show, and under `kunci exec` it needn't be given at all.
     #[test]
     fn a_lease_id_can_come_from_a_file_or_the_environment() {
-        let directory = tempfile::tempdir().unwrap();
+        let directory = kunci_harness::tempdir();
         let file = directory.path().join("lease");
         std::fs::write(&file, "from-a-file\n").unwrap();
         assert_eq!(proof(&format!("--lease-file {}", file.display())), lease_id("from-a-file"));

@@ -11,14 +11,17 @@ mod partial;
 mod restore;
 mod secure;
 
-use kunci_harness::cluster::{Dev, free_base_port, is_alive, signal, until};
-use kunci_harness::processes::{Ran, finish, kunci, run};
+use kunci_harness::cluster::{Dev, cluster, free_base_port, is_alive, signal, until};
+use kunci_harness::node::{Node, free_port};
+use kunci_harness::processes::{Background, Ran, kunci, run};
 use serde_json::Value;
-use std::fs::File;
-use std::process::{Child, Command};
-use tempfile::{NamedTempFile, TempDir};
+use std::path::Path;
+use std::process::Command;
+use tempfile::TempDir;
 
-/// A `kunci dev-cluster --cells`.
+const WITH_KEYS: [&str; 2] = ["--protocols", "http,native,redis,etcd"];
+
+/// A `kunci dev-cluster --cells` with one node in each cell, so no cell has elections.
 struct DevCells {
     dev: Dev,
     directory: TempDir,
@@ -26,8 +29,8 @@ struct DevCells {
 
 impl DevCells {
     fn start(count: &str) -> Self {
-        let directory = tempfile::tempdir().unwrap();
-        Self { dev: Dev::start_with(directory.path(), free_base_port(), 1, &["--cells", count]), directory }
+        let (directory, flags) = (kunci_harness::tempdir(), [["--cells", count], WITH_KEYS].concat());
+        Self { dev: Dev::start_with(directory.path(), free_base_port(), 1, &flags), directory }
     }
 
     /// A command that knows only the address of this cell.
@@ -60,44 +63,20 @@ impl DevCells {
     }
 }
 
-/// A running command whose output can be read meanwhile. It is killed when this is dropped.
-struct Background {
-    child: Option<Child>,
-    output: NamedTempFile,
+/// Starts a node that belongs to no cell, with the data directory `name` in `directory`, and waits until it answers.
+fn lone_node(directory: &Path, name: &str, flags: &[&str]) -> Node {
+    let peer = format!("--peer=127.0.0.1:{}", free_port());
+    let mut node =
+        Node::spawn(&directory.join(name), free_port(), &[&[&peer, "--wait-for-cluster"], flags].concat());
+    node.until("the node answers", |node| cluster(node.http()).is_some());
+    node
 }
 
-impl Background {
-    fn start(mut command: Command) -> Self {
-        let output = NamedTempFile::new().unwrap();
-        let file = || File::options().append(true).open(&output).unwrap();
-        Self { child: Some(command.stdout(file()).stderr(file()).spawn().unwrap()), output }
-    }
-
-    /// Waits for a whole line with this text, and returns all output so far.
-    fn until_said(&self, text: &str) -> String {
-        until(text, || {
-            std::fs::read_to_string(&self.output).ok().filter(|all| all.contains(text) && all.ends_with('\n'))
-        })
-    }
-
-    fn signal(&self, name: &str) {
-        signal(self.child.as_ref().unwrap().id(), name);
-    }
-
-    #[track_caller]
-    fn exits(mut self, code: i32, message: &str) {
-        let ran = finish(self.child.take().unwrap());
-        let all = std::fs::read_to_string(&self.output).unwrap();
-        assert!(ran.code == Some(code) && all.contains(message), "{:?}: {all}", ran.code);
-    }
-}
-
-impl Drop for Background {
-    fn drop(&mut self) {
-        if let Some(child) = &mut self.child {
-            drop((child.kill(), child.wait()));
-        }
-    }
+/// The same for a directory with a restored backup, once the node leads.
+fn restored_node(directory: &Path, name: &str, flags: &[&str]) -> Node {
+    let mut node = lone_node(directory, name, flags);
+    node.until("it leads", |node| cluster(node.http()).is_some_and(|body| body["leader"].is_u64()));
+    node
 }
 
 #[track_caller]

@@ -5,6 +5,7 @@ use kunci_client::testing::{
     AnswerFault, JournalEntry, NextRequests, RequestKind, TestServer, TestServerBuilder,
 };
 use kunci_client::{Client, Code, Ending, ErrorKind, HeldLock, Loss, Owner, Status};
+use kunci_harness::{HANG, eventually as until};
 use std::path::Path;
 use std::pin::pin;
 use std::process::Command;
@@ -16,7 +17,6 @@ use tokio::time::{Instant, sleep, timeout};
 const KUNCI: &str = env!("CARGO_BIN_EXE_kunci");
 /// Long enough that no lease expires in real time during a test.
 const TTL: Duration = Duration::from_secs(900);
-const WITHIN: Duration = Duration::from_secs(30);
 const MOMENT: Duration = Duration::from_millis(50);
 
 pub(crate) fn builder() -> TestServerBuilder {
@@ -25,7 +25,7 @@ pub(crate) fn builder() -> TestServerBuilder {
 
 async fn start() -> (TestServer, Client) {
     let server = builder().start().await.unwrap();
-    let options = |client: kunci_client::ClientBuilder| client.retry_timeout(WITHIN).through_outages(WITHIN);
+    let options = |client: kunci_client::ClientBuilder| client.retry_timeout(HANG).through_outages(HANG);
     let client = server.client_with(options).await.unwrap();
     (server, client)
 }
@@ -47,25 +47,16 @@ async fn acquires(server: &TestServer) -> Vec<JournalEntry> {
     entries.into_iter().filter(|entry| entry.op == RequestKind::Acquire).collect()
 }
 
-async fn until(what: &str, is_so: impl AsyncFn() -> bool) {
-    let waiting = async {
-        while !is_so().await {
-            sleep(MOMENT).await;
-        }
-    };
-    assert!(timeout(WITHIN, waiting).await.is_ok(), "never: {what}");
-}
-
 /// A connection that the server has answered on.
 async fn connection(server: &TestServer) -> BufReader<TcpStream> {
     let mut stream = BufReader::new(TcpStream::connect(server.endpoint()).await.unwrap());
     stream.write_all(b"P\n").await.unwrap();
-    assert!(timeout(WITHIN, stream.read_line(&mut String::new())).await.unwrap().unwrap() > 0);
+    assert!(timeout(HANG, stream.read_line(&mut String::new())).await.unwrap().unwrap() > 0);
     stream
 }
 
 async fn is_closed(mut stream: BufReader<TcpStream>) -> bool {
-    timeout(WITHIN, stream.read_to_end(&mut Vec::new())).await.is_ok()
+    timeout(HANG, stream.read_to_end(&mut Vec::new())).await.is_ok()
 }
 
 #[tokio::test]
@@ -73,7 +64,7 @@ async fn an_advance_past_the_ttl_ends_the_lease_at_its_holder_first() {
     let (server, client) = start().await;
     let lock = take(&client, "r").await;
     server.advance(TTL * 2).await.unwrap();
-    assert_eq!(timeout(WITHIN, lock.lost()).await, Ok(Loss::Deadline));
+    assert_eq!(timeout(HANG, lock.lost()).await, Ok(Loss::Deadline));
     assert_eq!(lease(&client).await, None);
 }
 
@@ -167,7 +158,7 @@ async fn links_can_be_silenced_restored_and_cut() {
     stream.write_all(b"P\n").await.unwrap();
     assert!(timeout(MOMENT * 4, stream.read_u8()).await.is_err());
     server.restore_links().await.unwrap();
-    assert_eq!(timeout(WITHIN, stream.read_u8()).await.unwrap().unwrap(), b'P');
+    assert_eq!(timeout(HANG, stream.read_u8()).await.unwrap().unwrap(), b'P');
     server.cut_links().await.unwrap();
     assert!(is_closed(stream).await);
 }
@@ -185,7 +176,7 @@ async fn somebody_else_holds_a_resource_until_it_is_released() {
 #[tokio::test]
 async fn an_acquire_waits_while_there_is_no_leader() {
     let (server, client) = start().await;
-    server.no_leader(WITHIN * 2).await.unwrap();
+    server.no_leader(HANG * 2).await.unwrap();
     let mut acquiring = pin!(take(&client, "r"));
     assert!(timeout(MOMENT * 4, &mut acquiring).await.is_err());
     server.restore_leader().await.unwrap();
@@ -218,7 +209,7 @@ async fn a_server_that_requires_access_lets_in_its_own_clients_only() {
 async fn the_server_ends_when_it_is_closed_or_dropped() {
     let (server, client) = start().await;
     let stream = connection(&server).await;
-    timeout(WITHIN, server.close()).await.unwrap();
+    timeout(HANG, server.close()).await.unwrap();
     assert!(is_closed(stream).await);
     assert_eq!(client.lock("r").acquire().await.unwrap_err().kind(), &ErrorKind::Closed);
 
@@ -239,7 +230,7 @@ async fn an_acquire_over_http_that_is_dropped_leaves_nothing_behind() {
     let acquire = || client.lock("r").ttl(TTL).acquire();
     let status = async || client.status("r").await.unwrap();
     for after_ms in 1..40 {
-        let held = timeout(WITHIN, acquire()).await.unwrap().unwrap();
+        let held = timeout(HANG, acquire()).await.unwrap().unwrap();
         let releasing = async {
             sleep(Duration::from_millis(20)).await;
             held.release().await.unwrap();
@@ -251,7 +242,7 @@ async fn an_acquire_over_http_that_is_dropped_leaves_nothing_behind() {
         .await;
     }
 
-    let _held = timeout(WITHIN, acquire()).await.unwrap().unwrap();
+    let _held = timeout(HANG, acquire()).await.unwrap().unwrap();
     let waiting = tokio::spawn(acquire());
     until("it waits", async || matches!(status().await, Status::Held { queue_length: 1, .. })).await;
     waiting.abort();

@@ -2,8 +2,7 @@
 
 use kunci_client::testing::{self, TestServerError};
 use kunci_client::{Client, Ending, HeldLock, Loss, Retry};
-use kunci_harness::cluster::done;
-use kunci_harness::node::{Node, free_port};
+use kunci_harness::Cluster;
 use std::error::Error;
 use std::path::Path;
 use std::time::Duration;
@@ -103,22 +102,13 @@ async fn the_examples_take_their_locks_and_give_them_back() {
 
 #[tokio::test]
 async fn the_example_with_tls_and_an_access_token_is_let_in() {
-    let directory = tempfile::tempdir().unwrap();
-    let at = directory.path().display();
-    done(&format!("cert ca --dir {at}"));
-    done(&format!("cert node 1 --host 127.0.0.1 --dir {at}"));
-    let flags = format!(
-        "--wait-for-cluster --peer 127.0.0.1:{} --tls-cert {at}/node-1.pem --tls-key {at}/node-1.key",
-        free_port()
-    );
-    let node =
-        Node::spawn(&directory.path().join("data"), free_port(), &flags.split(' ').collect::<Vec<_>>());
-    let address = node.http().to_string();
-    done(&format!(
-        "cluster init --endpoints {address} --ca {at}/ca.pem --admin-token-file {at}/my.token --retry-timeout 30s"
-    ));
+    let mut cluster = Cluster::of(1).flags("--tls-cert node-1.pem --tls-key node-1.key").stopped();
+    cluster.done("cert ca --dir .");
+    cluster.done("cert node 1 --host 127.0.0.1 --dir .");
+    cluster.start_all();
+    cluster.done("cluster form --ca ca.pem --admin-token-file my.token --retry-timeout 2m");
 
-    let client = connect(&address, directory.path()).await.unwrap();
+    let client = connect(&cluster.endpoints(), cluster.directory()).await.unwrap();
 
     assert!(if_free(&client).await.unwrap().is_some());
 }

@@ -1,8 +1,8 @@
 //! `kunci dev-cluster`.
 
+use kunci_harness::Cluster;
 use kunci_harness::cluster::{
-    Dev, Single, acquire, cluster, done, endpoints, free_base_port, holder, is_alive, kunci, signal, until,
-    voters, words,
+    Dev, acquire, cluster, done, free_base_port, holder, is_alive, kunci, signal, until, voters, words,
 };
 use std::net::TcpListener;
 
@@ -10,11 +10,11 @@ use std::net::TcpListener;
 /// dev-cluster doesn't restart the node.
 #[test]
 fn three_nodes_from_one_command_go_on_without_their_leader() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = kunci_harness::tempdir();
     let mut dev = Dev::start(directory.path(), free_base_port(), 3);
     let body = cluster(dev.http(1)).unwrap();
     assert_eq!(voters(&body), [1, 2, 3], "{body}");
-    assert_eq!(body["warnings"].as_array().map(Vec::len), Some(0), "{body}");
+    until("nothing is amiss", || cluster(dev.http(1))?["warnings"].as_array()?.is_empty().then_some(()));
     let pids: Vec<u32> = (0..3).map(|index| dev.pid(index).unwrap()).collect();
     for (index, pid) in pids.iter().enumerate() {
         let command = std::fs::read_to_string(format!("/proc/{pid}/cmdline")).unwrap();
@@ -47,45 +47,36 @@ fn three_nodes_from_one_command_go_on_without_their_leader() {
 /// With two nodes, the survivor can't elect a new leader whose health reports would replace those of the dead one.
 #[test]
 fn a_leader_whose_process_has_ended_is_not_shown_as_healthy() {
-    let directory = tempfile::tempdir().unwrap();
-    let dev = Dev::start(directory.path(), free_base_port(), 2);
-    let leader = dev.leader(&[0, 1]);
-    let is_healthy =
-        || cluster(dev.http(1 - leader)).unwrap()["nodes"][usize::from(leader)]["healthy"] == true;
+    let mut nodes = Cluster::of(2).start();
+    let leader = nodes.leader();
+    let follower = nodes.address(1 - leader);
+    let is_healthy = || cluster(follower).unwrap()["nodes"][leader]["healthy"] == true;
     until("the follower has the leader's report", || is_healthy().then_some(()));
 
-    signal(dev.pid(leader).unwrap(), "KILL");
+    nodes.kill(leader);
 
-    until("the follower notices", || {
-        dev.log(1 - leader).contains("the process of the leader has ended").then_some(())
-    });
+    nodes.node_mut(1 - leader).until_logged("the process of the leader has ended");
     assert!(!is_healthy());
 }
 
 /// A lower bound, which a busy machine can't miss. With the default a silent leader is replaced in under a second.
 #[test]
 fn a_longer_election_timeout_keeps_a_silent_leader_for_longer() {
-    let directory = tempfile::tempdir().unwrap();
-    let nodes =
-        ["a", "b", "c"].map(|name| Single::start(directory.path(), name, &["--election-timeout-ms", "1000"]));
-    done(&format!("cluster form --open {}", endpoints(&nodes)));
-    let leader = until("one leads", || nodes[0].cluster()["leader"].as_u64());
-    let index = usize::try_from(leader - 1).unwrap();
-    let began_at = tokio::time::Instant::now();
-    acquire(nodes[index].http(), "a", "w");
+    let nodes = Cluster::of(3).default_timeouts().flags("--election-timeout-ms 2000").start();
+    let (leader, began_at) = (nodes.leader(), tokio::time::Instant::now());
+    acquire(nodes.address(leader), "a", "w");
 
-    signal(nodes[index].node.pid(), "STOP");
+    nodes.pause(leader);
 
-    let other = &nodes[(index + 1) % 3];
-    until("another leads", || other.cluster()["leader"].as_u64().filter(|next| *next != leader));
-    assert!(began_at.elapsed().as_millis() >= 2_000, "{:?}", began_at.elapsed());
-    acquire(other.http(), "b", "w");
+    let next = nodes.leader();
+    assert!(began_at.elapsed().as_millis() >= 4_000, "{:?}", began_at.elapsed());
+    acquire(nodes.address(next), "b", "w");
 }
 
 /// All nodes are stopped and started again, and locks and tokens are as they were.
 #[test]
 fn a_second_start_goes_on_with_the_data() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = kunci_harness::tempdir();
     let base_port = free_base_port();
     let mut dev = Dev::start(directory.path(), base_port, 3);
     let id = cluster(dev.http(0)).unwrap()["clusterId"].clone();
@@ -103,7 +94,7 @@ fn a_second_start_goes_on_with_the_data() {
 
 #[test]
 fn a_second_start_is_refused_with_its_reason_if_the_cluster_requires_access() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = kunci_harness::tempdir();
     let (base_port, token) = (free_base_port(), directory.path().join("ops.token"));
     let mut dev = Dev::start(directory.path(), base_port, 1);
     for command in [
@@ -125,7 +116,7 @@ fn a_second_start_is_refused_with_its_reason_if_the_cluster_requires_access() {
 /// A node that lost its data replaces its old self under a new id.
 #[test]
 fn a_node_with_an_emptied_directory_comes_back_under_a_new_id() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = kunci_harness::tempdir();
     let base_port = free_base_port();
     let mut dev = Dev::start(directory.path(), base_port, 3);
     acquire(dev.http(0), "a", "w");
@@ -141,7 +132,7 @@ fn a_node_with_an_emptied_directory_comes_back_under_a_new_id() {
 
 #[test]
 fn no_node_outlives_a_dev_cluster_that_is_killed() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = kunci_harness::tempdir();
     let mut dev = Dev::start(directory.path(), free_base_port(), 2);
     let pids: Vec<u32> = (0..2).map(|index| dev.pid(index).unwrap()).collect();
 
@@ -153,7 +144,7 @@ fn no_node_outlives_a_dev_cluster_that_is_killed() {
 
 #[test]
 fn a_port_in_use_is_refused_by_its_number_before_any_node_starts() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = kunci_harness::tempdir();
     let base_port = free_base_port();
     let _taken = TcpListener::bind(("127.0.0.1", base_port + 11)).unwrap();
 

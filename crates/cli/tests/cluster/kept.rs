@@ -16,11 +16,14 @@ fn start(data: &Path, replication: &str) -> Node {
     let peers = format!("{peer},127.0.0.1:1");
     let flags = ["--peer", &peer, "--replication", replication, "--peers", &peers];
     let mut node = Node::spawn(data, free_port(), &flags[..if replication == "priority" { 6 } else { 4 }]);
-    until("the node serves", || {
-        assert!(node.ended().is_none(), "{}", node.words());
-        node.call("GET", "/readyz", None).ok().filter(|(status, _)| *status == 200)
-    });
+    node.until_ready();
     node
+}
+
+/// Runs a check for the directory of each release, all at once.
+pub(super) fn for_each_release(check: impl Fn(&Path) + Sync) {
+    let (all, check) = (releases::all(), &check);
+    std::thread::scope(|scope| all.iter().for_each(|release| _ = scope.spawn(move || check(release))));
 }
 
 fn copy(from: &Path, to: &Path) {
@@ -47,7 +50,7 @@ fn hold_in_session(node: &Node) -> Value {
 /// Writes a backup, and for each replication mode the directory of a killed node: a snapshot from that backup, and a log after
 /// it.
 fn keep(release: &Path) {
-    let (directory, backup) = (tempfile::tempdir().unwrap(), release.join("backup"));
+    let (directory, backup) = (kunci_harness::tempdir(), release.join("backup"));
     let first = start(&directory.path().join("first"), "quorum");
     let at = first.http();
     done(&format!("close db/ --prefix --reason migration --endpoints {at}"));
@@ -83,7 +86,7 @@ fn keep(release: &Path) {
 /// one revision, `q/a` and `q/b`. Its log ends with an acquire of `q/a` that waits.
 #[test]
 fn a_directory_that_two_keys_with_one_token_have_stopped_starts() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = kunci_harness::tempdir();
     let data = directory.path().join("data");
     copy(&releases::stopped("shared-token"), &data);
 
@@ -103,7 +106,7 @@ fn expect_state_of_backup(node: &Node) {
 }
 
 fn expect_goes_on(kept: &Path, replication: &str) {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = kunci_harness::tempdir();
     let data = directory.path().join("data");
     copy(kept, &data);
     let grant: Value = serde_json::from_slice(&std::fs::read(kept.with_extension("json")).unwrap()).unwrap();
@@ -138,13 +141,13 @@ fn this_release_goes_on_with_the_data_directories_and_backups_of_every_release()
     if let Some(release) = releases::to_write() {
         keep(&release);
     }
-    for release in releases::all() {
+    for_each_release(|release| {
         for replication in REPLICATION_MODES {
             expect_goes_on(&release.join(replication), replication);
         }
-        let directory = tempfile::tempdir().unwrap();
+        let directory = kunci_harness::tempdir();
         let (backup, data) = (release.join("backup"), directory.path().join("data"));
         done(&format!("backup restore {} --data {} --close-for 0s", backup.display(), data.display()));
         expect_state_of_backup(&start(&data, "quorum"));
-    }
+    });
 }

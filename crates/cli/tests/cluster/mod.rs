@@ -10,6 +10,7 @@ mod data;
 mod dev;
 mod exec;
 mod kept;
+mod on_call;
 mod salvage;
 mod secrets;
 mod secure_page;

@@ -1,6 +1,7 @@
 //! `kunci backup save --data` and `kunci repair` on the directories of real nodes.
 
-use kunci_harness::cluster::{Dev, acquire, done, free_base_port, is_alive, refused, signal, until};
+use kunci_harness::Cluster;
+use kunci_harness::cluster::{acquire, done, refused, until};
 use kunci_harness::log_store::log_files;
 use kunci_harness::node::{Node, free_port};
 use kunci_harness::releases;
@@ -29,7 +30,7 @@ fn token(node: &Node, resource: &str) -> u64 {
 
 #[tokio::test]
 async fn a_node_that_an_entry_stops_at_each_start_names_the_way_to_a_new_cluster() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = kunci_harness::tempdir();
     let [data, file] = ["data", "saved"].map(|name| directory.path().join(name));
     let node = Node::serving(&data, free_port(), &[]);
     for words in ["policy waitersMax=77", "access caller put ops --role admin", "acquire held --ttl 10m"] {
@@ -40,7 +41,7 @@ async fn a_node_that_an_entry_stops_at_each_start_names_the_way_to_a_new_cluster
     append_commands(&data, vec![write(false_znode()), floor(FLOOR), lease(1, 3_000_000)]).await;
 
     let mut node = Node::spawn(&data, free_port(), &["--peer", "127.0.0.1:0"]);
-    assert_eq!(until("the node ends", || node.ended()).code(), Some(70), "{}", node.words());
+    assert_eq!(node.wait().code(), Some(70), "{}", node.words());
     assert!(node.words().contains("`kunci backup save FILE --data DIR`"), "{}", node.words());
     assert!(refused(1, &format!("repair --data {}", data.display())).contains("can't be applied"));
     let before = contents(&data);
@@ -59,7 +60,7 @@ async fn a_node_that_an_entry_stops_at_each_start_names_the_way_to_a_new_cluster
 
 #[test]
 fn after_zeroed_writes_repair_fails_and_a_backup_still_goes_on_above_a_lost_token_floor() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = kunci_harness::tempdir();
     let [data, file] = ["data", "saved"].map(|name| directory.path().join(name));
     let node = Node::serving(&data, free_port(), &[]);
     token(&node, "first");
@@ -83,18 +84,17 @@ fn after_zeroed_writes_repair_fails_and_a_backup_still_goes_on_above_a_lost_toke
 
 #[test]
 fn verify_names_the_newest_of_the_backups_from_the_directories_of_a_cluster() {
-    let directory = tempfile::tempdir().unwrap();
-    let dev = Dev::start(directory.path(), free_base_port(), 3);
-    let leader = dev.leader(&[0, 1, 2]);
-    let stop = |index: u16| {
-        let (pid, file) = (dev.pid(index).unwrap(), directory.path().join(format!("saved-{index}")));
-        signal(pid, "KILL");
-        until("the node has ended", || (!is_alive(pid)).then_some(()));
-        done(&save(&dev.of_node(index, "data"), &file));
+    let mut cluster = Cluster::of(3).start();
+    let leader = cluster.leader();
+    let http = cluster.address(leader);
+    let mut stop = |index| {
+        let file = cluster.directory().join(format!("saved-{index}"));
+        cluster.kill(index);
+        done(&save(&cluster.data(index), &file));
         file.display().to_string()
     };
     let older = stop((leader + 1) % 3);
-    acquire(dev.http(leader), "later", "w");
+    acquire(http, "later", "w");
     let newer = stop(leader);
 
     let lines = done(&format!("backup verify {older} {newer} --json"));
@@ -106,10 +106,8 @@ fn verify_names_the_newest_of_the_backups_from_the_directories_of_a_cluster() {
 
 #[test]
 fn the_directories_of_every_release_give_a_backup_with_all_their_locks() {
-    for (release, replication) in
-        releases::all().iter().flat_map(|release| [(release, "quorum"), (release, "priority")])
-    {
-        let directory = tempfile::tempdir().unwrap();
+    let check = |release: &Path, replication: &str| {
+        let directory = kunci_harness::tempdir();
         let (kept, file) = (release.join(replication), directory.path().join("saved"));
         let grant: Value =
             serde_json::from_slice(&std::fs::read(kept.with_extension("json")).unwrap()).unwrap();
@@ -124,12 +122,15 @@ fn the_directories_of_every_release_give_a_backup_with_all_their_locks() {
             assert!(said.contains(why), "{}: {said}", kept.display());
         }
         assert!(token(&node, "later") > grant["fencingToken"].as_u64().unwrap() + (1 << 40));
-    }
+    };
+    super::kept::for_each_release(|release| {
+        ["quorum", "priority"].into_iter().for_each(|mode| check(release, mode))
+    });
 }
 
 #[test]
 fn no_command_calls_a_backup_restorable_whose_restore_would_fail() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = kunci_harness::tempdir();
     let [old, file] = [releases::all().remove(0).join("backup"), directory.path().join("saved")];
     std::fs::copy(old, &file).unwrap();
     let before = std::fs::read(&file).unwrap();
@@ -149,7 +150,7 @@ fn no_command_calls_a_backup_restorable_whose_restore_would_fail() {
 
 #[tokio::test]
 async fn verify_names_a_counter_that_only_an_older_backup_has_and_save_keeps_the_backup_of_another_cluster() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = kunci_harness::tempdir();
     let [one, two, other, first, second] =
         ["one", "two", "other", "first", "second"].map(|name| directory.path().join(name));
     for data in [&one, &other] {
@@ -172,7 +173,7 @@ async fn verify_names_a_counter_that_only_an_older_backup_has_and_save_keeps_the
 
 #[test]
 fn a_backup_from_an_older_directory_neither_replaces_a_newer_one_nor_is_preferred_to_it() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = kunci_harness::tempdir();
     let [data, older, file] = ["data", "older", "saved"].map(|name| directory.path().join(name));
     Node::serving(&data, free_port(), &[]).kill();
     assert!(std::process::Command::new("cp").arg("-a").args([&data, &older]).status().unwrap().success());
@@ -189,7 +190,7 @@ fn a_backup_from_an_older_directory_neither_replaces_a_newer_one_nor_is_preferre
 
 #[test]
 fn the_end_of_a_maintenance_block_leaves_closed_what_was_held_in_the_backup() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = kunci_harness::tempdir();
     let [data, file] = ["data", "saved"].map(|name| directory.path().join(name));
     let lost = Node::serving(&data, free_port(), &[]);
     for words in ["acquire pay --ttl 1h", "close pay --reason deploy"] {

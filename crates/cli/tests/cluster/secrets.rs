@@ -1,7 +1,8 @@
 //! No node writes a client's secret, such as an access token, to a file or shows it in a response.
 
 use kunci_api::AccessToken;
-use kunci_harness::cluster::{Single, until, voters};
+use kunci_harness::Cluster;
+use kunci_harness::cluster::{until, voters};
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
 use std::path::Path;
@@ -41,30 +42,30 @@ fn files_with(directory: &Path, secret: &str) -> Vec<String> {
 /// Two nodes log at the most verbose level, and clients present valid and invalid secrets in every possible way.
 #[test]
 fn no_secret_is_written_shown_or_passed_on() {
-    let directory = tempfile::tempdir().unwrap();
     let token_file = tempfile::NamedTempFile::new().unwrap();
     let node_token = "a node token that nobody else should ever see";
     std::fs::write(token_file.path(), node_token).unwrap();
-    let path = token_file.path().display().to_string();
-    let flags = ["--log-level", "trace", "--trace-one-in", "1", "--node-token-file", &path];
-    let (a, b) = (Single::start(directory.path(), "a", &flags), Single::start(directory.path(), "b", &flags));
+    let flags =
+        format!("--log-level trace --trace-one-in 1 --node-token-file {}", token_file.path().display());
+    let mut nodes = Cluster::of(2).flags(&flags).unformed();
+    let (a, b) = (nodes.address(0), nodes.address(1));
 
     let admin = AccessToken::new(&[7; 40]);
     let stolen = AccessToken::new(&[9; 40]);
     let init = format!(r#"{{"adminToken":{{"id":"{}","sha256":"{}"}}}}"#, admin.id(), admin.hash().hex());
-    let formed = say(a.http(), "POST /cluster/init", "", &init);
+    let formed = say(a, "POST /cluster/init", "", &init);
     assert!(formed.starts_with("HTTP/1.1 200 "), "{formed}");
     let mine = bearer(admin.reveal());
-    let added = say(a.http(), "POST /cluster/add", &mine, &format!(r#"{{"peer":"{}"}}"#, b.peer));
+    let added = say(a, "POST /cluster/add", &mine, &format!(r#"{{"peer":"{}"}}"#, nodes.peer(1)));
     assert!(added.starts_with("HTTP/1.1 200 "), "{added}");
     until("b is a voter", || {
-        let cluster = say(a.http(), "GET /cluster", &mine, "");
+        let cluster = say(a, "GET /cluster", &mine, "");
         let body = serde_json::from_str(cluster.split_once("\r\n\r\n").unwrap().1).ok()?;
         (voters(&body) == [1, 2]).then_some(())
     });
 
     let mut secrets = vec![admin.reveal().to_owned(), stolen.reveal().to_owned(), node_token.to_owned()];
-    for node in [a.http(), b.http()] {
+    for node in [a, b] {
         for shown in [admin.reveal(), stolen.reveal(), node_token] {
             for first in
                 ["GET /whoami", "GET /locks/x", "POST /locks/x/acquire", "GET /access", "GET /nowhere"]
@@ -84,19 +85,19 @@ fn no_secret_is_written_shown_or_passed_on() {
         say(node, "GET /whoami", &format!("cookie: __Host-kunci={session}\r\n"), "");
         secrets.push(session);
     }
-    let shown = ["GET /access", "GET /metrics", "GET /audit", "GET /cluster"]
-        .map(|call| say(a.http(), call, &mine, ""));
+    let shown =
+        ["GET /access", "GET /metrics", "GET /audit", "GET /cluster"].map(|call| say(a, call, &mine, ""));
     assert!(shown.iter().all(|answer| answer.starts_with("HTTP/1.1 200 ")), "{shown:?}");
 
-    drop((a, b));
+    (0..2).for_each(|index| nodes.kill(index));
     for secret in secrets {
         // The id in an access token is no secret, so only the part after it is searched for. That part may contain a `_`.
         let secret = secret.splitn(3, '_').last().unwrap();
-        assert_eq!(files_with(directory.path(), secret), [""; 0], "{secret}");
+        assert_eq!(files_with(nodes.directory(), secret), [""; 0], "{secret}");
         assert!(shown.iter().all(|answer| !answer.contains(secret)), "{secret}");
     }
     assert!(
-        !files_with(directory.path(), &admin.id().to_string()).is_empty(),
+        !files_with(nodes.directory(), &admin.id().to_string()).is_empty(),
         "the search finds what is there"
     );
 }

@@ -1,45 +1,17 @@
 //! Runs the setup of docs/secure-cluster.md, with a loopback address and a directory for each server.
 
-use kunci_harness::node::free_base_port;
-use kunci_harness::processes::{Ran, kunci, run};
+use kunci_harness::console::steps;
+use kunci_harness::node::{free_base_port, tolerate_slowness};
+use kunci_harness::processes::{Background, Ran, kunci, run};
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
+use std::process::Command;
 
 const PAGE: &str = include_str!("../../../../docs/secure-cluster.md");
 const HOSTS: [&str; 3] = ["127.0.0.11", "127.0.0.12", "127.0.0.13"];
 /// Stands in for scp: `scp -rp DIRECTORY HOST:` copies into the directory of that host.
 const SCP: &str = r#"scp() { mkdir "../${3%:}" && cp "$1" "$2" "../${3%:}"; }"#;
-
-/// A node, which is killed when this is dropped.
-struct Server(Child);
-
-impl Drop for Server {
-    fn drop(&mut self) {
-        drop((self.0.kill(), self.0.wait()));
-    }
-}
-
-/// One command of the page.
-struct Step<'page> {
-    /// The host before the prompt; empty for the operator's own machine.
-    host: &'page str,
-    command: &'page str,
-    output: Vec<&'page str>,
-}
-
-fn steps(page: &str) -> Vec<Step<'_>> {
-    let blocks = page.split("```console\n").skip(1).map(|rest| rest.split_once("```").unwrap().0);
-    let mut steps = Vec::new();
-    for line in blocks.flat_map(str::lines) {
-        match line.split_once("$ ") {
-            Some((host, command)) => steps.push(Step { host, command, output: Vec::new() }),
-            None => steps.last_mut().unwrap().output.push(line),
-        }
-    }
-    steps
-}
 
 fn run_in(directory: &Path, words: &str) -> Ran {
     run(kunci(None, words).current_dir(directory).env("XDG_CONFIG_HOME", directory))
@@ -47,7 +19,7 @@ fn run_in(directory: &Path, words: &str) -> Ran {
 
 #[test]
 fn six_commands_make_a_cluster_that_refuses_a_call_without_a_token() {
-    let (machines, port) = (tempfile::tempdir().unwrap(), free_base_port());
+    let (machines, port) = (kunci_harness::tempdir(), free_base_port());
     let own = machines.path().join("own");
     fs::create_dir(&own).unwrap();
     let page = PAGE
@@ -69,23 +41,20 @@ fn six_commands_make_a_cluster_that_refuses_a_call_without_a_token() {
                     Command::new("sh").args(["-c", &script]).current_dir(&own).status().unwrap().success()
                 );
             }
-            Some(words) if step.host.is_empty() => {
+            Some(words) if step.machine.is_empty() => {
                 let ran = run_in(&own, words);
                 let printed = format!("{}{}", ran.stdout, ran.stderr);
-                for part in step.output.iter().flat_map(|line| line.split('…')) {
+                for part in step.shown.iter().flat_map(|line| line.split('…')) {
                     assert!(printed.contains(part.trim()), "{words}: {ran:?}");
                 }
                 results.push(ran);
             }
             Some(words) => {
-                let home = machines.path().join(step.host);
-                let log = home.join("log");
-                let mut server = kunci(None, words);
-                server.current_dir(home).stdout(Stdio::null()).stderr(fs::File::create(&log).unwrap());
-                servers.push(Server(server.spawn().unwrap()));
-                kunci_harness::cluster::until("the node waits for a cluster", || {
-                    fs::read_to_string(&log).unwrap().contains("it waits").then_some(())
-                });
+                let mut command = kunci(None, words);
+                tolerate_slowness(command.current_dir(machines.path().join(step.machine)));
+                let server = Background::start(command);
+                server.until_said("it waits");
+                servers.push(server);
             }
         }
     }
@@ -103,7 +72,7 @@ fn six_commands_make_a_cluster_that_refuses_a_call_without_a_token() {
 
 #[test]
 fn secrets_are_private_and_go_only_where_they_are_needed() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = kunci_harness::tempdir();
     let ran = run_in(directory.path(), "cert cluster a b --json");
     let printed: serde_json::Value = serde_json::from_str(&ran.stdout).unwrap();
 
@@ -126,7 +95,7 @@ fn secrets_are_private_and_go_only_where_they_are_needed() {
 #[test]
 fn nothing_is_written_if_a_name_is_taken() {
     for taken in ["ca.key", "node.token", "b"] {
-        let directory = tempfile::tempdir().unwrap();
+        let directory = kunci_harness::tempdir();
         assert_eq!(run_in(directory.path(), "cert cluster a b a").code, Some(2));
         fs::write(directory.path().join(taken), "old").unwrap();
 

@@ -1,7 +1,8 @@
 //! What operators see of sessions on a real node: `kunci sessions`, the audit log and the metrics.
 
+use kunci_harness::Cluster;
 use kunci_harness::cluster::{acquire, done, refused, until};
-use kunci_harness::node::{Node, free_port, metrics_text};
+use kunci_harness::node::{Node, metrics_text};
 use serde_json::{Value, json};
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::net::TcpStream;
@@ -52,15 +53,15 @@ fn assert_has_metrics(node: &Node, lines: &[&str]) {
 
 #[test]
 fn a_session_is_listed_shown_ended_counted_and_recorded() {
-    let data = tempfile::tempdir().unwrap();
-    let node = Node::serving(data.path(), free_port(), &[]);
+    let cluster = Cluster::of(1).start();
+    let node = cluster.node(0);
     let at = format!("--endpoints {}", node.http());
     assert_eq!(done(&format!("sessions {at}")), "SESSION  OWNER  LEASES  WAITING  ENDS IN  AGE\n");
-    let id = begin(&node, 1, "worker\u{202e}7", &["a", "b"]);
-    let other = begin(&node, 2, "other", &["c"]);
+    let id = begin(node, 1, "worker\u{202e}7", &["a", "b"]);
+    let other = begin(node, 2, "other", &["c"]);
     acquire(node.http(), "alone", "without-session");
     assert_has_metrics(
-        &node,
+        node,
         &[
             "kunci_sessions 2",
             "kunci_etcd_sessions 0",
@@ -95,7 +96,7 @@ fn a_session_is_listed_shown_ended_counted_and_recorded() {
         assert!(said.ends_with("; `kunci sessions` lists the current ones\n"), "{said}");
     }
     let ended = |how, count| format!("kunci_native_sessions_ended_total{{end=\"{how}\"}} {count}");
-    assert_has_metrics(&node, &["kunci_native_session_leases 1", &ended("forced", 1), &ended("expired", 0)]);
+    assert_has_metrics(node, &["kunci_native_session_leases 1", &ended("forced", 1), &ended("expired", 0)]);
 
     let kinds = until("the denial is recorded", || {
         let (_, found) = node.call("GET", &format!("/audit?sessionId={id}"), None).unwrap();
@@ -104,7 +105,7 @@ fn a_session_is_listed_shown_ended_counted_and_recorded() {
         Some(kinds.collect::<Vec<_>>().join(" ")).filter(|kinds| kinds.ends_with("denied"))
     });
     assert_eq!(kinds, "session_began granted granted session_ended forced forced denied");
-    let audit = |words: &str| done(&format!("audit --data {} {words}", data.path().display()));
+    let audit = |words: &str| done(&format!("audit --data {} {words}", cluster.data(0).display()));
     let line = audit("--kind session_ended");
     assert!(line.contains("session_ended  forced") && line.contains(&format!("session {id}")), "{line}");
     assert_eq!(audit(&format!("--session {other}")).lines().count(), 2);
@@ -114,11 +115,11 @@ fn a_session_is_listed_shown_ended_counted_and_recorded() {
 
 #[test]
 fn all_pages_of_sessions_and_of_leases_are_printed() {
-    let data = tempfile::tempdir().unwrap();
-    let node = Node::serving(data.path(), free_port(), &[]);
-    let id = begin(&node, 0, "worker", &[]);
-    send_all(&node, (1..MANY).map(|number| format!("B {} 600\n", secret(number))));
-    send_all(&node, (0..MANY).map(|number| format!("A r{number} - 0 session={id} secret={}\n", secret(0))));
+    let cluster = Cluster::of(1).start();
+    let node = cluster.node(0);
+    let id = begin(node, 0, "worker", &[]);
+    send_all(node, (1..MANY).map(|number| format!("B {} 600\n", secret(number))));
+    send_all(node, (0..MANY).map(|number| format!("A r{number} - 0 session={id} secret={}\n", secret(0))));
 
     for (words, list) in [("sessions".to_owned(), "sessions"), (format!("sessions show {id}"), "leases")] {
         let all = json(&done(&format!("{words} --json --endpoints {}", node.http())));

@@ -11,13 +11,12 @@ use std::io::{self, BufRead as _, BufReader, Write as _};
 use std::net::TcpStream;
 use std::path::Path;
 use std::sync::Arc;
-use std::time::Duration;
 
 type Connection = BufReader<StreamOwned<ClientConnection, TcpStream>>;
 
 /// Makes an authority with certificates for two nodes and a client, and a node token.
 fn certificates() -> tempfile::TempDir {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = kunci_harness::tempdir();
     for what in ["ca", "node 1 --host 127.0.0.1", "node 2 --host 127.0.0.1", "client job"] {
         done(&format!("cert {what} --dir {}", directory.path().display()));
     }
@@ -30,12 +29,12 @@ fn start(directory: &Path, id: u8, flags: &str, ready: &str) -> Node {
     let flags = format!("--tls-cert @node-{id}.pem --tls-key @node-{id}.key {flags}");
     let flags = if flags.contains("--peer ") { flags } else { format!("--peer 127.0.0.1:0 {flags}") };
     let flags = flags.trim().replace('@', &format!("{}/", directory.display()));
-    let node = Node::spawn(
+    let mut node = Node::spawn(
         &directory.join(format!("data-{id}")),
         free_port(),
         &flags.split(' ').collect::<Vec<_>>(),
     );
-    until(ready, || node.words().contains(ready).then_some(()));
+    node.until_logged(ready);
     node
 }
 
@@ -53,7 +52,7 @@ fn connect(node: &Node, directory: &Path, version: &'static SupportedProtocolVer
         .unwrap();
     let session = ClientConnection::new(Arc::new(config), node.http().ip().into()).unwrap();
     let stream = TcpStream::connect(node.http()).unwrap();
-    stream.set_read_timeout(Some(Duration::from_secs(30))).unwrap();
+    stream.set_read_timeout(Some(kunci_harness::HANG)).unwrap();
     BufReader::new(StreamOwned::new(session, stream))
 }
 

@@ -1,8 +1,9 @@
 //! One request in the logs of two nodes.
 
-use kunci_harness::cluster::{Single, done, until, voters};
+use kunci_harness::{Cluster, until};
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
+use std::process::Command;
 
 const TRACE: &str = "4bf92f3577b34da6a3ce929d0e0e4736";
 
@@ -32,13 +33,9 @@ fn traceparent(answer: &str) -> &str {
 /// secret.
 #[test]
 fn a_followed_request_has_one_id_in_the_logs_of_both_nodes() {
-    let directory = tempfile::tempdir().unwrap();
-    let levels = "info,kunci::request=debug";
-    let leader = Single::start(directory.path(), "leader", &["--log-level", levels]);
-    let other = Single::start(directory.path(), "other", &["--log-level", levels, "--log-format", "json"]);
-    done(&format!("cluster init --open --endpoints {}", leader.url()));
-    done(&format!("cluster add {} --endpoints {}", other.peer, leader.url()));
-    until("the other one votes", || (voters(&other.cluster()).len() == 2).then_some(()));
+    let format = |index: usize, node: &mut Command| _ = node.args(["--log-format", ["text", "json"][index]]);
+    let cluster = Cluster::of(2).flags("--log-level info,kunci::request=debug").each(format).start();
+    let (leader, other) = (cluster.node(0), cluster.node(1));
 
     let answer = acquire(other.http(), "a", &format!("traceparent: 00-{TRACE}-00f067aa0ba902b7-01\r\n"));
 
@@ -48,11 +45,9 @@ fn a_followed_request_has_one_id_in_the_logs_of_both_nodes() {
     assert!(!parent.contains("00f067aa0ba902b7"), "the answer names what was done here: {parent}");
     let said =
         |words: &str, what: &str| words.lines().any(|line| line.contains(TRACE) && line.contains(what));
-    until("the leader has told of it", || {
-        said(&leader.node.words(), "the request is answered").then_some(())
-    });
-    until("and so has the other one", || said(&other.node.words(), "the request is answered").then_some(()));
-    let (here, there) = (leader.node.words(), other.node.words());
+    until("the leader has told of it", || said(&leader.words(), "the request is answered"));
+    until("and so has the other one", || said(&other.words(), "the request is answered"));
+    let (here, there) = (leader.words(), other.words());
     assert!(said(&there, "a request came over HTTP") && said(&there, "passed on to the leader"), "{there}");
     assert!(said(&here, "passed on to this node, which leads"), "{here}");
     let json = there.lines().find(|line| line.contains(TRACE)).unwrap();
@@ -65,14 +60,14 @@ fn a_followed_request_has_one_id_in_the_logs_of_both_nodes() {
     let quiet = acquire(other.http(), "b", "");
     let id = traceparent(&quiet)[3..35].to_owned();
     assert!(traceparent(&quiet).ends_with("-00") && id != TRACE, "{quiet}");
-    assert!(!leader.node.words().contains(&id) && !other.node.words().contains(&id), "nobody asked for it");
+    assert!(!leader.words().contains(&id) && !other.words().contains(&id), "nobody asked for it");
 }
 
 /// A setting that this build doesn't support is refused, not ignored.
 #[cfg(not(feature = "otlp"))]
 #[test]
 fn spans_are_sent_only_by_a_program_that_can() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = kunci_harness::tempdir();
     let line =
         format!("server --otlp 127.0.0.1:4318 --listen 127.0.0.1:0 --data {}", directory.path().display());
     let said = kunci_harness::cluster::refused(1, &line);

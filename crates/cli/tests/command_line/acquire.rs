@@ -2,6 +2,7 @@
 
 use kunci_harness::fake::commands::{finish, kunci, run, signal, until};
 use kunci_harness::fake::{Fake, NodeCondition};
+use kunci_harness::processes::Background;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -9,17 +10,11 @@ use tokio::time::Instant;
 fn a_wait_goes_on_with_the_same_request_id_until_the_grant() {
     let fake = Fake::start();
     fake.take();
-    let waiting = kunci(&fake, "acquire r --wait 10s").spawn().unwrap();
+    let waiting = Background::start(kunci(&fake, "acquire r --wait 10m"));
     until("the call was repeated", || fake.requests("acquire").len() >= 2);
-    until("it was asked who has it", || !fake.requests("/locks/r").is_empty());
-    std::thread::sleep(Duration::from_millis(100));
+    waiting.until_said("waiting for r (first in the queue): held by other under fencing token 1");
     fake.end_lease("released");
-    let ran = finish(waiting);
-    assert_eq!(ran.code, Some(0), "{ran:?}");
-    assert!(
-        ran.stderr.contains("waiting for r (first in the queue): held by other under fencing token 1"),
-        "{ran:?}"
-    );
+    waiting.exits(0, "");
     let asked = fake.requests("acquire");
     assert!(asked.iter().all(|body| body["requestId"] == asked[0]["requestId"]), "{asked:?}");
 }
@@ -57,12 +52,12 @@ fn an_acquire_whose_answer_was_lost_brings_the_same_lease() {
 fn a_wait_outlives_a_node_that_restarts_however_long_it_had_been_open() {
     let fake = Fake::start();
     fake.take();
-    let waiting = kunci(&fake, "acquire r --retry-timeout 350ms").spawn().unwrap();
+    fake.state().hold = kunci_harness::HANG;
+    let waiting = kunci(&fake, "acquire r --retry-timeout 4s").spawn().unwrap();
     until("it waits", || !fake.state().queue.is_empty());
-    std::thread::sleep(Duration::from_millis(300));
-    fake.set(NodeCondition::Broken);
-    std::thread::sleep(Duration::from_millis(50));
-    fake.set(NodeCondition::Fine);
+    std::thread::sleep(Duration::from_secs(4));
+    fake.shower(NodeCondition::Broken, 1);
+    until("it has asked again", || fake.requests("acquire").len() > 1);
     fake.end_lease("released");
     let ran = finish(waiting);
     assert_eq!(ran.code, Some(0), "{ran:?}");

@@ -16,7 +16,7 @@ fn variable(key: &str) -> String {
 
 /// Runs `kunci config show --json` three times: with these values as flags, as variables, and in a file.
 fn show_each_layer(values: &[(&str, &str)]) -> [Ran; 3] {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = kunci_harness::tempdir();
     let lines: Vec<_> = values.iter().map(|(key, value)| format!("{key} = '{value}'")).collect();
     std::fs::write(directory.path().join("kunci.toml"), lines.join("\n")).unwrap();
     let show = || kunci(None, "config show --json");
@@ -52,7 +52,7 @@ fn different_values_under_the_two_names_are_refused() {
 
 #[test]
 fn audit_finds_its_directory_by_either_name() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = kunci_harness::tempdir();
     let path = directory.path().to_str().unwrap();
     let by_flag = ["--dir", "--folder"].map(|flag| run(kunci(None, "audit").args([flag, path])));
     let by_variable =

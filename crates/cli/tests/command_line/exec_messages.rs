@@ -6,7 +6,7 @@ use std::os::unix::fs::PermissionsExt as _;
 
 #[test]
 fn a_script_whose_interpreter_is_missing_is_reported_as_not_started() {
-    let (fake, directory) = (Fake::start(), tempfile::tempdir().unwrap());
+    let (fake, directory) = (Fake::start(), kunci_harness::tempdir());
     let script = directory.path().join("script");
     std::fs::write(&script, "#!/no/such/interpreter\n").unwrap();
     std::fs::set_permissions(&script, std::fs::Permissions::from_mode(0o755)).unwrap();
@@ -19,16 +19,16 @@ fn a_script_whose_interpreter_is_missing_is_reported_as_not_started() {
 #[test]
 fn the_processes_that_a_successful_command_left_are_named_when_they_get_term() {
     let fake = Fake::start();
-    let ran = run(&mut exec(&fake, "--grace 100ms", "sleep 60 & echo $!"));
+    let ran = run(&mut exec(&fake, "--grace 100ms", "sleep 600 & echo $!"));
     assert!(ran.stderr.contains(&format!("that it left get TERM: {} (", ran.stdout.trim())), "{ran:?}");
 }
 
 #[test]
 #[cfg_attr(portable, ignore = "only a subreaper finds every daemon")]
 fn a_daemon_that_starts_after_a_handled_signal_is_named_and_runs_on() {
-    let (fake, directory) = (Fake::start(), tempfile::tempdir().unwrap());
+    let (fake, directory) = (Fake::start(), kunci_harness::tempdir());
     let script = "trap 'go=1' USR1; kill -USR1 $PPID; until [ $go ]; do sleep 0.01; done; \
-         setsid sh -c 'echo $$ >> pids; exec sleep 60' >/dev/null 2>&1 & until [ -s pids ]; do sleep 0.01; done";
+         setsid sh -c 'echo $$ >> pids; exec sleep 600' >/dev/null 2>&1 & until [ -s pids ]; do sleep 0.01; done";
 
     let ran = run(exec(&fake, "--signal-to command", script).current_dir(&directory));
 
@@ -45,9 +45,9 @@ fn a_daemon_that_starts_after_a_handled_signal_is_named_and_runs_on() {
 
 #[test]
 fn a_renewal_after_term_does_not_call_the_lock_safe() {
-    let (fake, directory) = (Fake::start(), tempfile::tempdir().unwrap());
+    let (fake, directory) = (Fake::start(), kunci_harness::tempdir());
     let script = "trap ': > term' TERM; echo $$ >> pids; while :; do sleep 0.05; done";
-    let wrapper = exec(&fake, "--ttl 6s --grace 1500ms", script).current_dir(&directory).spawn().unwrap();
+    let wrapper = exec(&fake, "--ttl 10s --grace 4s", script).current_dir(&directory).spawn().unwrap();
     let command = pids(&directory.path().join("pids"), 1)[0];
     fake.set(NodeCondition::NoQuorum);
     until("the command is being stopped", || directory.path().join("term").exists() || !is_alive(command));

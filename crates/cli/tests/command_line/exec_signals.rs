@@ -4,15 +4,14 @@ use kunci_harness::fake::Fake;
 use kunci_harness::fake::commands::{exec, finish, is_alive, pids, signal, until};
 use std::process::{Command, Stdio};
 use std::time::Duration;
-use tokio::time::Instant;
 
 /// `su -c` and `runuser -c` run their command in a new session, as this test does.
 #[test]
 fn a_job_in_a_session_of_its_own_has_ended_before_the_lock_is_released() {
-    let (fake, directory) = (Fake::start(), tempfile::tempdir().unwrap());
+    let (fake, directory) = (Fake::start(), kunci_harness::tempdir());
     let file = directory.path().join("pids");
     let script = format!(
-        "setsid --wait sh -c 'sleep 60 & echo $! >> {0}; echo $$ >> {0}; wait'; true",
+        "setsid --wait sh -c 'sleep 600 & echo $! >> {0}; echo $$ >> {0}; wait'; true",
         file.display()
     );
     let mut wrapper = exec(&fake, "", &script).spawn().unwrap();
@@ -30,7 +29,7 @@ fn a_signal_to_the_wrapper_reaches_the_whole_group_and_the_lock_is_released_afte
         [("TERM", 143), ("INT", 130), ("HUP", 129), ("QUIT", 131), ("USR1", 138), ("USR2", 140)]
     {
         let fake = Fake::start();
-        let directory = tempfile::tempdir().unwrap();
+        let directory = kunci_harness::tempdir();
         let file = directory.path().join("pids");
         // In a shell without job control a background process ignores INT and QUIT, so both run in the foreground.
         let script = format!("echo $$ >> {0}; sh -c 'echo $$ >> {0}; exec sleep 1000'", file.display());
@@ -47,18 +46,18 @@ fn a_signal_to_the_wrapper_reaches_the_whole_group_and_the_lock_is_released_afte
 #[test]
 fn a_command_that_takes_its_time_after_term_keeps_the_lock_until_it_has_ended() {
     let fake = Fake::start();
-    let directory = tempfile::tempdir().unwrap();
+    let directory = kunci_harness::tempdir();
     let file = directory.path().join("pids");
     let script =
-        format!("trap 'sleep 1.5; exit 4' TERM; echo $$ >> {}; while :; do sleep 0.05; done", file.display());
-    let wrapper = exec(&fake, "--ttl 1s", &script).spawn().unwrap();
+        format!("trap 'read x; exit 4' TERM; echo $$ >> {}; while :; do sleep 0.05; done", file.display());
+    let wrapper = exec(&fake, "--ttl 9s", &script).stdin(Stdio::piped()).spawn().unwrap();
     pids(&file, 1);
-    let signalled_at = Instant::now();
     signal(wrapper.id(), "TERM");
-    while signalled_at.elapsed() < Duration::from_millis(1200) {
-        assert!(!fake.is_free(), "released after {:?}, the command still ends", signalled_at.elapsed());
-        std::thread::sleep(Duration::from_millis(5));
-    }
+    let renewals = fake.requests("renew").len();
+    until("the lease is renewed twice more", || {
+        assert!(!fake.is_free(), "the lock was released, and the command still ends");
+        fake.requests("renew").len() >= renewals + 2
+    });
     let ran = finish(wrapper);
     assert_eq!(ran.code, Some(4), "{ran:?}");
     assert!(fake.is_free());
@@ -67,7 +66,7 @@ fn a_command_that_takes_its_time_after_term_keeps_the_lock_until_it_has_ended() 
 #[test]
 fn when_the_wrapper_gets_kill_its_command_dies_too() {
     let fake = Fake::start();
-    let directory = tempfile::tempdir().unwrap();
+    let directory = kunci_harness::tempdir();
     let file = directory.path().join("pids");
     let script = format!("echo $$ >> {}; exec sleep 1000", file.display());
     let mut wrapper = exec(&fake, "", &script).spawn().unwrap();
@@ -81,15 +80,16 @@ fn when_the_wrapper_gets_kill_its_command_dies_too() {
 #[test]
 fn what_the_command_leaves_behind_is_ended_before_the_lock_is_released() {
     let fake = Fake::start();
-    let directory = tempfile::tempdir().unwrap();
+    let directory = kunci_harness::tempdir();
     let file = directory.path().join("pids");
     // One ends on TERM, the other ignores it.
     let script = format!(
-        "sleep 1000 & echo $! >> {0}; sh -c 'trap \"\" TERM; echo $$ >> {0}; while :; do sleep 0.05; done' & sleep 0.3; exit 5",
+        "sleep 1000 & echo $! >> {0}; sh -c 'trap \"\" TERM; echo $$ >> {0}; while :; do sleep 0.05; done' & read x; exit 5",
         file.display()
     );
-    let wrapper = exec(&fake, "--grace 300ms", &script).spawn().unwrap();
+    let mut wrapper = exec(&fake, "--grace 300ms", &script).stdin(Stdio::piped()).spawn().unwrap();
     let left_behind = pids(&file, 2);
+    drop(wrapper.stdin.take());
     until("the lock is released", || {
         let is_free = fake.is_free();
         assert!(!is_free || !left_behind.iter().any(|pid| is_alive(*pid)), "released while one lives");
@@ -101,7 +101,7 @@ fn what_the_command_leaves_behind_is_ended_before_the_lock_is_released() {
 #[test]
 fn stop_and_continue_in_time_harm_nothing() {
     let fake = Fake::start();
-    let wrapper = exec(&fake, "--ttl 5s", "sleep 0.8; exit 6").spawn().unwrap();
+    let wrapper = exec(&fake, "--ttl 10m", "read x; exit 6").stdin(Stdio::piped()).spawn().unwrap();
     until("it holds", || !fake.is_free());
     for _ in 0..3 {
         signal(wrapper.id(), "TSTP");
@@ -116,17 +116,17 @@ fn stop_and_continue_in_time_harm_nothing() {
 #[test]
 fn whoever_the_command_orphans_is_buried_while_it_runs() {
     let fake = Fake::start();
-    let script = "n=0; while [ $n -lt 100 ]; do (true &); (sh -c true &); (setsid true &); n=$((n+1)); done; sleep 0.3; \
-                  cat /proc/[0-9]*/stat 2>/dev/null | grep -c \") Z $PPID \"; exit 7";
+    let script = "n=0; while [ $n -lt 100 ]; do (true &); (sh -c true &); (setsid true &); n=$((n+1)); done; \
+                  while cat /proc/[0-9]*/stat 2>/dev/null | grep -q \") Z $PPID \"; do sleep 0.05; done; exit 7";
     let ran = finish(exec(&fake, "", script).spawn().unwrap());
-    assert_eq!((ran.code, ran.stdout.as_str()), (Some(7), "0\n"), "{ran:?}");
+    assert_eq!(ran.code, Some(7), "{ran:?}");
 }
 
 /// Processes that the shell started beside the wrapper, such as `>(tee log)`, aren't ended together with the command.
 #[test]
 fn children_from_before_the_command_are_left_alone() {
     let fake = Fake::start();
-    let directory = tempfile::tempdir().unwrap();
+    let directory = kunci_harness::tempdir();
     let log = directory.path().join("log");
     let script = format!(
         "exec {} exec r -- echo done > >(sleep 0.5; cat >{})",
@@ -165,8 +165,8 @@ fn signals_are_ignored_and_blocked_for_the_command_as_they_were_for_the_wrapper(
 fn a_signal_that_was_ignored_at_the_start_ends_neither_wrapper_nor_command() {
     let fake = Fake::start();
     let mut command = Command::new("env");
-    command.args(["--ignore-signal=INT,HUP", env!("CARGO_BIN_EXE_kunci"), "exec", "r", "--", "sleep", "1"]);
-    command.env("KUNCI_ENDPOINTS", fake.url()).stderr(Stdio::piped());
+    command.args(["--ignore-signal=INT,HUP", env!("CARGO_BIN_EXE_kunci"), "exec", "r", "--", "cat"]);
+    command.env("KUNCI_ENDPOINTS", fake.url()).stdin(Stdio::piped()).stderr(Stdio::piped());
     let wrapper = command.spawn().unwrap();
     until("it holds", || !fake.is_free());
     signal(wrapper.id(), "INT");

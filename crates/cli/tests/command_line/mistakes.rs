@@ -16,7 +16,7 @@ fn assert_refused(directory: &Path, words: &str, cause: &str) {
 
 #[test]
 fn every_file_without_end_or_in_utf_16_is_refused_as_that() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = kunci_harness::tempdir();
     fs::write(directory.path().join("wide"), b"\xff\xfea\0").unwrap();
     for command in [
         "ls --ca",
@@ -33,7 +33,7 @@ fn every_file_without_end_or_in_utf_16_is_refused_as_that() {
 
 #[test]
 fn settings_that_would_do_something_else_in_silence_are_refused() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = kunci_harness::tempdir();
     fs::write(directory.path().join("short"), "secret").unwrap();
     for (flag, cause) in [
         ("--log-level warning", "expected error, warn, info"),
@@ -49,7 +49,7 @@ fn settings_that_would_do_something_else_in_silence_are_refused() {
 
 #[test]
 fn a_directory_named_tilde_that_exists_and_a_bare_log_target_are_accepted() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = kunci_harness::tempdir();
     fs::create_dir_all(directory.path().join("~/kunci")).unwrap();
     let ran = run_in(directory.path(), "config check --data ~/kunci --log-level WARN,kunci_server,openraft");
     assert_eq!(ran.code, Some(0), "{ran:?}");
@@ -57,7 +57,7 @@ fn a_directory_named_tilde_that_exists_and_a_bare_log_target_are_accepted() {
 
 #[test]
 fn a_node_says_why_it_ends_at_every_log_level() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = kunci_harness::tempdir();
     for level in ["off", "kunci_replica=debug"] {
         let words = format!("server --log-level {level} --tls-cert missing.pem --tls-key missing.key");
         assert_refused(directory.path(), &words, "missing.");
@@ -74,7 +74,7 @@ fn a_wildcard_in_a_rule_is_refused() {
 
 #[test]
 fn audit_says_so_when_a_variable_makes_it_read_files_instead_of_the_cluster() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = kunci_harness::tempdir();
     let notice = format!("reading the files in {}; --endpoints asks a cluster", directory.path().display());
     for variable in ["KUNCI_DATA", "KUNCI_AUDIT_DIR"] {
         let ran = run(kunci(None, "audit").env(variable, directory.path()));

@@ -6,7 +6,7 @@ use std::fs;
 
 #[test]
 fn an_access_token_with_an_unknown_outcome_is_kept_beside_the_old_one() {
-    let (fake, directory) = (Fake::start(), tempfile::tempdir().unwrap());
+    let (fake, directory) = (Fake::start(), kunci_harness::tempdir());
     let file = directory.path().join("token");
     fs::write(&file, "old").unwrap();
     fake.set(NodeCondition::Broken);

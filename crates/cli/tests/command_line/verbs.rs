@@ -137,7 +137,7 @@ fn completions_and_manual_pages_are_written() {
         let ran = run(&mut kunci(&fake, &format!("completions {shell}")));
         assert!(ran.code == Some(0) && ran.stdout.contains("force-release"), "{shell}");
     }
-    let directory = tempfile::tempdir().unwrap();
+    let directory = kunci_harness::tempdir();
     let ran = run(kunci(&fake, "man").arg(directory.path()));
     assert_eq!(ran.code, Some(0), "{ran:?}");
     let page = std::fs::read_to_string(directory.path().join("kunci-exec.1")).unwrap();

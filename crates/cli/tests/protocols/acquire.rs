@@ -21,7 +21,7 @@ fn waiting(server: &Server, options: &str) -> Child {
 #[test]
 fn an_interrupted_wait_leaves_nothing_in_the_queue() {
     let server = Server::start();
-    assert_eq!(run(&mut acquire(&server, "--ttl 1m")).code, Some(0));
+    assert_eq!(run(&mut acquire(&server, "--ttl 10m")).code, Some(0));
     for (name, code) in [("INT", 130), ("TERM", 143)] {
         let waiting = waiting(&server, "--owner w");
         signal(waiting.id(), name);
@@ -34,10 +34,15 @@ fn an_interrupted_wait_leaves_nothing_in_the_queue() {
 #[test]
 fn a_wait_keeps_its_request_and_its_place_while_the_node_starts_again() {
     let mut server = Server::start();
-    assert_eq!(run(&mut acquire(&server, "--ttl 3s")).code, Some(0));
-    let first = waiting(&server, "--owner first --request-id q1");
-    let second = waiting(&server, "--owner second");
+    assert_eq!(run(&mut acquire(&server, "--ttl 10m")).code, Some(0));
+    let first = waiting(&server, "--owner first --request-id q1 --retry-timeout 10m");
+    let second = waiting(&server, "--owner second --retry-timeout 10m");
     server = server.restarted(Duration::from_millis(400));
+    until("both have come back", || {
+        let queue = server.node.call("GET", "/locks/r/queue", None).unwrap().1;
+        queue.to_string().matches(r#""attached":true"#).count() == 2
+    });
+    server.force("r");
     let grant = finish(first);
     assert_eq!(grant.code, Some(0), "{grant:?}");
     assert_eq!(grant.json()["requestId"], "q1");

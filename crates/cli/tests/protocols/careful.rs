@@ -43,7 +43,7 @@ fn an_acquire_whose_answer_cannot_be_written_gives_the_lock_back() {
     let server = Server::start();
     for protocol in ["native", "http"] {
         let full: File = OpenOptions::new().write(true).open("/dev/full").unwrap();
-        let ended = kunci("acquire r").args(server.option(protocol)).stdout(full).output().unwrap();
+        let ended = kunci("acquire r --ttl 10m").args(server.option(protocol)).stdout(full).output().unwrap();
         let said = String::from_utf8_lossy(&ended.stderr);
         assert_eq!(ended.status.code(), Some(74), "{said}");
         assert!(said.contains("so the lock was given back"), "{said}");
@@ -58,7 +58,7 @@ fn a_closed_pipe_changes_the_exit_code_only_if_a_secret_is_lost() {
     std::fs::write(&file, "[policy]\nttlMsMax = 1234000\n").unwrap();
     let apply = format!("apply {} --dry-run", file.path().display());
 
-    for (words, code) in [("status r", 0), (&apply, 4), ("acquire r", 74)] {
+    for (words, code) in [("status r", 0), (&apply, 4), ("acquire r --ttl 10m", 74)] {
         let (reader, writer) = std::io::pipe().unwrap();
         drop(reader);
         // A child of another test may have the reader until it executes its program.

@@ -13,6 +13,8 @@ fn elect(server: &Server, directory: &Path, on_gain: &str) -> Child {
 
 fn elect_with(server: &Server, directory: &Path, options: &[&str]) -> Child {
     let mut command = kunci("elect r");
+    // No lease expires while a test waits for its release.
+    command.args((!options.contains(&"--ttl")).then_some("--ttl=10m"));
     command.args(server.option("native")).args(options);
     command.current_dir(directory).process_group(0).spawn().unwrap()
 }
@@ -22,7 +24,7 @@ fn a_leader_steps_down_before_a_signal_ends_it() {
     let server = Server::start();
     let real_time = [34, 64].into_iter().filter(|_| !cfg!(portable));
     for number in [libc::SIGABRT, libc::SIGSEGV, libc::SIGXCPU].into_iter().chain(real_time) {
-        let directory = tempfile::tempdir().unwrap();
+        let directory = kunci_harness::tempdir();
         let sidecar = elect(&server, directory.path(), "echo $$ >> pids");
         pids(&directory.path().join("pids"), 1);
         signal(sidecar.id(), &number.to_string());
@@ -33,7 +35,7 @@ fn a_leader_steps_down_before_a_signal_ends_it() {
 
 #[test]
 fn a_leader_steps_down_before_it_is_suspended_and_campaigns_again_afterwards() {
-    let (server, directory) = (Server::start(), tempfile::tempdir().unwrap());
+    let (server, directory) = (Server::start(), kunci_harness::tempdir());
     let sidecar = elect(&server, directory.path(), "echo $$ >> pids");
     let stat = format!("/proc/{}/stat", sidecar.id());
     for (gains, name) in [(1, "TSTP"), (2, "TTIN")] {
@@ -51,9 +53,9 @@ fn a_leader_steps_down_before_it_is_suspended_and_campaigns_again_afterwards() {
 fn an_unfinished_hook_ends_with_its_child_in_another_session() {
     let server = Server::start();
     for name in ["TERM", "KILL"] {
-        let directory = tempfile::tempdir().unwrap();
+        let directory = kunci_harness::tempdir();
         let sidecar =
-            elect(&server, directory.path(), "setsid sh -c 'echo $$ >> pids; exec sleep 60' & wait");
+            elect(&server, directory.path(), "setsid sh -c 'echo $$ >> pids; exec sleep 600' & wait");
         let child = pids(&directory.path().join("pids"), 1)[0];
         signal(sidecar.id(), name);
         until(&format!("the child is dead after {name}"), || !is_alive(child));
@@ -72,7 +74,7 @@ fn with_service(server: &Server, directory: &Path, service: &str, options: &[&st
     (sidecar, pids(&directory.join("pids"), 1)[0])
 }
 
-const SERVICE: &str = "sh -c 'echo $$ >> pids; exec sleep 60'";
+const SERVICE: &str = "sh -c 'echo $$ >> pids; exec sleep 600'";
 
 #[test]
 fn a_service_that_a_finished_hook_has_started_runs_on_and_only_a_daemon_allows_the_release() {
@@ -80,8 +82,8 @@ fn a_service_that_a_finished_hook_has_started_runs_on_and_only_a_daemon_allows_t
     for (prefix, code, is_free) in
         [("setsid", 0, true), ("", 76, false)].into_iter().skip(cfg!(portable).into())
     {
-        let directory = tempfile::tempdir().unwrap();
-        let options = ["--on-loss", "true", "--grace", "200ms"];
+        let directory = kunci_harness::tempdir();
+        let options = ["--on-loss", "true", "--grace", "3s"];
         let (sidecar, service) =
             with_service(&server, directory.path(), &format!("{prefix} {SERVICE}"), &options);
         signal(sidecar.id(), "TERM");
@@ -98,7 +100,7 @@ fn a_service_that_a_finished_hook_has_started_runs_on_and_only_a_daemon_allows_t
 
 #[test]
 fn the_release_waits_for_a_service_that_on_loss_has_only_signalled() {
-    let (server, directory) = (Server::start(), tempfile::tempdir().unwrap());
+    let (server, directory) = (Server::start(), kunci_harness::tempdir());
     let slow = r#"sh -c 'trap "sleep 0.5; exit" TERM; echo $$ >> pids; while sleep 0.05; do :; done'"#;
     let (sidecar, service) =
         with_service(&server, directory.path(), slow, &["--on-loss", "kill $(cat pids)"]);
@@ -108,7 +110,7 @@ fn the_release_waits_for_a_service_that_on_loss_has_only_signalled() {
 
 #[test]
 fn after_a_failed_on_loss_the_lock_stays_and_the_exit_code_is_76() {
-    let (server, directory) = (Server::start(), tempfile::tempdir().unwrap());
+    let (server, directory) = (Server::start(), kunci_harness::tempdir());
     let sidecar =
         elect_with(&server, directory.path(), &["--on-gain", "echo $$ >> pids", "--on-loss", "exit 3"]);
     pids(&directory.path().join("pids"), 1);
@@ -120,9 +122,9 @@ fn after_a_failed_on_loss_the_lock_stays_and_the_exit_code_is_76() {
 
 #[test]
 fn on_loss_runs_when_the_sidecar_is_killed_or_paused() {
-    for name in ["KILL", "STOP"] {
-        let (server, directory) = (Server::start(), tempfile::tempdir().unwrap());
-        let options = ["--on-loss", "kill $(cat pids)", "--ttl", "3s"];
+    for (name, ttl) in [("KILL", "10m"), ("STOP", "8s")] {
+        let (server, directory) = (Server::start(), kunci_harness::tempdir());
+        let options = ["--on-loss", "kill $(cat pids)", "--ttl", ttl];
         let (mut sidecar, service) = with_service(&server, directory.path(), SERVICE, &options);
         signal(sidecar.id(), name);
         until(&format!("the service has ended after {name}"), || !is_alive(service));
@@ -134,7 +136,7 @@ fn on_loss_runs_when_the_sidecar_is_killed_or_paused() {
 /// systemd's default `KillMode` does this.
 #[test]
 fn term_to_the_process_that_waits_to_run_on_loss_does_not_end_the_hook() {
-    let (server, directory) = (Server::start(), tempfile::tempdir().unwrap());
+    let (server, directory) = (Server::start(), kunci_harness::tempdir());
     let sidecar = elect(&server, directory.path(), "echo $$ >> pids");
     let on_gain = pids(&directory.path().join("pids"), 1)[0];
     until("--on-gain has ended", || !is_alive(on_gain));
@@ -159,7 +161,7 @@ fn stop_first_runs_on_loss_without_the_cluster_and_ends_if_that_fails() {
 
 #[test]
 fn a_candidate_is_in_the_queue_only_while_its_health_check_succeeds() {
-    let (server, directory) = (Server::start(), tempfile::tempdir().unwrap());
+    let (server, directory) = (Server::start(), kunci_harness::tempdir());
     server.hold("--ttl 5m");
     let options = ["--health-check", "echo $$ >> pids; test -e well", "--health-interval", "20ms"];
     let sidecar = elect_with(&server, directory.path(), &options);
@@ -176,15 +178,15 @@ fn a_candidate_is_in_the_queue_only_while_its_health_check_succeeds() {
 #[test]
 fn a_leader_steps_down_after_three_failed_checks_in_a_row_or_one_that_hangs() {
     // The first check succeeds only at its third run on the leader.
-    for (on_leader, runs) in [("[ $(wc -l < pids) = 3 ]", 6), ("exec sleep 60", 1)] {
-        let (server, directory) = (Server::start(), tempfile::tempdir().unwrap());
+    for (on_leader, runs) in [("[ $(wc -l < pids) = 3 ]", 6), ("exec sleep 600", 1)] {
+        let (server, directory) = (Server::start(), kunci_harness::tempdir());
         let check =
             format!("if [ $KUNCI_FENCING_TOKEN ]; then echo $$ >> pids; {on_leader}; else [ ! -e pids ]; fi");
         let options = [
             "--health-check",
             &check,
             "--health-interval=50ms",
-            "--health-timeout=3s",
+            "--health-timeout=5s",
             "--on-loss",
             ": > lost",
         ];
@@ -199,9 +201,9 @@ fn a_leader_steps_down_after_three_failed_checks_in_a_row_or_one_that_hangs() {
 
 #[test]
 fn work_that_is_left_from_an_earlier_leadership_prevents_the_release() {
-    let (server, directory) = (Server::start(), tempfile::tempdir().unwrap());
+    let (server, directory) = (Server::start(), kunci_harness::tempdir());
     let (once, leads) = (format!("test -e pids && exit; {SERVICE}"), directory.path().join("leads"));
-    let options = ["--on-loss", "true", "--grace", "200ms"];
+    let options = ["--on-loss", "true", "--grace", "3s"];
     let (sidecar, service) = with_service(&server, directory.path(), &once, &options);
     server.force("r");
     until("it holds the lock again", || !server.is_free("r"));
@@ -215,7 +217,7 @@ fn work_that_is_left_from_an_earlier_leadership_prevents_the_release() {
 
 #[test]
 fn an_on_loss_that_prints_works_after_the_reader_of_the_log_has_died() {
-    let (server, directory) = (Server::start(), tempfile::tempdir().unwrap());
+    let (server, directory) = (Server::start(), kunci_harness::tempdir());
     let hooks = ["--on-gain", "echo $$ >> pids", "--on-loss", "echo stopping && echo now >&2"];
     let mut sidecar = elect_with(&server, directory.path(), &hooks);
     (sidecar.stdout, sidecar.stderr) = (None, None);

@@ -15,9 +15,9 @@ struct HookedSidecar {
 impl HookedSidecar {
     /// Starts it with HUP ignored, as `nohup` does. Its grace is longer than any wait of a test.
     fn start(server: &Server, on_gain: &str, on_loss: &str) -> Self {
-        let (mut command, directory) = (Command::new("env"), tempfile::tempdir().unwrap());
+        let (mut command, directory) = (Command::new("env"), kunci_harness::tempdir());
         command.args(["--default-signal", "--ignore-signal=HUP", kunci_harness::program()]);
-        command.args(["elect", "r", "--ttl=5m", "--grace=2m"]);
+        command.args(["elect", "r", "--ttl=1h", "--grace=10m"]);
         command.args(server.option("native")).args(["--on-gain", on_gain, "--on-loss", on_loss]);
         // Only a leader's health check gets the token, and only after the end of `--on-gain`.
         let check = "[ -z $KUNCI_FENCING_TOKEN ] || echo $$ >> checks";
@@ -80,7 +80,7 @@ fn a_leader_says_why_it_steps_down() {
 #[test]
 fn after_a_failed_on_loss_the_sidecar_does_not_wait_for_the_service() {
     let server = Server::start();
-    let sidecar = HookedSidecar::start(&server, "sleep 120 >/dev/null 2>&1 & echo $! >> service", "false");
+    let sidecar = HookedSidecar::start(&server, "sleep 600 >/dev/null 2>&1 & echo $! >> service", "false");
     let service = sidecar.number("service");
     sidecar.number("checks");
 
@@ -92,7 +92,7 @@ fn after_a_failed_on_loss_the_sidecar_does_not_wait_for_the_service() {
 
 #[test]
 fn on_loss_gets_a_new_process_if_the_one_that_waited_was_killed() {
-    let (server, directory) = (Server::start(), tempfile::tempdir().unwrap());
+    let (server, directory) = (Server::start(), kunci_harness::tempdir());
     let mut command = kunci("elect r");
     command.args(server.option("native")).args([
         "--on-gain",

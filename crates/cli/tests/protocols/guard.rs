@@ -19,7 +19,7 @@ const HOLD: &str = "$K acquire r --ttl 1h >/dev/null";
 
 #[test]
 fn the_lock_of_a_script_is_free_when_it_exits_and_its_code_is_passed_on() {
-    let (server, directory) = (Server::start(), tempfile::tempdir().unwrap());
+    let (server, directory) = (Server::start(), kunci_harness::tempdir());
     let script = format!("{HOLD} && $K status r --json; exit 7");
 
     let ran = run(&mut guard(&server, directory.path(), "", &script));
@@ -30,9 +30,9 @@ fn the_lock_of_a_script_is_free_when_it_exits_and_its_code_is_passed_on() {
 
 #[test]
 fn a_lock_stays_while_a_daemon_of_the_program_lives() {
-    let (server, directory) = (Server::start(), tempfile::tempdir().unwrap());
+    let (server, directory) = (Server::start(), kunci_harness::tempdir());
     let script = format!(
-        "{HOLD}; setsid sh -c 'echo $PPID >> $PIDS; echo $$ >> $PIDS; exec sleep 60' >/dev/null 2>&1 & wait"
+        "{HOLD}; setsid sh -c 'echo $PPID >> $PIDS; echo $$ >> $PIDS; exec sleep 600' >/dev/null 2>&1 & wait"
     );
     let mut guardian = guard(&server, directory.path(), "", &script).spawn().unwrap();
     let [program, daemon] = pids(&directory.path().join("pids"), 2)[..] else { panic!("two processes") };
@@ -49,9 +49,10 @@ fn a_lock_stays_while_a_daemon_of_the_program_lives() {
 
 #[test]
 fn a_guardian_that_is_told_to_stop_waiting_leaves_the_lock() {
-    let (server, directory) = (Server::start(), tempfile::tempdir().unwrap());
-    let script =
-        format!("{HOLD}; echo $$ >> $PIDS; setsid sh -c 'echo $$ >> $PIDS; exec sleep 60' >/dev/null 2>&1 &");
+    let (server, directory) = (Server::start(), kunci_harness::tempdir());
+    let script = format!(
+        "{HOLD}; echo $$ >> $PIDS; setsid sh -c 'echo $$ >> $PIDS; exec sleep 600' >/dev/null 2>&1 &"
+    );
     let file = directory.path().join("guard").display().to_string();
     let mut guardian = guard(&server, directory.path(), &format!("--file {file}"), &script).spawn().unwrap();
     let daemon = pids(&directory.path().join("pids"), 2)[1];
@@ -70,10 +71,10 @@ fn a_guardian_that_is_told_to_stop_waiting_leaves_the_lock() {
 
 #[test]
 fn a_child_from_before_the_guardian_is_not_waited_for_and_term_reaches_the_program() {
-    let (server, directory) = (Server::start(), tempfile::tempdir().unwrap());
-    let inner = guard(&server, directory.path(), "", &format!("{HOLD}; echo $$ >> $PIDS; exec sleep 60"));
+    let (server, directory) = (Server::start(), kunci_harness::tempdir());
+    let inner = guard(&server, directory.path(), "", &format!("{HOLD}; echo $$ >> $PIDS; exec sleep 600"));
     let mut shell = Command::new("sh");
-    shell.args(["-c", r#"sleep 60 >/dev/null 2>&1 & echo $! >> $PIDS; exec "$@""#, "sh"]);
+    shell.args(["-c", r#"sleep 600 >/dev/null 2>&1 & echo $! >> $PIDS; exec "$@""#, "sh"]);
     shell
         .arg(inner.get_program())
         .args(inner.get_args())
@@ -91,11 +92,11 @@ fn a_child_from_before_the_guardian_is_not_waited_for_and_term_reaches_the_progr
 
 #[test]
 fn a_supervisor_ends_the_sessions_of_a_killed_guardian_but_not_of_a_running_one() {
-    let (server, directory) = (Server::start(), tempfile::tempdir().unwrap());
+    let (server, directory) = (Server::start(), kunci_harness::tempdir());
     let file = directory.path().join("guard");
     let end = |protocol| server.ask(protocol, &format!("guard --end {}", file.display()));
     assert_eq!(end("native").code, Some(0), "a first run has no file yet");
-    let script = format!("{HOLD}; echo $$ >> $PIDS; exec sleep 60");
+    let script = format!("{HOLD}; echo $$ >> $PIDS; exec sleep 600");
     let mut guardian =
         guard(&server, directory.path(), &format!("--file {}", file.display()), &script).spawn().unwrap();
     let program = pids(&directory.path().join("pids"), 1)[0];
@@ -113,7 +114,7 @@ fn a_supervisor_ends_the_sessions_of_a_killed_guardian_but_not_of_a_running_one(
 
 #[test]
 fn another_file_is_not_overwritten_and_a_missing_program_has_the_code_of_a_shell() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = kunci_harness::tempdir();
     let file = directory.path().join("notes");
     std::fs::write(&file, "my notes").unwrap();
 
@@ -131,8 +132,8 @@ fn another_file_is_not_overwritten_and_a_missing_program_has_the_code_of_a_shell
 /// systemd's default `KillMode` does this. The guardian is the last to run.
 #[test]
 fn term_to_all_processes_at_once_frees_the_lock() {
-    let (server, directory) = (Server::start(), tempfile::tempdir().unwrap());
-    let script = format!("{HOLD}; echo $PPID >> $PIDS; echo $$ >> $PIDS; exec sleep 60");
+    let (server, directory) = (Server::start(), kunci_harness::tempdir());
+    let script = format!("{HOLD}; echo $PPID >> $PIDS; echo $$ >> $PIDS; exec sleep 600");
     let guardian = guard(&server, directory.path(), "", &script).spawn().unwrap();
     let [reaper, program] = pids(&directory.path().join("pids"), 2)[..] else { panic!("two processes") };
 

@@ -12,8 +12,6 @@ use std::net::TcpStream;
 use std::process::{Child, Stdio};
 use std::time::Duration;
 
-/// How long a test waits for a line that must come.
-const TIMEOUT: Duration = Duration::from_secs(20);
 /// How long a test waits for a line that mustn't come.
 const MOMENT: Duration = Duration::from_millis(150);
 
@@ -97,7 +95,7 @@ impl Talk {
 
     #[track_caller]
     fn hear(&mut self, expected: &str) -> String {
-        self.0.get_ref().set_read_timeout(Some(TIMEOUT)).unwrap();
+        self.0.get_ref().set_read_timeout(Some(kunci_harness::HANG)).unwrap();
         let mut line = String::new();
         self.0.read_line(&mut line).unwrap();
         assert!(kunci_harness::console::is_as_shown(expected, &line), "expected {expected}, found {line}");

@@ -28,7 +28,7 @@ fn wrap(server: &Server, wrapper: &str, words: &[&str]) -> Command {
 
 impl Wrapped {
     fn start(server: &Server, wrapper: &str, script: &str) -> Self {
-        let directory = tempfile::tempdir().unwrap();
+        let directory = kunci_harness::tempdir();
         let mut command = wrap(server, wrapper, &["bash", "-c", script]);
         Self { process: command.current_dir(&directory).spawn().unwrap(), directory }
     }
@@ -40,7 +40,7 @@ impl Wrapped {
 }
 
 /// A process that writes its id to `pids`.
-const SLEEPER: &str = "sh -c 'echo $$ >> pids; exec sleep 60' >/dev/null 2>&1";
+const SLEEPER: &str = "sh -c 'echo $$ >> pids; exec sleep 600' >/dev/null 2>&1";
 
 fn until_dead(what: &str, processes: &[u32]) {
     until(what, || !processes.iter().any(|pid| is_alive(*pid)));
@@ -56,7 +56,7 @@ fn every_signal_that_can_be_caught_reaches_the_command() {
     });
     let traps: String = all.clone().map(|number| format!("trap ': > got-{number}' {number}; ")).collect();
     let script = format!(
-        "mkfifo idle; {traps} echo $$ >> pids; until [ -e got-{last} ] || ((SECONDS > 60)); do read -t 0.01 <> idle; done; exit 7"
+        "mkfifo idle; {traps} echo $$ >> pids; until [ -e got-{last} ] || ((SECONDS > 600)); do read -t 0.01 <> idle; done; exit 7"
     );
     for wrapper in WRAPPERS {
         let wrapped = Wrapped::start(&server, wrapper, &script);
@@ -129,7 +129,7 @@ fn the_command_of_a_stopped_exec_is_killed_but_its_daemon_is_not() {
     let script = format!(
         "(setsid {SLEEPER} &); until [ -s pids ]; do sleep 0.01; done; setsid {SLEEPER} & exec {SLEEPER}"
     );
-    let wrapped = Wrapped::start(&server, "exec r --ttl 3s", &script);
+    let wrapped = Wrapped::start(&server, "exec r --ttl 8s", &script);
     let all = wrapped.numbers("pids", 3);
     signal(wrapped.process.id(), "STOP");
     until_dead("the command is dead", &all[1..]);
@@ -198,7 +198,11 @@ fn a_reaper_that_can_open_no_file_kills_every_descendant() {
 
 #[test]
 fn a_process_that_finishes_the_output_of_a_successful_command_is_waited_for() {
-    let ran = run(&mut wrap(&Server::start(), "exec r", &["bash", "-c", "echo output > >(sleep 0.5; cat)"]));
+    let ran = run(&mut wrap(
+        &Server::start(),
+        "exec r --ttl 1h --grace 10m",
+        &["bash", "-c", "echo output > >(sleep 0.5; cat)"],
+    ));
     assert_eq!((ran.code, ran.stdout.as_str()), (Some(0), "output\n"), "{ran:?}");
 }
 
@@ -268,17 +272,16 @@ fn kill_to_exec_or_its_reaper_ends_orphans_in_the_commands_group_and_children_ou
 }
 
 #[test]
-fn the_orphan_of_an_ended_command_is_dead_before_the_lease_of_a_stopped_exec_ends() {
+fn the_orphan_of_an_ended_command_is_killed_at_the_end_of_the_lease_of_a_stopped_exec() {
     let server = Server::start();
     let script = format!("{SLEEPER} & until [ -e stop ]; do sleep 0.01; done");
-    let wrapped = Wrapped::start(&server, "exec r --ttl 3s", &script);
+    let wrapped = Wrapped::start(&server, "exec r --ttl 8s", &script);
     let orphan = wrapped.numbers("pids", 1)[0];
     signal(wrapped.process.id(), "STOP");
     std::fs::write(wrapped.directory.path().join("stop"), "").unwrap();
-    until("the lease has ended", || server.is_free("r"));
-    let has_survived = is_alive(orphan);
+    until_dead("the orphan is dead", &[orphan]);
     signal(wrapped.process.id(), "CONT");
-    assert_eq!((finish(wrapped.process).code, has_survived), (Some(76), false));
+    assert_eq!(finish(wrapped.process).code, Some(76));
 }
 
 #[test]

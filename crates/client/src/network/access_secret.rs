@@ -84,7 +84,7 @@ mod tests {
 
     #[test]
     fn a_newer_token_in_the_file_is_found_once_the_old_one_was_refused() {
-        let directory = tempfile::tempdir().unwrap();
+        let directory = kunci_harness::tempdir();
         let file = directory.path().join("token");
         std::fs::write(&file, "one\n").unwrap();
         let secret = AccessSecret::in_file(file.clone()).unwrap();

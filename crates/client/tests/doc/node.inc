@@ -5,7 +5,6 @@ mod node {
     use kunci_server::http::{HttpServer, HttpLimits};
     use kunci_server::native::{NativeServer, NativeLimits};
     use kunci_server::service::Service;
-    use std::time::Duration;
 
     type Done = Result<(), Box<dyn std::error::Error>>;
 
@@ -38,9 +37,9 @@ mod node {
         let stop = tokio_util::sync::CancellationToken::new();
         tokio::spawn(kunci_server::clients::serve(listener, None, Default::default(), http.clone(), native.clone(), stop));
         let peers = PeerEndpoint::new(peers, PeerSecurity::Plain);
-        let data = tempfile::tempdir().unwrap();
+        let data = kunci_harness::tempdir();
         let replica = Replica::form(ReplicaConfig::new(data.path(), me), peers, None).await.unwrap();
-        assert!(replica.serving(Duration::from_secs(10)).await);
+        assert!(replica.serving(kunci_harness::HANG).await);
         http.enter(Service::new(replica.clone()));
         native.enter(Service::new(replica));
         (address, data)

@@ -1,6 +1,6 @@
 //! While work may go on, its lease isn't released and its holder hears of a loss, with and without a session.
 
-use super::{TTL, WITHIN, builder, is_held, keep_once, node, take, until};
+use super::{HANG, TTL, builder, is_held, keep_once, node, take, until};
 use futures::FutureExt as _;
 use kunci_client::blocking::BlockingClient;
 use kunci_client::unstable::{Calls, MovableClock};
@@ -79,7 +79,7 @@ fn a_keeper_that_panics_between_two_losses_tells_both_holders() {
                 clock.advance(TTL);
 
                 for lock in &locks {
-                    assert_eq!(timeout(WITHIN, lock.lost()).await, Ok(Loss::Deadline));
+                    assert_eq!(timeout(HANG, lock.lost()).await, Ok(Loss::Deadline));
                 }
             });
         }

@@ -82,7 +82,7 @@ pub enum OpenError {
 /// ```
 /// use kunci_fence::{FencingToken, FileGate, ResourceName};
 ///
-/// # let directory = tempfile::tempdir().unwrap();
+/// # let directory = kunci_harness::tempdir();
 /// # let directory = directory.path();
 /// let orders = ResourceName::parse("orders/42").unwrap();
 /// let token = |number| FencingToken::presented(number).unwrap();

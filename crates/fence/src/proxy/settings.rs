@@ -321,7 +321,7 @@ mod tests {
     const LEAST: &str = "listen = '127.0.0.1:0'\nupstream = 'http://127.0.0.1:8080'\ngate = 'g'\n";
 
     fn read(more: &str) -> Result<ProxySettings, String> {
-        let directory = tempfile::tempdir().unwrap();
+        let directory = kunci_harness::tempdir();
         let path = directory.path().join("fence.toml");
         std::fs::write(&path, format!("{LEAST}{more}")).unwrap();
         let words =

@@ -99,7 +99,7 @@ async fn other_tasks_run_during_long_work() {
     let (end, ended) = std::sync::mpsc::channel();
     let long = Arc::<Accounts>::default().task("one", async move {
         tokio::spawn(async move { end.send(()) });
-        turn(LargeRequest::Read).await.run(move || ended.recv_timeout(Duration::from_secs(30))).await
+        turn(LargeRequest::Read).await.run(move || ended.recv_timeout(kunci_harness::HANG)).await
     });
     assert_eq!(tokio::spawn(long).await.unwrap(), Ok(()));
 }

@@ -134,7 +134,7 @@ mod tests {
         }
         let living = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let living = living.local_addr().unwrap();
-        let connected = timeout(Duration::from_secs(1), connect([dark, living])).await.unwrap().unwrap();
+        let connected = kunci_harness::finished(connect([dark, living])).await.unwrap();
         assert_eq!(connected.peer_addr().unwrap(), living);
     }
 }

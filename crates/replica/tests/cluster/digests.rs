@@ -3,6 +3,7 @@
 use kunci_core::LockTable;
 use kunci_harness::commands::grant;
 use kunci_harness::replica_cluster::{Cluster, Node, until};
+use kunci_harness::virtual_time;
 use kunci_process::files::at_once;
 use kunci_replica::snapshot_store::SnapshotStore;
 use kunci_replica::{Lead, NodeVersion};
@@ -18,7 +19,7 @@ async fn lose_the_locks(node: &Node) {
     open().write(sound.meta().clone(), NodeId::new(3), LockTable::new().snapshot().chunks()).await.unwrap();
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[virtual_time::test]
 async fn a_node_whose_state_differs_from_the_majoritys_stops_and_does_not_start_again() {
     let cluster = Cluster::of(3).await;
     let token = grant(&cluster.led().await.replica, 1).await.unwrap().token;

@@ -3,6 +3,7 @@
 use futures::FutureExt as _;
 use kunci_harness::commands::grant;
 use kunci_harness::replica_cluster::{Cluster, until};
+use kunci_harness::virtual_time;
 use kunci_replica::{ForwarderTerm, Replica};
 use kunci_types::{NodeId, RaftTerm};
 
@@ -19,7 +20,7 @@ async fn leader_and_follower(cluster: &Cluster) -> (&Replica, &Replica) {
     (leader, &cluster.nodes.iter().find(|node| node.replica.node_id() != leader.node_id()).unwrap().replica)
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn only_another_voter_in_the_term_of_the_leader_confirms_a_read() {
     let cluster = Cluster::of(3).await;
     let (leader, follower) = leader_and_follower(&cluster).await;
@@ -36,7 +37,7 @@ async fn only_another_voter_in_the_term_of_the_leader_confirms_a_read() {
     assert!(!confirms(follower, leader.node_id(), term));
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn two_of_four_voters_confirm_nothing() {
     let cluster = Cluster::of(4).await;
     let (leader, follower) = leader_and_follower(&cluster).await;
@@ -45,7 +46,7 @@ async fn two_of_four_voters_confirm_nothing() {
     assert!(!confirms(leader, follower.node_id(), leader.term()));
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn a_forwarder_does_not_count_while_an_entry_is_in_flight() {
     let cluster = Cluster::of(3).await;
     let (leader, follower) = leader_and_follower(&cluster).await;

@@ -2,12 +2,13 @@
 
 use kunci_harness::commands::{grant, held};
 use kunci_harness::replica_cluster::{Cluster, Node, until};
+use kunci_harness::virtual_time;
 use std::time::Duration;
 use tokio::time::sleep;
 
 /// Checks guarantee S8 (no stale reads): the followers may have elected another leader since they answered. The first answer
 /// commits an entry, and the consensus library mistakes the second for an answer to its later notice of that commit.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[virtual_time::test]
 async fn responses_to_appends_sent_before_a_read_do_not_confirm_leadership_for_it() {
     const STEP: Duration = Duration::from_millis(30);
     let cluster = Cluster::of(3).await;

@@ -3,6 +3,7 @@
 use kunci_core::reply::AcquireReply;
 use kunci_harness::commands::{acquire, decided, final_reply};
 use kunci_harness::replica_cluster::Cluster;
+use kunci_harness::virtual_time;
 use kunci_replica::Replica;
 use std::ops::Range;
 use std::time::Duration;
@@ -23,30 +24,20 @@ async fn tokens(leader: &Replica, numbers: Range<u64>) -> Vec<u64> {
     tokens
 }
 
-/// The only follower stalls long enough that the library defers entries, but not so long that the leader gives up its quorum.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+/// The only follower's answers are late enough that the library defers entries, but not so late that the leader gives up its quorum.
+#[virtual_time::test]
 async fn no_entry_passes_one_that_was_put_off() {
-    let mut cluster = Cluster::of(1).await;
-    let of_follower =
-        tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
-    let new = cluster.new_node(0).await;
-    let (peer, joining) = (new.member.peer.clone(), of_follower.spawn(new.join()));
-    let added = cluster.leader().replica.add_member(&peer).await.unwrap();
-    cluster.nodes.push(joining.await.unwrap());
-    cluster.until_voter(added.node_id).await;
-    let leader = &cluster.nodes[0].replica;
+    let cluster = Cluster::of(2).await;
+    let (leader, [from, to]) = (&cluster.nodes[0].replica, [0, 1].map(|at| &cluster.nodes[at].member.peer));
+    cluster.cuts.delay_answers(from, to);
+    tokio::time::sleep(Duration::from_millis(500)).await;
+    let answers = async {
+        tokio::time::sleep(Duration::from_millis(150)).await;
+        cluster.cuts.let_answers_through(from, to);
+    };
 
-    // On a busy machine the leader may lose its quorum instead, so there are several rounds.
-    let mut rounds = 0..20;
-    while leader.measures().entries_put_off.get() == 0 {
-        let first = rounds.next().expect("no entry was ever put off") * 100;
-        if leader.check_serves().is_err() {
-            drop(cluster.led().await.replica.transfer_lead(Some(leader.node_id())).await);
-        }
-        of_follower.spawn(async { std::thread::sleep(Duration::from_millis(650)) });
-        tokio::time::sleep(Duration::from_millis(500)).await;
-        let tokens = tokens(leader, first..first + 100).await;
-        assert!(tokens.is_sorted(), "{tokens:?}");
-    }
-    of_follower.shutdown_background();
+    let (tokens, ()) = tokio::join!(tokens(leader, 0..100), answers);
+
+    assert!(leader.measures().entries_put_off.get() > 0, "no entry was put off");
+    assert!(tokens.len() == 100 && tokens.is_sorted(), "{tokens:?}");
 }

@@ -216,7 +216,7 @@ mod tests {
     use super::*;
 
     fn held(lines: &str, at: &str) -> HeldAt {
-        let directory = tempfile::tempdir().unwrap();
+        let directory = kunci_harness::tempdir();
         let lines: String = lines
             .lines()
             .map(|line| {

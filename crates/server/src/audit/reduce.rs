@@ -156,7 +156,7 @@ mod tests {
 
     #[test]
     fn a_crash_before_the_old_files_are_removed_loses_and_doubles_nothing() {
-        let directory = tempfile::tempdir().unwrap();
+        let directory = kunci_harness::tempdir();
         let old: Vec<_> =
             (1..=4).map(|number| directory.path().join(format!("audit-{number:08}-x.jsonl"))).collect();
         let line = |kind: &str, at: usize| format!("{{\"kind\":\"{kind}\",\"at\":\"{at}.0\"}}\n");
@@ -189,7 +189,7 @@ mod tests {
 
     #[test]
     fn of_grants_and_releases_only_the_newest_line_stays_though_there_is_room() {
-        let directory = tempfile::tempdir().unwrap();
+        let directory = kunci_harness::tempdir();
         let kinds = ["granted", "forced", "granted", "granted", "released", "released", "forced"];
         let all: Vec<_> =
             (1..).zip(kinds).map(|(at, kind)| format!("{{\"kind\":\"{kind}\",\"at\":\"{at}.0\"}}")).collect();
@@ -202,7 +202,7 @@ mod tests {
 
     #[test]
     fn a_flood_of_released_sessions_does_not_displace_a_forced_one() {
-        let directory = tempfile::tempdir().unwrap();
+        let directory = kunci_harness::tempdir();
         let line = |end: &str| format!("{{\"kind\":\"session_ended\",\"end\":\"{end}\"}}\n");
         let text = line("forced") + &line("expired") + &line("released").repeat(1_000);
         fs::write(directory.path().join("audit-00000001-x.jsonl"), text).unwrap();
@@ -217,7 +217,7 @@ mod tests {
         let line = |kind: &str, at: usize| format!("{{\"kind\":\"{kind}\",\"at\":\"{at}.0\"}}\n");
         let kind = |at: usize| if at.is_multiple_of(9_000) { "forced" } else { "granted" };
         let text: String = (0..30_000).map(|at| line(kind(at), at)).collect();
-        let (directory, mut runs) = (tempfile::tempdir().unwrap(), RunsByFile::new());
+        let (directory, mut runs) = (kunci_harness::tempdir(), RunsByFile::new());
         let mut current = Current::open(directory.path()).unwrap();
         assert_eq!(current.write_some(text.as_bytes()).unwrap(), text.len());
         current.put_aside("x", &mut runs).unwrap();

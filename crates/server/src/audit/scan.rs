@@ -191,7 +191,7 @@ mod tests {
 
     #[test]
     fn each_record_comes_once_through_unfinished_lines_and_rotations_and_a_removed_file_is_a_gap() {
-        let directory = tempfile::tempdir().unwrap();
+        let directory = kunci_harness::tempdir();
         let (directory, mut cursor, mut end) =
             (directory.path(), AuditCursor::default(), AuditCursor::default());
         let write = |name: &str, text: &str| fs::write(directory.join(name), text).unwrap();

@@ -237,7 +237,7 @@ mod tests {
 
     #[test]
     fn pages_go_back_through_all_files_and_miss_nothing() {
-        let directory = tempfile::tempdir().unwrap();
+        let directory = kunci_harness::tempdir();
         file(directory.path(), "audit-00000001-x.jsonl", 0..2_000);
         file(directory.path(), "audit-00000002-x.jsonl", 2_000..2_001);
         file(directory.path(), "audit.jsonl", 2_001..5_000);

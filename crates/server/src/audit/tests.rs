@@ -117,7 +117,7 @@ fn cluster() -> ClusterId {
 }
 
 async fn stop(audit: Audit) {
-    audit.stop(Duration::from_secs(10)).await;
+    audit.stop(kunci_harness::HANG).await;
 }
 
 fn records(directory: &Path) -> Vec<AuditRecord> {
@@ -133,7 +133,7 @@ const ONE: [&str; 6] = ["denied", "granted", "denied", "released", "granted", "l
 
 #[tokio::test]
 async fn an_entry_has_its_records_in_order_and_no_secret() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = kunci_harness::tempdir();
     let audit = Audit::start(settings(directory.path())).unwrap();
     audit.begins(NodeId::new(3), cluster(), LogIndex::new(0), LogIndex::new(0));
     audit.applied(Fixture::new().some());
@@ -156,7 +156,7 @@ async fn an_entry_has_its_records_in_order_and_no_secret() {
 /// A restarted node applies the entries after its snapshot again. Some of them, or half of one, may be recorded already.
 #[tokio::test]
 async fn what_is_shown_again_after_a_restart_is_recorded_once() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = kunci_harness::tempdir();
     let mut fixture = Fixture::new();
     let shown: Vec<ObservedEntry> = (0..20).map(|_| fixture.some()).collect();
     let file = directory.path().join(CURRENT);
@@ -184,7 +184,7 @@ async fn what_is_shown_again_after_a_restart_is_recorded_once() {
 
 #[tokio::test]
 async fn what_a_snapshot_skips_leaves_a_gap_unless_it_is_covered() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = kunci_harness::tempdir();
     let mut fixture = Fixture::new();
     let audit = Audit::start(settings(directory.path())).unwrap();
     audit.begins(NodeId::new(1), cluster(), LogIndex::new(0), LogIndex::new(0));
@@ -215,7 +215,7 @@ async fn what_a_snapshot_skips_leaves_a_gap_unless_it_is_covered() {
 /// While writes fail, what doesn't fit in the queue is lost. The number is recorded once writing works again.
 #[tokio::test]
 async fn what_could_not_be_written_leaves_a_gap_with_its_count() {
-    let parent = tempfile::tempdir().unwrap();
+    let parent = kunci_harness::tempdir();
     let directory = parent.path().join("audit");
     // A file stands where the directory should be.
     std::fs::write(&directory, "").unwrap();
@@ -259,7 +259,7 @@ async fn flood(audit: &Audit, fixture: &mut Fixture) {
 
 #[tokio::test]
 async fn files_are_put_aside_and_the_oldest_go() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = kunci_harness::tempdir();
     let audit = Audit::start(AuditSettings {
         file_bytes_max: 4_000,
         total_bytes_max: 24_000,
@@ -280,7 +280,7 @@ async fn files_are_put_aside_and_the_oldest_go() {
 
 #[tokio::test]
 async fn a_flood_of_grants_does_not_wash_out_a_forced_release() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = kunci_harness::tempdir();
     let few = AuditSettings { file_bytes_max: 4_000, total_bytes_max: 24_000, ..settings(directory.path()) };
     let mut fixture = Fixture::new();
     let resource = name("forced");
@@ -312,7 +312,7 @@ async fn a_flood_of_grants_does_not_wash_out_a_forced_release() {
 /// The log positions of two clusters can't be compared, so a search of mixed files would skip or repeat records.
 #[tokio::test]
 async fn the_audit_log_of_another_cluster_goes_into_a_directory_of_its_own() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = kunci_harness::tempdir();
     let clusters = [
         "000102030405060708090a0b0c0d0e0f",
         "100102030405060708090a0b0c0d0e0f",

@@ -288,7 +288,7 @@ mod tests {
         let mut params = CertificateParams::default();
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         let ca = CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap();
-        let directory = tempfile::tempdir().unwrap();
+        let directory = kunci_harness::tempdir();
         let path = |name: &str| directory.path().join(name);
         let issue = |params: CertificateParams| {
             let key = KeyPair::generate().unwrap();
@@ -360,7 +360,7 @@ mod tests {
         tokio::io::AsyncWriteExt::flush(&mut client).await.unwrap();
 
         for expected in [4, 0] {
-            timeout(Duration::from_secs(9), poll_fn(|cx| served.poll_readable(cx))).await.unwrap().unwrap();
+            timeout(kunci_harness::HANG, poll_fn(|cx| served.poll_readable(cx))).await.unwrap().unwrap();
             assert_eq!(served.try_read(&mut [0; 8]).unwrap(), expected);
         }
     }
@@ -369,7 +369,7 @@ mod tests {
     async fn a_connection_ends_with_its_clients_certificate() {
         let mut params = CertificateParams::default();
         params.not_after =
-            rcgen::date_time_ymd(1970, 1, 1) + Duration::from_secs(kunci_process::since_1970().as_secs() + 2);
+            rcgen::date_time_ymd(1970, 1, 1) + Duration::from_secs(kunci_process::since_1970().as_secs() + 6);
         let (served, _client) = connected(params).await;
         let ending = async {
             loop {
@@ -380,7 +380,7 @@ mod tests {
                 }
             }
         };
-        let ended = timeout(Duration::from_secs(9), ending).await.unwrap();
+        let ended = timeout(kunci_harness::HANG, ending).await.unwrap();
         assert_eq!(ended.to_string(), "the client's certificate has expired");
     }
 }

@@ -92,7 +92,7 @@ mod tests {
     use super::*;
 
     fn read_text(text: &str) -> Result<BTreeMap<Setting, GivenValue>, String> {
-        let directory = tempfile::tempdir().unwrap();
+        let directory = kunci_harness::tempdir();
         let path = directory.path().join("kunci.toml");
         std::fs::write(&path, text).unwrap();
         let words =

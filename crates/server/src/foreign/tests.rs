@@ -13,15 +13,13 @@ use kunci_api::Code;
 use kunci_api::import::OldSystem;
 use kunci_compat::{KeyWatch, Keys, ProtocolClient, ProtocolNode as _};
 use kunci_core::key::{KeyLife, KeyOperation, KeyRequest, KeySelection, Put, Transaction};
+use kunci_harness::{HANG, finished, virtual_time};
 use kunci_process::SharedSlots;
 use kunci_replica::{Member, PeerEndpoint, PeerSecurity, Replica, ReplicaConfig};
 use kunci_types::{KeyValue, Owner, ReplicationMode, ResourceName, Revision, ValueForm};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::task::Context;
-use std::time::Duration;
-
-const SOON: Duration = Duration::from_secs(10);
 
 struct WatchedNode {
     keys: Arc<dyn Keys>,
@@ -31,14 +29,14 @@ struct WatchedNode {
 
 impl WatchedNode {
     async fn start(watches_max: usize) -> Self {
-        let data = tempfile::tempdir().unwrap();
+        let data = kunci_harness::tempdir();
         let peers = PeerEndpoint::new(
             kunci_process::listen(([127, 0, 0, 1], 0).into()).unwrap(),
             PeerSecurity::Plain,
         );
         let replica =
             Replica::form(ReplicaConfig::new(data.path(), Member::default()), peers, None).await.unwrap();
-        assert!(replica.serving(SOON).await);
+        assert!(replica.serving(HANG).await);
         let http = HttpServer::new(HttpLimits::default(), Member::default(), ReplicationMode::Quorum);
         http.enter(Service::new(replica.clone()));
         let (route, watchers) = (http.routing().key_route(), KeyWatchers::new(watches_max));
@@ -70,7 +68,7 @@ fn one(name: &str) -> KeySelection {
 }
 
 async fn next(watch: &mut KeyWatch) -> u64 {
-    tokio::time::timeout(SOON, watch.events.next()).await.unwrap().unwrap().unwrap().revision.get()
+    finished(watch.events.next()).await.unwrap().unwrap().revision.get()
 }
 
 #[test]
@@ -82,7 +80,7 @@ fn protocols_are_named_with_commas_in_any_order() {
     }
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn a_watch_gets_each_change_once_from_the_past_the_present_or_the_future() {
     let node = WatchedNode::start(8).await;
     let first = node.put(&["a/1"]).await;
@@ -114,7 +112,7 @@ impl ArcWake for CountedWakes {
     }
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn a_watch_without_changes_reports_its_progress_before_the_node_forgets_its_revision() {
     let node = WatchedNode::start(1).await;
     let mut quiet = node.keys.watch(one("quiet"), None).await.unwrap();
@@ -124,7 +122,7 @@ async fn a_watch_without_changes_reports_its_progress_before_the_node_forgets_it
 
     let progress = tokio::select! {
         event = quiet.events.next() => panic!("{event:?}"),
-        progress = tokio::time::timeout(SOON, quiet.progress.next()) => progress.unwrap().unwrap(),
+        progress = tokio::time::timeout(HANG, quiet.progress.next()) => progress.unwrap().unwrap(),
     };
 
     assert!(progress.get() >= super::watchers::PROGRESS_EVERY);
@@ -133,7 +131,7 @@ async fn a_watch_without_changes_reports_its_progress_before_the_node_forgets_it
     node.replica.stop().await;
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn a_client_without_the_right_gets_no_guess() {
     let node = WatchedNode::start(1).await;
     node.put(&["job"]).await;
@@ -158,7 +156,7 @@ async fn a_client_without_the_right_gets_no_guess() {
     node.replica.stop().await;
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn an_event_wakes_no_watch_of_another_name() {
     let node = WatchedNode::start(1_001).await;
     let mut own = node.keys.watch(one("job"), None).await.unwrap();
@@ -184,7 +182,7 @@ async fn an_event_wakes_no_watch_of_another_name() {
     node.replica.stop().await;
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn a_watch_too_many_is_refused_until_another_ends() {
     let node = WatchedNode::start(1).await;
     let first = node.keys.watch(one("a"), None).await.unwrap();

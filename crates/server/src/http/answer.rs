@@ -93,7 +93,7 @@ mod tests {
     /// A grant is never taken back once its response was taken for sending. Otherwise the cluster ends it after the waiter grace.
     #[tokio::test]
     async fn a_grant_counts_as_handed_out_from_the_moment_its_bytes_are_taken() {
-        let data = tempfile::tempdir().unwrap();
+        let data = kunci_harness::tempdir();
         let peers = PeerEndpoint::new(
             kunci_process::listen(([127, 0, 0, 1], 0).into()).unwrap(),
             PeerSecurity::Plain,

@@ -148,7 +148,7 @@ mod tests {
     /// A grant is never taken back once its line is in the socket. Otherwise the cluster ends it after the waiter grace.
     #[tokio::test]
     async fn a_grant_counts_as_handed_out_from_the_moment_its_line_is_in_the_socket() {
-        let data = tempfile::tempdir().unwrap();
+        let data = kunci_harness::tempdir();
         let peers = PeerEndpoint::new(
             kunci_process::listen(([127, 0, 0, 1], 0).into()).unwrap(),
             PeerSecurity::Plain,

@@ -5,6 +5,7 @@ use super::{Node, column, ok, two_cells, with_header};
 use kunci_core::cell::{CellCommand, MigrationCommand, MovePhase, Shard};
 use kunci_core::command::Command;
 use kunci_core::import::{EarlierImports, ImportAction, ImportCommand, ImportNames, ImportSource};
+use kunci_harness::virtual_time;
 use kunci_types::{ResourceScope, SlotRange};
 use serde_json::{Value, json};
 
@@ -26,7 +27,7 @@ async fn seal(root: &Node, namespace: &str) {
     }
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn the_lists_of_one_cell_fail_while_it_has_sealed_some_of_their_names() {
     let (root, eu) = two_cells().await;
     for name in ["jobs%2Fa", "other%2Fa"] {
@@ -44,7 +45,7 @@ async fn the_lists_of_one_cell_fail_while_it_has_sealed_some_of_their_names() {
     assert!(root.get("/locks").await.is(503, "peer_unreachable"));
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn a_name_that_an_unfinished_import_may_bring_is_not_shown_as_free() {
     let node = Node::start().await;
     super::until("the cluster has its feature level", async || {

@@ -4,6 +4,7 @@
 use super::moves::{SECRET, field, line};
 use super::{Node, assign, column, join, ok, sent, two_cells};
 use kunci_core::LockTable;
+use kunci_harness::virtual_time;
 use serde_json::json;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
@@ -22,7 +23,7 @@ fn entry_of(answer: &str) -> u64 {
     field(answer, "at").split('.').next().unwrap().parse().unwrap()
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn a_keep_is_one_command_again_after_the_leases_have_moved_away_and_back() {
     const LEASES: u64 = 10_000;
     let (root, eu) = two_cells().await;
@@ -66,7 +67,7 @@ async fn a_keep_is_one_command_again_after_the_leases_have_moved_away_and_back()
     assert!(entries < 20, "ten keeps took {entries} entries");
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn a_keep_does_not_need_the_cell_of_a_lease_that_was_released_or_transferred() {
     let (root, eu) = two_cells().await;
     let (id, grants) = session_with(&root, 600, ["z/1", "n/1", "n/2", "n/3"]).await;
@@ -81,7 +82,7 @@ async fn a_keep_does_not_need_the_cell_of_a_lease_that_was_released_or_transferr
     assert_eq!(field(&line(&root, &format!("I {id} {SECRET}")).await, "tokens"), field(&grants[0], "token"));
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn a_dead_cell_costs_a_session_only_the_leases_in_it() {
     const TTL: Duration = Duration::from_secs(5);
     let ((root, eu), us) = tokio::join!(two_cells(), Node::start());
@@ -112,7 +113,7 @@ async fn a_dead_cell_costs_a_session_only_the_leases_in_it() {
     assert_eq!(field(&ask("I").await, "tokens"), healthy);
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn the_end_of_a_session_fails_and_names_the_leases_that_it_could_not_end() {
     for (verb, body) in [("force-end", json!({"reason": "stuck"})), ("end", json!({"secret": SECRET}))] {
         let (root, eu) = two_cells().await;
@@ -129,7 +130,7 @@ async fn the_end_of_a_session_fails_and_names_the_leases_that_it_could_not_end()
     }
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn the_session_of_a_moved_lease_is_found_by_its_resource_and_ended_with_it() {
     let (root, eu) = two_cells().await;
     let (id, _) = session_with(&root, 600, ["n/1"]).await;

@@ -1,6 +1,9 @@
 //! Moves of names that are in use, as clients that know nothing of them see them.
 
+pub(super) use kunci_harness::native_node::field;
+
 use super::{Node, assign, column, join, ok, sent, two_cells, until};
+use kunci_harness::virtual_time;
 use serde_json::{Value, json};
 
 pub(super) const SECRET: &str = "mC1uJ0x9Rk2fVq7sYp3LeA";
@@ -9,12 +12,7 @@ pub(super) async fn line(node: &Node, request: &str) -> String {
     sent(node, &format!("{request}\n")).await.read_until("\n").await
 }
 
-#[track_caller]
-pub(super) fn field<'a>(line: &'a str, name: &str) -> &'a str {
-    line.split(' ').find_map(|word| word.strip_prefix(name)?.strip_prefix('=')).ok_or(line).unwrap()
-}
-
-#[tokio::test]
+#[virtual_time::test]
 async fn a_holder_renews_transfers_and_releases_at_the_cell_of_its_grant() {
     let ((root, eu), us) = tokio::join!(two_cells(), Node::start());
     join(&root, "us", &us).await;
@@ -40,7 +38,7 @@ async fn a_holder_renews_transfers_and_releases_at_the_cell_of_its_grant() {
     until("it is redirected", async || line(&root, &release).await.contains(" cell=us ")).await;
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn an_http_waiter_without_a_request_id_waits_on_in_the_new_cell() {
     let (root, eu) = two_cells().await;
     let held =
@@ -58,7 +56,7 @@ async fn an_http_waiter_without_a_request_id_waits_on_in_the_new_cell() {
     assert_eq!(eu.get("/locks/n%2F1").await.body["queueLength"], 0);
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn a_keep_covers_the_moved_leases_of_its_session_or_fails() {
     let (root, eu) = two_cells().await;
     let begun = line(&root, &format!("B {SECRET} 600")).await;
@@ -80,7 +78,7 @@ async fn a_keep_covers_the_moved_leases_of_its_session_or_fails() {
     assert_eq!(field(&ask("K").await, "code"), "outcome_unknown");
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn a_guardian_frees_moved_leases_but_skips_no_lock_delay() {
     let (root, eu) = two_cells().await;
     let begun = line(&root, &format!("B {SECRET} 600 guard={SECRET}")).await;
@@ -97,7 +95,7 @@ async fn a_guardian_frees_moved_leases_but_skips_no_lock_delay() {
     assert_eq!(column(&root.get("/locks").await, "locks", "resource"), json!(["n/delayed"]));
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn a_list_shows_a_moving_lock_exactly_once() {
     let (root, eu) = two_cells().await;
     ok(root.post("/locks/n%2F1/acquire", json!({"clientId": "a", "leaseDurationMs": 600_000})).await);
@@ -120,7 +118,7 @@ async fn a_list_shows_a_moving_lock_exactly_once() {
     tokio::select! { () = moves => {}, () = lists => {} }
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn a_preview_names_what_the_move_would_wait_for_and_changes_nothing() {
     let (root, _eu) = two_cells().await;
     ok(root.acquire("n%2F1", "a").await);
@@ -136,7 +134,7 @@ async fn a_preview_names_what_the_move_would_wait_for_and_changes_nothing() {
     assert_eq!(root.get("/cells").await.body["moves"], json!([]));
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn a_cancel_and_the_news_of_a_force_release_pass_through_the_old_cell() {
     let (root, eu) = two_cells().await;
     let mut holder = sent(&root, "H 3\n").await;

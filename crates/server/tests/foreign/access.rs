@@ -2,6 +2,7 @@
 
 use crate::foreign::support::{Resp, WholeNode, token};
 use kunci_harness::http_node::until;
+use kunci_harness::virtual_time;
 use serde_json::{Value, json};
 use tokio::net::TcpStream;
 
@@ -48,7 +49,7 @@ fn begins(answer: &str, with: &str) {
     assert!(answer.starts_with(with), "{answer}");
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn a_correct_redis_login_records_no_denial_and_a_wrong_one_records_one() {
     let node = WholeNode::start().await;
     close(&node).await;
@@ -65,10 +66,9 @@ async fn a_correct_redis_login_records_no_denial_and_a_wrong_one_records_one() {
 
     assert_eq!(records.matches(r#""kind":"denied""#).count(), 1, "{records}");
     drop((right, wrong));
-    node.stop().await;
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn a_backup_is_recorded_with_its_caller() {
     let node = WholeNode::start().await;
     close(&node).await;
@@ -81,10 +81,9 @@ async fn a_backup_is_recorded_with_its_caller() {
     node.audited(&bearer("root"), json!({"kind": "backup", "caller": "nightly"})).await;
     let found = node.call_with(&bearer("root"), "GET", "/audit?kind=backup", Value::Null).await;
     assert_eq!(found.body["records"].as_array().map(Vec::len), Some(1), "{}", found.text);
-    node.stop().await;
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn a_token_that_is_not_in_force_is_told_apart_from_a_missing_one() {
     let node = WholeNode::start().await;
     close(&node).await;
@@ -99,10 +98,9 @@ async fn a_token_that_is_not_in_force_is_told_apart_from_a_missing_one() {
     );
     assert!(missing.is(401, "unauthenticated") && !missing.text.contains("removed"), "{}", missing.text);
     assert_eq!(missing.headers["x-content-type-options"], "nosniff");
-    node.stop().await;
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn a_role_with_too_many_rules_is_refused_without_advice_to_retry() {
     let node = WholeNode::start().await;
     let rules: Vec<_> =
@@ -112,10 +110,9 @@ async fn a_role_with_too_many_rules_is_refused_without_advice_to_retry() {
 
     assert!(refused.is(413, "too_large") && refused.body["max"] == 64, "{}", refused.text);
     assert!(!refused.headers.contains_key("retry-after"));
-    node.stop().await;
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn a_redis_client_needs_the_right_to_lock_for_each_name() {
     let [leader, node, third] = WholeNode::three().await;
     close(&leader).await;
@@ -142,7 +139,7 @@ async fn a_redis_client_needs_the_right_to_lock_for_each_name() {
     tokio::join!(leader.stop(), node.stop(), third.stop());
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn a_session_needs_the_right_to_lock_something() {
     let node = WholeNode::start().await;
     close(&node).await;
@@ -150,10 +147,9 @@ async fn a_session_needs_the_right_to_lock_something() {
         let reply = node.call_with(&headers, "POST", "/v3/lease/grant", json!({"TTL": 30})).await;
         assert_eq!(reply.status == 200, is_granted, "{}", reply.text);
     }
-    node.stop().await;
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn quotas_refuse_new_keys_and_polls_and_never_an_extension_or_a_release() {
     let node = WholeNode::start().await;
     close(&node).await;
@@ -173,10 +169,9 @@ async fn quotas_refuse_new_keys_and_polls_and_never_an_extension_or_a_release() 
         assert_eq!(slow.say("PEXPIRE mine 600000").await, ":1");
     }
     assert_eq!(slow.say(&format!("EVAL {RELEASE} 1 mine v")).await, ":1");
-    node.stop().await;
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn a_wait_ends_with_its_right() {
     let node = WholeNode::start().await;
     close(&node).await;
@@ -189,10 +184,9 @@ async fn a_wait_ends_with_its_right() {
 
     let answer = a.answer().await;
     assert!(answer.starts_with("-NOPERM "), "{answer}");
-    node.stop().await;
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn a_sessions_secret_replaces_no_right() {
     const SECRET: &str = "mC1uJ0x9Rk2fVq7sYp3LeA";
     let node = WholeNode::start().await;
@@ -219,5 +213,4 @@ async fn a_sessions_secret_replaces_no_right() {
     let listed = node.call_with(&bearer("reader"), "GET", "/sessions", Value::Null).await;
     assert!(listed.text.contains(id) && !listed.text.contains(SECRET), "{}", listed.text);
     assert_eq!(post("on-call", &force, json!({"reason": "why"})).await.status, 200);
-    node.stop().await;
 }

@@ -3,6 +3,7 @@
 use crate::foreign::access::{bearer, close, make, put, redis_as};
 use crate::foreign::support::{WholeNode, token};
 use kunci_harness::native_node::{Client, field, until};
+use kunci_harness::virtual_time;
 use serde_json::json;
 
 /// Sends the lines in one write, and returns the code of each answer by its tag; `ok` if it is no error.
@@ -24,7 +25,7 @@ async fn native_as(node: &WholeNode, caller: &str) -> Client {
     client
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn of_native_lines_in_one_write_only_those_without_the_right_are_refused() {
     let node = WholeNode::start().await;
     close(&node).await;
@@ -36,10 +37,9 @@ async fn of_native_lines_in_one_write_only_those_without_the_right_are_refused()
 
     assert_eq!(codes, ["ok", "forbidden", "forbidden", "forbidden", "ok"]);
     drop(client);
-    node.stop().await;
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn each_acquire_of_one_write_counts_against_the_rate_and_a_cancel_does_not() {
     let node = WholeNode::start().await;
     close(&node).await;
@@ -54,10 +54,9 @@ async fn each_acquire_of_one_write_counts_against_the_rate_and_a_cancel_does_not
     assert_eq!([&codes[0], &codes[1], &codes[100]], ["ok"; 3]);
     assert!(codes.iter().filter(|code| *code == "rate_limited").count() > 50, "{codes:?}");
     drop(client);
-    node.stop().await;
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn in_the_trial_mode_a_batch_is_served_and_what_would_be_refused_is_recorded() {
     let node = WholeNode::start().await;
     close(&node).await;
@@ -71,11 +70,10 @@ async fn in_the_trial_mode_a_batch_is_served_and_what_would_be_refused_is_record
         .await;
     assert_eq!(records.matches(r#""reason":"trial""#).count(), 1, "{records}");
     drop(client);
-    node.stop().await;
 }
 
 /// On this one thread the follower reads all commands before it forwards any.
-#[tokio::test]
+#[virtual_time::test]
 async fn redis_commands_that_a_follower_forwards_together_keep_their_own_callers() {
     let [leader, follower, third] = WholeNode::three().await;
     close(&leader).await;

@@ -2,10 +2,11 @@
 
 use crate::foreign::support::WholeNode;
 use kunci_harness::http_node::until;
+use kunci_harness::virtual_time;
 use kunci_replica::Lead;
 use serde_json::json;
 
-#[tokio::test]
+#[virtual_time::test]
 async fn a_redis_connection_at_a_follower_outlives_the_leader_and_so_does_its_lock() {
     let [leader, second, third] = WholeNode::three().await;
     let (mut holder, mut other) = (second.redis().await, third.redis().await);
@@ -43,7 +44,7 @@ async fn a_redis_connection_at_a_follower_outlives_the_leader_and_so_does_its_lo
     tokio::join!(leader.stop(), second.stop(), third.stop());
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn publish_counts_the_subscribers_of_every_node() {
     let [leader, second, third] = WholeNode::three().await;
     let (mut channel, mut pattern, mut publisher) =
@@ -58,7 +59,7 @@ async fn publish_counts_the_subscribers_of_every_node() {
     tokio::join!(leader.stop(), second.stop(), third.stop());
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn clients_at_two_nodes_count_on_one_key_without_an_error() {
     let [leader, second, third] = WholeNode::three().await;
     let count = async |node: &WholeNode| {

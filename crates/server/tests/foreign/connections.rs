@@ -3,6 +3,7 @@
 use crate::foreign::support::{Resp, WholeNode, grant_over_grpc, protocols};
 use kunci_core::command::{AccessChange, ChangeAccess, Command};
 use kunci_harness::http_node::{connect, until};
+use kunci_harness::virtual_time;
 use kunci_server::clients::{ClientTls, ClientTlsFiles};
 use kunci_server::protocols::ProtocolSettings;
 use kunci_types::{AccessMode, CallerName, CallerRecord, Identity, RoleName};
@@ -18,7 +19,7 @@ use tokio_rustls::client::TlsStream;
 const PING: &[u8] = b"*1\r\n$4\r\nPING\r\n";
 const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 
-#[tokio::test]
+#[virtual_time::test]
 async fn the_protocols_for_redis_and_etcd_are_closed_unless_they_are_opened() {
     let node = WholeNode::start_with(ProtocolSettings::default(), None).await;
     let redis = node.last_words(PING).await;
@@ -29,7 +30,7 @@ async fn the_protocols_for_redis_and_etcd_are_closed_unless_they_are_opened() {
     node.stop().await;
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn a_node_without_its_own_protocols_can_still_be_operated() {
     let node = WholeNode::start_with(protocols("etcd"), None).await;
     let native = node.last_words(b"P\n").await;
@@ -52,7 +53,7 @@ async fn a_node_without_its_own_protocols_can_still_be_operated() {
     node.stop().await;
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn a_protocol_that_is_full_leaves_the_others_open() {
     let settings = ProtocolSettings {
         redis_connections_max: 1,
@@ -80,7 +81,7 @@ async fn a_protocol_that_is_full_leaves_the_others_open() {
     node.stop().await;
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn the_gateway_takes_512_kib_and_refuses_more_as_etcd_does() {
     let node = WholeNode::start().await;
     let head = |bytes: usize| {
@@ -98,7 +99,7 @@ async fn the_gateway_takes_512_kib_and_refuses_more_as_etcd_does() {
     node.stop().await;
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn the_status_of_etcd_has_a_size_that_etcdctl_can_divide_by() {
     let node = WholeNode::start().await;
 
@@ -108,7 +109,7 @@ async fn the_status_of_etcd_has_a_size_that_etcdctl_can_divide_by() {
     node.stop().await;
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn a_web_page_cannot_use_the_gateway_nor_a_client_the_path_of_the_link() {
     let node = WholeNode::start().await;
     let grant = async |headers: &str| {
@@ -131,7 +132,7 @@ async fn a_web_page_cannot_use_the_gateway_nor_a_client_the_path_of_the_link() {
     node.stop().await;
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn a_stop_ends_the_clients_that_wait() {
     let node = WholeNode::start().await;
     let (mut idle, mut waiting) = (node.redis().await, node.redis().await);
@@ -161,7 +162,7 @@ impl SecuredNode {
         let mut params = CertificateParams::default();
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         let authority = CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap();
-        let (files, pair) = (tempfile::tempdir().unwrap(), KeyPair::generate().unwrap());
+        let (files, pair) = (kunci_harness::tempdir(), KeyPair::generate().unwrap());
         let own = CertificateParams::new(vec!["localhost".to_owned()])
             .unwrap()
             .signed_by(&pair, &authority)
@@ -209,7 +210,7 @@ impl SecuredNode {
     }
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn under_tls_grpc_gets_http2_and_a_browser_does_not() {
     let secured = SecuredNode::start().await;
     assert!(secured.node.last_words(PING).await.contains("use rediss://"));
@@ -223,7 +224,7 @@ async fn under_tls_grpc_gets_http2_and_a_browser_does_not() {
     secured.node.stop().await;
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn a_certificate_proves_a_client_of_either_protocol() {
     let secured = SecuredNode::start().await;
     let replica = secured.node.replica().await;

@@ -1,9 +1,10 @@
 //! Keys without an end as Patroni and Redis counters use them, and TTLs that the policy doesn't allow.
 
 use crate::foreign::support::WholeNode;
+use kunci_harness::virtual_time;
 use serde_json::json;
 
-#[tokio::test]
+#[virtual_time::test]
 async fn a_new_cluster_takes_keys_without_an_end_up_to_its_limit() {
     let node = WholeNode::start().await;
     assert_eq!(node.get("/policy").await.body["policy"]["keysWithoutEndMax"], 10_000);
@@ -36,21 +37,19 @@ async fn a_new_cluster_takes_keys_without_an_end_up_to_its_limit() {
     let range = node.call("POST", "/v3/kv/range", json!({ "key": "YS8=", "range_end": "YTA=" })).await;
     assert_eq!(range.body["kvs"][0]["version"], "2", "{}", range.text);
     drop((redis, after_script));
-    node.stop().await;
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn an_etcd_lease_of_two_days_is_refused_and_not_shortened() {
     let node = WholeNode::start().await;
     let refused = node.call("POST", "/v3/lease/grant", json!({ "TTL": 172_800 })).await;
     assert!(refused.text.contains("found 172800 s, expected at most 86400 s"), "{}", refused.text);
     assert_eq!(node.call("POST", "/v3/lease/leases", json!({})).await.body.get("leases"), None);
     assert_eq!(node.call("POST", "/v3/lease/grant", json!({ "TTL": 86_400 })).await.body["TTL"], "86400");
-    node.stop().await;
 }
 
 /// Patroni moves its leader key to a new lease in this way.
-#[tokio::test]
+#[virtual_time::test]
 async fn a_nested_transaction_takes_the_branches_that_the_keys_before_it_choose() {
     let node = WholeNode::start().await;
     let put = |value| json!({ "request_put": { "key": "YQ==", "value": value } });
@@ -67,5 +66,4 @@ async fn a_nested_transaction_takes_the_branches_that_the_keys_before_it_choose(
     assert_eq!(take("bWU=").await, json!([null, true, "1"]));
     assert_eq!(take("bWU=").await, json!([true, null, null]));
     assert_eq!(take("eW91").await, json!([null, null, "2"]));
-    node.stop().await;
 }

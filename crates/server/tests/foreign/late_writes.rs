@@ -1,17 +1,15 @@
-//! Writes that a node reads after it has stood still. The nodes run on the test's thread, so blocking that thread stalls them.
+//! Writes that a node reads after it has stood still. Virtual time jumps ahead, which the node takes for a stall.
 
 use super::support::{Resp, WholeNode};
 use kunci_harness::http_node::{connect, request, until};
+use kunci_harness::virtual_time;
 use serde_json::json;
 use std::io::Write as _;
 use std::time::Duration;
 use tokio::net::TcpStream;
+use tokio::time::advance;
 
 const OVER_THE_BOUND: Duration = Duration::from_millis(1_050);
-
-fn stall(time: Duration) {
-    std::thread::sleep(time);
-}
 
 /// Connects and sends without letting the node run, so that the connection waits in its listener.
 fn send_unaccepted(node: &WholeNode, text: &str) -> TcpStream {
@@ -26,7 +24,7 @@ async fn until_writes_pass(node: &WholeNode) {
     until("a new write passes", async || node.redis().await.say("SETEX probe 60 v").await == "+OK").await;
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn a_write_without_a_request_id_has_no_effect_after_a_stall() {
     let node = WholeNode::start().await;
     let (mut holder, mut http) = (node.redis().await, connect(node.address).await);
@@ -43,7 +41,7 @@ async fn a_write_without_a_request_id_has_no_effect_after_a_stall() {
     let mut native = Resp::on(send_unaccepted(&node, "A y 60 try\n"));
     let mut etcd =
         Resp::on(send_unaccepted(&node, &request("POST", "/v3/lease/grant", &json!({ "TTL": 60 }))));
-    stall(OVER_THE_BOUND);
+    advance(OVER_THE_BOUND).await;
 
     assert!(etcd.answer().await.starts_with("HTTP/1.1 503"));
     assert_eq!([holder.answer().await, holder.answer().await], ["+PONG", "a"]);
@@ -58,7 +56,7 @@ async fn a_write_without_a_request_id_has_no_effect_after_a_stall() {
     assert_eq!(node.redis().await.say("SET y b NX EX 60").await, "+OK");
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn a_stall_fails_no_waiter_no_idle_connection_and_no_request_with_an_id() {
     let node = WholeNode::start().await;
     let (mut waiter, mut idle) = (node.redis().await, node.redis().await);
@@ -77,7 +75,7 @@ async fn a_stall_fails_no_waiter_no_idle_connection_and_no_request_with_an_id() 
         ("A c 60 try req=1\n".to_owned(), "A A c"),
     ]
     .map(|(text, expected)| (Resp::on(send_unaccepted(&node, &text)), expected));
-    stall(OVER_THE_BOUND);
+    advance(OVER_THE_BOUND).await;
 
     assert_eq!(holder.answer().await, ":1");
     for (mut connection, expected) in requests {
@@ -90,7 +88,7 @@ async fn a_stall_fails_no_waiter_no_idle_connection_and_no_request_with_an_id() 
     assert_eq!(waiter.answer().await, "*2");
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn a_write_from_a_closed_connection_is_refused_even_after_a_short_stall() {
     let node = WholeNode::start().await;
     let mut holder = node.redis().await;
@@ -98,17 +96,17 @@ async fn a_write_from_a_closed_connection_is_refused_even_after_a_short_stall() 
 
     holder.send("DEL x").await;
     drop(holder);
-    stall(Duration::from_millis(300));
+    advance(Duration::from_millis(300)).await;
 
     node.audited("", json!({ "resource": "x", "outcome": "overloaded" })).await;
     assert_eq!(node.redis().await.say("GET x").await, "a");
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn a_connection_that_is_full_of_late_writes_is_closed() {
     let node = WholeNode::start().await;
     let mut busy = Resp::on(send_unaccepted(&node, &"*2\r\n$4\r\nINCR\r\n$1\r\nn\r\n".repeat(100)));
-    stall(OVER_THE_BOUND);
+    advance(OVER_THE_BOUND).await;
 
     for _ in 0..16 {
         assert!(busy.answer().await.starts_with("-LOADING"));
@@ -117,7 +115,7 @@ async fn a_connection_that_is_full_of_late_writes_is_closed() {
     assert_eq!(node.redis().await.say("GET n").await, "$-1");
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn a_late_script_over_many_hashes_extends_them_and_shortens_none() {
     let node = WholeNode::start().await;
     let (mut extending, mut shortening) = (node.redis().await, node.redis().await);
@@ -133,7 +131,7 @@ async fn a_late_script_over_many_hashes_extends_them_and_shortens_none() {
 
     extending.send(&expire_all(200)).await;
     shortening.send(&expire_all(1)).await;
-    stall(OVER_THE_BOUND);
+    advance(OVER_THE_BOUND).await;
 
     assert_eq!([extending.answer().await, shortening.answer().await], [":1", ""]);
     let left = node.redis().await.say("TTL h1").await;

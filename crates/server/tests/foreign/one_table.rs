@@ -2,9 +2,10 @@
 
 use crate::foreign::support::WholeNode;
 use kunci_harness::http_node::{connect, until};
+use kunci_harness::virtual_time;
 use serde_json::{Value, json};
 
-#[tokio::test]
+#[virtual_time::test]
 async fn a_native_waiter_gets_the_lock_of_a_redis_client_by_hand_off_with_a_larger_token() {
     let node = WholeNode::start().await;
     let mut redis = node.redis().await;
@@ -24,10 +25,9 @@ async fn a_native_waiter_gets_the_lock_of_a_redis_client_by_hand_off_with_a_larg
     assert_eq!((&status["holder"], &status["key"]), (&json!("native"), &Value::Null));
     assert!(status["fencingToken"].as_u64().unwrap() > token);
     assert_eq!(redis.say("GET job").await, "kunci:native");
-    node.stop().await;
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn a_release_with_a_message_counts_as_a_release() {
     let node = WholeNode::start().await;
     let mut redis = node.redis().await;
@@ -36,7 +36,7 @@ async fn a_release_with_a_message_counts_as_a_release() {
     assert!(node.get("/metrics").await.text.contains("\"redis\",op=\"release\",outcome=\"done\"} 1\n"));
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn a_key_is_shown_forced_and_audited_and_its_value_never() {
     let node = WholeNode::start().await;
     let mut redis = node.redis().await;
@@ -72,10 +72,9 @@ async fn a_key_is_shown_forced_and_audited_and_its_value_never() {
     for text in [status.text, list.text, metrics.text, forced.text, history.text, audit] {
         assert!(!text.contains("s3cret") && !text.contains("czNjcmV0"), "{text}");
     }
-    node.stop().await;
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn a_thousand_polls_of_a_held_lock_add_no_log_entry() {
     let node = WholeNode::start().await;
     let (mut holder, mut poller) = (node.redis().await, node.redis().await);
@@ -91,5 +90,4 @@ async fn a_thousand_polls_of_a_held_lock_add_no_log_entry() {
     let (after, ticks) = (replica.status(), 10 * began.elapsed().as_secs() + 10);
     assert!(after.applied_index.get() - before.applied_index.get() <= ticks, "{before:?} {after:?}");
     assert_eq!(after.revision, before.revision);
-    node.stop().await;
 }

@@ -6,8 +6,9 @@ use http_body_util::{BodyExt as _, Full};
 use hyper_util::rt::TokioIo;
 use kunci_api::AccessToken;
 use kunci_harness::http_node::wire::Wire;
-use kunci_harness::http_node::{Reply, SOON, connect, request, until};
-use kunci_replica::{Lead, Member, PeerSecurity, Replica, ReplicaConfig};
+use kunci_harness::http_node::{Reply, connect, request, until};
+use kunci_harness::{HANG, finished};
+use kunci_replica::{Lead, Member, PeerSecurity, Replica};
 use kunci_server::Certificates;
 use kunci_server::audit::{Audit, AuditSettings, Leaders, Renewals};
 use kunci_server::clients::ClientTls;
@@ -26,7 +27,6 @@ use tokio::io::{
 use tokio::net::TcpStream;
 use tokio::sync::{SetOnce, mpsc};
 use tokio::task::JoinHandle;
-use tokio::time::timeout;
 
 pub(crate) struct WholeNode {
     pub(crate) address: SocketAddr,
@@ -50,7 +50,7 @@ impl WholeNode {
 
     pub(crate) async fn start_with(protocols: ProtocolSettings, tls: Option<ClientTls>) -> Self {
         let node = Self::spawn(protocols, tls, Founding::AtOnce).await;
-        assert!(node.replica().await.serving(SOON).await);
+        assert!(node.replica().await.serving(HANG).await);
         node
     }
 
@@ -78,7 +78,7 @@ impl WholeNode {
     }
 
     async fn spawn(protocols: ProtocolSettings, tls: Option<ClientTls>, founding: Founding) -> Self {
-        let data = tempfile::tempdir().unwrap();
+        let data = kunci_harness::tempdir();
         let listener = kunci_process::listen(([127, 0, 0, 1], 0).into()).unwrap();
         let (address, wire) = (listener.address(), Wire::default());
         let (peers, peer) = wire.endpoint();
@@ -87,7 +87,7 @@ impl WholeNode {
             listener,
             certificates: Certificates::new(tls, PeerSecurity::Plain),
             peers,
-            replica: ReplicaConfig::new(data.path(), me),
+            replica: kunci_harness::replica::config(data.path(), me),
             audit: Some(
                 Audit::start(AuditSettings {
                     directory: data.path().to_owned(),
@@ -113,7 +113,7 @@ impl WholeNode {
     }
 
     pub(crate) async fn replica(&self) -> &Replica {
-        timeout(SOON, self.replica.wait()).await.unwrap()
+        finished(self.replica.wait()).await
     }
 
     pub(crate) async fn call(&self, method: &str, path: &str, body: Value) -> Reply {
@@ -135,6 +135,8 @@ impl WholeNode {
     pub(crate) async fn audited(&self, headers: &str, fields: Value) -> String {
         let mut text = String::new();
         until(&format!("the audit log has {fields}"), async || {
+            // The audit log is written by a thread of its own, in real time.
+            std::thread::sleep(Duration::from_millis(30));
             let reply = self.call_with(headers, "GET", "/audit", Value::Null).await;
             let has = |record: &Value| {
                 fields.as_object().unwrap().iter().all(|(name, value)| record[name] == *value)
@@ -155,13 +157,13 @@ impl WholeNode {
         let mut stream = TcpStream::connect(self.address).await.unwrap();
         stream.write_all(bytes).await.unwrap();
         let mut answer = Vec::new();
-        timeout(SOON, stream.read_to_end(&mut answer)).await.unwrap().unwrap();
+        finished(stream.read_to_end(&mut answer)).await.unwrap();
         String::from_utf8_lossy(&answer).into_owned()
     }
 
     pub(crate) async fn stop(self) {
         self.signals.send(15).await.unwrap();
-        assert_eq!(timeout(SOON * 2, self.life).await.unwrap().unwrap(), NodeEnd::Stopped);
+        assert_eq!(finished(self.life).await.unwrap(), NodeEnd::Stopped);
     }
 }
 
@@ -199,7 +201,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Resp<S> {
 
     async fn line(&mut self) -> String {
         let mut line = String::new();
-        timeout(SOON, self.0.read_line(&mut line)).await.unwrap().unwrap();
+        finished(self.0.read_line(&mut line)).await.unwrap();
         line.trim_end().to_owned()
     }
 }
@@ -222,8 +224,7 @@ pub(crate) async fn grant_over_grpc(stream: impl AsyncRead + AsyncWrite + Unpin 
         .header("content-type", "application/grpc")
         .header("te", "trailers")
         .body(Full::new(Bytes::from_static(&[0, 0, 0, 0, 2, 8, 30])));
-    let (head, body) =
-        timeout(SOON, sender.send_request(request.unwrap())).await.unwrap().unwrap().into_parts();
+    let (head, body) = finished(sender.send_request(request.unwrap())).await.unwrap().into_parts();
     let body = body.collect().await.unwrap();
     body.trailers().unwrap_or(&head.headers)["grpc-status"].to_str().unwrap().to_owned()
 }

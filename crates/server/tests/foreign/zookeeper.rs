@@ -2,11 +2,11 @@
 
 use crate::foreign::access::{close, put};
 use crate::foreign::support::{WholeNode, protocols, token};
-use kunci_harness::http_node::{SOON, until};
+use kunci_harness::http_node::until;
+use kunci_harness::{finished, virtual_time};
 use serde_json::json;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
-use tokio::time::timeout;
 
 const PERSISTENT: i32 = 0;
 const EPHEMERAL: i32 = 1;
@@ -65,11 +65,6 @@ fn auth(caller: &str) -> Vec<u8> {
     [int(100), int(0), text("digest"), text(format!("name:{}", token(caller).reveal()))].concat()
 }
 
-/// What a client sends in place of a session to begin a new one.
-fn no_session() -> Vec<u8> {
-    [int(60_000), vec![0; 8], text([0; 16])].concat()
-}
-
 struct KeeperClient {
     stream: TcpStream,
     /// The timeout, the id and the password, as both sides send them.
@@ -80,34 +75,19 @@ struct KeeperClient {
 
 impl KeeperClient {
     async fn begin(node: &WholeNode) -> Self {
-        Self::resume(node, &no_session()).await
-    }
-
-    /// Connects again as real clients do, since a follower closes the connection while it can't reach a leader.
-    async fn begin_at_follower(node: &WholeNode) -> Self {
-        let mut client = None;
-        until("the follower begins a session", async || {
-            client = Self::connect(node, &no_session()).await;
-            client.is_some()
-        })
-        .await;
-        client.unwrap()
+        Self::resume(node, &[int(60_000), vec![0; 8], text([0; 16])].concat()).await
     }
 
     async fn resume(node: &WholeNode, session: &[u8]) -> Self {
-        Self::connect(node, session).await.unwrap()
-    }
-
-    async fn connect(node: &WholeNode, session: &[u8]) -> Option<Self> {
         let mut stream = TcpStream::connect(node.address).await.unwrap();
         stream.write_all(&text([&[0; 12], session].concat())).await.unwrap();
         let mut client = Self { stream, session: Vec::new(), notifications: Vec::new() };
-        client.session = client.frame().await?.split_off(4);
-        Some(client)
+        client.session = client.frame().await.unwrap().split_off(4);
+        client
     }
 
     async fn frame(&mut self) -> Option<Vec<u8>> {
-        let mut frame = vec![0; timeout(SOON, self.stream.read_u32()).await.unwrap().ok()? as usize];
+        let mut frame = vec![0; finished(self.stream.read_u32()).await.ok()? as usize];
         self.stream.read_exact(&mut frame).await.unwrap();
         Some(frame)
     }
@@ -131,7 +111,7 @@ impl KeeperClient {
     }
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[virtual_time::test]
 async fn a_session_moves_to_another_node_with_its_lock_and_its_watches() {
     let [leader, one, other] = WholeNode::three().await;
     let mut old = KeeperClient::begin(&one).await;
@@ -155,7 +135,7 @@ async fn a_session_moves_to_another_node_with_its_lock_and_its_watches() {
         .await;
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn what_kunci_lacks_gets_an_error_and_leaves_the_connection_open() {
     let node = WholeNode::start().await;
     assert_eq!(node.redis().await.say("SET taken v PX 60000").await, "+OK");
@@ -193,7 +173,7 @@ async fn what_kunci_lacks_gets_an_error_and_leaves_the_connection_open() {
     assert_eq!(client.frame().await, None);
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn a_zookeeper_client_needs_the_right_to_lock_for_each_znode() {
     let node = WholeNode::start().await;
     close(&node).await;
@@ -218,7 +198,7 @@ async fn a_zookeeper_client_needs_the_right_to_lock_for_each_znode() {
     assert!(node.last_words(b"srvr").await.ends_with("Zxid: 0x0\nMode: leader\nNode count: 0\n"));
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn four_letter_words_are_answered_while_the_protocol_is_on() {
     let node = WholeNode::start().await;
     assert_eq!([node.last_words(b"ruok\n").await, node.last_words(b"isro").await], ["imok", "rw"]);
@@ -229,7 +209,7 @@ async fn four_letter_words_are_answered_while_the_protocol_is_on() {
     assert!(off.last_words(b"ruok").await.replace("%20", " ").contains("the zookeeper protocol is off"));
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn a_timeout_is_raised_to_four_seconds() {
     let node = WholeNode::start().await;
     let begun = KeeperClient::resume(&node, &[int(1_000), vec![0; 8], text([0; 16])].concat()).await;
@@ -237,7 +217,7 @@ async fn a_timeout_is_raised_to_four_seconds() {
     assert_eq!([&begun.session[..4], &resumed.session[..4]], [int(4_000), int(4_000)]);
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn the_watches_of_one_znode_share_a_notification_and_are_removed_by_kind() {
     let node = WholeNode::start().await;
     let mut client = KeeperClient::begin(&node).await;
@@ -258,7 +238,7 @@ async fn the_watches_of_one_znode_share_a_notification_and_are_removed_by_kind()
     assert_eq!(client.notifications, ["1 /a", "1 /a/b", "4 /a", "4 /a"]);
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn a_watch_ends_with_its_right_and_returns_with_it() {
     let node = WholeNode::start().await;
     close(&node).await;
@@ -285,7 +265,7 @@ async fn a_watch_ends_with_its_right_and_returns_with_it() {
     assert!(a.frame().await.unwrap().ends_with(b"/jobs/x"));
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn an_acl_above_a_prefix_needs_the_right_to_all_below_it() {
     let node = WholeNode::start().await;
     close(&node).await;
@@ -301,7 +281,7 @@ async fn an_acl_above_a_prefix_needs_the_right_to_all_below_it() {
     assert_eq!(b.ask(&[create("/jobs/b", PERSISTENT)]).await, [0]);
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn later_contenders_are_shown_as_waiters_and_other_children_are_not() {
     let node = WholeNode::start().await;
     let mut client = KeeperClient::begin(&node).await;
@@ -316,7 +296,7 @@ async fn later_contenders_are_shown_as_waiters_and_other_children_are_not() {
     assert_eq!(held, [true, false, true, true]);
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn only_the_contender_of_a_semaphore_is_shown_as_a_waiter_and_spared_by_a_force_release() {
     let node = WholeNode::start().await;
     let mut client = KeeperClient::begin(&node).await;
@@ -336,7 +316,7 @@ async fn only_the_contender_of_a_semaphore_is_shown_as_a_waiter_and_spared_by_a_
     }
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn a_contender_behind_a_native_lease_is_shown_as_a_waiter() {
     let node = WholeNode::start().await;
     let mut client = KeeperClient::begin(&node).await;
@@ -351,7 +331,7 @@ async fn a_contender_behind_a_native_lease_is_shown_as_a_waiter() {
     assert_eq!(node.get("/locks?prefix=jobs%2F").await.body["locks"][0]["held"], false);
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn a_latch_has_the_longest_name_and_is_refused_with_the_code_that_it_retries() {
     let node = WholeNode::start().await;
     let (mut client, longest) = (KeeperClient::begin(&node).await, format!("/{}", "n".repeat(256)));
@@ -362,7 +342,7 @@ async fn a_latch_has_the_longest_name_and_is_refused_with_the_code_that_it_retri
     assert_eq!(client.ask(&[create("/e", 3), create_latch(&longest)]).await, [-100, NO_NODE]);
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn only_a_client_that_passes_an_acl_is_notified() {
     let node = WholeNode::start().await;
     close(&node).await;
@@ -377,7 +357,7 @@ async fn only_a_client_that_passes_an_acl_is_notified() {
     assert_eq!(a.notifications.len(), 4);
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn a_latch_and_a_waiter_without_their_right_are_made_to_ask_again() {
     let node = WholeNode::start().await;
     close(&node).await;
@@ -389,7 +369,7 @@ async fn a_latch_and_a_waiter_without_their_right_are_made_to_ask_again() {
     assert_eq!(a.notifications.len(), 1);
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[virtual_time::test]
 async fn local_reads_see_own_writes_and_leave_sync_and_refusals_to_the_leader() {
     let leader = WholeNode::start().await;
     let mut settings = protocols("http,zookeeper");
@@ -400,7 +380,7 @@ async fn local_reads_see_own_writes_and_leave_sync_and_refusals_to_the_leader() 
         let metrics = follower.get("/metrics").await.text;
         metrics.lines().find(|line| line.starts_with("kunci_http_passed_on_total ")).unwrap().to_owned()
     };
-    let mut client = KeeperClient::begin_at_follower(&follower).await;
+    let mut client = KeeperClient::begin(&follower).await;
 
     for _ in 0..10 {
         for (write, found) in [(create("/job", PERSISTENT), 0), (delete("/job"), NO_NODE)] {
@@ -417,7 +397,10 @@ async fn local_reads_see_own_writes_and_leave_sync_and_refusals_to_the_leader() 
     assert!(!stays_here([int(9), text("/")].concat()).await, "a sync asks the leader");
 
     close(&leader).await;
-    let mut client = KeeperClient::begin_at_follower(&follower).await;
+    // Until the follower knows that access is required, it asks the leader for a session without credentials. The leader refuses,
+    // and the follower closes the connection.
+    until("the follower requires access", async || follower.get("/cluster").await.status == 401).await;
+    let mut client = KeeperClient::begin(&follower).await;
     assert_eq!(client.ask(&[auth("a"), exists("/jobs/x")]).await, [0, NO_NODE]);
     assert_eq!(client.ask(&[exists("/other")]).await, [NO_AUTH]);
 }

@@ -623,7 +623,7 @@ async fn plain_and_tls_tell_each_other_apart_at_once() {
 }
 
 /// Closing over unread bytes resets a TCP connection, and the peer may lose what it hasn't read yet.
-#[tokio::test]
+#[kunci_harness::virtual_time::test]
 async fn over_tcp_a_refusal_reaches_a_peer_that_sent_more_than_was_read() {
     let endpoint = PeerEndpoint::new(
         kunci_process::listen("127.0.0.1:0".parse().unwrap()).unwrap(),
@@ -649,7 +649,7 @@ async fn over_tcp_a_refusal_reaches_a_peer_that_sent_more_than_was_read() {
 }
 
 /// The flood of silent connections and the refusals, over real sockets instead of in-memory streams.
-#[tokio::test]
+#[kunci_harness::virtual_time::test]
 async fn over_tcp_a_member_comes_in_beside_silent_strangers_and_refusals_arrive() {
     let ca = Ca::new();
     let endpoint =

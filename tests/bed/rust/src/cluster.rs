@@ -1,10 +1,10 @@
-//! Clusters for tests: single nodes that wait to join a cluster, and whole clusters by `kunci dev-cluster`.
+//! Commands and calls that tests of clusters share, and `kunci dev-cluster` for its own tests.
 
 pub use crate::node::free_base_port;
 pub use crate::processes::{is_alive, signal};
 pub use crate::until_some as until;
 
-use crate::node::{Node, call, free_port};
+use crate::node::{LATE_AFTER_VARIABLE, call};
 use serde_json::{Value, json};
 use std::fs::File;
 use std::net::SocketAddr;
@@ -70,54 +70,6 @@ pub fn holder(http: SocketAddr, resource: &str) -> Option<(String, u64)> {
     Some((lock["holder"].as_str()?.to_owned(), lock["fencingToken"].as_u64()?))
 }
 
-/// A node that belongs to no cluster, with its two addresses.
-pub struct Single {
-    pub node: Node,
-    pub peer: String,
-}
-
-impl Single {
-    /// Starts the node, and returns once it is ready to join a cluster.
-    pub fn start(directory: &Path, name: &str, flags: &[&str]) -> Self {
-        let peer = format!("127.0.0.1:{}", free_port());
-        let flags = [&["--peer", &peer, "--wait-for-cluster"], flags].concat();
-        let mut node = Node::spawn(&directory.join(name), free_port(), &flags);
-        until(&format!("{name} answers"), || {
-            let ended = node.ended();
-            assert!(ended.is_none(), "{name} ended: {ended:?}\n{}", node.words());
-            cluster(node.http())
-        });
-        Self { node, peer }
-    }
-
-    pub fn http(&self) -> SocketAddr {
-        self.node.http()
-    }
-
-    pub fn url(&self) -> String {
-        format!("http://{}", self.node.http())
-    }
-
-    pub fn cluster(&self) -> Value {
-        until("the node answers", || cluster(self.http()))
-    }
-
-    /// Kills it, and starts it at the same addresses with this data directory and these flags.
-    pub fn with_directory(self, data: &Path, flags: &[&str]) -> Self {
-        let (http, Self { node, peer }) = (self.http(), self);
-        node.kill();
-        let node = Node::spawn_at(data, http, &[&["--peer", &peer, "--wait-for-cluster"], flags].concat());
-        until("the node answers again", || cluster(http));
-        Self { node, peer }
-    }
-}
-
-/// The flag that names these nodes.
-pub fn endpoints(nodes: &[Single]) -> String {
-    let addresses: Vec<_> = nodes.iter().map(|node| node.http().to_string()).collect();
-    format!("--endpoints {}", addresses.join(","))
-}
-
 /// A running `kunci dev-cluster`; killed when dropped, and its nodes with it.
 pub struct Dev {
     process: Child,
@@ -142,6 +94,7 @@ impl Dev {
             .args(flags)
             // Settings in the environment are for a single node, and mustn't reach these nodes.
             .env("KUNCI_LISTEN", "127.0.0.1:1")
+            .env(LATE_AFTER_VARIABLE, crate::HANG.as_millis().to_string())
             .current_dir(directory)
             .stdin(Stdio::null())
             .stdout(out("dev.out"))
@@ -182,11 +135,6 @@ impl Dev {
     /// A file or directory of a node.
     pub fn of_node(&self, index: u16, name: &str) -> PathBuf {
         self.directory.join(format!("dev/node-{index}")).join(name)
-    }
-
-    /// The log of a node.
-    pub fn log(&self, index: u16) -> String {
-        std::fs::read_to_string(self.of_node(index, "log")).unwrap_or_default()
     }
 
     /// The process id in a node's pid file.

@@ -43,7 +43,7 @@ pub fn steps(page: &str) -> Vec<Step<'_>> {
 
 fn prompt(text: &str) -> Option<(&str, &str)> {
     let (machine, command) = text.split_once("$ ")?;
-    machine.bytes().all(|byte| byte.is_ascii_alphanumeric()).then_some((machine, command))
+    machine.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'.').then_some((machine, command))
 }
 
 /// Whether `found` matches the shown output. `…` stands for any text, and the width of gaps between columns doesn't count. A

@@ -53,6 +53,8 @@ pub struct State {
     pub weather: NodeCondition,
     /// The number of requests after which the weather returns to `Fine`.
     pub showers: usize,
+    /// How long a waiting call is held open.
+    pub hold: Duration,
     pub log: Vec<(String, Value)>,
     pub released: HashSet<String>,
     /// The streams that `GET /events` sends, one for each connection.
@@ -70,8 +72,8 @@ pub struct Fake {
     _runtime: Arc<tokio::runtime::Runtime>,
 }
 
-/// How long a waiting call is held open.
-const HOLD: Duration = Duration::from_millis(400);
+/// A lease of this length or more never expires here, so a test that waits for its release can't pass by its expiry.
+const ENDLESS_FROM: Duration = Duration::from_secs(30);
 
 impl Fake {
     pub fn start() -> Self {
@@ -80,6 +82,7 @@ impl Fake {
             queue: VecDeque::new(),
             weather: NodeCondition::Fine,
             showers: 0,
+            hold: Duration::from_millis(400),
             log: Vec::new(),
             released: HashSet::new(),
             streams: VecDeque::new(),
@@ -142,7 +145,9 @@ impl Fake {
 
 impl State {
     fn expire(&mut self) {
-        if let Some(held) = self.held.take_if(|held| held.renewed_at.elapsed() >= held.ttl) {
+        if let Some(held) =
+            self.held.take_if(|held| held.ttl < ENDLESS_FROM && held.renewed_at.elapsed() >= held.ttl)
+        {
             self.ended.insert(held.lease, "expired");
         }
     }
@@ -371,7 +376,7 @@ async fn acquire(body: &Value, state: &Mutex<State>) -> Result<(StatusCode, Valu
             state.lock().unwrap().queue.retain(|queued| queued != request);
             return Ok(refuse(Problem::timed_out()));
         }
-        if began_at.elapsed() >= HOLD {
+        if began_at.elapsed() >= state.lock().unwrap().hold {
             return Ok((StatusCode::ACCEPTED, json!({ "acquired": false, "queued": true, "position": 1 })));
         }
         if state.lock().unwrap().weather == NodeCondition::Broken {

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 const STEP: Duration = Duration::from_millis(10);
 /// How many times a test polls the log for a line before it fails.
-const STEPS_MAX: usize = 2_000;
+const STEPS_MAX: u128 = crate::HANG.as_millis() / STEP.as_millis();
 
 /// A running proxy; killed when dropped.
 pub struct Proxy {

@@ -3,9 +3,10 @@
 pub mod cluster;
 pub mod wire;
 
-pub use crate::{HANG as SOON, eventually as until};
+pub use crate::eventually as until;
 
-use kunci_replica::{Member, PeerEndpoint, Replica};
+use crate::finished;
+use kunci_replica::{Member, PeerEndpoint, Replica, ReplicaConfig};
 use kunci_server::clients;
 use kunci_server::http::{HttpLimits, HttpServer};
 use kunci_server::native::{NativeLimits, NativeServer};
@@ -19,13 +20,13 @@ use tempfile::TempDir;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::task::JoinHandle;
-use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 use wire::Wire;
 
 pub struct Node {
     pub address: SocketAddr,
     pub replica: Replica,
+    pub service: Service,
     pub stop: CancellationToken,
     pub serving: JoinHandle<()>,
     pub http: HttpServer,
@@ -50,15 +51,21 @@ pub struct Opening {
 
 impl Opening {
     pub async fn new(data: TempDir, limits: HttpLimits) -> Self {
+        Self::with_limits(
+            data,
+            NativeLimits { proof: limits.proof.clone(), ..NativeLimits::default() },
+            limits,
+        )
+    }
+
+    pub fn with_limits(data: TempDir, native_limits: NativeLimits, limits: HttpLimits) -> Self {
         let listener = kunci_process::listen(([127, 0, 0, 1], 0).into()).unwrap();
         let address = listener.address();
         let wire = Wire::default();
         let (peers, peer) = wire.endpoint();
         let me = Member { address: address.to_string(), peer: peer.to_string(), ..Member::default() };
-        let proof = limits.proof.clone();
         let (http, stop) =
             (HttpServer::new(limits, me.clone(), ReplicationMode::Quorum), CancellationToken::new());
-        let native_limits = NativeLimits { proof: proof.clone(), ..NativeLimits::default() };
         let native = NativeServer::new(native_limits, me.clone(), ReplicationMode::Quorum);
         let serving = tokio::spawn(clients::serve(
             listener,
@@ -69,6 +76,30 @@ impl Opening {
             stop.clone(),
         ));
         Self { address, me, http, native, peers, stop, serving, wire, data }
+    }
+
+    /// Starts the node whose data is in the directory, or the only node of a new cluster.
+    pub async fn form(self) -> Node {
+        let open = async |config: ReplicaConfig, peers| {
+            let replica = match Replica::has_identity(&config.data) {
+                true => Replica::open(config, peers).await.unwrap(),
+                false => Replica::form(config, peers, None).await.unwrap(),
+            };
+            assert!(replica.serving(crate::HANG).await, "the replica doesn't serve");
+            replica
+        };
+        // In a box, since unoptimised code would copy this large future on the stack of each caller.
+        Box::pin(self.serve(open)).await
+    }
+
+    /// Serves the replica that `open` makes.
+    async fn serve(self, open: impl AsyncFnOnce(ReplicaConfig, PeerEndpoint) -> Replica) -> Node {
+        let Self { address, me, http, native, peers, stop, serving, wire, data } = self;
+        let replica = open(crate::replica::config(data.path(), me.clone()), peers).await;
+        let service = Service::new(replica.clone());
+        http.enter(service.clone());
+        native.enter(service.clone());
+        Node { address, replica, service, http, stop, serving, wire, peer: me.peer, data }
     }
 
     /// One call on a connection of its own.
@@ -87,24 +118,7 @@ impl Node {
     }
 
     pub async fn start_with(limits: HttpLimits) -> Self {
-        Self::start_in(crate::tempdir(), limits).await
-    }
-
-    /// Starts the node whose data is in the directory, or the only node of a new cluster.
-    async fn start_in(data: TempDir, limits: HttpLimits) -> Self {
-        let opening = Opening::new(data, limits).await;
-        let config = crate::replica::config(opening.data.path(), opening.me.clone());
-        let replica = if Replica::has_identity(opening.data.path()) {
-            Replica::open(config, opening.peers).await.unwrap()
-        } else {
-            Replica::form(config, opening.peers, None).await.unwrap()
-        };
-        assert!(replica.serving(SOON).await, "the replica doesn't serve");
-        let service = Service::new(replica.clone());
-        opening.http.enter(service.clone());
-        opening.native.enter(service);
-        let Opening { address, http, stop, serving, wire, data, me, .. } = opening;
-        Self { address, replica, http, stop, serving, wire, peer: me.peer, data }
+        Box::pin(Opening::new(crate::tempdir(), limits).await.form()).await
     }
 
     pub async fn connect(&self) -> Connection {
@@ -114,6 +128,13 @@ impl Node {
     /// One call on a connection of its own.
     pub async fn call(&self, method: &str, path: &str, body: Value) -> Reply {
         self.connect().await.call(method, path, body).await
+    }
+
+    /// Sends a request on a connection of its own, and doesn't wait for the response.
+    pub async fn sent(&self, method: &str, path: &str, body: &Value) -> Connection {
+        let mut connection = self.connect().await;
+        connection.send(&request(method, path, body)).await;
+        connection
     }
 
     pub async fn get(&self, path: &str) -> Reply {
@@ -157,17 +178,17 @@ impl Node {
 
     /// Stops and starts again.
     pub async fn restart(self) -> Self {
-        let Self { replica, stop, serving, data, .. } = self;
+        let Self { replica, service, stop, serving, data, .. } = self;
         stop.cancel();
-        timeout(SOON, serving).await.unwrap().unwrap();
+        finished(serving).await.unwrap();
         replica.stop().await;
-        drop(replica);
-        Self::start_in(data, HttpLimits::default()).await
+        drop((replica, service));
+        Opening::new(data, HttpLimits::default()).await.form().await
     }
 
     pub async fn stop(self) {
         self.stop.cancel();
-        timeout(SOON, self.serving).await.unwrap().unwrap();
+        finished(self.serving).await.unwrap();
         self.replica.stop().await;
     }
 }
@@ -217,7 +238,7 @@ impl Connection {
     }
 
     pub async fn reply(&mut self) -> Reply {
-        let read = timeout(SOON, self.read_reply()).await.unwrap();
+        let read = finished(self.read_reply()).await;
         let Some(reply) = read else {
             panic!("the connection ended with: {:?}", String::from_utf8_lossy(&self.unread));
         };
@@ -276,12 +297,12 @@ impl Connection {
                 assert!(self.more().await.is_some(), "the stream ended with: {seen}");
             }
         };
-        timeout(SOON, read).await.unwrap()
+        finished(read).await
     }
 
     /// Waits until the server has closed the connection.
     pub async fn closed(&mut self) {
         let read = async { while self.more().await.is_some() {} };
-        timeout(SOON, read).await.unwrap();
+        finished(read).await;
     }
 }

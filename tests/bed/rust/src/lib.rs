@@ -17,7 +17,6 @@ pub mod fence_proxy;
 #[cfg(feature = "server")]
 pub mod http_node;
 mod isolation;
-pub mod latency;
 mod launcher;
 #[cfg(feature = "replica")]
 pub mod log_store;

@@ -8,7 +8,6 @@ pub use connection::Connection;
 
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
-use std::time::Duration;
 
 /// A shell script that runs the server until the script's standard input closes, which happens however the test ends.
 const KEEPER: &str = r#""$@" >"$0/log" 2>&1 & read -r line; kill -KILL $!; wait; rm -rf "$0""#;
@@ -31,7 +30,7 @@ fn mysql_programs() -> Option<PathBuf> {
 impl Mysqld {
     /// Starts one, and waits until it answers.
     pub fn start() -> Self {
-        let directory = tempfile::Builder::new().prefix("kunci-mysql").tempdir().unwrap();
+        let directory = crate::tempdir();
         let home = directory.path().display();
         // A starting server deletes all temporary tables in its `tmpdir`, also those of other servers.
         let places =
@@ -55,16 +54,8 @@ impl Mysqld {
         let keeper =
             keeper.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
         let server = Self { keeper, directory };
-        for _ in 0..3_000 {
-            if Connection::open(&server.socket(), "root").is_ok() {
-                return server;
-            }
-            std::thread::sleep(Duration::from_millis(20));
-        }
-        panic!(
-            "the server doesn't answer: {:?}",
-            std::fs::read_to_string(server.directory.path().join("log"))
-        );
+        crate::until("the database serves", || Connection::open(&server.socket(), "root").is_ok());
+        server
     }
 
     /// Starts one, and installs the fence.

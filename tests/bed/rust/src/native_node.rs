@@ -2,81 +2,26 @@
 
 pub use crate::http_node::until;
 
-use kunci_replica::{Lead, Member, NodeRole, PeerEndpoint, PeerSecurity, Replica, ReplicaConfig};
-use kunci_server::clients;
-use kunci_server::http::{HttpLimits, HttpServer};
-use kunci_server::native::{NativeLimits, NativeServer};
-use kunci_server::protocols::ProtocolSettings;
-use kunci_server::service::{CallSource, Service};
-use kunci_types::ReplicationMode;
+use crate::finished;
+use crate::http_node::{self, Opening};
+use kunci_server::http::HttpLimits;
+use kunci_server::native::NativeLimits;
+use kunci_server::service::CallSource;
 use std::net::SocketAddr;
+use std::ops::Deref;
 use std::time::Duration;
-use tempfile::TempDir;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
-use tokio::task::JoinHandle;
 use tokio::time::timeout;
-use tokio_util::sync::CancellationToken;
 
-pub use crate::HANG as SOON;
+/// The node of the HTTP tests, with calls that speak the native protocol.
+pub struct Node(http_node::Node);
 
-pub struct Node {
-    pub address: SocketAddr,
-    pub replica: Replica,
-    pub service: Service,
-    pub stop: CancellationToken,
-    pub serving: JoinHandle<()>,
-    _data: TempDir,
-}
+impl Deref for Node {
+    type Target = http_node::Node;
 
-/// A node that accepts connections and belongs to no cluster yet.
-pub struct Opening {
-    pub address: SocketAddr,
-    pub native: NativeServer,
-    me: Member,
-    peers: PeerEndpoint,
-    stop: CancellationToken,
-    serving: JoinHandle<()>,
-    data: TempDir,
-}
-
-impl Opening {
-    pub async fn new(limits: NativeLimits) -> Self {
-        let listener = kunci_process::listen(([127, 0, 0, 1], 0).into()).unwrap();
-        let address = listener.address();
-        let peers = PeerEndpoint::new(
-            kunci_process::listen(([127, 0, 0, 1], 0).into()).unwrap(),
-            PeerSecurity::Plain,
-        );
-        let peer = peers.local_address().to_string();
-        let me = Member { address: address.to_string(), peer, ..Member::default() };
-        let (native, stop) =
-            (NativeServer::new(limits, me.clone(), ReplicationMode::Quorum), CancellationToken::new());
-        let http = HttpServer::new(HttpLimits::default(), me.clone(), ReplicationMode::Quorum);
-        let serving = tokio::spawn(clients::serve(
-            listener,
-            None,
-            ProtocolSettings::default(),
-            http,
-            native.clone(),
-            stop.clone(),
-        ));
-        Self { address, native, me, peers, stop, serving, data: crate::tempdir() }
-    }
-
-    fn config(&self) -> ReplicaConfig {
-        crate::replica::config(self.data.path(), self.me.clone())
-    }
-
-    /// The only node of a new cluster.
-    pub async fn form(self) -> Node {
-        let config = self.config();
-        let replica = Replica::form(config, self.peers, None).await.unwrap();
-        assert!(replica.serving(SOON).await, "the replica doesn't serve");
-        let service = Service::new(replica.clone());
-        self.native.enter(service.clone());
-        let Self { address, stop, serving, data, .. } = self;
-        Node { address, replica, service, stop, serving, _data: data }
+    fn deref(&self) -> &Self::Target {
+        &self.0
     }
 }
 
@@ -86,29 +31,7 @@ impl Node {
     }
 
     pub async fn start_with(limits: NativeLimits) -> Self {
-        Opening::new(limits).await.form().await
-    }
-
-    /// A new node, taken into this one's cluster, once it is a voter.
-    async fn join(&self) -> Self {
-        let mut opening = Opening::new(NativeLimits::default()).await;
-        let (peer, config) = (opening.me.peer.clone(), opening.config());
-        let joining = async {
-            let invited = opening.peers.invitation(&opening.me, None).await;
-            Replica::join(config, opening.peers, invited).await.unwrap()
-        };
-        let both = async { tokio::join!(self.replica.add_member(&peer), joining) };
-        let (added, replica) = timeout(SOON, both).await.unwrap();
-        let id = added.unwrap().node_id;
-        until("the new node is a voter", async || {
-            let status = self.replica.status();
-            status.members.iter().any(|member| member.id == id && member.role == NodeRole::Follower)
-        })
-        .await;
-        let service = Service::new(replica.clone());
-        opening.native.enter(service.clone());
-        let Opening { address, stop, serving, data, .. } = opening;
-        Self { address, replica, service, stop, serving, _data: data }
+        Self(Opening::with_limits(crate::tempdir(), limits, HttpLimits::default()).form().await)
     }
 
     pub async fn connect(&self) -> Client {
@@ -126,13 +49,8 @@ impl Node {
     }
 
     pub async fn is_held(&self, key: &str) -> bool {
-        self.service
-            .status(kunci_api::resource(key).unwrap(), &CallSource::default())
-            .await
-            .unwrap()
-            .body
-            .status
-            .held
+        let status = self.service.status(kunci_api::resource(key).unwrap(), &CallSource::default()).await;
+        status.unwrap().body.status.held
     }
 
     pub async fn change_policy(&self, fields: &str) {
@@ -143,23 +61,13 @@ impl Node {
     }
 
     pub async fn stop(self) {
-        self.stop.cancel();
-        timeout(SOON, self.serving).await.unwrap().unwrap();
-        self.replica.stop().await;
+        self.0.stop().await;
     }
 }
 
 /// A cluster of three voters. The first leads.
 pub async fn three() -> [Node; 3] {
-    let first = Node::start().await;
-    let second = first.join().await;
-    let third = first.join().await;
-    let nodes = [first, second, third];
-    for node in &nodes {
-        until("every node knows who leads", async || !matches!(node.replica.lead(), Lead::Nobody { .. }))
-            .await;
-    }
-    nodes
+    http_node::cluster::three().await.map(Node)
 }
 
 pub struct Client {
@@ -190,7 +98,7 @@ impl Client {
 
     /// The next answer.
     pub async fn hear(&mut self) -> String {
-        match timeout(SOON, self.hear_or_end()).await.unwrap() {
+        match finished(self.hear_or_end()).await {
             Some(line) => line,
             None => panic!("the connection ended with: {:?}", String::from_utf8_lossy(&self.unread)),
         }
@@ -225,7 +133,7 @@ impl Client {
                 all.push(line);
             }
         };
-        timeout(SOON, read).await.unwrap();
+        finished(read).await;
         all
     }
 }

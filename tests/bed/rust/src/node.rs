@@ -70,6 +70,18 @@ impl Node {
         self.until("the node is ready", |node| matches!(node.call("GET", "/readyz", None), Ok((200, _))));
     }
 
+    /// Waits for a whole line with this text in its log, and returns that line.
+    pub fn until_logged(&mut self, text: &str) -> String {
+        let find = |node: &Self| {
+            node.words()
+                .split_inclusive('\n')
+                .find(|line| line.contains(text) && line.ends_with('\n'))
+                .map(str::to_owned)
+        };
+        self.until(text, |node| find(node).is_some());
+        find(self).unwrap()
+    }
+
     /// Waits until the condition holds, and fails with the node's log if it ends first.
     pub fn until(&mut self, what: &str, mut is_so: impl FnMut(&Self) -> bool) {
         until(what, || {

@@ -10,11 +10,6 @@ use std::fs;
 use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
-use std::time::Duration;
-
-const STEP: Duration = Duration::from_millis(20);
-/// How many times a starting server is polled before the test fails.
-const STEPS_MAX: usize = 3_000;
 
 /// A shell script that runs the server until the script's standard input closes, which happens however the test ends. It then
 /// stops the server and removes its directory.
@@ -41,7 +36,7 @@ pub struct Server {
 impl Server {
     /// Starts one with these settings besides, as in `max_prepared_transactions=4`, and waits until it answers.
     pub fn start(settings: &[&str]) -> Self {
-        let directory = tempfile::Builder::new().prefix("kunci-pg").tempdir().unwrap();
+        let directory = crate::tempdir();
         let identity = Identity::find();
         identity.give(directory.path());
         let data = directory.path().join("data");
@@ -67,14 +62,10 @@ impl Server {
     }
 
     fn wait_until_it_answers(&self) {
-        for _ in 0..STEPS_MAX {
-            if Session::open(self.socket(), "postgres", "postgres", "").is_ok() {
-                return;
-            }
+        crate::until("PostgreSQL serves", || {
             assert!(!self.directory.path().join("ended").exists(), "PostgreSQL has ended: {}", self.log());
-            std::thread::sleep(STEP);
-        }
-        panic!("PostgreSQL doesn't serve: {}", self.log());
+            Session::open(self.socket(), "postgres", "postgres", "").is_ok()
+        });
     }
 
     /// The directory of its socket: what libpq takes as `PGHOST`.

@@ -3,9 +3,11 @@
 pub use crate::until;
 
 use crate::HANG;
+use std::fs::File;
 use std::io::Write as _;
 use std::path::Path;
 use std::process::{Child, Command, Output, Stdio};
+use tempfile::NamedTempFile;
 
 /// The result of a command that has exited.
 #[derive(Debug)]
@@ -20,7 +22,7 @@ pub fn run(command: &mut Command) -> Ran {
     finish(command.spawn().unwrap())
 }
 
-/// Waits for the end. A run that doesn't end is killed, and fails the test.
+/// Closes the child's input if that is a pipe, and waits for the end. A run that doesn't end is killed, and fails the test.
 pub fn finish(child: Child) -> Ran {
     let id = child.id();
     let (tell, ended) = std::sync::mpsc::channel();
@@ -32,6 +34,47 @@ pub fn finish(child: Child) -> Ran {
     };
     let text = |bytes: Vec<u8>| String::from_utf8(bytes).unwrap();
     Ran { code: status.code(), stdout: text(stdout), stderr: text(stderr) }
+}
+
+/// A running command whose output can be read meanwhile. It is killed when this is dropped.
+pub struct Background {
+    child: Option<Child>,
+    output: NamedTempFile,
+}
+
+impl Background {
+    pub fn start(mut command: Command) -> Self {
+        let output = NamedTempFile::new().unwrap();
+        let file = || File::options().append(true).open(&output).unwrap();
+        Self { child: Some(command.stdout(file()).stderr(file()).spawn().unwrap()), output }
+    }
+
+    /// Waits for a whole line with this text, and returns all output so far.
+    pub fn until_said(&self, text: &str) -> String {
+        crate::until_some(text, || {
+            std::fs::read_to_string(&self.output).ok().filter(|all| all.contains(text) && all.ends_with('\n'))
+        })
+    }
+
+    pub fn signal(&self, name: &str) {
+        signal(self.child.as_ref().unwrap().id(), name);
+    }
+
+    /// Waits for its end, and expects this exit code, and this text in its output.
+    #[track_caller]
+    pub fn exits(mut self, code: i32, message: &str) {
+        let ran = finish(self.child.take().unwrap());
+        let all = std::fs::read_to_string(&self.output).unwrap();
+        assert!(ran.code == Some(code) && all.contains(message), "{:?}: {all}", ran.code);
+    }
+}
+
+impl Drop for Background {
+    fn drop(&mut self) {
+        if let Some(child) = &mut self.child {
+            drop((child.kill(), child.wait()));
+        }
+    }
 }
 
 /// Sends a signal to one process.

@@ -5,12 +5,8 @@ use redis::{Client, Connection};
 use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
-use std::time::Duration;
 
 const TRIES: usize = 5;
-const STEP: Duration = Duration::from_millis(10);
-/// How many times a starting server is polled before it is given up.
-const STEPS_MAX: usize = 1_000;
 
 /// A running `redis-server`; killed when dropped.
 pub struct RedisServer {
@@ -54,16 +50,9 @@ impl RedisServer {
     }
 
     fn is_up(&mut self) -> bool {
-        for _ in 0..STEPS_MAX {
-            if self.answers() {
-                return true;
-            }
-            if self.process.try_wait().unwrap().is_some() {
-                return false;
-            }
-            std::thread::sleep(STEP);
-        }
-        false
+        crate::until_some("Redis serves or ends", || {
+            if self.answers() { Some(true) } else { self.process.try_wait().unwrap().map(|_| false) }
+        })
     }
 
     /// Whether it takes commands. One that wants a password does, too.

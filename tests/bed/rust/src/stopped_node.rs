@@ -1,7 +1,7 @@
 //! Writes log entries into the data directory of a stopped node, among them one that no node can apply.
 
 use crate::log_store::{append, at_once};
-use kunci_core::command::{Acquire, AskKeys, Command, Entry, Provenance, RaiseRevision};
+use kunci_core::command::{Acquire, AskKeys, Command, Entry, Provenance, RaiseFeatureLevel, RaiseRevision};
 use kunci_core::key::{KeyLife, KeyOperation, KeyRequest, Put, Transaction, ValueTag};
 use kunci_replica::data_directory::{DataDirectory, Expected};
 use kunci_replica::log_store::LogOptions;
@@ -40,6 +40,11 @@ pub fn false_znode() -> Put {
 
 pub fn floor(floor: u64) -> Command {
     Command::RaiseRevision(RaiseRevision { floor: Revision::new(floor).unwrap() })
+}
+
+/// A feature level that no release knows.
+pub fn unknown_level() -> Command {
+    Command::RaiseFeatureLevel(RaiseFeatureLevel { level: 200 })
 }
 
 /// An acquire of `r/<number>`.

@@ -17,8 +17,19 @@ const TICK: Duration = Duration::from_millis(1);
 /// The most that virtual time runs faster than real time. The kernel and the audit log's thread need some real time.
 const SPEED_MAX: u32 = 20;
 
+/// Unoptimised, the start of several nodes needs more than the usual stack of a thread.
+const STACK_BYTES: usize = 16 << 20;
+
 /// Runs the body of a test.
-pub fn run(test: impl Future<Output = ()>) {
+pub fn run<F: Future<Output = ()> + 'static>(test: fn() -> F) {
+    let name = std::thread::current().name().unwrap_or_default().to_owned();
+    let thread = std::thread::Builder::new().name(name).stack_size(STACK_BYTES);
+    if let Err(panic) = thread.spawn(move || run_here(test())).unwrap().join() {
+        std::panic::resume_unwind(panic);
+    }
+}
+
+fn run_here(test: impl Future<Output = ()>) {
     let runtime =
         tokio::runtime::Builder::new_current_thread().enable_all().start_paused(true).build().unwrap();
     let _in_runtime = runtime.enter();

@@ -287,7 +287,7 @@ mod tests {
 
     #[test]
     fn a_directory_of_another_cluster_is_refused_with_what_would_fit() {
-        let directory = tempfile::tempdir().unwrap();
+        let directory = kunci_harness::tempdir();
         std::fs::write(directory.path().join(BASE_PORT), "7400\n").unwrap();
         for index in 0..5 {
             std::fs::create_dir(directory.path().join(format!("node-{index}"))).unwrap();

@@ -1,20 +1,19 @@
 //! Commands that reach only a part of a federation fail, and so do reads of records that are hidden.
 
-use super::{DevCells, exits, token};
-use kunci_harness::cluster::{Dev, Single, free_base_port, signal, until};
+use super::outdated::redis;
+use super::{DevCells, WITH_KEYS, exits, lone_node, restored_node, token};
+use kunci_harness::cluster::{cluster, signal, until};
 use kunci_harness::processes::{kunci, run};
 use serde_json::{Value, json};
 use std::io::{Read as _, Write as _};
-use std::net::{Shutdown, SocketAddr, TcpStream};
+use std::net::{SocketAddr, TcpStream};
 
 /// The exit code of a command that may have taken effect in part.
 const UNKNOWN: i32 = 3;
 
 /// Two cells that serve Redis and etcd clients, with a caller whose access token is in the file `app`.
 fn with_caller() -> DevCells {
-    let directory = tempfile::tempdir().unwrap();
-    let flags = ["--cells", "2", "--protocols", "http,native,redis,etcd"];
-    let cells = DevCells { dev: Dev::start_with(directory.path(), free_base_port(), 1, &flags), directory };
+    let cells = DevCells::start("2");
     cells.done(0, "access caller put app --role admin");
     cells.done(0, "access token new app --file app");
     cells
@@ -22,18 +21,6 @@ fn with_caller() -> DevCells {
 
 fn hold(cells: &DevCells, name: &str) -> Value {
     cells.json(0, &format!("acquire {name} --ttl 10m --access-token-file app"))
-}
-
-/// The first line of the response to an inline Redis command.
-fn redis(address: SocketAddr, command: &str) -> String {
-    let mut stream = TcpStream::connect(address).unwrap();
-    let words: String = command.split(' ').map(|word| format!("${}\r\n{word}\r\n", word.len())).collect();
-    write!(stream, "*{}\r\n{words}", command.split(' ').count()).unwrap();
-    let bytes =
-        std::io::BufReader::new(&stream).bytes().map(Result::unwrap).take_while(|byte| *byte != b'\r');
-    let line = String::from_utf8(bytes.collect()).unwrap();
-    stream.shutdown(Shutdown::Both).unwrap();
-    line
 }
 
 /// The whole HTTP response of etcd's JSON gateway.
@@ -170,8 +157,7 @@ fn a_restored_cell_lists_nothing_until_it_is_confirmed() {
     cells.done(1, "backup save backup");
     cells.kill(1);
     cells.done(0, "backup restore backup --data new");
-    let node = Single::start(cells.directory.path(), "new", &["--protocols", "http,native,redis,etcd"]);
-    until("it has a leader", || node.cluster()["leader"].as_u64());
+    let node = restored_node(cells.directory.path(), "new", &WITH_KEYS);
 
     assert!(redis(node.http(), "KEYS *").starts_with("-LOADING"));
     for (path, body) in
@@ -187,20 +173,19 @@ fn a_restored_cell_lists_nothing_until_it_is_confirmed() {
 
 #[test]
 fn ranges_fail_after_a_seal_also_at_feature_level_7() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = kunci_harness::tempdir();
     let done = |at: Option<&str>, words: &str| exits(0, kunci(at, words).current_dir(&directory));
     let backup = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/upgrade/0.2.0/backup");
     exits(0, kunci(None, "backup restore --data old --close-for 0s").arg(backup).current_dir(&directory));
-    let root = Single::start(directory.path(), "old", &["--protocols", "http,native,redis,etcd"]);
-    let target = Single::start(directory.path(), "new", &[]);
+    let root = restored_node(directory.path(), "old", &WITH_KEYS);
+    let target = lone_node(directory.path(), "new", &[]);
     let (address, at_root) = (root.http(), root.http().to_string());
     done(Some(&target.http().to_string()), "cluster form --open");
-    until("it has a leader", || root.cluster()["leader"].as_u64());
     done(Some(&at_root), &format!("cells join eu {}", target.http()));
     assert!(etcd(address, "kv/put", &json!({"key": "am9icy9h", "value": "dg=="})).contains(" 200 "));
 
     seal_jobs(address, || drop(done(Some(&at_root), "cells move jobs eu --no-wait")), || drop(target));
 
     assert_ranges_fail(address);
-    assert_eq!(root.cluster()["featureLevel"], 7);
+    assert_eq!(cluster(address).unwrap()["featureLevel"], 7);
 }

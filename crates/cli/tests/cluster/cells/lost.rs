@@ -1,14 +1,14 @@
 //! Going on without a cell that is lost and has no backup.
 
-use super::outdated::{cells_with_keys, findings, redis, replace};
-use super::{DevCells, exits, lease, pairs, run, token};
-use kunci_harness::cluster::{Single, cluster, signal, until};
-use kunci_harness::node::call;
+use super::outdated::{findings, redis, replace};
+use super::{DevCells, exits, lease, lone_node, pairs, run, token};
+use kunci_harness::cluster::{cluster, signal, until};
+use kunci_harness::node::{Node, call};
 use kunci_harness::processes::kunci;
 use serde_json::json;
 
-fn formed(cells: &DevCells, name: &str) -> Single {
-    let node = Single::start(cells.directory.path(), name, &[]);
+fn formed(cells: &DevCells, name: &str) -> Node {
+    let node = lone_node(cells.directory.path(), name, &[]);
     exits(0, &mut cells.at(0, &format!("cluster init --open --endpoints {}", node.http())));
     node
 }
@@ -19,7 +19,7 @@ fn names(cells: &DevCells, at: u16) -> Vec<String> {
 
 #[test]
 fn a_lost_cell_is_given_up_by_one_command_and_its_names_stay_closed_until_they_are_opened() {
-    let cells = cells_with_keys("3");
+    let cells = DevCells::start("3");
     cells.done(0, "cells assign jobs cell-1");
     let last = token(&cells.json(0, "acquire jobs/1 --ttl 1h"));
     cells.fails(0, "cells remove cell-1 --lost", 1, "stop all its nodes");
@@ -126,7 +126,7 @@ fn an_empty_cluster_replaces_a_root_without_a_backup_and_takes_the_settings_of_t
 
 #[test]
 fn the_source_of_a_sealed_move_to_a_lost_cell_takes_the_names_back_and_its_counters_skip() {
-    let cells = cells_with_keys("3");
+    let cells = DevCells::start("3");
     let source = cells.dev.http(2);
     let etcd = |path: &str, body| {
         assert_eq!(call(source, "POST", &format!("/v3/{path}"), Some(&body)).unwrap().0, 200);

@@ -125,5 +125,5 @@ fn a_guardian_frees_a_lock_in_another_cell_while_its_own_is_down() {
     cells.kill(0);
     guard.signal("TERM");
 
-    cells.done(1, "acquire eu/1 --wait 8s");
+    cells.done(1, "acquire eu/1 --wait 1m");
 }

@@ -1,24 +1,17 @@
 //! A cell that is restored from a backup which is older than a move, and a lease that moves to a young cell.
 
-use super::{DevCells, exits, lease, pairs, run};
-use kunci_harness::cluster::{Dev, Single, free_base_port, until};
+use super::{DevCells, WITH_KEYS, exits, lease, lone_node, pairs, restored_node, run};
+use kunci_harness::cluster::until;
+use kunci_harness::node::Node;
 use kunci_harness::processes::{Ran, kunci};
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::net::{SocketAddr, TcpStream};
 use std::path::Path;
-use std::time::Duration;
-
-pub(super) const WITH_KEYS: [&str; 2] = ["--protocols", "http,native,redis,etcd"];
-
-pub(super) fn cells_with_keys(count: &str) -> DevCells {
-    let (directory, flags) = (tempfile::tempdir().unwrap(), [["--cells", count], WITH_KEYS].concat());
-    DevCells { dev: Dev::start_with(directory.path(), free_base_port(), 1, &flags), directory }
-}
 
 /// The first line of the answer to a Redis command.
 pub(super) fn redis(address: SocketAddr, command: &str) -> String {
     let (mut stream, mut line) = (TcpStream::connect(address).unwrap(), String::new());
-    stream.set_read_timeout(Some(Duration::from_secs(30))).unwrap();
+    stream.set_read_timeout(Some(kunci_harness::HANG)).unwrap();
     let words: Vec<_> = command.split(' ').map(|word| format!("${}\r\n{word}\r\n", word.len())).collect();
     stream.write_all(format!("*{}\r\n{}", words.len(), words.concat()).as_bytes()).unwrap();
     BufReader::new(stream).read_line(&mut line).unwrap();
@@ -40,7 +33,7 @@ pub(super) fn findings(cells: &DevCells, at: u16) -> Vec<String> {
 
 #[test]
 fn a_cell_whose_backup_is_older_than_a_move_keeps_those_names_closed_until_they_are_opened() {
-    let cells = cells_with_keys("2");
+    let cells = DevCells::start("2");
     cells.done(0, "cells assign kept cell-1");
     assert_eq!(redis(cells.dev.http(0), "INCRBY jobs/number 1000"), ":1000");
     cells.done(0, "acquire jobs/long --ttl 1h");
@@ -48,8 +41,7 @@ fn a_cell_whose_backup_is_older_than_a_move_keeps_those_names_closed_until_they_
     cells.done(0, "cells move jobs cell-1");
     cells.kill(1);
     cells.done(0, "backup restore backup --data new --close-for 0s");
-    let node = Single::start(cells.directory.path(), "new", &WITH_KEYS);
-    until("it has a leader", || node.cluster()["leader"].as_u64());
+    let node = restored_node(cells.directory.path(), "new", &WITH_KEYS);
 
     let joined = replace(&cells, 0, &format!("cells join cell-1 {} --replace", node.http()));
 
@@ -108,7 +100,7 @@ fn a_lease_that_moves_to_a_younger_cell_keeps_its_age_and_its_closing_time() {
     let grant = cells.json(0, "acquire jobs/1 --ttl 1h");
     let held_ms = || cells.json(0, "status jobs/1")["heldMs"].as_u64().unwrap();
     until("the lease is old", || (held_ms() > 4_000).then_some(()));
-    let young = Single::start(cells.directory.path(), "young", &[]);
+    let young = lone_node(cells.directory.path(), "young", &[]);
     exits(0, &mut cells.at(0, &format!("cluster init --open --endpoints {}", young.http())));
     cells.done(0, &format!("cells join young {}", young.http()));
 
@@ -123,8 +115,8 @@ fn a_lease_that_moves_to_a_younger_cell_keeps_its_age_and_its_closing_time() {
 
 #[test]
 fn an_outdated_backup_of_feature_level_7_replaces_its_cell_only_after_its_level_is_raised() {
-    let directory = tempfile::tempdir().unwrap();
-    let at = |node: &Single, words: &str| {
+    let directory = kunci_harness::tempdir();
+    let at = |node: &Node, words: &str| {
         let mut command = kunci(Some(&node.http().to_string()), words);
         command.current_dir(&directory);
         command
@@ -134,13 +126,10 @@ fn an_outdated_backup_of_feature_level_7_replaces_its_cell_only_after_its_level_
             0,
             kunci(None, "backup restore --close-for 0s --data").arg(directory.path().join(name)).arg(backup),
         );
-        let node = Single::start(directory.path(), name, &[]);
-        until("it has a leader", || node.cluster()["leader"].as_u64());
-        node
+        restored_node(directory.path(), name, &[])
     };
-    let root =
-        restored(&Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/upgrade/0.2.0/backup"), "root");
-    let eu = Single::start(directory.path(), "eu", &[]);
+    let root = restored(&kunci_harness::root().join("tests/upgrade/0.2.0/backup"), "root");
+    let eu = lone_node(directory.path(), "eu", &[]);
     exits(0, &mut at(&eu, "cluster init --open"));
     let join = format!("cells join eu {}", eu.http());
     for words in [&join, "cells assign moved eu", "backup save backup", "cells assign moved root"] {

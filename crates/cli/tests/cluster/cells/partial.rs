@@ -1,7 +1,8 @@
 //! A command that acts in several cells or nodes fails if one of them is left, and names it.
 
-use super::{DevCells, exits, run, token};
-use kunci_harness::cluster::{Dev, Single, free_base_port, until};
+use super::{DevCells, exits, lone_node, run, token};
+use kunci_harness::Cluster;
+use kunci_harness::cluster::until;
 
 #[test]
 fn with_a_cell_down_each_command_does_its_part_in_the_others_and_fails() {
@@ -41,7 +42,7 @@ fn a_cell_is_restored_from_its_directory_and_opened_from_another_cell() {
         cells.json(0, &format!("backup save backup --data {}", cells.dev.of_node(1, "data").display()));
     assert_eq!(saved["cell"], "cell-1");
     cells.done(0, "backup restore backup --data new --close-for 1h");
-    let node = Single::start(cells.directory.path(), "new", &[]);
+    let node = lone_node(cells.directory.path(), "new", &[]);
     until("the lost cell has been silent for long enough", || {
         (run(&mut cells.at(0, &format!("cells join cell-1 {} --replace", node.http()))).code == Some(0))
             .then_some(())
@@ -71,9 +72,12 @@ fn a_cell_is_restored_from_its_directory_and_opened_from_another_cell() {
 
 #[test]
 fn cluster_repair_names_the_member_that_it_could_not_ask() {
-    let directory = tempfile::tempdir().unwrap();
-    let cluster = DevCells { dev: Dev::start(directory.path(), free_base_port(), 3), directory };
+    let mut cluster = Cluster::of(3).start();
     cluster.kill(2);
 
-    assert_eq!(cluster.json(0, "cluster repair --after 0s")["unreached"], serde_json::json!([3]));
+    assert_eq!(
+        cluster.done(&format!("cluster repair --after 0s --json --endpoints {}", cluster.address(0))).json()
+            ["unreached"],
+        serde_json::json!([3])
+    );
 }

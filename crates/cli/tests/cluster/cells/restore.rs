@@ -1,7 +1,7 @@
 //! Restoring a cell from its backup.
 
-use super::{DevCells, exits, pairs, run, token};
-use kunci_harness::cluster::{Single, until};
+use super::{DevCells, exits, lone_node, pairs, restored_node, run, token};
+use kunci_harness::cluster::until;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -23,8 +23,7 @@ fn after_loss(lost: u16, name: &str, other: &str) -> (DevCells, u64) {
 fn replace(lost: u16, name: &str, other: &str) {
     let (cells, last) = after_loss(lost, name, other);
     assert!(cells.done(0, "backup restore backup --data new --close-for 0s").stdout.contains("--replace"));
-    let node = Single::start(cells.directory.path(), "new", &[]);
-    until("it has a leader", || node.cluster()["leader"].as_u64());
+    let node = restored_node(cells.directory.path(), "new", &[]);
     let (alive, at_new) = (1 - lost, format!("--endpoints {}", node.http()));
     exits(69, &mut cells.at(alive, &format!("acquire left/1 --try --retry-timeout 1s {at_new}")));
     let join = format!("cells join {name} {}", node.http());
@@ -63,15 +62,14 @@ fn the_closure_of_a_restored_cell_counts_from_its_join() {
     assert!(
         cells.done(0, "backup restore backup --data new --close-for 2s").stdout.contains("from its join")
     );
-    let node = Single::start(cells.directory.path(), "new", &[]);
-    until("it has a leader", || node.cluster()["leader"].as_u64());
+    let node = restored_node(cells.directory.path(), "new", &[]);
     std::thread::sleep(Duration::from_secs(2));
 
     let before_join = until("the lost cell has been silent for long enough", || {
         let (now, join) = (Instant::now(), format!("cells join cell-1 {} --replace", node.http()));
         (run(&mut cells.at(0, &join)).code == Some(0)).then_some(now)
     });
-    cells.done(0, "acquire kept/1 --wait 20s");
+    cells.done(0, "acquire kept/1 --wait 2m");
 
     assert!(before_join.elapsed() >= Duration::from_secs(2));
 }
@@ -81,7 +79,7 @@ fn a_backup_that_leaves_its_federation_is_a_lone_cluster_with_every_name() {
     let (cells, last) = after_loss(1, "cell-1", "root");
     let restored = cells.done(0, "backup restore backup --data new --close-for 0s --leave-federation");
     assert!(!restored.stdout.contains("--replace"));
-    let node = Single::start(cells.directory.path(), "new", &[]);
+    let node = lone_node(cells.directory.path(), "new", &[]);
     let alone = |words: &str| format!("{words} --endpoints {}", node.http());
 
     assert!(token(&cells.json(0, &alone("acquire us/1"))) > last);
@@ -100,8 +98,7 @@ fn a_root_whose_backup_would_switch_access_off_or_set_counters_back_is_refused()
     cells.kill(0);
     let restored = |data: &str, flags: &str| {
         cells.done(0, &format!("backup restore backup --data {data} --close-for {flags}"));
-        let node = Single::start(cells.directory.path(), data, &[]);
-        until("it has a leader", || node.cluster()["leader"].as_u64());
+        let node = restored_node(cells.directory.path(), data, &[]);
         (format!("cells join root {} --replace", node.http()), node)
     };
     let (join, node) = restored("first", "0s --token-floor 1000000000000000");

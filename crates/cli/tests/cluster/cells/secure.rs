@@ -6,7 +6,7 @@ use kunci_harness::processes::{kunci, run};
 
 #[test]
 fn cells_with_one_authority_join_and_an_access_token_made_once_works_in_all() {
-    let (directory, port) = (tempfile::tempdir().unwrap(), free_base_port());
+    let (directory, port) = (kunci_harness::tempdir(), free_base_port());
     let (us, eu) = (("us", port), ("eu", port + 10));
     // Runs in the directory of a cell, at its address.
     let at = |(name, port): (&str, u16), words: &str| {
@@ -47,7 +47,10 @@ fn cells_with_one_authority_join_and_an_access_token_made_once_works_in_all() {
     let app = |cell, words: &str| at(cell, &format!("{words} --access-token-file ../app.token --json"));
     until("eu has the token", || (run(&mut app(eu, "whoami")).code == Some(0)).then_some(()));
     for cell in [us, eu] {
-        assert_eq!(token(&exits(0, &mut app(cell, &format!("acquire jobs/{}", cell.0))).json()) % 64, 1);
+        assert_eq!(
+            token(&exits(0, &mut app(cell, &format!("acquire jobs/{} --ttl 10m", cell.0))).json()) % 64,
+            1
+        );
         assert_eq!(exits(1, &mut app(cell, "acquire other/1")).json()["code"], "forbidden");
         assert_eq!(exits(1, &mut app(cell, "cells move jobs us")).json()["code"], "forbidden");
         for proof in ["", "--access-token-file ../eu/admin.token"] {

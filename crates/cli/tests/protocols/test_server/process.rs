@@ -1,8 +1,8 @@
 //! The test server's start and end, who may drive it, and its page.
 
 use super::{Server, field_of};
-use kunci_harness::node::{Node, free_port};
-use kunci_harness::processes::{finish, kunci, run, signal, until};
+use kunci_harness::Cluster;
+use kunci_harness::processes::{finish, kunci, run, signal};
 use serde_json::json;
 
 #[test]
@@ -75,10 +75,8 @@ fn a_web_page_uses_no_control_no_lock_and_no_rule() {
 
 #[test]
 fn a_node_of_kunci_server_has_no_controls() {
-    let directory = tempfile::tempdir().unwrap();
-    let node = Node::spawn(&directory.path().join("data"), free_port(), &["--peer", "127.0.0.1:0"]);
-    until("the node serves", || matches!(node.call("GET", "/readyz", None), Ok((200, _))));
-    assert_eq!(node.call("POST", "/test/clock", Some(&json!({ "advanceMs": 1 }))).unwrap().0, 404);
+    let cluster = Cluster::of(1).start();
+    assert_eq!(cluster.node(0).call("POST", "/test/clock", Some(&json!({ "advanceMs": 1 }))).unwrap().0, 404);
 }
 
 #[test]

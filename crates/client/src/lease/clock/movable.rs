@@ -110,6 +110,6 @@ mod tests {
         sleep(5 * MS).await;
         assert_eq!(((&mut ringing).now_or_never(), clock.now()), (None, frozen_at));
         clock.unfreeze();
-        assert!(timeout(Duration::from_secs(30), ringing).await.is_ok());
+        assert!(timeout(kunci_harness::HANG, ringing).await.is_ok());
     }
 }

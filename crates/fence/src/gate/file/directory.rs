@@ -168,7 +168,7 @@ mod tests {
     #[test]
     fn a_gate_is_for_its_owner_only_also_one_that_was_open_before() {
         let mode = |path: &Path| fs::metadata(path).unwrap().permissions().mode() & 0o777;
-        let parent = tempfile::tempdir().unwrap();
+        let parent = kunci_harness::tempdir();
         let path = parent.path().join("gate");
         for _ in ["made", "opened again"] {
             let directory = Directory::take(&path).unwrap();
@@ -190,7 +190,7 @@ mod tests {
 
     #[test]
     fn a_directory_is_free_once_dropped_whoever_still_shares_its_open_file() {
-        let path = tempfile::tempdir().unwrap();
+        let path = kunci_harness::tempdir();
         let directory = Directory::take(path.path()).unwrap();
         // A copy of the open file, as a forked child has it.
         let _of_a_child = directory.lock.try_clone().unwrap();

@@ -85,7 +85,7 @@ mod tests {
 
     #[tokio::test]
     async fn nobody_else_may_read_a_data_directory_not_even_one_that_was_open() {
-        let machine = tempfile::tempdir().unwrap();
+        let machine = kunci_harness::tempdir();
         let data = machine.path().join("data");
         life(&data).await;
         assert_eq!((mode(&data), mode(&data.join("log"))), (0o700, 0o700));
@@ -103,7 +103,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_data_directory_that_holds_other_files_keeps_its_permissions() {
-        let shared = tempfile::tempdir().unwrap();
+        let shared = kunci_harness::tempdir();
         fs::write(shared.path().join("theirs"), "").unwrap();
         fs::set_permissions(shared.path(), Permissions::from_mode(0o755)).unwrap();
         life(shared.path()).await;

@@ -25,7 +25,7 @@ fn transfer(from: u64, to: u64) -> Command {
 
 #[tokio::test]
 async fn modes_transfers_and_closures_are_recorded_and_found() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = kunci_harness::tempdir();
     let audit = Audit::start(settings(directory.path())).unwrap();
     audit.begins(NodeId::new(1), cluster(), LogIndex::new(0), LogIndex::new(0));
     let (mut fixture, pool) = (Fixture::new(), name("db/pool"));

@@ -37,7 +37,7 @@ fn from_other(fixture: &mut Fixture, commands: Vec<Command>) -> ObservedEntry {
 
 /// The records that `feed` causes, oldest first.
 async fn recorded(renewals: Renewals, feed: impl FnOnce(&Audit, &mut Fixture)) -> Vec<Value> {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = kunci_harness::tempdir();
     let audit = Audit::start(AuditSettings { renewals, ..settings(directory.path()) }).unwrap();
     audit.begins(NodeId::new(1), cluster(), LogIndex::new(0), LogIndex::new(0));
     feed(&audit, &mut Fixture::new());

@@ -2,13 +2,14 @@
 
 use super::{ask, has};
 use kunci_harness::http_node::Node;
+use kunci_harness::virtual_time;
 use serde_json::json;
 
 fn names(count: usize) -> Vec<String> {
     (0..count).map(|number| format!("r{number}")).collect()
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn impossible_modes_and_lists_are_refused_over_http() {
     let node = Node::start().await;
     for (body, field, says) in [
@@ -37,7 +38,7 @@ async fn impossible_modes_and_lists_are_refused_over_http() {
 }
 
 /// The test sends more such requests than the limit of malformed lines, at which a connection is closed.
-#[tokio::test]
+#[virtual_time::test]
 async fn impossible_modes_and_lists_do_not_cost_a_native_client_its_connection() {
     let node = Node::start().await;
     let mut client = node.connect().await;
@@ -52,7 +53,7 @@ async fn impossible_modes_and_lists_do_not_cost_a_native_client_its_connection()
     client.read_until("A A a token=1 ").await;
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn a_refused_transfer_leaves_the_lease_as_it_was() {
     let node = Node::start().await;
     let grant = node.acquire("r", "a").await;
@@ -68,7 +69,7 @@ async fn a_refused_transfer_leaves_the_lease_as_it_was() {
     assert_eq!(node.release("r", &grant).await.status, 200);
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn a_closure_needs_one_scope_an_id_of_its_own_and_room() {
     let node = Node::start().await;
     let put = async |id: &str, body| node.call("PUT", &format!("/closures/{id}"), body).await.body;

@@ -5,7 +5,8 @@
 mod bad_input;
 
 use kunci_harness::http_node::cluster::three;
-use kunci_harness::http_node::{Connection, Node, Reply, request};
+use kunci_harness::http_node::{Connection, Node, Reply};
+use kunci_harness::virtual_time;
 use serde_json::{Value, json};
 
 /// The body has these fields, and lacks those that are `null` here.
@@ -24,8 +25,7 @@ async fn ask(node: &Node, path: &str, owner: &str, mut body: Value) -> Reply {
 async fn wait(node: &Node, path: &str, mut body: Value) -> Connection {
     body["clientId"] = "waiter".into();
     body["waitTimeoutMs"] = 600_000.into();
-    let mut connection = node.connect().await;
-    connection.send(&request("POST", path, &body)).await;
+    let connection = node.sent("POST", path, &body).await;
     connection
 }
 
@@ -37,7 +37,7 @@ async fn shows_metric(node: &Node, sample: &str) {
     assert!(node.get("/metrics").await.text.lines().any(|line| line == sample), "{sample}");
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn readers_share_one_epoch_and_none_passes_a_waiting_writer() {
     let (node, path) = (Node::start().await, "/locks/r/acquire");
     let first = ask(&node, path, "a", json!({"mode": "shared"})).await;
@@ -68,7 +68,7 @@ async fn readers_share_one_epoch_and_none_passes_a_waiting_writer() {
     shows_metric(&node, r#"kunci_grants_total{mode="shared"} 2"#).await;
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn a_policy_that_lets_waiters_in_is_answered_with_its_own_revision() {
     let (node, path) = (Node::start().await, "/locks/r/acquire");
     let holders =
@@ -80,7 +80,7 @@ async fn a_policy_that_lets_waiters_in_is_answered_with_its_own_revision() {
     has(&node.call("PUT", "/policy", holders(1, 2)).await.body, &json!({"policyRevision": 4, "revision": 5}));
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn permits_add_up_and_another_total_is_refused() {
     let (node, path) = (Node::start().await, "/locks/r/acquire");
     let permits = |count: u64| json!({"permits": count, "permitsOf": 203});
@@ -100,7 +100,7 @@ async fn permits_add_up_and_another_total_is_refused() {
     has(&waiter.reply().await.body, &json!({"mode": "permits", "fenceEpoch": 1}));
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn several_locks_are_taken_transferred_and_released_as_one_through_followers() {
     let [leader, node, other] = three().await;
     let both = || json!({"resources": ["b", "a"]});
@@ -137,7 +137,7 @@ async fn several_locks_are_taken_transferred_and_released_as_one_through_followe
     assert!(unanswered.status == 503 && unanswered.body["requestId"].is_string(), "{}", unanswered.text);
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn a_closure_outlasts_a_restart_and_keeps_holders_and_waiters() {
     let node = Node::start().await;
     let holder = node.acquire("db1", "a").await;
@@ -173,18 +173,17 @@ async fn a_closure_outlasts_a_restart_and_keeps_holders_and_waiters() {
     assert_eq!(waiter.reply().await.status, 200);
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn time_alone_ends_a_closure_and_watchers_are_told() {
     let node = Node::start().await;
-    let mut stream = node.connect().await;
-    stream.send(&request("GET", "/events?prefix=r&after=0", &Value::Null)).await;
+    let mut stream = node.sent("GET", "/events?prefix=r&after=0", &Value::Null).await;
     let closed = node.call("PUT", "/closures/c", json!({"prefix": "", "reason": "x", "forMs": 50})).await;
     assert_eq!(closed.body["closure"]["remainingMs"], 50);
     assert!(stream.read_until("event: opened").await.contains(r#""closedMs":50"#));
     assert_eq!(node.acquire("r", "a").await.status, 200);
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn a_release_keeps_its_resource_closed_until_an_operator_opens_it() {
     let node = Node::start().await;
     let lease = node.acquire("r", "a").await.body["leaseId"].take();

@@ -9,7 +9,7 @@ pub fn test(_arguments: TokenStream, function: TokenStream) -> TokenStream {
     let code = |text: &str| text.parse::<TokenStream>().unwrap();
     let around = |delimiter, inner| TokenStream::from(TokenTree::Group(Group::new(delimiter, inner)));
     let mut head: Vec<_> = function.into_iter().filter(|token| token.to_string() != "async").collect();
-    let future = TokenStream::from_iter([code("async"), head.pop().into_iter().collect()]);
+    let future = TokenStream::from_iter([code("|| async"), head.pop().into_iter().collect()]);
     let call = [code("::kunci_harness::virtual_time::run"), around(Delimiter::Parenthesis, future)];
     let body = around(Delimiter::Brace, call.into_iter().collect());
     [code("#[::core::prelude::v1::test]"), head.into_iter().collect(), body].into_iter().collect()

@@ -4,7 +4,6 @@ use crate::postgres::{Refused, Rows};
 use std::io::{self, Read as _, Write as _};
 use std::os::unix::net::UnixStream;
 use std::path::Path;
-use std::time::Duration;
 
 /// `LONG_PASSWORD`, `PROTOCOL_41`, `SECURE_CONNECTION`, `MULTI_RESULTS` and `PLUGIN_AUTH`.
 const CAPABILITIES: u32 = 0x1 | 0x200 | 0x8000 | 0x2_0000 | 0x8_0000;
@@ -22,7 +21,7 @@ pub struct Connection(UnixStream);
 impl Connection {
     pub fn open(socket: &Path, user: &str) -> io::Result<Self> {
         let mut connection = Self(UnixStream::connect(socket)?);
-        connection.0.set_read_timeout(Some(Duration::from_secs(60)))?;
+        connection.0.set_read_timeout(Some(crate::HANG))?;
         connection.receive()?;
         let head = [&CAPABILITIES.to_le_bytes()[..], &[0, 0, 0, 1, UTF8MB4_GENERAL_CI], &[0; 23]].concat();
         connection.send(1, &[&head, user.as_bytes(), b"\0\0caching_sha2_password\0"].concat())?;

@@ -7,7 +7,6 @@ use std::fmt;
 use std::io::{self, BufReader, Error, ErrorKind, Read, Write};
 use std::os::unix::net::UnixStream;
 use std::path::Path;
-use std::time::Duration;
 
 /// Version 3.0 of the protocol.
 const VERSION: i32 = 196_608;
@@ -50,7 +49,7 @@ impl Session {
     pub fn open(socket: &Path, database: &str, role: &str, options: &str) -> io::Result<Self> {
         let writer = UnixStream::connect(socket.join(".s.PGSQL.5432"))?;
         // With a timeout, a test that hangs fails at the place where it hangs.
-        writer.set_read_timeout(Some(Duration::from_secs(60)))?;
+        writer.set_read_timeout(Some(crate::HANG))?;
         let mut session =
             Self { reader: BufReader::new(writer.try_clone()?), writer, process: 0, done: String::new() };
         let mut body = VERSION.to_be_bytes().to_vec();

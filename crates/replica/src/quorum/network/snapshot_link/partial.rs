@@ -174,7 +174,7 @@ mod tests {
     /// The partial file from a leader that never comes back must not take up disk space for ever.
     #[tokio::test(start_paused = true)]
     async fn what_was_received_is_kept_for_a_minute_and_not_longer() {
-        let directory = tempfile::tempdir().unwrap();
+        let directory = kunci_harness::tempdir();
         let cluster_id = "00112233445566778899aabbccddeeff".parse().unwrap();
         let store = SnapshotStore::open(directory.path(), cluster_id, None).await.unwrap();
         let files = || std::fs::read_dir(directory.path()).unwrap().count();

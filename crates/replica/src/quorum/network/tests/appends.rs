@@ -1,7 +1,7 @@
 //! Entries and heartbeats in a cluster of three.
 
 use super::cluster::{Cluster, until};
-use kunci_harness::assert_latency;
+use kunci_harness::virtual_time;
 use kunci_transport::Purpose;
 use kunci_types::LogIndex;
 use std::sync::atomic::Ordering::Relaxed;
@@ -9,7 +9,7 @@ use std::time::Duration;
 use tokio::time::{sleep, timeout};
 
 /// Hundreds of entries and heartbeats use only two connections to each follower.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[virtual_time::test]
 async fn all_three_get_every_entry_over_one_connection_for_entries_and_one_for_heartbeats() {
     let cluster = Cluster::start().await;
     let leader = cluster.leader().await;
@@ -33,7 +33,7 @@ async fn all_three_get_every_entry_over_one_connection_for_entries_and_one_for_h
 }
 
 /// Each transfer of leadership takes exactly one election.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[virtual_time::test]
 async fn the_lead_passes_to_the_member_that_is_named_and_back() {
     let cluster = Cluster::start().await;
     for _ in 0..3 {
@@ -52,7 +52,7 @@ async fn the_lead_passes_to_the_member_that_is_named_and_back() {
 }
 
 /// A member that is cut off asks for pre-votes before it stands for election, and gets none.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[virtual_time::test]
 async fn a_member_that_was_cut_off_deposes_nobody_when_it_comes_back() {
     let cluster = Cluster::start().await;
     let leader = cluster.leader().await;
@@ -71,7 +71,7 @@ async fn a_member_that_was_cut_off_deposes_nobody_when_it_comes_back() {
     assert_eq!((leader.term(), leader.leader()), (term, Some(leader.id)));
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[virtual_time::test]
 async fn a_lost_answer_wedges_nothing() {
     let cluster = Cluster::start().await;
     let leader = cluster.leader().await;
@@ -86,7 +86,7 @@ async fn a_lost_answer_wedges_nothing() {
 }
 
 /// A heartbeat times out after 50 ms, but its answer has to wait for the follower's disk.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[virtual_time::test]
 async fn a_follower_whose_answers_take_300_ms_keeps_its_connections() {
     let cluster = Cluster::start().await;
     let leader = cluster.leader().await;
@@ -106,7 +106,7 @@ async fn a_follower_whose_answers_take_300_ms_keeps_its_connections() {
 }
 
 /// The old leader reconnects, and truncates the entries that never reached a quorum.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[virtual_time::test]
 async fn a_leader_that_was_cut_off_follows_the_new_one_and_drops_what_only_it_had() {
     let cluster = Cluster::start().await;
     let old = cluster.leader().await;
@@ -134,13 +134,13 @@ async fn a_leader_that_was_cut_off_follows_the_new_one_and_drops_what_only_it_ha
 }
 
 /// A follower records when it last heard its leader, and the leader answers its health report.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[virtual_time::test]
 async fn followers_note_that_they_hear_the_leader_and_answer_pulses() {
     let cluster = Cluster::start().await;
     let leader = cluster.leader().await;
     for other in cluster.others(leader) {
         until("it has heard the leader", || other.host.roster.silent_for(leader.id).is_some()).await;
-        assert_latency!(other.host.roster.silent_for(leader.id).unwrap(), Duration::from_millis(500));
+        assert!(other.host.roster.silent_for(leader.id).unwrap() < Duration::from_millis(500));
         let report = crate::members::member_report::MemberReport::default();
         let reports =
             other.peer_requests.report(leader.id, "", &report, Duration::from_secs(1)).await.unwrap();

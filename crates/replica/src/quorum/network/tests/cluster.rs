@@ -1,5 +1,7 @@
 //! A cluster in one process: the real library, log and state machine, over the network of the tests.
 
+pub(super) use kunci_harness::replica::until;
+
 use super::super::client::{PeerNetworks, PeerRequests};
 use super::super::server::{RaftServer, serve};
 use super::super::snapshot_link::PartialSnapshot;
@@ -11,12 +13,9 @@ use crate::raft_types::EntryBytes;
 use crate::state_machine::{Machine, StateMachine};
 use crate::storage::log_store::{LogOptions, LogStore};
 use crate::storage::snapshot_store::SnapshotStore;
-use kunci_core::command::{Acquire, Command, Entry, RequestIdFrom};
+use kunci_core::command::{Acquire, Command, Entry};
 use kunci_transport::{EndpointGuard, Incoming, Member, Purpose};
-use kunci_types::{
-    Attempt, Caller, ClusterTime, LeaseId, LockDelay, LogIndex, Metadata, NodeId, Owner, RequestId,
-    ResourceName, Wait,
-};
+use kunci_types::{ClusterTime, LogIndex, Metadata, NodeId};
 use openraft::SnapshotPolicy;
 use openraft::async_runtime::WatchReceiver;
 use openraft::errors::{ClientWriteError, ForwardReason, RaftError};
@@ -62,7 +61,7 @@ impl Node {
         election_ms: u64,
         half_received: PartialSnapshot,
     ) -> Self {
-        let directory = tempfile::tempdir().unwrap();
+        let directory = kunci_harness::tempdir();
         let (log_directory, snapshot_directory) =
             (directory.path().join("log"), directory.path().join("snapshots"));
         std::fs::create_dir(&log_directory).unwrap();
@@ -254,30 +253,7 @@ impl Cluster {
     }
 }
 
-pub(super) async fn until(what: &str, mut is_so: impl FnMut() -> bool) {
-    for _ in 0..2_000 {
-        if is_so() {
-            return;
-        }
-        sleep(Duration::from_millis(10)).await;
-    }
-    panic!("waited in vain until {what}");
-}
-
 fn acquire(number: u64) -> Acquire {
-    let owner = Owner::parse("w").unwrap();
-    Acquire {
-        locks: ResourceName::parse(&format!("r/{number}")).unwrap().into(),
-        caller: Caller::Unproven(owner.clone()),
-        owner,
-        request_id: RequestId::parse(&format!("q{number}")).unwrap(),
-        request_id_from: RequestIdFrom::Client,
-        ttl: None,
-        wait: Wait::Try,
-        lock_delay: LockDelay::from_ms(0),
-        metadata: Some(Metadata::parse(&"m".repeat(1_000)).unwrap()),
-        lease_id: LeaseId::from_bytes(u128::from(number + 1).to_be_bytes()),
-        attempt: Attempt::new(number + 1),
-        session: None,
-    }
+    let metadata = Some(Metadata::parse(&"m".repeat(1_000)).unwrap());
+    Acquire { ttl: None, metadata, ..kunci_harness::commands::acquire(number) }
 }

@@ -6,6 +6,7 @@ use super::net::{Net, address, roster};
 use crate::members::member_report::{MemberReport, MemberReports};
 use crate::raft_types::{Entry, EntryBytes, LogId, Payload, TypeConfig, Vote};
 use bytes::Bytes;
+use kunci_harness::virtual_time;
 use kunci_transport::{Frame, Frames, Purpose};
 use kunci_types::{LogIndex, NodeId, RaftTerm};
 use openraft::impls::leader_id_std::LeaderId;
@@ -41,7 +42,7 @@ async fn is_closed(connection: &mut Frames) -> bool {
     matches!(read, Ok(Ok(None) | Err(_)))
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn a_node_can_t_send_entries_in_the_name_of_another() {
     let net = Net::default();
     let node = Node::start(&net, NodeId::new(1)).await;
@@ -56,7 +57,7 @@ async fn a_node_can_t_send_entries_in_the_name_of_another() {
     assert!(node.host.roster.silent_for(NodeId::new(3)).is_none(), "it wasn't heard from");
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn a_node_can_t_ask_for_votes_or_hand_the_lead_over_in_the_name_of_another() {
     let net = Net::default();
     let node = Node::start(&net, NodeId::new(1)).await;
@@ -80,7 +81,7 @@ async fn a_node_can_t_ask_for_votes_or_hand_the_lead_over_in_the_name_of_another
 }
 
 /// The member connected before it was removed.
-#[tokio::test]
+#[virtual_time::test]
 async fn a_member_that_was_removed_is_refused_on_a_connection_that_it_still_has() {
     let net = Net::default();
     let node = Node::start(&net, NodeId::new(1)).await;
@@ -99,7 +100,7 @@ async fn a_member_that_was_removed_is_refused_on_a_connection_that_it_still_has(
     assert_eq!(node.term(), 0);
 }
 
-#[tokio::test]
+#[virtual_time::test]
 async fn a_question_of_a_later_release_is_refused_and_the_connection_goes_on() {
     let net = Net::default();
     let _node = Node::start(&net, NodeId::new(1)).await;
@@ -111,7 +112,7 @@ async fn a_question_of_a_later_release_is_refused_and_the_connection_goes_on() {
 }
 
 /// Nothing that comes in stops the node.
-#[tokio::test]
+#[virtual_time::test]
 async fn what_can_t_be_read_ends_the_connection_and_not_the_node() {
     let net = Net::default();
     let node = Node::start(&net, NodeId::new(1)).await;

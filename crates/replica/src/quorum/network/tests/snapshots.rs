@@ -9,7 +9,7 @@ use super::cluster::{Cluster, ELECTION_MS, Node, until};
 use super::net::{Net, address, member};
 use crate::quorum::Snapshot;
 use crate::raft_types::{LogId, TypeConfig, Vote};
-use kunci_harness::assert_latency;
+use kunci_harness::virtual_time;
 use kunci_transport::{EndpointGuard, Frame, Frames, Incoming, Purpose};
 use kunci_types::{LogIndex, NodeId, RaftTerm};
 use openraft::errors::{ReplicationClosed, StreamingError};
@@ -58,7 +58,7 @@ fn bytes_there(net: &Net) -> u64 {
     net.route(NodeId::new(2), NodeId::new(1)).bytes_there.load(Relaxed)
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[virtual_time::test]
 async fn a_follower_far_behind_gets_a_snapshot_in_pieces_and_then_entries() {
     let cluster = Cluster::start().await;
     let leader = cluster.leader().await;
@@ -80,7 +80,7 @@ async fn a_follower_far_behind_gets_a_snapshot_in_pieces_and_then_entries() {
     assert_eq!(behind.came_in(leader.id, Purpose::Snapshot), 1);
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[virtual_time::test]
 async fn a_transfer_that_is_cut_again_and_again_goes_on_where_it_was() {
     let cluster = Cluster::start().await;
     let leader = cluster.leader().await;
@@ -112,9 +112,13 @@ async fn an_install_that_takes_long_is_not_thrown_away() {
     let node = Node::start(&net, NodeId::new(1)).await;
     let machine = std::sync::Arc::clone(&node.machine);
     // Holding the state's lock blocks the install.
-    let looking =
-        tokio::task::spawn_blocking(move || machine.view(|_| std::thread::sleep(Duration::from_secs(4))));
-    let begun = Instant::now();
+    let (begun, (is_held, held)) = (Instant::now(), tokio::sync::oneshot::channel());
+    let hold = move |_: &_| {
+        is_held.send(()).unwrap();
+        std::thread::sleep(Duration::from_secs(4));
+    };
+    let looking = tokio::task::spawn_blocking(move || machine.view(hold));
+    held.await.unwrap();
     let sent = send(&net, vote(RaftTerm::new(5), 2), &snapshot, pending()).await;
     assert_eq!(sent.unwrap().vote, vote(RaftTerm::new(5), 2));
     assert!(begun.elapsed() > Duration::from_secs(3), "{:?}", begun.elapsed());
@@ -124,7 +128,7 @@ async fn an_install_that_takes_long_is_not_thrown_away() {
 }
 
 /// The install finished, but the sender never got the answer.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[virtual_time::test]
 async fn a_snapshot_that_is_there_already_is_not_sent_again() {
     let net = Net::default();
     let (_source, snapshot) = source(&net, 2_000).await;
@@ -143,7 +147,7 @@ async fn a_snapshot_that_is_there_already_is_not_sent_again() {
     assert!(bytes_there(&net) - before < PIECE_BYTES as u64);
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[virtual_time::test]
 async fn a_deposed_leader_learns_the_newer_term_before_it_sends_snapshot_data() {
     let net = Net::default();
     let (_source, snapshot) = source(&net, 2_000).await;
@@ -158,7 +162,7 @@ async fn a_deposed_leader_learns_the_newer_term_before_it_sends_snapshot_data() 
 }
 
 /// The node goes on, and the sender learns what is wrong there.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[virtual_time::test]
 async fn a_snapshot_that_would_fill_the_disk_is_refused_with_words_and_stops_nobody() {
     let net = Net::default();
     let (_source, snapshot) = source(&net, 2_000).await;
@@ -182,7 +186,7 @@ fn is_tidy(node: &Node) -> bool {
     files.map(|file| file.unwrap().file_name().into_string().unwrap()).all(|name| !name.ends_with(".tmp"))
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[virtual_time::test]
 async fn a_file_that_isn_t_what_was_offered_is_refused_with_words() {
     let net = Net::default();
     let (_source, mut snapshot) = source(&net, 100).await;
@@ -199,7 +203,7 @@ async fn a_file_that_isn_t_what_was_offered_is_refused_with_words() {
 }
 
 /// The snapshot is from a later term than its sender's. The consensus library would stop the node if it got that.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[virtual_time::test]
 async fn a_snapshot_that_its_sender_can_t_have_is_refused() {
     let net = Net::default();
     let (_source, snapshot) = source(&net, 100).await;
@@ -217,7 +221,7 @@ async fn a_snapshot_that_its_sender_can_t_have_is_refused() {
 }
 
 /// The old connection is dead, and this end doesn't know yet.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[virtual_time::test]
 async fn a_newer_connection_goes_on_with_what_an_older_one_brought() {
     let net = Net::default();
     let (_source, snapshot) = source(&net, 3_000).await;
@@ -287,7 +291,7 @@ async fn accept(taken: &mut mpsc::Receiver<Incoming>) -> (Frames, SnapshotOffer)
     (connection, offer.value().unwrap())
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[virtual_time::test]
 async fn the_sender_waits_for_as_long_as_it_hears_that_the_member_works() {
     let mut fixture = Scripted::new(100).await;
     let sending = send(&fixture.net, vote(RaftTerm::new(5), 2), &fixture.snapshot, pending());
@@ -305,7 +309,7 @@ async fn the_sender_waits_for_as_long_as_it_hears_that_the_member_works() {
     assert_eq!(sent.unwrap().vote, vote(RaftTerm::new(5), 2));
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[virtual_time::test]
 async fn the_sender_gives_up_a_member_that_is_silent_for_two_seconds() {
     let mut fixture = Scripted::new(100).await;
     let begun = Instant::now();
@@ -313,11 +317,11 @@ async fn the_sender_gives_up_a_member_that_is_silent_for_two_seconds() {
     let (sent, _other_end) = tokio::join!(sending, accept(&mut fixture.taken));
     assert!(matches!(sent, Err(StreamingError::Unreachable(_))), "{sent:?}");
     let took = begun.elapsed();
-    assert!(took > Duration::from_secs(2), "{took:?}");
-    assert_latency!(took, Duration::from_secs(4));
+    assert!(took >= Duration::from_secs(2), "{took:?}");
+    assert!(took < Duration::from_secs(4));
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[virtual_time::test]
 async fn the_sender_is_at_most_a_window_ahead() {
     let mut fixture = Scripted::new(6_000).await;
     let bytes = fixture.snapshot.snapshot.bytes();
@@ -343,7 +347,7 @@ async fn the_sender_is_at_most_a_window_ahead() {
     assert!(error.to_string().contains("enough"), "{error}");
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[virtual_time::test]
 async fn a_transfer_that_is_not_wanted_any_more_ends_at_once() {
     let mut fixture = Scripted::new(100).await;
     let cancel = async {
@@ -354,5 +358,5 @@ async fn a_transfer_that_is_not_wanted_any_more_ends_at_once() {
     let sending = send(&fixture.net, vote(RaftTerm::new(5), 2), &fixture.snapshot, cancel);
     let (sent, _other_end) = tokio::join!(sending, accept(&mut fixture.taken));
     assert!(matches!(sent, Err(StreamingError::Closed(_))), "{sent:?}");
-    assert_latency!(begun.elapsed(), Duration::from_secs(1));
+    assert!(begun.elapsed() < Duration::from_secs(1));
 }

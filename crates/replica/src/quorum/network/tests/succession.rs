@@ -2,22 +2,20 @@
 //! no election in these tests comes from a timeout.
 
 use super::cluster::{Cluster, until};
-use kunci_harness::assert_latency;
+use kunci_harness::virtual_time;
 use kunci_types::{LogIndex, NodeId};
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{sleep, timeout};
 
 const ELECTION_TIMEOUT_MS: u64 = 20_000;
-/// The second in turn stands for election too if the first needs longer than this.
-const TURN: Duration = Duration::from_millis(60);
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[virtual_time::test]
 async fn a_leader_whose_process_has_ended_is_followed_by_another_at_once() {
     is_followed_at_once(0).await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[virtual_time::test]
 async fn a_leader_whose_address_closes_late_is_followed_without_a_timeout() {
     is_followed_at_once(2).await;
 }
@@ -29,22 +27,17 @@ async fn is_followed_at_once(accepts: usize) {
     cluster.all_applied(LogIndex::new(index)).await;
     let term = cluster.node(leader).term();
     let ended = cluster.nodes.remove(cluster.nodes.iter().position(|node| node.id == leader).unwrap());
-    let ended_at = Instant::now();
     ended.end(&cluster.net, accepts).await;
 
     let others: Vec<NodeId> = cluster.nodes.iter().map(|node| node.id).collect();
     let next = timeout(Duration::from_millis(ELECTION_TIMEOUT_MS / 2), cluster.leader_among(&others)).await;
     let next = next.expect("they waited for an election timeout");
-    if (next.id, next.term()) != (others[0], term + 1) {
-        let took = ended_at.elapsed();
-        assert!(took >= TURN, "node {:?} leads out of turn, after {took:?}", next.id);
-        assert_latency!(took, TURN, "the election of the first in turn");
-    }
+    assert_eq!((next.id, next.term()), (others[0], term + 1), "the first in turn leads");
     next.write(Vec::new()).await;
 }
 
 /// A broken connection doesn't prove that the leader has ended: a leader that accepts a new connection is alive.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[virtual_time::test]
 async fn a_leader_that_loses_its_connections_goes_on_leading() {
     let cluster = Cluster::start_with(ELECTION_TIMEOUT_MS).await;
     let leader = cluster.leader().await;
@@ -64,7 +57,7 @@ async fn a_leader_that_loses_its_connections_goes_on_leading() {
 
 /// A firewall or a changed address can make one member think that the leader has ended. The others still hear the leader, and
 /// refuse their votes.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[virtual_time::test]
 async fn a_member_that_alone_takes_the_leader_for_gone_deposes_nobody() {
     let cluster = Cluster::start_with(ELECTION_TIMEOUT_MS).await;
     let leader = cluster.leader().await;
