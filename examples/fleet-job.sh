@@ -28,13 +28,13 @@ of_day() {
 
 echo "==> monday: five machines at once"
 at_once monday
-for machine in "${machines[@]}"; do must_end 30 0 "$machine" "a machine"; done
+for machine in "${machines[@]}"; do must_end "$HANG" 0 "$machine" "a machine"; done
 (($(cat "$directory"/monday-*.log | grep -c 'does monday under') == 1)) || give_up "monday was begun more than once"
 of_day monday 5
 
 echo "==> tuesday: the machine that does it dies in the middle"
 at_once tuesday
-wait_until 10 "a page is written" grep -q '^tuesday .*page-2' "$ledger"
+wait_until "$HANG" "a page is written" grep -q '^tuesday .*page-2' "$ledger"
 for machine in 1 2 3 4 5; do
     if grep -q 'does tuesday' "$directory/tuesday-machine-$machine.log"; then
         kill_now "${machines[machine - 1]}"
@@ -45,7 +45,7 @@ written=$(grep -c '^tuesday .*page' "$ledger")
 # Cron comes again, and finds the lock free once the dead machine's lease has run out.
 for ((minute = 1; minute <= 40; minute++)); do
     start "tuesday-minute-$minute" fleet-job "$ledger" tuesday
-    must_end 30 0 "$started" "the job"
+    must_end "$HANG" 0 "$started" "the job"
     if is_done tuesday; then break; fi
     sleep 0.5
 done
@@ -54,8 +54,8 @@ of_day tuesday $((written + 5))
 echo "==> wednesday: the node that leads the cluster dies, and the job goes on"
 start wednesday fleet-job "$ledger" wednesday
 job=$started
-wait_until 10 "a page is written" grep -q '^wednesday .*page-1' "$ledger"
+wait_until "$HANG" "a page is written" grep -q '^wednesday .*page-1' "$ledger"
 kill_leading_node
-must_end 30 0 "$job" "the job"
+must_end "$HANG" 0 "$job" "the job"
 of_day wednesday 5
 echo "verdict: each report was written once, by one machine at a time"

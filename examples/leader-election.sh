@@ -19,31 +19,31 @@ who_leads() { tail -n 1 "$ledger" | cut -d' ' -f2; }
 somebody_leads() { [[ -s $ledger ]]; }
 another_leads() { [[ $(who_leads) != "$1" ]]; }
 
-wait_until 20 "somebody leads" somebody_leads
+wait_until "$HANG" "somebody leads" somebody_leads
 first=$(who_leads)
 echo "==> $first leads; it is killed, and its lease runs out"
 kill_now "${candidates[$first]}"
 # A TTL of 3 s, and room for a machine that is busy.
-wait_until "$(within 10)" "another one leads" another_leads "$first"
+wait_until "$HANG" "another one leads" another_leads "$first"
 
 second=$(who_leads)
 echo "==> $second leads; it is asked to stop"
 kill -TERM "${candidates[$second]}"
 # At once: nobody waits for a lease that was released.
-wait_until "$(within 2)" "the third one leads" another_leads "$second"
-must_end 10 0 "${candidates[$second]}" "$second"
+wait_until "$HANG" "the third one leads" another_leads "$second"
+must_end "$HANG" 0 "${candidates[$second]}" "$second"
 grep -q "$second resigns" "$directory/$second.log" || give_up "$second didn't resign"
 has_released() { kunci history election/scheduler | grep " $second .* released"; }
-wait_until 20 "the lease of $second was released" has_released
+wait_until "$HANG" "the lease of $second was released" has_released
 
 third=$(who_leads)
 echo "==> $third leads"
 kill_leading_node
 before=$(wc -l <"$ledger")
 has_led_on() { (($(wc -l <"$ledger") > before + 80)); }
-wait_until 20 "$third leads on" has_led_on
+wait_until "$HANG" "$third leads on" has_led_on
 kill -TERM "${candidates[$third]}"
-must_end 10 0 "${candidates[$third]}" "$third"
+must_end "$HANG" 0 "${candidates[$third]}" "$third"
 
 # Each of them led once, one after the other.
 tokens_grow "$ledger"

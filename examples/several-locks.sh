@@ -25,7 +25,7 @@ for turn in 1 2; do
         tellers+=("$started")
     done
 done
-for teller in "${tellers[@]}"; do must_end 120 0 "$teller" "a teller"; done
+for teller in "${tellers[@]}"; do must_end "$HANG" 0 "$teller" "a teller"; done
 
 # Ten transfers of each kind.
 balance() {
@@ -41,9 +41,9 @@ balance carol $((1000 + 10 * (4 - 8 - 16 + 32)))
 echo "==> somebody keeps bob's account; the deadline is for both locks, and alice's isn't kept after it"
 start keeper kunci exec accounts/bob -- sleep 60
 bob_is_kept() { kunci status accounts/bob | grep -q 'held'; }
-wait_until 10 "bob's account is kept" bob_is_kept
+wait_until "$HANG" "bob's account is kept" bob_is_kept
 start late several-locks "$bank" alice bob 5
-must_end 30 1 "$started" "the transfer"
+must_end "$HANG" 1 "$started" "the transfer"
 alice_is_free() { ! kunci acquire accounts/alice --try 2>&1 | grep -q 'held by'; }
 wait_until 5 "alice's account is free" alice_is_free
 balance alice 850

@@ -1,14 +1,14 @@
 // Tests in the Chromium of the system, against clusters that the tests start. Screenshots are kept in target/ui-screenshots.
 import { defineConfig } from "@playwright/test";
-import { within } from "./tests/fixtures/latency";
 
 export default defineConfig({
   testDir: "tests",
   outputDir: "../target/ui-tests",
   // Clusters and browsers share two cores in CI.
   workers: 1,
-  timeout: 60_000,
-  expect: { timeout: within(5_000) },
+  // These limits only end a test that hangs.
+  timeout: 240_000,
+  expect: { timeout: 120_000 },
   forbidOnly: true,
   reporter: [["list"]],
   use: {

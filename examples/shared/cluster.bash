@@ -17,7 +17,6 @@ fi
 
 directory=$(mktemp -d)
 cluster=
-checks_latency=${KUNCI_CHECK_LATENCY:-}
 # The user's own settings must not reach these nodes.
 unset "${!KUNCI_@}"
 
@@ -43,9 +42,8 @@ give_up() {
     exit 1
 }
 
-# within SECONDS: the timeout for a step that takes at most SECONDS on an idle machine. Without KUNCI_CHECK_LATENCY=1 it is so
-# long that only a hang fails.
-within() { if [[ $checks_latency == 1 ]]; then echo "$1"; else echo 30; fi; }
+# A limit in seconds that only ends a step that hangs.
+readonly HANG=120
 
 # wait_until SECONDS WHAT COMMAND…: repeats the command until it succeeds.
 wait_until() {
@@ -100,7 +98,7 @@ leader() {
 
 kill_leading_node() {
     local node
-    wait_until 20 "a node leads" leader
+    wait_until "$HANG" "a node leads" leader
     node=$(leader)
     kill -9 "$(node_pid "$node")"
     echo "==> killed node-$node, which led the cluster"

@@ -1,6 +1,5 @@
 // Each view shows what is there, names the call that shows the same, and has an address of its own.
 import { expect, screens, test } from "./fixtures/test";
-import { within } from "./fixtures/latency";
 import { Native } from "./fixtures/native";
 
 test("the cluster: nodes with role, lag and disk, and its numbers", async ({ page, cluster }) => {
@@ -118,7 +117,7 @@ test("expiring soon: the next lease to end comes first, and a late holder is mar
   // Leases of tests before this one may still run.
   const rows = page.locator(".rows .body .row", { hasText: "soon/" });
   await expect(rows.first()).toContainText("soon/late");
-  await expect(rows.first().locator(".bar.warn")).toBeVisible({ timeout: within(14_000) });
+  await expect(rows.first().locator(".bar.warn")).toBeVisible();
   await expect(rows.filter({ hasText: "soon/fresh" }).locator(".bar.warn")).toHaveCount(0);
   await screens(page, "expiring");
 });

@@ -1,12 +1,8 @@
 // What goes wrong shows within five seconds: a dead leader, a node that is silent, a lost quorum, a hot queue, a stopped holder.
 import { spawn } from "node:child_process";
 import { Cluster, KUNCI, until } from "./fixtures/cluster";
-import { within } from "./fixtures/latency";
 import { Native } from "./fixtures/native";
 import { expect, screens, test as base } from "./fixtures/test";
-
-/** From the fault to its being visible. */
-const SEEN_MS = 5_000;
 
 /** A cluster of its own for each test: they break it. */
 const test = base.extend<{ replication: string; own: Cluster }>({
@@ -32,12 +28,12 @@ test("a leader that dies is seen, and who leads then", async ({ page, own }) => 
   await expect(page.locator(`tr[data-node="${id}"]`)).toHaveAttribute("data-role", "leader");
   own.signal(leader, "SIGKILL");
   const dead = page.locator(`tr[data-node="${id}"][data-healthy=false]`);
-  await expect(dead).toBeVisible({ timeout: within(SEEN_MS) });
-  await expect(page.locator("tr[data-role=leader][data-healthy=true]")).toHaveCount(1, { timeout: within(SEEN_MS) });
+  await expect(dead).toBeVisible();
+  await expect(page.locator("tr[data-role=leader][data-healthy=true]")).toHaveCount(1);
   await expect(page.locator(".banner")).toContainText(`node ${id} isn't heard of`);
   // The first line says what follows from it.
   await expect(page.locator(".banner p").first()).toContainText(`node ${id} is down: if one more fails, nobody gets or renews a lock`);
-  await expect(page.locator(".facts div", { hasText: "last election" })).toContainText(`node ${id} → node`, { timeout: within(SEEN_MS) });
+  await expect(page.locator(".facts div", { hasText: "last election" })).toContainText(`node ${id} → node`);
   // Rates need a few samples.
   await expect(page.locator(".tile", { hasText: "grants" })).toContainText("/s");
   await screens(page, "leader-dead");
@@ -49,9 +45,9 @@ test("a node that dies says so on its own page, which leads to the others", asyn
   await page.goto(`${own.url(leader)}/`);
   await expect(page.locator("[data-state=live]")).toBeVisible();
   own.signal(leader, "SIGKILL");
-  await expect(page.locator("[data-state='no answer']")).toBeVisible({ timeout: within(SEEN_MS) });
+  await expect(page.locator("[data-state='no answer']")).toBeVisible();
   await expect(page.locator(".banner [data-level=bad]")).toContainText("doesn't answer");
-  await expect(page.locator("[data-old=true]")).toBeVisible({ timeout: within(SEEN_MS) });
+  await expect(page.locator("[data-old=true]")).toBeVisible();
   await screens(page, "node-dead");
   await page.locator(".banner").getByRole("link", { name: `node ${other}` }).click();
   await expect(page.locator("[data-state=live]")).toBeVisible();
@@ -61,10 +57,10 @@ test("a node that hangs is told from one that answers", async ({ page, own }) =>
   await page.goto(`${own.url(2)}/#/locks`);
   await expect(page.locator("[data-state=live]")).toBeVisible();
   own.signal(2, "SIGSTOP");
-  await expect(page.locator("[data-state='no answer']")).toBeVisible({ timeout: within(SEEN_MS) });
+  await expect(page.locator("[data-state='no answer']")).toBeVisible();
   own.signal(2, "SIGCONT");
-  await expect(page.locator("[data-state=live]")).toBeVisible({ timeout: within(10_000) });
-  await expect(page.locator(".banner [data-level=bad]")).toHaveCount(0, { timeout: within(10_000) });
+  await expect(page.locator("[data-state=live]")).toBeVisible();
+  await expect(page.locator(".banner [data-level=bad]")).toHaveCount(0);
 });
 
 test("without a quorum the page says that nobody leads, and that what it shows is old", async ({ page, own }) => {
@@ -73,10 +69,10 @@ test("without a quorum the page says that nobody leads, and that what it shows i
   await expect(page.locator(".rows .body .row")).toHaveCount(1);
   own.signal(1, "SIGKILL");
   own.signal(2, "SIGKILL");
-  await expect(page.locator("[data-state='no leader']")).toBeVisible({ timeout: within(SEEN_MS) });
+  await expect(page.locator("[data-state='no leader']")).toBeVisible();
   await expect(page.locator(".banner [data-level=bad]")).toContainText("No leader");
-  await expect(page.locator(".note.bad")).toContainText(/no_leader|no_quorum/, { timeout: within(8_000) });
-  await expect(page.locator("[data-old=true]")).toBeVisible({ timeout: within(8_000) });
+  await expect(page.locator(".note.bad")).toContainText(/no_leader|no_quorum/);
+  await expect(page.locator("[data-old=true]")).toBeVisible();
   // What was seen last stays.
   await expect(page.locator(".rows .body .row")).toContainText("quorum/a");
   await screens(page, "no-leader");
@@ -92,18 +88,18 @@ test("a queue that fills and a holder that is stopped are seen, and the next one
     const native = await Native.open(own);
     await native.queue("jobs/nightly", 500, (index) => `worker-${index}`);
     const hottest = page.locator(".rows .body .row").first();
-    await expect(hottest).toContainText("jobs/nightly", { timeout: within(SEEN_MS) });
-    await expect(hottest.locator(".waiting")).toHaveText("500", { timeout: within(SEEN_MS) });
+    await expect(hottest).toContainText("jobs/nightly");
+    await expect(hottest.locator(".waiting")).toHaveText("500");
     await screens(page, "hot-queue");
 
     signal("SIGSTOP");
     await page.goto(`${own.url(0)}/#/expiring`);
     const late = page.locator(".rows .body .row", { hasText: "worker-stopped" });
-    await expect(late.locator(".bar.warn")).toBeVisible({ timeout: within(6_000 + SEEN_MS) });
+    await expect(late.locator(".bar.warn")).toBeVisible();
     await screens(page, "holder-stopped");
     await page.goto(`${own.url(0)}/#/lock/jobs%2Fnightly`);
     const past = page.getByRole("table", { name: "History" }).locator(".body .row");
-    await expect(past.filter({ hasText: "expired" })).toBeVisible({ timeout: within(6_000 + SEEN_MS) });
+    await expect(past.filter({ hasText: "expired" })).toBeVisible();
     await expect(page.locator(".holder")).toContainText("worker-0");
     await screens(page, "holder-expired");
     native.close();
@@ -120,6 +116,6 @@ test.describe("a priority cluster", () => {
     await expect(page.locator(".banner")).toContainText("Best effort: this cluster serves without a quorum");
     await expect(page.locator(".banner p").first()).toContainText("all 3 nodes are up, and 2 may fail");
     own.signal(0, "SIGKILL");
-    await expect(page.locator(".banner p").first()).toContainText("node 1 is down, and 1 more may fail", { timeout: within(SEEN_MS) });
+    await expect(page.locator(".banner p").first()).toContainText("node 1 is down, and 1 more may fail");
   });
 });

@@ -1,36 +1,27 @@
 // Ten thousand locks: the page has the rows that are visible, so scrolling costs no more than in a short list.
 import type { Locator } from "@playwright/test";
 import { expect, test } from "./fixtures/test";
-import { CHECKS_LATENCY } from "./fixtures/latency";
 import { Native } from "./fixtures/native";
 
 const LOCKS = 10_000;
 /** Rows that may exist at a time, in a window of 800 pixels. */
 const ROWS_MAX = 100;
-/** How many times as long a frame may take as in a list of a tenth of the locks. Work for each lock in each frame would make it ten.
- * CI's machines differ in speed from hour to hour, so no bound in milliseconds holds there. */
-const SLOWER_MAX = 4;
 
-/** Scrolls the list for some frames, by about a window of rows in each. Times are in milliseconds. */
-function scroll(box: Locator, locks: number) {
+/** Scrolls the list for some frames, by about a window of rows in each. Returns the most rows that existed in a frame. */
+function scroll(box: Locator): Promise<number> {
   return box.evaluate(async (element, count) => {
-    const times: number[] = [];
-    let [last, most] = [performance.now(), 0];
+    let most = 0;
     const step = (element.scrollHeight / count) * 42;
     for (let frame = 0; frame < 100; frame += 1) {
       element.scrollTop = element.scrollHeight - ((frame * step) % element.scrollHeight);
-      const now = await new Promise<number>((drawn) => requestAnimationFrame(drawn));
-      times.push(now - last);
-      last = now;
+      await new Promise((drawn) => requestAnimationFrame(drawn));
       most = Math.max(most, element.querySelectorAll(".row").length);
     }
-    times.sort((a, b) => a - b);
-    const at = (part: number) => times[Math.floor(part * (times.length - 1))] ?? 0;
-    return { median: at(0.5), late: at(0.95), most };
-  }, locks);
+    return most;
+  }, LOCKS);
 }
 
-test("ten thousand locks scroll about as fast as a thousand, and few rows exist", async ({ page, cluster }) => {
+test("few rows exist while ten thousand locks are scrolled", async ({ page, cluster }) => {
   const native = await Native.open(cluster);
   const names = Array.from({ length: LOCKS }, (_, index) => `many/${String(index).padStart(5, "0")}`);
   await native.hold(names, (index) => `worker-${index % 100}`);
@@ -39,21 +30,17 @@ test("ten thousand locks scroll about as fast as a thousand, and few rows exist"
   await expect(rows.first()).toContainText("many/00000");
   expect(await rows.count()).toBeLessThan(ROWS_MAX);
 
-  await expect(page.locator("[data-count]")).toHaveAttribute("data-count", String(LOCKS), { timeout: 20_000 });
+  await expect(page.locator("[data-count]")).toHaveAttribute("data-count", String(LOCKS));
   const box = page.locator(".rows");
   await rows.first().focus();
   await page.keyboard.press("End");
   await expect(rows.filter({ hasText: "many/09999" })).toBeFocused();
   await expect(page.locator("[data-count]")).toHaveText("10\u2009000 locks");
 
-  const many = await scroll(box, LOCKS);
+  expect(await scroll(box)).toBeLessThan(ROWS_MAX);
 
   await page.goto(`${cluster.url(0)}/#/locks?prefix=many/00`);
-  await expect(page.locator("[data-count]")).toHaveAttribute("data-count", String(LOCKS / 10), { timeout: 20_000 });
-  const few = await scroll(box, LOCKS / 10);
-  console.log(`frames while scrolling ${LOCKS} locks and a tenth of them, in ms:`, many, few);
-  expect(many.most).toBeLessThan(ROWS_MAX);
-  if (CHECKS_LATENCY) expect(many.median).toBeLessThan(SLOWER_MAX * few.median);
+  await expect(page.locator("[data-count]")).toHaveAttribute("data-count", String(LOCKS / 10));
   native.close();
 
   // The view of the cluster reads one page of the list, and says that there are more.

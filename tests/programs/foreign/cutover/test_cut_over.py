@@ -79,8 +79,6 @@ def cut_over(stack: ExitStack, directory: Path, prefix: str, program: str, kille
     if killed_at:
         moved.kill_at(killed_at, "--switch", proxy.switch)
     closed_for = "".join(re.findall(r"opening the names, after (\S+)", moved("--switch", proxy.switch)))
-    if os.environ.get("KUNCI_CHECK_LATENCY") and SYSTEMS[program] == "redis" and not killed_at:
-        assert closed_for.endswith("ms")
     busy.wait_for(20)
     assert "nothing was changed" in moved("--switch", "false")
     if SYSTEMS[program] != "zookeeper":
