@@ -62,4 +62,4 @@ java)
     drivers=("wine $runtime/Library/lib/jvm/bin/java.exe -XX:TieredStopAtLevel=1 -cp '$built/dist/*;$built/driver.jar' Driver")
     ;;
 esac
-cargo xtask conformance scenarios --jobs 3 --room 6 "$@" "${drivers[@]}"
+cargo xtask conformance scenarios --jobs 3 "$@" "${drivers[@]}"

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Checks and packs the Go library, and builds its conformance driver against the installed module.
 # It needs Go, git and a C compiler (for the race detector), downloads nothing, and writes to target/sdk/go.
+# With BUILD_ONLY=1 it runs no test.
 set -euo pipefail
 # The tests run in several directories, so a relative path has to be resolved first.
 [[ ${KUNCI_BIN:-} != [!/]*/* ]] || KUNCI_BIN=$PWD/$KUNCI_BIN
@@ -26,7 +27,8 @@ unformatted=$(gofmt -s -l . ../../bench/libraries/go/sessions.go)
 # This also refuses API that is newer than the version in go.mod.
 go vet ./...
 go -C dev vet ./...
-go test -vet=off -count=1 -parallel=4 -timeout=5m ./...
+go_test() { [[ -n ${BUILD_ONLY:-} ]] || go test -vet=off -count=1 -timeout=20m "$@"; }
+go_test -parallel=4 ./...
 
 go doc -all . >"$out/docs/kunci.txt"
 go doc -all ./kuncitest >"$out/docs/kuncitest.txt"
@@ -57,9 +59,9 @@ install_from() {
 
 install_from KUNCI_REPO
 # The other examples may need changes that aren't committed yet.
-go test -vet=off -count=1 -timeout=5m readme/main{,_test}.go
+go_test readme/main{,_test}.go
 install_from KUNCI_DIST
-go test -vet=off -count=1 -timeout=5m ./readme
+go_test ./readme
 
 cp -R "$here/dev/driver" .
 go build -o "$out/driver.bin" ./driver

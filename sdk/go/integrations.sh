@@ -2,6 +2,7 @@
 # Tests the Go modules with database drivers, OpenTelemetry, client-go and controller-runtime, builds the holder for
 # controller-runtime, and installs the Kubernetes module in both ways. It needs Go 1.26, PostgreSQL and MariaDB (or MySQL
 # in KUNCI_MYSQL_BIN), and downloads the modules of integrations/go.sum.
+# With BUILD_ONLY=1 it runs no test.
 set -euo pipefail
 [[ ${KUNCI_BIN:-} != [!/]*/* ]] || KUNCI_BIN=$PWD/$KUNCI_BIN
 cd "$(dirname "${BASH_SOURCE[0]}")"
@@ -12,6 +13,9 @@ export KUNCI_BIN=${KUNCI_BIN:-$repo/target/debug/kunci}
 # Without -race, since client-go takes minutes to compile.
 export GOFLAGS='-modcacherw -buildvcs=false' GOWORK=off GOTOOLCHAIN=local GODEBUG=goindex=0
 export GOMODCACHE=${GOMODCACHE:-$repo/target/sdk/go/dependencies}
+go -C integrations build -o "$repo/target/sdk/go/controller-holder" ./holder
+[[ -z ${BUILD_ONLY:-} ]] || exit 0
+
 for programs in /usr/lib/postgresql/*/bin; do PATH=$programs:$PATH; done
 projects=$(mktemp -d)
 database=$(mktemp -d)
@@ -59,7 +63,6 @@ done
 run_sql -e "GRANT EXECUTE ON kunci.* TO shop"
 export TEST_MYSQL="shop@unix($mysql_home/socket)/shop"
 
-go -C integrations build -o "$repo/target/sdk/go/controller-holder" ./holder
 diff <(sed -n '/^func /,/^}/p' kubernetes/README.md) <(sed -n '/^func /,/^}/p' integrations/election/manager.go)
 go -C integrations vet ./... kunci.example/kunci-kubernetes
 # A line may be added to this list, and never removed.

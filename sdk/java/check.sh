@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # Tests and builds the Java libraries, tries the installed jars, and leaves target/sdk/java/{dist,docs,names.txt,driver}.
+# With BUILD_ONLY=1 it runs no test.
 set -euo pipefail
 # shellcheck source-path=SCRIPTDIR
 source "$(dirname "$0")/dev/common.sh"
@@ -27,10 +28,10 @@ cp -r installed "$scratch/installed"
 cp examples/*.java "$scratch/installed/src/test/java"
 awk -v project="$scratch/installed" -f installed/readme.awk README.md >"$scratch/installed/dependencies.xml"
 sed "/The README's dependencies/r $scratch/installed/dependencies.xml" installed/pom.xml >"$scratch/installed/pom.xml"
-mvn -f "$scratch/installed/pom.xml" test
+mvn -f "$scratch/installed/pom.xml" test ${BUILD_ONLY:+-DskipTests}
 
 # These tests mostly wait, so the remaining steps run beside them.
-mvn -f "$clone/sdk/java" surefire:test -pl '!:kunci-parent' &
+mvn -f "$clone/sdk/java" surefire:test ${BUILD_ONLY:+-DskipTests} -pl '!:kunci-parent' &
 tests=$!
 trap wait EXIT
 

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Checks the Python library, and leaves its wheel, reference, public names and conformance drivers in target/sdk/python.
 # It needs Python 3.11 or later (PYTHON, or python3), git and the program kunci (KUNCI_BIN).
+# With BUILD_ONLY=1 it runs no test.
 set -euo pipefail
 
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
@@ -18,18 +19,27 @@ tools=$out/tools/bin
 install_tools() { "$tools/pip" install --quiet --no-deps --no-compile --requirement requirements-dev.txt; }
 install_tools || { sleep 5 && install_tools; } || { sleep 20 && install_tools; }
 
+rm -rf "$out"/{dist,docs,project}
+"$tools/pip" wheel --quiet --no-index --no-build-isolation --wheel-dir "$out/dist" .
+"$tools/pip" install --quiet --no-index --force-reinstall "$out"/dist/*.whl
+"$tools/python" -m venv --without-pip "$out/project"
+"$tools/pip" --python "$out/project/bin/python" install --quiet --no-index "$out"/dist/*.whl
+
+"$tools/python" reference.py "$out/docs"
+"$tools/python" names.py >"$out/names.txt"
+
+for driver in driver driver-asyncio; do
+    printf '#!/usr/bin/env bash\nexec %q -B -E %q\n' "$out/project/bin/python" "$here/conformance/${driver/-/_}.py" >"$out/$driver"
+    chmod +x "$out/$driver"
+done
+[[ -z ${BUILD_ONLY:-} ]] || exit 0
+
 benchmarks=("$repo"/bench/{libraries/sessions,cells/measure}.py)
 "$tools/ruff" format --check --config pyproject.toml . "${benchmarks[@]}"
 "$tools/ruff" check --config pyproject.toml . "${benchmarks[@]}"
 "$tools/mypy"
 "$tools/mypy" --platform win32 --cache-dir "$MYPY_CACHE_DIR-windows" src
 "$tools/mypy" --follow-imports silent "${benchmarks[@]}"
-
-rm -rf "$out"/{dist,docs,project}
-"$tools/pip" wheel --quiet --no-index --no-build-isolation --wheel-dir "$out/dist" .
-"$tools/pip" install --quiet --no-index --force-reinstall "$out"/dist/*.whl
-"$tools/python" -m venv --without-pip "$out/project"
-"$tools/pip" --python "$out/project/bin/python" install --quiet --no-index "$out"/dist/*.whl
 
 # The README's examples run in the project, which has nothing but the wheel.
 run_tests() { KUNCI_PROJECT_PYTHON=$out/project/bin/python "$tools/python" -m pytest --quiet -p no:cacheprovider "$@"; }
@@ -40,10 +50,3 @@ status=0
 run_tests "${slow[@]/#/--ignore=}" || status=$?
 wait $!
 ((status == 0))
-"$tools/python" reference.py "$out/docs"
-"$tools/python" names.py >"$out/names.txt"
-
-for driver in driver driver-asyncio; do
-    printf '#!/usr/bin/env bash\nexec %q -B -E %q\n' "$out/project/bin/python" "$here/conformance/${driver/-/_}.py" >"$out/$driver"
-    chmod +x "$out/$driver"
-done

@@ -2,6 +2,7 @@
 # Tests the wheel that check.sh has built with Celery, Django, APScheduler, OpenTelemetry and the drivers of PostgreSQL and MySQL.
 # It needs PostgreSQL, MariaDB, redis-server and the program kunci (KUNCI_BIN), and a C compiler and libmariadb-dev for two drivers.
 # KUNCI_MYSQL_BIN may name a directory with MySQL's mysqld and mysql instead of MariaDB. The arguments go to pytest.
+# With BUILD_ONLY=1 it runs no test.
 set -euo pipefail
 
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
@@ -23,6 +24,7 @@ install --no-index --force-reinstall "$out"/dist/*.whl
 printf '#!/usr/bin/env bash\nread -r HOLD\nHOLD=$HOLD PYTHONPYCACHEPREFIX=%q PYTHONPATH=%q exec %q -m celery --quiet --app celery_holder worker --concurrency 1\n' \
     "$PYTHONPYCACHEPREFIX" "$here/integrations:$here/conformance" "$python" >"$out/celery-holder"
 chmod +x "$out/celery-holder"
+[[ -z ${BUILD_ONLY:-} ]] || exit 0
 
 # Celery and Django have no types.
 MYPYPATH=tests:conformance "$python" -m mypy --allow-untyped-decorators --allow-subclassing-any --no-warn-unused-configs \

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # Checks the library, and leaves its package, reference, public names and conformance driver in target/sdk/typescript.
+# With BUILD_ONLY=1 it runs no test.
 set -euo pipefail
 
 sdk=$(cd "$(dirname "$0")" && pwd)
@@ -32,6 +33,7 @@ cat > "$out/driver" << 'END'
 exec node "$(dirname "$0")/project/conformance/driver.js" "$@"
 END
 chmod +x "$out/driver"
+[[ -z ${BUILD_ONLY:-} ]] || exit 0
 
 # Several tests provoke warnings, and check them.
 node --no-warnings --test --test-timeout=300000 --test-concurrency=3 --test-reporter=spec "$out"/build/test/*.test.js

@@ -3,6 +3,8 @@
 # supported Node. It needs micromamba, and Debian's PostgreSQL and MariaDB. KUNCI_MYSQL_BIN may name a directory with
 # MySQL's mysqld and mysql, which then replace MariaDB.
 set -euo pipefail
+# It builds no holder, so with BUILD_ONLY=1 it has nothing to do.
+[[ -z ${BUILD_ONLY:-} ]] || exit 0
 
 sdk=$(cd "$(dirname "$0")" && pwd)
 repo=$(cd "$sdk/../.." && pwd)
