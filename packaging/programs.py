@@ -15,7 +15,7 @@ SUMMARY = "The program of kunci, a distributed lock service: node, command line 
 LICENCE = "MIT OR Apache-2.0"
 REPO = Path(__file__).resolve().parents[1]
 LICENCE_FILES = [REPO / "LICENSE-APACHE", REPO / "LICENSE-MIT"]
-# The public address, once `cargo xtask address` has set one.
+# The public address, once `cargo xtask release address` has set one.
 ADDRESS: str | None = tomllib.loads((REPO / "Cargo.toml").read_text(encoding="utf-8"))["workspace"]["package"].get("repository")
 
 

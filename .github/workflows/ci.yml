@@ -1,4 +1,4 @@
-# Tests each change, and builds the release from a tag. This workflow has never run: see docs/releasing.md.
+# Checks each change, and builds the release from a tag. This workflow has never run: see docs/releasing.md.
 name: ci
 
 on:
@@ -11,23 +11,27 @@ permissions:
   contents: read
 
 jobs:
-  test:
+  check:
     strategy:
       fail-fast: false
       matrix:
         runner: [ubuntu-24.04, ubuntu-24.04-arm, macos-15]
     runs-on: ${{ matrix.runner }}
-    timeout-minutes: 90
+    timeout-minutes: 60
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@d23441a48e516b6c34aea4fa41551a30e30af803 # v6.1.0
         with:
           persist-credentials: false
       # The runners have rustup, which installs the compiler of rust-toolchain.toml.
-      - run: cargo xtask test
+      - if: runner.os == 'Linux'
+        run: cargo xtask check
+      # Clippy would read the system tests too, which compile only for Linux.
+      - if: runner.os == 'macOS'
+        run: cargo test --locked --no-fail-fast
 
   release:
     if: github.ref_type == 'tag'
-    needs: test
+    needs: check
     runs-on: ubuntu-24.04
     timeout-minutes: 360
     # A release is built on Debian 12. Its checks make namespaces, mounts and control groups.
@@ -37,35 +41,41 @@ jobs:
     env:
       DEBFULLNAME: ${{ vars.DEBFULLNAME }}
       DEBEMAIL: ${{ vars.DEBEMAIL }}
-    defaults:
-      run:
-        working-directory: kunci
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@d23441a48e516b6c34aea4fa41551a30e30af803 # v6.1.0
         with:
           # git refuses a checkout in the workspace itself, which belongs to another user than the container's.
           path: kunci
-          # A tag that is fetched by its name keeps its message, which the release reads.
-          ref: ${{ github.ref }}
           fetch-depth: 0
           persist-credentials: false
-      - uses: actions/setup-go@v6
-        with:
-          go-version: "1.26"
-          cache: false
-      - uses: actions/setup-node@v6
-        with:
-          node-version: 20
-      - uses: mamba-org/setup-micromamba@v2
-        with:
-          init-shell: none
+      - uses: ./kunci/.github/actions/tools
       - run: cargo xtask release --tag "$GITHUB_REF_NAME"
-      # Signing is a step of its own, so that the key isn't in the environment of the builds and the checks.
-      - run: cargo xtask sign
+        working-directory: kunci
+      - uses: actions/upload-artifact@b7c566a772e6b6bfb58ed0dc250532a479d7789f # v6.0.0
+        with:
+          name: unsigned
+          path: kunci/target/releases/[0-9]*
+          if-no-files-found: error
+          retention-days: 1
+
+  # The key is only on this machine, which runs no build script and nothing else from a registry.
+  sign:
+    needs: release
+    runs-on: ubuntu-24.04
+    timeout-minutes: 15
+    steps:
+      - uses: actions/checkout@d23441a48e516b6c34aea4fa41551a30e30af803 # v6.1.0
+        with:
+          persist-credentials: false
+      - uses: actions/download-artifact@37930b1c2abaa49bbe596cd826c3c89aef350131 # v7.0.0
+        with:
+          name: unsigned
+          path: releases
+      - run: packaging/seal "releases/${GITHUB_REF_NAME#v}" environment
         env:
           RELEASE_KEY: ${{ secrets.RELEASE_KEY }}
-      - uses: actions/upload-artifact@v6
+      - uses: actions/upload-artifact@b7c566a772e6b6bfb58ed0dc250532a479d7789f # v6.0.0
         with:
           name: kunci-${{ github.ref_name }}
-          path: kunci/target/releases/[0-9]*
+          path: releases
           if-no-files-found: error

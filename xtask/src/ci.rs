@@ -1,213 +1,231 @@
-//! Lists the steps of CI, and says which of them run at the same time.
+//! Lists the steps of a contributor's check, of CI and of the release check, and says which of them run at the same time.
+//!
+//! Each of these checks has a budget of time, which docs/developing.md gives. A new step has to fit into it, or replace another.
 
-use crate::passed::{Passed, require_plain_environment};
+use crate::platform::Platform;
 use crate::repo::Repo;
-use crate::steps::{self, EndedStep};
-use crate::{resume, sim, system};
+use crate::steps::{self, Stage};
+use crate::{dist, programs};
+use anyhow::ensure;
+use std::hash::{BuildHasher as _, RandomState};
+use std::path::PathBuf;
 
-/// These steps take seconds, and a failure of one ends the run. A failure of a later step doesn't, so that one run shows all that
-/// is wrong.
-const FIRST: &[&str] = &["cargo xtask fmt --check", "cargo xtask tidy", "cargo xtask layers"];
+const FORMAT: &str = "cargo fmt --all --check";
+const TIDY: &str = "cargo xtask tidy";
+/// With the feature `otlp`, so that its code is checked too.
+const CLIPPY: &str =
+    "cargo clippy --locked --keep-going --workspace --all-targets --features kunci-cli/otlp -- -D warnings";
+const CARGO_TEST: &str = "cargo test --locked --no-fail-fast";
+const SYSTEM: &str = "cargo xtask system";
+const FAULTS: &str = "cargo xtask system faults";
+/// Its last word is a part of the name of the largest search, which a nightly job runs.
+const SHORT_MODEL: &str = "cargo xtask system model --skip every_history_within";
+pub(crate) const BUILD_LIBRARIES: &str = "cargo xtask sdk --build-only";
+pub(crate) const BUILD_HOLDERS: &str = "cargo xtask sdk --build-only --integrations";
 
-/// The steps that build in the `dev` profile.
-const DEV: &[&str] = &[
-    system::CARGO_TEST,
-    "cargo xtask examples",
-    "cargo xtask system tools",
-    "cargo xtask upgrade --build-only",
+/// Cargo builds one thing at a time. `cargo test` is first, and clippy then runs while the tests wait.
+const CHECK: &[Stage] = &[Stage { lists: &[&[CARGO_TEST]], background: &[&[FORMAT, TIDY, CLIPPY]] }];
+
+const CI: &[Stage] = &[
+    // All builds, beside the tests that need only that of `cargo test`.
+    Stage {
+        lists: &[&[
+            CARGO_TEST,
+            "KUNCI_BIN=target/debug/kunci cargo xtask sdk",
+            "KUNCI_BIN=target/debug/kunci cargo xtask compatibility",
+        ]],
+        background: &[
+            &[
+                FORMAT,
+                TIDY,
+                "cargo xtask sim --build-only",
+                "cargo xtask upgrade --build-only",
+                CLIPPY,
+                "cargo xtask system tools",
+            ],
+            &["cargo xtask lint"],
+        ],
+    },
+    // The tests of real nodes mostly wait. A step that builds would keep them all waiting for cargo's lock.
+    Stage {
+        lists: &[
+            &[SYSTEM, "cargo xtask system examples", "cargo xtask foreign kazoo-lock import-quick"],
+            &[FAULTS, "cargo xtask upgrade --rolling", "cargo xtask fairness --check"],
+            &[
+                "cargo xtask conformance",
+                "cargo xtask conformance table --quick",
+                "cargo xtask conformance search --sample 150 --seed 0 --only first --jobs 8",
+            ],
+        ],
+        background: &[&["cargo xtask sim"], &[SHORT_MODEL]],
+    },
 ];
 
-/// The build in the `sim` profile. It uses the processor time that [`DEV`] leaves.
-const SIM_BUILD: &[&str] = &["cargo xtask sim --build-only"];
-
-/// The steps that mostly wait for leases and elections. None may build in the `dev` profile, whose directory the linters lock.
-const WAITING: &[&str] = &[
-    "cargo xtask system",
-    "cargo xtask system faults",
-    "cargo xtask upgrade --rolling",
-    resume::SDK,
-    "cargo xtask compatibility",
-    "cargo xtask conformance",
-    "cargo xtask conformance table --quick",
-    "cargo xtask conformance search --sample 12 --only first --jobs 8",
-    "cargo xtask foreign kazoo-lock import-quick",
+/// Every kind of safety check, against the shipped program. The simulator and the models have the product's code built in.
+const RELEASE: &[Stage] = &[
+    // Most of the shipped build uses one core, and the other builds take the second.
+    Stage {
+        lists: &[&["{dist}"]],
+        background: &[
+            &[
+                "cargo xtask sim --build-only",
+                "cargo xtask upgrade --build-only",
+                "cargo xtask system checkers",
+            ],
+            &[BUILD_LIBRARIES, BUILD_HOLDERS],
+        ],
+    },
+    Stage {
+        lists: &[
+            &[
+                "{shipped} cargo xtask system",
+                "{shipped} KUNCI_FAULTS_SEED={seed} cargo xtask system faults",
+                "{shipped} KUNCI_FAULTS_SEED={seed} cargo xtask system long-faults",
+                "{shipped} cargo xtask upgrade",
+            ],
+            &[
+                "{shipped} cargo xtask long-run --control",
+                "{shipped} cargo xtask long-run --duration 20m --seed {seed}",
+                "{shipped} cargo xtask foreign cut-over cut-over-ways cut-over-secured hold-both",
+            ],
+        ],
+        background: &[&[
+            "cargo xtask sim --check-injected-bugs",
+            "cargo xtask sim --seeds {seed}000..{seed}100",
+            "cargo xtask sim --cells --seeds {seed}000..{seed}005",
+        ]],
+    },
+    Stage {
+        lists: &[
+            &[
+                "{shipped} cargo xtask conformance",
+                "{shipped} cargo xtask conformance table --except clock --sample 8 --seed {seed}",
+            ],
+            &[
+                // These two preload a library, which the shipped program would ignore.
+                "cargo xtask conformance table --only clock --sample 8 --seed {seed}",
+                "cargo xtask conformance search --sample 8 --seed {seed}",
+                "{shipped} cargo xtask fairness --check",
+                "cargo xtask packages --built {built} debian containers",
+                "{shipped} cargo xtask docs site",
+            ],
+        ],
+        background: &[],
+    },
 ];
 
-/// The steps that have no timeouts, and so can use the processor time that [`WAITING`] leaves.
-const SIMULATED: &[&str] = &[system::SHORT_MODEL, "cargo xtask sim"];
+/// The options of the checks that test the shipped program.
+#[derive(clap::Args)]
+pub(crate) struct ShippedArgs {
+    /// The seed of all random choices. By default a new one is drawn, and printed.
+    #[arg(long, value_name = "N")]
+    seed: Option<u32>,
+    /// Take this result of `cargo xtask dist`, such as target/shipped, and build no shipped program.
+    #[arg(long, value_name = "DIRECTORY")]
+    built: Option<PathBuf>,
+}
 
-/// These have no timeouts either. They run beside [`SIMULATED`], since both lists often use only one core.
-const LINTERS: &[&str] = &[
-    "python3 tests/programs/foreign/harness/lint.py",
-    "cargo xtask packages --lint",
-    resume::SITE,
-    "cargo xtask deny",
-    "cargo xtask clippy",
-    "cargo xtask macos",
-    "cargo xtask docs --links",
-];
+/// Runs what needs nothing but Rust.
+pub(crate) fn check(repo: &Repo) -> anyhow::Result<()> {
+    steps::run(repo, CHECK, &[])
+}
 
-/// The steps that load the nodes as much as they can, and so run alone.
-const LAST: &[&str] = &["cargo xtask fairness --check"];
-
-/// What `--full` adds. The steps above test a build with assertions, and those with `shipped` the program that users get.
-const FULL_STEPS: &[&str] = &[
-    "cargo xtask docs",
-    "cargo xtask diagrams",
-    "cargo xtask semver",
-    "cargo xtask sdk rust",
-    "cargo xtask ui",
-    "cargo xtask macos --all",
-    "cargo test --locked --no-fail-fast --features kunci-cli/portable",
-    "cargo xtask system model every_history_within",
-    sim::MORE_SEEDS,
-    "cargo xtask sim --cells --seeds 10..150",
-    "cargo xtask shipped system",
-    "cargo xtask shipped system faults",
-    "cargo xtask shipped system long-faults",
-    "cargo xtask shipped upgrade",
-    // The first release, and a later build that also calls itself 0.1.0.
-    "cargo xtask shipped upgrade 16a69469",
-    "cargo xtask shipped upgrade 1f8f2c38",
-    "cargo xtask zombie --without-fence --expect-loss",
-    "cargo xtask conformance worker",
-    "cargo xtask conformance --sessions",
-    "cargo xtask long-run --control",
-    "cargo xtask long-run --duration 600s --seed 1",
-    "cargo xtask integrations",
-    // These four preload a library into `kunci`, which the shipped program would ignore.
-    "cargo xtask system faults a_node_forgives_a_jumping_clock",
-    "cargo xtask conformance table --only clock",
-    "cargo xtask conformance search",
-    "cargo xtask foreign redis-clock",
-    "cargo xtask shipped conformance table --except clock",
-    "cargo xtask shipped foreign",
-    // It builds and tests both the shipped program and a source install.
-    "cargo xtask fairness",
-    "cargo xtask openapi",
-    "cargo xtask recipes",
-    "cargo xtask packages",
-    "cargo xtask packages --from-clone",
-    "cargo xtask fuzz",
-    "cargo xtask growth",
-    "cargo xtask bench-peers --check",
-];
-
-/// Runs what every commit has to pass. Earlier runs don't change its result, but its failures count against a release.
+/// Runs what every commit has to pass.
 pub(crate) fn run(repo: &Repo) -> anyhow::Result<()> {
-    let passed = Passed::of(repo);
-    after(repo, &passed, FIRST, || {
-        let groups = [(DEV, &[SIM_BUILD][..]), (WAITING, &[SIMULATED, LINTERS]), (LAST, &[])];
-        Ok(groups
-            .into_iter()
-            .flat_map(|(list, background)| recorded(repo, &passed, list, background))
-            .collect())
-    })
+    programs::provide_for_ci()?;
+    steps::run(repo, CI, &[])
 }
 
-/// Runs steps, and records each failure at once.
-fn recorded(repo: &Repo, passed: &Passed, list: &[&str], background: &[&[&str]]) -> Vec<EndedStep> {
-    steps::run_beside(repo, list, background, &|command, step| {
-        let (content, mut ended) = (passed.content(), step());
-        if ended.result.is_err() {
-            ended.result = content
-                .and_then(|content| passed.note_failure(&content, command, &ended.result))
-                .and(ended.result);
-        }
-        ended
-    })
+/// Runs what a release has to pass after CI.
+pub(crate) fn run_full(repo: &Repo, args: &ShippedArgs) -> anyhow::Result<()> {
+    run_with_shipped(repo, RELEASE, args, "1/1")
 }
 
-/// Runs every step alone, with the tests' bounds on latency checked. Skips those that have passed for this content.
-pub(crate) fn run_full(repo: &Repo) -> anyhow::Result<()> {
-    require_plain_environment(std::env::vars_os().map(|(name, _)| name))?;
-    let passed = Passed::of(repo);
-    after(repo, &passed, FIRST, || resume::fixed(repo, &passed, &full_steps()))
-}
-
-/// Fails unless every step of `ci --full` has passed for this content.
-pub(crate) fn require_full(repo: &Repo) -> anyhow::Result<()> {
-    Passed::of(repo).require("ci --full", full_steps())
+/// Runs steps that may have these placeholders:
+///
+/// - `{dist}` is the step that builds the shipped program, and `{built}` is the directory of its result.
+/// - `{shipped}` stands before a step that tests that program.
+/// - `{seed}` is a number. `{seed}000..{seed}100` is a range of seeds that no other number has.
+/// - `{part}` says which part of a large table runs, such as `2/4`.
+pub(crate) fn run_with_shipped(
+    repo: &Repo,
+    stages: &[Stage],
+    args: &ShippedArgs,
+    part: &str,
+) -> anyhow::Result<()> {
+    programs::provide_for_ci()?;
+    // Short enough to be typed.
+    let seed = args.seed.map_or_else(|| 1 + RandomState::new().hash_one(()) % 999_999, u64::from);
+    let built = args.built.as_ref().map_or_else(|| Ok(repo.target().join("shipped")), std::path::absolute)?;
+    let program = dist::program(&built, Platform::LinuxX86);
+    ensure!(
+        args.built.is_none() || program.is_file(),
+        "found no {}: give --built the directory that `cargo xtask dist` has made",
+        program.display()
+    );
+    let quoted = |path: &PathBuf| format!("'{}'", path.display().to_string().replace('\'', r"'\''"));
+    let dist = if args.built.is_some() {
+        format!("{} --version", quoted(&program))
+    } else {
+        "cargo xtask dist".into()
+    };
+    let values = [
+        ("{seed}", seed.to_string()),
+        ("{part}", part.to_owned()),
+        ("{dist}", dist),
+        ("{built}", quoted(&built)),
+        ("{shipped}", format!("KUNCI_BIN={}", quoted(&program))),
+    ];
+    println!("==> the seed is {seed}: `--seed {seed}` makes the same random choices again");
+    steps::run(repo, stages, &values)
 }
 
 /// Whether every run of CI has exactly this step.
 pub(crate) fn has_step(command: &str) -> bool {
-    FIRST.contains(&command) || short_steps().contains(&command)
+    CI.iter().flat_map(Stage::steps).any(|step| step == command)
 }
 
-fn short_steps() -> Vec<&'static str> {
-    [DEV, SIM_BUILD, SIMULATED, LINTERS, WAITING, LAST].concat()
-}
-
-fn full_steps() -> Vec<&'static str> {
-    [&short_steps(), FULL_STEPS].concat()
-}
-
-/// Runs `first`, and `rest` if they pass. Then prints the times.
-fn after(
-    repo: &Repo,
-    passed: &Passed,
-    first: &[&str],
-    rest: impl FnOnce() -> anyhow::Result<Vec<EndedStep>>,
-) -> anyhow::Result<()> {
-    let mut all = recorded(repo, passed, first, &[]);
-    if all.iter().all(|step| step.result.is_ok()) {
-        all.extend(rest()?);
+/// Whether CI runs the test `name` of this file, provided that no attribute turns it off.
+pub(crate) fn runs_test(path: &str, name: &str) -> bool {
+    match path.split('/').collect::<Vec<_>>()[..] {
+        ["crates", _, "src" | "tests", ..] => has_step(CARGO_TEST),
+        ["tests", "root", "system" | "zombie", ..] => has_step(SYSTEM),
+        ["tests", "root", "faults", ..] => has_step(FAULTS),
+        ["tests", "standalone", "model", ..] => {
+            has_step(SHORT_MODEL) && SHORT_MODEL.rsplit(' ').next().is_some_and(|part| !name.contains(part))
+        }
+        _ => false,
     }
-    steps::close(&all)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::passed::tests::checkout;
+    use crate::exhaustive::JOBS;
     use clap::{CommandFactory as _, Parser as _};
 
     /// Tasks that check nothing, or that run other tasks.
-    const NO_STEPS: [&str; 10] =
-        ["address", "ci", "dist", "package", "pgo", "release", "sign", "soak", "tag", "test"];
+    const NO_STEPS: [&str; 6] = ["check", "ci", "exhaustive", "package", "pgo", "release"];
 
     #[test]
     fn every_step_is_a_command_and_every_check_is_a_step() {
-        let all = FIRST.iter().copied().chain(full_steps());
-        let tasks: Vec<_> = all.filter_map(|step| step.strip_prefix("cargo xtask ")).collect();
-        for task in tasks.iter().map(|task| task.trim_start_matches("shipped ")) {
-            assert!(
-                crate::Cli::try_parse_from(["xtask"].into_iter().chain(task.split(' '))).is_ok(),
-                "{task}"
-            );
+        let stages = [CHECK, CI, RELEASE].into_iter().chain(JOBS.iter().map(|job| job.stages)).flatten();
+        let tasks: Vec<_> = stages
+            .flat_map(Stage::steps)
+            .filter_map(|step| Some(step.split_once("cargo xtask ")?.1))
+            .collect();
+        for task in &tasks {
+            let words = format!("xtask {}", task.replace("{seed}", "7"));
+            assert!(crate::Cli::try_parse_from(words.split(' ')).is_ok(), "{task}");
         }
         for task in crate::Cli::command().get_subcommands().map(clap::Command::get_name) {
-            let is_step = tasks.iter().any(|step| {
-                [step, step.trim_start_matches("shipped ")]
-                    .iter()
-                    .any(|words| words.split(' ').next() == Some(task))
-            });
+            let is_step = tasks.iter().any(|step| step.split(' ').next() == Some(task));
             assert!(is_step != NO_STEPS.contains(&task), "{task}");
         }
     }
 
     #[test]
-    fn a_failure_of_the_first_steps_ends_the_run() {
-        let (_directory, passed) = checkout();
-
-        let error =
-            after(&Repo::find().unwrap(), &passed, &["false"], || panic!("the rest runs")).unwrap_err();
-
-        assert!(error.to_string().ends_with(":\nfalse"), "{error}");
-        passed.require_no_failure().unwrap_err();
-    }
-
-    #[test]
-    fn a_failure_is_recorded_before_the_next_step_and_for_the_content_of_its_own() {
-        let (directory, passed) = checkout();
-        std::fs::write(directory.path().join("file"), "changed").unwrap();
-        let there = |command: &str| format!("cd {} && {command}", directory.path().display());
-        let list = [&there("git checkout --quiet file"), "false", &there("test -s .git/kunci-failures.txt")];
-
-        let ended = recorded(&Repo::find().unwrap(), &passed, &list, &[]);
-
-        assert!(ended[2].result.is_ok());
-        assert!(passed.require_no_failure().unwrap_err().to_string().ends_with(":\nfalse"));
+    fn ci_has_every_step_of_a_contributors_check() {
+        assert!(CHECK.iter().flat_map(Stage::steps).all(has_step));
     }
 }

@@ -4,6 +4,7 @@ mod command_line;
 mod http;
 mod lists;
 mod running;
+pub(crate) mod semver;
 mod settings;
 
 use crate::repo::Repo;

@@ -30,6 +30,18 @@ pub(crate) fn run(repo: &Repo, platforms: &[Platform]) -> anyhow::Result<()> {
     Ok(())
 }
 
+/// What `KUNCI_BIN` names, or else a new build for Linux on x86-64.
+pub(crate) fn kunci(repo: &Repo) -> anyhow::Result<PathBuf> {
+    let built =
+        || Ok(program(&build(repo.root(), &repo.target(), &[Platform::LinuxX86])?, Platform::LinuxX86));
+    run::given_kunci()?.map_or_else(built, Ok)
+}
+
+/// Whether `KUNCI_BIN` names a result of [`build`].
+pub(crate) fn is_under_test() -> anyhow::Result<bool> {
+    Ok(run::given_kunci()?.is_some_and(|program| program.with_file_name(COMMIT_FILE).is_file()))
+}
+
 /// The program of a platform in a result of [`build`].
 pub(crate) fn program(shipped: &Path, platform: Platform) -> PathBuf {
     shipped.join(platform.name()).join("kunci")

@@ -1,39 +1,43 @@
-//! Checks that the documentation builds, and that its links lead somewhere.
-//!
-//! Rustdoc runs with warnings denied. Links to the network aren't followed.
+//! Builds the documentation: the manual as a web site, its diagrams, and the reference of the Rust crates.
 //!
 //! Generated files such as the OpenAPI document are compared by tests of the crate that generates them.
 
-use crate::links;
+mod diagrams;
+pub(crate) mod site;
+
 use crate::repo::Repo;
 use crate::run;
-use anyhow::bail;
-use std::collections::BTreeMap;
 
-/// Builds the API documentation and follows every relative link.
-pub(crate) fn run(repo: &Repo) -> anyhow::Result<()> {
+#[derive(clap::Subcommand)]
+pub(crate) enum Documentation {
+    /// Build the manual as a web site, into target/site, and follow every link and image in it.
+    ///
+    /// docs/SUMMARY.md lists the pages. The reference of the command line is the help of a freshly built `kunci`, or of
+    /// the one that KUNCI_BIN names. The pinned mdBook is installed into target/tools: by micromamba, or else built.
+    Site,
+    /// Check that the pictures in docs/diagrams match their text sources, which dpic draws.
+    Diagrams {
+        /// Draw the pictures anew.
+        #[arg(long)]
+        write: bool,
+    },
+    /// Build the reference of the Rust crates; any warning fails.
+    Api,
+}
+
+pub(crate) fn run(repo: &Repo, documentation: &Documentation) -> anyhow::Result<()> {
+    match documentation {
+        Documentation::Site => site::run(repo),
+        Documentation::Diagrams { write } => diagrams::run(repo, *write),
+        Documentation::Api => api(repo),
+    }
+}
+
+fn api(repo: &Repo) -> anyhow::Result<()> {
     let mut command = run::cargo_command(repo);
     command.env("RUSTDOCFLAGS", "-D warnings");
     command.args(["doc", "--workspace", "--no-deps", "--locked", "--document-private-items"]);
-    // These targets and this feature give the dependencies the same features as in the clippy step, so none is checked again.
+    // These targets and this feature give the dependencies the same features as clippy does, so none is checked again.
     command.args(["--lib", "--bins", "--examples", "--features", "kunci-cli/otlp"]);
-    run::shown(command)?;
-    check_links(repo)
-}
-
-/// Follows every relative link in every Markdown file.
-pub(crate) fn check_links(repo: &Repo) -> anyhow::Result<()> {
-    let pages: BTreeMap<String, String> = repo
-        .text_files()?
-        .into_iter()
-        .filter(|file| file.path.ends_with(".md"))
-        .map(|file| (file.path, file.text))
-        .collect();
-    let faults = links::faults(&pages, |path| repo.root().join(path).exists());
-    if faults.is_empty() {
-        println!("docs: every relative link of {} Markdown files leads somewhere", pages.len());
-        return Ok(());
-    }
-    faults.iter().for_each(|fault| println!("{fault}"));
-    bail!("links that lead nowhere: {}", faults.len());
+    run::shown(command)
 }

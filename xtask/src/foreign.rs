@@ -1,11 +1,11 @@
 //! Runs third-party Redis, etcd and ZooKeeper lock clients against kunci. The suites are in `tests/programs/foreign`.
 
 use crate::repo::Repo;
-use crate::{programs, run, sim};
+use crate::{optimised, programs, run};
 use std::process::{Command, Stdio};
 
 /// With any of these arguments the harness starts no `kunci`.
-const WITHOUT_KUNCI: [&str; 4] = ["--originals", "--install-only", "--help", "-h"];
+const WITHOUT_KUNCI: [&str; 5] = ["--originals", "--install-only", "--list", "--help", "-h"];
 
 /// The suites that every run of CI has, and the only programs that they need.
 const CI_SUITES: [&str; 2] = ["kazoo-lock", "import-quick"];
@@ -38,11 +38,9 @@ pub(crate) fn run(repo: &Repo, arguments: &[String]) -> anyhow::Result<()> {
     let starts_kunci = !arguments.iter().any(|argument| WITHOUT_KUNCI.contains(&argument.as_str()));
     if starts_kunci {
         // The suites have locks of 100 ms, which unoptimised nodes on a busy machine would outlast.
-        command.env("KUNCI_BIN", sim::kunci(repo)?);
-        if arguments.is_empty()
-            || arguments.iter().any(|suite| suite.starts_with("cut-over") || suite == "hold-both")
-        {
-            command.env("FOREIGN_JUDGE", sim::build(repo, "kunci-conformance")?);
+        command.env("KUNCI_BIN", optimised::kunci(repo)?);
+        if arguments != CI_SUITES {
+            command.env("FOREIGN_JUDGE", optimised::build(repo, "kunci-conformance")?);
         }
     }
     command.args(arguments);

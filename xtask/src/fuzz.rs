@@ -6,9 +6,6 @@ use anyhow::{Context, anyhow, bail};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// How long each target runs in `ci --full`. The corpus is run first, whatever that takes.
-const SECONDS: u32 = 10;
-
 /// What `cargo fuzz` passes to a nightly compiler, less the address sanitizer: nothing here is unsafe.
 const FLAGS: &str = "-Cpasses=sancov-module -Cllvm-args=-sanitizer-coverage-level=4 \
                      -Cllvm-args=-sanitizer-coverage-inline-8bit-counters \
@@ -16,14 +13,14 @@ const FLAGS: &str = "-Cpasses=sancov-module -Cllvm-args=-sanitizer-coverage-leve
                      --cfg fuzzing";
 
 /// Builds the targets, then runs each for `seconds` over its corpus.
-pub(crate) fn run(repo: &Repo, seconds: Option<u32>) -> anyhow::Result<()> {
+pub(crate) fn run(repo: &Repo, seconds: u32) -> anyhow::Result<()> {
     programs::provide_all(&["c++"])?;
     let (directory, target) = (repo.root().join("fuzz"), repo.target().join("fuzz"));
     run::shown(building(repo)?)?;
     let programs = target.join(host(repo)?).join("release");
     let fuzz_named = |name: &String| {
         let fuzzed = Target { name: name.clone(), program: programs.join(name) };
-        fuzz(&directory, &target, &fuzzed, seconds.unwrap_or(SECONDS))
+        fuzz(&directory, &target, &fuzzed, seconds)
     };
     // A target uses one processor, so running one target for each processor slows none of them.
     let processors = std::thread::available_parallelism().map_or(1, usize::from);

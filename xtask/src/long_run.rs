@@ -1,8 +1,7 @@
 //! Builds what the long run needs, and starts it. The run itself is tests/root/faults/long_run.rs.
 
-use crate::passed::Passed;
 use crate::repo::Repo;
-use crate::{programs, release, resume, run, sdk, shipped, sim, tools, upgrade};
+use crate::{dist, optimised, programs, release, run, sdk, tools, upgrade};
 use anyhow::Context;
 use std::process::Command;
 
@@ -24,36 +23,31 @@ pub(crate) struct LongRunArgs {
 }
 
 pub(crate) fn run(repo: &Repo, &LongRunArgs { duration, seed, control }: &LongRunArgs) -> anyhow::Result<()> {
-    let passed = Passed::of(repo);
-    let mut test = prepare(repo, &passed)?;
+    let mut test = prepare(repo)?;
     test.env("KUNCI_FAULTS_SEED", seed.to_string()).env("KUNCI_LONG_RUN_SECONDS", duration.to_string());
     test.arg(if control { CONTROL } else { RUN });
-    if std::env::var_os("KUNCI_BIN").is_some() {
-        return run::shown(test);
-    }
-    let kind = if control { "--control".to_owned() } else { format!("--duration {duration}s") };
-    passed.begin_seeded(&format!("cargo xtask long-run {kind} --seed {seed}"))?.end(run::shown(test))
+    run::shown(test)
 }
 
-/// Builds both releases and all clients. Returns the test program's command, which still lacks the name of a test.
-fn prepare(repo: &Repo, passed: &Passed) -> anyhow::Result<Command> {
+/// Builds both releases. Returns the test program's command, which still lacks the name of a test.
+fn prepare(repo: &Repo) -> anyhow::Result<Command> {
     programs::provide_for_system_tests()?;
     programs::provide_all(&["/usr/share/zookeeper/bin/zkCli.sh"])?;
     let before = upgrade::build(repo, release::BASELINE)?;
-    let kunci = shipped::kunci(repo)?;
-    if !passed.has(resume::SDK)? {
-        sdk::check(repo, &sdk::LANGUAGES.map(str::to_owned))?;
-    }
+    let kunci = dist::kunci(repo)?;
+    sdk::require_drivers(repo)?;
     let named = |path: &str| (path.replace("target/sdk/", "").replace("/driver", ""), repo.root().join(path));
-    let drivers =
-        sdk::DRIVERS.map(named).into_iter().chain([("rust".to_owned(), sim::build(repo, "rust-driver")?)]);
+    let drivers = sdk::DRIVERS
+        .map(named)
+        .into_iter()
+        .chain([("rust".to_owned(), optimised::build(repo, "rust-driver")?)]);
     let drivers: Vec<_> = drivers.map(|(name, path)| format!("{name}={}", path.display())).collect();
     let python = tools::python(
         &repo.root().join("tests/root/faults/long_run/protocols"),
         &repo.target().join("long-run"),
     )?;
 
-    let mut test = sim::cargo(repo, "test");
+    let mut test = optimised::cargo(repo, "test")?;
     test.args(["--test", "faults", "--", "--ignored", "--nocapture"]);
     test.env("KUNCI_BIN", kunci).env("KUNCI_BEFORE", before);
     test.env("KUNCI_DRIVERS", drivers.join("\n")).env("KUNCI_PYTHON", python.join("python"));

@@ -5,7 +5,7 @@
 use crate::platform::Platform;
 use crate::repo::Repo;
 use crate::tools::Tool;
-use crate::{dist, programs, release, run, sim, tools};
+use crate::{dist, optimised, programs, release, run, tools};
 use anyhow::{Context, ensure};
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
@@ -13,6 +13,9 @@ use std::process::{Command, Stdio};
 
 /// The key name that makes `packaging/seal` generate a temporary key, and delete it afterwards.
 pub(crate) const THROWAWAY_KEY: &str = "throwaway";
+
+/// The parts of the checks that need the libraries and the site beside the program's packages.
+const PARTS_OF_LIBRARIES: [&str; 3] = ["libraries", "python", "npm"];
 
 const PROGRAMS: [&str; 32] = [
     "/usr/lib/cni/bridge",
@@ -98,7 +101,7 @@ pub(crate) fn lint(repo: &Repo) -> anyhow::Result<()> {
     run::shown(command)
 }
 
-/// The step of `ci --full`: packs what is in `built`, or else new builds, and runs these parts of the checks, or else all.
+/// Packs what is in `built`, or else new builds, and runs these parts of the checks, or else all for those packages.
 pub(crate) fn run(repo: &Repo, built: Option<&Path>, parts: &[String]) -> anyhow::Result<()> {
     let scripts = Scripts::provide(repo)?;
     let shipped = match built {
@@ -108,7 +111,11 @@ pub(crate) fn run(repo: &Repo, built: Option<&Path>, parts: &[String]) -> anyhow
     let packed = repo.target().join("packages/packed");
     drop(std::fs::remove_dir_all(&packed));
     run::shown(scripts.command("packaging/pack", &[&shipped, &packed]))?;
-    scripts.gather(&packed).context("`cargo xtask sdk` and `cargo xtask site` build what is gathered")?;
+    if parts.iter().any(|part| PARTS_OF_LIBRARIES.contains(&part.as_str())) {
+        scripts
+            .gather(&packed)
+            .context("`cargo xtask sdk` and `cargo xtask docs site` build what is gathered")?;
+    }
     scripts.seal(&packed, THROWAWAY_KEY)?;
     let mut check = scripts.check(&packed);
     check.args(parts);
@@ -124,7 +131,7 @@ pub(crate) fn check_from_clone(repo: &Repo, parts: &[String]) -> anyhow::Result<
     run::cargo(repo, &["fetch", "--locked", "--target", "host-tuple"])?;
     let mut check = Command::new(repo.root().join("tests/root/packages/check"));
     check.env("PATH", path_with(repo, &[])?).stdin(Stdio::null());
-    check.env("XTASK", std::env::current_exe()?).env("PROGRAM", sim::kunci(repo)?);
+    check.env("XTASK", std::env::current_exe()?).env("PROGRAM", optimised::kunci(repo)?);
     check.arg("").arg(repo.target().join("packages/checks")).args(parts);
     if parts.is_empty() {
         check.args(["clone", "address", "signing"]);
@@ -137,6 +144,7 @@ pub(crate) struct Scripts<'repo> {
     repo: &'repo Repo,
     path: OsString,
     cross_tools: PathBuf,
+    kunci: Option<PathBuf>,
 }
 
 impl<'repo> Scripts<'repo> {
@@ -145,13 +153,16 @@ impl<'repo> Scripts<'repo> {
         ensure!(programs::is_root(), "packages are checked in namespaces of their own: run this as root");
         programs::provide_all(&PROGRAMS)?;
         let path = path_with(repo, &TOOLS)?;
-        Ok(Self { repo, path, cross_tools: dist::cross_tools(repo.root(), &repo.target())? })
+        let cross_tools = dist::cross_tools(repo.root(), &repo.target())?;
+        Ok(Self { repo, path, cross_tools, kunci: run::given_kunci()? })
     }
 
     /// The script at this path from the root, ready to run.
     pub(crate) fn command(&self, script: &str, arguments: &[&Path]) -> Command {
         let mut command = Command::new(self.repo.root().join(script));
         command.env("PATH", &self.path).env("CROSS_TOOLS", &self.cross_tools);
+        // Without a program for x86-64 among those that are packed, this one writes the manual pages.
+        command.envs(self.kunci.as_ref().map(|kunci| ("PROGRAM", kunci)));
         command.args(arguments).current_dir(self.repo.root()).stdin(Stdio::null());
         command
     }
@@ -182,7 +193,7 @@ fn path_with(repo: &Repo, pinned: &[Tool]) -> anyhow::Result<OsString> {
     for tool in pinned {
         directories.extend(tool.provide(repo)?.parent().map(Path::to_owned));
     }
-    directories.extend(std::env::split_paths(&std::env::var_os("PATH").unwrap_or_default()));
-    directories.extend(["/usr/sbin".into(), "/sbin".into()]);
-    std::env::join_paths(directories).context("put the tools on the PATH")
+    let mut path = run::path_with(directories)?;
+    path.push(":/usr/sbin:/sbin");
+    Ok(path)
 }

@@ -27,6 +27,15 @@ pub(crate) fn provide_for_system_tests() -> anyhow::Result<()> {
     provide(&list().filter(|program| program.needed_by == "system").collect::<Vec<_>>())
 }
 
+/// Ensures that all programs are there that CI starts.
+pub(crate) fn provide_for_ci() -> anyhow::Result<()> {
+    ensure!(
+        is_root(),
+        "these checks mount disks and make networks: run them as root, or run `cargo xtask check`"
+    );
+    provide(&list().filter(|program| program.needed_by != "full").collect::<Vec<_>>())
+}
+
 /// Ensures that these programs are there.
 pub(crate) fn provide_all(names: &[&str]) -> anyhow::Result<()> {
     provide(&list().filter(|program| names.contains(&program.name)).collect::<Vec<_>>())

@@ -17,9 +17,6 @@ const TOOLS: [[&str; 3]; 5] = [
     ["node", "nodejs", "22.22.3"],
 ];
 
-/// Tests that hang are stopped after this long.
-const SECONDS_MAX: &str = "600";
-
 /// Installs what is missing, and runs the tests with these names, or all.
 pub(crate) fn run(repo: &Repo, names: &[String]) -> anyhow::Result<()> {
     programs::provide_all(&["npm", "rsync"])?;
@@ -31,13 +28,10 @@ pub(crate) fn run(repo: &Repo, names: &[String]) -> anyhow::Result<()> {
         let program = Tool { program, package, version, fallback_crate: None }.provide(repo)?;
         directories.extend(program.parent().map(Path::to_owned));
     }
-    directories.extend(std::env::split_paths(&std::env::var_os("PATH").unwrap_or_default()));
-    let path = std::env::join_paths(directories).context("put the programs on the PATH")?;
     run::build_kunci(repo)?;
 
-    let mut command = Command::new("timeout");
-    command.args(["--kill-after=10", SECONDS_MAX]).arg(python.join("python")).args(["-B", "run.py"]);
-    command.args(names).current_dir(tests).env("PATH", path).stdin(Stdio::null());
+    let mut command = run::limited_command(repo, python.join("python"));
+    command.args(["-B", "run.py"]).args(names).current_dir(tests).env("PATH", run::path_with(directories)?);
     run::shown(command)
 }
 

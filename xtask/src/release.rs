@@ -1,16 +1,21 @@
 //! Prepares a release, and builds, checks and signs all its files in one directory. It publishes nothing.
 
+use crate::docs::site;
 use crate::packages::{Scripts, THROWAWAY_KEY};
-use crate::passed::Passed;
 use crate::platform::Platform;
 use crate::repo::Repo;
-use crate::{ci, dist, pgo, programs, run, sdk, site, soak, tags};
+use crate::{dist, pgo, programs, run, sdk};
 use anyhow::{Context, ensure};
 use std::fs;
 use std::path::{Path, PathBuf};
 
 /// The last release: its programs and data keep working.
-pub(crate) const BASELINE: &str = "6f1c723b1bb3c305ae9e11b8b026bdfab3a6d7b1";
+pub(crate) const BASELINE: &str = "a28e3bca534df1cc79c825d7f329c7ee96a3146c";
+
+const VERSION: &str = env!("CARGO_PKG_VERSION");
+
+/// Go finds the versions of a module by tags that begin with the module's directory.
+const TAG_PREFIXES: [&str; 3] = ["", "sdk/go/", "sdk/go/kubernetes/"];
 
 /// The libraries for users, and the crates that they depend on.
 pub(crate) const CRATES: [&str; 6] =
@@ -36,16 +41,18 @@ const SOURCES: [&str; 11] = [
 
 /// How a release is made.
 #[derive(clap::Args)]
+#[command(args_conflicts_with_subcommands = true, subcommand_negates_reqs = true)]
 pub(crate) struct ReleaseArgs {
+    #[command(subcommand)]
+    preparation: Option<Preparation>,
     /// The gpg key to sign with.
     #[arg(long, value_name = "KEY", required_unless_present_any = ["rehearse", "tag"])]
     key: Option<String>,
-    /// Sign with a temporary key, accept a changelog that calls the version unreleased, and require neither `ci --full` nor
-    /// `soak`.
+    /// Sign with a temporary key, and accept an outdated profile and a changelog that calls the version unreleased.
     #[arg(long, conflicts_with = "key")]
     rehearse: bool,
-    /// Take this tag of `cargo xtask tag` as the record that `ci --full` and `soak` have passed. Without --key, sign with a
-    /// temporary key, which `cargo xtask sign` replaces.
+    /// The tag that is being released, which must name the version. Without --key, sign with a temporary key, whose signatures
+    /// `packaging/seal` can replace.
     #[arg(long, value_name = "TAG", conflicts_with = "rehearse")]
     tag: Option<String>,
     /// Take two results of `cargo xtask dist`, such as those of two machines, and build no program. The first has all
@@ -54,23 +61,41 @@ pub(crate) struct ReleaseArgs {
     built: Vec<PathBuf>,
 }
 
-/// Makes `target/releases/VERSION`, which exists only once every check has passed.
+/// What is done before a release.
+#[derive(clap::Subcommand)]
+enum Preparation {
+    /// Set the project's public address in Cargo.toml, in the other manifests and in the paths of the Go modules.
+    Address {
+        /// The address of the repository on the web.
+        url: String,
+    },
+    /// Tag the commit as a release. Run `cargo xtask ci --full` first. Nothing is pushed.
+    Tag,
+}
+
 pub(crate) fn run(repo: &Repo, args: &ReleaseArgs) -> anyhow::Result<()> {
-    let version = env!("CARGO_PKG_VERSION");
-    let changes = run::uncommitted_changes(repo.root())?;
-    ensure!(
-        changes.is_empty(),
-        "a release is made from a commit, and these files differ from it:\n{changes}"
-    );
+    match &args.preparation {
+        Some(Preparation::Address { url }) => set_address(repo, url),
+        Some(Preparation::Tag) => tag(repo),
+        None => make(repo, args),
+    }
+}
+
+/// Makes `target/releases/VERSION`, which exists only once every check has passed.
+fn make(repo: &Repo, args: &ReleaseArgs) -> anyhow::Result<()> {
+    require_committed(repo)?;
     if let Some(tag) = &args.tag {
-        Passed::of(repo).require_no_failure()?;
-        tags::require(repo.root(), version, tag)?;
-    } else if !args.rehearse {
-        require_ready(repo, version)?;
+        ensure!(
+            *tag == format!("v{VERSION}"),
+            "the tag is {tag}, expected v{VERSION}, the version in Cargo.toml"
+        );
+    }
+    if !args.rehearse {
+        require_ready(repo)?;
     }
     let scripts = Scripts::provide(repo)?;
     let work = repo.target().join("releases");
-    let (unchecked, again, done) = (work.join("unchecked"), work.join("again"), work.join(version));
+    let (unchecked, again, done) = (work.join("unchecked"), work.join("again"), work.join(VERSION));
     for directory in [&unchecked, &again, &done] {
         drop(fs::remove_dir_all(directory));
     }
@@ -100,7 +125,7 @@ pub(crate) fn run(repo: &Repo, args: &ReleaseArgs) -> anyhow::Result<()> {
     let packages = CRATES.iter().flat_map(|name| ["--package", name]);
     run::cargo(repo, &["package", "--locked"].into_iter().chain(packages).collect::<Vec<_>>())?;
     let kunci = dist::program(&first, Platform::LinuxX86);
-    sdk::check_against(repo, &kunci, &[])?;
+    sdk::check_against(repo, &kunci)?;
     site::run_with(repo, &kunci)?;
     scripts.gather(&unchecked)?;
 
@@ -115,7 +140,7 @@ pub(crate) fn run(repo: &Repo, args: &ReleaseArgs) -> anyhow::Result<()> {
 }
 
 /// Writes the public address into every file that names it.
-pub(crate) fn set_address(repo: &Repo, url: &str) -> anyhow::Result<()> {
+fn set_address(repo: &Repo, url: &str) -> anyhow::Result<()> {
     programs::require_python()?;
     let mut command = run::python_command(repo, "packaging/address.py");
     command.arg(url);
@@ -123,31 +148,46 @@ pub(crate) fn set_address(repo: &Repo, url: &str) -> anyhow::Result<()> {
 }
 
 /// Tags a commit that may be released.
-pub(crate) fn tag(repo: &Repo) -> anyhow::Result<()> {
-    let version = env!("CARGO_PKG_VERSION");
-    require_ready(repo, version)?;
-    let names = tags::create(repo.root(), version)?.join(" ");
+fn tag(repo: &Repo) -> anyhow::Result<()> {
+    require_committed(repo)?;
+    require_ready(repo)?;
+    let names = create_tags(repo.root(), VERSION)?.join(" ");
     println!("the commit is tagged; this starts the release:\ngit push --atomic origin HEAD {names}");
     Ok(())
 }
 
-/// Replaces the signatures of a finished release with those of the key in `RELEASE_KEY`.
-pub(crate) fn sign(repo: &Repo) -> anyhow::Result<()> {
-    let done = repo.target().join("releases").join(env!("CARGO_PKG_VERSION"));
-    ensure!(done.is_dir(), "found no release in {}: run `cargo xtask release` first", done.display());
-    let mut seal = std::process::Command::new(repo.root().join("packaging/seal"));
-    seal.arg(done).arg("environment");
-    run::shown(seal)
+/// Tags the checkout's commit, and returns the names of the tags. Makes none if one of them exists.
+fn create_tags(checkout: &Path, version: &str) -> anyhow::Result<[String; 3]> {
+    let tags = TAG_PREFIXES.map(|prefix| format!("{prefix}v{version}"));
+    for tag in &tags {
+        ensure!(
+            run::line_in(checkout, &["git", "tag", "--list", tag])?.is_empty(),
+            "the tag {tag} exists: raise the version, or delete the tag if it was never pushed"
+        );
+    }
+    for tag in &tags {
+        run::line_in(
+            checkout,
+            &["git", "tag", "--annotate", "--message", &format!("Release {version}"), tag],
+        )?;
+    }
+    Ok(tags)
 }
 
-/// Fails unless the changelog dates this version, and the long checks have passed here for the commit's content.
-fn require_ready(repo: &Repo, version: &str) -> anyhow::Result<()> {
-    Passed::of(repo).require_no_failure()?;
+fn require_committed(repo: &Repo) -> anyhow::Result<()> {
+    let changes = run::uncommitted_changes(repo.root())?;
+    ensure!(
+        changes.is_empty(),
+        "a release is made from a commit, and these files differ from it:\n{changes}"
+    );
+    Ok(())
+}
+
+/// Fails unless the changelog dates this version, and the profile is current.
+fn require_ready(repo: &Repo) -> anyhow::Result<()> {
     let changelog = fs::read_to_string(repo.root().join("CHANGELOG.md")).context("read CHANGELOG.md")?;
-    ensure!(is_released(&changelog, version), "CHANGELOG.md needs the heading `## {version} (DATE)`");
-    pgo::require_current(repo.root())?;
-    ci::require_full(repo)?;
-    soak::require(repo)
+    ensure!(is_released(&changelog, VERSION), "CHANGELOG.md needs the heading `## {VERSION} (DATE)`");
+    pgo::require_current(repo.root())
 }
 
 /// Builds the commit in a separate checkout. The checkout is kept, so the next release compiles only what has changed.
@@ -189,7 +229,20 @@ fn is_released(changelog: &str, version: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::run::tests::{checkout, git};
     use std::collections::BTreeSet;
+
+    #[test]
+    fn a_release_gets_all_of_its_tags_or_none() {
+        let directory = checkout();
+        git(directory.path(), "tag sdk/go/v1.0.0");
+
+        create_tags(directory.path(), "1.0.0").unwrap_err();
+        create_tags(directory.path(), "1.2.3").unwrap();
+
+        let tags = git(directory.path(), "tag --sort=refname");
+        assert_eq!(tags, "sdk/go/kubernetes/v1.2.3\nsdk/go/v1.0.0\nsdk/go/v1.2.3\nv1.2.3");
+    }
 
     #[test]
     fn a_release_needs_its_dated_section_first_in_the_changelog() {

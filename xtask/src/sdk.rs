@@ -2,7 +2,7 @@
 
 use crate::repo::Repo;
 use crate::tools::Tool;
-use crate::{foreign, programs, run, sim};
+use crate::{foreign, optimised, programs, run};
 use anyhow::{Context, ensure};
 use std::ffi::OsStr;
 use std::fs;
@@ -13,7 +13,7 @@ use std::process::{Command, Stdio};
 pub(crate) const LANGUAGES: [&str; 4] = ["python", "typescript", "go", "java"];
 
 /// The directories of `sdk/`. That of Rust only checks the installation.
-pub(crate) const CHECKED: [&str; 5] = ["python", "typescript", "go", "java", "rust"];
+const CHECKED: [&str; 5] = ["python", "typescript", "go", "java", "rust"];
 
 /// The conformance drivers that the `check.sh` scripts build. Each uses its library as installed from the built package.
 pub(crate) const DRIVERS: [&str; 5] = [
@@ -27,66 +27,74 @@ pub(crate) const DRIVERS: [&str; 5] = [
 /// TypeScript with `renewOn: "worker"`. It stays out of the long run, where each of its clients would start a JavaScript engine.
 const WORKER_DRIVER: &str = "target/sdk/typescript/driver worker";
 
-/// A check that hangs must not take CI's whole time.
-const SECONDS_MAX: &str = "600";
-
-/// Compiling client-go alone takes five minutes of a processor.
-const INTEGRATION_SECONDS_MAX: &str = "1200";
-
-/// Ten scenarios run at once, since they mostly wait. `--room` loosens their time limits, for a machine that CI shares.
-const SCENARIOS: [&str; 5] = ["scenarios", "--jobs", "10", "--room", "6"];
-
 /// The tests of virtual threads need JDK 21 or later, which Debian 12 doesn't have.
 const NEWER_JDK: Tool =
     Tool { program: "java", package: "openjdk", version: "21.0.10", fallback_crate: None };
 
-/// Runs the checks of these languages, or of all when none is named.
-pub(crate) fn check(repo: &Repo, only: &[String]) -> anyhow::Result<()> {
-    check_against(repo, &sim::kunci(repo)?, only)
+/// What the libraries' tests with frameworks and databases start. pip builds mysqlclient from its source.
+const INTEGRATION_PROGRAMS: [&str; 7] = [
+    "/usr/lib/postgresql/*/bin/postgres",
+    "/usr/sbin/mariadbd",
+    "mariadb",
+    "redis-server",
+    "/usr/bin/mariadb_config",
+    "pkg-config",
+    "/usr/include/*/Python.h",
+];
+
+/// Which libraries are checked, and how.
+#[derive(clap::Args)]
+pub(crate) struct SdkArgs {
+    /// Only these. That of Rust checks only the installation, since `cargo test` has its tests.
+    #[arg(value_name = "LANGUAGE", value_parser = CHECKED, default_values = LANGUAGES)]
+    only: Vec<String>,
+    /// Instead, test them with real schedulers, database drivers, client-go, OpenTelemetry and Wine. Build them first.
+    #[arg(long)]
+    integrations: bool,
+    /// Run no test: only build the packages and the drivers, or with --integrations the holders of the frameworks.
+    #[arg(long)]
+    build_only: bool,
 }
 
-/// The same, with nodes of this program.
-pub(crate) fn check_against(repo: &Repo, kunci: &Path, only: &[String]) -> anyhow::Result<()> {
+pub(crate) fn run(repo: &Repo, args: &SdkArgs) -> anyhow::Result<()> {
+    if args.integrations {
+        programs::provide_all(&INTEGRATION_PROGRAMS)?;
+    }
+    if args.integrations && !args.build_only {
+        programs::provide_all(&["wine", "/usr/lib/wine/wine64"])?;
+    }
+    let kunci = if args.build_only { None } else { Some(optimised::kunci(repo)?) };
+    let name = if args.integrations { "integrations.sh" } else { "check.sh" };
+    args.only.iter().try_for_each(|language| run_script(repo, language, name, kunci.as_deref()))
+}
+
+/// Checks every library against nodes of this program.
+pub(crate) fn check_against(repo: &Repo, kunci: &Path) -> anyhow::Result<()> {
+    CHECKED.iter().try_for_each(|language| run_script(repo, language, "check.sh", Some(kunci)))
+}
+
+/// Without a `kunci` to test against, the script only builds.
+fn run_script(repo: &Repo, language: &str, name: &str, kunci: Option<&Path>) -> anyhow::Result<()> {
     programs::provide_all(&["/usr/lib/*/ensurepip", "javac", "mvn"])?;
-    run_scripts(repo, kunci, "check.sh", SECONDS_MAX, &CHECKED, only)
+    let script = format!("sdk/{language}/{name}");
+    println!("--> {script}");
+    let mut command = run::limited_command(repo, "bash");
+    command.arg(&script);
+    match kunci {
+        Some(kunci) => command.env("KUNCI_BIN", kunci),
+        // The scripts resolve the program's path, which therefore has to exist.
+        None => command.env("BUILD_ONLY", "1").env("KUNCI_BIN", "/bin/false"),
+    };
+    if script == "sdk/java/check.sh" && std::env::var_os("NEWER_JAVA_HOME").is_none() {
+        command.env("NEWER_JAVA_HOME", newer_jdk(repo)?);
+    }
+    run::shown(command).with_context(|| format!("to run only this again, add `{language}` to the command"))
 }
 
-/// Runs the libraries' tests with frameworks and databases.
-pub(crate) fn integrations(repo: &Repo, only: &[String]) -> anyhow::Result<()> {
-    programs::provide_all(&[
-        "/usr/lib/postgresql/*/bin/postgres",
-        "/usr/sbin/mariadbd",
-        "mariadb",
-        "redis-server",
-        // pip builds mysqlclient from its source.
-        "/usr/bin/mariadb_config",
-        "pkg-config",
-        "/usr/include/*/Python.h",
-        "wine",
-        "/usr/lib/wine/wine64",
-    ])?;
-    run_scripts(repo, &sim::kunci(repo)?, "integrations.sh", INTEGRATION_SECONDS_MAX, &LANGUAGES, only)
-}
-
-fn run_scripts(
-    repo: &Repo,
-    kunci: &Path,
-    name: &str,
-    seconds_max: &str,
-    all: &[&str],
-    only: &[String],
-) -> anyhow::Result<()> {
-    for language in all.iter().filter(|language| only.is_empty() || only.iter().any(|one| one == *language)) {
-        let script = format!("sdk/{language}/{name}");
-        println!("--> {script}");
-        let mut command = Command::new("timeout");
-        command.args(["--kill-after=10", seconds_max, "bash", &script]);
-        command.env("KUNCI_BIN", kunci).current_dir(repo.root()).stdin(Stdio::null());
-        if script == "sdk/java/check.sh" && std::env::var_os("NEWER_JAVA_HOME").is_none() {
-            command.env("NEWER_JAVA_HOME", newer_jdk(repo)?);
-        }
-        run::shown(command)
-            .with_context(|| format!("to run only this again, add `{language}` to the command"))?;
+/// Fails unless the libraries have been built.
+pub(crate) fn require_drivers(repo: &Repo) -> anyhow::Result<()> {
+    for driver in DRIVERS {
+        ensure!(repo.root().join(driver).exists(), "{driver} is missing: run `cargo xtask sdk --build-only`");
     }
     Ok(())
 }
@@ -111,12 +119,12 @@ fn java_version(jdk: &Path) -> Option<u32> {
 pub(crate) fn conformance(repo: &Repo, arguments: &[String]) -> anyhow::Result<()> {
     let arguments: Vec<_> = arguments.iter().map(String::as_str).collect();
     let start = match arguments[..] {
-        [] => SCENARIOS.to_vec(),
-        ["worker"] => return harness(repo, &[&SCENARIOS[..], &[WORKER_DRIVER]].concat()),
-        ["--sessions"] => [&SCENARIOS[..], &arguments, &[WORKER_DRIVER]].concat(),
+        [] => vec!["scenarios"],
+        ["worker"] => return harness(repo, &["scenarios", WORKER_DRIVER]),
+        ["--sessions"] => vec!["scenarios", "--sessions", WORKER_DRIVER],
         [task @ ("table" | "search"), ..] => {
             programs::provide_all(&["cc", "faketime", "mount", "prlimit", "setpriv", "strace", "unshare"])?;
-            sim::build(repo, "rust-driver")?;
+            optimised::build(repo, "rust-driver")?;
             if task == "table" && !arguments.contains(&"--quick") {
                 foreign::install_holders(repo)?;
             }
@@ -124,18 +132,16 @@ pub(crate) fn conformance(repo: &Repo, arguments: &[String]) -> anyhow::Result<(
         }
         _ => return harness(repo, &arguments),
     };
-    for driver in DRIVERS {
-        ensure!(repo.root().join(driver).exists(), "{driver} is missing: `cargo xtask sdk` builds it");
-    }
-    let rust = sim::build(repo, "rust-driver")?;
+    require_drivers(repo)?;
+    let rust = optimised::build(repo, "rust-driver")?;
     let rust = rust.strip_prefix(repo.root()).unwrap_or(&rust).to_string_lossy();
     harness(repo, &[&start[..], &[&*rust], &DRIVERS].concat())
 }
 
 fn harness(repo: &Repo, arguments: &[impl AsRef<OsStr>]) -> anyhow::Result<()> {
-    let mut command = Command::new(sim::build(repo, "kunci-conformance")?);
+    let mut command = Command::new(optimised::build(repo, "kunci-conformance")?);
     // Three unoptimised nodes take a quarter of a core while they do nothing, and each scenario has its own.
-    command.args(arguments).env("KUNCI_BIN", sim::kunci(repo)?);
+    command.args(arguments).env("KUNCI_BIN", optimised::kunci(repo)?);
     command.current_dir(repo.root()).stdin(Stdio::null());
     run::shown(command)
 }

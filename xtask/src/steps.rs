@@ -1,93 +1,140 @@
-//! Runs shell commands as the steps of a long check, and reports the time of each.
+//! Runs shell commands as the steps of a long check, several at the same time, and reports the time of each.
 
 use crate::repo::Repo;
-use anyhow::{Context, bail, ensure};
-use std::os::unix::process::ExitStatusExt as _;
-use std::path::{Path, PathBuf};
-use std::process::{Command, ExitStatus, Stdio};
-use std::sync::atomic::{AtomicU32, Ordering};
+use anyhow::{Context, ensure};
+use std::fs;
+use std::path::Path;
+use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
-use std::{fmt, fs};
 
 /// Runs `$1` with the niceness `$2`, and writes its processor time into the file `$3`.
 const SCRIPT: &str = r#"nice -n "$2" sh -c "$1"; code=$?; times >"$3"; exit $code"#;
 
-/// The numbers of HUP, INT and TERM. KILL isn't among them, since the kernel sends it to a test that uses up the memory.
-const INTERRUPTIONS: [i32; 3] = [1, 2, 15];
+/// Lists of steps that run at the same time. The steps of one list run in order, and a list goes on after a failure.
+pub(crate) struct Stage {
+    /// The output of the first list is shown at once, and that of the others when the stage ends.
+    pub(crate) lists: &'static [&'static [&'static str]],
+    /// These have no timeouts. They run at the lowest priority, and so use the processor time that the others leave.
+    pub(crate) background: &'static [&'static [&'static str]],
+}
 
-/// The error of a step that somebody stopped. It has neither passed nor failed.
-#[derive(Debug)]
-pub(crate) struct Interrupted;
-
-impl fmt::Display for Interrupted {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("a signal interrupted the step: run the command again to go on")
+impl Stage {
+    pub(crate) fn steps(&self) -> impl Iterator<Item = &'static str> {
+        self.lists.iter().chain(self.background).flat_map(|list| list.iter().copied())
     }
 }
 
-impl std::error::Error for Interrupted {}
-
 /// A step that has ended.
-pub(crate) struct EndedStep {
-    pub(crate) command: String,
-    pub(crate) result: anyhow::Result<()>,
+struct EndedStep {
+    command: String,
+    result: anyhow::Result<()>,
+    began_after: Duration,
     took: Duration,
     processor_time: Duration,
-    /// What it wrote, if it ran in the background.
+    /// What it wrote, unless that was shown at once.
     output: Option<String>,
 }
 
 impl EndedStep {
     fn print_verdict(&self) {
         let verdict = if self.result.is_ok() { "ok" } else { "FAILED" };
-        let (took, used) = (self.took.as_secs(), self.processor_time.as_secs());
-        println!("==> {verdict} after {took} s, with {used} s of a processor");
+        println!("==> {verdict} after {} s: {}", self.took.as_secs(), self.command);
     }
 }
 
-/// Runs one step, with its output shown.
-pub(crate) fn run(repo: &Repo, command: &str) -> EndedStep {
-    println!("==> {command}");
-    let ended = measure(repo, command, None);
-    ended.print_verdict();
-    ended
+/// One run of a check.
+struct Check<'a> {
+    repo: &'a Repo,
+    /// Each placeholder in the steps, with its value.
+    values: &'a [(&'a str, String)],
+    logs: &'a Path,
+    began_at: Instant,
 }
 
-/// Gets a step's command, and a function that runs it. So each step is recorded as it ends, whatever becomes of the others.
-pub(crate) type StepRecorder<'a> = &'a (dyn Fn(&str, &dyn Fn() -> EndedStep) -> EndedStep + Sync);
+/// Runs the stages in order, prints the times, and fails if a step did. So one run shows all that is wrong.
+pub(crate) fn run(repo: &Repo, stages: &[Stage], values: &[(&str, String)]) -> anyhow::Result<()> {
+    // One of the steps runs the tests of this file, so each process has its own directory.
+    let logs = repo.target().join(format!("steps/{}", std::process::id()));
+    let ended = run_stages(&Check { repo, values, logs: &logs, began_at: now() }, stages)?;
+    drop(fs::remove_dir_all(&logs));
+    close(&ended)
+}
 
-/// Runs `steps`, and meanwhile each list of `background` at the lowest priority. The output of those comes last. Each list
-/// goes on after a failure.
-pub(crate) fn run_beside(
-    repo: &Repo,
-    steps: &[&str],
-    background: &[&[&str]],
-    record: StepRecorder<'_>,
-) -> Vec<EndedStep> {
-    let quietly = |step: &&str| record(step, &|| measure(repo, step, Some(&scratch_file(repo))));
-    std::thread::scope(|scope| {
-        let start = |list| scope.spawn(move || <[&str]>::iter(list).map(quietly).collect::<Vec<_>>());
-        let threads: Vec<_> = background.iter().copied().map(start).collect();
-        let mut all: Vec<_> = steps.iter().map(|step| record(step, &|| run(repo, step))).collect();
-        for (list, thread) in background.iter().zip(threads) {
-            println!("==> waiting for the background: {}", list.join("; "));
-            for ended in thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)) {
-                print!("==> {}\n{}", ended.command, ended.output.as_deref().unwrap_or_default());
-                ended.print_verdict();
-                all.push(ended);
+fn run_stages(check: &Check<'_>, stages: &[Stage]) -> anyhow::Result<Vec<EndedStep>> {
+    fs::create_dir_all(check.logs).with_context(|| format!("make {}", check.logs.display()))?;
+    let mut all = Vec::new();
+    for stage in stages {
+        std::thread::scope(|scope| {
+            let lists = stage.lists.iter().map(|list| (list, "0"));
+            let lists = lists.chain(stage.background.iter().map(|list| (list, "19"))).enumerate();
+            let start = |(number, (list, niceness)): (usize, (&'static &[&str], _))| {
+                scope.spawn(move || list.iter().map(|step| check.run(step, number, niceness)).collect())
+            };
+            for thread in lists.map(start).collect::<Vec<_>>() {
+                let ended: Vec<_> = thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));
+                for step in &ended {
+                    let Some(output) = &step.output else { continue };
+                    print!("==> the output of {}\n{output}", step.command);
+                    step.print_verdict();
+                }
+                all.extend(ended);
             }
+        });
+    }
+    Ok(all)
+}
+
+impl Check<'_> {
+    /// Runs a step of the list with this number. Except in the first list, its output goes into a file.
+    fn run(&self, step: &str, list: usize, niceness: &str) -> EndedStep {
+        let command =
+            self.values.iter().fold(step.to_owned(), |step, (name, value)| step.replace(name, value));
+        let (times, log) = (self.logs.join(format!("{list}.times")), self.logs.join(format!("{list}.log")));
+        let log = (list > 0).then_some(log.as_path());
+        println!(
+            "==> {command}{}",
+            log.map(|log| format!(" (writes to {})", log.display())).unwrap_or_default()
+        );
+
+        let began_at = now();
+        let result = self.execute(&command, niceness, log, &times);
+        let read = |file: &Path| String::from_utf8_lossy(&fs::read(file).unwrap_or_default()).into_owned();
+        let ended = EndedStep {
+            command,
+            result,
+            began_after: began_at - self.began_at,
+            took: now() - began_at,
+            // The time is only informative, so one that can't be read shows as zero.
+            processor_time: time_of_children(&read(&times)).unwrap_or_default(),
+            output: log.map(read),
+        };
+        ended.print_verdict();
+        ended
+    }
+
+    fn execute(&self, command: &str, niceness: &str, log: Option<&Path>, times: &Path) -> anyhow::Result<()> {
+        // Cargo would wait for the lock of another step's build before it starts this program.
+        let direct = command.replace("cargo xtask", r#""$XTASK""#);
+        let mut shell = Command::new("sh");
+        shell.args(["-c", SCRIPT, "sh", &direct, niceness]).arg(times);
+        shell.env("XTASK", self.repo.xtask()).current_dir(self.repo.root()).stdin(Stdio::null());
+        if let Some(log) = log {
+            let file = fs::File::create(log).with_context(|| format!("write {}", log.display()))?;
+            shell.stdout(file.try_clone()?).stderr(file);
         }
-        all
-    })
+        let status = shell.status().context("start sh")?;
+        ensure!(status.success(), "it ended with {status}");
+        Ok(())
+    }
 }
 
 /// Prints the time of each step, and fails if a step did.
-pub(crate) fn close(steps: &[EndedStep]) -> anyhow::Result<()> {
-    println!("==> {:>6} {:>10}", "took", "processor");
-    for EndedStep { command, result, took, processor_time, output } in steps {
-        let place = if output.is_some() { "  (in the background)" } else { "" };
+fn close(steps: &[EndedStep]) -> anyhow::Result<()> {
+    println!("==> {:>6} {:>10} {:>10}", "began", "took", "processor");
+    for EndedStep { command, result, began_after, took, processor_time, .. } in steps {
+        let [began, took, used] = [began_after, took, processor_time].map(Duration::as_secs);
         let mark = result.as_ref().err().map(|error| format!("  FAILED: {error:#}")).unwrap_or_default();
-        println!("{:>8} s {:>8} s  {command}{place}{mark}", took.as_secs(), processor_time.as_secs());
+        println!("{began:>8} s {took:>8} s {used:>8} s  {command}{mark}");
     }
     let failed = steps.iter().filter(|step| step.result.is_err());
     let failed: Vec<_> = failed.map(|step| step.command.as_str()).collect();
@@ -96,51 +143,9 @@ pub(crate) fn close(steps: &[EndedStep]) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// With a `log`, the step runs at the lowest priority, and its output waits there.
-#[expect(clippy::disallowed_methods, reason = "CI's own time; no product code runs here")]
-fn measure(repo: &Repo, command: &str, log: Option<&Path>) -> EndedStep {
-    let (started, times) = (Instant::now(), scratch_file(repo));
-    let result = execute(repo, command, log, &times).and_then(verdict);
-    // The time is only informative, so one that can't be read shows as zero.
-    let processor_time = time_of_children(&take(&times)).unwrap_or_default();
-    let (took, output) = (started.elapsed(), log.map(take));
-    EndedStep { command: command.to_owned(), result, took, processor_time, output }
-}
-
-fn execute(repo: &Repo, command: &str, log: Option<&Path>, times: &Path) -> anyhow::Result<ExitStatus> {
-    // Cargo would wait for the lock of another step's build before it starts this program.
-    let direct = command.replace("cargo xtask", r#""$XTASK""#);
-    let mut shell = Command::new("sh");
-    shell.args(["-c", SCRIPT, "sh", &direct, if log.is_some() { "19" } else { "0" }]).arg(times);
-    shell.env("XTASK", repo.xtask()).current_dir(repo.root()).stdin(Stdio::null());
-    if let Some(log) = log {
-        let file = fs::File::create(log).with_context(|| format!("write {}", log.display()))?;
-        shell.stdout(file.try_clone()?).stderr(file);
-    }
-    shell.status().context("start sh")
-}
-
-fn verdict(status: ExitStatus) -> anyhow::Result<()> {
-    // A shell ends with 128 more than the signal that ended its command.
-    let signal = status.signal().or_else(|| Some(status.code()? - 128));
-    if signal.is_some_and(|signal| INTERRUPTIONS.contains(&signal)) {
-        bail!(Interrupted);
-    }
-    ensure!(status.success(), "it ended with {status}");
-    Ok(())
-}
-
-/// A path that no other step uses. One of the steps runs the tests of this file, so the process id is part of it.
-fn scratch_file(repo: &Repo) -> PathBuf {
-    static COUNT: AtomicU32 = AtomicU32::new(0);
-    repo.target().join(format!("step-{}-{}.log", std::process::id(), COUNT.fetch_add(1, Ordering::Relaxed)))
-}
-
-/// Reads a file and removes it.
-fn take(file: &Path) -> String {
-    let bytes = fs::read(file).unwrap_or_default();
-    drop(fs::remove_file(file));
-    String::from_utf8_lossy(&bytes).into_owned()
+#[expect(clippy::disallowed_methods, reason = "the time of a check; no product code runs here")]
+fn now() -> Instant {
+    Instant::now()
 }
 
 /// Adds up the second line of the shell's `times`, such as `1m2.50s 0m0.25s`.
@@ -156,28 +161,41 @@ fn time_of_children(times: &str) -> Option<Duration> {
 mod tests {
     use super::*;
 
-    #[test]
-    fn a_run_goes_on_after_a_failure_and_names_each_step_that_failed() {
-        let repo = Repo::find().unwrap();
-
-        let ended =
-            run_beside(&repo, &["exit 3", "true"], &[&["false", "true"], &["true", "exit 4"]], &|_, step| {
-                step()
-            });
-
-        let error = close(&ended).unwrap_err().to_string();
-        assert!(error.ends_with(":\nexit 3\nfalse\nexit 4"), "{error}");
-        assert!(close(&[run(&repo, "true")]).is_ok());
+    fn ended(stages: &[Stage]) -> Vec<EndedStep> {
+        let (repo, logs) = (Repo::find().unwrap(), tempfile::tempdir().unwrap());
+        let values = [("{seed}", "7".to_owned()), ("{logs}", logs.path().display().to_string())];
+        run_stages(&Check { repo: &repo, values: &values, logs: logs.path(), began_at: now() }, stages)
+            .unwrap()
     }
 
     #[test]
-    fn each_step_in_the_background_has_a_low_priority_and_its_own_output() {
-        let steps = ["test $(nice) -gt 0 && echo low", "echo second >&2"];
+    fn a_run_goes_on_after_a_failure_and_names_each_step_that_failed() {
+        let first =
+            Stage { lists: &[&["exit 3", "true"], &["false", "true"]], background: &[&["exit {seed}"]] };
 
-        let ended = run_beside(&Repo::find().unwrap(), &[], &[&steps], &|_, step| step());
+        let error = close(&ended(&[first, Stage { lists: &[&["exit 4"]], background: &[] }])).unwrap_err();
 
-        let outputs: Vec<_> = ended.into_iter().filter_map(|step| step.output).collect();
-        assert_eq!(outputs, ["low\n", "second\n"]);
+        assert!(error.to_string().ends_with(":\nexit 3\nfalse\nexit 7\nexit 4"), "{error}");
+        close(&ended(&[Stage { lists: &[&["true"]], background: &[] }])).unwrap();
+    }
+
+    #[test]
+    fn the_lists_of_a_stage_run_at_the_same_time() {
+        let lists: &[&[&str]] = &[
+            &["touch {logs}/a; timeout 120 sh -c 'until test -e {logs}/b; do sleep 0.01; done'"],
+            &["touch {logs}/b; timeout 120 sh -c 'until test -e {logs}/a; do sleep 0.01; done'"],
+        ];
+
+        close(&ended(&[Stage { lists, background: &[] }])).unwrap();
+    }
+
+    #[test]
+    fn each_step_in_the_background_has_the_lowest_priority_and_its_own_output() {
+        let stage = Stage { lists: &[&["true"]], background: &[&["nice", "echo second >&2"]] };
+
+        let outputs: Vec<_> = ended(&[stage]).into_iter().filter_map(|step| step.output).collect();
+
+        assert_eq!(outputs, ["19\n", "second\n"]);
     }
 
     #[test]

@@ -1,7 +1,8 @@
 //! Runs the tests that `cargo test` doesn't: those that need root, other servers or much time, and those of the test tools.
 
 use crate::repo::Repo;
-use crate::{programs, run, shipped, sim};
+use crate::{dist, optimised, programs, run};
+use anyhow::ensure;
 use std::process::Command;
 
 /// The test tools. With kunci-cli and kunci-fence among them, all crates have the features that they have in `cargo test`, and
@@ -17,51 +18,23 @@ const TOOLS: [&str; 8] = [
     "xtask",
 ];
 
-const TOOL_TARGETS: &str =
-    "--lib --bin kunci-conformance --bin kunci-sim --bin xtask --test simulator --test threads";
+const SYSTEM_TARGETS: &str = "--test system --test zombie";
+const FAULT_TARGETS: &str = "--test faults";
+const MODEL_TARGETS: &str = "--test model";
+const TOOL_TARGETS: &str = "--bin xtask --test threads";
+const CHECKER_TARGETS: &str = "--lib --bin kunci-conformance --bin kunci-sim --test simulator";
 
-/// The fault tests of every CI run, by a part of their names: one or two for each kind of fault, and all that
-/// docs/guarantees.md names.
-const SHORT_FAULTS: &[&str] = &[
-    "no_mixture_of_faults",
-    "a_stopped_holder_that_writes_late",
-    "a_leader_that_was_stopped",
+/// The system and fault tests that preload a library, by the beginning of their names. The shipped program is linked statically,
+/// and would ignore that library.
+const PRELOADING_TESTS: [&str; 7] = [
+    "a_backup_is_saved_and_restored_with_expect_data",
+    "a_lookup_of_five_seconds",
+    "a_node_forgives_a_jumping_clock",
+    "a_node_keeps_its_certificate_if",
+    "a_renewal_keeps_names_and_locks",
     "a_wall_clock_step",
-    "an_isolated_leader",
-    "three_lonely_nodes",
-    "a_failed_sync",
-    "a_full_disk",
-    "a_power_cut_for_all",
-    "a_member_that_lost_its_disk",
-    "after_a_partition",
-    "waiters_keep_their_places_when_the_leader_dies",
-    "a_node_that_is_killed_again_and_again",
-    "cuts_are_one_way_or_both",
-    "a_hundred_hand_overs",
-    "a_minority_refuses",
-    "the_newer_of_two_calls",
-    "a_waiter_keeps_its_place",
-    "a_waiter_that_hangs_up",
-    "a_waiter_whose_host_vanishes",
-    "many_leader_changes",
-    "an_election_ends_no_live_lease",
-    "a_killed_leader_is_followed",
-    "a_partial_cut",
-    "a_rolling_restart_is_noticed",
-    "a_leader_whose_disk_hangs",
-    "an_emptied_node_never_leads",
-    "a_rolling_restart_by_priority",
-    "the_first_living_node",
+    "client_certificates_are_turned_on",
 ];
-
-/// The tests of the long run's judge. The run itself is marked as ignored.
-const LONG_RUN: &str = "long_run::";
-
-/// The step that tests the crates that ship.
-pub(crate) const CARGO_TEST: &str = "cargo test --locked --no-fail-fast";
-
-/// The step that runs tests/standalone/model without its largest search. Its last word is a part of that test's name.
-pub(crate) const SHORT_MODEL: &str = "cargo xtask system model --skip every_history_within";
 
 /// The fault tests that `cargo xtask upgrade` runs.
 pub(crate) const UPGRADE_FAULTS: &str = "cases::day::";
@@ -73,58 +46,52 @@ pub(crate) enum Suite {
     System,
     /// The short tests of tests/root/faults: one or two for each kind of fault, and those of the guarantees.
     Faults,
-    /// The other tests of tests/root/faults.
+    /// The tests of tests/root/faults that are marked as ignored, except for the upgrade and the long run.
     LongFaults,
-    /// tests/standalone/model: model checking and long random histories of the lock table. They need no root.
+    /// Every script in examples/. Needs no root.
+    Examples,
+    /// tests/standalone/model: model checking and long random histories of the lock table. Needs no root.
     Model,
-    /// The tests of threads, and those of the simulator, the oracle and xtask. They need no root.
+    /// tests/standalone/threads, and the tests of xtask. Needs no root.
     Tools,
+    /// The tests of the simulator, the oracle and the judge of holders themselves. Needs no root.
+    Checkers,
 }
 
-/// Runs a suite. With `arguments`, which go to the test runner, those choose among all tests of its programs.
+/// Runs a suite. `arguments` go to the test runner.
 pub(crate) fn run(repo: &Repo, suite: Suite, arguments: &[String]) -> anyhow::Result<()> {
+    let tools = |targets| {
+        let mut cargo = run::cargo_command(repo);
+        cargo.args(["test", "--locked"]).args(TOOLS.map(|name| format!("--package={name}")));
+        with_targets(cargo, targets)
+    };
     let mut command = match suite {
-        Suite::System => with_nodes(repo, "--test system --test zombie")?,
-        Suite::Faults | Suite::LongFaults => with_nodes(repo, "--test faults")?,
-        Suite::Model => with_targets(sim::cargo(repo, "test"), "--test model"),
-        Suite::Tools => {
-            let mut cargo = run::cargo_command(repo);
-            cargo.args(["test", "--locked"]).args(TOOLS.iter().flat_map(|name| ["--package", name]));
-            with_targets(cargo, TOOL_TARGETS)
-        }
+        Suite::System => with_nodes(repo, SYSTEM_TARGETS)?,
+        Suite::Faults | Suite::LongFaults => with_nodes(repo, FAULT_TARGETS)?,
+        Suite::Examples => return examples(repo),
+        Suite::Model => with_targets(optimised::cargo(repo, "test")?, MODEL_TARGETS),
+        Suite::Tools => tools(TOOL_TARGETS),
+        Suite::Checkers => tools(CHECKER_TARGETS),
     };
-    match (suite, arguments) {
-        (Suite::Faults, []) => command.args(SHORT_FAULTS).arg(LONG_RUN),
-        (Suite::LongFaults, []) => command
-            .args(SHORT_FAULTS.iter().chain([&UPGRADE_FAULTS, &LONG_RUN]).flat_map(|name| ["--skip", name])),
-        _ => command.args(arguments),
-    };
-    if shipped::is_under_test() {
-        command.args(shipped::PRELOADING_TESTS.iter().flat_map(|name| ["--skip", name]));
+    if matches!(suite, Suite::Faults | Suite::LongFaults) {
+        // Each has a cluster under load, so fewer run at once than of other tests.
+        command.env("RUST_TEST_THREADS", "3");
     }
+    if matches!(suite, Suite::LongFaults) {
+        command.args(["--ignored", "--skip", UPGRADE_FAULTS, "--skip", "long_run::"]);
+    }
+    if dist::is_under_test()? {
+        command.args(PRELOADING_TESTS.map(|name| format!("--skip={name}")));
+    }
+    command.args(arguments);
     run::shown(command)
-}
-
-/// The short step that runs the test `name` of this file, if there is one.
-pub(crate) fn step_of(path: &str, name: &str) -> Option<&'static str> {
-    match path.split('/').collect::<Vec<_>>()[..] {
-        ["crates", _, "src" | "tests", ..] => Some(CARGO_TEST),
-        ["tests", "root", "system" | "zombie", ..] => Some("cargo xtask system"),
-        ["tests", "standalone", "model", ..] => {
-            (!name.contains(SHORT_MODEL.rsplit(' ').next()?)).then_some(SHORT_MODEL)
-        }
-        ["tests", "root", "faults", "cases", ..] => {
-            SHORT_FAULTS.iter().any(|part| name.contains(part)).then_some("cargo xtask system faults")
-        }
-        _ => None,
-    }
 }
 
 /// The command that runs these targets against an optimised `kunci`. Builds that, and installs the programs that tests start.
 pub(crate) fn with_nodes(repo: &Repo, targets: &str) -> anyhow::Result<Command> {
     programs::provide_for_system_tests()?;
-    let mut command = with_targets(sim::cargo(repo, "test"), targets);
-    command.env("KUNCI_BIN", sim::kunci(repo)?);
+    let mut command = with_targets(optimised::cargo(repo, "test")?, targets);
+    command.env("KUNCI_BIN", optimised::kunci(repo)?);
     Ok(command)
 }
 
@@ -134,26 +101,37 @@ fn with_targets(mut cargo: Command, targets: &str) -> Command {
     cargo
 }
 
+/// Builds `kunci` and the examples in Rust, and runs every `examples/*.sh` with them first on the `PATH`.
+fn examples(repo: &Repo) -> anyhow::Result<()> {
+    run::build_kunci(repo)?;
+    let scripts = run::line_in(repo.root(), &["git", "ls-files", ":(glob)examples/*.sh"])?;
+    ensure!(!scripts.is_empty(), "git knows no script in examples/: expected at least one");
+    // Run `kunci` as it is shipped, with its symbols in a separate file.
+    let split = repo.target().join("examples");
+    dist::split("objcopy", &optimised::kunci(repo)?, &split)?;
+    let path = run::path_with([split, repo.target().join("debug/examples")])?;
+    scripts.lines().try_for_each(|script| {
+        println!("--> {script}");
+        let mut command = run::limited_command(repo, "bash");
+        command.arg(script).env("PATH", &path);
+        run::shown(command)
+    })
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
     use serde_json::Value;
 
-    /// A test that was renamed would leave CI unnoticed.
     #[test]
-    fn each_test_that_is_chosen_by_its_name_exists() {
+    fn each_test_that_is_left_out_by_its_name_exists() {
         let files = Repo::find().unwrap().text_files().unwrap();
-        for (directory, names) in
-            [("tests/root/faults/", SHORT_FAULTS), ("tests/", &shipped::PRELOADING_TESTS)]
-        {
-            for start in names.iter().map(|name| format!("fn {name}")) {
-                let mut sources = files.iter().filter(|file| file.path.starts_with(directory));
-                assert!(sources.any(|file| file.text.contains(&start)), "{start}");
-            }
+        for start in PRELOADING_TESTS.map(|name| format!("fn {name}")) {
+            assert!(files.iter().any(|file| file.text.contains(&start)), "{start}");
         }
     }
 
-    /// Ensures that no new test program or workspace member is left out of CI.
+    /// Ensures that no new test program or workspace member is left out of the checks.
     #[test]
     fn every_test_program_is_run_by_cargo_test_or_by_a_suite() {
         let mut cargo = run::cargo_command(&Repo::find().unwrap());
@@ -162,8 +140,8 @@ mod tests {
         let shipped = metadata["workspace_default_members"].as_array().unwrap();
         let all = metadata["packages"].as_array().unwrap().iter();
         let suites = [
-            (&TOOLS[..], format!("{TOOL_TARGETS} ")),
-            (&sim::PACKAGES[..], "--test system --test zombie --test faults --test model ".to_owned()),
+            (&TOOLS[..], format!("{TOOL_TARGETS} {CHECKER_TARGETS} ")),
+            (&optimised::PACKAGES[..], format!("{SYSTEM_TARGETS} {FAULT_TARGETS} {MODEL_TARGETS} ")),
         ];
 
         for package in all.filter(|package| !shipped.contains(&package["id"])) {

@@ -4,6 +4,7 @@ mod circles;
 mod clippy_files;
 mod consensus;
 mod enabled;
+pub(crate) mod layers;
 mod names;
 mod old_words;
 mod promises;
@@ -42,7 +43,8 @@ pub(crate) fn run(repo: &Repo) -> anyhow::Result<()> {
             println!("{advice} (advice, no fault)");
         }
     }
-    let findings = findings(&files);
+    let mut findings: Vec<_> = findings(&files).iter().map(Finding::to_string).collect();
+    findings.extend(layers::faults(repo)?);
     if findings.is_empty() {
         println!("tidy: {} files are as they should be", files.len());
         return Ok(());

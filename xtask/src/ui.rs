@@ -3,15 +3,12 @@
 //! This is separate from `cargo build`, which needs no Node.
 
 use crate::repo::Repo;
-use crate::{programs, run, sim};
+use crate::{optimised, programs, run};
 use anyhow::{Context, bail};
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 use std::process::{Command, Stdio};
-
-/// A test that hangs is stopped after this long; all of them take about a minute and a half on two cores.
-const SECONDS_MAX: &str = "600";
 
 /// Type-checks the page, builds it again, compares that with `ui/dist`, and tests it against real clusters.
 pub(crate) fn run(repo: &Repo) -> anyhow::Result<()> {
@@ -51,9 +48,9 @@ fn install(repo: &Repo) -> anyhow::Result<()> {
 }
 
 fn playwright(repo: &Repo) -> anyhow::Result<Command> {
-    let mut command = Command::new("timeout");
-    command.args(["--kill-after=10", SECONDS_MAX, "npm", "--silent", "test"]);
-    command.env("KUNCI_BIN", sim::kunci(repo)?);
+    let mut command = run::limited_command(repo, "npm");
+    command.args(["--silent", "test"]);
+    command.env("KUNCI_BIN", optimised::kunci(repo)?);
     in_ui(repo, &mut command);
     Ok(command)
 }

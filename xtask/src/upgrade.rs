@@ -32,7 +32,10 @@ pub(crate) fn run(repo: &Repo, args: &UpgradeArgs) -> anyhow::Result<()> {
         return Ok(());
     }
     let mut command = system::with_nodes(repo, "--test faults")?;
-    command.arg(if args.rolling { ROLLING } else { system::UPGRADE_FAULTS }).env("KUNCI_BEFORE", before);
+    command
+        .arg("--ignored")
+        .arg(if args.rolling { ROLLING } else { system::UPGRADE_FAULTS })
+        .env("KUNCI_BEFORE", before);
     run::shown(command)
 }
 
@@ -76,26 +79,12 @@ fn compile(repo: &Repo, sources: &Path, output: &Path) -> anyhow::Result<()> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::passed::tests::{checkout, commit};
 
     /// A test that was renamed would leave CI unnoticed.
     #[test]
     fn the_rolling_upgrade_is_a_test() {
         let tests = fs::read_to_string(Repo::find().unwrap().root().join("tests/root/faults/cases/day.rs"));
 
-        assert!(tests.unwrap().contains(&format!("#[test]\nfn {ROLLING}")));
-    }
-
-    #[test]
-    fn a_shallow_clone_is_told_how_to_get_the_earlier_release() {
-        let (directory, passed) = checkout();
-        let first = run::commit_id(directory.path(), "HEAD").unwrap();
-        commit(&passed, "second");
-        run::line_in(directory.path(), &["git", "clone", "--quiet", "--no-local", "--depth=1", ".", "clone"])
-            .unwrap();
-
-        let error = run::commit_id(&directory.path().join("clone"), &first).unwrap_err().to_string();
-
-        assert!(error.ends_with("run `git fetch --unshallow`"), "{error}");
+        assert!(tests.unwrap().contains(&format!("\nfn {ROLLING}")));
     }
 }

@@ -1,4 +1,4 @@
-//! The workload whose instructions `cargo xtask growth` counts: each kind of command, many times, on a table of a given size.
+//! The workload whose instructions `cargo xtask bench growth` counts: each kind of command, many times, on a table of a given size.
 //!
 //! Each kind has its own function, which the profile identifies by name. The program prints `ready` once the table is filled and
 //! then waits for a line of input, so that filling isn't counted. It prints no results of its own.

@@ -13,7 +13,9 @@ const DISABLING: [&str; 4] = ["cfg", "ignore", "path", "should_panic"];
 /// `None` if the file has no such test, and an error with the reason if the test may not run.
 pub(super) fn check(file: &TextFile, name: &str, files: &[TextFile]) -> Option<Result<(), String>> {
     let attributes = attributes_of(file, &format!("fn {name}("))?;
-    let is_test = attributes.iter().any(|one| one == "test" || one.starts_with("tokio::test"));
+    let is_test = attributes
+        .iter()
+        .any(|one| one == "test" || one.starts_with("tokio::test") || one.ends_with("virtual_time::test"));
     is_test.then(|| check_attributes(file, &attributes).and_then(|()| check_module(file, files)))
 }
 

@@ -57,7 +57,7 @@ const RELEASED: &[(&[&str], &[&str])] = &[
     ),
     // Required methods of the public trait `Files`.
     (
-        &["crates/process/", "crates/replica/", "tests/standalone/sim/"],
+        &["crates/process/", "crates/replica/", "tests/bed/rust/", "tests/standalone/sim/"],
         &["is_folder", "make_folder", "sync_folder"],
     ),
     // The field of the public `OpenError::InUse`.

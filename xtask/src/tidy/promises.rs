@@ -3,8 +3,8 @@
 //! The tests that two other pages name only have to exist.
 
 use super::{Finding, enabled};
+use crate::ci;
 use crate::repo::TextFile;
-use crate::{ci, system};
 
 const GUARANTEES: &str = "docs/guarantees.md";
 
@@ -104,12 +104,10 @@ fn bad_links(page: &TextFile, files: &[TextFile]) -> Vec<(usize, String)> {
 
 /// `None` if there is no such test, and an error with the reason if CI doesn't run it.
 fn check_run_by_ci(name: &str, path: &str, files: &[TextFile]) -> Option<Result<(), String>> {
-    let by = |step: Option<&str>| {
-        let missing = || "the lists of xtask/src/ci.rs and system.rs lack it".to_owned();
-        step.is_some_and(ci::has_step).then_some(()).ok_or_else(missing)
-    };
+    let by =
+        |is_run: bool| is_run.then_some(()).ok_or_else(|| "no step of xtask/src/ci.rs has it".to_owned());
     if name.starts_with(TASK) {
-        return Some(by(Some(name)));
+        return Some(by(ci::has_step(name)));
     }
     let file = files.iter().find(|file| file.path == path)?;
     if path == PLAYS {
@@ -120,7 +118,7 @@ fn check_run_by_ci(name: &str, path: &str, files: &[TextFile]) -> Option<Result<
         let has_entry = file.text.lines().any(|line| line.starts_with('@'));
         return check_run_by_ci(runner, runner_path, files).filter(|_| has_entry);
     }
-    Some(enabled::check(file, name, files)?.and_then(|()| by(system::step_of(path, name))))
+    Some(enabled::check(file, name, files)?.and_then(|()| by(ci::runs_test(path, name))))
 }
 
 #[cfg(test)]
@@ -143,7 +141,7 @@ mod tests {
 
     #[test]
     fn only_a_test_that_a_step_of_ci_runs_may_be_named() {
-        let tests = "#[test]\nfn a_full_disk() {}\nfn helper() {}\n#[test]\nfn long() {}\n\
+        let tests = "#[test]\nfn a_full_disk() {}\nfn helper() {}\n\
                      #[ignore]\n#[test]\nfn a_failed_sync() {}\n";
         let (disks, stray) = ("tests/root/faults/cases/disks.rs", "tests/root/faults/cases/stray.rs");
         let files = [
@@ -157,7 +155,6 @@ mod tests {
         for (name, path, expected) in [
             ("a_full_disk", disks, None),
             ("a_full_disk", stray, Some("CI doesn't run")),
-            ("long", disks, Some("CI doesn't run")),
             ("a_failed_sync", disks, Some("CI doesn't run")),
             ("helper", disks, Some("has no test")),
             ("gone", disks, Some("has no test")),

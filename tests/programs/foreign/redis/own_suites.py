@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Callable
+from dataclasses import replace
 from pathlib import Path
 
 from room import FOREIGN, Room
@@ -56,6 +57,7 @@ SUITES = [
     own("sentinel-table", "each command of Redis' sentinel, without a token", 4, lambda _room: {}, ("redis-server",)),
     own("polling", "a waiter of kvtools/redis 1.2, which gets no keyspace notifications", 1, kvtools, ("go",)),
     own("replies", "Sentinel's replies and numbers in scripts, beside those of Redis", 3, lambda _room: {}, ("redis-server",)),
-    own("clock", "the time of day with a wrong wall clock", 2, faketime, ("apt-get",)),
+    # It preloads a library, which the shipped program would ignore.
+    replace(own("clock", "the time of day with a wrong wall clock", 2, faketime, ("apt-get",)), on_request=True),
     own("releases", "Redisson with the longest name, few rights, closures, full limits and 1,024 waiters", 6, java_actors, ("mvn",)),
 ]

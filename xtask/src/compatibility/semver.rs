@@ -102,7 +102,7 @@ fn features(repo: &Repo, workspace: &Path) -> anyhow::Result<BTreeSet<String>> {
 /// Writes the JSON of the working tree, and returns its directory.
 fn document_working_tree(repo: &Repo, features: &BTreeSet<String>) -> anyhow::Result<PathBuf> {
     let mut cargo = cargo_doc(repo)?;
-    // These are the same targets and features as in `cargo xtask docs`, so no dependency is checked again.
+    // These are the same targets and features as in `cargo xtask docs api`, so no dependency is checked again.
     cargo.args(["--workspace", "--lib", "--bins", "--examples", "--features", "kunci-cli/otlp"]);
     cargo.args(features.iter().flat_map(|feature| ["--features", feature]));
     run::shown(cargo)?;

@@ -20,7 +20,7 @@ const PERCENT_MAX: u64 = 200;
 type Costs = BTreeMap<String, u64>;
 
 /// Counts instructions on both tables, prints them, and fails when the cost of a kind of command grows too much.
-pub(crate) fn run(repo: &Repo) -> anyhow::Result<()> {
+pub(super) fn run(repo: &Repo) -> anyhow::Result<()> {
     programs::provide_all(&["valgrind"])?;
     let program = build(repo)?;
     let [small, large] = SIZES.map(|resources| count(repo, &program, resources));

@@ -3,8 +3,7 @@
 //! The site stands by itself, without a public repository. A browser would download a copy of `worker.rs`, so a link
 //! to it leads to a page that shows it.
 
-use super::{Texts, html, write};
-use crate::links::resolve;
+use super::{Texts, html, resolve, write};
 use crate::repo::Repo;
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
@@ -110,7 +109,7 @@ mod tests {
         );
         assert!(site["src/a.rs.html"].contains("Vec&lt;u8&gt;"));
         assert!(!site.contains_key("unlinked.txt"));
-        site.insert("docs/a.html".to_owned(), page);
-        assert_eq!(html::faults(&site, |_| false), [""; 0]);
+        assert!(site["examples/index.html"].contains(r#"href="b/c.sh.html""#));
+        assert!(site.contains_key("examples/b/c.sh.html"));
     }
 }

@@ -4,12 +4,12 @@ mod optimised;
 
 use crate::repo::Repo;
 use crate::run;
-use anyhow::{Context, bail};
+use anyhow::Context;
 use serde_json::Value;
 use std::collections::BTreeSet;
 
 /// Each crate, with the crates of this workspace that it may depend on, except for its tests.
-const LAYERS: [(&str, &[&str]); 24] = [
+const LAYERS: [(&str, &[&str]); 25] = [
     ("kunci-types", &[]),
     ("kunci-process", &["kunci-types"]),
     ("kunci-core", &["kunci-types"]),
@@ -69,12 +69,21 @@ const LAYERS: [(&str, &[&str]); 24] = [
             "kunci-fence",
         ],
     ),
-    ("kunci-conformance", &["kunci-client"]),
+    ("kunci-conformance", &["kunci-client", "kunci-harness"]),
     ("kunci-threads", &[]),
     (
         "kunci-harness",
-        &["kunci-types", "kunci-process", "kunci-core", "kunci-replica", "kunci-api", "kunci-server"],
+        &[
+            "kunci-types",
+            "kunci-process",
+            "kunci-core",
+            "kunci-replica",
+            "kunci-api",
+            "kunci-server",
+            "kunci-harness-macros",
+        ],
     ),
+    ("kunci-harness-macros", &[]),
     ("kunci-model", &[]),
     (
         "kunci-system-tests",
@@ -99,8 +108,8 @@ const LAYERS: [(&str, &[&str]); 24] = [
 /// The packages that the core may depend on, directly or indirectly.
 const CORE_ALLOWED: &str = "crates/core/allowed-dependencies.txt";
 
-/// Checks `LAYERS` and the core's allow-list, and fails with every difference.
-pub(crate) fn run(repo: &Repo) -> anyhow::Result<()> {
+/// Every difference from `LAYERS` and from the core's allow-list.
+pub(super) fn faults(repo: &Repo) -> anyhow::Result<Vec<String>> {
     let mut command = run::cargo_command(repo);
     command.args(["metadata", "--no-deps", "--format-version", "1", "--locked"]);
     let metadata =
@@ -115,13 +124,7 @@ pub(crate) fn run(repo: &Repo) -> anyhow::Result<()> {
         .with_context(|| format!("read {CORE_ALLOWED}"))?;
     faults.extend(core_faults(&tree, &allowed));
     faults.extend(optimised::faults(repo, &metadata)?);
-
-    if faults.is_empty() {
-        println!("layers: every crate keeps to its layer");
-        return Ok(());
-    }
-    faults.iter().for_each(|fault| println!("{fault}"));
-    bail!("dependencies that aren't as the layers say: {}", faults.len());
+    Ok(faults)
 }
 
 /// The dependencies that are allowed from `top` downwards, without those that follow from a longer path.
@@ -139,7 +142,7 @@ fn layer_faults(metadata: &Value) -> anyhow::Result<Vec<String>> {
     for package in packages {
         let name = package["name"].as_str().context("a package in cargo metadata has no `name`")?;
         let Some((_, may_name)) = LAYERS.iter().find(|(layer, _)| *layer == name) else {
-            faults.push(format!("{name} has no layer: add it to the table in xtask/src/layers.rs"));
+            faults.push(format!("{name} has no layer: add it to the table in xtask/src/tidy/layers.rs"));
             continue;
         };
         let dependencies = package["dependencies"].as_array().map_or(&[][..], Vec::as_slice);

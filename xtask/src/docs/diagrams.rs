@@ -1,7 +1,8 @@
 //! Draws the diagrams of the documentation with dpic, which measures no fonts, and so gives the same bytes on every machine.
 
 use crate::repo::Repo;
-use crate::{layers, programs, run};
+use crate::tidy::layers;
+use crate::{programs, run};
 use anyhow::{Context, ensure};
 use std::fmt::Write as _;
 use std::fs;
@@ -26,7 +27,7 @@ pub(crate) fn run(repo: &Repo, write: bool) -> anyhow::Result<()> {
         }
         ensure!(
             fs::read_to_string(&picture).is_ok_and(|kept| kept == drawn),
-            "{} is outdated: run `cargo xtask diagrams --write`, look at the picture, and commit it",
+            "{} is outdated: run `cargo xtask docs diagrams --write`, look at the picture, and commit it",
             picture.display()
         );
     }

@@ -1,7 +1,7 @@
 //! Checks that a source install optimises each dependency of the server, unless `Cargo.toml` excuses it by name.
 
 use crate::repo::Repo;
-use crate::run;
+use crate::{optimised, run};
 use anyhow::Context;
 use serde_json::Value;
 use std::collections::BTreeSet;
@@ -15,12 +15,8 @@ pub(super) fn faults(repo: &Repo, metadata: &Value) -> anyhow::Result<Vec<String
 }
 
 fn faults_of(tree: &str, manifest: &str, excuses: &Value) -> Vec<String> {
-    let lines = manifest.lines().skip_while(|line| *line != "[profile.release.package]").skip(1);
-    let optimised: BTreeSet<_> = lines
-        .take_while(|line| !line.starts_with('['))
-        .filter(|line| line.contains("opt-level") && !line.contains("opt-level = 0"))
-        .filter_map(|line| line.split(['.', ' ']).next())
-        .collect();
+    let levels = optimised::release_levels(manifest);
+    let optimised: BTreeSet<_> = levels.filter(|(_, level)| *level != '0').map(|(name, _)| name).collect();
     let names = tree.lines().filter_map(|line| line.split_whitespace().next());
     let slow: BTreeSet<_> = names.filter(|name| !optimised.contains(name)).collect();
     let lists = excuses.as_object().into_iter().flatten().filter_map(|(_, list)| list.as_array());
@@ -42,7 +38,7 @@ mod tests {
     fn each_dependency_is_either_optimised_or_excused() {
         let tree = "fast v1\nsmall v1\nzero v1\nexcused v1 (*)\nsimulated v1\n";
         let manifest = "[profile.release.package]\nfast.opt-level = 2\nsmall = { opt-level = \"s\" }\nzero.opt-level = 0\n\
-                        [profile.sim.package]\nsimulated.opt-level = 2\n";
+                        [profile.dev.package]\nsimulated.opt-level = 2\n";
 
         let faults = faults_of(tree, manifest, &serde_json::json!({ "rare": ["excused", "gone"] }));
 

@@ -1,7 +1,7 @@
 //! Reads the site's table of contents, and checks that no page of `docs/` is left out.
 
 use super::Texts;
-use crate::links::resolve;
+use super::resolve;
 use anyhow::Context;
 use std::fmt;
 

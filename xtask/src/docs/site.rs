@@ -8,8 +8,8 @@ mod html;
 mod summary;
 
 use crate::repo::Repo;
-use crate::run;
 use crate::tools::Tool;
+use crate::{lint, run};
 use anyhow::{Context, ensure};
 use std::collections::BTreeMap;
 use std::fs;
@@ -43,7 +43,9 @@ pub(crate) fn run_with(repo: &Repo, kunci: &Path) -> anyhow::Result<()> {
     files::add_linked(repo, &texts, &site)?;
 
     let pages = html::pages(&site)?;
-    fail_with("links that lead nowhere", &html::faults(&pages, |path| site.join(path).is_file()))?;
+    // The page for unknown addresses links from the root of the server, wherever it is shown.
+    lint::follow_links(repo, &site, pages.keys().filter(|path| *path != "404.html"))
+        .context("a link of the site leads nowhere: is its page in docs/SUMMARY.md?")?;
     fail_with("pages that the search lacks", &unsearchable(&summary, &search_index(&site)?))?;
     println!(
         "site: every link of {} pages leads somewhere, and the search has all {} chapters: open {}",
@@ -65,8 +67,8 @@ fn publishable(repo: &Repo) -> anyhow::Result<Texts> {
 
 /// The program whose help is the reference of the command line: that of `KUNCI_BIN`, or else a fresh build.
 fn kunci(repo: &Repo) -> anyhow::Result<PathBuf> {
-    if let Some(program) = std::env::var_os("KUNCI_BIN") {
-        return Ok(program.into());
+    if let Some(program) = run::given_kunci()? {
+        return Ok(program);
     }
     run::build_kunci(repo)?;
     Ok(repo.target().join("debug/kunci"))
@@ -120,6 +122,22 @@ fn fail_with(what: &str, faults: &[String]) -> anyhow::Result<()> {
     faults.iter().for_each(|fault| println!("{fault}"));
     ensure!(faults.is_empty(), "{what}: {}", faults.len());
     Ok(())
+}
+
+/// The path that `target` means in the page `from`; none when it leaves the root.
+fn resolve(from: &str, target: &str) -> Option<String> {
+    let mut parts: Vec<&str> = from.split('/').collect();
+    parts.pop();
+    for part in target.split('/') {
+        match part {
+            "" | "." => {}
+            ".." => {
+                parts.pop()?;
+            }
+            name => parts.push(name),
+        }
+    }
+    Some(parts.join("/"))
 }
 
 /// Writes a file, and makes the directories above it.
