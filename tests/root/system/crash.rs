@@ -2,7 +2,7 @@
 
 use kunci_harness::node::Node;
 use kunci_harness::small_disk::SmallDisk;
-use kunci_harness::{Cluster, HANG, free_port, node, tempdir, until};
+use kunci_harness::{Cluster, free_port, node, tempdir, until};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -10,7 +10,6 @@ use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
-use tokio::time::Instant;
 
 const CLIENTS: usize = 8;
 const KILLS: usize = 10;
@@ -112,10 +111,9 @@ fn a_full_disk_ends_the_node_in_plain_words_and_loses_nothing() {
     let mut node = Node::serving(&data, free_port(), &[]);
     let ballast = disk.path.join("ballast");
     let (mut granted, mut low, mut renewed_when_low) = (Vec::new(), 0_u64, 0_u64);
-    let begun = Instant::now();
     let mut turn = 0_u64;
     let status = loop {
-        assert!(begun.elapsed() < HANG, "the disk never filled up:\n{}", node.words());
+        assert!(turn < 100_000, "the disk never filled up:\n{}", node.words());
         if let Some(status) = node.ended() {
             break status;
         }
@@ -137,6 +135,15 @@ fn a_full_disk_ends_the_node_in_plain_words_and_loses_nothing() {
             let lease = json!({ "leaseId": grant["leaseId"] });
             let renewed = node.call("POST", &format!("/locks/{id}/renew"), Some(&lease));
             renewed_when_low += u64::from(low > 0 && matches!(renewed, Ok((200, _))));
+        }
+        if low > 50 {
+            // One entry with many renewals soon uses up the room that the log's file has already.
+            let leases: Vec<_> = granted
+                .iter()
+                .take(50)
+                .map(|(id, _, grant)| json!({ "resource": id, "leaseId": grant["leaseId"] }))
+                .collect();
+            drop(node.call("POST", "/leases/renew", Some(&json!({ "leases": leases }))));
         }
         turn += 1;
     };

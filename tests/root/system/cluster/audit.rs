@@ -46,7 +46,7 @@ impl Pair {
     /// A node may have been a follower while the cluster was formed, so its records may begin with a gap.
     fn has_story(&self, index: usize, story: &str) {
         let is_recorded = || self.story(index).trim_start_matches("gap ") == story;
-        until(&format!("node {index} has recorded `{story}`"), || is_recorded());
+        until(&format!("node {index} has recorded `{story}`"), is_recorded);
     }
 }
 

@@ -131,8 +131,7 @@ fn requests_over_both_protocols_count_once_each_and_the_numbers_are_well_formed(
     check(&nodes, follows);
     let leads = Scrape::of(leads);
     until("the follower is as far", || {
-        let is_far = Scrape::of(follows).get("kunci_applied_index") >= leads.get("kunci_applied_index");
-        is_far
+        Scrape::of(follows).get("kunci_applied_index") >= leads.get("kunci_applied_index")
     });
     let follows = Scrape::of(follows);
     let at_follower = |op, outcome| follows.requests("http", op, outcome);

@@ -69,7 +69,7 @@ fn a_smaller_limit_of_the_audit_log_holds_after_hup() {
 
     says(&node, "HUP received: log_level is info, read again\n");
     acquire(node.http(), "more", "w");
-    until("the file is put aside", || is_put_aside());
+    until("the file is put aside", is_put_aside);
 }
 
 /// Closing the terminal of a node stops it, unless it runs under `nohup`.

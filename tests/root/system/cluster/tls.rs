@@ -4,6 +4,7 @@ use crate::helpers::{AtNode as _, has};
 use kunci_harness::cluster::{acquire, done, holder, kunci, refused, voters};
 use kunci_harness::processes::run;
 use kunci_harness::{Cluster, ClusterBuilder, tempdir, until, until_some};
+use std::net::SocketAddr;
 
 /// Stopped nodes whose members speak TLS. Each has a certificate for the id at its place in `ids`.
 fn certified(nodes: ClusterBuilder, ids: &[u64]) -> Cluster {
@@ -51,11 +52,15 @@ fn only_a_node_whose_certificate_names_its_id_joins() {
     nodes.done_at(0, "cluster init --open");
     let plain = Cluster::of(1).unformed();
 
-    nodes.refused_at(0, 69, &format!("cluster add {} --retry-timeout 0s", plain.peer(0)));
-    has(
-        &nodes.refused_at(0, 69, &format!("cluster add {} --retry-timeout 0s", nodes.peer(1))),
-        "node-2.kunci",
-    );
+    // The code is 3 if an attempt has timed out before the refusal.
+    let refusal = |peer: SocketAddr| {
+        let ran = run(&mut nodes
+            .command(&format!("cluster add {peer} --retry-timeout 0s --endpoints {}", nodes.url(0))));
+        assert!(matches!(ran.code, Some(3 | 69)), "{ran:?}");
+        ran.stderr
+    };
+    has(&refusal(plain.peer(0)), "TLS");
+    has(&refusal(nodes.peer(1)), "node-2.kunci");
     assert_eq!(voters(&nodes.status(0)), [1]);
 
     assert_eq!(nodes.done_at(0, &format!("cluster add {}", nodes.peer(2))), "node 2 is a voter\n");

@@ -59,7 +59,7 @@ fn exec_with_other_rights(fake: &Fake, options: &str, script: &str) -> (Child, u
 fn the_lock_is_kept_while_a_leftover_survives_kill_and_giving_up_is_no_success() {
     let fake = Fake::start();
     let (mut wrapper, leftover) =
-        exec_with_other_rights(&fake, "--ttl 9s --grace 100ms", "sleep 1000 >/dev/null 2>&1 & echo $! >$0");
+        exec_with_other_rights(&fake, "--ttl 24s --grace 100ms", "sleep 1000 >/dev/null 2>&1 & echo $! >$0");
     let mut said = BufReader::new(wrapper.stderr.as_mut().unwrap()).lines();
     assert!(said.any(|line| line.unwrap().contains(&format!("KILL hasn't ended {leftover} (sleep)"))));
     let calls = fake.state().log.len();

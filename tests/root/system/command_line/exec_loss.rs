@@ -18,7 +18,7 @@ fn sleeper(file: &Path) -> String {
 
 /// Waits until the lease has just been renewed.
 fn until_renewed(fake: &Fake) {
-    let renewed_at = || fake.state().held.as_ref().expect("the lease lives").renewed_at;
+    let renewed_at = || fake.state().held.as_ref().unwrap().renewed_at;
     let before = renewed_at();
     until("it renews", || renewed_at() > before);
 }

@@ -102,7 +102,9 @@ async fn a_flipped_bit_in_the_last_record_before_the_padding_refuses_to_open() {
         // The file `synced`, which says how far the log was synced, may lag behind the record, so recovery can't rely on it.
         fs::remove_file(directory.path().join("synced")).unwrap();
         let file = log_files(directory.path()).remove(0);
-        let content = fs::read(&file).unwrap();
+        // One page of the padding is enough, and much less to write for each bit.
+        let mut content = fs::read(&file).unwrap();
+        content.truncate((end + 4096).next_multiple_of(4096));
         for bit in start * 8..end * 8 {
             let mut flipped = content.clone();
             flipped[bit / 8] ^= 1 << (bit % 8);

@@ -1,5 +1,6 @@
 //! Thousands of idle native connections, and a node without file descriptors. Alone in its process, because it changes the
 //! process's limits.
+#![expect(clippy::print_stdout, reason = "a helper says what it has measured")]
 
 use kunci_harness::finished;
 use kunci_harness::native_node::{Client, Node, field, until};

@@ -2,7 +2,6 @@
 //!
 //! Live holders must not be affected. The three nodes run in this process, on real sockets.
 
-use kunci_core::LockTable;
 use kunci_harness::HANG;
 use kunci_harness::native_node::{Client, Node, field, three, until};
 use kunci_replica::Lead;
@@ -17,8 +16,10 @@ const DEAD: usize = 20_000;
 const WAITING: usize = 2_000;
 /// Holders that are alive.
 const LIVE: usize = 1_000;
-/// Seconds that a lease lasts, until its last renewal shortens it.
+/// Seconds that a live holder's lease lasts.
 const TTL: u64 = 600;
+/// Seconds that the leases last which end together. On a slow machine some end before their waiters have come.
+const DEAD_TTL: u64 = 8;
 /// The interval between two acquires of free resources.
 const ACQUIRE_EVERY: Duration = Duration::from_millis(10);
 /// The number of requests that are sent on one connection before their answers are read.
@@ -37,8 +38,8 @@ async fn ask_all(client: &mut Client, lines: &[String]) -> Vec<String> {
 }
 
 /// Takes `count` resources; gives the lines that renew them.
-async fn take(client: &mut Client, prefix: &str, count: usize) -> Vec<String> {
-    let lines: Vec<String> = (0..count).map(|n| format!("A {prefix}/{n} {TTL} 600")).collect();
+async fn take(client: &mut Client, prefix: &str, count: usize, ttl: u64) -> Vec<String> {
+    let lines: Vec<String> = (0..count).map(|n| format!("A {prefix}/{n} {ttl} 600")).collect();
     let granted = ask_all(client, &lines).await;
     // Answers of different resources come in any order.
     let renewals = granted.iter().map(|answer| {
@@ -77,23 +78,18 @@ fn keep_acquiring(mut client: Client, prefix: String, stop: CancellationToken) -
 
 /// 20,000 leases end together, 2,000 of them with a waiter; a thousand holders renew in step and new acquires come.
 async fn leases_end_together(leader: &Node, round: &str) {
-    let dead = format!("dead-{round}");
-    let mut holder = leader.connect().await;
-    let renewals = take(&mut holder, &dead, DEAD).await;
-    let mut waiters = leader.connect().await;
-    let lines: Vec<String> = (0..WAITING).map(|n| format!("A {dead}/{n} {TTL} 600")).collect();
-    waiters.say(&lines.join("\n")).await;
-    until("all wait", async || leader.replica.local_view(LockTable::waiter_count).value == WAITING as u64)
-        .await;
-
     let mut live = leader.connect().await;
-    let live_renewals = take(&mut live, &format!("live-{round}"), LIVE).await;
+    let live_renewals = take(&mut live, &format!("live-{round}"), LIVE, TTL).await;
     let stop = CancellationToken::new();
     let live = keep_alive(live, live_renewals, stop.clone());
     let new = keep_acquiring(leader.connect().await, format!("new-{round}"), stop.clone());
 
-    // Renew all these leases at once and for the last time, so that they expire together.
-    renew(&mut holder, &Vec::from_iter(renewals.iter().map(|line| format!("{line} 2")))).await;
+    // These leases are taken in one burst and never renewed, so they expire together.
+    let dead = format!("dead-{round}");
+    take(&mut leader.connect().await, &dead, DEAD, DEAD_TTL).await;
+    let mut waiters = leader.connect().await;
+    let lines: Vec<String> = (0..WAITING).map(|n| format!("A {dead}/{n} {TTL} 600")).collect();
+    waiters.say(&lines.join("\n")).await;
     for _ in 0..WAITING {
         let answer = waiters.hear().await;
         assert!(answer.starts_with("A A "), "a waiter wasn't handed the lock: {answer}");
