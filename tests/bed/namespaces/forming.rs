@@ -1,6 +1,6 @@
 //! From single nodes to a cluster, the way an operator does it.
 
-use super::{Testbed, call, get};
+use super::{Node, Testbed, call, get};
 use kunci_harness::{until, until_some};
 use serde_json::{Value, json};
 
@@ -21,7 +21,7 @@ impl Testbed {
             node.set(&["--replication", "priority", "--peers", &peers, "--preempt-ms", preempt_ms]);
             node.start();
         }
-        self.nodes().for_each(|node| node.wait_answering());
+        self.nodes().for_each(Node::wait_answering);
         self.found(1, &json!({}));
         (2..=self.count()).for_each(|number| self.wait_in_sync(number));
     }

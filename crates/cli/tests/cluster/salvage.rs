@@ -124,7 +124,7 @@ fn the_directories_of_every_release_give_a_backup_with_all_their_locks() {
         assert!(token(&node, "later") > grant["fencingToken"].as_u64().unwrap() + (1 << 40));
     };
     super::kept::for_each_release(|release| {
-        ["quorum", "priority"].into_iter().for_each(|mode| check(release, mode))
+        ["quorum", "priority"].into_iter().for_each(|mode| check(release, mode));
     });
 }
 

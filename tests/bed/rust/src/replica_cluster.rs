@@ -202,7 +202,7 @@ impl Cluster {
                 Err(OpenError::Directory(DirectoryError::InUse { .. }))
                     if tries < crate::HANG.as_millis() / 50 =>
                 {
-                    tries += 1
+                    tries += 1;
                 }
                 opened => return opened.map(|replica| Node { replica, member, data: node.data.clone() }),
             }

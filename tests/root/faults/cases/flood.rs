@@ -175,7 +175,7 @@ fn make_caller(node: usize, name: &str, record: &Value) -> AccessToken {
     let mut bytes = [7; 40];
     bytes[..name.len()].copy_from_slice(name.as_bytes());
     let token = AccessToken::new(&bytes);
-    let hash = json!({ "caller": name, "sha256": token.hash().hex().to_string() });
+    let hash = json!({ "caller": name, "sha256": token.hash().hex() });
     for (path, body) in [(format!("callers/{name}"), record), (format!("tokens/{}", token.id()), &hash)] {
         let (status, answer) = call(node, "PUT", &format!("/access/{path}"), Some(body)).unwrap();
         assert_eq!(status, 200, "{answer}");

@@ -25,8 +25,7 @@ async fn ask(node: &Node, path: &str, owner: &str, mut body: Value) -> Reply {
 async fn wait(node: &Node, path: &str, mut body: Value) -> Connection {
     body["clientId"] = "waiter".into();
     body["waitTimeoutMs"] = 600_000.into();
-    let connection = node.sent("POST", path, &body).await;
-    connection
+    node.sent("POST", path, &body).await
 }
 
 async fn history(node: &Node, resource: &str) -> Value {
