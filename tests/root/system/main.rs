@@ -5,6 +5,7 @@ mod audit;
 mod backup_timer;
 mod bench;
 mod callers;
+mod cells;
 mod cluster;
 mod command_line;
 mod crash;

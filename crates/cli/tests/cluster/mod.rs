@@ -3,7 +3,6 @@
 //! Faults of networks and disks are tested in tests/root/faults.
 #![expect(clippy::unwrap_used, clippy::panic, reason = "a test that can't go on should fail on the spot")]
 
-mod cells;
 mod client_fixture;
 mod client_readme;
 mod data;

@@ -175,7 +175,7 @@ fn a_restored_cell_lists_nothing_until_it_is_confirmed() {
 fn ranges_fail_after_a_seal_also_at_feature_level_7() {
     let directory = kunci_harness::tempdir();
     let done = |at: Option<&str>, words: &str| exits(0, kunci(at, words).current_dir(&directory));
-    let backup = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/upgrade/0.2.0/backup");
+    let backup = concat!(env!("CARGO_MANIFEST_DIR"), "/../../upgrade/0.2.0/backup");
     exits(0, kunci(None, "backup restore --data old --close-for 0s").arg(backup).current_dir(&directory));
     let root = restored_node(directory.path(), "old", &WITH_KEYS);
     let target = lone_node(directory.path(), "new", &[]);

@@ -117,7 +117,7 @@ fn a_guardian_frees_a_lock_in_another_cell_while_its_own_is_down() {
     let mut guard = cells.at(0, "guard -- sh -c");
     guard.args([
         r#""$0" acquire eu/1 --ttl 10m; sleep 1; echo working; exec sleep 600"#,
-        env!("CARGO_BIN_EXE_kunci"),
+        kunci_harness::program(),
     ]);
     let guard = Background::start(guard);
     guard.until_said("working");
