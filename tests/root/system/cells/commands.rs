@@ -71,7 +71,6 @@ fn lists_name_each_cell_and_a_watch_goes_on_from_their_cursor() {
 }
 
 #[test]
-#[cfg_attr(portable, ignore = "`kunci guard` needs Linux")]
 fn sessions_of_other_cells_are_listed_shown_and_ended_by_an_operator_or_their_guardian() {
     let cells = with_home();
     let script =

@@ -110,7 +110,6 @@ fn a_cell_is_emptied_and_removed_once_no_holder_depends_on_it() {
 }
 
 #[test]
-#[cfg_attr(portable, ignore = "`kunci guard` needs Linux")]
 fn a_guardian_frees_a_lock_in_another_cell_while_its_own_is_down() {
     let cells = DevCells::start("2");
     cells.done(0, "cells assign eu cell-1");
