@@ -58,11 +58,6 @@ async fn allocations_per_acquire(nodes: &[WholeNode]) -> f64 {
     let idle = Count::begin();
     sleep(Duration::from_secs(1)).await;
     let (idle, idle_seconds) = idle.end();
-    // Unoptimised, one write would use up its caller's slice of time, and get an entry of its own. So the clock stands still,
-    // which it does for as long as a blocking task runs.
-    let (go_on, stands_still) = std::sync::mpsc::channel::<()>();
-    tokio::task::spawn_blocking(move || stands_still.recv_timeout(kunci_harness::HANG));
-    tokio::time::pause();
     let busy = Count::begin();
     for round in writes.chunks(connections.len()) {
         for (connection, lines) in connections.iter_mut().zip(round) {
@@ -72,8 +67,6 @@ async fn allocations_per_acquire(nodes: &[WholeNode]) -> f64 {
             read_lines(connection, &mut buffer, LINES).await;
         }
     }
-    tokio::time::resume();
-    drop(go_on);
     for node in nodes {
         let replica = node.replica().await;
         until("all are held", async || replica.local_view(LockTable::held_count).value == ACQUIRES).await;
@@ -104,7 +97,9 @@ async fn read_lines(connection: &mut TcpStream, buffer: &mut [u8], mut missing: 
 }
 
 /// What replication costs the leader is counted for the followers. A name above 23 bytes takes one more allocation on each node.
-#[tokio::test]
+///
+/// In real time, an unoptimised write would use up its caller's slice of time, and get an entry of its own.
+#[kunci_harness::virtual_time::test]
 async fn an_acquire_allocates_at_most_six_times_on_the_leader_and_twice_on_a_follower() {
     if !is_in_own_process() {
         return;
