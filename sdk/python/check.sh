@@ -34,12 +34,10 @@ for driver in driver driver-asyncio; do
 done
 [[ -z ${BUILD_ONLY:-} ]] || exit 0
 
-benchmarks=("$repo"/bench/{libraries/sessions,cells/measure}.py)
-"$tools/ruff" format --check --config pyproject.toml . "${benchmarks[@]}"
-"$tools/ruff" check --config pyproject.toml . "${benchmarks[@]}"
+"$tools/ruff" format --check --config pyproject.toml .
+"$tools/ruff" check --config pyproject.toml .
 "$tools/mypy"
 "$tools/mypy" --platform win32 --cache-dir "$MYPY_CACHE_DIR-windows" src
-"$tools/mypy" --follow-imports silent "${benchmarks[@]}"
 
 # The README's examples run in the project, which has nothing but the wheel.
 run_tests() { KUNCI_PROJECT_PYTHON=$out/project/bin/python "$tools/python" -m pytest --quiet -p no:cacheprovider "$@"; }

@@ -1,4 +1,4 @@
-"""A holder of tests/root/holders: a Celery worker with the prefork pool, which sends itself one task."""
+"""A holder for the table of holders: a Celery prefork worker, which sends itself one task."""
 
 import os
 from pathlib import Path
