@@ -14,8 +14,9 @@ import java.util.jar.JarFile;
 import java.util.stream.Collectors;
 
 /**
- * Prints the public names in the jars that the arguments name, for tests/programs/compatibility/java.txt.
- * The jars and what they depend on must be on the class path.
+ * Prints the public names in the jars that the arguments name, for
+ * tests/programs/compatibility/java.txt. The jars and what they depend on must be on the class
+ * path.
  *
  * <p>Members come with their erased types, which is how a compiled caller refers to them.
  */
