@@ -31,7 +31,7 @@ impl Target for Postgres {
 
     // The server has a directory that another user may enter: it doesn't run as root.
     fn start(_directory: &Path) -> Self {
-        let target = Self(Server::start(&[]));
+        let target = Self(Server::start(&["max_connections=200"]));
         target.0.database(DATABASE);
         target.session().run(kunci_fence::postgres::SQL);
         target.session().run(TABLES);

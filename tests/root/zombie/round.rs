@@ -2,7 +2,7 @@
 
 use crate::target::{Fence, Rejected, Target};
 use crate::worker::{Order, TTL, Worker};
-use kunci_harness::Cluster;
+use kunci_harness::{Cluster, until};
 use std::fmt;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -63,6 +63,8 @@ pub(crate) fn play_across_restore<T: Target>(target: &T, item: &str) -> Outcome 
 /// fence and one with it.
 pub(crate) fn play_with_two_leaders<T: Target>(target: &T) -> [Outcome; 2] {
     let mut nodes = Cluster::of(2).priority().start();
+    // A node leads alone only once it has stored a state.
+    until("the second node has a state", || nodes.log(1).contains("wrote a snapshot"));
     nodes.kill(0);
     nodes.kill(1);
     for index in [0, 1] {

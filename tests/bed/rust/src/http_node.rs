@@ -275,7 +275,8 @@ impl Connection {
     }
 
     async fn more(&mut self) -> Option<()> {
-        let mut bytes = [0; 16 << 10];
+        // Not an array, which would be a part of each caller's future, and so fill the stack of an unoptimised test.
+        let mut bytes = vec![0; 16 << 10];
         match self.stream.read(&mut bytes).await {
             Ok(0) | Err(_) => None,
             Ok(count) => {

@@ -111,7 +111,7 @@ impl Client {
                 let line: Vec<u8> = self.unread.drain(..=end).collect();
                 return Some(String::from_utf8(line).unwrap().trim_end().to_owned());
             }
-            let mut bytes = [0; 4096];
+            let mut bytes = vec![0; 4096];
             match self.stream.read(&mut bytes).await {
                 Ok(0) | Err(_) => return None,
                 Ok(count) => self.unread.extend_from_slice(&bytes[..count]),
