@@ -43,7 +43,7 @@ const CI: &[Stage] = &[
                 CLIPPY,
                 "cargo xtask system tools",
             ],
-            &["cargo xtask lint"],
+            &["cargo xtask lint links dependencies packaging"],
         ],
     },
     // The tests of real nodes mostly wait. A step that builds would keep them all waiting for cargo's lock.
@@ -51,13 +51,17 @@ const CI: &[Stage] = &[
         lists: &[
             &[SYSTEM, "cargo xtask system examples", "cargo xtask foreign kazoo-lock import-quick"],
             &[FAULTS, "cargo xtask upgrade --rolling", "cargo xtask fairness --check"],
-            &[
-                "cargo xtask conformance",
-                "cargo xtask conformance table --quick",
-                "cargo xtask conformance search --sample 150 --seed 0 --only first --jobs 8",
-            ],
         ],
-        background: &[&["cargo xtask sim"], &[SHORT_MODEL]],
+        background: &[&[SHORT_MODEL]],
+    },
+    // These raise their own priority, since a starved client loses its lease. So only steps without timeouts run beside them.
+    Stage {
+        lists: &[&[
+            "cargo xtask conformance",
+            "cargo xtask conformance table --quick",
+            "cargo xtask conformance search --sample 150 --seed 0 --only first --jobs 8",
+        ]],
+        background: &[&["cargo xtask sim"], &["cargo xtask lint sources"]],
     },
 ];
 
