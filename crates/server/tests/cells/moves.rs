@@ -113,7 +113,7 @@ async fn a_list_shows_a_moving_lock_exactly_once() {
                 list.text
             );
             // Virtual time passes only while no task can run.
-            tokio::time::sleep(std::time::Duration::from_millis(1)).await;
+            kunci_process::sleep(std::time::Duration::from_millis(1)).await;
         }
     };
 
