@@ -12,13 +12,13 @@ use kunci_harness::releases;
 use kunci_transport::{Frame, Member, NodeVersion, PeerConnection};
 use kunci_types::{LogIndex, NodeId};
 use openraft::raft::{
-    AppendEntriesRequest, SnapshotResponse, StreamAppendError, StreamAppendResult, TransferLeaderRequest,
-    TransferLeaderResponse, VoteRequest, VoteResponse,
+    AppendEntriesRequest, SnapshotResponse, StreamAppendError, StreamAppendResult, TransferLeaderError,
+    TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use tokio::io::AsyncReadExt as _;
 
 const NODE: NodeId = NodeId::new(2);
@@ -34,6 +34,15 @@ fn kept_files(name: &str, bytes: &[u8]) -> Vec<PathBuf> {
 
 /// Fails unless these frames are sent as the same bytes as by every release.
 pub(crate) async fn check_frames(name: &str, frames: &[Frame]) {
+    let bytes = sent_bytes(frames).await;
+    kept_files(name, &bytes).iter().for_each(|file| check_file(file, &bytes));
+}
+
+fn check_file(file: &Path, bytes: &[u8]) {
+    assert!(std::fs::read(file).unwrap() == bytes, "{} has other bytes than are sent now", file.display());
+}
+
+async fn sent_bytes(frames: &[Frame]) -> Vec<u8> {
     let (here, mut there) = tokio::io::duplex(1 << 16);
     let mut connection = PeerConnection::over(Box::new(here)).into_frames();
     for frame in frames {
@@ -42,13 +51,7 @@ pub(crate) async fn check_frames(name: &str, frames: &[Frame]) {
     drop(connection);
     let mut bytes = Vec::new();
     there.read_to_end(&mut bytes).await.unwrap();
-    for file in kept_files(name, &bytes) {
-        assert!(
-            std::fs::read(&file).unwrap() == bytes,
-            "{} has other bytes than are sent now",
-            file.display()
-        );
-    }
+    bytes
 }
 
 /// A frame whose value is read back as it was written.
@@ -86,6 +89,12 @@ pub(crate) fn report() -> MemberReport {
 
 fn membership() -> Membership {
     Membership::new(vec![BTreeSet::from([NODE])], BTreeMap::from([(NODE, member())])).unwrap()
+}
+
+/// Node 1 is leaving the voters, and node 300 is a learner.
+fn joint_membership() -> Membership {
+    let voters = vec![BTreeSet::from([NodeId::new(1), NODE]), BTreeSet::from([NODE])];
+    Membership::new(voters, BTreeMap::from([1, 2, 300].map(|id| (NodeId::new(id), member())))).unwrap()
 }
 
 fn id(index: u64) -> LogId {
@@ -153,4 +162,64 @@ async fn a_snapshot_is_sent_with_the_bytes_of_every_release() {
     frames.extend(answers.map(|answer| frame(ANSWER, &answer)));
 
     check_frames("snapshot", &frames).await;
+}
+
+/// The other samples have one value of each message. This one has each variant, flag and absent value that they lack.
+#[tokio::test]
+async fn all_other_variants_have_the_bytes_of_every_release_since_0_3_0() {
+    let (candidate, leader) = (Vote::new(6, NODE), Vote::new_committed(5, NodeId::new(1)));
+    let joint = Entry { log_id: id(301), payload: Payload::Membership(joint_membership()) };
+    let appends = [Vec::new(), vec![joint]].map(|entries| AppendEntriesRequest::<TypeConfig> {
+        vote: leader,
+        prev_log_id: None,
+        entries,
+        leader_commit: None,
+    });
+    let appended: StreamAppendResult<TypeConfig> = Ok(None);
+    let successor =
+        VoteRequest::<TypeConfig> { vote: candidate, last_log_id: None, leadership_transfer: true };
+    let refusal = VoteResponse::<TypeConfig>::new(leader, None, false);
+    let transfer = TransferLeaderRequest::<TypeConfig>::new(leader, NODE, None);
+    let not_transferred: [TransferLeaderResponse<TypeConfig>; 3] = [
+        Err(TransferLeaderError::VoteChanged { expected: leader, actual: candidate }),
+        Err(TransferLeaderError::LogNotFlushed { expected: Some(id(301)), actual: None }),
+        Err(TransferLeaderError::LogNotFlushed { expected: None, actual: Some(id(300)) }),
+    ];
+    let stuck = MemberReport { disk_stuck: true, ..MemberReport::default() };
+    let offer = SnapshotOffer { vote: leader, meta: SnapshotMeta::default(), bytes: 0 };
+
+    let mut frames = Vec::from(appends.map(|request| frame(APPEND, &(9_u64, request))));
+    frames.extend([
+        frame(APPEND, &(9_u64, appended)),
+        frame(VOTE, &(9_u64, successor)),
+        frame(VOTE, &(9_u64, refusal)),
+        frame(TRANSFER, &(9_u64, transfer)),
+        frame(REPORT, &(9_u64, stuck)),
+        frame(REPORT, &(9_u64, MemberReports::default())),
+        frame(REFUSED, &(9_u64, "why".to_owned())),
+        frame(OFFER, &offer),
+    ]);
+    frames.extend(not_transferred.map(|answer| frame(TRANSFER, &(9_u64, answer))));
+
+    let bytes = sent_bytes(&frames).await;
+    let files: Vec<_> = kept_files("variants", &bytes).into_iter().filter(|file| file.exists()).collect();
+    assert!(!files.is_empty(), "no release has kept these frames");
+    files.iter().for_each(|file| check_file(file, &bytes));
+}
+
+/// A node that goes back to an earlier release must read the files that this release has written.
+#[test]
+fn a_log_and_a_snapshot_have_their_members_in_the_json_of_every_release() {
+    let last_membership = StoredMembership::new(Some(id(7)), joint_membership());
+    let meta = SnapshotMeta { last_log_id: Some(id(300)), last_membership };
+    let node = serde_json::to_string(&member()).unwrap();
+    let members = format!(r#"{{"configs":[[1,2],[2]],"nodes":{{"1":{node},"2":{node},"300":{node}}}}}"#);
+    let last_membership = format!(r#"{{"log_id":{{"leader_id":5,"index":7}},"membership":{members}}}"#);
+    let last_log_id = r#"{"leader_id":5,"index":300}"#;
+
+    assert_eq!(serde_json::to_string(&joint_membership()).unwrap(), members);
+    assert_eq!(
+        serde_json::to_string(&meta).unwrap(),
+        format!(r#"{{"last_log_id":{last_log_id},"last_membership":{last_membership},"snapshot_id":""}}"#)
+    );
 }
