@@ -2,6 +2,7 @@
 //!
 //! Outside `quorum`, this crate uses these names or its own types instead of the library's.
 
+pub(crate) mod encoding;
 mod runtime;
 
 use bytes::Bytes;
@@ -24,15 +25,11 @@ impl fmt::Display for EntryBytes {
 }
 
 /// The result of applying one entry, for the node that proposed it.
-///
-/// It never leaves the node. The library asks for serde all the same, so the content is skipped.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default)]
 pub struct EntryReplies {
     /// When the entry took effect.
-    #[serde(skip)]
     pub now: ClusterTime,
     /// One for each command, in the entry's order. They may be missing for the entry of another leader.
-    #[serde(skip)]
     pub replies: Vec<Placed<Reply>>,
 }
 

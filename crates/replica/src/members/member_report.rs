@@ -1,7 +1,7 @@
 //! The health reports that each member sends to the leader once a second, and that the leader sends back. No decision about a
 //! lock depends on them.
 
-use crate::raft_types::LogId;
+use crate::raft_types::{LogId, encoding};
 use kunci_transport::Member;
 use kunci_types::{LogIndex, NodeId};
 use serde::{Deserialize, Serialize};
@@ -21,6 +21,7 @@ pub(crate) struct MemberReport {
     /// The latest digest of its state, which members compare; `None` in a priority cluster, and before the first digest.
     pub(crate) digest: Option<StateDigest>,
     /// The last entry of its log; `None` in a priority cluster.
+    #[serde(with = "encoding")]
     pub(crate) last_entry: Option<LogId>,
 }
 

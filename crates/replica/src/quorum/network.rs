@@ -7,6 +7,7 @@ mod frames;
 pub(crate) mod fuzz;
 #[cfg(test)]
 pub(crate) mod kept;
+mod messages;
 mod server;
 mod snapshot_link;
 #[cfg(test)]

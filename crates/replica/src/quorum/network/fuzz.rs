@@ -5,6 +5,7 @@
 use super::frames::{ANSWER_BYTES_MAX, APPEND, check_append, check_term, untag};
 use super::snapshot_link::{self, SnapshotOffer, offset_and_bytes};
 use crate::members::member_report::MemberReports;
+use crate::raft_types::encoding::Encoded;
 use crate::raft_types::{Payload, TypeConfig};
 use bytes::Bytes;
 use kunci_core::command::Entry;
@@ -30,7 +31,11 @@ pub fn body(kind: u8, body: &[u8]) {
     let frame = Frame { kind, body: Bytes::copy_from_slice(body) };
     match kind {
         b'a' => {
-            let Some((_, request)) = read::<(u64, AppendEntriesRequest<TypeConfig>)>(&frame) else { return };
+            let Some((_, Encoded(request))) =
+                read::<(u64, Encoded<AppendEntriesRequest<TypeConfig>>)>(&frame)
+            else {
+                return;
+            };
             drop(check_append(request.vote.leader_id.voted_for, &request));
             for entry in request.entries {
                 if let Payload::Normal(bytes) = entry.payload {
@@ -38,9 +43,9 @@ pub fn body(kind: u8, body: &[u8]) {
                 }
             }
         }
-        b'r' => drop(read::<(u64, StreamAppendResult<TypeConfig>)>(&frame)),
-        b'v' => drop(tagged::<VoteRequest<TypeConfig>>(&frame)),
-        b't' => drop(tagged::<TransferLeaderRequest<TypeConfig>>(&frame)),
+        b'r' => drop(read::<(u64, Encoded<StreamAppendResult<TypeConfig>>)>(&frame)),
+        b'v' => drop(tagged::<Encoded<VoteRequest<TypeConfig>>>(&frame)),
+        b't' => drop(tagged::<Encoded<TransferLeaderRequest<TypeConfig>>>(&frame)),
         b'p' => drop(tagged::<MemberReports>(&frame)),
         b'w' => drop(tagged::<String>(&frame)),
         b'o' => {

@@ -1,10 +1,9 @@
 //! The frames that earlier releases sent: see tests/upgrade/README.md.
-//!
-//! Most bodies are the consensus library's types as serde writes them, so a new version of that library can change them unseen.
 
 use super::frames::{APPEND, PRE_VOTE, REFUSED, REPORT, TRANSFER, VOTE};
 use super::snapshot_link::{ANSWER, OFFER, ReceiverAnswer, SnapshotOffer, piece};
 use crate::members::member_report::{MemberReport, MemberReports, StateDigest};
+use crate::raft_types::encoding::Encoded;
 use crate::raft_types::{
     Entry, EntryBytes, LogId, Membership, Payload, SnapshotMeta, StoredMembership, TypeConfig, Vote,
 };
@@ -119,8 +118,8 @@ async fn appends_have_the_bytes_of_every_release() {
         Err(StreamAppendError::Conflict(id(300))),
         Err(StreamAppendError::HigherVote(vote)),
     ];
-    let mut frames = vec![frame(APPEND, &(9_u64, request)), frame(REFUSED, &"why".to_owned())];
-    frames.extend(answers.map(|answer| frame(APPEND, &(9_u64, answer))));
+    let mut frames = vec![frame(APPEND, &(9_u64, Encoded(request))), frame(REFUSED, &"why".to_owned())];
+    frames.extend(answers.map(|answer| frame(APPEND, &(9_u64, Encoded(answer)))));
 
     check_frames("append", &frames).await;
 }
@@ -131,10 +130,13 @@ async fn questions_have_the_bytes_of_every_release() {
     let reports = MemberReports { leader: Some(NODE), members: BTreeMap::from([(NODE, report())]) };
     let transferred: TransferLeaderResponse<TypeConfig> = Ok(());
     let frames = [
-        frame(PRE_VOTE, &(9_u64, VoteRequest::<TypeConfig>::new(vote, last))),
-        frame(VOTE, &(9_u64, VoteResponse::<TypeConfig>::new(vote, last, true))),
-        frame(TRANSFER, &(9_u64, TransferLeaderRequest::<TypeConfig>::new(vote, NodeId::new(3), last))),
-        frame(TRANSFER, &(9_u64, transferred)),
+        frame(PRE_VOTE, &(9_u64, Encoded(VoteRequest::<TypeConfig>::new(vote, last)))),
+        frame(VOTE, &(9_u64, Encoded(VoteResponse::<TypeConfig>::new(vote, last, true)))),
+        frame(
+            TRANSFER,
+            &(9_u64, Encoded(TransferLeaderRequest::<TypeConfig>::new(vote, NodeId::new(3), last))),
+        ),
+        frame(TRANSFER, &(9_u64, Encoded(transferred))),
         frame(REPORT, &(9_u64, report())),
         frame(REPORT, &(9_u64, reports)),
     ];
@@ -188,18 +190,18 @@ async fn all_other_variants_have_the_bytes_of_every_release_since_0_3_0() {
     let stuck = MemberReport { disk_stuck: true, ..MemberReport::default() };
     let offer = SnapshotOffer { vote: leader, meta: SnapshotMeta::default(), bytes: 0 };
 
-    let mut frames = Vec::from(appends.map(|request| frame(APPEND, &(9_u64, request))));
+    let mut frames = Vec::from(appends.map(|request| frame(APPEND, &(9_u64, Encoded(request)))));
     frames.extend([
-        frame(APPEND, &(9_u64, appended)),
-        frame(VOTE, &(9_u64, successor)),
-        frame(VOTE, &(9_u64, refusal)),
-        frame(TRANSFER, &(9_u64, transfer)),
+        frame(APPEND, &(9_u64, Encoded(appended))),
+        frame(VOTE, &(9_u64, Encoded(successor))),
+        frame(VOTE, &(9_u64, Encoded(refusal))),
+        frame(TRANSFER, &(9_u64, Encoded(transfer))),
         frame(REPORT, &(9_u64, stuck)),
         frame(REPORT, &(9_u64, MemberReports::default())),
         frame(REFUSED, &(9_u64, "why".to_owned())),
         frame(OFFER, &offer),
     ]);
-    frames.extend(not_transferred.map(|answer| frame(TRANSFER, &(9_u64, answer))));
+    frames.extend(not_transferred.map(|answer| frame(TRANSFER, &(9_u64, Encoded(answer)))));
 
     let bytes = sent_bytes(&frames).await;
     let files: Vec<_> = kept_files("variants", &bytes).into_iter().filter(|file| file.exists()).collect();
@@ -217,9 +219,9 @@ fn a_log_and_a_snapshot_have_their_members_in_the_json_of_every_release() {
     let last_membership = format!(r#"{{"log_id":{{"leader_id":5,"index":7}},"membership":{members}}}"#);
     let last_log_id = r#"{"leader_id":5,"index":300}"#;
 
-    assert_eq!(serde_json::to_string(&joint_membership()).unwrap(), members);
+    assert_eq!(serde_json::to_string(&Encoded(joint_membership())).unwrap(), members);
     assert_eq!(
-        serde_json::to_string(&meta).unwrap(),
+        serde_json::to_string(&Encoded(meta)).unwrap(),
         format!(r#"{{"last_log_id":{last_log_id},"last_membership":{last_membership},"snapshot_id":""}}"#)
     );
 }

@@ -18,7 +18,7 @@ mod receive;
 mod send;
 
 use super::frames::FrameStream;
-use crate::raft_types::{SnapshotMeta, TypeConfig, Vote};
+use crate::raft_types::{SnapshotMeta, TypeConfig, Vote, encoding};
 use bytes::{BufMut, Bytes, BytesMut};
 use futures::StreamExt;
 use kunci_transport::Frame;
@@ -52,7 +52,9 @@ pub(super) const ANSWER: u8 = 3;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct SnapshotOffer {
     /// The vote of the leader that sends the snapshot.
+    #[serde(with = "encoding")]
     pub(super) vote: Vote,
+    #[serde(with = "encoding")]
     pub(super) meta: SnapshotMeta,
     /// Bytes of the file.
     pub(super) bytes: u64,
@@ -68,7 +70,7 @@ pub(super) enum ReceiverAnswer {
     /// It is busy with the disk, or waits.
     Working,
     /// The snapshot is installed, or the sender's term is over.
-    Done(SnapshotResponse<TypeConfig>),
+    Done(#[serde(with = "encoding")] SnapshotResponse<TypeConfig>),
     /// It couldn't take the snapshot. The text is for people.
     Failed(String),
 }

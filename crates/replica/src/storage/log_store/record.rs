@@ -4,6 +4,7 @@
 //! except for an entry, whose length stands in a header with a checksum of its own. So a damaged length is seen as damage,
 //! and is never mistaken for a record that a crash cut short (see `scan`).
 
+use crate::raft_types::encoding::{Encode as _, Encoded};
 use crate::raft_types::{Entry, EntryBytes, LeaderId, LogId, Payload, Vote};
 use bytes::{BufMut as _, Bytes};
 use kunci_types::NodeId;
@@ -155,7 +156,7 @@ fn put_entry(to: &mut Vec<u8>, entry: &Entry) -> io::Result<()> {
     let (kind, body): (u8, Cow<'_, [u8]>) = match &entry.payload {
         Payload::Blank => (KIND_BLANK, Cow::default()),
         Payload::Normal(commands) => (KIND_COMMANDS, Cow::Borrowed(&commands.0)),
-        Payload::Membership(members) => (KIND_MEMBERSHIP, serde_json::to_vec(members)?.into()),
+        Payload::Membership(members) => (KIND_MEMBERSHIP, serde_json::to_vec(&members.to_form())?.into()),
     };
     if body.len() > ENTRY_BYTES_MAX {
         let text = format!("an entry has {} bytes, at most {ENTRY_BYTES_MAX} may be written", body.len());
@@ -251,7 +252,7 @@ impl RecordReader<'_> {
             KIND_BLANK if body.is_empty() => Ok(Payload::Blank),
             KIND_COMMANDS => Ok(Payload::Normal(EntryBytes(Bytes::copy_from_slice(body)))),
             KIND_MEMBERSHIP => serde_json::from_slice(body)
-                .map(Payload::Membership)
+                .map(|Encoded(members)| Payload::Membership(members))
                 .map_err(|error| damaged(format!("membership entry can't be read: {error}"))),
             other => Err(damaged(format!("entry has the unknown kind {other}"))),
         }

@@ -11,7 +11,7 @@
 //! cut, but it never says too much.
 
 use super::record::LogEnds;
-use crate::raft_types::{LogId, Vote};
+use crate::raft_types::{LogId, Vote, encoding};
 use crate::storage::data_directory::{DirectoryError, doing, sync_directory};
 use kunci_process::files::{Access, Files, OpenFile};
 use serde::{Deserialize, Serialize};
@@ -28,8 +28,10 @@ const CHECKSUM_BYTES: usize = 4;
 pub(super) struct SyncedEnd {
     /// Everything before this byte of the log is on disk.
     pub(super) position: u64,
+    #[serde(with = "encoding")]
     pub(super) vote: Option<Vote>,
     /// The last entry.
+    #[serde(with = "encoding")]
     pub(super) last: Option<LogId>,
     /// Whether the vote or the last entry comes from synced records that the disk lost, and that the log hasn't regained.
     is_lost: bool,

@@ -12,7 +12,7 @@
 #[cfg(fuzzing)]
 pub(crate) mod fuzz;
 
-use crate::raft_types::SnapshotMeta;
+use crate::raft_types::{SnapshotMeta, encoding};
 use bytes::Bytes;
 use kunci_transport::ClusterId;
 use kunci_types::NodeId;
@@ -41,6 +41,7 @@ pub(crate) struct Header {
     /// The cluster, as hex digits.
     pub(crate) cluster: String,
     /// Last entry and membership.
+    #[serde(with = "encoding")]
     pub(crate) meta: SnapshotMeta,
     /// The largest node id that had been given out by then.
     pub(crate) ids_used: NodeId,

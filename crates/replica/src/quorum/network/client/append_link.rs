@@ -12,6 +12,7 @@ use super::super::frames::{
 };
 use super::address_of;
 use crate::raft_types::TypeConfig;
+use crate::raft_types::encoding::{Encode as _, Encoded};
 use futures::StreamExt;
 use futures::future::BoxFuture;
 use kunci_process::{timeout, timeout_at};
@@ -213,7 +214,7 @@ impl OpenLink {
         rpc_timeout: Duration,
     ) -> Result<(), Broken> {
         let number = self.next_number;
-        let frame = Frame::holding(APPEND, &(number, request))?;
+        let frame = Frame::holding(APPEND, &(number, request.to_form()))?;
         let bytes = frame.body.len();
         let within = allowed(self.owed_bytes + bytes, rpc_timeout);
         self.is_writing = true;
@@ -241,7 +242,7 @@ impl OpenLink {
         if frame.kind == REFUSED {
             return Err(Broken::Refused(frame.value()?));
         }
-        let (number, answer): (u64, _) = match frame.kind {
+        let (number, Encoded(answer)): (u64, _) = match frame.kind {
             APPEND => frame.value()?,
             kind => return Err(malformed(format!("an answer of kind {kind}, expected {APPEND}"))),
         };

@@ -12,6 +12,7 @@ use super::super::frames::{PRE_VOTE, REFUSED, REPORT, TRANSFER, VOTE};
 use super::address_of;
 use crate::members::member_report::{MemberReport, MemberReports};
 use crate::raft_types::TypeConfig;
+use crate::raft_types::encoding::{Encode as _, Encoded};
 use kunci_process::timeout_at;
 use kunci_transport::{Dialer, Frame};
 use kunci_types::NodeId;
@@ -91,7 +92,7 @@ impl PeerRequests {
         request: TransferLeaderRequest<TypeConfig>,
         within: Duration,
     ) -> Result<TransferLeaderResponse<TypeConfig>, PeerRequestError> {
-        self.ask(to, address, TRANSFER, &request, within).await
+        self.ask(to, address, TRANSFER, &request.to_form(), within).await.map(|Encoded(answer)| answer)
     }
 
     pub(super) async fn vote(
@@ -101,7 +102,7 @@ impl PeerRequests {
         request: &VoteRequest<TypeConfig>,
         within: Duration,
     ) -> Result<VoteResponse<TypeConfig>, PeerRequestError> {
-        self.ask(to, address, VOTE, request, within).await
+        self.ask(to, address, VOTE, &request.to_form(), within).await.map(|Encoded(answer)| answer)
     }
 
     pub(super) async fn pre_vote(
@@ -111,7 +112,7 @@ impl PeerRequests {
         request: &VoteRequest<TypeConfig>,
         within: Duration,
     ) -> Result<VoteResponse<TypeConfig>, PeerRequestError> {
-        self.ask(to, address, PRE_VOTE, request, within).await
+        self.ask(to, address, PRE_VOTE, &request.to_form(), within).await.map(|Encoded(answer)| answer)
     }
 
     async fn ask<Q: Serialize, A: DeserializeOwned>(

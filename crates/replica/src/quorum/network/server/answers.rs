@@ -9,6 +9,7 @@ use super::super::frames::{
 };
 use super::{RaftServer, ServeError};
 use crate::raft_types::TypeConfig;
+use crate::raft_types::encoding::Encoded;
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use kunci_process::timeout;
@@ -61,7 +62,7 @@ async fn answer(host: &RaftServer, from: NodeId, frame: Frame) -> Result<AnswerF
     }
     match question.kind {
         kind @ (VOTE | PRE_VOTE) => {
-            let request: VoteRequest<TypeConfig> = question.value()?;
+            let Encoded::<VoteRequest<TypeConfig>>(request) = question.value()?;
             if let Err(what) = check_speaker(from, &request.vote) {
                 return refused(tag, what);
             }
@@ -70,14 +71,14 @@ async fn answer(host: &RaftServer, from: NodeId, frame: Frame) -> Result<AnswerF
                 return holding(REFUSED, tag, &text);
             }
             let answered = if kind == VOTE { raft.vote(request).await } else { raft.pre_vote(request).await };
-            holding(kind, tag, &answered.map_err(stopped)?)
+            holding(kind, tag, &Encoded(answered.map_err(stopped)?))
         }
         TRANSFER => {
-            let request: TransferLeaderRequest<TypeConfig> = question.value()?;
+            let Encoded::<TransferLeaderRequest<TypeConfig>>(request) = question.value()?;
             if let Err(what) = check_speaker(from, request.from_leader()) {
                 return refused(tag, what);
             }
-            holding(TRANSFER, tag, &raft.handle_transfer_leader(request).await.map_err(stopped)?)
+            holding(TRANSFER, tag, &Encoded(raft.handle_transfer_leader(request).await.map_err(stopped)?))
         }
         REPORT => holding(REPORT, tag, &(host.on_report)(from, question.value()?)),
         // A request kind of a later release. That is no protocol violation; this release just can't answer it.

@@ -8,6 +8,7 @@ use super::super::frames::{
 };
 use super::{RaftServer, ServeError};
 use crate::raft_types::TypeConfig;
+use crate::raft_types::encoding::{Encode as _, Encoded};
 use futures::{StreamExt, stream};
 use kunci_process::timeout;
 use kunci_transport::{BODY_BYTES_MAX, Frame, FrameWriter, Frames, PeerConnection};
@@ -80,7 +81,7 @@ async fn send_answers(
     let mut after = AfterAnswer::GoOn;
     for (answer, number) in ready {
         let answer = answer.map_err(|fatal| ServeError::Stopped(fatal.to_string()))?;
-        in_time(writer.write(&Frame::holding(APPEND, &(number, &answer))?)).await?;
+        in_time(writer.write(&Frame::holding(APPEND, &(number, answer.to_form()))?)).await?;
         if answer.is_err() {
             after = AfterAnswer::End;
             break;
@@ -94,7 +95,7 @@ fn check(from: NodeId, frame: &Frame) -> Result<(u64, AppendEntriesRequest<TypeC
     if frame.kind != APPEND {
         return Err(format!("a frame of kind {} on a connection for entries", frame.kind));
     }
-    let (number, request) = frame.value().map_err(|error| error.to_string())?;
+    let (number, Encoded(request)) = frame.value().map_err(|error| error.to_string())?;
     check_append(from, &request)?;
     Ok((number, request))
 }

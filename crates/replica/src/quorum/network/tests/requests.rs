@@ -4,6 +4,7 @@ use super::super::client::{PeerNetworks, PeerRequestError, PeerRequests};
 use super::super::frames::{PRE_VOTE, REFUSED, REPORT, VOTE, untag};
 use super::net::{Net, address, member};
 use crate::members::member_report::{MemberReport, MemberReports};
+use crate::raft_types::encoding::Encoded;
 use crate::raft_types::{TypeConfig, Vote};
 use kunci_transport::{EndpointGuard, Frame, Frames, Incoming, Purpose};
 use kunci_types::NodeId;
@@ -80,13 +81,13 @@ async fn votes_of_many_clients_and_pulses_share_one_connection() {
         for _ in 0..10 {
             let (tag, frame) = question(&mut other_end).await;
             assert_eq!(
-                (frame.kind, frame.value::<VoteRequest<TypeConfig>>().unwrap()),
+                (frame.kind, frame.value::<Encoded<VoteRequest<TypeConfig>>>().unwrap().0),
                 (PRE_VOTE, vote_request())
             );
-            say(&mut other_end, PRE_VOTE, tag, &granted()).await;
+            say(&mut other_end, PRE_VOTE, tag, &Encoded(granted())).await;
             let (tag, frame) = question(&mut other_end).await;
             assert_eq!(frame.kind, VOTE);
-            say(&mut other_end, VOTE, tag, &granted()).await;
+            say(&mut other_end, VOTE, tag, &Encoded(granted())).await;
             let (tag, frame) = question(&mut other_end).await;
             assert_eq!(frame.kind, REPORT);
             say(&mut other_end, REPORT, tag, &reports(NodeId::new(1))).await;

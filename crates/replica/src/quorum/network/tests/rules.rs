@@ -4,6 +4,7 @@ use super::super::frames::{APPEND, PRE_VOTE, REFUSED, REPORT, TRANSFER, VOTE, ch
 use super::cluster::Node;
 use super::net::{Net, address, roster};
 use crate::members::member_report::{MemberReport, MemberReports};
+use crate::raft_types::encoding::{Encode as _, Encoded};
 use crate::raft_types::{Entry, EntryBytes, LogId, Payload, TypeConfig, Vote};
 use bytes::Bytes;
 use kunci_harness::virtual_time;
@@ -47,11 +48,13 @@ async fn a_node_can_t_send_entries_in_the_name_of_another() {
     let net = Net::default();
     let node = Node::start(&net, NodeId::new(1)).await;
     let mut connection = call(&net, Purpose::Append).await;
-    let answer = exchange(&mut connection, &Frame::holding(APPEND, &(0_u64, heartbeat(2))).unwrap()).await;
-    assert!(answer.value::<(u64, StreamAppendResult<TypeConfig>)>().unwrap().1.is_ok());
+    let answer =
+        exchange(&mut connection, &Frame::holding(APPEND, &(0_u64, Encoded(heartbeat(2)))).unwrap()).await;
+    assert!(answer.value::<(u64, Encoded<StreamAppendResult<TypeConfig>>)>().unwrap().1.0.is_ok());
     assert!(node.host.roster.silent_for(NodeId::new(2)).is_some());
 
-    let answer = exchange(&mut connection, &Frame::holding(APPEND, &(0_u64, heartbeat(3))).unwrap()).await;
+    let answer =
+        exchange(&mut connection, &Frame::holding(APPEND, &(0_u64, Encoded(heartbeat(3)))).unwrap()).await;
     assert_eq!((answer.kind, answer.value().unwrap()), (REFUSED, "node 2 speaks for node 3".to_owned()));
     assert!(is_closed(&mut connection).await);
     assert!(node.host.roster.silent_for(NodeId::new(3)).is_none(), "it wasn't heard from");
@@ -64,8 +67,8 @@ async fn a_node_can_t_ask_for_votes_or_hand_the_lead_over_in_the_name_of_another
     let vote = VoteRequest::<TypeConfig>::new(vote_of(3, false), None);
     let transfer = TransferLeaderRequest::<TypeConfig>::new(vote_of(3, true), NodeId::new(1), None);
     let asked = |kind| match kind {
-        TRANSFER => Frame::holding(kind, &(9_u64, &transfer)),
-        _ => Frame::holding(kind, &(9_u64, &vote)),
+        TRANSFER => Frame::holding(kind, &(9_u64, transfer.to_form())),
+        _ => Frame::holding(kind, &(9_u64, vote.to_form())),
     };
     for kind in [VOTE, PRE_VOTE, TRANSFER] {
         let mut connection = call(&net, Purpose::Ask).await;
@@ -94,7 +97,7 @@ async fn a_member_that_was_removed_is_refused_on_a_connection_that_it_still_has(
     node.host.roster.update(members.into());
     node.host.roster.note_ids_used(NodeId::new(3));
     let vote = VoteRequest::<TypeConfig>::new(vote_of(2, false), None);
-    let answer = exchange(&mut connection, &Frame::holding(VOTE, &(2_u64, vote)).unwrap()).await;
+    let answer = exchange(&mut connection, &Frame::holding(VOTE, &(2_u64, Encoded(vote))).unwrap()).await;
     assert_eq!(untag(&answer).unwrap().1.value::<String>().unwrap(), "node 2 is no member any more");
     assert!(is_closed(&mut connection).await);
     assert_eq!(node.term(), 0);
@@ -126,7 +129,8 @@ async fn what_can_t_be_read_ends_the_connection_and_not_the_node() {
         }
     }
     let mut connection = call(&net, Purpose::Append).await;
-    let answer = exchange(&mut connection, &Frame::holding(APPEND, &(0_u64, heartbeat(2))).unwrap()).await;
+    let answer =
+        exchange(&mut connection, &Frame::holding(APPEND, &(0_u64, Encoded(heartbeat(2)))).unwrap()).await;
     assert_eq!(answer.kind, APPEND);
     assert!(node.raft.is_initialized().await.is_ok());
 }
@@ -180,8 +184,8 @@ fn an_entry_of_many_bytes_is_sent_with_a_few_more() {
     let payload = Payload::Normal(EntryBytes(Bytes::from(vec![0xff; 4 << 20])));
     let entries = vec![Entry { log_id: LogId::new_term_index(1, 0), payload }];
     let request = AppendEntriesRequest::<TypeConfig> { entries, ..heartbeat(2) };
-    let frame = Frame::holding(APPEND, &request).unwrap();
+    let frame = Frame::holding(APPEND, &request.to_form()).unwrap();
     assert!(frame.body.len() < (4 << 20) + 64, "{}", frame.body.len());
-    let read: AppendEntriesRequest<TypeConfig> = frame.value().unwrap();
+    let Encoded::<AppendEntriesRequest<TypeConfig>>(read) = frame.value().unwrap();
     assert_eq!(read.entries, request.entries);
 }

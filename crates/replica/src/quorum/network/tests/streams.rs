@@ -3,6 +3,7 @@
 use super::super::client::{PeerClient, PeerNetworks, PeerRequests};
 use super::super::frames::{APPEND, REFUSED};
 use super::net::{Net, member};
+use crate::raft_types::encoding::Encoded;
 use crate::raft_types::{LogId, TypeConfig, Vote};
 use futures::{StreamExt, stream};
 use kunci_transport::{EndpointGuard, Frame, Frames, Incoming, Purpose};
@@ -86,12 +87,12 @@ impl Other {
 
     async fn index_of_next(&mut self) -> u64 {
         let frame = self.frames.reader.read(1 << 20).await.unwrap().unwrap();
-        let (_, request): (u64, AppendEntriesRequest<TypeConfig>) = frame.value().unwrap();
+        let (_, Encoded(request)): (u64, Encoded<AppendEntriesRequest<TypeConfig>>) = frame.value().unwrap();
         request.prev_log_id.unwrap().index
     }
 
     async fn say(&mut self, answer: StreamAppendResult<TypeConfig>) {
-        let frame = Frame::holding(APPEND, &(self.answered, answer)).unwrap();
+        let frame = Frame::holding(APPEND, &(self.answered, Encoded(answer))).unwrap();
         self.answered += 1;
         self.frames.writer.send(&frame).await.unwrap();
     }
