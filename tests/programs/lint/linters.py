@@ -22,7 +22,8 @@ def mypy(room: Room) -> None:
     fairness = FOREIGN.parent / "fairness"
     argv = [str(room.venv(fairness / "requirements-mypy.txt")), "-m", "mypy", "--config-file"]
     benchmarks = ("tls.py", "cells/measure.py", "libraries/sessions.py", "libraries/systems.py", "zookeeper")
-    room.call([*argv, str(fairness / "mypy.ini"), str(fairness), str(HERE), str(BED), *(f"{ROOT}/bench/{name}" for name in benchmarks)])
+    tests = (fairness, HERE, BED, FOREIGN.parent / "openapi/with_node.py")
+    room.call([*argv, str(fairness / "mypy.ini"), *map(str, tests), *(f"{ROOT}/bench/{name}" for name in benchmarks)])
     clients = ["--python-executable", str(room.venv(FOREIGN / "requirements/cutover.txt"))]
     for suite in ("cutover", "cells", "proxy", "silent", "../../root/faults/long_run/protocols", "../../../packaging/pgo"):
         room.call([*argv, str(FOREIGN / "cutover/mypy.ini"), *clients, str(FOREIGN / suite)])
