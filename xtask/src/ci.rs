@@ -20,8 +20,6 @@ const SYSTEM: &str = "cargo xtask system";
 const FAULTS: &str = "cargo xtask system faults";
 /// Its last word is a part of the name of the largest search, which a nightly job runs.
 const SHORT_MODEL: &str = "cargo xtask system model --skip every_history_within";
-pub(crate) const BUILD_LIBRARIES: &str = "cargo xtask sdk --build-only";
-pub(crate) const BUILD_HOLDERS: &str = "cargo xtask sdk --build-only --integrations";
 
 /// Cargo builds one thing at a time. `cargo test` is first, and clippy then runs while the tests wait.
 const CHECK: &[Stage] = &[Stage { lists: &[&[CARGO_TEST]], background: &[&[FORMAT, TIDY, CLIPPY]] }];
@@ -76,7 +74,7 @@ const RELEASE: &[Stage] = &[
                 "cargo xtask upgrade --build-only",
                 "cargo xtask system checkers",
             ],
-            &[BUILD_LIBRARIES, BUILD_HOLDERS],
+            &["cargo xtask sdk --build-only", "cargo xtask sdk --build-only --integrations"],
         ],
     },
     Stage {

@@ -2,11 +2,13 @@
 //!
 //! A job builds what it needs, and takes nothing from another job. `ci::run_with_shipped` explains the placeholders.
 
-use crate::ci::{self, BUILD_HOLDERS, BUILD_LIBRARIES, ShippedArgs};
+use crate::ci::{self, ShippedArgs};
 use crate::repo::Repo;
 use crate::steps::Stage;
 use anyhow::{Context, ensure};
 use clap::builder::{PossibleValue, PossibleValuesParser};
+
+const BUILD_LIBRARIES: &str = "{shipped} cargo xtask sdk --build-only";
 
 pub(crate) struct Job {
     name: &'static str,
@@ -87,7 +89,7 @@ pub(crate) const JOBS: &[Job] = &[
         stages: &[in_order![
             "{dist}",
             BUILD_LIBRARIES,
-            BUILD_HOLDERS,
+            "{shipped} cargo xtask sdk --build-only --integrations",
             "{shipped} cargo xtask conformance table --except clock --part {part}",
         ]],
     },
@@ -96,8 +98,8 @@ pub(crate) const JOBS: &[Job] = &[
         about: "The holders and the Redis clients under false clocks, which the shipped program would ignore",
         parts: 1,
         stages: &[in_order![
-            BUILD_LIBRARIES,
-            BUILD_HOLDERS,
+            "cargo xtask sdk --build-only",
+            "cargo xtask sdk --build-only --integrations",
             "cargo xtask conformance table --only clock",
             "cargo xtask foreign redis-clock",
         ]],

@@ -63,32 +63,33 @@ pub(crate) fn run(repo: &Repo, args: &SdkArgs) -> anyhow::Result<()> {
     if args.integrations && !args.build_only {
         programs::provide_all(&["wine", "/usr/lib/wine/wine64"])?;
     }
-    let kunci = if args.build_only { None } else { Some(optimised::kunci(repo)?) };
+    let kunci = optimised::kunci(repo)?;
     let name = if args.integrations { "integrations.sh" } else { "check.sh" };
-    args.only.iter().try_for_each(|language| run_script(repo, language, name, kunci.as_deref()))
+    for language in &args.only {
+        let mut command = script(repo, language, name, &kunci)?;
+        command.envs(args.build_only.then_some(("BUILD_ONLY", "1")));
+        run::shown(command)
+            .with_context(|| format!("to run only this again, add `{language}` to the command"))?;
+    }
+    Ok(())
 }
 
 /// Checks every library against nodes of this program.
 pub(crate) fn check_against(repo: &Repo, kunci: &Path) -> anyhow::Result<()> {
-    CHECKED.iter().try_for_each(|language| run_script(repo, language, "check.sh", Some(kunci)))
+    CHECKED.iter().try_for_each(|language| run::shown(script(repo, language, "check.sh", kunci)?))
 }
 
-/// Without a `kunci` to test against, the script only builds.
-fn run_script(repo: &Repo, language: &str, name: &str, kunci: Option<&Path>) -> anyhow::Result<()> {
+/// The command for a library's script. Even a build needs `kunci`: Java's drivers archive the classes that a real call loads.
+fn script(repo: &Repo, language: &str, name: &str, kunci: &Path) -> anyhow::Result<Command> {
     programs::provide_all(&["/usr/lib/*/ensurepip", "javac", "mvn"])?;
     let script = format!("sdk/{language}/{name}");
     println!("--> {script}");
     let mut command = run::limited_command(repo, "bash");
-    command.arg(&script);
-    match kunci {
-        Some(kunci) => command.env("KUNCI_BIN", kunci),
-        // The scripts resolve the program's path, which therefore has to exist.
-        None => command.env("BUILD_ONLY", "1").env("KUNCI_BIN", "/bin/false"),
-    };
+    command.arg(&script).env("KUNCI_BIN", kunci);
     if script == "sdk/java/check.sh" && std::env::var_os("NEWER_JAVA_HOME").is_none() {
         command.env("NEWER_JAVA_HOME", newer_jdk(repo)?);
     }
-    run::shown(command).with_context(|| format!("to run only this again, add `{language}` to the command"))
+    Ok(command)
 }
 
 /// Fails unless the libraries have been built.
