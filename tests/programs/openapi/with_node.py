@@ -6,7 +6,7 @@ from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parents[2] / "bed/python"))
 
-from cluster import Node  # noqa: E402
+from cluster import Node
 
 
 def main(logs: str, *command: str) -> int:
