@@ -84,11 +84,11 @@ const RELEASE: &[Stage] = &[
                 "{shipped} KUNCI_FAULTS_SEED={seed} cargo xtask system faults",
                 "{shipped} KUNCI_FAULTS_SEED={seed} cargo xtask system long-faults",
                 "{shipped} cargo xtask upgrade",
+                "{shipped} cargo xtask foreign cut-over cut-over-ways cut-over-secured hold-both",
             ],
             &[
                 "{shipped} cargo xtask long-run --control",
                 "{shipped} cargo xtask long-run --duration 20m --seed {seed}",
-                "{shipped} cargo xtask foreign cut-over cut-over-ways cut-over-secured hold-both",
             ],
         ],
         background: &[&[
