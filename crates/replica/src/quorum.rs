@@ -26,7 +26,7 @@ use crate::replica_parts::ReplicaParts;
 use crate::state_machine::{MachineState, StateMachine};
 use abstention::Abstention;
 use kunci_types::{LogIndex, NodeId, NodeRole, RaftTerm};
-use network::{Confirmations, PeerNetworks, PeerRequests, RaftServer, serve_raft};
+use network::{OverdueEntries, PeerNetworks, PeerRequests, RaftServer, serve_raft};
 use openraft::async_runtime::WatchReceiver;
 use openraft::{RaftMetrics, ServerState};
 use std::collections::BTreeMap;
@@ -46,7 +46,7 @@ pub(crate) struct Quorum {
     parts: Arc<ReplicaParts>,
     pub(crate) raft: Raft,
     peer_requests: PeerRequests,
-    confirmations: Confirmations,
+    overdue: OverdueEntries,
     /// The limits on clients' requests bound its length.
     reads: mpsc::UnboundedSender<reads::WaitingRead>,
     timeouts: QuorumTimeouts,
@@ -66,8 +66,9 @@ impl Quorum {
         let settings = settings::settings(config, parts.me)?;
         let settings = Arc::new(openraft::Config { enable_elect: !abstention.is_on(), ..settings });
         let peer_requests = PeerRequests::new(parts.dialer.clone());
-        let networks = PeerNetworks::new(parts.dialer.clone(), peer_requests.clone());
-        let confirmations = networks.confirmations.clone();
+        let timeouts = QuorumTimeouts::new(config.election);
+        let networks = PeerNetworks::new(parts.dialer.clone(), peer_requests.clone(), timeouts.member_silent);
+        let overdue = networks.overdue.clone();
         // This future is many kilobytes large and runs once. It is boxed, so that it doesn't enlarge every future that opens a
         // replica.
         let raft = Box::pin(Raft::new(node_id, settings, networks, log, state_machine)).await;
@@ -90,9 +91,9 @@ impl Quorum {
             parts,
             raft,
             peer_requests,
-            confirmations,
+            overdue,
             reads,
-            timeouts: QuorumTimeouts::new(config.election),
+            timeouts,
             changing: Mutex::default(),
             digest: watch::Sender::new(None),
         });

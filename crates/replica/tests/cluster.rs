@@ -5,6 +5,7 @@
 
 mod digests;
 mod forwarder_term;
+mod hung_disks;
 mod late_answers;
 mod order;
 
@@ -298,6 +299,26 @@ async fn a_cluster_that_was_down_altogether_comes_back_with_everything() {
         cluster.nodes.push(again);
     }
     assert_eq!(held(&cluster.led().await.replica).await, Ok(20));
+}
+
+/// A member that starts refuses votes for as long as its last leader's lease could last, so the election takes a second try.
+#[virtual_time::test]
+async fn a_member_that_starts_after_its_leader_has_ended_elects_another_within_a_second() {
+    let mut cluster = Cluster::of(3).await;
+    let leader = cluster.led().await.replica.node_id();
+    let follower = cluster.nodes.iter().position(|node| node.replica.node_id() != leader).unwrap();
+    let follower = cluster.nodes.remove(follower);
+    follower.replica.stop().await;
+    grant(&cluster.node(leader).replica, 1).await.unwrap();
+    cluster.node(leader).replica.stop().await;
+    cluster.nodes.retain(|node| node.replica.node_id() != leader);
+
+    let again = cluster.start_again(&follower, &follower.member.peer).await;
+    cluster.nodes.push(again);
+    let started = Instant::now();
+
+    assert_eq!(held(&cluster.led().await.replica).await, Ok(1));
+    assert!(started.elapsed() < Duration::from_secs(1), "{:?}", started.elapsed());
 }
 
 /// A new cluster can't be formed in a data directory that already has a node.

@@ -1,8 +1,8 @@
 //! Hands leadership over in a quorum.
 //!
 //! The leader waits until the entries in flight are applied and the target has them all, then asks the target to stand for
-//! election. The library's own transfer isn't used: after it, a leader accepts no writes in that term, even if the target
-//! isn't elected.
+//! election. The library's own transfer isn't used: after it, a leader accepts no writes in that term, so a target
+//! that isn't elected costs an election.
 
 use super::Quorum;
 use super::metrics::matched;
@@ -38,9 +38,7 @@ impl HandsOver for Quorum {
             .voters
             .iter()
             .copied()
-            .filter(|id| {
-                *id != self.parts.me.node_id && lacks(*id) <= LAG_MAX && self.is_heard(&metrics, *id)
-            })
+            .filter(|id| *id != self.parts.me.node_id && lacks(*id) <= LAG_MAX && self.is_up(&metrics, *id))
             .filter(|id| {
                 self.parts
                     .member_health

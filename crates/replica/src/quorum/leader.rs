@@ -14,8 +14,10 @@ use crate::raft_types::TypeConfig;
 use kunci_core::command::{Command, RaiseRevision};
 use kunci_process::timeout;
 use kunci_types::{NodeId, RaftTerm};
+use openraft::alias::WatchReceiverOf;
 use openraft::async_runtime::WatchReceiver;
-use openraft::{Instant as _, RaftMetrics, ServerState};
+use openraft::metrics::RaftServerMetrics;
+use openraft::{RaftMetrics, ServerState};
 use std::sync::Arc;
 use tokio::time::Instant;
 
@@ -25,7 +27,7 @@ struct RaftView {
     leads_in: Option<RaftTerm>,
     /// The term, and who leads in it.
     led: (RaftTerm, Option<NodeId>),
-    /// Whether a quorum has answered lately.
+    /// Whether this node leads, and a quorum keeps up with it.
     has_quorum: bool,
     fatal: Option<String>,
 }
@@ -67,15 +69,15 @@ pub(crate) async fn watch(quorum: Arc<Quorum>) {
     let (mut serves_in, mut tries) = (None, TakeOverTries::default());
     let mut membership = None;
     let mut measured = LeaderTimings::default();
-    // The metrics change several times for each entry. While the same leader serves, only these few of them matter between ticks.
-    // They are published before the others, so after a change all metrics are watched until the next tick.
-    let (mut roles, mut is_settled) = (quorum.raft.server_metrics(), false);
+    // The metrics change several times for each entry. While the same leader serves, only the roles matter between ticks. They
+    // are published before the others, so after a change all metrics are watched until the next tick.
+    let (mut roles, mut is_settled) = (RoleWatch::new(&quorum), false);
     loop {
         let ticked = tokio::select! {
             biased;
             // The tick comes first, since under load the metrics change all the time.
             _ = tick.tick() => true,
-            _ = roles.changed(), if is_settled => false,
+            () = roles.changed(), if is_settled => false,
             changed = metrics.changed(), if !is_settled => match changed {
                 Ok(()) => false,
                 Err(_) => break,
@@ -126,6 +128,33 @@ pub(crate) async fn watch(quorum: Arc<Quorum>) {
     quorum.step_down(LeaderPhase::NotLeading, &metrics.borrow_watched());
 }
 
+/// Watches the vote, the leader and the members.
+struct RoleWatch {
+    metrics: WatchReceiverOf<TypeConfig, RaftServerMetrics<TypeConfig>>,
+    seen: RaftServerMetrics<TypeConfig>,
+}
+
+impl RoleWatch {
+    fn new(quorum: &Quorum) -> Self {
+        let metrics = quorum.raft.server_metrics();
+        let seen = metrics.borrow_watched().clone();
+        Self { metrics, seen }
+    }
+
+    /// Waits for a change, or for the end of the library. Cancel-safe.
+    async fn changed(&mut self) {
+        while self.metrics.changed().await.is_ok() {
+            let now = self.metrics.borrow_watched();
+            // At a follower, this time changes with each request.
+            self.seen.last_leader_contact = now.last_leader_contact;
+            if *now != self.seen {
+                self.seen = now.clone();
+                return;
+            }
+        }
+    }
+}
+
 /// Decides when the next try to take over is due.
 #[derive(Debug, Default)]
 struct TakeOverTries {
@@ -146,15 +175,11 @@ impl Quorum {
     fn view(&self, metrics: &RaftMetrics<TypeConfig>) -> RaftView {
         let leads =
             metrics.state == ServerState::Leader && metrics.current_leader == Some(self.parts.me.node_id);
-        let is_alone = metrics.membership_config.membership().voter_ids().eq([self.parts.me.node_id]);
-        // At the beginning of a term no answer can be overdue yet.
-        let is_late =
-            metrics.last_quorum_acked.is_some_and(|acked| acked.elapsed() > self.timeouts.member_silent);
         let term = RaftTerm::new(metrics.current_term);
         RaftView {
             leads_in: leads.then_some(term),
             led: (term, metrics.current_leader),
-            has_quorum: is_alone || !is_late,
+            has_quorum: leads && self.has_quorum(metrics),
             fatal: metrics.running_state.as_ref().err().map(ToString::to_string),
         }
     }

@@ -19,7 +19,7 @@ use kunci_transport::{Member, NodeAtAddress};
 use kunci_types::NodeId;
 use openraft::ChangeMembers;
 use openraft::async_runtime::WatchReceiver;
-use openraft::errors::ChangeMembershipError::InProgress;
+use openraft::errors::ChangeMembershipError::{InProgress, UncommittedLeaderLog};
 use openraft::errors::ClientWriteError::{ChangeMembershipError, ForwardToLeader};
 use openraft::errors::RaftError;
 use std::collections::{BTreeMap, BTreeSet};
@@ -139,7 +139,7 @@ impl Quorum {
             return Err(ChangeRefused::LastVoter { node_id });
         }
         let mut metrics = self.raft.metrics();
-        let is_up = |id: &NodeId| *id == self.parts.me.node_id || self.is_heard(&self.metrics(), *id);
+        let is_up = |id: &NodeId| *id == self.parts.me.node_id || self.is_up(&self.metrics(), *id);
         let healthy = || voters.iter().filter(|id| is_up(id)).count();
         // A leader that has just taken over hears of the others one after another.
         let enough = async { while healthy() * 2 <= voters.len() && metrics.changed().await.is_ok() {} };
@@ -209,11 +209,6 @@ impl Quorum {
                 "an id is given out once: {nodes:?}"
             );
         }
-        // A node can be elected while its removal is under way. It commits that, and the library lets it lead for a moment
-        // more, but panics when it changes the members then.
-        if !self.membership().members.contains_key(&self.parts.me.node_id) {
-            return Err(Refusal::NoLeader.into());
-        }
         let surely = async {
             loop {
                 match self.raft.change_membership(change.clone(), false).await {
@@ -228,7 +223,10 @@ impl Quorum {
         };
         match timeout(COMMITTED_WITHIN, surely).await {
             Ok(Ok(_)) => Ok(()),
-            Ok(Err(RaftError::APIError(ForwardToLeader(_)))) => Err(Refusal::NoLeader.into()),
+            // With the second error this node has been elected anew, and hasn't taken over yet.
+            Ok(Err(RaftError::APIError(
+                ForwardToLeader(_) | ChangeMembershipError(UncommittedLeaderLog(_)),
+            ))) => Err(Refusal::NoLeader.into()),
             Ok(Err(RaftError::APIError(ChangeMembershipError(error @ InProgress(_))))) => {
                 Err(ChangeRefused::InProgress(error.to_string()))
             }

@@ -2,7 +2,7 @@
 
 use super::Quorum;
 use crate::members::membership::{InForce, Membership};
-use crate::raft_types::TypeConfig;
+use crate::raft_types::{LogId, TypeConfig, is_quorum};
 use kunci_transport::Member;
 use kunci_types::{LogIndex, NodeId};
 use openraft::{Instant as _, RaftMetrics};
@@ -34,15 +34,36 @@ fn members_of(membership: &openraft::Membership<NodeId, Member>) -> BTreeMap<Nod
 
 /// The last entry that a member is known to have. Only a leader knows.
 pub(super) fn matched(metrics: &RaftMetrics<TypeConfig>, node_id: NodeId) -> Option<LogIndex> {
-    metrics.replication.as_ref()?.get(&node_id).copied().flatten().map(|matched| LogIndex::new(matched.index))
+    matched_entry(metrics, node_id).map(|matched| LogIndex::new(matched.index))
+}
+
+fn matched_entry(metrics: &RaftMetrics<TypeConfig>, node_id: NodeId) -> Option<LogId> {
+    *metrics.replication.as_ref()?.get(&node_id)?
 }
 
 impl Quorum {
-    /// Whether this node, as the leader, has had an answer from the member recently.
-    pub(super) fn is_heard(&self, metrics: &RaftMetrics<TypeConfig>, node_id: NodeId) -> bool {
+    /// Whether this node, as the leader, has had an answer from the member recently, and waits for no overdue one.
+    pub(super) fn is_up(&self, metrics: &RaftMetrics<TypeConfig>, node_id: NodeId) -> bool {
         let answered =
             metrics.heartbeat.as_ref().and_then(|heartbeat| heartbeat.get(&node_id).copied().flatten());
         answered.is_some_and(|answered| answered.elapsed() <= self.timeouts.member_silent)
+            && self.stores_entries(metrics, node_id)
+    }
+
+    /// Whether a quorum answers this node, as the leader, and stores its entries.
+    pub(super) fn has_quorum(&self, metrics: &RaftMetrics<TypeConfig>) -> bool {
+        let membership = metrics.membership_config.membership();
+        let is_alone = membership.voter_ids().eq([self.parts.me.node_id]);
+        // At the beginning of a term no answer can be overdue yet.
+        let is_late =
+            metrics.last_quorum_acked.is_some_and(|acked| acked.elapsed() > self.timeouts.member_silent);
+        is_alone
+            || !is_late
+                && is_quorum(membership.get_joint_config(), |voter| self.stores_entries(metrics, *voter))
+    }
+
+    fn stores_entries(&self, metrics: &RaftMetrics<TypeConfig>, node_id: NodeId) -> bool {
+        !self.overdue.is_owed_by(node_id, matched_entry(metrics, node_id))
     }
 }
 
@@ -50,7 +71,7 @@ impl Quorum {
 mod tests {
     use super::*;
     use crate::members::membership::PendingChange;
-    use crate::raft_types::{self, LogId, StoredMembership};
+    use crate::raft_types::{self, StoredMembership};
     use std::collections::BTreeSet;
     use std::sync::Arc;
 

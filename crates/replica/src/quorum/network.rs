@@ -1,18 +1,18 @@
 //! Carries the consensus library's messages over the transport's `append`, `ask` and `snapshot` connections.
 
 mod client;
-mod confirmations;
 mod frames;
 #[cfg(fuzzing)]
 pub(crate) mod fuzz;
 #[cfg(test)]
 pub(crate) mod kept;
 mod messages;
+mod overdue;
 mod server;
 mod snapshot_link;
 #[cfg(test)]
 mod tests;
 
 pub(super) use client::{PeerNetworks, PeerRequests};
-pub(super) use confirmations::Confirmations;
+pub(super) use overdue::OverdueEntries;
 pub(super) use server::{RaftServer, serve as serve_raft};

@@ -27,7 +27,7 @@ pub(super) const AGAIN_AFTER: Duration = Duration::from_millis(20);
 impl Quorum {
     /// Returns when the entry has its place in the log, or never will: so entries keep the order of these calls.
     ///
-    /// The library defers entries when its followers were silent for longer than an election takes. A disk may just be slow
+    /// The library defers entries when its followers were silent for longer than an election takes. They may just have stalled
     /// for a moment, so callers aren't refused: the entry is tried again until this node stops serving.
     pub(crate) async fn append(&self, bytes: EntryBytes, in_flight: &InFlight) -> AppendedEntry {
         let over = in_flight.over();

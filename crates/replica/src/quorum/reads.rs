@@ -6,8 +6,6 @@ use crate::log_answer::Refusal;
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 use kunci_process::timeout;
-use kunci_types::RaftTerm;
-use openraft::async_runtime::WatchReceiver;
 use openraft::errors::{LinearizableReadError, RaftError};
 use openraft::raft::ReadPolicy;
 use openraft::raft::linearizable_read::LinearizerOption;
@@ -66,24 +64,16 @@ impl Quorum {
         }
     }
 
-    /// The library sends the heartbeats and waits until the committed entries are applied. It can count a late answer for a newer
-    /// heartbeat, so `confirmations` checks the answers too.
+    /// The library sends the heartbeats, and waits until the committed entries are applied.
     async fn confirm_lead(&self) -> Result<(), Refusal> {
-        let metrics = self.raft.metrics();
-        let proof = self.confirmations.begin(RaftTerm::new(metrics.borrow_watched().current_term));
-        // Read-index only: a lease read isn't safe in this version of the library. The library's default wait is shorter than
-        // the time after which this node gives up its term, so a slow disk could end a read.
+        // Read-index only, since a lease read trusts the members' clocks. The library's default wait is shorter than the time
+        // after which this node gives up its term, so a short stall could end a read.
         let option = LinearizerOption::from(ReadPolicy::ReadIndex).with_wait_timeout(READ_WITHIN);
-        self.raft.ensure_linearizable(option).await.map_err(|error| match error {
+        self.raft.ensure_linearizable(option).await.map(drop).map_err(|error| match error {
             RaftError::APIError(LinearizableReadError::QuorumNotEnough(_)) => Refusal::NoQuorum,
             RaftError::APIError(LinearizableReadError::ForwardToLeader(_)) | RaftError::Fatal(_) => {
                 Refusal::NoLeader
             }
-        })?;
-        let members = Arc::clone(&metrics.borrow_watched().membership_config);
-        self.confirmations
-            .confirmed(proof, self.parts.me.node_id, members.membership().get_joint_config())
-            .await;
-        Ok(())
+        })
     }
 }

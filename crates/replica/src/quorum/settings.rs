@@ -33,17 +33,17 @@ pub(super) fn settings(config: &ReplicaConfig, me: LocalNode) -> Result<openraft
         election_timeout_min: election_min,
         election_timeout_max: election_max,
         enable_pre_vote: Some(true),
-        // A leader that can send but not receive stops sending by itself: after a second without answers its
-        // connections are dropped, and a new handshake needs both directions (see `transport`).
+        // A leader that can send but not receive stops sending by itself: it sends no heartbeat while one is unanswered, its
+        // connections are dropped after a second, and a new handshake needs both directions (see `transport`).
         quorum_loss_probe_interval: None,
-        // A leader that restarts has to win an election again.
+        // A leader that restarts waits like any other member. Otherwise it would stand for election at once, even if it has lost
+        // the end of its log (see `abstention`).
         enable_leader_restore: Some(false),
         // The replica triggers snapshots and purges itself (see `log_length`): snapshots by bytes, since an entry may hold one
         // command or thousands, and purges in small steps.
         snapshot_policy: SnapshotPolicy::Never,
         max_in_snapshot_log_to_keep: u64::MAX,
         max_payload_entries: 1_024,
-        replication_lag_threshold: 10,
         // A member whose disk lost the end of its log gets it again.
         allow_log_reversion: Some(true),
         ..openraft::Config::default()

@@ -7,8 +7,8 @@ use std::time::Duration;
 /// How long a member waits for the others.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct QuorumTimeouts {
-    /// A leader without answers from a quorum for this long acknowledges nothing, and counts a silent member as down. Answers wait
-    /// for the members' disks, so this is longer than a slow sync.
+    /// A leader without answers from a quorum for this long acknowledges nothing, and counts a silent member as down. Answers to
+    /// entries wait for the members' disks, so this is longer than a slow sync.
     pub(super) member_silent: Duration,
     /// A leader that was silent for this long may not lead any more, whatever the library last knew.
     pub(super) leader_silent: Duration,

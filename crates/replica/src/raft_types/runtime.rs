@@ -87,6 +87,14 @@ impl Instant for LocalInstant {
     fn now() -> Self {
         Self(kunci_process::now())
     }
+
+    fn checked_add(&self, duration: Duration) -> Option<Self> {
+        self.0.checked_add(duration).map(Self)
+    }
+
+    fn checked_sub(&self, duration: Duration) -> Option<Self> {
+        self.0.checked_sub(duration).map(Self)
+    }
 }
 
 impl Add<Duration> for LocalInstant {

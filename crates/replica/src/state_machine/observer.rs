@@ -80,6 +80,6 @@ impl ObservedContent {
     pub(crate) fn members(stored: &StoredMembership) -> Self {
         let membership = stored.membership();
         let voters = membership.get_joint_config().clone();
-        Self::Members { voters, learners: membership.learner_ids().collect() }
+        Self::Members { voters, learners: membership.non_write_voter_ids().collect() }
     }
 }

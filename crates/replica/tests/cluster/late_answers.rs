@@ -7,7 +7,7 @@ use std::time::Duration;
 use tokio::time::sleep;
 
 /// Checks guarantee S8 (no stale reads): the followers may have elected another leader since they answered. The first answer
-/// commits an entry, and the consensus library mistakes the second for an answer to its later notice of that commit.
+/// commits an entry. The second names the same entry as the later notice of that commit, and must not count as its answer.
 #[virtual_time::test]
 async fn responses_to_appends_sent_before_a_read_do_not_confirm_leadership_for_it() {
     const STEP: Duration = Duration::from_millis(30);

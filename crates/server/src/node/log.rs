@@ -14,8 +14,8 @@ use tracing_subscriber::layer::SubscriberExt as _;
 use tracing_subscriber::util::SubscriberInitExt as _;
 use tracing_subscriber::{EnvFilter, Layer, Registry, reload};
 
-/// Quiets libraries that log every step at `info`, and the consensus library, which warns of each heartbeat that a stopped member
-/// misses: twenty lines a second. Naming them in the log directives turns them on again.
+/// Quiets libraries that log every step at `info`, and the consensus library, which warns of each failed try to reach a stopped
+/// member: twenty lines a second. Naming them in the log directives turns them on again.
 const QUIET: &str = "openraft=error";
 
 /// How long a process that ends waits for its last lines to be read.

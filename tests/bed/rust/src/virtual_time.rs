@@ -4,13 +4,13 @@
 //! by one millisecond whenever that thread has nothing to do. So work takes no time, a stall of the machine isn't seen, a wait of
 //! ten seconds takes about one, and a test may assert how long something took.
 
+mod files;
+
+pub use files::HungDisk;
 pub use kunci_harness_macros::test;
 
+use files::InlineFiles;
 use kunci_process::Host;
-use kunci_process::files::{Access, FileLock, Files, OpenFile, Synced};
-use std::io;
-use std::path::{Path, PathBuf};
-use std::sync::Arc;
 use std::time::Duration;
 
 const TICK: Duration = Duration::from_millis(1);
@@ -50,36 +50,4 @@ fn run_here(test: impl Future<Output = ()>) {
 pub async fn promptly<T>(future: impl IntoFuture<Output = T>) -> T {
     assert!(kunci_process::Process::current().is_some(), "only a test in virtual time may bound a duration");
     tokio::time::timeout(Duration::from_secs(3), future).await.expect("it happens within 3 s")
-}
-
-/// The system's files, used on the caller's thread. Virtual time would pass while another thread works.
-#[derive(Debug)]
-struct InlineFiles(Arc<dyn Files>);
-
-macro_rules! delegate {
-    ($($name:ident($($argument:ident: $type:ty),*) -> $result:ty;)*) => {
-        $(fn $name(&self, $($argument: $type),*) -> $result { self.0.$name($($argument),*) })*
-    };
-}
-
-impl Files for InlineFiles {
-    fn blocks(&self) -> bool {
-        false
-    }
-
-    delegate! {
-        exists(path: &Path) -> bool;
-        is_folder(path: &Path) -> bool;
-        make_folder(path: &Path) -> io::Result<()>;
-        list(directory: &Path) -> io::Result<Vec<PathBuf>>;
-        read(path: &Path) -> io::Result<Vec<u8>>;
-        open(path: &Path, access: Access) -> io::Result<Arc<dyn OpenFile>>;
-        rename(from: &Path, to: &Path) -> io::Result<()>;
-        remove(path: &Path) -> io::Result<()>;
-        sync_folder(directory: &Path) -> Synced;
-        sync_way_to(directory: &Path) -> Synced;
-        lock(path: &Path) -> io::Result<FileLock>;
-        make_private(path: &Path) -> io::Result<bool>;
-        free_bytes(directory: &Path) -> io::Result<u64>;
-    }
 }

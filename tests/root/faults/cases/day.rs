@@ -5,8 +5,9 @@
 use super::scene::Scene;
 use crate::clock::{now_us, pause};
 use crate::earlier_release;
-use crate::testbed::{Node, command, endpoints, get};
+use crate::testbed::{Node, address, command, endpoints, get};
 use crate::workload::Plan;
+use kunci_harness::node::metrics_text;
 use kunci_harness::{program, until};
 use kunci_oracle::History;
 use std::path::PathBuf;
@@ -55,13 +56,33 @@ fn restart_with(scene: &mut Scene, number: usize, program: impl Into<PathBuf>) {
     scene.work_on();
 }
 
+fn term(node: usize) -> u64 {
+    let metrics = metrics_text(address(node));
+    metrics.lines().find_map(|line| line.strip_prefix("kunci_term ")).unwrap().parse().unwrap()
+}
+
+/// Hands the lead over in one election. If the voters didn't understand the successor's request, it would take two or more. On a busy
+/// machine that can happen too, so the hand-over is repeated.
+fn hand_over(scene: &Scene, from: usize, to: usize) {
+    let transfer =
+        |to| insist(scene, scene.testbed.count(), &format!("cluster transfer {to} --retry-timeout 30s"));
+    until(&format!("node {from} hands the lead to node {to} in one election"), || {
+        transfer(from);
+        let before = term(from);
+        transfer(to);
+        term(to) == before + 1
+    });
+}
+
 /// Upgrades the nodes so that each release leads nodes of the other release at some time. The first node is downgraded once.
 fn upgrade(scene: &mut Scene) {
     let count = scene.testbed.count();
     restart_with(scene, 1, program());
-    insist(scene, count, "cluster transfer 1 --retry-timeout 30s");
+    hand_over(scene, 2, 1);
     insist(scene, count, "cluster status");
     scene.work_on();
+    hand_over(scene, 1, 2);
+    hand_over(scene, 2, 1);
     restart_with(scene, 1, earlier_release());
     (1..=count).for_each(|number| restart_with(scene, number, program()));
     insist(scene, count, "cluster raise-level --yes --retry-timeout 30s");

@@ -15,8 +15,7 @@ use std::time::Duration;
 
 /// How often a leader checks whether a membership change is due.
 const TEND_EVERY: Duration = Duration::from_millis(250);
-/// A learner that lacks at most this many entries has caught up. The leader compares log indexes itself, because the consensus
-/// library can report a learner without any entries as ready.
+/// A learner that lacks at most this many entries has caught up.
 const CAUGHT_UP_LAG: u64 = 10;
 
 impl Quorum {
@@ -28,7 +27,7 @@ impl Quorum {
             return None;
         }
         if membership.is_joint {
-            // A change of the voters takes two steps, and the leader that began this one died between them.
+            // A replacement takes two steps, and the leader that began this one died between them.
             return Some(ChangeMembers::ReplaceAllVoters(membership.voters));
         }
         self.due_promotion(&membership).or_else(|| self.due_move(&membership))

@@ -5,7 +5,7 @@ mod append_stream;
 mod commit_notices;
 mod requests;
 
-use super::confirmations::Confirmations;
+use super::overdue::OverdueEntries;
 use super::snapshot_link;
 use crate::quorum::Snapshot;
 use crate::raft_types::{TypeConfig, Vote};
@@ -13,7 +13,7 @@ use crate::storage::snapshot_store::SnapshotFile;
 use append_link::{AppendLink, Broken};
 use commit_notices::with_fewer_notices;
 use futures::Stream;
-use kunci_transport::{Dialer, Member};
+use kunci_transport::{DialError, Dialer, Member, Purpose};
 use kunci_types::NodeId;
 use openraft::base::{BoxFuture, BoxStream};
 use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Timeout, Unreachable};
@@ -22,8 +22,8 @@ use openraft::network::{
     RaftNetworkFactory,
 };
 use openraft::raft::{
-    AppendEntriesRequest, SnapshotResponse, StreamAppendResult, TransferLeaderRequest,
-    TransferLeaderResponse, VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendResult, SnapshotResponse, TransferLeaderRequest, TransferLeaderResponse,
+    VoteRequest, VoteResponse,
 };
 pub(crate) use requests::{PeerRequestError, PeerRequests};
 use std::borrow::Cow;
@@ -39,28 +39,24 @@ const RETRY_LAST: Duration = Duration::from_millis(50);
 const SNAPSHOT_RETRY_LAST: Duration = Duration::from_secs(5);
 
 /// Makes the library's clients.
+#[derive(Clone)]
 pub(crate) struct PeerNetworks {
     dialer: Dialer,
     peer_requests: PeerRequests,
-    /// Records the members' answers to these clients, which prove that this node still leads.
-    pub(crate) confirmations: Confirmations,
+    /// A member that owes an answer for this long loses its connection.
+    silent_max: Duration,
+    /// The entries that were unanswered at such a time.
+    pub(crate) overdue: OverdueEntries,
 }
 
 impl PeerNetworks {
-    pub(crate) fn new(dialer: Dialer, peer_requests: PeerRequests) -> Self {
-        Self { dialer, peer_requests, confirmations: Confirmations::default() }
+    pub(crate) fn new(dialer: Dialer, peer_requests: PeerRequests, silent_max: Duration) -> Self {
+        Self { dialer, peer_requests, silent_max, overdue: OverdueEntries::default() }
     }
 
     fn client(&self, to: NodeId, member: &Member, retry_last: Duration) -> PeerClient {
-        let link = AppendLink::new(self.dialer.clone(), to, member.peer.clone(), self.confirmations.clone());
-        PeerClient {
-            to,
-            address: member.peer.clone(),
-            dialer: self.dialer.clone(),
-            peer_requests: self.peer_requests.clone(),
-            appends: Mutex::new(link),
-            retry_last,
-        }
+        let address = member.peer.clone();
+        PeerClient { networks: self.clone(), to, address, idle_link: Mutex::default(), retry_last }
     }
 }
 
@@ -80,18 +76,45 @@ impl RaftNetworkFactory<TypeConfig> for PeerNetworks {
 
 /// The client that one part of the library uses to reach one member.
 pub(crate) struct PeerClient {
+    networks: PeerNetworks,
     to: NodeId,
     /// The member's address, used if the roster has none.
     address: String,
-    dialer: Dialer,
-    peer_requests: PeerRequests,
-    /// Only one part of the library uses a client at a time: the lock is never waited for, it only lets the client
-    /// be shared between threads, which the library demands.
-    appends: Mutex<AppendLink>,
+    /// The connection between two streams of requests. The lock is never waited for: it only lets the client be shared between
+    /// threads, which the library demands.
+    idle_link: Mutex<Option<AppendLink>>,
     retry_last: Duration,
 }
 
 impl PeerClient {
+    fn idle_link(&mut self) -> &mut Option<AppendLink> {
+        self.idle_link.get_mut().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    async fn connect(&self) -> Result<AppendLink, DialError> {
+        let PeerNetworks { dialer, silent_max, .. } = &self.networks;
+        let address = address_of(dialer, self.to, &self.address);
+        Ok(AppendLink::over(dialer.connect(self.to, &address, Purpose::Append).await?, *silent_max))
+    }
+
+    /// Notes an overdue entry, and gives the error for the library. Its kind decides what the library does next: a timeout or a
+    /// network error lets it try again at once, for some times; after `Unreachable` it waits. None of them can hold up the
+    /// replication for good.
+    fn append_failed(&self, broken: Broken) -> RPCError<TypeConfig> {
+        match broken {
+            Broken::Connect(error) => Unreachable::new(&error).into(),
+            Broken::Refused(_) => Unreachable::new(&broken).into(),
+            Broken::Io(error) => NetworkError::new(&error).into(),
+            Broken::Closed => NetworkError::new(&broken).into(),
+            Broken::Silent { time, entry } => {
+                if let Some(entry) = entry {
+                    self.networks.overdue.note(self.to, entry);
+                }
+                self.timeout(RPCTypes::AppendEntries, time).into()
+            }
+        }
+    }
+
     fn ask_failed(&self, action: RPCTypes, error: &PeerRequestError) -> RPCError<TypeConfig> {
         match error {
             PeerRequestError::Slow { within } => self.timeout(action, *within).into(),
@@ -105,7 +128,7 @@ impl PeerClient {
     }
 
     fn timeout(&self, action: RPCTypes, timeout: Duration) -> Timeout<TypeConfig> {
-        Timeout { action, id: self.dialer.me().node_id, target: self.to, timeout }
+        Timeout { action, id: self.networks.dialer.me().node_id, target: self.to, timeout }
     }
 }
 
@@ -121,37 +144,24 @@ fn waits(last: Duration) -> impl Iterator<Item = Duration> {
 }
 
 impl NetStreamAppend<TypeConfig> for PeerClient {
+    /// The library's time limit is one heartbeat interval, which is shorter than a slow sync. `silent_max` is used instead.
     fn stream_append<'s, S>(
         &'s mut self,
         input: S,
-        option: RPCOption,
+        _option: RPCOption,
     ) -> BoxFuture<'s, Result<BoxStream<'s, Appended>, RPCError<TypeConfig>>>
     where
         S: Stream<Item = AppendEntriesRequest<TypeConfig>> + Send + Unpin + 'static,
     {
-        let link = self.appends.get_mut().unwrap_or_else(PoisonError::into_inner);
-        let (roster, to) = (self.dialer.roster().clone(), self.to);
+        let (roster, to) = (self.networks.dialer.roster().clone(), self.to);
         let input = Box::pin(with_fewer_notices(input, move || roster.has_clients(to)));
-        let answers = append_stream::run(link, input, option.soft_ttl());
+        let answers = append_stream::run(self, input);
         Box::pin(async move { Ok(answers) })
     }
 }
 
 /// What a stream of entries gives back.
-type Appended = Result<StreamAppendResult<TypeConfig>, RPCError<TypeConfig>>;
-
-/// The kind of error decides what the library does next: a timeout or a network error lets it try again at once, for some
-/// times; after `Unreachable` it waits. None of them can hold up the replication for good.
-fn append_failed(link: &AppendLink, broken: Broken) -> RPCError<TypeConfig> {
-    let (id, target) = (link.dialer().me().node_id, link.to());
-    match broken {
-        Broken::Connect(error) => Unreachable::new(&error).into(),
-        Broken::Refused(_) => Unreachable::new(&broken).into(),
-        Broken::Io(error) => NetworkError::new(&error).into(),
-        Broken::Closed => NetworkError::new(&broken).into(),
-        Broken::Silent(timeout) => Timeout { action: RPCTypes::AppendEntries, id, target, timeout }.into(),
-    }
-}
+type Appended = Result<AppendResult<TypeConfig>, RPCError<TypeConfig>>;
 
 /// `pre_vote` and `transfer_leader` must be implemented: the library's defaults for them look like success.
 impl NetVote<TypeConfig> for PeerClient {
@@ -160,7 +170,8 @@ impl NetVote<TypeConfig> for PeerClient {
         request: VoteRequest<TypeConfig>,
         option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, RPCError<TypeConfig>> {
-        let answer = self.peer_requests.vote(self.to, &self.address, &request, option.soft_ttl()).await;
+        let answer =
+            self.networks.peer_requests.vote(self.to, &self.address, &request, option.soft_ttl()).await;
         answer.map_err(|error| self.ask_failed(RPCTypes::Vote, &error))
     }
 
@@ -169,7 +180,8 @@ impl NetVote<TypeConfig> for PeerClient {
         request: VoteRequest<TypeConfig>,
         option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, RPCError<TypeConfig>> {
-        let answer = self.peer_requests.pre_vote(self.to, &self.address, &request, option.soft_ttl()).await;
+        let answer =
+            self.networks.peer_requests.pre_vote(self.to, &self.address, &request, option.soft_ttl()).await;
         answer.map_err(|error| self.ask_failed(RPCTypes::Vote, &error))
     }
 }
@@ -180,7 +192,8 @@ impl NetTransferLeader<TypeConfig> for PeerClient {
         request: TransferLeaderRequest<TypeConfig>,
         option: RPCOption,
     ) -> Result<TransferLeaderResponse<TypeConfig>, RPCError<TypeConfig>> {
-        let answer = self.peer_requests.transfer(self.to, &self.address, request, option.soft_ttl()).await;
+        let answer =
+            self.networks.peer_requests.transfer(self.to, &self.address, request, option.soft_ttl()).await;
         answer.map_err(|error| self.ask_failed(RPCTypes::TransferLeader, &error))
     }
 }
@@ -196,7 +209,7 @@ impl NetSnapshot<TypeConfig> for PeerClient {
         cancel: impl Future<Output = ReplicationClosed> + Send + 'static,
         _option: RPCOption,
     ) -> Result<SnapshotResponse<TypeConfig>, StreamingError<TypeConfig>> {
-        let sent = snapshot_link::send(&self.dialer, self.to, &self.address, vote, &snapshot);
+        let sent = snapshot_link::send(&self.networks.dialer, self.to, &self.address, vote, &snapshot);
         tokio::select! {
             biased;
             closed = cancel => Err(closed.into()),

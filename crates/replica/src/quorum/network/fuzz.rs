@@ -3,7 +3,9 @@
 //! No input may make a reader panic, and a decoded value must mean the same after it is encoded again.
 
 use super::frames::{ANSWER_BYTES_MAX, APPEND, check_append, check_term, untag};
+use super::messages::Candidacy;
 use super::snapshot_link::{self, SnapshotOffer, offset_and_bytes};
+use crate::members::FOUNDER;
 use crate::members::member_report::MemberReports;
 use crate::raft_types::encoding::Encoded;
 use crate::raft_types::{Payload, TypeConfig};
@@ -11,7 +13,7 @@ use bytes::Bytes;
 use kunci_core::command::Entry;
 use kunci_process::files::at_once;
 use kunci_transport::{Frame, PeerConnection};
-use openraft::raft::{AppendEntriesRequest, StreamAppendResult, TransferLeaderRequest, VoteRequest};
+use openraft::raft::{AppendEntriesRequest, AppendResult, TransferLeaderRequest};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::io::Cursor;
@@ -43,8 +45,8 @@ pub fn body(kind: u8, body: &[u8]) {
                 }
             }
         }
-        b'r' => drop(read::<(u64, Encoded<StreamAppendResult<TypeConfig>>)>(&frame)),
-        b'v' => drop(tagged::<Encoded<VoteRequest<TypeConfig>>>(&frame)),
+        b'r' => drop(read::<(u64, Encoded<AppendResult<TypeConfig>>)>(&frame)),
+        b'v' => drop(tagged::<Candidacy>(&frame).map(|asked| asked.into_request(Some(FOUNDER)))),
         b't' => drop(tagged::<Encoded<TransferLeaderRequest<TypeConfig>>>(&frame)),
         b'p' => drop(tagged::<MemberReports>(&frame)),
         b'w' => drop(tagged::<String>(&frame)),

@@ -1,6 +1,7 @@
 //! The frames that earlier releases sent: see tests/upgrade/README.md.
 
 use super::frames::{APPEND, PRE_VOTE, REFUSED, REPORT, TRANSFER, VOTE};
+use super::messages::Candidacy;
 use super::snapshot_link::{ANSWER, OFFER, ReceiverAnswer, SnapshotOffer, piece};
 use crate::members::member_report::{MemberReport, MemberReports, StateDigest};
 use crate::raft_types::encoding::Encoded;
@@ -11,7 +12,7 @@ use kunci_harness::releases;
 use kunci_transport::{Frame, Member, NodeVersion, PeerConnection};
 use kunci_types::{LogIndex, NodeId};
 use openraft::raft::{
-    AppendEntriesRequest, SnapshotResponse, StreamAppendError, StreamAppendResult, TransferLeaderError,
+    AppendEntriesRequest, AppendError, AppendResult, SnapshotResponse, TransferLeaderError,
     TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use serde::Serialize;
@@ -113,10 +114,10 @@ async fn appends_have_the_bytes_of_every_release() {
         entries,
         leader_commit: Some(id(299)),
     };
-    let answers: [StreamAppendResult<TypeConfig>; 3] = [
+    let answers: [AppendResult<TypeConfig>; 3] = [
         Ok(Some(id(303))),
-        Err(StreamAppendError::Conflict(id(300))),
-        Err(StreamAppendError::HigherVote(vote)),
+        Err(AppendError::Conflict { log_id: id(300), hint: None }),
+        Err(AppendError::HigherVote(vote)),
     ];
     let mut frames = vec![frame(APPEND, &(9_u64, Encoded(request))), frame(REFUSED, &"why".to_owned())];
     frames.extend(answers.map(|answer| frame(APPEND, &(9_u64, Encoded(answer)))));
@@ -130,7 +131,7 @@ async fn questions_have_the_bytes_of_every_release() {
     let reports = MemberReports { leader: Some(NODE), members: BTreeMap::from([(NODE, report())]) };
     let transferred: TransferLeaderResponse<TypeConfig> = Ok(());
     let frames = [
-        frame(PRE_VOTE, &(9_u64, Encoded(VoteRequest::<TypeConfig>::new(vote, last)))),
+        frame(PRE_VOTE, &(9_u64, Candidacy::of(&VoteRequest::new(vote, last)))),
         frame(VOTE, &(9_u64, Encoded(VoteResponse::<TypeConfig>::new(vote, last, true)))),
         frame(
             TRANSFER,
@@ -177,9 +178,9 @@ async fn all_other_variants_have_the_bytes_of_every_release_since_0_3_0() {
         entries,
         leader_commit: None,
     });
-    let appended: StreamAppendResult<TypeConfig> = Ok(None);
+    let appended: AppendResult<TypeConfig> = Ok(None);
     let successor =
-        VoteRequest::<TypeConfig> { vote: candidate, last_log_id: None, leadership_transfer: true };
+        VoteRequest { vote: candidate, last_log_id: None, leadership_transfer_from: Some(leader) };
     let refusal = VoteResponse::<TypeConfig>::new(leader, None, false);
     let transfer = TransferLeaderRequest::<TypeConfig>::new(leader, NODE, None);
     let not_transferred: [TransferLeaderResponse<TypeConfig>; 3] = [
@@ -193,7 +194,7 @@ async fn all_other_variants_have_the_bytes_of_every_release_since_0_3_0() {
     let mut frames = Vec::from(appends.map(|request| frame(APPEND, &(9_u64, Encoded(request)))));
     frames.extend([
         frame(APPEND, &(9_u64, Encoded(appended))),
-        frame(VOTE, &(9_u64, Encoded(successor))),
+        frame(VOTE, &(9_u64, Candidacy::of(&successor))),
         frame(VOTE, &(9_u64, Encoded(refusal))),
         frame(TRANSFER, &(9_u64, Encoded(transfer))),
         frame(REPORT, &(9_u64, stuck)),

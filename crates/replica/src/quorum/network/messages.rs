@@ -3,11 +3,11 @@
 //! postcard writes fields and variants by their position, so their order here is the peer protocol. `kept.rs` compares the bytes
 //! with those of earlier releases.
 
-use crate::raft_types::encoding::{Encode, LogIdForm, MembershipForm, VoteForm};
-use crate::raft_types::{Entry, EntryBytes, Payload, TypeConfig};
+use crate::raft_types::encoding::{self, Encode, LogIdForm, MembershipForm, VoteForm};
+use crate::raft_types::{Entry, EntryBytes, LogId, Payload, TypeConfig, Vote};
 use kunci_types::NodeId;
 use openraft::raft::{
-    AppendEntriesRequest, SnapshotResponse, StreamAppendError, StreamAppendResult, TransferLeaderError,
+    AppendEntriesRequest, AppendError, AppendResult, SnapshotResponse, TransferLeaderError,
     TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use serde::{Deserialize, Serialize};
@@ -86,54 +86,64 @@ pub(crate) enum AppendRefusalForm {
     HigherVote(VoteForm),
 }
 
-impl Encode for StreamAppendResult<TypeConfig> {
+impl Encode for AppendResult<TypeConfig> {
     /// After a success, the last entry that the member has in common with the leader.
     type Form = Result<Option<LogIdForm>, AppendRefusalForm>;
 
     fn to_form(&self) -> Self::Form {
         match self {
             Ok(matching) => Ok(matching.to_form()),
-            Err(StreamAppendError::Conflict(id)) => Err(AppendRefusalForm::Conflict(id.to_form())),
-            Err(StreamAppendError::HigherVote(vote)) => Err(AppendRefusalForm::HigherVote(vote.to_form())),
+            // The frame has no room for the hint. Without it, the leader finds the end of the member's log by a binary search.
+            Err(AppendError::Conflict { log_id, hint: _ }) => {
+                Err(AppendRefusalForm::Conflict(log_id.to_form()))
+            }
+            Err(AppendError::HigherVote(vote)) => Err(AppendRefusalForm::HigherVote(vote.to_form())),
         }
     }
 
     fn from_form(form: Self::Form) -> io::Result<Self> {
         Ok(match form {
             Ok(matching) => Ok(Encode::from_form(matching)?),
-            Err(AppendRefusalForm::Conflict(id)) => Err(StreamAppendError::Conflict(Encode::from_form(id)?)),
+            Err(AppendRefusalForm::Conflict(id)) => {
+                Err(AppendError::Conflict { log_id: Encode::from_form(id)?, hint: None })
+            }
             Err(AppendRefusalForm::HigherVote(vote)) => {
-                Err(StreamAppendError::HigherVote(Encode::from_form(vote)?))
+                Err(AppendError::HigherVote(Encode::from_form(vote)?))
             }
         })
     }
 }
 
-#[derive(Serialize, Deserialize)]
-pub(crate) struct VoteRequestForm {
-    vote: VoteForm,
-    last: Option<LogIdForm>,
-    /// Whether the leader has named this candidate as its successor. A voter then doesn't wait for the end of the leader's lease.
-    is_successor: bool,
+/// A request for a vote or a pre-vote.
+#[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Candidacy {
+    #[serde(with = "encoding")]
+    pub(super) vote: Vote,
+    #[serde(with = "encoding")]
+    pub(super) last: Option<LogId>,
+    /// Whether the leader of the term before has named this candidate as its successor. That leader's followers then don't wait
+    /// for the end of its lease.
+    pub(super) is_successor: bool,
 }
 
-impl Encode for VoteRequest<TypeConfig> {
-    type Form = VoteRequestForm;
-
-    fn to_form(&self) -> VoteRequestForm {
-        VoteRequestForm {
-            vote: self.vote.to_form(),
-            last: self.last_log_id.to_form(),
-            is_successor: self.leadership_transfer,
-        }
+impl Candidacy {
+    pub(super) fn of(request: &VoteRequest<TypeConfig>) -> Self {
+        let is_successor = request.leadership_transfer_from.is_some();
+        Self { vote: request.vote, last: request.last_log_id, is_successor }
     }
 
-    fn from_form(form: VoteRequestForm) -> io::Result<Self> {
-        Ok(Self {
-            vote: Encode::from_form(form.vote)?,
-            last_log_id: Encode::from_form(form.last)?,
-            leadership_transfer: form.is_successor,
-        })
+    /// The library's request at a voter that follows `leader`, or is that leader.
+    ///
+    /// The library wants the vote of the leader that named the successor, and compares it with the voter's own. The frame doesn't
+    /// have that vote, but a term has only one leader. If the voter is in any other term than the one before the candidate's, the
+    /// votes differ, and its leader's lease holds.
+    pub(super) fn into_request(self, leader: Option<NodeId>) -> VoteRequest<TypeConfig> {
+        let named_by = self.vote.leader_id.term.checked_sub(1).zip(leader).filter(|_| self.is_successor);
+        VoteRequest {
+            vote: self.vote,
+            last_log_id: self.last,
+            leadership_transfer_from: named_by.map(|(term, leader)| Vote::new_committed(term, leader)),
+        }
     }
 }
 

@@ -2,6 +2,9 @@
 
 mod appends;
 mod cluster;
+mod former_leader;
+mod lost_log;
+mod members;
 mod net;
 mod requests;
 mod rules;

@@ -9,6 +9,7 @@
 mod request_link;
 
 use super::super::frames::{PRE_VOTE, REFUSED, REPORT, TRANSFER, VOTE};
+use super::super::messages::Candidacy;
 use super::address_of;
 use crate::members::member_report::{MemberReport, MemberReports};
 use crate::raft_types::TypeConfig;
@@ -102,7 +103,7 @@ impl PeerRequests {
         request: &VoteRequest<TypeConfig>,
         within: Duration,
     ) -> Result<VoteResponse<TypeConfig>, PeerRequestError> {
-        self.ask(to, address, VOTE, &request.to_form(), within).await.map(|Encoded(answer)| answer)
+        self.ask(to, address, VOTE, &Candidacy::of(request), within).await.map(|Encoded(answer)| answer)
     }
 
     pub(super) async fn pre_vote(
@@ -112,7 +113,7 @@ impl PeerRequests {
         request: &VoteRequest<TypeConfig>,
         within: Duration,
     ) -> Result<VoteResponse<TypeConfig>, PeerRequestError> {
-        self.ask(to, address, PRE_VOTE, &request.to_form(), within).await.map(|Encoded(answer)| answer)
+        self.ask(to, address, PRE_VOTE, &Candidacy::of(request), within).await.map(|Encoded(answer)| answer)
     }
 
     async fn ask<Q: Serialize, A: DeserializeOwned>(

@@ -7,6 +7,7 @@ use super::super::frames::{
     ASK_BYTES_MAX, IDLE_MAX, IN_FLIGHT_MAX, PRE_VOTE, REFUSED, REPORT, TRANSFER, VOTE, check_speaker, frames,
     send_answer, untag,
 };
+use super::super::messages::Candidacy;
 use super::{RaftServer, ServeError};
 use crate::raft_types::TypeConfig;
 use crate::raft_types::encoding::Encoded;
@@ -15,7 +16,8 @@ use futures::stream::FuturesUnordered;
 use kunci_process::timeout;
 use kunci_transport::{Frame, Frames, PeerConnection, RosterStatus};
 use kunci_types::NodeId;
-use openraft::raft::{TransferLeaderRequest, VoteRequest};
+use openraft::async_runtime::WatchReceiver;
+use openraft::raft::TransferLeaderRequest;
 use serde::Serialize;
 use std::fmt::Display;
 
@@ -62,7 +64,8 @@ async fn answer(host: &RaftServer, from: NodeId, frame: Frame) -> Result<AnswerF
     }
     match question.kind {
         kind @ (VOTE | PRE_VOTE) => {
-            let Encoded::<VoteRequest<TypeConfig>>(request) = question.value()?;
+            let leader = raft.server_metrics().borrow_watched().current_leader;
+            let request = question.value::<Candidacy>()?.into_request(leader);
             if let Err(what) = check_speaker(from, &request.vote) {
                 return refused(tag, what);
             }

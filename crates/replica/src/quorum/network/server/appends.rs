@@ -14,12 +14,12 @@ use kunci_process::timeout;
 use kunci_transport::{BODY_BYTES_MAX, Frame, FrameWriter, Frames, PeerConnection};
 use kunci_types::NodeId;
 use openraft::errors::Fatal;
-use openraft::raft::{AppendEntriesRequest, StreamAppendResult};
+use openraft::raft::{AppendEntriesRequest, AppendResult};
 use std::collections::VecDeque;
 use std::pin::pin;
 use tokio::sync::mpsc;
 
-type Answer = Result<StreamAppendResult<TypeConfig>, Fatal<TypeConfig>>;
+type Answer = Result<AppendResult<TypeConfig>, Fatal<TypeConfig>>;
 
 pub(super) async fn serve(
     host: &RaftServer,

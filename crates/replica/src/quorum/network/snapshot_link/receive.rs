@@ -78,8 +78,7 @@ impl Receiving<'_> {
     /// Receives and installs the snapshot, and returns the final answer for the sender.
     async fn run(&mut self) -> Result<ReceiverAnswer, ServeError> {
         let half_received = self.host.half_received.clone();
-        // Held until the install has ended: the consensus library can panic when it gets a snapshot during the install of another
-        // (see `tests/two_installs.rs`).
+        // Held until the install has ended, so that a sender that tries again finds the snapshot there, and sends nothing.
         let mut half = self.sender.hear_working(half_received.lock()).await;
         if let Some(response) = self.needs_nothing() {
             return Ok(ReceiverAnswer::Done(response));

@@ -85,7 +85,7 @@ async fn a_lost_answer_wedges_nothing() {
     }
 }
 
-/// A heartbeat times out after 50 ms, but its answer has to wait for the follower's disk.
+/// The library's own time limit for an answer is 50 ms.
 #[virtual_time::test]
 async fn a_follower_whose_answers_take_300_ms_keeps_its_connections() {
     let cluster = Cluster::start().await;

@@ -5,7 +5,7 @@ pub(super) use kunci_harness::replica::until;
 use super::super::client::{PeerNetworks, PeerRequests};
 use super::super::server::{RaftServer, serve};
 use super::super::snapshot_link::PartialSnapshot;
-use super::net::{Net, me, member, roster};
+use super::net::{Net, SILENT_MAX, me, member, roster};
 use crate::members::member_report::MemberReports;
 use crate::quorum::Raft;
 use crate::quorum::abstention::Abstention;
@@ -73,7 +73,7 @@ impl Node {
         let endpoint = net.endpoint(id.get());
         let dialer = endpoint.dialer(me(id), roster());
         let peer_requests = PeerRequests::new(dialer.clone());
-        let networks = PeerNetworks::new(dialer.clone(), peer_requests.clone());
+        let networks = PeerNetworks::new(dialer.clone(), peer_requests.clone(), SILENT_MAX);
         let raft =
             Raft::new(id, Arc::new(settings(election_ms)), networks, log, state_machine).await.unwrap();
         let on_report = Arc::new(|from, _| MemberReports { leader: Some(from), ..MemberReports::default() });
@@ -180,7 +180,7 @@ fn settings(election_ms: u64) -> openraft::Config {
         snapshot_policy: SnapshotPolicy::Never,
         max_in_snapshot_log_to_keep: 0,
         purge_batch_size: 1_024,
-        replication_lag_threshold: 10,
+        allow_log_reversion: Some(true),
         ..openraft::Config::default()
     };
     settings.validate().unwrap()

@@ -1,5 +1,6 @@
 //! A network in memory whose links can be cut, made slow, and made to lose answers.
 
+use super::super::client::{PeerNetworks, PeerRequests};
 use futures::future::BoxFuture;
 use kunci_process::{Arrivals, Network, SimulatedNetwork, Stream};
 use kunci_transport::{
@@ -15,6 +16,9 @@ use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream, ReadHalf, WriteHalf};
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
+
+/// How long a member may owe an answer.
+pub(super) const SILENT_MAX: Duration = Duration::from_secs(1);
 
 /// A clone is another handle to the same network.
 #[derive(Clone, Default)]
@@ -115,6 +119,11 @@ impl Net {
 
     fn network(&self, node: u64) -> Network {
         Network::simulated(NodeLinks { net: self.clone(), node })
+    }
+
+    /// The library's clients for `node`, which has no endpoint.
+    pub(super) fn networks(&self, node: u64) -> PeerNetworks {
+        PeerNetworks::new(self.dialer(node), PeerRequests::new(self.dialer(node)), SILENT_MAX)
     }
 
     /// A dialer for `node`, which has no endpoint.

@@ -2,7 +2,8 @@
 
 use super::super::client::{PeerNetworks, PeerRequestError, PeerRequests};
 use super::super::frames::{PRE_VOTE, REFUSED, REPORT, VOTE, untag};
-use super::net::{Net, address, member};
+use super::super::messages::Candidacy;
+use super::net::{Net, SILENT_MAX, address, member};
 use crate::members::member_report::{MemberReport, MemberReports};
 use crate::raft_types::encoding::Encoded;
 use crate::raft_types::{TypeConfig, Vote};
@@ -81,7 +82,7 @@ async fn votes_of_many_clients_and_pulses_share_one_connection() {
         for _ in 0..10 {
             let (tag, frame) = question(&mut other_end).await;
             assert_eq!(
-                (frame.kind, frame.value::<Encoded<VoteRequest<TypeConfig>>>().unwrap().0),
+                (frame.kind, frame.value::<Candidacy>().unwrap().into_request(None)),
                 (PRE_VOTE, vote_request())
             );
             say(&mut other_end, PRE_VOTE, tag, &Encoded(granted())).await;
@@ -94,7 +95,8 @@ async fn votes_of_many_clients_and_pulses_share_one_connection() {
         }
     };
     let asking = async {
-        let mut networks = PeerNetworks::new(fixture.net.dialer(1), fixture.peer_requests.clone());
+        let mut networks =
+            PeerNetworks::new(fixture.net.dialer(1), fixture.peer_requests.clone(), SILENT_MAX);
         let option = || RPCOption::new(Duration::from_millis(200));
         for _ in 0..10 {
             let mut client = networks.new_client(NodeId::new(2), &member(2)).await;
@@ -111,7 +113,7 @@ async fn votes_of_many_clients_and_pulses_share_one_connection() {
 #[tokio::test(start_paused = true)]
 async fn a_pre_vote_without_an_answer_is_an_error_and_not_a_grant() {
     let mut fixture = fixture();
-    let mut client = PeerNetworks::new(fixture.net.dialer(1), fixture.peer_requests.clone())
+    let mut client = PeerNetworks::new(fixture.net.dialer(1), fixture.peer_requests.clone(), SILENT_MAX)
         .new_client(NodeId::new(2), &member(2))
         .await;
     let begun = Instant::now();

@@ -1,7 +1,8 @@
 //! Tests which messages and connections a node refuses from another node.
 
 use super::super::frames::{APPEND, PRE_VOTE, REFUSED, REPORT, TRANSFER, VOTE, check_append, untag};
-use super::cluster::Node;
+use super::super::messages::Candidacy;
+use super::cluster::{Node, until};
 use super::net::{Net, address, roster};
 use crate::members::member_report::{MemberReport, MemberReports};
 use crate::raft_types::encoding::{Encode as _, Encoded};
@@ -11,7 +12,7 @@ use kunci_harness::virtual_time;
 use kunci_transport::{Frame, Frames, Purpose};
 use kunci_types::{LogIndex, NodeId, RaftTerm};
 use openraft::impls::leader_id_std::LeaderId;
-use openraft::raft::{AppendEntriesRequest, StreamAppendResult, TransferLeaderRequest, VoteRequest};
+use openraft::raft::{AppendEntriesRequest, AppendResult, TransferLeaderRequest, VoteResponse};
 use std::time::Duration;
 use tokio::time::timeout;
 
@@ -50,7 +51,7 @@ async fn a_node_can_t_send_entries_in_the_name_of_another() {
     let mut connection = call(&net, Purpose::Append).await;
     let answer =
         exchange(&mut connection, &Frame::holding(APPEND, &(0_u64, Encoded(heartbeat(2)))).unwrap()).await;
-    assert!(answer.value::<(u64, Encoded<StreamAppendResult<TypeConfig>>)>().unwrap().1.0.is_ok());
+    assert!(answer.value::<(u64, Encoded<AppendResult<TypeConfig>>)>().unwrap().1.0.is_ok());
     assert!(node.host.roster.silent_for(NodeId::new(2)).is_some());
 
     let answer =
@@ -64,11 +65,11 @@ async fn a_node_can_t_send_entries_in_the_name_of_another() {
 async fn a_node_can_t_ask_for_votes_or_hand_the_lead_over_in_the_name_of_another() {
     let net = Net::default();
     let node = Node::start(&net, NodeId::new(1)).await;
-    let vote = VoteRequest::<TypeConfig>::new(vote_of(3, false), None);
+    let vote = Candidacy { vote: vote_of(3, false), last: None, is_successor: false };
     let transfer = TransferLeaderRequest::<TypeConfig>::new(vote_of(3, true), NodeId::new(1), None);
     let asked = |kind| match kind {
         TRANSFER => Frame::holding(kind, &(9_u64, transfer.to_form())),
-        _ => Frame::holding(kind, &(9_u64, vote.to_form())),
+        _ => Frame::holding(kind, &(9_u64, &vote)),
     };
     for kind in [VOTE, PRE_VOTE, TRANSFER] {
         let mut connection = call(&net, Purpose::Ask).await;
@@ -81,6 +82,24 @@ async fn a_node_can_t_ask_for_votes_or_hand_the_lead_over_in_the_name_of_another
         assert!(is_closed(&mut connection).await);
     }
     assert_eq!(node.term(), 0);
+}
+
+/// Node 3 leads in term 5. A request for term 7 was authorised by a leader of term 6, of which the voter knows nothing.
+#[virtual_time::test]
+async fn during_a_leader_s_lease_only_its_own_successor_gets_a_vote() {
+    let net = Net::default();
+    let node = Node::start(&net, NodeId::new(1)).await;
+    node.raft.append_entries(heartbeat(3)).await.unwrap().unwrap();
+    until("it follows", || node.leader() == Some(NodeId::new(3))).await;
+    let mut connection = call(&net, Purpose::Ask).await;
+
+    for (term, is_successor, is_granted) in [(6, false, false), (7, true, false), (6, true, true)] {
+        let candidacy = Candidacy { vote: Vote::new(term, NodeId::new(2)), last: None, is_successor };
+        let answer = exchange(&mut connection, &Frame::holding(VOTE, &(term, &candidacy)).unwrap()).await;
+
+        let Encoded::<VoteResponse<TypeConfig>>(answer) = untag(&answer).unwrap().1.value().unwrap();
+        assert_eq!(answer.vote_granted, is_granted, "{candidacy:?}");
+    }
 }
 
 /// The member connected before it was removed.
@@ -96,8 +115,8 @@ async fn a_member_that_was_removed_is_refused_on_a_connection_that_it_still_has(
     let members = [1, 3].map(NodeId::new).map(|id| (id, roster().member(id).unwrap()));
     node.host.roster.update(members.into());
     node.host.roster.note_ids_used(NodeId::new(3));
-    let vote = VoteRequest::<TypeConfig>::new(vote_of(2, false), None);
-    let answer = exchange(&mut connection, &Frame::holding(VOTE, &(2_u64, Encoded(vote))).unwrap()).await;
+    let vote = Candidacy { vote: vote_of(2, false), last: None, is_successor: false };
+    let answer = exchange(&mut connection, &Frame::holding(VOTE, &(2_u64, vote)).unwrap()).await;
     assert_eq!(untag(&answer).unwrap().1.value::<String>().unwrap(), "node 2 is no member any more");
     assert!(is_closed(&mut connection).await);
     assert_eq!(node.term(), 0);

@@ -1,6 +1,5 @@
 //! Tests sending snapshots to members that are too far behind to catch up from the log.
 
-use super::super::client::{PeerNetworks, PeerRequests};
 use super::super::snapshot_link::{
     ANSWER, OFFER, PIECE_BYTES, PartialSnapshot, ReceiverAnswer, SnapshotOffer, WINDOW_BYTES,
     offset_and_bytes, piece,
@@ -10,8 +9,9 @@ use super::net::{Net, address, member};
 use crate::quorum::Snapshot;
 use crate::raft_types::{LogId, TypeConfig, Vote};
 use kunci_harness::virtual_time;
-use kunci_transport::{EndpointGuard, Frame, Frames, Incoming, Purpose};
+use kunci_transport::{EndpointGuard, Frame, Frames, Incoming, Member, Purpose};
 use kunci_types::{LogIndex, NodeId, RaftTerm};
+use openraft::ChangeMembers;
 use openraft::errors::{ReplicationClosed, StreamingError};
 use openraft::impls::leader_id_std::LeaderId;
 use openraft::network::{NetSnapshot, RPCOption, RaftNetworkFactory};
@@ -48,9 +48,7 @@ pub(super) async fn send(
     snapshot: &Snapshot,
     cancel: impl Future<Output = ReplicationClosed> + Send + 'static,
 ) -> Sent {
-    let dialer = net.dialer(2);
-    let mut networks = PeerNetworks::new(dialer.clone(), PeerRequests::new(dialer));
-    let mut client = networks.new_snapshot_client(NodeId::new(1), &member(1)).await;
+    let mut client = net.networks(2).new_snapshot_client(NodeId::new(1), &member(1)).await;
     client.full_snapshot(vote, snapshot.clone(), cancel, RPCOption::new(Duration::from_millis(200))).await
 }
 
@@ -102,6 +100,33 @@ async fn a_transfer_that_is_cut_again_and_again_goes_on_where_it_was() {
     // Each connection brings at least one whole piece, and the last answer may get lost.
     assert!(connections >= 3, "{connections}");
     assert!(connections <= bytes / PIECE_BYTES as u64 + 2, "{connections} connections for {bytes} bytes");
+}
+
+/// The leader records a member's new version or address at any time, and the library then begins the transfer anew.
+#[virtual_time::test]
+async fn a_transfer_goes_on_where_it_was_when_the_member_is_described_anew() {
+    let cluster = Cluster::start().await;
+    let leader = cluster.leader().await;
+    let [behind, other] = cluster.others(leader);
+    [leader.id, other.id].iter().for_each(|peer| cluster.net.part(behind.id.get(), peer.get()));
+    leader.fill(15_000).await;
+    leader.snapshot_and_purge().await;
+    let bytes = leader.host.snapshots.newest().unwrap().bytes();
+    let route = cluster.net.route(leader.id, behind.id);
+    let before = route.bytes_there.load(Relaxed);
+    let sent = || route.bytes_there.load(Relaxed) - before;
+    route.late_back_ms.store(100, Relaxed);
+    [leader.id, other.id].iter().for_each(|peer| cluster.net.join(behind.id.get(), peer.get()));
+    until("half of the snapshot is sent", || sent() > bytes / 2).await;
+
+    let described = Member { priority: 5, ..member(behind.id.get()) };
+    let change = ChangeMembers::SetNodes(BTreeMap::from([(behind.id, described)]));
+    leader.raft.change_membership(change, false).await.unwrap();
+
+    cluster.all_applied(leader.applied()).await;
+    cluster.same_state();
+    assert_eq!(behind.came_in(leader.id, Purpose::Snapshot), 2);
+    assert!(sent() < bytes + WINDOW_BYTES, "{} bytes for a snapshot of {bytes}", sent());
 }
 
 /// The install takes longer than any time limit between two nodes.

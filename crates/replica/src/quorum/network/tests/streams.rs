@@ -1,17 +1,18 @@
 //! Tests successive streams of append requests over one persistent connection, against a scripted other end.
 
-use super::super::client::{PeerClient, PeerNetworks, PeerRequests};
+use super::super::client::PeerClient;
 use super::super::frames::{APPEND, REFUSED};
+use super::super::overdue::OverdueEntries;
 use super::net::{Net, member};
 use crate::raft_types::encoding::Encoded;
-use crate::raft_types::{LogId, TypeConfig, Vote};
+use crate::raft_types::{Entry, LogId, Payload, TypeConfig, Vote};
 use futures::{StreamExt, stream};
 use kunci_transport::{EndpointGuard, Frame, Frames, Incoming, Purpose};
 use kunci_types::{LogIndex, NodeId};
 use openraft::errors::RPCError;
 use openraft::impls::leader_id_std::LeaderId;
 use openraft::network::{NetStreamAppend, RPCOption, RaftNetworkFactory};
-use openraft::raft::{AppendEntriesRequest, StreamAppendError, StreamAppendResult};
+use openraft::raft::{AppendEntriesRequest, AppendError, AppendResult};
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 use tokio::sync::mpsc;
@@ -35,6 +36,7 @@ fn request(index: LogIndex) -> AppendEntriesRequest<TypeConfig> {
 struct Fixture {
     net: Net,
     client: PeerClient,
+    overdue: OverdueEntries,
     taken: mpsc::Receiver<Incoming>,
     _endpoint: EndpointGuard,
 }
@@ -43,11 +45,9 @@ struct Fixture {
 async fn fixture() -> Fixture {
     let net = Net::default();
     let (taken, endpoint) = net.scripted(2);
-    let dialer = net.dialer(1);
-    let client = PeerNetworks::new(dialer.clone(), PeerRequests::new(dialer))
-        .new_client(NodeId::new(2), &member(2))
-        .await;
-    Fixture { net, client, taken, _endpoint: endpoint }
+    let mut networks = net.networks(1);
+    let client = networks.new_client(NodeId::new(2), &member(2)).await;
+    Fixture { net, client, overdue: networks.overdue, taken, _endpoint: endpoint }
 }
 
 impl Fixture {
@@ -67,7 +67,7 @@ async fn accept(taken: &mut mpsc::Receiver<Incoming>) -> Other {
 async fn send(
     client: &mut PeerClient,
     indexes: &[u64],
-) -> Vec<Result<StreamAppendResult<TypeConfig>, RPCError<TypeConfig>>> {
+) -> Vec<Result<AppendResult<TypeConfig>, RPCError<TypeConfig>>> {
     let requests =
         stream::iter(indexes.iter().map(|index| request(LogIndex::new(*index))).collect::<Vec<_>>());
     client.stream_append(requests, option()).await.unwrap().collect().await
@@ -91,7 +91,7 @@ impl Other {
         request.prev_log_id.unwrap().index
     }
 
-    async fn say(&mut self, answer: StreamAppendResult<TypeConfig>) {
+    async fn say(&mut self, answer: AppendResult<TypeConfig>) {
         let frame = Frame::holding(APPEND, &(self.answered, Encoded(answer))).unwrap();
         self.answered += 1;
         self.frames.writer.send(&frame).await.unwrap();
@@ -151,31 +151,29 @@ async fn requests_are_sent_without_waiting_and_all_answers_come_before_the_end()
     assert_eq!(indexes.collect::<Vec<_>>(), [1, 2, 3]);
 }
 
-/// The library gives a heartbeat up after 50 ms, and a disk may take longer.
 #[tokio::test(start_paused = true)]
-async fn answers_to_a_stream_that_was_given_up_are_passed_over_and_the_connection_stays() {
+async fn a_stream_that_is_dropped_closes_its_connection_so_that_the_next_never_gets_its_answer() {
     let mut fixture = fixture().await;
-    let given_up = async {
-        let sent = timeout(Duration::from_millis(50), send(&mut fixture.client, &[1])).await;
-        assert!(sent.is_err());
-        let sent = timeout(Duration::from_millis(50), send(&mut fixture.client, &[2])).await;
-        assert!(sent.is_err());
-    };
-    let (mut other_end, ()) = tokio::join!(async { accept(&mut fixture.taken).await }, given_up);
-    let sending = send(&mut fixture.client, &[3]);
-    let (answers, ()) = tokio::join!(sending, other_end.answer(3));
-    assert_eq!(answers, [Ok(Ok(Some(log_id(LogIndex::new(3)))))]);
-    assert_eq!(fixture.made(), 1);
+    let dropped = timeout(Duration::from_millis(50), send(&mut fixture.client, &[1]));
+    let (dropped, ()) = tokio::join!(dropped, async { accept(&mut fixture.taken).await.end().await });
+    assert!(dropped.is_err());
+
+    let (answers, ()) = tokio::join!(send(&mut fixture.client, &[2]), async {
+        accept(&mut fixture.taken).await.answer(1).await;
+    });
+    assert_eq!(answers, [Ok(Ok(Some(log_id(LogIndex::new(2)))))]);
 }
 
 #[tokio::test(start_paused = true)]
 async fn after_a_conflict_or_a_higher_vote_the_next_stream_has_a_fresh_connection() {
     let mut fixture = fixture().await;
     let higher = Vote { leader_id: LeaderId { term: 7, voted_for: NodeId::new(3) }, committed: false };
-    for (nth, refusal) in
-        [StreamAppendError::Conflict(log_id(LogIndex::new(1))), StreamAppendError::HigherVote(higher)]
-            .into_iter()
-            .enumerate()
+    for (nth, refusal) in [
+        AppendError::Conflict { log_id: log_id(LogIndex::new(1)), hint: None },
+        AppendError::HigherVote(higher),
+    ]
+    .into_iter()
+    .enumerate()
     {
         let sending = send(&mut fixture.client, &[1, 2]);
         let answering = async {
@@ -191,44 +189,21 @@ async fn after_a_conflict_or_a_higher_vote_the_next_stream_has_a_fresh_connectio
     }
 }
 
-/// A late refusal belongs to the stream that was given up, never to the next one.
-#[tokio::test(start_paused = true)]
-async fn a_refusal_for_an_earlier_stream_is_not_taken_for_this_one_and_the_request_goes_out_again() {
-    let mut fixture = fixture().await;
-    let given_up = async {
-        assert!(timeout(Duration::from_millis(50), send(&mut fixture.client, &[1])).await.is_err());
-    };
-    let (mut other_end, ()) = tokio::join!(async { accept(&mut fixture.taken).await }, given_up);
-    let sending = send(&mut fixture.client, &[2]);
-    let answering = async {
-        assert_eq!(other_end.index_of_next().await, 1);
-        other_end.say(Err(StreamAppendError::Conflict(log_id(LogIndex::new(1))))).await;
-        let mut fresh = accept(&mut fixture.taken).await;
-        fresh.answer(1).await;
-    };
-    let (answers, ()) = tokio::join!(sending, answering);
-    assert_eq!(answers, [Ok(Ok(Some(log_id(LogIndex::new(2)))))]);
-}
-
 /// If an answer is lost, the next answer must not be taken for it: the library treats an answered heartbeat as proof that this
 /// node led when the heartbeat was sent.
 #[tokio::test(start_paused = true)]
-async fn an_out_of_sequence_response_is_discarded_and_the_connection_replaced() {
+async fn an_out_of_sequence_response_is_an_error() {
     let mut fixture = fixture().await;
-    let given_up = async {
-        assert!(timeout(Duration::from_millis(50), send(&mut fixture.client, &[1])).await.is_err());
-    };
-    let (mut other_end, ()) = tokio::join!(accept(&mut fixture.taken), given_up);
-    let sending = send(&mut fixture.client, &[2]);
     let answering = async {
+        let mut other_end = accept(&mut fixture.taken).await;
         assert_eq!(other_end.index_of_next().await, 1);
         assert_eq!(other_end.index_of_next().await, 2);
         other_end.answered += 1;
         other_end.say(Ok(Some(log_id(LogIndex::new(2))))).await;
-        accept(&mut fixture.taken).await.answer(1).await;
+        other_end.end().await;
     };
-    let (answers, ()) = tokio::join!(sending, answering);
-    assert_eq!(answers, [Ok(Ok(Some(log_id(LogIndex::new(2)))))]);
+    let (answers, ()) = tokio::join!(send(&mut fixture.client, &[1, 2]), answering);
+    assert!(matches!(&answers[..], [Err(RPCError::Network(_))]), "{answers:?}");
 }
 
 #[tokio::test(start_paused = true)]
@@ -280,29 +255,32 @@ async fn a_member_that_owes_an_answer_for_a_second_is_given_up_and_for_300_ms_is
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_member_that_can_t_be_reached_is_unreachable() {
-    let net = Net::default();
-    let dialer = net.dialer(1);
-    let mut client = PeerNetworks::new(dialer.clone(), PeerRequests::new(dialer))
-        .new_client(NodeId::new(2), &member(2))
-        .await;
-    let answers = send(&mut client, &[1]).await;
-    assert!(matches!(&answers[..], [Err(RPCError::Unreachable(_))]), "{answers:?}");
+async fn a_member_that_was_silent_about_an_entry_owes_it_until_it_has_acknowledged_it() {
+    let mut fixture = fixture().await;
+    let id = |index| log_id(LogIndex::new(index));
+    let with_entry = |index| AppendEntriesRequest {
+        entries: vec![Entry { log_id: id(index), payload: Payload::Blank }],
+        ..request(LogIndex::new(index - 1))
+    };
+    let requests = stream::iter([with_entry(5), request(LogIndex::new(5)), with_entry(6), with_entry(7)]);
+    let sending = fixture.client.stream_append(requests, option()).await.unwrap().count();
+
+    tokio::join!(sending, async {
+        let mut other_end = accept(&mut fixture.taken).await;
+        other_end.answer(1).await;
+        other_end.end().await;
+    });
+
+    let owes = |matched| fixture.overdue.is_owed_by(NodeId::new(2), Some(id(matched)));
+    assert_eq!([5, 6].map(owes), [true, false]);
 }
 
-/// A heartbeat times out after 50 ms. A handshake with a distant node may take longer, and must still finish.
 #[tokio::test(start_paused = true)]
-async fn a_handshake_that_outlasts_the_heartbeat_timeout_still_completes() {
-    let mut fixture = fixture().await;
-    fixture.net.route(NodeId::new(1), NodeId::new(2)).late_back_ms.store(120, Relaxed);
-    let beats = async {
-        for index in 0..10 {
-            drop(timeout(Duration::from_millis(50), send(&mut fixture.client, &[index])).await);
-        }
-    };
-    let (mut other_end, ()) = tokio::join!(async { accept(&mut fixture.taken).await }, beats);
-    assert!(other_end.index_of_next().await < 9);
-    assert_eq!(fixture.made(), 1);
+async fn a_member_that_can_t_be_reached_is_unreachable() {
+    let net = Net::default();
+    let mut client = net.networks(1).new_client(NodeId::new(2), &member(2)).await;
+    let answers = send(&mut client, &[1]).await;
+    assert!(matches!(&answers[..], [Err(RPCError::Unreachable(_))]), "{answers:?}");
 }
 
 #[tokio::test(start_paused = true)]

@@ -1,8 +1,4 @@
-//! A snapshot that comes while another is being installed: this reproduces a panic in the consensus library.
-//!
-//! The library forgets the ids of the entries that a snapshot covers as soon as it accepts the snapshot, but installs it only after
-//! all its earlier commands. If it applies entries in between, it panics. Only an install keeps its commands waiting for long
-//! enough. A purge after a snapshot of our own can't do it, since that covers only what is applied.
+//! A snapshot that comes while another is being installed, with entries to apply in between.
 
 use super::cluster::{Node, until};
 use super::net::Net;
@@ -10,7 +6,6 @@ use super::snapshots::{send, source, vote};
 use crate::quorum::Snapshot;
 use crate::raft_types::{Entry, LogId, Payload, TypeConfig};
 use kunci_types::{NodeId, RaftTerm};
-use openraft::errors::Fatal;
 use openraft::raft::AppendEntriesRequest;
 use std::future::pending;
 use std::pin::pin;
@@ -35,7 +30,7 @@ async fn overlapping<T>(install: impl AsyncFn(&Net, &Node, &Snapshot) -> T) -> (
         })
     };
     let entries = (0..20).map(|index| Entry { log_id: id(index), payload: Payload::Blank });
-    assert!(append(1, None, entries.collect()).await.unwrap().is_success());
+    assert!(append(1, None, entries.collect()).await.unwrap().is_ok());
 
     // Holding the state's lock blocks the install.
     let (machine, (go_on, held)) = (Arc::clone(&node.machine), std::sync::mpsc::sync_channel(0));
@@ -63,13 +58,13 @@ async fn overlapping<T>(install: impl AsyncFn(&Net, &Node, &Snapshot) -> T) -> (
     tokio::join!(install(&net, &node, &small), meanwhile)
 }
 
-/// When this fails, the library's bug has been fixed.
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
-async fn the_consensus_library_panics_when_two_snapshot_installs_overlap() {
+async fn the_consensus_library_installs_both() {
     let installed = overlapping(async |_, node, snapshot| {
         node.raft.install_full_snapshot(vote(RaftTerm::new(5), 2), snapshot.clone()).await
     });
-    assert_eq!(installed.await.1, Err(Fatal::Panicked));
+    let (small, large) = installed.await;
+    assert!(small.is_ok() && large.is_ok(), "{small:?} {large:?}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
