@@ -33,8 +33,8 @@ pub(super) fn settings(config: &ReplicaConfig, me: LocalNode) -> Result<openraft
         election_timeout_min: election_min,
         election_timeout_max: election_max,
         enable_pre_vote: Some(true),
-        // A leader that can send but not receive stops sending by itself: it sends no heartbeat while one is unanswered, its
-        // connections are dropped after a second, and a new handshake needs both directions (see `transport`).
+        // A leader that can send but not receive stops sending by itself: after a second without answers its
+        // connections are dropped, and a new handshake needs both directions (see `transport`).
         quorum_loss_probe_interval: None,
         // A leader that restarts waits like any other member. Otherwise it would stand for election at once, even if it has lost
         // the end of its log (see `abstention`).

@@ -3,6 +3,7 @@
 mod append_link;
 mod append_stream;
 mod commit_notices;
+mod heartbeats;
 mod requests;
 
 use super::overdue::OverdueEntries;
@@ -12,7 +13,7 @@ use crate::raft_types::{TypeConfig, Vote};
 use crate::storage::snapshot_store::SnapshotFile;
 use append_link::{AppendLink, Broken};
 use commit_notices::with_fewer_notices;
-use futures::Stream;
+use futures::{Stream, StreamExt as _};
 use kunci_transport::{DialError, Dialer, Member, Purpose};
 use kunci_types::NodeId;
 use openraft::base::{BoxFuture, BoxStream};
@@ -56,7 +57,14 @@ impl PeerNetworks {
 
     fn client(&self, to: NodeId, member: &Member, retry_last: Duration) -> PeerClient {
         let address = member.peer.clone();
-        PeerClient { networks: self.clone(), to, address, idle_link: Mutex::default(), retry_last }
+        PeerClient {
+            networks: self.clone(),
+            to,
+            address,
+            idle_link: Mutex::default(),
+            retry_last,
+            is_for_heartbeats: false,
+        }
     }
 }
 
@@ -67,6 +75,10 @@ impl RaftNetworkFactory<TypeConfig> for PeerNetworks {
 
     async fn new_client(&mut self, target: NodeId, node: &Member) -> PeerClient {
         self.client(target, node, RETRY_LAST)
+    }
+
+    async fn new_heartbeat_client(&mut self, target: NodeId, node: &Member) -> PeerClient {
+        PeerClient { is_for_heartbeats: true, ..self.client(target, node, RETRY_LAST) }
     }
 
     async fn new_snapshot_client(&mut self, target: NodeId, node: &Member) -> PeerClient {
@@ -84,6 +96,7 @@ pub(crate) struct PeerClient {
     /// threads, which the library demands.
     idle_link: Mutex<Option<AppendLink>>,
     retry_last: Duration,
+    is_for_heartbeats: bool,
 }
 
 impl PeerClient {
@@ -148,14 +161,17 @@ impl NetStreamAppend<TypeConfig> for PeerClient {
     fn stream_append<'s, S>(
         &'s mut self,
         input: S,
-        _option: RPCOption,
+        option: RPCOption,
     ) -> BoxFuture<'s, Result<BoxStream<'s, Appended>, RPCError<TypeConfig>>>
     where
         S: Stream<Item = AppendEntriesRequest<TypeConfig>> + Send + Unpin + 'static,
     {
-        let (roster, to) = (self.networks.dialer.roster().clone(), self.to);
-        let input = Box::pin(with_fewer_notices(input, move || roster.has_clients(to)));
-        let answers = append_stream::run(self, input);
+        let answers = if self.is_for_heartbeats {
+            heartbeats::run(self, input, option.hard_ttl())
+        } else {
+            let (roster, to) = (self.networks.dialer.roster().clone(), self.to);
+            append_stream::run(self, with_fewer_notices(input, move || roster.has_clients(to)).boxed())
+        };
         Box::pin(async move { Ok(answers) })
     }
 }

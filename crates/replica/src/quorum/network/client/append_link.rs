@@ -27,6 +27,8 @@ pub(super) struct AppendLink {
     /// The requests whose answers are still to come, oldest first.
     owed: VecDeque<PendingAnswer>,
     owed_bytes: usize,
+    /// How many of the oldest answers in `owed` nobody waits for.
+    unwanted: usize,
     next_number: u64,
     /// When the last answer came, or else when the oldest request in `owed` was sent.
     progress: Instant,
@@ -68,15 +70,21 @@ impl AppendLink {
             writer,
             owed: VecDeque::new(),
             owed_bytes: 0,
+            unwanted: 0,
             next_number: 0,
             progress: kunci_process::now(),
             silent_max,
         }
     }
 
-    /// Whether every request has its answer.
+    /// Has the answers to all requests so far passed over.
+    pub(super) fn passing_over_owed(self) -> Self {
+        Self { unwanted: self.owed.len(), ..self }
+    }
+
+    /// Whether no answer is waited for.
     pub(super) fn is_idle(&self) -> bool {
-        self.owed.is_empty()
+        self.owed.len() == self.unwanted
     }
 
     /// Whether another request may go out now.
@@ -89,12 +97,12 @@ impl AppendLink {
     pub(super) async fn send(&mut self, request: &AppendEntriesRequest<TypeConfig>) -> Result<(), Broken> {
         let frame = Frame::holding(APPEND, &(self.next_number, request.to_form()))?;
         let (bytes, first_entry) = (frame.body.len(), request.entries.first().map(|entry| entry.log_id));
-        let was_idle = self.is_idle();
+        let is_first = self.owed.is_empty();
         self.owed.push_back(PendingAnswer { number: self.next_number, bytes, first_entry });
         self.owed_bytes += bytes;
         self.next_number += 1;
         timeout(self.time_allowed(), self.writer.send(&frame)).await.map_err(|_| self.silence())??;
-        if was_idle {
+        if is_first {
             self.progress = kunci_process::now();
         }
         Ok(())
@@ -102,7 +110,16 @@ impl AppendLink {
 
     /// Waits for the next answer. While none is to come, it waits for the connection to end. Cancel-safe.
     pub(super) async fn answer(&mut self) -> Result<AppendResult<TypeConfig>, Broken> {
-        let frame = if self.is_idle() {
+        while self.unwanted > 0 {
+            // After a refusal the other end answers nothing more.
+            self.any_answer().await?.map_err(|_| Broken::Closed)?;
+            self.unwanted -= 1;
+        }
+        self.any_answer().await
+    }
+
+    async fn any_answer(&mut self) -> Result<AppendResult<TypeConfig>, Broken> {
+        let frame = if self.owed.is_empty() {
             self.answers.next().await
         } else {
             let deadline = self.progress + self.time_allowed();

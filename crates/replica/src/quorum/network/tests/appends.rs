@@ -105,6 +105,23 @@ async fn a_follower_whose_answers_take_300_ms_keeps_its_connections() {
     assert_eq!(cluster.leader().await.term(), term);
 }
 
+/// Without heartbeats, a follower would stand for election after about 600 ms.
+#[virtual_time::test]
+async fn followers_whose_answers_are_held_up_for_900_ms_go_on_hearing_their_leader() {
+    let cluster = Cluster::start_with(150).await;
+    let leader = cluster.leader().await;
+    leader.write(Vec::new()).await;
+    let term = leader.term();
+    let routes = cluster.others(leader).map(|other| cluster.net.route(leader.id, other.id));
+
+    routes.iter().for_each(|route| route.late_back_ms.store(900, Relaxed));
+    sleep(Duration::from_millis(800)).await;
+    routes.iter().for_each(|route| route.late_back_ms.store(0, Relaxed));
+    sleep(Duration::from_millis(500)).await;
+
+    assert!(cluster.nodes.iter().all(|node| (node.term(), node.leader()) == (term, Some(leader.id))));
+}
+
 /// The old leader reconnects, and truncates the entries that never reached a quorum.
 #[virtual_time::test]
 async fn a_leader_that_was_cut_off_follows_the_new_one_and_drops_what_only_it_had() {

@@ -164,6 +164,31 @@ async fn a_stream_that_is_dropped_closes_its_connection_so_that_the_next_never_g
     assert_eq!(answers, [Ok(Ok(Some(log_id(LogIndex::new(2)))))]);
 }
 
+/// An answer proves that this node led when the heartbeat was sent, so that of an earlier repeat must not count for the next.
+#[tokio::test(start_paused = true)]
+async fn a_heartbeat_is_repeated_until_it_is_answered_and_the_answers_to_repeats_are_passed_over() {
+    let mut fixture = fixture().await;
+    let mut client = fixture.net.networks(1).new_heartbeat_client(NodeId::new(2), &member(2)).await;
+    let sending = async { [send(&mut client, &[1]).await, send(&mut client, &[2]).await] };
+    let answering = async {
+        let mut other_end = accept(&mut fixture.taken).await;
+        for _ in 0..3 {
+            assert_eq!(other_end.index_of_next().await, 1);
+        }
+        other_end.say(Ok(Some(log_id(LogIndex::new(1))))).await;
+        assert_eq!(other_end.index_of_next().await, 2);
+        for index in [1, 1, 2] {
+            other_end.say(Ok(Some(log_id(LogIndex::new(index))))).await;
+        }
+        other_end
+    };
+
+    let (answers, _other_end) = tokio::join!(sending, answering);
+
+    assert_eq!(answers, [1, 2].map(|index| vec![Ok(Ok(Some(log_id(LogIndex::new(index)))))]));
+    assert_eq!(fixture.made(), 1);
+}
+
 #[tokio::test(start_paused = true)]
 async fn after_a_conflict_or_a_higher_vote_the_next_stream_has_a_fresh_connection() {
     let mut fixture = fixture().await;
