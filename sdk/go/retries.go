@@ -15,10 +15,11 @@ import (
 )
 
 const (
-	// tryAnswerWithin is the time in which a node proposes or refuses an acquire that doesn't wait.
-	tryAnswerWithin = 2 * time.Second
-	// waitedAnswerWithin is how long an answer may take after the wait.
-	waitedAnswerWithin = 5 * time.Second
+	// answerWithin is how long an answer may take after the wait. In this time a node proposes or refuses an acquire
+	// that doesn't wait.
+	answerWithin = 2 * time.Second
+	// decidedWithin is how long all tries may take after the wait, however short the retry timeout is.
+	decidedWithin = 5 * time.Second
 	// waitedLong is the time after which a try may have been a wait in the queue.
 	waitedLong = time.Second
 	// pauseMax is the longest pause from a refusal to the next try.
@@ -93,15 +94,22 @@ func (tries *retries) over() *Error {
 
 // decide repeats an acquire or a begin until a node decides it, every connection has failed, or time is up.
 func (c *cell) decide(ctx context.Context, request *wire.Request, tries *retries) (links.Reply, *Error) {
-	// A wait without limit has neither bound: its connection notices when the node is gone.
-	var each, all time.Duration
-	if request.Try {
-		each, all = tryAnswerWithin, tries.limit
-	} else if request.Wait > 0 {
-		each, all = request.Wait+waitedAnswerWithin, request.Wait+tries.limit
+	// A wait without limit has no bound: its connection notices when the node is gone.
+	var wait, each, all time.Duration
+	if !request.Try {
+		wait = request.Wait
 	}
-	began := time.Now()
-	round := c.pool.Start(ctx, request, each)
+	began, limited := time.Now(), ctx
+	endsAt := began.Add(wait + max(tries.limit, decidedWithin))
+	if request.Try || wait > 0 {
+		each, all = wait+answerWithin, wait+tries.limit
+		var cancel context.CancelFunc
+		limited, cancel = context.WithDeadline(ctx, endsAt)
+		defer cancel()
+	}
+	// A try at the last moment would only turn a certain refusal into an unknown outcome.
+	hasNoTimeAfter := func(pause time.Duration) bool { return all > 0 && time.Until(endsAt) <= pause+wire.Pause }
+	round := c.pool.Start(limited, request, each)
 	defer round.Close()
 	// All connections can break at once although the nodes are there. So each is made again before
 	// they count as unreachable.
@@ -122,7 +130,9 @@ func (c *cell) decide(ctx context.Context, request *wire.Request, tries *retries
 				tries.waited()
 				mayBeCut = true
 			}
-			continue
+			if !hasNoTimeAfter(0) {
+				continue
+			}
 		case *links.UndecidedError:
 			if long {
 				tries.waited()
@@ -135,7 +145,7 @@ func (c *cell) decide(ctx context.Context, request *wire.Request, tries *retries
 			}
 			mayBeCut = false
 		}
-		if late || !mayRetry {
+		if late || !mayRetry || hasNoTimeAfter(pause) {
 			return links.Reply{}, tries.over()
 		}
 		round.Again()

@@ -45,7 +45,8 @@ export interface ClientOptions extends DeprecatedClientOptions {
   readonly owner?: string | undefined;
   /**
    * The retry timeout, in milliseconds: how long an acquire is retried while servers answer that they are unavailable,
-   * for example during a leader election. The default is 5,000.
+   * for example during a leader election. The default is 5,000. An acquire that gets no answer fails this long after
+   * its wait, or 5 s after it if that is later.
    */
   readonly retryTimeoutMs?: number | undefined;
   /**

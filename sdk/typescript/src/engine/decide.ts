@@ -8,10 +8,10 @@ import type { Wait } from "../wire/request.js";
 import type { Settings } from "./engine.js";
 import type { Retries } from "./retries.js";
 
-/** How long the answer to a try may take. A server refuses one that it couldn't propose within 2 s. */
+/** How long an answer may take after the wait. A server refuses a try that it couldn't propose within 2 s. */
 const ANSWER_WITHIN_MS = 2_000;
-/** How long the answer may take after the wait. */
-const WAITED_ANSWER_WITHIN_MS = 5_000;
+/** How long all tries may take after the wait, however short the retry timeout is. */
+const DECIDED_WITHIN_MS = 5_000;
 /** A try that took this long has reached a server. */
 const WAITED_LONG_MS = 1_000;
 
@@ -23,7 +23,7 @@ interface Asking {
 }
 
 export function answerWithinMs(wait: Wait): number {
-  return wait === "try" ? ANSWER_WITHIN_MS : wait + WAITED_ANSWER_WITHIN_MS;
+  return (wait === "try" ? 0 : wait) + ANSWER_WITHIN_MS;
 }
 
 /** Throws when the retry timeout is over, when no server can be reached, or at the cancellation. */
@@ -31,6 +31,9 @@ export async function decide(asking: Asking, { retryTimeoutMs, outageMs }: Setti
   const { round, retries, wait, cancellation } = asking;
   // A single slow try may have been a wait in the queue, but all tries together have a limit.
   const giveUpAt = steadyNow() + (wait === "try" ? 0 : wait) + retryTimeoutMs + outageMs;
+  round.endsAt = giveUpAt + Math.max(DECIDED_WITHIN_MS - retryTimeoutMs, 0);
+  // A try at the last moment would only turn a certain refusal into an unknown outcome.
+  const hasTimeAfter = (pauseMs: number) => steadyNow() + pauseMs + PAUSE_MS < round.endsAt;
   // All connections can break at one moment although the servers are there, so each is made once more.
   let mayBeCut = true;
   for (;;) {
@@ -49,12 +52,14 @@ export async function decide(asking: Asking, { retryTimeoutMs, outageMs }: Setti
       mayBeCut = true;
     }
     if (attempt.type !== "none_left") retries.note(attempt);
-    if (attempt.type === "failed") continue;
-    if (now >= giveUpAt) throw retries.error();
+    if (attempt.type === "failed" && hasTimeAfter(0)) continue;
+    if (attempt.type === "failed" || now >= giveUpAt) throw retries.error();
     if (attempt.type === "passing") mayBeCut = true;
     else if (mayBeCut && retries.certainty === "unknown") mayBeCut = false;
     else retries.outlast(outageMs, now);
+    const pauseMs = attempt.type === "passing" ? retries.pauseAfter(attempt, now) : PAUSE_MS;
+    if (!hasTimeAfter(pauseMs)) throw retries.error();
     round.beginAnew();
-    await round.pause(attempt.type === "passing" ? retries.pauseAfter(attempt, now) : PAUSE_MS, cancellation);
+    await round.pause(pauseMs, cancellation);
   }
 }

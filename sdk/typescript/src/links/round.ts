@@ -1,6 +1,7 @@
 // Runs the attempts of one request, one on each connection. It follows redirects and accepts late answers.
 
 import type { Cancellation } from "../cancellation.js";
+import { steadyNow } from "../timers.js";
 import type { Announcement, Outcome } from "../wire/answer.js";
 import { BEST_EFFORT, PAUSE_MS, pauseOf, type Refusal } from "../wire/refusal.js";
 import type { LeaderRequest } from "../wire/request.js";
@@ -50,6 +51,8 @@ export class Round {
   onLate: ((decided: Decided) => void) | undefined;
   /** Whether the round has turned to a new leader while a call that may take effect had no answer. */
   wasResent = false;
+  /** No call is waited for beyond this time of {@link steadyNow}. */
+  endsAt: number = Infinity;
   readonly #links: Links;
   readonly #request: LeaderRequest;
   readonly #withinMs: number;
@@ -115,7 +118,7 @@ export class Round {
     this.#tried.push(link);
     this.#current = call;
     this.#announcement = this.#links.cluster.announcement;
-    link.send(call, this.#withinMs);
+    link.send(call, Math.min(this.#withinMs, Math.max(this.endsAt - steadyNow(), 0)));
   }
 
   #heard(call: Call, hop: Hop, event: CallEvent): void {

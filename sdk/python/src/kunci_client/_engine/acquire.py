@@ -207,7 +207,7 @@ class _Request:
     async def _ask_in(self, cell: Cell) -> Lease:
         wanted, engine = self._wanted, self._engine
         self._cells_asked += 1
-        if self._wait is Wait.TRY:
+        if self._wait is not Wait.NO_LIMIT:
             await cell.links.first_lookup()
         session = self.session = await _find_session(wanted, engine, cell)
         wait = self._wait_left(cell)

@@ -19,10 +19,11 @@ from .tries import Decision, Tries
 # How long a release, transfer, cancellation or status request is repeated, and an answer may take.
 _INSIST_FOR = 5.0
 _INSIST_ANSWER_WITHIN = 1.0
-# A server refuses a try-once that it couldn't propose within 2 s.
-_TRY_ANSWER_WITHIN = 2.0
-# How long the answer to an acquire may take after its wait.
-_WAITED_ANSWER_WITHIN = 5.0
+# How long the answer to an acquire may take after its wait. A server refuses a try-once that it
+# couldn't propose within 2 s.
+_ANSWER_WITHIN = 2.0
+# How long all tries may take after the wait, however short the retry timeout is.
+_DECIDED_WITHIN = 5.0
 # A try that took this long may have waited in the queue.
 _WAITED_LONG = 1.0
 PAUSE_MAX = 1.0
@@ -85,8 +86,9 @@ async def decide(
     waits_for, within = limits_of(wait)
     # One slow try may have been a wait in the queue, but all tries together have a limit.
     give_up_at = now() + waits_for + retries.limit
+    ends_at = now() + waits_for + max(retries.limit, _DECIDED_WITHIN)
     may_be_cut = True
-    with Tries(links, request) as tries:
+    with Tries(links, request, ends_at) as tries:
         while True:
             tried_at = now()
             result = await tries.next(within)
@@ -108,7 +110,7 @@ async def decide(
                 if was_long and result.fate is not Fate.NOT_SENT:
                     retries.waited_long()
                     may_be_cut = True
-                continue
+                pause = 0
             else:
                 retries.note(result)
                 if was_long:
@@ -116,16 +118,20 @@ async def decide(
                 may_be_cut, pause = True, retries.pause_after(result, now())
                 if now() >= give_up_at:
                     raise retries.over()
-            tries.begin_round()
-            await tries.pause(pause)
+            # A try at the last moment would only turn a certain refusal into an unknown outcome.
+            if now() + pause + PAUSE >= ends_at:
+                raise retries.over()
+            if not isinstance(result, NoAnswer):
+                tries.begin_round()
+                await tries.pause(pause)
 
 
 def limits_of(wait: Wait | int) -> tuple[float, float | None]:
     """Returns how long an acquire may be in the queue, and how long its answer may take."""
     if isinstance(wait, int):
-        return wait / SECOND, wait / SECOND + _WAITED_ANSWER_WITHIN
+        return wait / SECOND, wait / SECOND + _ANSWER_WITHIN
     # Without a limit, the connection itself notices when the server is gone.
-    return (0.0, _TRY_ANSWER_WITHIN) if wait is Wait.TRY else (math.inf, None)
+    return (0.0, _ANSWER_WITHIN) if wait is Wait.TRY else (math.inf, None)
 
 
 async def insist(links: Links, request: wire.Request, *, stays: bool = False) -> wire.Outcome:

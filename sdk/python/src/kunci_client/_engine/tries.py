@@ -1,6 +1,7 @@
 """The tries of one request: once over each link, with redirects, and with late answers."""
 
 import asyncio
+import math
 from collections import deque
 from contextlib import suppress
 from dataclasses import dataclass
@@ -29,8 +30,10 @@ class Decision:
 class Tries:
     """A context manager. At its end, calls that weren't sent yet are dropped."""
 
-    def __init__(self, links: Links, request: wire.Request) -> None:
+    def __init__(self, links: Links, request: wire.Request, ends_at: float = math.inf) -> None:
         self._links, self._request = links, request
+        # No call with a time limit is waited for beyond this time of the loop.
+        self._ends_at = ends_at
         self._tried: list[Link] = []
         # The calls that may still be answered.
         self.open_calls: set[Call] = set()
@@ -122,7 +125,10 @@ class Tries:
         loop = self._links.loop
         self._awaited, self._result = call, None
         self.open_calls.add(call)
-        timer = None if within is None else loop.call_later(within, self._time_out, call, within)
+        timer = None
+        if within is not None:
+            within = min(within, max(self._ends_at - loop.time(), 0))
+            timer = loop.call_later(within, self._time_out, call, within)
         try:
             call.link.send(call)
             while self._awaited and not self._late:

@@ -9,10 +9,14 @@ import java.util.function.Consumer;
  * timeout ends. It runs on the loop.
  */
 final class Asking {
-  /** A server refuses a try that it couldn't propose within this time. */
+  /**
+   * How long an answer may take after the wait. A server refuses a try that it couldn't propose
+   * within this time.
+   */
   private static final long ANSWER_WITHIN = 2 * Nanos.SECOND;
 
-  private static final long ANSWER_AFTER_WAIT_WITHIN = 5 * Nanos.SECOND;
+  /** How long all tries may take after the wait, however short the retry timeout is. */
+  private static final long DECIDED_WITHIN = 5 * Nanos.SECOND;
 
   /** A try that took this long has reached a server. */
   private static final long WAITED_LONG = Nanos.SECOND;
@@ -34,12 +38,16 @@ final class Asking {
     this.onDecided = onDecided;
     this.onError = onError;
     boolean isTry = queue instanceof Wait.Try;
-    long wait = queue instanceof Wait.UpTo upTo ? upTo.nanos() : Nanos.FOREVER;
+    long wait = queue instanceof Wait.UpTo upTo ? upTo.nanos() : isTry ? 0 : Nanos.FOREVER;
     retries = new Retries(cell.core.retryTimeout);
-    decidedBy = Loop.now() + (isTry ? 0 : wait) + cell.core.retryTimeout;
-    round =
-        new Round(
-            cell, request, isTry ? ANSWER_WITHIN : wait + ANSWER_AFTER_WAIT_WITHIN, this::tried);
+    decidedBy = Loop.now() + wait + cell.core.retryTimeout;
+    // A client's first connection has its own timeouts, because its name lookup may be slow.
+    boolean isLimited = cell.links.view.hasConnected();
+    long answerWithin = wait + (isTry || isLimited ? ANSWER_WITHIN : DECIDED_WITHIN);
+    round = new Round(cell, request, answerWithin, this::tried);
+    if (isLimited) {
+      round.limitTo(wait + Math.max(cell.core.retryTimeout, DECIDED_WITHIN));
+    }
   }
 
   private void tried(Outcome outcome) {
@@ -57,7 +65,11 @@ final class Asking {
         mayBeCut = true;
       }
       retries.failed(failed);
-      round.tryNext();
+      if (hasTimeAfter(0)) {
+        round.tryNext();
+      } else {
+        fail(retries.over(retries.certainty()));
+      }
     } else if (outcome instanceof Outcome.Passing passing) {
       if (tookLong) {
         retries.waitedLong();
@@ -71,7 +83,7 @@ final class Asking {
   private void refused(Outcome.Passing passing, long now) {
     mayBeCut = true;
     OptionalLong pause = retries.pauseAfter(passing, now);
-    if (pause.isEmpty() || now >= decidedBy) {
+    if (pause.isEmpty() || now >= decidedBy || !hasTimeAfter(pause.getAsLong())) {
       fail(retries.over(retries.certainty()));
     } else {
       round.beginAnewAfter(pause.getAsLong());
@@ -79,7 +91,7 @@ final class Asking {
   }
 
   private void noneLeft(long now) {
-    if (now >= decidedBy) {
+    if (now >= decidedBy || !hasTimeAfter(Round.PAUSE)) {
       fail(retries.over(retries.certainty()));
     } else if (mayBeCut && retries.certainty() == Certainty.UNKNOWN) {
       // All connections can break at one moment although the servers are there.
@@ -88,6 +100,11 @@ final class Asking {
     } else {
       fail(retries.unreachable());
     }
+  }
+
+  /** A try at the last moment would only turn a certain refusal into an unknown outcome. */
+  private boolean hasTimeAfter(long pause) {
+    return round.timeLeft() > pause + Round.PAUSE;
   }
 
   private void fail(KunciException error) {

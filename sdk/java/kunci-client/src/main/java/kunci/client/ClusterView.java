@@ -17,6 +17,7 @@ final class ClusterView {
   private Optional<String> federation = Optional.empty();
   private Endpoint leader;
   private int lateAnswers;
+  private boolean hasConnected;
   private final Set<Link> connected = new HashSet<>();
 
   /** The announcement with the largest term, or null. */
@@ -77,8 +78,14 @@ final class ClusterView {
     return cluster;
   }
 
+  /** Whether a connection has ever been up. */
+  boolean hasConnected() {
+    return hasConnected;
+  }
+
   void up(Link link) {
     connected.add(link);
+    hasConnected = true;
   }
 
   void down(Link link) {

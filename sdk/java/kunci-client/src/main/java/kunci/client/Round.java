@@ -48,6 +48,9 @@ final class Round {
   /** The newest announcement when the last try began, or null. */
   private Answer.Announcement announcement;
 
+  /** No try is waited for beyond this time of the loop. */
+  private long endsAt = Loop.now() + Nanos.FOREVER;
+
   private int disowned;
   private long triedAt;
   private boolean wasCutShort;
@@ -61,6 +64,14 @@ final class Round {
     timeout = cell.loop.timer(() -> current.timedOut());
     pause = cell.loop.timer(this::tryNext);
     announcement = cell.links.view.announcement();
+  }
+
+  void limitTo(long time) {
+    endsAt = Loop.now() + time;
+  }
+
+  long timeLeft() {
+    return endsAt - Loop.now();
   }
 
   void tryNext() {
@@ -118,7 +129,7 @@ final class Round {
     current = new Try(link, redirects);
     awaited.add(current);
     if (answerWithin < Nanos.FOREVER) {
-      timeout.ringAfter(answerWithin);
+      timeout.ringAfter(current.within);
     }
     link.send(current);
   }
@@ -145,6 +156,7 @@ final class Round {
     private final int redirects;
     private final long sentAt = cell.clock.now();
     private final long beganAt = Loop.now();
+    final long within = Nanos.clamp(endsAt - beganAt, 0, answerWithin);
 
     Try(Link link, int redirects) {
       this.link = link;
@@ -222,7 +234,7 @@ final class Round {
 
     void timedOut() {
       link.doubt(beganAt);
-      isLate("no answer from " + link.endpoint + " within " + Nanos.text(answerWithin));
+      isLate("no answer from " + link.endpoint + " within " + Nanos.text(within));
     }
 
     /** The failure of a learned address must not hide that of an address which the user knows. */
