@@ -20,7 +20,7 @@ import java.util.concurrent.TimeUnit;
  */
 final class HttpBody implements HttpResponse.BodySubscriber<HttpBody>, AutoCloseable {
   /** A stream of events has a comment every 10 s. */
-  private static final long SILENCE_MAX = 25 * Nanos.SECOND;
+  private static final long SILENCE_MAX = 15 * Nanos.SECOND;
 
   /** A full page is smaller, even if all its text is escaped. */
   private static final int BYTES_MAX = 16 << 20;

@@ -11,7 +11,7 @@ import java.util.concurrent.TimeUnit;
 /**
  * The events of a cluster, in order, without a gap or a repeat; see {@link Client#watch(String)}.
  *
- * <p>A daemon thread reads up to 1,024 events ahead. When its connection breaks or is silent for 25
+ * <p>A daemon thread reads up to 1,024 events ahead. When its connection breaks or is silent for 15
  * s, it goes on at another node, and tries until the watch or its client is closed.
  */
 public final class Watch implements AutoCloseable {
