@@ -69,6 +69,21 @@ test("a program that is bundled as an ES module takes a lock", async (t) => {
   assert.match((await runNode(["bundle.mjs"], { endpoint, cwd })).stdout, /^ship under token \d+$/m);
 });
 
+test("a bundle that renews on a worker says that the package has to stay outside it", async (t) => {
+  const program = `import { Client } from "kunci-client";
+    Client.connect({ renewOn: "worker" }).then(() => "connected", (error) => error.message).then(console.log);`;
+  writeFileSync(join(PROJECT, "worker.mjs"), program);
+  const { endpoint } = await TestServer.forTest(t);
+  const runBundle = async (file: string, flags: string) => {
+    const esbuild = `../node_modules/.bin/esbuild worker.mjs --bundle --platform=node --outfile=${file} ${flags}`;
+    await promisify(exec)(esbuild, { cwd: PROJECT });
+    return (await runNode([file], { endpoint, cwd: PROJECT })).stdout;
+  };
+  assert.match(await runBundle("bundle.cjs", "--format=cjs"), /--external:kunci-client/);
+  assert.match(await runBundle("bundle.mjs", "--format=esm"), /--external:kunci-client/);
+  assert.equal(await runBundle("bundle.cjs", "--format=cjs --external:kunci-client"), "connected\n");
+});
+
 test("the package.json at the repository's root describes the same package", () => {
   const read = (directory: string) => JSON.parse(readFileSync(join(REPO, directory, "package.json"), "utf8"));
   const [root, own] = [read("."), read("sdk/typescript")];

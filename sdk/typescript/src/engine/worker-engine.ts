@@ -4,7 +4,7 @@ import { clearTimeout } from "node:timers";
 import { Worker } from "node:worker_threads";
 import type { Cancellation } from "../cancellation.js";
 import type { Clock } from "../clock.js";
-import { closed, messageOf, warn } from "../errors.js";
+import { closed, invalid, messageOf, warn } from "../errors.js";
 import { type LeaseFacts, remainingAt } from "../lease/state.js";
 import type { Nodes } from "../links/links.js";
 import type { Status } from "../status.js";
@@ -29,6 +29,17 @@ interface Reply {
   reject(error: Error): void;
 }
 
+const NOT_BUNDLED =
+  'renewOn: "worker" starts a file of the package, which a bundle lacks: leave kunci-client out of the bundle, ' +
+  "as with esbuild's --external:kunci-client";
+
+function startWorker(workerData: WorkerData): Worker {
+  // In a CommonJS bundle, a module doesn't know its own file.
+  if (!import.meta.url) throw invalid(NOT_BUNDLED);
+  // The program's own flags, such as loaders and `--input-type`, aren't meant for this thread.
+  return new Worker(new URL("./worker-main.js", import.meta.url), { workerData, execArgv: [] });
+}
+
 export class WorkerEngine implements Engine {
   readonly #worker: Worker;
   readonly #replies = new Map<number, Reply>();
@@ -41,10 +52,12 @@ export class WorkerEngine implements Engine {
 
   constructor(workerData: WorkerData, clock: Clock) {
     this.#clock = clock;
-    // The program's own flags, such as loaders and `--input-type`, aren't meant for this thread.
-    this.#worker = new Worker(new URL("./worker-main.js", import.meta.url), { workerData, execArgv: [] });
+    this.#worker = startWorker(workerData);
     this.#worker.on("message", (message: FromWorker) => this.#heard(message));
-    this.#worker.on("error", (error) => this.#gone(`the client's worker thread has failed (${messageOf(error)})`));
+    this.#worker.on("error", (error: NodeJS.ErrnoException) => {
+      const advice = error.code?.endsWith("MODULE_NOT_FOUND") ? `; ${NOT_BUNDLED}` : "";
+      this.#gone(`the client's worker thread has failed (${messageOf(error)})${advice}`);
+    });
     this.#worker.on("exit", () => this.#gone("the client's worker thread has ended"));
     this.#worker.unref();
   }
