@@ -43,7 +43,7 @@ func ConnectWith(ctx context.Context, config Config, opts ...ClientOption) (*Cli
 		set(&o)
 	}
 	connections, err := config.complete()
-	if err := cmp.Or(err, checkTime("retry timeout", o.retryTimeout)); err != nil {
+	if err := cmp.Or(err, checkRetryTimeout("retry timeout", o.retryTimeout)); err != nil {
 		return nil, invalid(err)
 	}
 	if ctx.Err() != nil {

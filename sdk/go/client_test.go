@@ -84,6 +84,9 @@ func TestOptionsThatCannotWorkAreRefusedBeforeAnythingIsSent(t *testing.T) {
 		"metadata has 1025":  with(kunci.Metadata(strings.Repeat("m", 1025))),
 		"metadata isn't":     with(kunci.Metadata("\xff")),
 		"closed of -1ns":     errOf(client.RunOnce(background, "r", -1, succeed)),
+		"closed of 600ns":    errOf(client.RunOnce(background, "r", 600, succeed)),
+		"lock-delay of 30ns": with(kunci.LockDelay(30)),
+		"10*time.Second":     with(kunci.Wait(10)),
 		"257 bytes":          errOf(client.Status(background, strings.Repeat("r", 257))),
 		"isn't UTF-8":        all([]string{"a", "\xff"}),
 		"found 0 resources":  all(nil),
@@ -101,6 +104,24 @@ func TestOptionsThatCannotWorkAreRefusedBeforeAnythingIsSent(t *testing.T) {
 		says(t, is(t, err, kunci.ErrInvalid), words)
 	}
 	equal(t, len(node.got("A")), 0)
+}
+
+func TestAClosingTimeWithoutAUnitIsRefusedAndTheLockIsReleased(t *testing.T) {
+	t.Parallel()
+	node, client := scripted(t, usual)
+	says(t, is(t, acquire(t, client, "r").ReleaseAndStayClosed(600), kunci.ErrInvalid), "closed of 600ns")
+	says(t, node.got("R"), leaseID)
+}
+
+func TestARetryTimeoutWithoutAUnitIsRefusedAndOneNanosecondMeansNoRetries(t *testing.T) {
+	t.Parallel()
+	node := startNode(t, script{"A": "E A KEY code=no_leader applied=no TAG\n"})
+	_, err := kunci.ConnectWith(background, kunci.Config{Endpoints: []string{node.address}}, kunci.RetryTimeout(30))
+	says(t, is(t, err, kunci.ErrInvalid), "retry timeout of 30ns")
+
+	client := node.client(kunci.Config{}, kunci.RetryTimeout(time.Nanosecond))
+	is(t, errOf(client.Acquire(background, "r")), kunci.ErrUnavailable)
+	equal(t, len(node.got("A")), 1)
 }
 
 func TestTheNodeRefusesNamesThatAreNotInNFC(t *testing.T) {

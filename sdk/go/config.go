@@ -85,8 +85,16 @@ type clientOptions struct {
 }
 
 // RetryTimeout sets how long an acquire is retried while nodes answer that they are unavailable, for example during a
-// leader election. Zero means the default of 5 s.
+// leader election. Zero means the default of 5 s, and [time.Nanosecond] means no retries. An acquire that gets no answer
+// fails this long after its wait, or 5 s after it if that is later.
 func RetryTimeout(d time.Duration) ClientOption { return func(o *clientOptions) { o.retryTimeout = d } }
+
+func checkRetryTimeout(what string, d time.Duration) error {
+	if d == time.Nanosecond {
+		return nil
+	}
+	return checkTime(what, d)
+}
 
 // Sessions sets whether locks belong to sessions. The client then begins one session for each [TTL] and [RenewEvery]
 // in use, and one request renews all its locks. They become uncertain together, and are lost together when the

@@ -2,6 +2,6 @@
 
 package kunci
 
-func (c *Config) checkDeprecated() error { return checkTime("patience", c.Patience) }
+func (c *Config) checkDeprecated() error { return checkRetryTimeout("patience", c.Patience) }
 
 func (c *Config) deprecatedOptions() []ClientOption { return []ClientOption{RetryTimeout(c.Patience)} }

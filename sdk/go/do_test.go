@@ -93,6 +93,21 @@ func TestAnElectionReturnsOnlyWhatItsBodyReturnsAsLeader(t *testing.T) {
 	says(t, err, "term 2")
 }
 
+func TestAnElectionGoesOnAfterTheErrorOfItsOwnLockButNotOfAnother(t *testing.T) {
+	t.Parallel()
+	node, client := scripted(t, script{"N": noAnswer})
+	other, terms := acquire(t, client, "other"), 0
+	err := client.Election("r", long).Run(background, func(_ context.Context, lock *kunci.Lock) error {
+		if terms++; terms == 1 {
+			node.clock.leap(50 * time.Minute)
+			return fmt.Errorf("lead: %w", is(t, lock.Check(), kunci.ErrUncertain))
+		}
+		return other.Check()
+	})
+	says(t, is(t, err, kunci.ErrUncertain), "other")
+	equal(t, terms, 2)
+}
+
 func TestACampaignEndsOnlyWithAnErrorThatWouldComeAgain(t *testing.T) {
 	t.Parallel()
 	node, client := scripted(t, script{"A": "E A KEY code=over_limit applied=no retry_ms=1 TAG\n"})

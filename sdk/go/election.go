@@ -73,17 +73,20 @@ func (e *Election) Leader(ctx context.Context) (*Leader, error) {
 }
 
 // Run campaigns, and calls body while this client leads, as [Client.Do] does. At a loss of the lock,
-// body's context ends; Run waits for body to return, drops its result, and campaigns again.
+// body's context ends; Run waits for body to return, drops its result, and campaigns again. Run also
+// resigns and campaigns again when body returns the error of its lock's [Lock.Check], wrapped or not.
 //
-// When body returns while it leads, by itself or because ctx has ended, Run resigns and returns body's
-// result. Otherwise it returns the error of [Election.Campaign].
+// When body returns anything else while it leads, by itself or because ctx has ended, Run resigns and returns
+// body's result. Otherwise it returns the error of [Election.Campaign].
 func (e *Election) Run(ctx context.Context, body func(context.Context, *Lock) error) error {
 	for {
 		lock, err := e.Campaign(ctx)
 		if err != nil {
 			return err
 		}
-		if wasLost, err := lock.run(ctx, body); !wasLost {
+		wasLost, err := lock.run(ctx, body)
+		var failure *Error
+		if !wasLost && !(errors.As(err, &failure) && failure.inDoubt == e.resource) {
 			return err
 		}
 	}

@@ -23,8 +23,11 @@ func FailIfBusy() Option { return func(o *options) { o.failIfBusy = true } }
 //
 // After job returns nil, the resource stays closed until atLeast after the grant, so that a machine that starts late
 // skips too. Choose more than the machines' start times differ, and at most half the job's period, because this time
-// stands still while the cluster has no leader. After an error or a panic the resource is free at once. Config.Logger
-// gets each skip at the level Info, with the time until which a closed resource stays closed.
+// stands still while the cluster has no leader. That is for schedules that follow the clock. If each process has its own
+// [time.Ticker], choose the whole period, and tick several times in each period.
+//
+// After an error or a panic the resource is free at once. Config.Logger gets each skip at the level Info, with the time
+// until which a closed resource stays closed.
 //
 // If atLeast exceeds closeMsMax of the cluster's policy, the error is [ErrInvalid], and job isn't called. If no node
 // answers the release, Config.Logger gets a warning, and the lease expires.

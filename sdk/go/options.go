@@ -15,7 +15,8 @@ import (
 const ttlDefault = 30 * time.Second
 
 // An Option sets one property of a lock. A call that gets an invalid option returns [ErrInvalid]. The cluster counts
-// times in whole milliseconds.
+// times in whole milliseconds. A time between zero and 1 ms is invalid in every call, because it is usually a number
+// without a unit.
 type Option func(*options)
 
 // options has nil for what the caller left out.
@@ -116,7 +117,7 @@ func (p *plan) spend(passed time.Duration) bool {
 }
 
 func checkWait(d time.Duration) error {
-	if d < time.Millisecond {
+	if d <= 0 {
 		return fmt.Errorf("a wait of %v is too short: use at least 1ms, or TryAcquire not to wait", d)
 	}
 	return checkTime("wait", d)
@@ -125,6 +126,14 @@ func checkWait(d time.Duration) error {
 func checkTime(what string, d time.Duration) error {
 	if d < 0 || d > wire.TimeMax {
 		return fmt.Errorf("a %s of %v is out of range: expected 0 to %v", what, d, wire.TimeMax)
+	}
+	return checkUnit(what, d)
+}
+
+// checkUnit refuses a number without a unit, such as 600, which Go takes for nanoseconds.
+func checkUnit(what string, d time.Duration) error {
+	if d > 0 && d < time.Millisecond {
+		return fmt.Errorf("a %s of %v is less than 1ms: give it a unit, as in %d*time.Second", what, d, int64(d))
 	}
 	return nil
 }

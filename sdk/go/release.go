@@ -3,6 +3,7 @@
 package kunci
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -25,9 +26,14 @@ func (l *Lock) Release() error { return l.ReleaseAndStayClosed(0) }
 // granted. Use it for a job that must not run again too soon. Until then, [Client.TryAcquire] returns [ErrLockDelay].
 // If that time has already passed, this is a plain release.
 //
-// If d exceeds the cluster's policy (closeMsMax), the lock is released without the delay and the error is
-// [ErrInvalid].
-func (l *Lock) ReleaseAndStayClosed(d time.Duration) error { return l.releaseClosing(d, d) }
+// If d exceeds the cluster's policy (closeMsMax), or lies between zero and 1 ms, the lock is released without the delay
+// and the error is [ErrInvalid].
+func (l *Lock) ReleaseAndStayClosed(d time.Duration) error {
+	if err := checkUnit("time to stay closed", d); err != nil {
+		return cmp.Or[error](l.releaseClosing(0, 0), invalid(err))
+	}
+	return l.releaseClosing(d, d)
+}
 
 // releaseClosing keeps the resource closed for ifHeld, or for ifLost if the lock is lost and its lease is left.
 func (l *Lock) releaseClosing(ifHeld, ifLost time.Duration) error {
