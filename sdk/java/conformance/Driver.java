@@ -121,7 +121,7 @@ final class Driver {
               .get();
       case "leaps" -> after(() -> clock.leap(command.time("time")), "leapt");
       case "crowd" -> crowd(client.lock(key), command.number("count"));
-      case "campaigns" -> campaign(key, client.election(key, command.time("ttl")));
+      case "campaigns" -> campaign(key, command);
       case "role" -> led.contains(key) ? "leader" : "candidate";
       case "resigns" -> resign(key);
       case "leader" ->
@@ -252,16 +252,22 @@ final class Driver {
     return String.join(",", notes);
   }
 
-  private String campaign(String key, Election election) {
+  private String campaign(String key, Command command) {
+    Election election = client.election(key, command.time("ttl"));
     elections.put(key, election);
-    endings.put(key, THREADS.submit(() -> after(() -> election.run(this::lead), "resigned")));
+    Step run = () -> election.run(lock -> lead(lock, command.has("checks")));
+    endings.put(key, THREADS.submit(() -> after(run, "resigned")));
     return "begun";
   }
 
-  private void lead(HeldLock lock) throws InterruptedException {
+  private void lead(HeldLock lock, boolean checks) throws InterruptedException {
     keep(lock);
     led.add(lock.resource());
     try {
+      while (checks) {
+        Thread.sleep(50);
+        lock.check();
+      }
       Thread.sleep(Long.MAX_VALUE);
     } finally {
       led.remove(lock.resource());

@@ -41,6 +41,7 @@ class Command:
         self._raw = dict(field.split("=", 1) for field in fields)
         self.key = unquote(self._raw.get("key", ""))
         self.fails = self._raw.get("fails") == "true"
+        self.checks = self._raw.get("checks") == "true"
 
     def text(self, name: str) -> str:
         return unquote(self._raw[name])

@@ -165,9 +165,12 @@ class Driver:
         def run(stop: threading.Event) -> None:
             def lead(lock: HeldLock) -> None:
                 self.leading.add(command.key)
-                while not stop.is_set() and not lock.lost.wait(0.05):
-                    pass
-                self.leading.remove(command.key)
+                try:
+                    while not stop.is_set() and not lock.lost.wait(0.05):
+                        if command.checks:
+                            lock.check()
+                finally:
+                    self.leading.remove(command.key)
 
             self.client.election(command.key, **command.options()).run(lead, stop=stop)
 

@@ -157,9 +157,12 @@ class Driver:
         return ",".join(map(str, notes))
 
     async def do_campaigns(self, command: Command) -> str:
-        async def lead(_: AsyncHeldLock) -> None:
+        async def lead(lock: AsyncHeldLock) -> None:
             self.leading.add(command.key)
             try:
+                while command.checks:
+                    await asyncio.sleep(0.05)
+                    lock.check()
                 await asyncio.Event().wait()
             finally:
                 self.leading.remove(command.key)

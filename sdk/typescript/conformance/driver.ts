@@ -110,7 +110,7 @@ const verbs: Record<string, (command: Command) => string | Promise<string>> = {
   },
   campaigns: (command) =>
     begin(command.key, async (signal) => {
-      await client.election(command.key, optionsOf(command)).run(lead, { signal });
+      await client.election(command.key, optionsOf(command)).run((lock) => lead(lock, command), { signal });
       return "resigned";
     }),
   role: ({ key }) => (leading.has(key) ? "leader" : "candidate"),
@@ -190,10 +190,18 @@ async function work(command: Command, signal: AbortSignal): Promise<string> {
   }
 }
 
-async function lead({ resource, signal }: HeldLock): Promise<void> {
+async function lead(lock: HeldLock, command: Command): Promise<void> {
+  const { resource, signal } = lock;
   leading.add(resource);
-  if (!signal.aborted) await once(signal, "abort");
-  leading.delete(resource);
+  try {
+    while (command.flagIf("checks")) {
+      await sleep(50, undefined, { signal });
+      lock.check();
+    }
+    if (!signal.aborted) await once(signal, "abort");
+  } finally {
+    leading.delete(resource);
+  }
 }
 
 function find<T>(map: Map<string, T>, key: string): T {

@@ -209,7 +209,14 @@ func (p *driver) campaign(ctx context.Context, c command, s *slot) error {
 		s.lock.Store(lock)
 		s.leads.Store(true)
 		defer s.leads.Store(false)
-		<-ctx.Done()
+		for sleep(ctx, workStep) == nil {
+			if c.text("checks") != "true" {
+				continue
+			}
+			if err := lock.Check(); err != nil {
+				return fmt.Errorf("lead: %w", err)
+			}
+		}
 		return ctx.Err()
 	})
 }
