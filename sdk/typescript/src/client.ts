@@ -16,6 +16,7 @@ import {
   type AcquireOptions,
   afterOf,
   type ClientOptions,
+  checkFlag,
   hooksOf,
   type LeaseOptions,
   type ModeOptions,
@@ -57,6 +58,7 @@ export class Client implements AsyncDisposable {
   static async connect(options: ClientOptions & Abortable = {}): Promise<Client> {
     const settings = settingsOf(options);
     const hooks = hooksOf(options);
+    const alwaysReleases = checkFlag("alwaysRelease", options.alwaysRelease) ?? false;
     options.signal?.throwIfAborted();
     const clock = options.clock ?? systemClock;
     const api = new HttpApi(settings, () => engine.nodes());
@@ -64,7 +66,7 @@ export class Client implements AsyncDisposable {
       options.renewOn === "worker"
         ? new WorkerEngine({ settings, clockLead: bootClock.lead, testClock: options.clock?.memory }, clock)
         : new LoopEngine(settings, clock);
-    const core = new Core(engine, clock, settings.owner, hooks);
+    const core = new Core(engine, clock, settings.owner, hooks, alwaysReleases);
     try {
       await core.call(options.signal, (cancellation) =>
         cancellation.wait((resolve, reject) => void engine.connected().then(resolve, reject)),
@@ -113,9 +115,7 @@ export class Client implements AsyncDisposable {
    * until `body` has ended. A failed release is a process warning, and doesn't change the result.
    *
    * `body` has to await all its work. The loser of a `Promise.race` and the rest of a rejected `Promise.all` go on
-   * without the lock, so end such a body with `Promise.allSettled`. A generator or an Observable is refused as
-   * `invalid`. If `body` returns an open stream other than a socket, the lock stays held until that stream has ended.
-   * If the stream fails, or is destroyed or cancelled, the lease is left to expire.
+   * without the lock, so end such a body with `Promise.allSettled`. A generator function is refused as `invalid`.
    *
    * @throws The error of {@link acquire}; then `body` didn't run.
    * @throws The body's own error, also when the lock was lost.

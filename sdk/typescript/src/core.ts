@@ -18,16 +18,18 @@ export class Core {
   readonly clock: Clock;
   readonly owner: string;
   readonly hooks: Required<Hooks>;
+  readonly alwaysReleases: boolean;
   readonly #closed = new AbortController();
   readonly #calls = new Map<Cancellation, Promise<unknown>>();
   #heldCount = 0;
   #closing: Promise<void> | undefined;
 
-  constructor(engine: Engine, clock: Clock, owner: string, hooks: Required<Hooks>) {
+  constructor(engine: Engine, clock: Clock, owner: string, hooks: Required<Hooks>, alwaysReleases: boolean) {
     this.engine = engine;
     this.clock = clock;
     this.owner = owner;
     this.hooks = hooks;
+    this.alwaysReleases = alwaysReleases;
   }
 
   /** Runs a call that ends when `signal` aborts or the client is closed. */

@@ -1,4 +1,4 @@
-// Names of earlier releases.
+// Options for programs of earlier releases.
 
 import { checkMs } from "./validate.js";
 
@@ -9,10 +9,12 @@ export interface DeprecatedClientOptions {
    * @deprecated Use `retryTimeoutMs`, which overrides it.
    */
   readonly patienceMs?: number | undefined;
+  /** Releases a function's lock at once, even if the function returns an open stream. The default is `false`. */
+  readonly alwaysRelease?: boolean | undefined;
 }
 
 /** @internal */
-export const DEPRECATED_CLIENT_NAMES = { patienceMs: true } as const;
+export const DEPRECATED_CLIENT_NAMES = { patienceMs: true, alwaysRelease: true } as const;
 
 /** @internal */
 export function deprecatedRetryTimeoutMs({ patienceMs }: DeprecatedClientOptions): number | undefined {

@@ -33,7 +33,6 @@ export class Holding {
   // Most locks are released before anybody asks for these, so they are made on demand.
   #error: LockLostError | undefined;
   #controller: AbortController | undefined;
-  #lossController: AbortController | undefined;
   #waiters: (() => void)[] | undefined;
 
   constructor(core: Core, lease: KeptLease, lockDelayMs: number) {
@@ -54,11 +53,9 @@ export class Holding {
     return this.#controller.signal;
   }
 
-  /** Aborts only at a loss, and not at an interrupt, a release or a transfer. */
-  get lossSignal(): AbortSignal {
-    this.#lossController ??= new AbortController();
-    if (this.error() && !this.#isEndedInTime) this.#lossController.abort(this.error());
-    return this.#lossController.signal;
+  /** Whether a returned stream may keep the lock. */
+  get mayOutlastScope(): boolean {
+    return !this.#isEndedInTime && !this.#core.alwaysReleases;
   }
 
   /** Whether the program released or transferred the lock while it was still held. */
@@ -166,17 +163,20 @@ export class Holding {
     warn(`the lock on ${resource} is left to expire, because its work may go on: ${why}`);
     if (session) {
       this.interrupt(new LockLostError(resource, "released", "unknown"));
-      this.#leaveAt(this.#core.clock.now() + ttlMs + this.#lockDelayMs);
+      void this.afterIdle(ttlMs + this.#lockDelayMs).then(() => (this.read().loss ? undefined : this.leave()));
     } else {
       this.#core.engine.forget(key);
       this.#end("released");
     }
   }
 
-  #leaveAt(time: number): void {
-    if (this.read().loss) return;
-    if (this.#core.clock.now() >= time) void this.leave();
-    else startTimer(LOOK_EVERY_MS, () => this.#leaveAt(time));
+  /** Resolves when the lock has ended, or `isBusy` has been false for `ms`. */
+  async afterIdle(ms: number, isBusy = () => false): Promise<void> {
+    const { clock } = this.#core;
+    for (let busyAt = clock.now(); !this.read().loss && clock.now() < busyAt + ms; ) {
+      await new Promise<void>((resolve) => startTimer(LOOK_EVERY_MS, resolve));
+      if (isBusy()) busyAt = clock.now();
+    }
   }
 
   #end(loss: Loss): void {
@@ -184,7 +184,6 @@ export class Holding {
     this.#core.lockEnded();
     this.#wakeWaiters();
     this.#controller?.abort(this.error());
-    if (!this.#isEndedInTime) this.#lossController?.abort(this.error());
     const { hooks, clock } = this.#core;
     if (!this.#isEndedInTime) hooks.onLoss(this.names.resource, loss);
     hooks.onRelease(this.names.resource, clock.now() - this.#heldSince);

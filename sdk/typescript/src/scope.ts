@@ -1,12 +1,12 @@
 // Runs a body under a lock, and decides which result or error leaves the scope.
 
 import { onAbort } from "./cancellation.js";
-import { LockLostError, messageOf, warn } from "./errors.js";
+import { LockLostError } from "./errors.js";
 import { HeldLock } from "./held-lock.js";
 import type { Holding } from "./holding.js";
-import { watchStream } from "./stream-end.js";
+import { holdForStream } from "./streams-of-0-3.js";
 import { keepAlive } from "./timers.js";
-import { isUnfinishedStream, refuseLazy } from "./unfinished.js";
+import { refuseGenerator, warnIfLazy } from "./unfinished.js";
 
 /** JavaScript can't stop a function from outside, so the lock is kept until `body` has really ended. */
 export async function runUnder<T>(
@@ -18,26 +18,23 @@ export async function runUnder<T>(
   const stopListening = onAbort(signal, (reason) => holding.interrupt(reason));
   let value: T;
   let closeMs = 0;
-  let streaming: Promise<void> | undefined;
+  let isStreaming = false;
   let lostAtRelease: LockLostError | undefined;
   try {
     signal?.throwIfAborted();
     throwIfLost(holding);
-    value = await keepAlive(body(new HeldLock(holding, "scope")));
-    refuseLazy(value);
-    // The caller may be the stream's reader, so it gets the stream without waiting for its end.
-    if (isUnfinishedStream(value) && !holding.isEndedInTime) {
-      const { stream, end } = watchStream(value, holding.lossSignal);
-      value = stream;
-      streaming = leaveAfter(end, holding, closeMsAfterSuccess);
-    }
+    const result = body(new HeldLock(holding, "scope"));
+    if (typeof result !== "function") refuseGenerator(result);
+    value = await keepAlive(result);
+    warnIfLazy(value, holding.names.resource);
+    isStreaming = holding.mayOutlastScope && holdForStream(holding, value, closeMsAfterSuccess);
     throwIfLost(holding);
     closeMs = closeMsAfterSuccess;
   } catch (error) {
     throw unwrap(error, holding.signal);
   } finally {
-    if (streaming) {
-      void streaming.then(stopListening);
+    if (isStreaming) {
+      onAbort(holding.signal, stopListening);
     } else {
       stopListening();
       lostAtRelease = await holding.leave(closeMs);
@@ -45,18 +42,6 @@ export async function runUnder<T>(
   }
   if (lostAtRelease) throw new LockLostError(lostAtRelease.resource, lostAtRelease.reason, "unknown");
   return value;
-}
-
-/** Keeps the lock until the stream has ended. No caller waits for this, so it warns. */
-async function leaveAfter(end: Promise<void>, holding: Holding, closeMsAfterSuccess: number): Promise<void> {
-  const { resource } = holding.names;
-  warn(`the lock on ${resource} stays held until the stream that its body returned has ended: await it in the body`);
-  const [outcome] = await Promise.allSettled([end]);
-  // A stream that a loss has failed may be in the middle of a write, and a release would skip the lock-delay.
-  let lost = holding.lossSignal.reason;
-  if (outcome.status === "rejected") holding.letExpire(messageOf(outcome.reason));
-  else lost ??= await holding.leave(closeMsAfterSuccess);
-  if (lost) warn(lost.message);
 }
 
 function throwIfLost(holding: Holding): void {

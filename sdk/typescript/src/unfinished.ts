@@ -1,52 +1,31 @@
-// Recognizes bodies, and results of bodies, whose work isn't done when the body has returned.
+// Refuses generator functions, and warns once of a result whose work may go on without its lock.
 
-import { ServerResponse } from "node:http";
-import { Socket } from "node:net";
-import { type Duplex, isErrored, isReadable } from "node:stream";
-import { ReadableStream, WritableStream } from "node:stream/web";
-import { invalid } from "./errors.js";
+import { invalid, warn } from "./errors.js";
 
-const GENERATOR = "a generator would run after its lock is released: take the lock around its loop";
-const OBSERVABLE = "an Observable would run after its lock is released: return lastValueFrom(observable)";
+const GENERATOR = /^\[object (GeneratorFunction|AsyncGeneratorFunction|AsyncGenerator)\]$/;
+/** Bounds the memory for warnings, because a program may have any number of resources. */
+const WARNINGS_MAX = 1_024;
+const warned = new Set<string>();
 
-/** Refuses a generator's function, also a bound one. */
+/** Refuses a generator's function, also a bound one, and the async generator of a function that only calls one. */
 export function refuseGenerator(body: unknown): void {
-  if (/^\[object (Async)?GeneratorFunction\]$/.test(Object.prototype.toString.call(body))) throw invalid(GENERATOR);
+  if (!GENERATOR.test(Object.prototype.toString.call(body))) return;
+  throw invalid("a generator would run after its lock is released: take the lock around its loop");
 }
 
-/** Refuses a result that works only when its receiver asks for values. */
-export function refuseLazy(result: unknown): void {
-  // A generator that was compiled for an older JavaScript has only its methods to show.
-  if (hasMethods(result, "next", "throw", "return")) throw invalid(GENERATOR);
-  const markers = [Reflect.get(Symbol, "observable"), "@@observable"];
-  if (markers.some((marker) => marker && hasMethods(result, "subscribe", marker))) throw invalid(OBSERVABLE);
+/** A generator or an Observable may only present finished work, so this is no error. */
+export function warnIfLazy(result: unknown, resource: string): void {
+  if (hasMethods(result, "next", "throw") || hasMethods(result, "subscribe", "pipe")) {
+    warnOnce(`the lock on ${resource} doesn't cover the generator or Observable that its function has returned`);
+  }
 }
 
-/**
- * Returns whether the result is a stream of Node or of the web that is open or has failed. Node's functions take
- * both. A socket doesn't count, because a program that connects under a lock keeps the connection for later work.
- */
-export function isUnfinishedStream(result: unknown): result is Duplex {
-  if (result instanceof Socket) return isStandardOutput(result);
-  if (result instanceof WritableStream) return true;
-  if (result instanceof ReadableStream) return isReadable(result as never) || isErrored(result as never);
-  // A body such as `() => response.end(text)` has left only bytes for a socket.
-  if (result instanceof ServerResponse && result.writableEnded) return false;
-  // The package readable-stream has classes of its own.
-  return hasMethods(result, "pipe", "on", "destroy") && !hasEnded(result as Duplex);
-}
-
-export function isStandardOutput(stream: unknown): boolean {
-  return stream === process.stdout || stream === process.stderr;
-}
-
-function hasEnded({ errored, readableEnded, writableFinished }: Partial<Duplex>): boolean {
-  const sides = [readableEnded, writableFinished];
-  return !errored && sides.includes(true) && !sides.includes(false);
+export function warnOnce(message: string): void {
+  if (warned.size < WARNINGS_MAX && warned.size < warned.add(message).size) warn(message);
 }
 
 /** `in` comes first, because the proxy of a remote object makes up a method for any name. */
-function hasMethods(value: unknown, ...names: PropertyKey[]): boolean {
+export function hasMethods(value: unknown, ...names: string[]): boolean {
   if (typeof value !== "object" || value === null) return false;
   return names.every((name) => name in value && typeof Reflect.get(value, name) === "function");
 }

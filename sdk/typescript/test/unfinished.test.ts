@@ -1,31 +1,32 @@
 // Bodies that return before their work has ended.
 
 import assert from "node:assert/strict";
+import { createReadStream } from "node:fs";
 import { IncomingMessage, ServerResponse } from "node:http";
 import { Socket } from "node:net";
-import { PassThrough, Readable, Writable } from "node:stream";
+import { PassThrough, Readable, Transform, Writable } from "node:stream";
 import { text } from "node:stream/consumers";
 import { finished, pipeline } from "node:stream/promises";
 import { test } from "node:test";
 import { lockedJob } from "../src/index.js";
 import { TestClock, TestServer } from "../src/testing.js";
 import { fakeNode } from "./support/fake-node.js";
-import { until, untilFree, warningsOf } from "./support/helpers.js";
+import { runProgram, until, untilFree, warningsOf } from "./support/helpers.js";
 
 const bytes = () => new Blob(["data"]).stream();
 const sink = () => new Writable({ write: (_chunk, _encoding, done) => done() });
 
-test("a returned generator or Observable is refused, and its job isn't done", async (t) => {
+test("a job that returns a generator or an Observable is done, with one warning", async (t) => {
+  const warnings = warningsOf(t);
   const client = await (await TestServer.forTest(t)).client();
-  const compiledGenerator = { next() {}, throw() {}, return() {} };
-  const observable = { subscribe() {}, "@@observable"() {} };
-  const refusal = { kind: "invalid", message: /after its lock is released/ };
-  for (const result of [(function* () {})(), compiledGenerator, observable]) {
-    const body = async () => result;
-    await assert.rejects(lockedJob("r", { client, atLeastMs: 600_000 }, body)(), refusal);
-    await assert.rejects(client.with("r", {}, body), refusal);
-    await assert.rejects(client.election("r").run(body), refusal);
+  const observable = { subscribe() {}, pipe() {} };
+  for (const [at, value] of [(function* () {})(), (async function* () {})(), observable].entries()) {
+    const body = async () => value;
+    assert.equal(await client.with(`lazy${at}`, {}, body), value);
+    const job = lockedJob(`lazy${at}`, { client, atLeastMs: 600_000 }, body);
+    assert.deepEqual([await job(), await job()], [{ ran: true, value }, { ran: false }]);
   }
+  assert.equal(warnings.filter((warning) => warning.includes("doesn't cover")).length, 3);
 });
 
 test("a result without work of its own is returned after the release", async (t) => {
@@ -35,7 +36,10 @@ test("a result without work of its own is returned after the release", async (t)
   await pipeline(["data"], written);
   const remote = new Proxy({}, { get: (_, name) => (name === "then" ? undefined : () => {}) });
   const response = new ServerResponse(new IncomingMessage(new Socket())).end("data");
-  const results = [null, [1].values(), { subscribe() {} }, remote, new Socket(), written, response];
+  const results: unknown[] = [null, [1].values(), { subscribe() {} }, remote, new Socket(), written, response];
+  // winston's `info` returns the logger, which is such a stream.
+  const logger = new Transform({ objectMode: true }).on("data", () => {});
+  results.push(logger, process.stdout, sink().destroy());
   for (const [at, result] of results.entries()) {
     assert.equal(await client.with("r", {}, () => result), result);
     assert.equal(node.heard("R").length, at + 1);
@@ -48,6 +52,7 @@ test("a returned stream keeps the lock until it is read, despite an abort and a 
   for (const stream of [Readable.from(["data"]), bytes(), bytes().pipeThrough(new TransformStream())]) {
     const [client, controller] = [await server.client(), new AbortController()];
     const returned = await client.with("r", controller, () => stream);
+    assert.equal(returned, stream);
     controller.abort();
     await client.close();
     assert.equal((await observer.status("r")).held, true);
@@ -67,6 +72,57 @@ test("a job that returns a pipe is done when the pipe ends", async (t) => {
   assert.equal((await job(new PassThrough(), sink())).ran, false);
 });
 
+test("each run of a job happens, whether its stream is left unread, destroyed unread or read", async (t) => {
+  const client = await (await TestServer.forTest(t)).client();
+  const job = lockedJob("r", { client }, (_, stream: Readable | ReadableStream) => stream);
+  const unread = createReadStream("package.json");
+  const uses = [
+    [unread, () => {}],
+    [Readable.from(["data"]), text],
+    [bytes(), text],
+    [bytes(), () => {}],
+  ] as const;
+  for (const [stream, use] of uses) {
+    assert.equal((await job(stream)).ran, true);
+    await use(stream);
+  }
+  const destroyed = new PassThrough();
+  assert.equal((await job(destroyed)).ran, true);
+  destroyed.destroy();
+  await untilFree(client, "r");
+  assert.match(await text(unread), /kunci-client/);
+});
+
+test("a stream keeps its lock while it is being read, and for a TTL while it isn't", async (t) => {
+  const server = await TestServer.forTest(t);
+  await server.freeze();
+  const client = await server.client();
+  const [read, unread] = [new PassThrough(), new PassThrough()];
+  const job = lockedJob("read", { client }, () => read);
+  await job();
+  const reading = text(read);
+  await client.with("unread", {}, () => unread);
+  for (let step = 0; step < 3; step++) await server.advance(11_000);
+  await untilFree(client, "unread");
+  assert.deepEqual([await job(), unread.destroyed], [{ ran: false }, false]);
+  read.end("data");
+  assert.equal(await reading, "data");
+  await untilFree(client, "read");
+});
+
+test("a program that ends with an unread stream releases its lock", async (t) => {
+  const server = await TestServer.forTest(t);
+  const body = `async () => new (await import("node:stream")).PassThrough()`;
+  await runProgram(`await (await Client.connect()).with("r", { ttlMs: 3_600_000 }, ${body})`, server);
+  assert.equal((await (await server.client()).status("r")).held, false);
+});
+
+test("with alwaysRelease, a returned stream keeps no lock", async (t) => {
+  const client = await (await TestServer.forTest(t)).client({ alwaysRelease: true });
+  await client.with("r", {}, bytes);
+  assert.equal((await client.status("r")).held, false);
+});
+
 test("a returned web stream of bytes serves a reader that has its own buffer", async (t) => {
   const client = await (await TestServer.forTest(t)).client();
   const reader = (await client.with("r", {}, bytes)).getReader({ mode: "byob" });
@@ -79,19 +135,6 @@ const unprovenEnds: Record<string, (returned: <T>(stream: T) => Promise<T>) => P
   "is destroyed in a write": async (returned) => (await returned(new Writable({ write() {} }).end("data"))).destroy(),
   "is destroyed in final()": async (returned) => (await returned(new Writable({ final() {} }).end())).destroy(),
   "is aborted": async (returned) => (await returned(new WritableStream())).abort(new Error("timed out")),
-  "is cancelled": async (returned) => (await returned(new ReadableStream())).cancel(),
-  "is cancelled by an earlier reader": async (returned) => {
-    const stream = new ReadableStream();
-    const reader = stream.getReader();
-    await returned(stream);
-    await reader.cancel();
-  },
-  "had failed": async (returned) => {
-    const stream = sink().destroy(new Error("the disk is full"));
-    await assert.rejects(finished(stream));
-    await returned(stream);
-  },
-  "is the process's output": (returned) => returned(process.stdout),
 };
 
 for (const [how, end] of Object.entries(unprovenEnds)) {
@@ -121,7 +164,9 @@ for (const sessions of [false, true]) {
     const options = { client, ttlMs: 60_000, lockDelayMs: 60_000, atLeastMs: 600_000 };
     const other = await client.acquire("other", { ttlMs: options.ttlMs });
     const warnings = warningsOf(t);
-    await lockedJob("r", options, () => sink().destroy())();
+    const stream = new Writable({ write() {} }).end("data");
+    await lockedJob("r", options, () => stream)();
+    stream.destroy();
     await until(() => warnings.some((warning) => warning.includes("is left to expire")));
     const repeat = lockedJob("r", options, () => {});
     for (let step = 0; step < 5; step++) {
@@ -135,7 +180,7 @@ for (const sessions of [false, true]) {
   });
 }
 
-test("a loss fails a returned stream, also after an abort, and sends no release", async (t) => {
+test("a loss leaves a returned stream alone, and sends no release", async (t) => {
   const warnings = warningsOf(t);
   const [node, clock, controller] = [await fakeNode(t), new TestClock(), new AbortController()];
   const client = await node.client({ clock });
@@ -144,8 +189,8 @@ test("a loss fails a returned stream, also after an abort, and sends no release"
   controller.abort();
   clock.leap(30_000);
   await until(() => warnings.filter((warning) => warning.includes("is lost")).length === 2);
-  await assert.rejects(finished(stream), { name: "AbortError" });
-  await assert.rejects(text(webStream), { name: "AbortError" });
+  await finished(stream.end());
+  await webStream.cancel();
   await client.close();
   assert.equal(node.heard("R").length, 0);
 });
