@@ -93,6 +93,12 @@ def a_returned_greenlet_keeps_the_lock(client: Client) -> None:
     until(lambda: client.status("spawned").holder is None)
 
 
+def a_greenlet_that_waits_for_its_own_lock_gets_it(client: Client) -> None:
+    locked, ran = client.lock("own"), threading.Event()
+    locked(lambda: green.spawn(locked(ran.set)))()
+    ran.wait()
+
+
 def a_killed_greenlet_leaves_its_lock_to_expire(client: Client) -> None:
     logging.getLogger("kunci_client").addHandler(logging.StreamHandler(log := io.StringIO()))
     client.lock("killed")(lambda: green.spawn(time.sleep, 3_600))().kill()
@@ -117,6 +123,7 @@ with Client(ENDPOINT) as shared:
     renewals_go_on_while_no_greenlet_yields(shared)
     a_callback_wakes_a_greenlet_and_may_use_the_client(shared)
     a_returned_greenlet_keeps_the_lock(shared)
+    a_greenlet_that_waits_for_its_own_lock_gets_it(shared)
     a_killed_greenlet_leaves_its_lock_to_expire(shared)
     a_forked_child_takes_its_own_locks(shared)
 with Client(sys.argv[3], ca=sys.argv[4], access_token_file=sys.argv[5]) as secure:

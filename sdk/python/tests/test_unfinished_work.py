@@ -2,11 +2,13 @@
 
 import asyncio
 import gc
+import inspect
 import threading
 import time
 from collections.abc import AsyncGenerator, Callable, Generator
 from concurrent.futures import BrokenExecutor, Future, ThreadPoolExecutor, wait
 from contextlib import ExitStack
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -14,7 +16,7 @@ import pytest
 from kunci_client import AsyncClient, Client, LockLost, Loss, current_lock, run_once
 from kunci_client.testing import TestServer
 from readme import code_of, section
-from support import HOUR, LONG, forever, holder, on_loop, python, until
+from support import HOUR, LONG, forever, holder, on_loop, on_thread, python, until, until_waiters
 
 WAYS = ["decorator", "once", "election"]
 
@@ -99,13 +101,13 @@ async def test_a_closed_generator_releases_its_lock(kunci: TestServer) -> None:
         with kunci.client().lock("r", ttl=HOUR):
             yield
 
-    async def async_steps() -> AsyncGenerator[None]:
+    async def locked_steps() -> AsyncGenerator[None]:
         async with kunci.async_client().lock("r", ttl=HOUR):
             yield
 
     next(plain := steps())
     plain.close()
-    await anext(awaited := async_steps())
+    await anext(awaited := locked_steps())
     await awaited.aclose()
     until(lambda: holder(kunci) is None)
 
@@ -176,35 +178,164 @@ async def test_a_cancelled_future_of_an_executor_releases_nothing(kunci: TestSer
 
 
 @on_loop
-async def test_the_task_of_a_plain_function_is_refused_before_it_starts(kunci: TestServer) -> None:
-    started = asyncio.Event()
+async def test_the_task_of_a_plain_function_keeps_the_lock_until_its_loop_waits_for_it(
+    kunci: TestServer,
+) -> None:
+    client, go_on = kunci.client(), asyncio.Event()
+    first = call_locked("decorator", client, lambda: asyncio.create_task(go_on.wait()))
+    await asyncio.sleep(0)
+    assert client.try_acquire("r") is None
+    second = call_locked("decorator", client, lambda: asyncio.create_task(go_on.wait()))
+    go_on.set()
+    assert [await first, await second] == [True, True]
+    assert holder(kunci) is None
 
-    async def work() -> None:
-        started.set()
 
-    with pytest.raises(TypeError, match="use AsyncClient"):
-        call_locked("decorator", kunci.client(), lambda: asyncio.create_task(work()))
-    async with kunci.async_client().lock("r"):
-        assert not started.is_set()
+async def async_steps() -> AsyncGenerator[None]:
+    yield
 
 
-def test_a_returned_generator_is_refused_and_releases_nothing(kunci: TestServer) -> None:
-    refused = pytest.raises(TypeError, match=r"has run.*may still be running.*return a list")
-    with kunci.client() as client, ThreadPoolExecutor() as pool, refused:
-        call_locked("decorator", client, lambda: pool.map(time.sleep, [0]))
-    assert holder(kunci)
+@pytest.mark.parametrize("is_async", [False, True])
+def test_a_job_that_has_returned_is_done_whatever_it_returns(
+    kunci: TestServer, is_async: bool
+) -> None:
+    failed, cancelled, coroutine = Future[None](), Future[None](), forever()
+    failed.set_exception(TimeoutError())
+    cancelled.cancel()
+    client = kunci.client()
+    with ThreadPoolExecutor() as pool:
+        mapped = pool.map(abs, [-1])
+    results = [Path().glob("*"), mapped, failed, [resolved(1), failed, cancelled], [coroutine]]
+
+    async def as_async(result: object) -> object:
+        return result
+
+    for at, result in enumerate([*results, async_steps()] if is_async else results):
+        once: Any = run_once(f"r{at}", at_least=HOUR, client=client)
+        returned = asyncio.run(once(as_async)(result)) if is_async else once(lambda x: x)(result)
+        assert returned is result
+        assert once(pytest.fail)() is None
+        assert client.status(f"r{at}").holder is None
+    assert list(mapped) == [1]
+    assert inspect.getcoroutinestate(coroutine) == inspect.CORO_CREATED
+    coroutine.close()
+
+
+def test_a_generator_and_a_list_of_futures_each_cause_one_warning(kunci: TestServer) -> None:
+    program = (
+        "import concurrent.futures as futures, pathlib, kunci_client\n"
+        "job = kunci_client.run_once('r')(lambda result: result)\n"
+        "for _ in range(3):\n"
+        "    job(pathlib.Path().glob('*')); job([futures.Future()])[0].set_result(None)\n"
+    )
+    with python(kunci, "-Werror", "-c", program) as process:
+        generator, collection = process.communicate(timeout=LONG)[1].splitlines()
+    assert "cover the generator" in generator
+    assert "is deprecated" in collection
+
+
+def finish_unnoticed(start: Callable[[Future[int]], Future[int]], go_on: threading.Event) -> None:
+    """Gets a future's result while an earlier callback holds up that of the library."""
+    future = Future[int]()
+    future.add_done_callback(lambda _: go_on.wait(LONG))
+    assert start(future) is future
+    on_thread(lambda: future.set_result(1))
+    future.result()
+
+
+@pytest.mark.parametrize("then", ["call", "status", "close"])
+def test_whoever_sees_the_result_of_a_future_sees_its_release(kunci: TestServer, then: str) -> None:
+    client, other, go_on = kunci.client(), kunci.client(), threading.Event()
+    once: Any = run_once("r", at_least=0 if then == "call" else HOUR, ttl=HOUR, client=client)
+    finish_unnoticed(once(lambda future: future), go_on)
+    if then == "call":
+        assert once(lambda: "ran")() == "ran"
+    elif then == "status":
+        status = other.status("r")
+        assert (status.holder, status.lock_delay > 0) == (None, True)
+    else:
+        client.close()
+        assert [entry.op for entry in kunci.journal()][-1] == "release"
+    go_on.set()
+
+
+def test_a_program_that_exits_after_the_result_of_a_future_releases(kunci: TestServer) -> None:
+    program = (
+        "import concurrent.futures as futures, threading, time, kunci_client\n"
+        "future = futures.Future(); future.add_done_callback(lambda _: time.sleep(3600))\n"
+        "kunci_client.run_once('r', ttl=3600)(lambda: future)()\n"
+        "threading.Thread(target=future.set_result, args=[1], daemon=True).start()\n"
+        "future.result()"
+    )
+    with python(kunci, "-c", program) as process:
+        assert process.wait(LONG) == 0
+    assert holder(kunci) is None
 
 
 @on_loop
-async def test_an_async_generator_that_a_coroutine_returns_is_refused(kunci: TestServer) -> None:
-    async def steps() -> AsyncGenerator[None]:
-        yield
+async def test_each_call_after_an_awaited_task_runs(kunci: TestServer) -> None:
+    @run_once("r", ttl=HOUR, client=kunci.async_client())
+    async def job() -> asyncio.Task[None]:
+        return asyncio.create_task(asyncio.sleep(0))
 
-    async def start() -> object:
-        return steps()
+    for _ in range(20):
+        task = await job()
+        assert task
+        await task
 
-    with pytest.raises(TypeError, match="a generator would run"):
-        await call_locked("decorator", kunci.async_client(), start)
+
+@pytest.mark.parametrize("asks_first", [False, True])
+def test_a_future_that_waits_for_its_own_lock_gets_it(kunci: TestServer, asks_first: bool) -> None:
+    locked, go_on = kunci.client().lock("r", ttl=HOUR, wait=LONG), threading.Event()
+
+    def work() -> str:
+        go_on.wait(LONG)
+        return locked(lambda: "ran")()
+
+    def start() -> Future[str]:
+        future = pool.submit(work)
+        if asks_first:
+            go_on.set()
+            until_waiters(kunci, 1)
+        return future
+
+    with ThreadPoolExecutor() as pool:
+        future = locked(start)()
+        go_on.set()
+        assert future.result() == "ran"
+
+
+@on_loop
+async def test_a_task_gets_its_own_lock_and_another_task_waits(kunci: TestServer) -> None:
+    locked, go_on = kunci.async_client().lock("r", ttl=HOUR), asyncio.Event()
+
+    @locked
+    async def inner() -> None:
+        pass
+
+    async def work() -> None:
+        await go_on.wait()
+        await inner()
+
+    @locked
+    async def start() -> tuple[asyncio.Task[None], ...]:
+        others.append(asyncio.create_task(inner()))
+        return (asyncio.create_task(work()),)
+
+    others: list[asyncio.Task[None]] = []
+    (task,) = await start()
+    await asyncio.to_thread(until_waiters, kunci, 1)
+    go_on.set()
+    await asyncio.gather(task, *others)
+
+
+def test_always_release_releases_what_would_be_left_to_expire(kunci: TestServer) -> None:
+    client = kunci.client(always_release=True)
+    with pytest.warns(RuntimeWarning, match="'r' was dropped, and so is released"):
+        assert client.try_acquire("r", ttl=HOUR) is not None
+    until(lambda: holder(kunci) is None)
+    call_locked("decorator", client, lambda: Future[None]()).cancel()
+    assert holder(kunci) is None
 
 
 @on_loop
@@ -307,18 +438,6 @@ def test_after_a_cancellation_or_timeout_the_lock_outlasts_the_other_futures_and
         lock.check()
         futures[1].set_result(None)
     assert (lock.loss, holder(kunci)) == (Loss.DEADLINE, lock.owner)
-
-
-def test_a_job_that_leaves_a_coroutine_is_not_done(kunci: TestServer) -> None:
-    with kunci.client() as client:
-        once: Any = run_once("r", at_least=10 * HOUR, ttl=HOUR, lock_delay=0, client=client)
-        with pytest.raises(TypeError, match="a coroutine would run"):
-            once(lambda: [forever()])()
-        once(lambda: Future[object]())().set_result(coroutine := forever())
-    coroutine.close()
-    assert holder(kunci)
-    kunci.advance(HOUR + 1)
-    kunci.client().acquire("r", wait=LONG).release()
 
 
 @pytest.mark.parametrize(

@@ -1,6 +1,5 @@
 """What `lock` and `lock_all` return: a context manager that is also a decorator."""
 
-import asyncio
 import inspect
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
 from contextlib import AbstractAsyncContextManager, AbstractContextManager
@@ -8,9 +7,7 @@ from functools import wraps
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, Generic, TypeVar, cast
 
-from ._log import warn
 from ._names import wrong_type
-from ._work import Work, is_unfinished
 
 if TYPE_CHECKING:
     from ._async.held import AsyncHeldLock
@@ -22,7 +19,6 @@ A = TypeVar("A", bound=Callable[..., Awaitable[Any]])
 
 _COROUTINE = "a coroutine would run after its lock is released: use AsyncClient"
 _GENERATOR = "a generator would run after its lock is released: take the lock around its loop"
-_TASK = "Client would block the event loop on which the returned future runs: use AsyncClient"
 # The modules of a Celery task's class, and of the proxy that stands for a task.
 _CELERY_TASKS = ("celery.app.task", "celery.local")
 _LAZY = (Iterator, AsyncIterator, AbstractContextManager, AbstractAsyncContextManager)
@@ -170,50 +166,32 @@ def refuse_deferred(function: Callable[..., object]) -> None:
 
 
 def finished(lock: "Holding", function: Callable[..., object], result: T) -> T:
-    """Returns the result of a call. Work that is left in it keeps the lock, or is refused."""
-    # A generator that is the whole result is judged below.
-    is_generator = inspect.isgenerator(result) or inspect.isasyncgen(result)
-    work = lock._work = Work(None if is_generator else result)
-    if any(isinstance(each, asyncio.Future) for each in work.pending):
-        work.cancel_unstarted_tasks()
-        raise TypeError(_TASK)
-    if work.close_coroutines() or inspect.iscoroutine(result):
+    """Returns the result of a call, unless it shows that a wrapper hid such a function."""
+    if inspect.iscoroutine(result):
+        result.close()
         raise TypeError(_COROUTINE)
     if inspect.isasyncgen(result):
         raise TypeError(_GENERATOR)
+    lock._keep_for(result, is_plain=True)
     # A wrapper may also run the body to its end, so the wrapped function alone proves nothing.
-    if inspect.isawaitable(result) or isinstance(result, _LAZY):
+    if not lock._work and (inspect.isawaitable(result) or isinstance(result, _LAZY)):
         refuse_deferred(inspect.unwrap(function))
-    _refuse_returned_generator(lock, result)
     return result
 
 
 async def finished_async(lock: "AsyncHeldLock", result: Awaitable[T]) -> T:
-    """Awaits the result of a call, and then treats its value as `finished` does."""
+    """Awaits the result of a call, and refuses a coroutine that the body forgot to await."""
     if inspect.isasyncgen(result):
         raise TypeError(_GENERATOR)
     if not inspect.isawaitable(result):
-        lock._work = Work(result)
+        lock._keep_for(result)
         raise wrong_type("the body's result", result, "an awaitable: use `async def`, or Client")
-    value = await result
-    if inspect.isasyncgen(value):
-        raise TypeError(_GENERATOR)
-    _refuse_returned_generator(lock, value)
-    lock._work = Work(value)
-    lock._cancel_tasks_at_loss()
-    if lock._work.close_coroutines() or inspect.iscoroutine(value):
+    if inspect.iscoroutine(value := await result):
+        value.close()
         raise TypeError("a coroutine would run after its lock is released: await it in the body")
+    lock._keep_for(value)
+    lock._cancel_tasks_at_loss()
     return value
-
-
-def _refuse_returned_generator(lock: "Holding", result: object) -> None:
-    if inspect.isgenerator(result) and is_unfinished(result):
-        lock._let_expire("its function has returned a generator", warn)
-        raise TypeError(
-            "the function has run, but returned a generator. Work that it has started, as with "
-            "executor.map, may still be running, and the lock is left to expire: "
-            "return a list, such as the futures of executor.submit"
-        )
 
 
 def _is_generator(function: Callable[..., object]) -> bool:

@@ -22,6 +22,7 @@ from ._options import Settings, Wait, Wanted, want_all
 from ._reserve import fill_reserve
 from ._status import Status
 from ._transferred import Transferred, check_transferred
+from ._work import after_finished_work, end_finished_work
 
 T = TypeVar("T")
 
@@ -61,7 +62,8 @@ class Core:
         return self._lease_job(wanted, partial(adopt, wanted, transferred))
 
     def status(self, resource: str) -> Job[Status]:
-        return RequestJob(self._open_engine(), partial(status, check_resource(resource)))
+        engine, request = self._open_engine(), partial(status, check_resource(resource))
+        return RequestJob(engine, after_finished_work({resource}, request))
 
     def read(self, read: Read[T]) -> Feed[T]:
         """Starts a read over HTTP. The caller closes the feed."""
@@ -74,6 +76,7 @@ class Core:
 
     def close(self) -> Job[None] | None:
         self._is_closed = True
+        end_finished_work()
         for feed in self._feeds.copy():
             feed.close()
         return None if self.engine is None else CloseJob(self.engine)
@@ -89,6 +92,8 @@ class Core:
         except SHORTAGES as error:
             raise exhausted(error) from error
         reporter = Reporter(hooks, wanted.resource, engine) if hooks else None
+        may_wait = wanted.wait is not Wait.TRY and wanted.mode == "exclusive"
+        request = after_finished_work({wanted.resource, *wanted.also}, request, may_wait=may_wait)
         return AcquireJob(engine, request, reporter)
 
     def _open_engine(self) -> Engine:

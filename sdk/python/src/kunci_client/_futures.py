@@ -1,14 +1,16 @@
-"""Gives the futures of asyncio, concurrent.futures, gevent and eventlet one interface."""
+"""Gives the futures of asyncio and concurrent.futures one interface."""
 
 import asyncio
 import concurrent.futures
+import inspect
 import sys
 from collections.abc import Callable
 from typing import Any
 
 from ._engine.reactor import call_on
+from ._results_of_0_3 import Outcome, outcome_of_greenlet, search
 
-_STANDARD = (asyncio.Future, concurrent.futures.Future)
+FUTURES = (asyncio.Future, concurrent.futures.Future)
 # A `TaskGroup` raises a group after it has cancelled its other tasks.
 # A broken pool fails all its futures before its other workers have ended.
 _GIVING_UP = (
@@ -21,42 +23,26 @@ _GIVING_UP = (
 _CAUSES_MAX = 16
 
 
-def future_types() -> tuple[type, ...]:
-    """Imports nothing: a program that has a greenlet has imported its module."""
-    names = {"gevent.greenlet": "Greenlet", "eventlet.greenthread": "GreenThread"}
-    green = (getattr(sys.modules.get(module), name, None) for module, name in names.items())
-    return (*_STANDARD, *filter(None, green))
+def outcomes_in(result: object) -> dict[Any, Outcome | None]:
+    """Returns each future of a result with its outcome, which is `None` while it is unfinished."""
+    outcomes: dict[Any, Outcome | None] = {}
+    for future in (futures := search(result, FUTURES)):
+        if future not in outcomes:
+            outcome = outcomes[future] = _outcome_of(future)
+            # A `gather` is done at its first failure, and has no public way to its children.
+            futures += getattr(future, "_children", ())
+            futures += search(outcome[0], FUTURES) if outcome else ()
+    return outcomes
 
 
-def is_done(future: Any) -> bool:
-    if isinstance(future, _STANDARD):
-        return future.done()
-    # Eventlet calls the links of a thread before that is `dead`.
-    return bool(getattr(future, "_exit_event", future).ready())
-
-
-def outcome(future: Any) -> tuple[object, BaseException | None]:
-    """Returns the result and the error of a future that is done."""
-    if isinstance(future, asyncio.Future) and not future.cancelled():
-        # `exception()` would keep asyncio from reporting an error that the program never reads.
-        error = future._exception
-    elif isinstance(future, _STANDARD):
-        error = asyncio.CancelledError() if future.cancelled() else future.exception()
-    else:
-        return _outcome_of_greenlet(future)
+def _outcome_of(future: Any) -> Outcome | None:
+    if not isinstance(future, FUTURES):
+        return outcome_of_greenlet(future)
+    if not future.done():
+        return None
+    # `exception()` would keep asyncio from reporting an error that the program never reads.
+    error = asyncio.CancelledError() if future.cancelled() else future._exception
     return (future.result() if error is None else None), error
-
-
-def _outcome_of_greenlet(greenlet: Any) -> tuple[object, BaseException | None]:
-    if hasattr(greenlet, "_exit_event"):
-        try:
-            return greenlet.wait(), None
-        except BaseException as error:
-            return None, error
-    # For gevent, a killed greenlet has succeeded.
-    if issubclass(type(greenlet.value), sys.modules["greenlet"].GreenletExit):
-        return None, greenlet.value
-    return greenlet.value, greenlet.exception
 
 
 def may_have_left_work(error: BaseException) -> bool:
@@ -72,9 +58,20 @@ def may_have_left_work(error: BaseException) -> bool:
 
 def when_done(future: Any, callback: Callable[[object], None]) -> None:
     """Any thread may call this. The future of a closed event loop never calls back."""
-    if not isinstance(future, _STANDARD):
+    if not isinstance(future, FUTURES):
         future.link(callback)
     elif isinstance(future, asyncio.Future) and future.get_loop() != asyncio._get_running_loop():
         call_on(future.get_loop(), lambda: future.add_done_callback(callback))
     else:
         future.add_done_callback(callback)
+
+
+def runners() -> list[object]:
+    """Returns the event loop, task, greenlet or thread pool's future that runs the caller."""
+    frame, loop = inspect.currentframe(), asyncio._get_running_loop()
+    while frame and frame.f_code.co_qualname != "_WorkItem.run":
+        frame = frame.f_back
+    in_pool = frame and getattr(frame.f_locals["self"], "future", None)
+    greenlet = sys.modules["greenlet"].getcurrent() if "greenlet" in sys.modules else None
+    found = (loop, loop and asyncio.current_task(), greenlet, in_pool)
+    return [each for each in found if each is not None]

@@ -1,20 +1,21 @@
 """The part of a held lock that threads and asyncio share: everything that doesn't wait."""
 
+import asyncio
 import inspect
 import sys
 import warnings
 from collections.abc import Callable
 from functools import partial
-from types import TracebackType
+from types import AsyncGeneratorType, GeneratorType, TracebackType
 from typing import NoReturn, TypeAlias
 
 from ._clock import SECOND
-from ._engine.job import Job, LateReleaseJob, ReleaseJob
+from ._engine.job import Job, ReleaseJob
 from ._engine.lease import GIVEN_BACK, PASSED_ON, End, Lease
 from ._errors import Certainty, Invalid, KunciError, LockInDoubt, LockLost, LockUncertain
-from ._futures import when_done
-from ._log import alert, warn
-from ._notices import LogNotice
+from ._futures import FUTURES, outcomes_in
+from ._log import alert, alert_once, warn
+from ._results_of_0_3 import DEPRECATED
 from ._state import Loss, State
 from ._work import Work
 
@@ -25,12 +26,11 @@ class Holding:
     # The `close_for` of the release at the end of a block.
     _block_closes_for = 0.0
     _outlasts_block = _is_left_to_expire = False
-    _log_notice: LogNotice | None = None
+    # The unfinished future that a decorated function has returned.
+    _work: Work | None = None
 
     def __init__(self, lease: Lease) -> None:
         self._lease = lease
-        # What a decorated function has returned. The lock outlasts its block until that is done.
-        self._work = Work()
 
     @property
     def resource(self) -> str:
@@ -133,16 +133,32 @@ class Holding:
         elif end is None and not sys.is_finalizing():
             self._let_expire("the program has dropped it", warn)
             # Python hides a `ResourceWarning`, and the program may be working without its lock.
-            message = f"the lock on {self.resource!r} was dropped, and so will expire: use `with`"
+            then = "is released" if self._lease.engine.always_releases else "will expire"
+            message = f"the lock on {self.resource!r} was dropped, and so {then}: use `with`"
             warnings.warn(message, RuntimeWarning, stacklevel=2)
 
     def _let_expire(self, why: str, tell: Callable[..., None] = alert) -> None:
         """Ends the lock without a release, because its work may go on. Safe in a finalizer."""
         lease, self._is_left_to_expire = self._lease, True
-        if lease.ending() is None:
+        if lease.engine.always_releases:
+            lease.end(GIVEN_BACK)
+            ReleaseJob(lease, 0).abandon()
+        elif lease.ending() is None:
             lease.end(End(Loss.DEADLINE))
             tell("the lock on %r isn't released, and will expire, because %s", self.resource, why)
             lease.engine.reactor.post(partial(lease.engine.let_expire, lease))
+
+    def _keep_for(self, result: object, *, is_plain: bool = False) -> None:
+        """Has the lock outlast its block if its function's result is an unfinished future."""
+        if None in (outcomes := outcomes_in(result)).values():
+            # A further call of a plain function would block the event loop that its task needs.
+            blocks = is_plain and any(isinstance(each, asyncio.Future) for each in outcomes)
+            self._work = Work(self, list(outcomes), asyncio._get_running_loop() if blocks else None)
+            if not issubclass(type(result), FUTURES):
+                alert_once(DEPRECATED, self.resource)
+        elif type(result) in (GeneratorType, AsyncGeneratorType):
+            message = "the lock on %r doesn't cover the generator that its function has returned"
+            alert_once(message, self.resource)
 
     def _leave_block(self, error: BaseException | None, traceback: TracebackType | None) -> bool:
         """Returns whether the work has ended with its block. If not, it sees to the lock's end."""
@@ -151,31 +167,12 @@ class Holding:
             self._let_expire("its coroutine was closed, which doesn't stop what that awaited")
         # A loss that the judgement of the futures causes isn't the block's error.
         loss = self._lease.loss()
-        if self._work.pending and not loss:
-            self._log_notice = LogNotice(self._lease)
-        self._outlasts_block = not self._follow_futures()
+        self._outlasts_block = self._is_left_to_expire or self._work is not None
+        if self._work:
+            self._work.begin()
         if self._outlasts_block and error is None and loss:
             raise self._lease.lost_by(loss, Certainty.UNKNOWN)
         return not self._outlasts_block
-
-    def _follow_futures(self) -> bool:
-        """Returns whether the lock may be released now, or else waits for the next future."""
-        if (future := self._work.next_pending()) is not None:
-            when_done(future, self._after_future)
-            return False
-        work, self._work = self._work, Work()
-        if self._log_notice:
-            self._log_notice.cancel()
-        if why := work.doubt():
-            self._let_expire(why)
-        if work.has_failed or self._lease.loss():
-            self._block_closes_for = 0
-        return not self._is_left_to_expire
-
-    def _after_future(self, _: object) -> None:
-        if self._follow_futures():
-            self._end(GIVEN_BACK)
-            LateReleaseJob(self._lease, round(self._block_closes_for * SECOND)).abandon()
 
     def _is_subject_of(self, error: LockInDoubt) -> bool:
         return (error.resource, error.token) == (self.resource, self.token)

@@ -2,6 +2,7 @@
 
 import logging
 import sys
+from functools import lru_cache
 
 from ._courier import Courier
 
@@ -27,3 +28,7 @@ def alert(message: str, *values: object) -> None:
             sys.stderr.write(f"kunci: {message % values}\n")
 
     log_courier.post(tell)
+
+
+# Alerts once for each message and resource. The cache is bounded, because resources aren't.
+alert_once = lru_cache(maxsize=1_024)(alert)

@@ -8,13 +8,11 @@ import asyncio
 import threading
 from abc import ABC, abstractmethod
 from collections.abc import Callable
-from functools import partial
 
 from ._courier import Courier
 from ._engine.job import SIGNALS_EVERY
-from ._engine.lease import GIVEN_BACK, PASSED_ON, Lease
+from ._engine.lease import GIVEN_BACK, Lease
 from ._errors import SHORTAGES, exhausted
-from ._log import alert
 from ._reserve import spend_reserve
 from ._state import Loss
 from ._threads import Wakeup, threads_are_greenlets
@@ -120,23 +118,6 @@ class _SharedNotice(Notice):
     def _changed(self) -> None:
         if self._loss():
             _courier.post(self._deliver_aside)
-
-
-class LogNotice(Notice):
-    """Reports the loss of a lock whose block has ended, and so can't raise `LockLost`."""
-
-    def __init__(self, lease: Lease) -> None:
-        message = "the lock on %r was lost (%s) before its returned futures were done"
-        super().__init__(lease, partial(alert, message, lease.resource))
-        self._watch()
-
-    def cancel(self) -> None:
-        super().cancel()
-        self._changed()
-
-    def _changed(self) -> None:
-        if self._lease.ending() is not PASSED_ON:
-            self._deliver()
 
 
 class LoopNotice(Notice):

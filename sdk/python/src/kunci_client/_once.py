@@ -47,8 +47,8 @@ def run_once(
     `async` function is cancelled, and a plain one has to check its lock. Put this decorator below
     a framework's own, such as Celery's `@app.task`.
 
-    A future that the function returns is a part of the job. Work in `asyncio.to_thread` outlives a
-    cancelled function and its lock, so decorate the function that runs in the thread.
+    If the function returns an unfinished future, the job ends with it. Work in `asyncio.to_thread`
+    outlives a cancelled function and its lock, so decorate the function that runs in the thread.
 
     Args:
         resource: The name of the job's lock.
@@ -170,7 +170,7 @@ class Once:
 
     def _finish(self, lock: HeldLock | AsyncHeldLock) -> Loss | None:
         """Has the release mark the job as done, or returns the loss that may have cut it short."""
-        if not lock._work.pending and not lock._work.doubt():
+        if lock._work is None:
             lock._end(GIVEN_BACK)
         if (loss := lock._lease.loss()) is None:
             lock._block_closes_for = self._close_ms / 1_000

@@ -58,7 +58,8 @@ class ClientOptions(_DeprecatedClientOptions, TypedDict, total=False):
     owner: str | None
     """The name under which others see the client's locks: 1 to 128 bytes. Default: `host-pid`."""
     retry_timeout: Duration
-    """How long an acquire is retried on unavailable servers. Default: 5 s."""
+    """How long an acquire is retried on unavailable servers. Default: 5 s. An acquire that gets no
+    answer fails this long after its wait, or 5 s after it if that is later."""
     best_effort: bool
     """Whether to take locks on a cluster without a quorum, where a lock may get two holders when a
     node dies or the network splits. Default: acquires there raise `Refused`, code `best_effort`."""
@@ -66,6 +67,9 @@ class ClientOptions(_DeprecatedClientOptions, TypedDict, total=False):
     """Whether locks with the same `ttl` and `renew_every` share a session, which one request
     renews. They become uncertain and lost together, and their `queue_length` stays 0. A lock with
     a `request_id` and an adopted one are renewed singly. Default: only under `kunci guard`."""
+    always_release: bool
+    """Whether to release a lock even if its work may go on: when the program drops the lock, or a
+    returned future is cancelled or times out. Default: such a lock is left to expire."""
     discover: bool
     """Whether to connect also to the members that the cluster names. Default: `True`."""
     ca: str | os.PathLike[str] | None
@@ -122,6 +126,7 @@ class Settings:
         key = retry_timeout_key(options)
         self.retry_timeout = nanoseconds(key, options.get(key, _RETRY_TIMEOUT_DEFAULT)) / SECOND
         self.best_effort = _switch("best_effort", options.get("best_effort", False))
+        self.always_release = _switch("always_release", options.get("always_release", False))
         self.discover = _switch("discover", options.get("discover", True))
         self.guard = find_guard()
         sessions = options.get("sessions")

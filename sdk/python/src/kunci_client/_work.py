@@ -1,116 +1,124 @@
-"""Finds the work that is left in a function's result, and judges how it has ended."""
+"""Keeps a lock until its function's future is done, and orders later requests after the release.
+
+The caller gets the function's own future, and may see its result before the library does. So each
+acquire, status, close and exit of this process first looks at the futures that concern it.
+"""
 
 import asyncio
-import inspect
-from collections import deque
-from collections.abc import Iterator
-from itertools import chain, islice
-from types import AsyncGeneratorType, CoroutineType, GeneratorType
-from typing import Any
+import atexit
+import weakref
+from collections.abc import Awaitable, Callable, Coroutine, Iterable
+from functools import partial
+from typing import TYPE_CHECKING, Any, TypeVar
 
-from ._futures import future_types, is_done, may_have_left_work, outcome
+from ._clock import SECOND
+from ._engine.engine import Engine
+from ._engine.lease import GIVEN_BACK
+from ._engine.reactor import Reactor
+from ._futures import may_have_left_work, outcomes_in, runners, when_done
+from ._log import alert, alert_once
 
-# How far the search goes below a result's own members, which bounds the cost of plain data.
-_DEPTH_MAX = 8
-_MEMBERS_MAX = 100_000
+if TYPE_CHECKING:
+    from ._held import Holding
 
-_COLLECTIONS: tuple[Any, ...] = (list, tuple, set, frozenset, deque, type({}.values()), dict)
-_BODIES = (CoroutineType, GeneratorType, AsyncGeneratorType)
+T = TypeVar("T")
+
+# For each resource. The references are weak, so that a lock expires if its future is dropped.
+_works = weakref.WeakValueDictionary[str, set[weakref.ref["Work"]]]()
+# The engine, the resources and the ids of the `runners` of each acquire that waits.
+_waits: dict[object, tuple[Engine, set[str], set[int]]] = {}
 
 
 class Work:
-    """The futures in a result, and in their results. One thread at a time may follow them."""
+    """The futures for which a lock outlasts its function. Any thread may look at them."""
 
-    def __init__(self, result: object = None) -> None:
-        self.pending: list[Any] = []
-        self.has_failed = False
-        self._is_cut_short = False
-        self._bodies: list[Any] = []
-        self._seen: dict[int, object] = {}
-        if result is not None:
-            self._take(self._discover(result))
+    def __init__(self, lock: "Holding", futures: list[Any], loop: object) -> None:
+        self._lock, self._lease, self.futures, self._loop = lock, lock._lease, futures, loop
+        self._groups = [_works.setdefault(name, set()) for name in lock.resources]
+        self._is_released = asyncio.Event()
+        self._has_ended = self._is_releasing = False
 
-    def next_pending(self) -> Any:
-        """Returns a future that has to be waited for, or `None`."""
-        while self.pending and is_done(self.pending[-1]):
-            self._take([self.pending.pop()])
-        return self.pending[-1] if self.pending else None
+    def begin(self) -> None:
+        for group in self._groups:
+            group.add(weakref.ref(self, group.discard))
+        self._lease.engine.reactor.post(self._give_way)
+        self._follow()
 
-    def doubt(self) -> str | None:
-        """Says why the work may go on although nothing is pending."""
-        if self._is_cut_short:
-            return "a returned future was cancelled or timed out, and its work may go on"
-        if any(map(is_unfinished, self._bodies)):
-            return "its result has a coroutine or generator that hasn't run to its end"
+    def _follow(self, _: object = None) -> None:
+        if (future := self._look()) is not None:
+            when_done(future, self._follow)
+
+    def _look(self) -> Any:
+        """Returns an unfinished future, or else ends the lock."""
+        if self._has_ended:
+            return None
+        self.futures = list(outcomes := outcomes_in(self.futures))
+        if unfinished := [future for future, outcome in outcomes.items() if not outcome]:
+            return unfinished[-1]
+        errors = [it[1] for it in outcomes.values() if it and it[1] is not None]
+        if loss := self._lease.loss():
+            alert("the lock on %r was lost (%s) under its future", self._lease.resource, loss)
+        if any(map(may_have_left_work, errors)) and not self._lease.engine.always_releases:
+            self._lock._let_expire("its future was cancelled or timed out, and its work may go on")
+        self._end(0 if errors or loss else self._lock._block_closes_for)
         return None
 
-    def close_coroutines(self) -> bool:
-        """Closes those that haven't started and have no task. Returns whether there were any."""
-        in_tasks = {id(it.get_coro()) for it in self.pending if isinstance(it, asyncio.Task)}
-        forgotten = [it for it in self._bodies if _is_unstarted(it) and id(it) not in in_tasks]
-        for coroutine in forgotten:
-            coroutine.close()
-        return bool(forgotten)
+    def _give_way(self, *only: object) -> None:
+        """Releases the lock if a future, or the event loop that it needs, waits for the lock."""
+        needed, lease = set(map(id, (*self.futures, self._loop))), self._lease
+        for engine, resources, waiting in map(_waits.__getitem__, only or _waits):
+            if engine is lease.engine and waiting & needed and resources & set(lease.resources):
+                message = "the lock on %r is released early, because its own future waits for it"
+                alert_once(message, lease.resource)
+                self._end(self._lock._block_closes_for)
 
-    def cancel_unstarted_tasks(self) -> None:
-        """Only such a cancellation proves that no work is left."""
-        tasks = [it for it in self.pending if isinstance(it, asyncio.Task)]
-        cancelled = {id(it) for it in tasks if _is_unstarted(it.get_coro()) and it.cancel()}
-        self.pending = [it for it in self.pending if id(it) not in cancelled]
+    def _end(self, close_for: float) -> None:
+        self._lock._end(GIVEN_BACK)
+        self._lease.engine.reactor.post(partial(self._release, round(close_for * SECOND)))
+        self._has_ended = True
 
-    def _take(self, futures: list[Any]) -> None:
-        while futures:
-            future = futures.pop()
-            if isinstance(future, asyncio.Future):
-                # A `gather` is done at its first failure, and has no public way to its children.
-                futures += self._discover(getattr(future, "_children", None))
-            if not is_done(future):
-                self.pending.append(future)
-                continue
-            result, error = outcome(future)
-            futures += self._discover(result)
-            if error is not None:
-                self.has_failed = True
-                self._is_cut_short |= may_have_left_work(error)
+    def _release(self, close_for: int) -> None:
+        if not self._is_releasing:
+            self._is_releasing, give_back = True, self._lease.engine.give_back
+            if self._lock._is_left_to_expire or not give_back(self._lease, close_for, self._forget):
+                self._forget()
 
-    def _discover(self, result: object) -> list[Any]:
-        """Returns the futures that are new."""
-        futures: list[Any] = []
-        for found in _search(result, (*future_types(), *_BODIES)):
-            if id(found) not in self._seen:
-                self._seen[id(found)] = found
-                (self._bodies if type(found) in _BODIES else futures).append(found)
-        return futures
+    def _forget(self, release: asyncio.Task[Any] | None = None) -> None:
+        self._is_released.set()
+        for group in self._groups:
+            group.discard(weakref.ref(self))
+        if release and not release.cancelled() and (error := release.result()):
+            alert("the lock on %r had a failed release: %s", self._lease.resource, str(error))
 
 
-def is_unfinished(body: Any) -> bool:
-    """Lets a generator expression pass, which is a usual way to return finished values."""
-    if inspect.isgenerator(body):
-        return body.gi_frame is not None and body.gi_code.co_name != "<genexpr>"
-    return (body.cr_frame if inspect.iscoroutine(body) else body.ag_frame) is not None
+def _works_on(resources: Iterable[str]) -> list[Work]:
+    works = [each() for name in resources for each in list(_works.get(name, ()))]
+    return [work for work in works if work and work._lease.engine.reactor is Reactor.current]
 
 
-def _is_unstarted(body: object) -> bool:
-    return inspect.iscoroutine(body) and inspect.getcoroutinestate(body) == inspect.CORO_CREATED
+@atexit.register
+def end_finished_work() -> None:
+    """Starts the releases that are due. A close and the exit then wait for them."""
+    for work in _works_on([each.key for each in _works.valuerefs()]):
+        work._look()
 
 
-def _search(result: object, kinds: tuple[type, ...]) -> Iterator[Any]:
-    level, room = [result], _MEMBERS_MAX
-    for depth in range(_DEPTH_MAX + 1):
-        below: list[object] = []
-        for value in level:
-            # `isinstance` would evaluate a lazy object, such as Django's.
-            if issubclass(type(value), kinds):
-                yield value
-            elif len(below) < room and issubclass(type(value), _COLLECTIONS):
-                below += _members(value, room - len(below) if depth else None)
-        level, room = below, room - (len(below) if depth else 0)
+def after_finished_work(
+    resources: set[str], request: Callable[[Engine], Awaitable[T]], *, may_wait: bool = False
+) -> Callable[[Engine], Coroutine[Any, Any, T]]:
+    """Has a request wait for the releases that are due on its resources."""
+    waiting = runners() if may_wait else []
+    due = [work._is_released for work in _works_on(resources) if work._look() is None]
 
+    async def ordered(engine: Engine) -> T:
+        _waits[request] = (engine, resources, set(map(id, waiting)))
+        try:
+            for work in _works_on(resources if waiting else ()):
+                work._give_way(request)
+            for is_released in due:
+                await is_released.wait()
+            return await request(engine)
+        finally:
+            del _waits[request]
 
-def _members(collection: Any, most: int | None) -> list[object]:
-    """Runs no method of a subclass."""
-    if issubclass(type(collection), dict):
-        return list(islice(chain(dict.values(collection), dict.keys(collection)), most))
-    base = next(kind for kind in _COLLECTIONS if issubclass(type(collection), kind))
-    # One call makes the iterator and reads it, so that no other thread changes the size between.
-    return list(islice(chain.from_iterable(map(base.__iter__, [collection])), most))
+    return ordered

@@ -14,12 +14,12 @@ from .._engine.job import AcquireJob, TransferJob
 from .._engine.lease import PASSED_ON
 from .._engine.reactor import call_on
 from .._errors import Certainty, KunciError
+from .._futures import outcomes_in
 from .._held import BaseFlag
 from .._notices import LoopNotice, TaskNotice, stand_by_for
 from .._options import Duration, nanoseconds, recipient
 from .._state import Loss
 from .._transferred import Transferred
-from .._work import Work
 
 
 class AsyncFlag(BaseFlag):
@@ -99,18 +99,19 @@ class AsyncHeldLock(_BaseLock[AsyncFlag]):
 
     def _cancel_tasks_at_loss(self) -> None:
         """Treats the tasks that a decorated function has returned as it treats a block."""
+        if self._work is None:
+            return
         # The notice must not keep a lock alive whose futures the program has dropped.
         lease, reference = self._lease, weakref.ref(self._work)
 
         def cancel(_: Loss) -> None:
             if lease.ending() is not PASSED_ON and (work := reference()):
                 # A future that is done by now may have a task as its result.
-                for future in Work(work.pending).pending:
+                for future in outcomes_in(work.futures):
                     if isinstance(future, asyncio.Task):
                         call_on(future.get_loop(), future.cancel)
 
-        if self._work.pending:
-            TaskNotice(lease, cancel)
+        TaskNotice(lease, cancel)
 
     async def release(self, *, close_for: Duration = 0) -> None:
         """Releases the lock, and waits up to 5 s for the server. A second release sends nothing.

@@ -38,6 +38,7 @@ class Engine:
         """Makes an engine without connections. Any thread that holds `reactor.running`."""
         self.owner = settings.owner or _default_owner()
         self.clock, self.retry_timeout = settings.clock, settings.retry_timeout
+        self.always_releases = settings.always_release
         self.is_closed = False
         self.waits = asyncio.Semaphore(WAITS_MAX)
         self._requests: set[asyncio.Task[Any]] = set()

@@ -13,7 +13,6 @@ from typing import Any, Generic, TypeVar
 
 from .._errors import Cancelled, Certainty, Closed, KunciError, LockLost, Retry, thread_died
 from .._hooks import Reporter
-from .._log import alert
 from .._names import wrong_type
 from .._options import Recipient
 from .._threads import Wakeup
@@ -225,18 +224,6 @@ class ReleaseJob(Job[None]):
 
     def _abandon(self) -> None:
         self._engine.give_back(self._lease, self._close_for)
-
-
-class LateReleaseJob(ReleaseJob):
-    """The release after a returned future. No caller is left who could get its error."""
-
-    def _abandon(self) -> None:
-        self._engine.give_back(self._lease, self._close_for, self._report)
-
-    def _report(self, release: asyncio.Task[KunciError | None]) -> None:
-        if not release.cancelled() and (error := release.result()):
-            message = "the lock on %r had a failed release after its returned futures: %s"
-            alert(message, self._lease.resource, str(error))
 
 
 class TransferJob(Job[Transferred]):

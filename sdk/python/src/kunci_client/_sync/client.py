@@ -49,7 +49,7 @@ class Client(_BaseClient):
 
         As a decorator it holds the lock during each call. It refuses an `async def` and a
         generator with `TypeError`, because their bodies run after the call. If the function returns
-        a `concurrent.futures.Future`, the lock is held until that is done.
+        an unfinished future, the lock is held until that is done.
 
         Raises:
             LockLost: The lock was lost before the block ended.
