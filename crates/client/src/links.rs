@@ -199,6 +199,11 @@ impl Links {
         Err(reasons.iter().map(|why| &**why).collect::<Vec<_>>().join("; "))
     }
 
+    /// Whether a node has ever answered the hello of a connection.
+    pub(crate) fn were_welcomed(&self) -> bool {
+        self.0.cluster_view.has_connected.load(Ordering::Relaxed)
+    }
+
     /// The number of connections that a request may try.
     pub(crate) fn count(&self) -> u32 {
         u32::try_from(self.0.all().iter().filter(|link| link.takes_requests()).count()).unwrap_or(u32::MAX)

@@ -94,6 +94,33 @@ async fn a_wait_ends_in_time_with_an_error() {
     assert_eq!(fake.waiters("r"), [""; 0]);
 }
 
+#[tokio::test(start_paused = true)]
+async fn an_acquire_at_silent_nodes_ends_5_s_or_the_retry_timeout_after_its_wait() {
+    for addresses in [vec![A], vec![A, B, C]] {
+        for (retry_timeout, wait, limit) in [(5, 0, 5), (5, 1, 6), (0, 1, 6), (8, 2, 10)] {
+            let fake = if addresses == [A] { Fake::one() } else { Fake::three() };
+            let builder = fake.builder().retry_timeout(s(retry_timeout));
+            let client = builder.connect(addresses.clone()).await.unwrap();
+            let request = client.lock("r");
+            fake.all(&NodeCondition::Mute);
+            let began_at = Instant::now();
+            let acquired =
+                if wait == 0 { request.try_acquire().await } else { request.wait(s(wait)).acquire().await };
+            let error = acquired.unwrap_err();
+            assert_eq!((error.kind(), error.certainty()), (&ErrorKind::Unreachable, Certainty::Unknown));
+            assert!(began_at.elapsed() <= s(limit), "{:?} with a limit of {limit} s", began_at.elapsed());
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_lost_answer_to_a_short_wait_is_asked_for_again_in_time() {
+    let fake = Fake::three();
+    let client = fake.client().await;
+    fake.next(Op::Acquire, RequestFault::AnswerSwallowed);
+    assert_eq!(waits(&client, s(1)).await.unwrap().unwrap().token().get(), 1);
+}
+
 /// A wait longer than the policy allows is refused, not shortened.
 #[tokio::test(start_paused = true)]
 async fn a_wait_out_of_policy_is_refused() {

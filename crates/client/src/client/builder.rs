@@ -103,7 +103,8 @@ impl ClientBuilder {
     }
 
     /// How long a request is repeated while servers answer that they can't decide, as
-    /// during an election or without a quorum. The default is 5 s.
+    /// during an election or without a quorum. The default is 5 s. An acquire that gets no answer fails this long after its
+    /// wait, or 5 s after it if that is later.
     pub fn retry_timeout(mut self, retry_timeout: Duration) -> Self {
         self.retry_timeout = retry_timeout;
         self

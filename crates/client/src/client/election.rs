@@ -114,6 +114,9 @@ impl Election {
     /// `await`, and is called anew after the next campaign. When `body` returns, this resigns and returns its value; a
     /// failed release doesn't change that. If this is dropped, it resigns in the background.
     ///
+    /// A `body` may also end with `lock.check()?`. When it returns after a failed [`HeldLock::check`], without an `await` in
+    /// between, this resigns, drops the value, and campaigns again. If `body` awaits a clean-up first, let it check again after that.
+    ///
     /// Dropping `body` doesn't stop a task or thread that it has started. For such work, call [`Election::campaign`] and
     /// [give the work the lock](HeldLock#work-in-another-task-or-thread).
     ///
@@ -130,7 +133,7 @@ impl Election {
     pub async fn run<T>(&self, mut body: impl AsyncFnMut(&HeldLock) -> T) -> Result<T, Error> {
         loop {
             let lock = self.campaign().await?;
-            let Ok(value) = lock.until_lost(body(&lock)).await else { continue };
+            let Some(value) = lock.lead(body(&lock)).await else { continue };
             if let Err(error) = lock.release().await {
                 tracing::debug!(%error, "after the work of a leader");
             }

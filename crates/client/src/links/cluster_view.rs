@@ -12,6 +12,7 @@ use crate::network::endpoints::is_host_and_port;
 use crate::network::http::AnsweringCluster;
 use kunci_api::native::AnnouncedLeader;
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use tokio::sync::{Notify, mpsc, watch};
 
@@ -22,6 +23,8 @@ const ENDED_MAX: usize = 100_000;
 #[derive(Debug, Default)]
 pub(super) struct ClusterView {
     facts: Mutex<KnownCluster>,
+    /// Whether a connection has ever been up.
+    pub(super) has_connected: AtomicBool,
     /// The receiver of reports about ended leases.
     keeper: OnceLock<mpsc::Sender<LeaseEnded>>,
     /// Notified when a connection may have to be added or dropped.
@@ -210,6 +213,7 @@ impl ClusterView {
     }
 
     pub(super) fn record_connect(&self) {
+        self.has_connected.store(true, Ordering::Relaxed);
         self.facts().up += 1;
     }
 

@@ -19,6 +19,7 @@ use std::fmt;
 use std::future::poll_fn;
 use std::pin::pin;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::Poll;
 use std::time::Duration;
 use tokio::sync::oneshot;
@@ -70,6 +71,8 @@ pub struct HeldLock {
     shared: Arc<PublishedState>,
     orders: Orders,
     is_released: bool,
+    /// Whether the last call of `check` has failed. An election clears this each time that it resumes its body.
+    has_failed_check: AtomicBool,
 }
 
 /// Why new work shouldn't start under a lock.
@@ -106,7 +109,8 @@ impl HeldLock {
         let keep = Keep { lock: key, lease: lease.names(), granted, shared: StatePublisher::new(&shared) };
         let orders = cell.orders.clone();
         orders.send(KeeperCommand::Keep(keep)).map_err(|_| Error::closed(Certainty::Unknown))?;
-        Ok(Self { key, lease, owner, ttl: timing.ttl, shared, orders, is_released: false })
+        let (ttl, has_failed_check) = (timing.ttl, AtomicBool::new(false));
+        Ok(Self { key, lease, owner, ttl, shared, orders, is_released: false, has_failed_check })
     }
 
     /// Makes a lock of a lease in a session, which has the session's deadline. If the session is lost, releases the lease in
@@ -145,7 +149,8 @@ impl HeldLock {
             session,
         };
         orders.send(KeeperCommand::Join(join)).map_err(|_| Error::closed(Certainty::Unknown))?;
-        Ok(Ok(Self { key, lease, owner, ttl: timing.ttl, shared, orders, is_released: false }))
+        let (ttl, has_failed_check) = (timing.ttl, AtomicBool::new(false));
+        Ok(Ok(Self { key, lease, owner, ttl, shared, orders, is_released: false, has_failed_check }))
     }
 
     /// The locked resource; of several, the first by name.
@@ -210,11 +215,13 @@ impl HeldLock {
     /// # Errors
     /// [`InDoubt::Uncertain`] if renewals don't get through, and [`InDoubt::Lost`] if the lock is lost.
     pub fn check(&self) -> Result<(), InDoubt> {
-        match (self.shared.state(), self.shared.loss()) {
+        let checked = match (self.shared.state(), self.shared.loss()) {
             (State::Held, None) => Ok(()),
             (_, Some(loss)) => Err(InDoubt::Lost(loss)),
             (_, None) => Err(InDoubt::Uncertain { remaining: self.shared.remaining() }),
-        }
+        };
+        self.has_failed_check.store(checked.is_err(), Ordering::Relaxed);
+        checked
     }
 
     /// Waits until the lock is lost, and returns the reason. It needs no answer from a server, because the lock's own
@@ -415,8 +422,19 @@ impl HeldLock {
         }
     }
 
+    /// Runs a leader's `work`. Returns `None` if the lock is lost, or if `work` ends right after a failed [`Self::check`].
+    pub(crate) async fn lead<T>(&self, work: impl Future<Output = T>) -> Option<T> {
+        let mut work = pin!(work);
+        let resumed = poll_fn(|context| {
+            self.has_failed_check.store(false, Ordering::Relaxed);
+            work.as_mut().poll(context)
+        });
+        let value = self.until_lost(resumed).await.ok()?;
+        (self.loss().is_none() && !self.has_failed_check.load(Ordering::Relaxed)).then_some(value)
+    }
+
     /// Runs `work`, and never resumes it after the lock is lost.
-    pub(crate) async fn until_lost<T>(&self, work: impl Future<Output = T>) -> Result<T, Loss> {
+    async fn until_lost<T>(&self, work: impl Future<Output = T>) -> Result<T, Loss> {
         let (mut work, mut lost) = (pin!(work), pin!(self.lost()));
         // After a pause of the process the work may wake before the keeper task has published the loss, so the clock is read
         // too.

@@ -36,7 +36,8 @@ pub struct RunOnce {
 impl LockRequest {
     /// Makes this the lock of a job that is skipped while the resource isn't free. After a success, the resource stays closed
     /// until `at_least` after the grant. Choose more than the starts on your machines differ, and at most half the job's
-    /// period, because time in which the cluster has no leader doesn't count.
+    /// period, because time in which the cluster has no leader doesn't count. That is for schedules that follow the clock. If
+    /// each process has its own interval timer, choose the whole period, and call several times in each period.
     pub fn once(self, at_least: Duration) -> RunOnce {
         RunOnce { request: self, at_least, fails_if_busy: false }
     }

@@ -52,6 +52,12 @@ impl FailedAttempts {
         }
     }
 
+    /// Notes that an attempt was given up because all attempts together have taken `limit`.
+    pub(crate) fn record_cut_off(&mut self, limit: Duration) {
+        self.certainty = Certainty::Unknown;
+        self.last_failure.get_or_insert_with(|| format!("no answer within {limit:?}"));
+    }
+
     /// Notes how long an attempt took. After a long one the request may have waited in the queue, so its outcome is unknown and
     /// the timeouts start again.
     pub(crate) fn record_duration(&mut self, under_way: Duration) {

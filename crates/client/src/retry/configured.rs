@@ -15,14 +15,15 @@ use crate::retry::{NextAttempt, repeat};
 use kunci_api::native::WaitFor;
 use kunci_api::{Applied, Code};
 use kunci_process::Moment;
-use kunci_process::sleep;
+use kunci_process::{sleep, timeout};
+use std::pin::pin;
 use std::time::Duration;
 
-/// The response timeout of a request that doesn't queue. A server refuses an acquire without a wait if it couldn't propose it
+/// How long a response may take, after the request's wait. A server refuses an acquire without a wait if it couldn't propose it
 /// to the log within 2 s.
 const ANSWER_WITHIN: Duration = Duration::from_secs(2);
-/// How long the answer to an acquire may take after its wait in the queue is over.
-const WAITED_ANSWER_WITHIN: Duration = Duration::from_secs(5);
+/// How long all attempts of an acquire may take after its wait, however short the retry timeout is.
+const DECIDED_WITHIN: Duration = Duration::from_secs(5);
 
 /// A client's options for repeating its requests, and the report of why they fail.
 #[derive(Debug)]
@@ -41,6 +42,8 @@ pub(crate) struct Repeats<'a, R> {
     attempts: FailedAttempts,
     /// The time of the first attempt, and how long the request may queue from then on.
     began: Option<(Moment, WaitFor)>,
+    /// When the attempts in the current cell are given up, even in the middle of one.
+    ends_at: Option<Moment>,
     /// The pause before the next call of `ask`.
     pause: Duration,
     /// Whether each connection gets another try after all have failed.
@@ -64,6 +67,7 @@ impl<'a, R: Route> Repeats<'a, R> {
             route,
             attempts: FailedAttempts::new(settings.timeout),
             began: None,
+            ends_at: None,
             pause: Duration::ZERO,
             may_be_cut: true,
             was_held_up: false,
@@ -89,10 +93,39 @@ impl<'a, R: Route> Repeats<'a, R> {
         let shortened = self.with_rest_of_wait(request);
         let request = shortened.as_deref().unwrap_or(request);
         self.may_be_cut = true;
-        repeat(&mut OneCell(links), request, answer_within(request), |_, outcome, tried_at| {
-            self.choose_next(links, request, outcome, tried_at)
-        })
-        .await
+        let limit = self.time_limit(links, request);
+        self.ends_at = limit.map(|limit| self.now().plus(limit));
+        // Within the limit, there has to be time for a second attempt.
+        let within = answer_within(request, if limit.is_some() { ANSWER_WITHIN } else { DECIDED_WITHIN });
+        let limit = {
+            let mut cell = OneCell(links);
+            let attempts = pin!(repeat(&mut cell, request, within, |_, outcome, tried_at| {
+                self.choose_next(links, request, outcome, tried_at)
+            }));
+            let Some(limit) = limit else { return attempts.await };
+            match timeout(limit, attempts).await {
+                Ok(end) => return end,
+                Err(_) => limit,
+            }
+        };
+        self.attempts.record_cut_off(limit);
+        if links.reach_cell() && request.resource().is_some() {
+            return self.leave_unreachable().map(|()| RepeatsEnd::Rerouted);
+        }
+        Err(self.attempts.timeout_error())
+    }
+
+    /// How long an acquire, or the begin of its session, may take in one cell. HTTP has its own timeouts, and so has a client's
+    /// first connection, whose name lookup may be slow.
+    fn time_limit(&self, links: &Links, request: &Request) -> Option<Duration> {
+        let wait = match request.wait() {
+            WaitFor::Once => Duration::ZERO,
+            WaitFor::UpToMs(ms) => Duration::from_millis(ms),
+            WaitFor::AsLongAsAllowed => return None,
+        };
+        let RetrySettings { timeout, outage, .. } = *self.settings;
+        (request.needs_quorum() && !links.are_http() && links.were_welcomed())
+            .then(|| wait.saturating_add(timeout.max(DECIDED_WITHIN)).saturating_add(outage))
     }
 
     fn choose_next(
@@ -191,7 +224,9 @@ impl<'a, R: Route> Repeats<'a, R> {
         let now = self.now();
         self.settings.failures.record(now, &transient.problem.detail);
         let pause = self.attempts.pause_after_transient(transient, now)?;
-        if self.is_late(now) { Err(self.attempts.timeout_error()) } else { Ok(pause) }
+        // An attempt at the last moment would only turn a certain refusal into an unknown outcome.
+        let is_too_late = self.ends_at.is_some_and(|end| now.plus(pause).plus(PAUSE) >= end);
+        if is_too_late || self.is_late(now) { Err(self.attempts.timeout_error()) } else { Ok(pause) }
     }
 
     fn pause_in_outage(&mut self, now: Moment) -> Result<Duration, Error> {
@@ -220,10 +255,10 @@ impl<'a, R: Route> Repeats<'a, R> {
     }
 }
 
-fn answer_within(request: &Request) -> Option<Duration> {
+fn answer_within(request: &Request, after_wait: Duration) -> Option<Duration> {
     match request {
         Request::Acquire(AcquireOne { wait: WaitFor::UpToMs(ms), .. }, _) => {
-            Some(Duration::from_millis(*ms).saturating_add(WAITED_ANSWER_WITHIN))
+            Some(Duration::from_millis(*ms).saturating_add(after_wait))
         }
         // The connection itself notices when the server is gone.
         Request::Acquire(AcquireOne { wait: WaitFor::AsLongAsAllowed, .. }, _) => None,

@@ -5,7 +5,7 @@ use crate::keeping::s;
 use futures::FutureExt as _;
 use kunci_api::native::Op;
 use kunci_client::unstable::MovableClock;
-use kunci_client::{ErrorKind, Leader};
+use kunci_client::{ErrorKind, InDoubt, Leader};
 use std::future::pending;
 use std::pin::pin;
 use tokio::sync::Notify;
@@ -70,6 +70,42 @@ async fn a_leader_is_stopped_at_a_loss_campaigns_again_and_resigns_when_it_is_do
     assert_eq!(led.await.unwrap(), 2);
     assert!(tokens[0] < tokens[1]);
     assert_eq!(fake.holder("r"), None);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_leader_campaigns_again_only_if_its_body_ends_with_a_failed_check() {
+    for (goes_on_after_check, expected_terms) in [(false, 2), (true, 1)] {
+        let (fake, clock) = (Fake::one(), MovableClock::default());
+        let client = fake.builder().clock(clock.clone()).connect([crate::keeping::A]).await.unwrap();
+        let (election, mut terms) = (client.election("r").ttl(s(600)), 0);
+        let led = election.run(async |lock| {
+            terms += 1;
+            if terms == 1 {
+                clock.advance(s(450));
+                assert!(matches!(lock.check(), Err(InDoubt::Uncertain { .. })));
+                if goes_on_after_check {
+                    tokio::task::yield_now().await;
+                }
+            }
+            terms
+        });
+        assert_eq!(led.await.unwrap(), expected_terms);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_body_that_returns_after_its_deadline_leads_again() {
+    let (fake, clock) = (Fake::one(), MovableClock::default());
+    let client = fake.builder().clock(clock.clone()).connect([crate::keeping::A]).await.unwrap();
+    let (election, mut terms) = (client.election("r").ttl(s(600)), 0);
+    let led = election.run(async |_| {
+        terms += 1;
+        if terms == 1 {
+            clock.advance(s(600));
+        }
+        terms
+    });
+    assert_eq!(led.await.unwrap(), 2);
 }
 
 #[tokio::test(start_paused = true)]
