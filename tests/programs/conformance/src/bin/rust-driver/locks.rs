@@ -3,6 +3,7 @@
 use crate::command::DriverCommand;
 use crate::observer::DriverObserver;
 use crate::words;
+use crate::work::STEP;
 use anyhow::Context;
 use kunci_client::unstable::MovableClock;
 use kunci_client::{
@@ -182,9 +183,13 @@ impl DriverLocks {
             _ => {
                 let (election, running) = (self.client.election(key).ttl(command.time("ttl")?), Rc::new(()));
                 self.elections.insert(key.to_owned(), Rc::downgrade(&running));
-                let lead = async move |_: &HeldLock| {
+                let checks = command.optional("checks").is_some();
+                let lead = async move |lock: &HeldLock| {
                     let _leading = running.clone();
-                    std::future::pending().await
+                    while !checks || lock.check().is_ok() {
+                        sleep(STEP).await;
+                    }
+                    TaskEnd::Word("returned")
                 };
                 spawn_local(async move { election.run(lead).await })
             }
