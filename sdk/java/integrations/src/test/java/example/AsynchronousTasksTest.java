@@ -1,6 +1,7 @@
 package example;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
@@ -11,7 +12,6 @@ import java.util.concurrent.Flow;
 import java.util.concurrent.TimeoutException;
 import kotlin.coroutines.Continuation;
 import kunci.client.Client;
-import kunci.client.KunciException;
 import kunci.client.junit.KunciExtension;
 import kunci.client.junit.TestServer;
 import net.javacrumbs.shedlock.spring.annotation.EnableSchedulerLock;
@@ -190,11 +190,23 @@ class AsynchronousTasksTest {
   }
 
   @Test
-  void aReactiveResultThatTheSignatureHidesIsRefusedBeforeItsWork() {
+  void aMethodThatHasReturnedIsDoneWhateverItsResultIs() {
     try (var context = run(Tasks.class)) {
-      Tasks tasks = context.getBean(Tasks.class);
-      assertThrows(KunciException.class, () -> tasks.returning(Mono.fromRunnable(() -> {})));
+      Object loaded = Flux.fromIterable(List.of(1, 2));
+      assertEquals(loaded, context.getBean(Tasks.class).returning(loaded));
     }
+    assertEquals(10, observer.status("shedlock/job").lockDelay().plusSeconds(30).toMinutes());
+  }
+
+  @Test
+  void withAlwaysReleaseAMethodThatFailsByATimeoutIsReleased() {
+    try (var context = run(Tasks.class, "--kunci.client.always-release=true")) {
+      Tasks tasks = context.getBean(Tasks.class);
+      assertThrows(
+          CompletionException.class,
+          () -> tasks.joining(CompletableFuture.failedFuture(new TimeoutException())));
+    }
+    assertFalse(observer.status("shedlock/job").isHeld());
   }
 
   private void assertHeldUntil(CompletableFuture<Void> work) throws InterruptedException {
@@ -206,8 +218,13 @@ class AsynchronousTasksTest {
   }
 
   private ConfigurableApplicationContext run(Class<?> tasks) {
+    return run(tasks, "--kunci.client.always-release=false");
+  }
+
+  private ConfigurableApplicationContext run(Class<?> tasks, String property) {
     return new SpringApplication(Application.class, tasks)
         .run(
+            property,
             "--kunci.client.endpoints=" + kunci.endpoint(),
             "--spring.lifecycle.timeout-per-shutdown-phase=100ms");
   }

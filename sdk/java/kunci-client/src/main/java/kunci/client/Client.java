@@ -236,6 +236,7 @@ public final class Client implements AutoCloseable {
     private Optional<Boolean> bestEffort = Optional.empty();
     private Optional<Boolean> sessions = Optional.empty();
     private boolean discover = true;
+    private boolean alwaysRelease;
     private Path ca;
     private Path certificate;
     private Path key;
@@ -294,6 +295,15 @@ public final class Client implements AutoCloseable {
      */
     public Builder sessions(boolean isOn) {
       this.sessions = Optional.of(isOn);
+      return this;
+    }
+
+    /**
+     * Sets whether to release a lock even if its body or future ends by a timeout or a
+     * cancellation, after which its work may go on. By default such a lease is left to expire.
+     */
+    public Builder alwaysRelease(boolean isOn) {
+      this.alwaysRelease = isOn;
       return this;
     }
 
@@ -392,7 +402,9 @@ public final class Client implements AutoCloseable {
      * @throws KunciException when an option is invalid
      */
     public Client build(String... endpoints) {
-      return new Client(Core.start(settings(System.getenv(), endpoints)));
+      Core core = Core.start(settings(System.getenv(), endpoints));
+      core.alwaysReleases = alwaysRelease;
+      return new Client(core);
     }
 
     Core.Settings settings(Map<String, String> variables, String... endpoints) {

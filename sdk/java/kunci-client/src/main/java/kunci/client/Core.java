@@ -40,6 +40,9 @@ final class Core {
   final Cells cells;
   final HookCalls hooks;
 
+  /** See {@link Client.Builder#alwaysRelease}, which sets it before the first request. */
+  volatile boolean alwaysReleases;
+
   /** The open watches, which a close ends. Any thread may change the set. */
   final Set<Watch> watches = ConcurrentHashMap.newKeySet();
 
@@ -113,8 +116,10 @@ final class Core {
   }
 
   /** Starts work that results in a lock, unless the loss of that lock couldn't be reported. */
-  CompletableFuture<HeldLock> submitAcquire(Consumer<CompletableFuture<HeldLock>> work) {
-    return submit(
+  CompletableFuture<HeldLock> submitAcquire(
+      List<String> resources, Consumer<CompletableFuture<HeldLock>> work) {
+    return submitAfterReleases(
+        resources,
         result -> {
           notices.reserve(deadlines.count() + acquires.size() + 1);
           work.accept(result);
@@ -123,18 +128,34 @@ final class Core {
 
   /** Starts work on the loop. The work completes the future that it gets, or throws its error. */
   <T> CompletableFuture<T> submit(Consumer<CompletableFuture<T>> work) {
-    return submitEvenIfClosed(
-        result -> {
-          if (isClosed) {
-            throw Errors.closed(Certainty.NOT_APPLIED);
-          }
-          work.accept(result);
-        });
+    return submitEvenIfClosed(unlessClosed(work));
+  }
+
+  private <T> Consumer<T> unlessClosed(Consumer<T> work) {
+    return result -> {
+      if (isClosed) {
+        throw Errors.closed(Certainty.NOT_APPLIED);
+      }
+      work.accept(result);
+    };
+  }
+
+  /** Does the same after the releases that a {@link WorkEnd} owes on these resources. */
+  private <T> CompletableFuture<T> submitAfterReleases(
+      List<String> resources, Consumer<CompletableFuture<T>> work) {
+    CompletableFuture<Void> due = WorkEnd.releasesDue(resources);
+    return due.isDone()
+        ? submit(work)
+        : submit(result -> due.thenRun(() -> offer(result, unlessClosed(work))));
   }
 
   /** Starts work for a held lock, which outlives the close of its client. */
   <T> CompletableFuture<T> submitEvenIfClosed(Consumer<CompletableFuture<T>> work) {
-    CompletableFuture<T> result = track(new CompletableFuture<>());
+    return offer(track(new CompletableFuture<>()), work);
+  }
+
+  private <T> CompletableFuture<T> offer(
+      CompletableFuture<T> result, Consumer<CompletableFuture<T>> work) {
     Runnable task =
         () -> {
           try {
@@ -152,8 +173,8 @@ final class Core {
   }
 
   CompletableFuture<LockInfo> inspect(String resource) {
-    Objects.requireNonNull(resource, "resource");
-    return submit(
+    return submitAfterReleases(
+        List.of(Objects.requireNonNull(resource, "resource")),
         result ->
             Insisting.askOwner(
                 new Routing(this, resource),
@@ -178,7 +199,7 @@ final class Core {
     return hooks.around(
         lease.resources(),
         HeldLock::stopRenewing,
-        () -> submitAcquire(result -> Transfers.adopt(this, lease, result)));
+        () -> submitAcquire(List.of(), result -> Transfers.adopt(this, lease, result)));
   }
 
   /** Keeps the loop running until the result is there, and fails the result if the loop fails. */
@@ -221,6 +242,8 @@ final class Core {
   }
 
   void close() {
+    // This starts the due releases, so that the close waits for them.
+    WorkEnd.releasesDue(/* resources= */ null);
     var settled = new CompletableFuture<Void>();
     loop.offer(
         () -> {

@@ -3,8 +3,10 @@ package kunci.client;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
+import java.util.concurrent.CompletionStage;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Executor;
+import java.util.concurrent.Future;
 import java.util.function.Consumer;
 
 /**
@@ -88,7 +90,7 @@ final class Futures {
     return tried;
   }
 
-  static <T> void forward(CompletableFuture<T> from, CompletableFuture<T> to) {
+  static <T> void forward(CompletionStage<? extends T> from, CompletableFuture<T> to) {
     from.whenComplete(
         (value, error) -> {
           if (error == null) {
@@ -97,6 +99,31 @@ final class Futures {
             to.completeExceptionally(error);
           }
         });
+  }
+
+  /** A program's stage may refuse the methods of a future. Then this returns a copy. */
+  static Future<?> of(Object futureOrStage) {
+    try {
+      var future = (Future<?>) futureOrStage;
+      future.isDone();
+      return future;
+    } catch (ClassCastException | UnsupportedOperationException onlyAStage) {
+      var copy = new CompletableFuture<Object>();
+      forward((CompletionStage<?>) futureOrStage, copy);
+      return copy;
+    }
+  }
+
+  static Object getUninterruptibly(Future<?> future) throws ExecutionException {
+    try {
+      return future.get();
+    } catch (InterruptedException e) {
+      try {
+        return getUninterruptibly(future);
+      } finally {
+        Thread.currentThread().interrupt();
+      }
+    }
   }
 
   /**

@@ -29,10 +29,10 @@ public final class HeldLock implements AutoCloseable {
   private final Cell cell;
 
   private final AtomicBoolean isGivenBack = new AtomicBoolean();
-  private final CompletableFuture<Void> released = new CompletableFuture<>();
+  final CompletableFuture<Void> released = new CompletableFuture<>();
 
-  /** The work for which the next release waits, or null; see {@link WorkEnd#of}. */
-  private final AtomicReference<CompletableFuture<Boolean>> unfinished = new AtomicReference<>();
+  /** The work for which the next release waits, or null. */
+  private final AtomicReference<WorkEnd> unfinished = new AtomicReference<>();
 
   /** The thread that began a transfer, or null. */
   volatile Thread transferredBy;
@@ -338,18 +338,13 @@ public final class HeldLock implements AutoCloseable {
 
   /** See {@link kunci.client.internal.AdapterAccess#holdUntilDone}. */
   <T> T holdUntilDone(T result) {
-    CompletableFuture<Boolean> end;
     try {
-      end = WorkEnd.of(result, core.workers);
+      unfinished.updateAndGet(earlier -> WorkEnd.of(this, result, earlier));
     } catch (RuntimeException | Error cannotWait) {
       letExpire();
       throw cannotWait;
     }
-    if (!end.getNow(false)) {
-      unfinished.updateAndGet(
-          earlier -> earlier == null ? end : earlier.thenCombine(end, Boolean::logicalAnd));
-    }
-    return Unfinished.evaluate(result);
+    return Unfinished.evaluate(this, result);
   }
 
   /** See {@link kunci.client.internal.AdapterAccess#noteFailure}. */
@@ -398,12 +393,12 @@ public final class HeldLock implements AutoCloseable {
 
   /** Starts the release now, or at the end of unfinished work. */
   private CompletableFuture<Void> giveBack(long closeIfHeld, long closeIfLost) {
-    CompletableFuture<Boolean> work = unfinished.getAndSet(null);
+    WorkEnd work = unfinished.getAndSet(null);
     if (work == null || isGivenBack.get()) {
       return giveBackNow(closeIfHeld, closeIfLost);
     }
     Loss loss = holding.loss();
-    work.thenAccept(
+    work.then(
         hasEnded -> {
           if (hasEnded) {
             giveBackNow(closeIfHeld, closeIfLost);

@@ -4,7 +4,7 @@ import java.util.Arrays;
 import java.util.List;
 import java.util.Objects;
 import java.util.Set;
-import java.util.concurrent.SubmissionPublisher;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.stream.BaseStream;
 import java.util.stream.DoubleStream;
 import java.util.stream.IntStream;
@@ -28,19 +28,14 @@ final class Unfinished {
           "io.smallrye.mutiny.Uni",
           "kotlinx.coroutines.flow.Flow");
 
-  /** The reactive types that only wrap a finished value, such as that of {@code Mono.just}. */
-  private static final Set<String> CONSTANT =
-      Set.of(
-          "reactor.core.Fuseable$ScalarCallable",
-          "io.reactivex.rxjava3.operators.ScalarSupplier",
-          "io.reactivex.rxjava3.internal.operators.single.SingleJust",
-          "io.smallrye.mutiny.operators.uni.builders.UniCreateFromKnownItem");
+  private static final int WARNINGS_MAX = 1_024;
+  private static final Set<String> WARNED = ConcurrentHashMap.newKeySet();
 
   private Unfinished() {}
 
-  /** Runs the steps of a stream now, and refuses a reactive type. Other results pass. */
+  /** Runs the steps of a stream now, and warns of a reactive type. Other results pass. */
   @SuppressWarnings("unchecked")
-  static <T> T evaluate(T result) {
+  static <T> T evaluate(HeldLock lock, T result) {
     if (result instanceof BaseStream<?, ?> stream) {
       try {
         BaseStream<?, ?> copy = copyOf(stream).onClose(stream::close);
@@ -50,15 +45,17 @@ final class Unfinished {
         throw e;
       }
     }
-    if (result != null
-        && !(result instanceof SubmissionPublisher)
-        && isAny(result.getClass(), REACTIVE)
-        && !isAny(result.getClass(), CONSTANT)) {
-      throw Errors.invalid(
-          "the body returned a reactive type, whose work would run after its lock is released:"
-              + " wait for it in the body, or return it as a CompletableFuture");
+    if (result != null && isReactive(result.getClass())) {
+      warnOnce(lock, "doesn't cover the reactive type that its body has returned");
     }
     return result;
+  }
+
+  static void warnOnce(HeldLock lock, String what) {
+    String message = "the lock on " + lock.resource() + " " + what;
+    if (WARNED.size() < WARNINGS_MAX && WARNED.add(message)) {
+      lock.core.workers.warn(message);
+    }
   }
 
   private static BaseStream<?, ?> copyOf(BaseStream<?, ?> stream) {
@@ -84,10 +81,10 @@ final class Unfinished {
     return elements;
   }
 
-  private static boolean isAny(Class<?> type, Set<String> names) {
-    return names.contains(type.getName())
+  private static boolean isReactive(Class<?> type) {
+    return REACTIVE.contains(type.getName())
         || Stream.concat(Stream.of(type.getSuperclass()), Arrays.stream(type.getInterfaces()))
             .filter(Objects::nonNull)
-            .anyMatch(parent -> isAny(parent, names));
+            .anyMatch(Unfinished::isReactive);
   }
 }

@@ -1,132 +1,154 @@
 package kunci.client;
 
 import java.util.ArrayDeque;
+import java.util.Collection;
 import java.util.Collections;
 import java.util.IdentityHashMap;
+import java.util.List;
+import java.util.Map;
 import java.util.Queue;
 import java.util.Set;
 import java.util.concurrent.CancellationException;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionStage;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ExecutionException;
-import java.util.concurrent.Executor;
 import java.util.concurrent.Future;
 import java.util.concurrent.TimeoutException;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.locks.ReentrantLock;
+import java.util.function.Consumer;
+import java.util.stream.Stream;
 
 /**
- * Waits for the futures in a body's result, and for those in their results. It waits for one after
- * another, so only one thread uses it at a time.
+ * Delays the end of a lock until the future that its body has returned completes.
+ *
+ * <p>The caller gets the body's own future, and may see its result before this class does. So each
+ * acquire, status, close and exit of the process first waits for the releases that are due.
  */
 final class WorkEnd {
-  private final CompletableFuture<Boolean> end = new CompletableFuture<>();
-  private final Queue<Object> futures = new ArrayDeque<>();
-  private final Queue<Object> containers = new ArrayDeque<>();
+  private static final Map<String, List<WorkEnd>> BY_RESOURCE = new ConcurrentHashMap<>();
+  private static final AtomicBoolean HAS_EXIT_HOOK = new AtomicBoolean();
 
-  /** A result may contain itself. */
+  private final HeldLock lock;
+  private final Queue<Future<?>> futures = new ArrayDeque<>();
   private final Set<Object> seen = Collections.newSetFromMap(new IdentityHashMap<>());
+  private final ReentrantLock guard = new ReentrantLock();
+  private Consumer<Boolean> end;
 
-  private final Executor workers;
+  /** A cancellation or a timeout completes a future while its work goes on. */
   private boolean isProven = true;
 
-  private WorkEnd(Executor workers) {
-    this.workers = workers;
+  private WorkEnd(HeldLock lock) {
+    this.lock = lock;
   }
 
-  /**
-   * Returns a future that completes after all futures in a body's result, and says whether that
-   * proves the end of the work. A cancellation or a timeout completes a future while its work goes
-   * on.
-   */
-  static CompletableFuture<Boolean> of(Object result, Executor workers) {
-    if (!isFuture(result) && !Containers.isReadable(result)) {
-      return CompletableFuture.completedFuture(true);
+  /** Adds a result to the earlier work of a lock. Null stands for no work. */
+  static WorkEnd of(HeldLock lock, Object result, WorkEnd earlier) {
+    var work = new WorkEnd(lock);
+    work.take(CompletableFuture.completedFuture(result));
+    // Completed futures in a collection are plain values, however they have ended.
+    if (work.next(null) == null && (work.isProven || !isFuture(result))) {
+      return earlier;
     }
-    var work = new WorkEnd(workers);
-    work.continueAfter(CompletableFuture.completedFuture(result));
-    return work.end;
+    if (!isFuture(result)) {
+      Unfinished.warnOnce(lock, ResultsOfRelease03.DEPRECATED);
+    }
+    if (earlier != null) {
+      work.futures.addAll(earlier.futures);
+      work.isProven &= earlier.isProven;
+    }
+    return work;
   }
 
-  private void continueAfter(Future<?> first) {
+  /** Starts the due releases of some resources, or of all for null. Completes after them. */
+  static CompletableFuture<Void> releasesDue(Collection<String> resources) {
+    return CompletableFuture.allOf(
+        (resources == null ? BY_RESOURCE.keySet() : resources)
+            .stream()
+                .flatMap(resource -> BY_RESOURCE.getOrDefault(resource, List.of()).stream())
+                // A hook runs inside the release, and must not wait for it.
+                .filter(work -> !work.guard.isHeldByCurrentThread() && work.look(null) == null)
+                .map(work -> work.lock.released.exceptionally(error -> null))
+                .toArray(CompletableFuture<?>[]::new));
+  }
+
+  /** Calls {@code end} after the futures, with whether they prove the end of the work. */
+  void then(Consumer<Boolean> end) {
+    this.end = end;
+    for (String resource : lock.resources()) {
+      BY_RESOURCE.merge(
+          resource, List.of(this), (a, b) -> Stream.concat(a.stream(), b.stream()).toList());
+      lock.released.whenComplete((none, error) -> BY_RESOURCE.compute(resource, this::without));
+    }
     try {
-      await(first);
-      while (!futures.isEmpty()) {
-        Future<?> next = futureOf(futures.remove());
-        if (next.isDone()) {
-          await(next);
-        } else if (next instanceof CompletionStage<?> stage) {
-          stage.whenComplete((value, error) -> continueAfter(next));
-          return;
-        } else {
-          workers.execute(() -> continueAfter(next));
-          return;
-        }
+      if (!HAS_EXIT_HOOK.getAndSet(true)) {
+        Runtime.getRuntime().addShutdownHook(Workers.daemon("kunci-exit", WorkEnd::awaitReleases));
       }
-      end.complete(isProven);
-    } catch (RuntimeException | Error cannotWait) {
-      end.complete(false);
+    } catch (IllegalStateException isExiting) {
+      // The process ends before the future does, so the lease expires.
+    }
+    follow(null);
+  }
+
+  static boolean isFuture(Object value) {
+    return value instanceof Future || value instanceof CompletionStage;
+  }
+
+  private static void awaitReleases() {
+    releasesDue(null).join();
+  }
+
+  private List<WorkEnd> without(String resource, List<WorkEnd> all) {
+    return all.size() == 1 ? null : all.stream().filter(work -> work != this).toList();
+  }
+
+  private void follow(Future<?> awaited) {
+    Future<?> next = look(awaited);
+    if (next instanceof CompletionStage<?> stage) {
+      stage.whenComplete((value, error) -> follow(next));
+    } else if (next != null) {
+      lock.core.workers.execute(
+          () -> {
+            new WorkEnd(lock).take(next);
+            follow(next);
+          });
     }
   }
 
-  private void await(Future<?> future) {
+  /** Returns an unfinished future, or else ends the lock. Any thread may call this. */
+  private Future<?> look(Future<?> awaited) {
+    guard.lock();
     try {
-      add(getUninterruptibly(future));
-      while (!containers.isEmpty()) {
-        Containers.forEachIn(containers.remove(), this::add);
+      Future<?> next = next(awaited);
+      if (next == null) {
+        end.accept(isProven || lock.core.alwaysReleases);
       }
+      return next;
+    } finally {
+      guard.unlock();
+    }
+  }
+
+  private Future<?> next(Future<?> awaited) {
+    while (!futures.isEmpty() && (futures.peek() == awaited || futures.peek().isDone())) {
+      take(futures.remove());
+    }
+    return futures.peek();
+  }
+
+  /** Waits for a future, and notes how it has ended. */
+  private void take(Future<?> future) {
+    try {
+      ResultsOfRelease03.forEachFutureIn(
+          Futures.getUninterruptibly(future), seen, found -> futures.add(Futures.of(found)));
     } catch (ExecutionException e) {
       isProven &=
           Scope.causesOf(e)
               .noneMatch(
-                  cause ->
-                      cause instanceof CancellationException || cause instanceof TimeoutException);
-    } catch (RuntimeException cancelledOrBroken) {
+                  it -> it instanceof CancellationException || it instanceof TimeoutException);
+    } catch (RuntimeException | Error cancelledOrBroken) {
       isProven = false;
-    }
-  }
-
-  private void add(Object value) {
-    if (isFuture(value) && seen.add(value)) {
-      futures.add(value);
-    } else if (Containers.isReadable(value) && seen.add(value)) {
-      containers.add(value);
-    }
-  }
-
-  private static boolean isFuture(Object value) {
-    return value instanceof Future || value instanceof CompletionStage;
-  }
-
-  /** A stage may refuse the methods of a future, and also {@code toCompletableFuture}. */
-  private static Future<?> futureOf(Object work) {
-    if (!(work instanceof CompletionStage<?> stage)) {
-      return (Future<?>) work;
-    }
-    var copy = new CompletableFuture<Object>();
-    stage.whenComplete(
-        (value, error) -> {
-          if (error == null) {
-            copy.complete(value);
-          } else {
-            copy.completeExceptionally(error);
-          }
-        });
-    return copy;
-  }
-
-  private static Object getUninterruptibly(Future<?> future) throws ExecutionException {
-    boolean isInterrupted = false;
-    try {
-      while (true) {
-        try {
-          return future.get();
-        } catch (InterruptedException e) {
-          isInterrupted = true;
-        }
-      }
-    } finally {
-      if (isInterrupted) {
-        Thread.currentThread().interrupt();
-      }
     }
   }
 }

@@ -121,12 +121,17 @@ class ScopeTest extends WithServer {
   }
 
   @Test
-  void aReactiveResultAndAnEndlessStreamAreRefused() {
+  void aReactiveResultIsReturnedAfterTheRelease() throws Exception {
     Flow.Publisher<Object> publisher = subscriber -> {};
-    for (Object lazy : List.of(publisher, Stream.generate(() -> 1))) {
-      var error = assertThrows(KunciException.class, () -> request.call(lock -> lazy));
-      assertTrue(error.getMessage().contains("after its lock is released"));
-    }
+    assertEquals(publisher, request.call(lock -> publisher));
+    assertFalse(isHeld());
+  }
+
+  @Test
+  void anEndlessStreamIsRefused() {
+    var error =
+        assertThrows(KunciException.class, () -> request.call(lock -> Stream.generate(() -> 1)));
+    assertTrue(error.getMessage().contains("after its lock is released"));
     assertFalse(isHeld());
   }
 

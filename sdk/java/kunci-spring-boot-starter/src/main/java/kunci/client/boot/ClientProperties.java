@@ -23,6 +23,7 @@ import org.springframework.boot.context.properties.bind.DefaultValue;
  * @param bestEffort Whether to take locks on a cluster that may grant one twice.
  * @param sessions Whether one request renews many locks.
  * @param discover Whether to connect to the cluster's other members too.
+ * @param alwaysRelease Whether to release a lock after a timeout or a cancellation too.
  * @param retryTimeout How long an acquire is retried while the cluster is unavailable.
  * @param patience Deprecated: use retry-timeout, which overrides it.
  */
@@ -37,6 +38,7 @@ record ClientProperties(
     Boolean bestEffort,
     Boolean sessions,
     Boolean discover,
+    Boolean alwaysRelease,
     Duration retryTimeout,
     Duration patience) {
   Client.Builder builder() {
@@ -53,6 +55,7 @@ record ClientProperties(
     given(bestEffort).ifPresent(builder::bestEffort);
     given(sessions).ifPresent(builder::sessions);
     given(discover).ifPresent(builder::discover);
+    given(alwaysRelease).ifPresent(builder::alwaysRelease);
     given(retryTimeout).or(() -> given(patience)).ifPresent(builder::retryTimeout);
     return builder;
   }

@@ -14,9 +14,8 @@ import org.springframework.integration.util.CheckedCallable;
  * Keeps Spring Integration's locks in kunci.
  *
  * <p>Locks are renewed for as long as they are held. The registry remembers a key only while a
- * thread holds it or waits for it, so nothing has to be expired. {@code executeLocked} treats its
- * body's result as {@link kunci.client.LockRequest#call} does: the lease is kept until a future
- * completes, and a reactive type is refused.
+ * thread holds it or waits for it, so nothing has to be expired. If the body of {@code
+ * executeLocked} returns an unfinished future, the lease is kept until that completes.
  */
 public final class KunciLockRegistry implements LockRegistry<KunciLock> {
   private final String prefix;

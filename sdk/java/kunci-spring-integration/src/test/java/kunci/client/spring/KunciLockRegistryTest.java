@@ -225,7 +225,8 @@ class KunciLockRegistryTest {
     inner.complete(null);
     eventually(() -> !client.status("app/r").isHeld());
     Flow.Publisher<Object> lazy = subscriber -> {};
-    assertThrows(KunciException.class, () -> registry.executeLocked("r", () -> lazy));
+    assertEquals(lazy, registry.executeLocked("r", () -> lazy));
+    assertFalse(client.status("app/r").isHeld());
   }
 
   @Test
