@@ -19,7 +19,7 @@ use crate::messages::Messages;
 use crate::release::{LockInUse, ReleaseKind, UnusedLock, WorkEnded, WorkMayRun};
 use kunci_process::{Alarm, BootClock, boot_now};
 use kunci_types::Quoted;
-use service::{HookedService, Hooks};
+use service::{HookedService, Hooks, StopFailure};
 use std::convert::Infallible;
 use std::ffi::OsStr;
 use std::sync::Arc;
@@ -70,11 +70,13 @@ pub struct NotStopped;
 impl Sidecar<'_> {
     /// Runs `--on-loss` without a lock, for work that an earlier sidecar has left.
     pub async fn stop_earlier_work(&self, environment: &Environment) -> Result<(), NotStopped> {
-        self.hooks(environment).stop_now().await.map(drop).map_err(|WorkMayRun(why)| {
-            self.output
-                .say(&format!("{why}; with --stop-first, the hook must also succeed when nothing runs"));
-            NotStopped
-        })
+        self.hooks(environment).stop_now().await.map(drop).map_err(
+            |StopFailure { work: WorkMayRun(why), .. }| {
+                self.output
+                    .say(&format!("{why}; with --stop-first, the hook must also succeed when nothing runs"));
+                NotStopped
+            },
+        )
     }
 
     /// Leads until the lock is in danger, the service fails, or `asked` returns. Then stops the work, and
@@ -100,14 +102,11 @@ impl Sidecar<'_> {
         service.start(&lock);
         self.standing.begin(&lock);
         self.output.say(&format!("leading {resource} under fencing token {}", lock.held().token()));
-        let mut got_term = false;
+        let mut request = None;
         let why = tokio::select! {
             biased;
             why = self.standing.until_over(lock.held(), &mut alarm) => why + &lock.renewal_clause(),
-            request = asked => {
-                got_term = request == StepDownRequest::Terminate;
-                request.reason()
-            }
+            asked = &mut asked => request.insert(asked).reason(),
             why = self.health.until_unfit_to_lead() => why,
             Err(why) = self.watch(&mut service, &lock, environment) => why,
         };
@@ -115,12 +114,21 @@ impl Sidecar<'_> {
         self.health.check_as_leader(None);
         self.output.say(&format!("no longer leading {resource}: {why}"));
         service.begin_to_stop().await;
+        let mut result = Ok(());
         let work = match service.until_stopped().await {
-            Some(work) => work,
-            None if got_term && self.on_loss.is_some() => Ok(WorkEnded::by_statement()),
-            None => Ok(self.outlast_promises(&lock, &mut alarm).await),
+            Some(Ok(proof)) => Ok(proof),
+            Some(Err(StopFailure { work, has_exited })) => {
+                // A hook such as `rm leading` fails if the work has never begun. The lease then expires, and the campaign goes on.
+                if !(has_exited && service.has_gain_failed() && request.is_none()) {
+                    result = Err(NotStopped);
+                }
+                Err(work)
+            }
+            None if request == Some(StepDownRequest::Terminate) && self.on_loss.is_some() => {
+                Ok(WorkEnded::by_statement())
+            }
+            None => self.outlast_promises(&lock, &mut alarm, request.is_none().then_some(asked)).await,
         };
-        let result = work.as_ref().map(drop).map_err(|_| NotStopped);
         let time =
             if work.is_ok() && self.on_loss.is_some() { self.settings.grace() } else { Duration::ZERO };
         let leftovers = self.leftovers.check(service.into_on_gain(), time, self.output).await;
@@ -168,17 +176,30 @@ impl Sidecar<'_> {
         }
     }
 
-    /// A program that has asked whether it leads may work for the `remainingMs` of the answer.
-    async fn outlast_promises(&self, lock: &LockInUse, alarm: &mut Alarm) -> WorkEnded {
+    /// A program that has asked whether it leads may work for the `remainingMs` of the answer. This waits for that time, but only
+    /// until a signal asks the sidecar to stop. `asked` is `None` if one has done so already.
+    async fn outlast_promises(
+        &self,
+        lock: &LockInUse,
+        alarm: &mut Alarm,
+        asked: Option<impl Future>,
+    ) -> Result<WorkEnded, WorkMayRun> {
         // After a force-release there is no lock to keep.
         let until = self.standing.promised_until().min(lock.deadline());
         let left = until.since(boot_now());
-        if !left.is_zero() {
+        if left.is_zero() {
+            return Ok(WorkEnded::by_time(until, alarm).await);
+        }
+        if let Some(asked) = asked {
             self.output.say(&format!(
                 "a client was told that it leads for another {left:.1?}, so the release waits that long; an --on-loss that \
                  stops the work makes it sooner"
             ));
+            tokio::select! {
+                proof = WorkEnded::by_time(until, alarm) => return Ok(proof),
+                _ = asked => {}
+            }
         }
-        WorkEnded::by_time(until, alarm).await
+        Err(WorkMayRun("a client was told that it leads, and no --on-loss stops its work".to_owned()))
     }
 }

@@ -3,6 +3,7 @@
 mod keeper;
 mod lock;
 mod supervise;
+mod term;
 
 pub use supervise::SignalTo;
 
@@ -20,6 +21,7 @@ use std::ffi::OsString;
 use std::io;
 use std::time::Duration;
 use supervise::{ExecOutcome, Supervisor};
+use term::TermRecipients;
 
 /// A command, and how it is run under a lock.
 pub struct LockedCommand<'a> {
@@ -74,6 +76,7 @@ impl LockedCommand<'_> {
             lock: ExecLock::new(&lock),
             signals,
             signal_to,
+            term: TermRecipients::default(),
             output,
         };
         let ExecOutcome { is_lost, proof } = supervisor.run(alarm).await;

@@ -85,7 +85,11 @@ async fn watch(tree: &mut Tree, signals: &AllSignals, output: &dyn Messages) -> 
             // Ctrl-Z stops all processes, so CONT goes to all.
             (Signal::CONT, _) => tree.signal(Signal::CONT),
             (signal, SignalOrigin::Outside) => tree.signal_command(signal),
-            (_, SignalOrigin::Terminal | SignalOrigin::Own) => Ok(()),
+            (signal, SignalOrigin::Terminal) => {
+                tree.share_terminal_signal(signal);
+                Ok(())
+            }
+            (_, SignalOrigin::Own) => Ok(()),
         };
         for_leftovers = owed_to_leftovers(caught).or(for_leftovers);
     };

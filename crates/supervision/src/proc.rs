@@ -4,9 +4,9 @@
 #[cfg_attr(target_os = "macos", path = "proc/macos.rs")]
 mod system;
 
-pub use system::{all, has_variable, hides_processes, name, of, own, own_program, set_own_name};
+pub use system::{all, has_variable, hides_processes, name, of, own, own_program, program, set_own_name};
 
-use rustix::process::{Pid, RawPid, getpid};
+use rustix::process::{Pid, RawPid, Signal, getpid};
 use std::io;
 
 /// How many processes a message names.
@@ -27,9 +27,16 @@ pub struct ProcessInfo {
     pub is_stopped: bool,
     /// Whether it has got a signal that ends it, or has begun to exit.
     pub is_dying: bool,
+    /// One bit for each signal that it is known to ignore. The lowest bit is signal 1.
+    pub ignored: u64,
 }
 
 impl ProcessInfo {
+    /// Whether it is known to ignore the signal.
+    pub(crate) fn ignores(&self, signal: Signal) -> bool {
+        self.ignored & (1 << (signal.as_raw() - 1)) != 0
+    }
+
     /// What system calls tell of a process that the list doesn't show. It counts as alive, and in doubt as one of our session.
     pub(crate) fn hidden(id: Pid, parent: Pid) -> Self {
         Self {
@@ -41,6 +48,7 @@ impl ProcessInfo {
             is_alive: true,
             is_stopped: false,
             is_dying: false,
+            ignored: 0,
         }
     }
 }

@@ -19,7 +19,8 @@ mod tripwire;
 
 pub use channel::CommandEnd;
 pub(crate) use channel::TreePurpose;
-pub(crate) use family::{KILL_MAX, look_pause};
+pub(crate) use family::{KILL_MAX, is_sent, look_pause};
+pub(crate) use reaper::{REPEAT_AFTER, REPEATS_MAX};
 
 use crate::environment::Environment;
 use crate::orphans::bury_ended;
@@ -28,11 +29,14 @@ use crate::proc::{self, ProcessInfo};
 use crate::signals::{Inherited, is_stopping};
 use channel::{LaunchOrder, ProcessGroup, ReaperChannel, ReaperOrder, ReaperReport};
 use children::Subreaper;
+use daemons::SortedProcesses;
 use family::{Family, Recipients};
 use groups::KnownGroups;
 use kunci_process::{MachineDeadline, Moment, boot_now};
 use rustix::io::Errno;
-use rustix::process::{Pid, Signal, WaitOptions, getpid, kill_process, test_kill_process, waitpid};
+use rustix::process::{
+    Pid, Signal, WaitOptions, getpid, kill_process, kill_process_group, test_kill_process, waitpid,
+};
 use std::ffi::OsString;
 use std::io::{self, Write as _};
 use std::os::fd::AsRawFd;
@@ -81,6 +85,7 @@ pub(crate) struct Tree {
     /// The error number, if the command couldn't be executed.
     failure: Option<i32>,
     has_descendants: bool,
+    was_interrupted: bool,
 }
 
 impl Tree {
@@ -138,6 +143,7 @@ impl Tree {
             killed: None,
             failure: None,
             has_descendants: true,
+            was_interrupted: false,
         })
     }
 
@@ -175,6 +181,11 @@ impl Tree {
         self.family.ended
     }
 
+    /// Whether the command has failed after a signal from elsewhere had asked it to end.
+    pub(crate) fn was_interrupted(&self) -> bool {
+        self.was_interrupted
+    }
+
     /// Why the command was killed, if that wasn't by a call of this process.
     pub(crate) fn killed(&self) -> Option<KillCause> {
         self.killed
@@ -191,6 +202,48 @@ impl Tree {
         }
         let recipients = self.recipients(signal);
         self.family.signal(signal, &recipients)
+    }
+
+    /// As [`Self::work`], for a caller that is about to give some of these processes TERM. `None` if they can't be listed.
+    pub(crate) fn work_before_term(&mut self) -> Option<Vec<ProcessInfo>> {
+        self.look();
+        if !self.is_followed() {
+            return Some(Vec::new());
+        }
+        self.recipients(Signal::TERM);
+        self.family.work()
+    }
+
+    /// Handles a signal that the terminal has sent to our process group, and returns the processes that have got it.
+    ///
+    /// A command that has made a group of its own, as `timeout` does, gets the signal from us. At a shell's prompt that group
+    /// would have been the terminal's.
+    pub(crate) fn share_terminal_signal(&mut self, signal: Signal) -> Vec<ProcessInfo> {
+        if matches!(signal, Signal::INT | Signal::QUIT) {
+            // The signal may have ended parents already.
+            self.family.roles.note_unseen_processes();
+            self.family.roles.note_request_to_end();
+            self.channel.offer(ReaperOrder::Learn(self.family.roles.clone()));
+        }
+        let (own, command) = (proc::group_of(getpid()).unwrap_or_default(), Some(self.command()));
+        let mut reached = self.work();
+        reached.retain(|process| process.group == own || process.group == command);
+        if reached.iter().any(|process| process.group == command) {
+            // A group that we may not signal runs on, as under any other signal.
+            let _ = kill_process_group(self.command(), signal);
+        }
+        reached
+    }
+
+    /// Whether another of its processes has made this one's group, within a session. `timeout` does that, and signals the group.
+    pub(crate) fn is_led(&self, process: &ProcessInfo) -> bool {
+        let own = proc::group_of(getpid()).unwrap_or_default();
+        ![own, self.family.group, Some(process.id), process.session].contains(&process.group)
+    }
+
+    /// The processes that are seen to run, except daemons. Parents come first.
+    pub(crate) fn work(&self) -> Vec<ProcessInfo> {
+        if self.is_followed() { self.family.find().0.work } else { Vec::new() }
     }
 
     /// The reaper learns of them too, because it has to kill the same processes if we are stopped.
@@ -222,7 +275,7 @@ impl Tree {
 
     /// Tests whether the system lets us signal the command itself.
     pub(crate) fn is_in_reach(&self) -> Result<(), Errno> {
-        if self.ended().is_some() { Ok(()) } else { family::is_sent(test_kill_process(self.command())) }
+        if self.ended().is_some() { Ok(()) } else { is_sent(test_kill_process(self.command())) }
     }
 
     /// The proof that none of its processes runs any more, daemons aside.
@@ -239,16 +292,10 @@ impl Tree {
         (!self.has_descendants).then(|| ProcessesEnded { daemons: Vec::new() })
     }
 
-    /// The processes that are seen to run, except daemons, for a message.
-    pub(crate) fn describe_work(&self) -> Option<String> {
-        let work = self.is_followed().then(|| self.family.find().0.work)?;
-        (!work.is_empty()).then(|| proc::describe(&work))
-    }
-
-    /// The same, or else the daemons.
+    /// The processes that are seen to run, except daemons, or else the daemons, for a message.
     pub(crate) fn describe_left(&self) -> String {
-        let daemons = || if self.is_followed() { self.family.find().0.daemons } else { Vec::new() };
-        self.describe_work().unwrap_or_else(|| proc::describe(&daemons()))
+        let left = if self.is_followed() { self.family.find().0 } else { SortedProcesses::default() };
+        proc::describe(if left.work.is_empty() { &left.daemons } else { &left.work })
     }
 
     /// If the command was stopped since the last call and still is, the signal by which the wrapper should stop too.
@@ -308,6 +355,7 @@ impl Tree {
                     self.tripwire.disarm();
                 }
             }
+            ReaperReport::Interrupted => self.was_interrupted = true,
             ReaperReport::AllExited => self.has_descendants = false,
             ReaperReport::Overdue(roles) => {
                 self.killed = Some(KillCause::Overdue);

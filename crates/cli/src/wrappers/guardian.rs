@@ -38,7 +38,7 @@ lease, so the locks of a paused program expire as usual.
 Every signal that can be caught goes to the program alone, so that it can stop its own workers.
 After the program has exited, its remaining processes get any TERM, INT or QUIT that the program
 got, and all later signals. The guardian also waits for daemons, but signals them only if the
-program was killed by a signal that didn't come through the guardian.
+program has failed or got Ctrl-C, and they weren't daemons when the guardian signalled it.
 
 The program's parent is a second process, lock-reaper. If either the guardian or the reaper gets
 KILL, the other kills the program and all its descendants, including daemons.

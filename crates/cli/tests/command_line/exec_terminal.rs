@@ -314,6 +314,35 @@ fn kill_to_the_job_ends_a_child_in_another_session() {
     until("the child is dead", || !is_alive(child));
 }
 
+/// `timeout` leaves the terminal's process group.
+#[test]
+#[cfg_attr(portable, ignore = "the command has the terminal")]
+fn ctrl_c_reaches_a_command_under_timeout() {
+    for wrapper in ["exec r", "guard"] {
+        let (fake, directory) = (Fake::start(), kunci_harness::tempdir());
+        let file = directory.path().join("pids");
+        let line = format!("exec $kunci {wrapper} -- timeout 1h sh -c '{}'", sleeper(&file, "600"));
+        let mut session = Session::lead(&fake, &["sh", "-c", &line.replace("; sleep", "; exec sleep")]);
+        pids(&file, 1);
+        session.press("\x03");
+        assert_eq!(finish(session.leader).code, Some(130), "{wrapper}");
+    }
+}
+
+#[test]
+#[cfg_attr(portable, ignore = "only a subreaper finds every daemon")]
+fn ctrl_c_at_a_runner_ends_its_task_in_another_session_whatever_the_exit_code() {
+    for code in [0, 1] {
+        let (fake, directory) = (Fake::start(), kunci_harness::tempdir());
+        let file = directory.path().join("pids");
+        let script = format!("trap 'exit {code}' INT; setsid sh -c '{}' & wait", sleeper(&file, "600"));
+        let mut session = Session::start(&fake, "5m", &script);
+        let task = pids(&file, 1)[0];
+        session.press("\x03");
+        assert_eq!((finish(session.leader).code, is_alive(task)), (Some(code), false));
+    }
+}
+
 /// Fields 5 and 8 of `stat` are the process's group and the terminal's.
 #[test]
 fn the_command_starts_in_the_foreground_and_its_script_reads_the_terminal_afterwards() {

@@ -151,6 +151,43 @@ fn term_to_the_process_that_waits_to_run_on_loss_does_not_end_the_hook() {
     assert!(directory.path().join("lost").exists());
 }
 
+/// systemd's default `KillMode` signals the sidecar first, and its other processes a moment later.
+#[test]
+fn on_loss_runs_to_its_end_although_all_processes_get_term_meanwhile() {
+    for (name, prelude) in [("TERM", ""), ("TERM", "trap 'exit 1' TERM;"), ("KILL", "")] {
+        let (server, directory) = (Server::start(), kunci_harness::tempdir());
+        let on_loss = format!(
+            "{prelude} test -e hook || {{ printf '%s\\n' $PPID $$ > hook; while sleep 0.01; do :; done; }}; kill $(cat pids)"
+        );
+        let (sidecar, service) = with_service(&server, directory.path(), SERVICE, &["--on-loss", &on_loss]);
+        signal(sidecar.id(), name);
+
+        for process in pids(&directory.path().join("hook"), 2) {
+            signal(process, "TERM");
+        }
+
+        until(&format!("the service has ended after {name}"), || !is_alive(service));
+        let ran = finish(sidecar);
+        assert!(name == "KILL" || ran.code == Some(0) && server.is_free("r"), "{ran:?}");
+    }
+}
+
+#[test]
+fn a_candidate_campaigns_again_without_a_release_if_both_hooks_fail() {
+    let (server, directory) = (Server::start(), kunci_harness::tempdir());
+    let on_gain = "echo $$ >> pids; test -e well && touch leading";
+    let sidecar = elect_with(&server, directory.path(), &["--on-gain", on_gain, "--on-loss", "rm leading"]);
+    until("it waits for the end of its own lease", || server.status("r")["queueLength"] == 1);
+    assert_eq!(pids(&directory.path().join("pids"), 1).len(), 1);
+    std::fs::write(directory.path().join("well"), "").unwrap();
+
+    server.force("r");
+
+    until("it leads", || directory.path().join("leading").exists());
+    signal(sidecar.id(), "TERM");
+    assert_eq!(finish(sidecar).code, Some(0));
+}
+
 #[test]
 fn stop_first_runs_on_loss_without_the_cluster_and_ends_if_that_fails() {
     let mut command = kunci("elect r --endpoints 127.0.0.1:1 --stop-first --on-loss");

@@ -162,12 +162,14 @@ fn a_signal_that_kills_the_command_leaves_no_child_in_another_session_without_th
 
 #[test]
 #[cfg_attr(portable, ignore = "only a subreaper finds every daemon")]
-fn a_process_in_another_session_is_a_named_daemon_after_an_exit_and_is_ended_after_a_signal() {
+fn a_process_in_another_session_is_a_named_daemon_only_after_a_success() {
     let server = Server::start();
-    for (end, code) in [("exit 0", 0), ("exit 1", 1), ("kill -KILL $$", 137), ("exit 137", 137)] {
+    for (end, code) in
+        [("exit 0", 0), ("exit 1", 1), ("exit 124", 124), ("kill -KILL $$", 137), ("exit 137", 137)]
+    {
         let script = format!("setsid {SLEEPER} & until [ -s pids ]; do sleep 0.01; done; {end}");
         let wrapped = Wrapped::start(&server, "exec r", &script);
-        let (task, is_daemon) = (wrapped.numbers("pids", 1)[0], code != 137);
+        let (task, is_daemon) = (wrapped.numbers("pids", 1)[0], code == 0);
         let ran = finish(wrapped.process);
         assert_eq!((ran.code, is_alive(task), server.is_free("r")), (Some(code), is_daemon, true), "{ran:?}");
         assert_eq!(ran.stderr.contains(&format!("without the lock: {task} (")), is_daemon, "{ran:?}");
@@ -227,6 +229,40 @@ fn a_supervisor_stops_its_own_workers_and_then_what_it_left_gets_term() {
         signal(wrapped.process.id(), "TERM");
         assert_eq!(finish(wrapped.process).stdout, code, "{wrapper}");
         assert!(!all.into_iter().any(is_alive), "{wrapper}");
+    }
+}
+
+/// The command handles TERM, and then needs an answer from its child, as Terraform does from a provider.
+#[test]
+fn a_program_that_handles_term_keeps_its_children_unless_term_goes_to_all() {
+    let server = Server::start();
+    let script = "$SIG{TERM} = sub { $stop = 1 }; \
+        $child = open(ANSWER, '-|', 'sh', '-c', 'echo $$ >> pids; until [ -e ask ]; do sleep 0.01; done; echo saved'); \
+        select(undef, undef, undef, 0.01) until $stop; sleep 1; open(ASK, '>ask'); print <ANSWER>";
+    for (wrapper, answer) in [("exec r", "saved\n"), ("exec r --signal-to all", "")] {
+        let directory = kunci_harness::tempdir();
+        let process =
+            wrap(&server, wrapper, &["perl", "-e", script]).current_dir(&directory).spawn().unwrap();
+        pids(&directory.path().join("pids"), 1);
+        signal(process.id(), "TERM");
+        assert_eq!(finish(process).stdout, answer, "{wrapper}");
+    }
+}
+
+/// A second signal makes many programs give up their clean-up.
+#[test]
+fn the_work_of_a_tool_that_dies_or_passes_term_on_gets_term_once() {
+    let server = Server::start();
+    let work = r#"$SIG{TERM} = sub { $terms++ }; open(PIDS, ">pids"); print PIDS "$$\n"; close(PIDS);
+        select(undef, undef, undef, 0.01) until $terms; select(undef, undef, undef, 0.01) for 1..30; print $terms"#;
+    for line in ["perl work; true", "exec flock file perl work", "exec timeout 1h sh -c 'perl work; true'"] {
+        let directory = kunci_harness::tempdir();
+        std::fs::write(directory.path().join("work"), work).unwrap();
+        let mut command = wrap(&server, "exec r --ttl 1h --grace 10m", &["sh", "-c", line]);
+        let process = command.current_dir(&directory).spawn().unwrap();
+        pids(&directory.path().join("pids"), 1);
+        signal(process.id(), "TERM");
+        assert_eq!(finish(process).stdout, "1", "{line}");
     }
 }
 

@@ -8,7 +8,7 @@ use crate::environment::Environment;
 use crate::grace::GraceSettings;
 use crate::messages::Messages;
 use crate::release::{LockInUse, WorkEnded, WorkMayRun};
-use crate::tree::{KillCause, Tree, TreePurpose};
+use crate::tree::{CommandEnd, KillCause, REPEAT_AFTER, REPEATS_MAX, Tree, TreePurpose};
 use rustix::process::Signal;
 use std::ffi::OsStr;
 use std::time::Duration;
@@ -32,32 +32,68 @@ impl Hooks<'_> {
     }
 
     /// Runs `--on-loss` in a new process.
-    pub(super) async fn stop_now(&self) -> Result<WorkEnded, WorkMayRun> {
-        let prepared =
-            self.prepare(self.on_loss, TreePurpose::OnLoss).await.map_err(|why| not_stopped(&why))?;
-        let Some(mut on_loss) = prepared else { return Ok(WorkEnded::by_statement()) };
-        on_loss.start();
-        self.wait_for(on_loss).await
+    pub(super) async fn stop_now(&self) -> Result<WorkEnded, StopFailure> {
+        match self.start_on_loss().await? {
+            Some(on_loss) => self.finish(on_loss).await,
+            None => Ok(WorkEnded::by_statement()),
+        }
     }
 
-    async fn wait_for(&self, mut on_loss: Tree) -> Result<WorkEnded, WorkMayRun> {
+    async fn start_on_loss(&self) -> Result<Option<Tree>, StopFailure> {
+        let mut on_loss = self
+            .prepare(self.on_loss, TreePurpose::OnLoss)
+            .await
+            .map_err(|why| StopFailure::new(&why, None))?;
+        on_loss.iter_mut().for_each(Tree::start);
+        Ok(on_loss)
+    }
+
+    /// Waits for the end of `--on-loss`, and runs it again if a signal has interrupted it.
+    async fn finish(&self, mut on_loss: Tree) -> Result<WorkEnded, StopFailure> {
+        let mut failure = self.wait_for(&mut on_loss).await;
+        for _ in 0..REPEATS_MAX {
+            if !on_loss.was_interrupted() {
+                break;
+            }
+            self.output.say("a signal has interrupted --on-loss, so it runs again");
+            tokio::time::sleep(REPEAT_AFTER).await;
+            let Some(again) = self.start_on_loss().await? else { break };
+            std::mem::replace(&mut on_loss, again).dismiss();
+            failure = self.wait_for(&mut on_loss).await;
+        }
+        let result = WorkEnded::by_hook(&on_loss).ok_or_else(|| StopFailure::new(&failure, on_loss.ended()));
+        on_loss.dismiss();
+        result
+    }
+
+    /// Returns how the hook has failed, if it has.
+    async fn wait_for(&self, on_loss: &mut Tree) -> String {
         let grace = self.settings.grace();
-        if timeout(grace, hook::wait(&mut on_loss)).await.is_err() {
+        if timeout(grace, hook::wait(on_loss)).await.is_err() {
             self.output.say(&format!(
                 "--on-loss takes longer than the --grace of {grace:?}, which is all that it has when the lock is lost; waiting for \
                  its end; to give up: kill -KILL -{}",
                 on_loss.command()
             ));
         }
-        let failure = hook::wait(&mut on_loss).await.err().unwrap_or_default();
-        let proof = WorkEnded::by_hook(&on_loss);
-        on_loss.dismiss();
-        proof.ok_or_else(|| not_stopped(&failure))
+        hook::wait(on_loss).await.err().unwrap_or_default()
     }
 }
 
-fn not_stopped(failure: &str) -> WorkMayRun {
-    WorkMayRun(format!("--on-loss {failure}; the leader's work may still go on"))
+/// `--on-loss` hasn't succeeded.
+pub(super) struct StopFailure {
+    pub(super) work: WorkMayRun,
+    /// Whether the hook has run to its end.
+    pub(super) has_exited: bool,
+}
+
+impl StopFailure {
+    fn new(failure: &str, end: Option<CommandEnd>) -> Self {
+        Self {
+            work: WorkMayRun(format!("--on-loss {failure}; the leader's work may still go on")),
+            has_exited: matches!(end, Some(CommandEnd::Code(_))),
+        }
+    }
 }
 
 /// The hooks of one leadership.
@@ -185,9 +221,9 @@ impl<'a> HookedService<'a> {
     }
 
     /// Waits for the end of both hooks. `None` if there is no `--on-loss` to run.
-    pub(super) async fn until_stopped(&mut self) -> Option<Result<WorkEnded, WorkMayRun>> {
+    pub(super) async fn until_stopped(&mut self) -> Option<Result<WorkEnded, StopFailure>> {
         let stopped = match self.on_loss.take() {
-            Some(on_loss) => Some(self.hooks.wait_for(on_loss).await),
+            Some(on_loss) => Some(self.hooks.finish(on_loss).await),
             None => None,
         };
         let must_repeat = stopped
@@ -199,6 +235,11 @@ impl<'a> HookedService<'a> {
             self.kill_unfinished_gain().await;
         }
         if must_repeat { Some(self.hooks.stop_now().await) } else { stopped }
+    }
+
+    /// Whether there is an `--on-gain`, and it hasn't succeeded.
+    pub(super) fn has_gain_failed(&self) -> bool {
+        self.on_gain.as_ref().is_some_and(|hook| hook.ended() != Some(CommandEnd::Code(0)))
     }
 
     /// The finished `--on-gain`, with what it has started.

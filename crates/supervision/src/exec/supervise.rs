@@ -2,19 +2,25 @@
 
 use super::keeper::{CommandKeeper, KeeperStep, StopReason};
 use super::lock::{ExecLock, LockFacts, RenewalNotice};
+use super::term::TermRecipients;
 use crate::grace::{GraceSettings, reaper_kills_at};
 use crate::messages::Messages;
-use crate::proc;
-use crate::signals::{AllSignals, ENDING, SignalOrigin};
-use crate::tree::{CommandEnd, KILL_MAX, KillCause, ProcessesEnded, Tree, look_pause};
+use crate::proc::{self, ProcessInfo};
+use crate::signals::{AllSignals, Caught, ENDING, SignalOrigin};
+use crate::tree::{CommandEnd, KILL_MAX, KillCause, ProcessesEnded, Tree, is_sent, look_pause};
 use clap::ValueEnum;
 use kunci_process::{Alarm, Moment, boot_now};
 use rustix::io::Errno;
-use rustix::process::{Signal, getpid};
+use rustix::process::{Signal, getpid, kill_process};
+
+/// How many unread signals are handled before the command's end, so that a flood of them stops nothing.
+const ARRIVED_MAX: usize = 64;
 
 /// Which processes get a signal. KILL and CONT always go to all.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum SignalTo {
+    /// TERM goes to the command, to the children of a shell, and to each process whose parent ends. Other signals go to all.
+    Parents,
     /// The command and everything that it started.
     All,
     /// The command alone while it runs, for one that stops its own workers.
@@ -35,6 +41,8 @@ pub(super) struct Supervisor<'a> {
     pub(super) signals: AllSignals,
     /// Which processes they are passed to.
     pub(super) signal_to: SignalTo,
+    /// Which processes have been asked to stop.
+    pub(super) term: TermRecipients,
     /// Where messages go.
     pub(super) output: &'a dyn Messages,
 }
@@ -52,8 +60,10 @@ pub(super) struct ExecOutcome {
 struct ExecProgress {
     lost: Option<StopReason>,
     killed_at: Option<Moment>,
-    succeeded_at: Option<Moment>,
-    /// When the processes that the command left got TERM.
+    ended_at: Option<Moment>,
+    /// When the latest TERM was sent.
+    terminated_at: Option<Moment>,
+    /// When the last of the processes that the command left got TERM.
     leftovers_since: Option<Moment>,
     was_asked_to_end: bool,
     /// This process was continued. The command is continued too if the lock is still held.
@@ -73,6 +83,13 @@ impl Supervisor<'_> {
                 continue;
             }
             self.warn_of_other_rights(&mut progress);
+            if self.tree.ended().is_some() && progress.ended_at.is_none() {
+                progress.ended_at = Some(boot_now());
+                // Ctrl-C may have ended the command before this process has read its own signal.
+                for caught in self.signals.arrived().take(ARRIVED_MAX).collect::<Vec<_>>() {
+                    self.handle(caught, &mut progress);
+                }
+            }
             let now = boot_now();
             let facts = self.lock.facts();
             if let Some(outcome) = self.note_end(&mut progress, &facts, now) {
@@ -87,30 +104,38 @@ impl Supervisor<'_> {
                 }
             };
             if std::mem::take(&mut progress.goes_on) {
-                self.pass_on(Signal::CONT);
+                self.pass_on(Signal::CONT, &mut progress);
             }
             tokio::select! {
                 biased;
-                caught = self.signals.next() => match (caught.signal, caught.origin) {
-                    // The loop first asks the keeper whether the lock is still held after the pause.
-                    (Signal::CONT, _) => progress.goes_on = true,
-                    (signal, _) if progress.were_survivors_reported && ENDING.contains(&signal) => {
+                caught = self.signals.next() => {
+                    if progress.were_survivors_reported && ENDING.contains(&caught.signal) {
                         return ExecOutcome { is_lost: progress.lost.is_some(), proof: None };
                     }
-                    (signal, origin) => {
-                        progress.was_asked_to_end |= matches!(signal, Signal::TERM | Signal::INT | Signal::QUIT);
-                        // A terminal has sent its signal to the command too.
-                        if origin == SignalOrigin::Outside {
-                            self.pass_on(signal);
-                        }
-                    }
-                },
+                    self.handle(caught, &mut progress);
+                }
                 () = self.tree.changed() => {}
                 news = self.lock.changed() => if let Some(news) = news {
                     self.talk_about(news);
                 },
                 () = alarm.ring_at(wake) => {}
             }
+        }
+    }
+
+    fn handle(&mut self, Caught { signal, origin }: Caught, progress: &mut ExecProgress) {
+        progress.was_asked_to_end |= matches!(signal, Signal::TERM | Signal::INT | Signal::QUIT);
+        match (signal, origin) {
+            // The loop first asks the keeper whether the lock is still held after the pause.
+            (Signal::CONT, _) => progress.goes_on = true,
+            (_, SignalOrigin::Outside) => self.pass_on(signal, progress),
+            (_, SignalOrigin::Terminal) => {
+                let reached = self.tree.share_terminal_signal(signal);
+                if matches!(signal, Signal::INT | Signal::QUIT) {
+                    self.term.note_interrupt(signal, &reached);
+                }
+            }
+            (_, SignalOrigin::Own) => {}
         }
     }
 
@@ -163,7 +188,7 @@ impl Supervisor<'_> {
         if signal == Signal::KILL {
             progress.killed_at = Some(now);
         }
-        let done = match self.send(signal) {
+        let done = match self.send(signal, progress) {
             Ok(()) => format!("sent {name} to the command"),
             Err(why) => out_of_reach(why),
         };
@@ -173,63 +198,120 @@ impl Supervisor<'_> {
         progress.lost = Some(why);
     }
 
-    /// Ends the processes that the command left behind; returns when to look again.
+    /// Passes TERM on to new orphans, and ends the processes that the command left behind. Returns when to look again.
     fn see_to_the_end(&mut self, progress: &mut ExecProgress, now: Moment) -> Moment {
-        let mut sent = Ok(());
-        let all_got_term = progress.lost.is_some() && self.signal_to == SignalTo::All;
-        // After a success, what is left may be finishing the job's output, as `gzip` does in `tee >(gzip >file)`.
-        let may_finish = self.tree.ended() == Some(CommandEnd::Code(0))
-            && progress.lost.is_none()
-            && !progress.was_asked_to_end
-            && now.since(*progress.succeeded_at.get_or_insert(now)) < self.settings.grace();
-        if self.tree.ended().is_some() && !all_got_term && !may_finish {
-            let since = match progress.leftovers_since {
-                Some(since) => since,
-                None => {
-                    let left = (self.tree.ended() == Some(CommandEnd::Code(0)))
-                        .then(|| self.tree.describe_work())
-                        .flatten();
-                    sent = self.send(Signal::TERM);
-                    if let Some(left) = left {
-                        self.output.say(&format!(
-                            "the command has exited, so the processes that it left get TERM: {left}"
-                        ));
-                    }
-                    progress.leftovers_since = Some(now);
-                    now
-                }
-            };
-            if progress.killed_at.is_none() && now.since(since) >= self.settings.grace() {
-                progress.killed_at = Some(now);
-                let left = self.tree.describe_left();
-                self.output.say(&format!(
-                    "the --grace is over, so the processes that the command left get KILL: {left}"
-                ));
-            }
+        let is_grace_over = |since: &Moment| now.since(*since) >= self.settings.grace();
+        if progress.killed_at.is_none() && progress.leftovers_since.as_ref().is_some_and(is_grace_over) {
+            progress.killed_at = Some(now);
+            let left = self.tree.describe_left();
+            self.output.say(&format!(
+                "the --grace is over, so the processes that the command left get KILL: {left}"
+            ));
         }
-        if progress.killed_at.is_some() {
-            sent = sent.and(self.send(Signal::KILL));
-        }
+        let sent = match progress.ended_at {
+            _ if progress.killed_at.is_some() => self.tree.signal(Signal::KILL),
+            Some(ended_at) => self.terminate_leftovers(progress, ended_at, now),
+            None => self.terminate_orphans(),
+        };
         self.warn(sent, progress);
         // The system tells us only of the end of the command and of its last descendant.
-        let ending_since = progress.killed_at.or(progress.leftovers_since).or(progress.succeeded_at);
+        let waiting_since = progress.terminated_at.filter(|_| self.term.is_any_waiting());
+        let ending_since =
+            progress.killed_at.or(progress.leftovers_since).or(progress.ended_at).or(waiting_since);
         let interval = self.settings.reaper_update_interval();
         now.plus(ending_since.map_or(interval, |since| look_pause(now.since(since)).min(interval)))
     }
 
-    /// Sends a signal as `--signal-to` says. A stopped process gets CONT too, since it can't end before it continues.
-    fn send(&mut self, signal: Signal) -> Result<(), Errno> {
-        let is_for_all = self.signal_to == SignalTo::All || matches!(signal, Signal::KILL | Signal::CONT);
-        let sent = match (!is_for_all).then(|| self.tree.signal_command(signal)) {
-            None | Some(Err(Errno::SRCH)) => self.tree.signal(signal),
-            Some(sent) => sent,
+    /// While the command runs, gives the latest TERM to the processes whose parents have ended since.
+    fn terminate_orphans(&mut self) -> Result<(), Errno> {
+        let Some(work) = self.term.is_any_waiting().then(|| self.tree.work_before_term()).flatten() else {
+            return Ok(());
         };
-        if ENDING.contains(&signal) { sent.and(self.tree.signal(Signal::CONT)) } else { sent }
+        let due =
+            self.term.next(&work, |term, orphan| term.is_addressed(orphan) && !self.tree.is_led(orphan));
+        self.terminate(&due)
+    }
+
+    /// After the command's end, gives TERM to what it left. A process that may be finishing already has one grace for that first.
+    fn terminate_leftovers(
+        &mut self,
+        progress: &mut ExecProgress,
+        ended_at: Moment,
+        now: Moment,
+    ) -> Result<(), Errno> {
+        let has_succeeded = self.tree.ended() == Some(CommandEnd::Code(0));
+        let has_time = now.since(ended_at) < self.settings.grace();
+        // After a success, what is left may be finishing the job's output, as `gzip` does in `tee >(gzip >file)`.
+        if has_time && has_succeeded && progress.lost.is_none() && !progress.was_asked_to_end {
+            return Ok(());
+        }
+        let Some(work) = self.tree.work_before_term() else {
+            let is_first = progress.leftovers_since.is_none();
+            progress.leftovers_since.get_or_insert(now);
+            return if is_first { self.send_to_all(Signal::TERM) } else { Ok(()) };
+        };
+        let due = self.term.next(&work, |term, orphan| {
+            !(has_time && (term.is_interrupted(orphan) || self.tree.is_led(orphan)))
+        });
+        if self.term.has_reached_all_orphans(&work) {
+            progress.leftovers_since.get_or_insert(now);
+        }
+        if has_succeeded && !due.is_empty() {
+            let left = proc::describe(&due);
+            self.output
+                .say(&format!("the command has exited, so the processes that it left get TERM: {left}"));
+        }
+        self.terminate(&due)
+    }
+
+    /// Sends a signal as `--signal-to` says.
+    fn send(&mut self, signal: Signal, progress: &mut ExecProgress) -> Result<(), Errno> {
+        if self.signal_to == SignalTo::Command && !matches!(signal, Signal::KILL | Signal::CONT) {
+            match self.tree.signal_command(signal) {
+                Err(Errno::SRCH) => {}
+                sent => return sent.and(self.wake_for(signal)),
+            }
+        }
+        match signal {
+            Signal::TERM => {
+                progress.terminated_at = Some(boot_now());
+                match self.tree.work_before_term() {
+                    Some(work) if self.signal_to != SignalTo::All => {
+                        let first = self.term.first(&work);
+                        return self.terminate(&first);
+                    }
+                    work => self.term.note_term(work.into_iter().flatten().map(|process| process.id)),
+                }
+            }
+            Signal::INT | Signal::QUIT => self.term.note_interrupt(signal, &self.tree.work()),
+            _ => {}
+        }
+        self.send_to_all(signal)
+    }
+
+    fn send_to_all(&mut self, signal: Signal) -> Result<(), Errno> {
+        self.tree.signal(signal).and(self.wake_for(signal))
+    }
+
+    fn terminate(&mut self, processes: &[ProcessInfo]) -> Result<(), Errno> {
+        if processes.is_empty() {
+            return Ok(());
+        }
+        let mut sent = Ok(());
+        for process in processes {
+            sent = sent.and(is_sent(kill_process(process.id, Signal::TERM)));
+        }
+        sent.and(self.wake_for(Signal::TERM))
+    }
+
+    /// A stopped process can't end before it continues, so a signal that asks it to end is followed by CONT.
+    fn wake_for(&mut self, signal: Signal) -> Result<(), Errno> {
+        if ENDING.contains(&signal) { self.tree.signal(Signal::CONT) } else { Ok(()) }
     }
 
     /// Passes a signal on to the command.
-    fn pass_on(&mut self, signal: Signal) {
-        if let Err(why) = self.send(signal) {
+    fn pass_on(&mut self, signal: Signal, progress: &mut ExecProgress) {
+        if let Err(why) = self.send(signal, progress) {
             self.output.say(&format!(
                 "can't signal the command ({}): it runs on, and keeps the lock on {}",
                 text(why),

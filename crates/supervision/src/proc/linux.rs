@@ -42,6 +42,12 @@ pub fn name(id: Pid) -> Option<String> {
     Some(std::fs::read_to_string(format!("/proc/{id}/comm")).ok()?.trim_end().replace('\n', " "))
 }
 
+/// The name or path by which a process's program was started. For a script, that is its interpreter.
+pub fn program(id: Pid) -> Option<String> {
+    let words = std::fs::read(format!("/proc/{id}/cmdline")).ok()?;
+    Some(String::from_utf8_lossy(words.split(|byte| *byte == 0).next()?).into_owned())
+}
+
 /// Whether a process was started with a variable of this name whose value ends in `ending`, as far as we may read that.
 pub fn has_variable(id: Pid, name: &str, ending: &str) -> bool {
     let variables = std::fs::read(format!("/proc/{id}/environ")).unwrap_or_default();
@@ -103,6 +109,7 @@ fn process(stat: &str) -> Option<ProcessInfo> {
         is_stopped: matches!(*fields.first()?, "T" | "t"),
         // The kernel marks each fatal signal as a pending KILL.
         is_dying: bits(6) & (PF_EXITING | PF_SIGNALED) != 0 || bits(28) & (1 << (libc::SIGKILL - 1)) != 0,
+        ignored: bits(30),
     })
 }
 

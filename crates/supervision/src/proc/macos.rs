@@ -43,12 +43,23 @@ pub fn of(id: Pid) -> io::Result<ProcessInfo> {
         is_alive: info.pbsi_status != libc::SZOMB,
         is_stopped: info.pbsi_status == libc::SSTOP,
         is_dying: false,
+        ignored: 0,
     })
 }
 
 /// Messages name processes only by their ids here.
 pub fn name(_: Pid) -> Option<String> {
     None
+}
+
+/// The path of a process's program. For a script, that is its interpreter.
+#[expect(unsafe_code, reason = "rustix has no libproc")]
+pub fn program(id: Pid) -> Option<String> {
+    let mut path = [0_u8; 4096];
+    let size = u32::try_from(path.len()).ok()?;
+    // SAFETY: the kernel writes at most `size` bytes.
+    let length = unsafe { libc::proc_pidpath(id.as_raw_pid(), path.as_mut_ptr().cast(), size) };
+    Some(String::from_utf8_lossy(path.get(..usize::try_from(length).ok()?)?).into_owned())
 }
 
 /// Only `kunci guard` asks this, and that runs no program here.

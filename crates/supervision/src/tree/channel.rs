@@ -87,13 +87,6 @@ pub enum CommandEnd {
     Signal(i32),
 }
 
-impl CommandEnd {
-    /// Whether a signal has ended the command, or the last program of a shell script.
-    pub(super) fn is_by_signal(self) -> bool {
-        matches!(self, Self::Signal(_) | Self::Code(129..=159))
-    }
-}
-
 /// What the reaper has seen or done.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) enum ReaperReport {
@@ -103,6 +96,8 @@ pub(super) enum ReaperReport {
     Failed(i32),
     /// This signal has stopped the command.
     Stopped(i32),
+    /// The command has failed after a signal had asked it, or the reaper, to end.
+    Interrupted,
     /// The command has ended.
     Ended(CommandEnd),
     /// The reaper has no child left, and exits.

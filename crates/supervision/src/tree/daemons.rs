@@ -1,7 +1,7 @@
 //! Tells a command's work from the daemons that it has started on purpose.
 //!
-//! A *daemon* is a process in a session of its own whose parent has ended. A task whose runner was killed looks the same. So after
-//! a death by a signal, only those processes count as daemons that were seen to be daemons before the signal was sent.
+//! A *daemon* is a process in a session of its own whose parent has ended. A task whose runner has failed looks the same. So unless
+//! the command has succeeded, only those processes count as daemons that were seen to be daemons before a signal was sent.
 
 use super::channel::CommandEnd;
 use crate::proc::ProcessInfo;
@@ -18,7 +18,7 @@ pub(super) struct SessionRoles {
     daemons: BTreeSet<RawPid>,
     /// Whether such a signal was sent. Later orphans may have lost their parents by it.
     was_asked_to_end: bool,
-    /// Whether a signal was sent while some processes couldn't be seen, so that `work` may lack their sessions.
+    /// Whether a signal has reached processes that weren't seen before it, so that `work` may lack their sessions.
     may_lack_work: bool,
 }
 
@@ -38,7 +38,7 @@ impl SessionRoles {
 
     /// Sorts the living descendants, which come parents first. `end` is how the command has ended, if it has.
     pub(super) fn sort(&self, processes: Vec<ProcessInfo>, end: Option<CommandEnd>) -> SortedProcesses {
-        let is_in_doubt = self.may_lack_work || end.is_some_and(CommandEnd::is_by_signal);
+        let is_in_doubt = self.may_lack_work || end.is_some_and(|end| end != CommandEnd::Code(0));
         let (mut sorted, mut work_sessions) = (SortedProcesses::default(), self.work.clone());
         for process in processes {
             let session = Pid::as_raw(process.session);
@@ -73,7 +73,7 @@ impl SessionRoles {
         self.was_asked_to_end = true;
     }
 
-    /// Notes that a signal is sent while some processes can't be seen.
+    /// Notes that a signal reaches processes that weren't seen before it.
     pub(super) fn note_unseen_processes(&mut self) {
         self.may_lack_work = true;
     }
@@ -125,11 +125,10 @@ mod tests {
     }
 
     #[test]
-    fn an_orphan_is_a_daemon_after_an_exit_but_not_after_a_signal() {
-        for code in [0, 1, 128, 255] {
-            assert_eq!(daemons(&roles(), &[DAEMON], CommandEnd::Code(code)), [30]);
-        }
-        for end in [CommandEnd::Signal(9), CommandEnd::Code(137)] {
+    fn an_orphan_is_a_daemon_only_after_a_success() {
+        assert_eq!(daemons(&roles(), &[DAEMON], CommandEnd::Code(0)), [30]);
+        for end in [CommandEnd::Signal(9), CommandEnd::Code(1), CommandEnd::Code(124), CommandEnd::Code(137)]
+        {
             assert_eq!(daemons(&roles(), &[ORPHANED_TASK], end), [0; 0]);
         }
     }

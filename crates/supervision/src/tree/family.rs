@@ -101,6 +101,13 @@ impl Family {
         (self.roles.sort(found, self.ended), is_partial)
     }
 
+    /// The processes that can be seen, except daemons. `None` if the system has no list, or if that lacks the running command.
+    pub(super) fn work(&self) -> Option<Vec<ProcessInfo>> {
+        let children = self.children().ok()?.unwrap_or_default();
+        let work = self.roles.sort(self.descendants(&children).ok()?, self.ended).work;
+        (self.ended.is_some() || work.iter().any(|process| process.id == self.command)).then_some(work)
+    }
+
     /// The daemons, if it is certain that the command has ended and that they are all that it left.
     pub(super) fn only_daemons(&self) -> Option<Vec<ProcessInfo>> {
         self.ended?;
@@ -177,7 +184,7 @@ impl Family {
 }
 
 /// Treats "no such process" as success: a process that has ended needs no signal.
-pub(super) fn is_sent(sent: rustix::io::Result<()>) -> Result<(), Errno> {
+pub(crate) fn is_sent(sent: rustix::io::Result<()>) -> Result<(), Errno> {
     if sent == Err(Errno::SRCH) { Ok(()) } else { sent }
 }
 

@@ -13,14 +13,14 @@ use super::launch::{self, Gate};
 use super::terminal::LentTerminal;
 use crate::environment::Environment;
 use crate::messages::Messages;
-use crate::signals::{Caught, SignalOrigin, SignalQueue, SignalSet, is_stopping};
+use crate::signals::{Caught, ENDING, SignalOrigin, SignalQueue, SignalSet, is_stopping};
 use crate::{core_dump, proc};
 use kunci_process::{Alarm, BootClock, Moment, boot_now};
 use rustix::io::{Errno, FdFlags, fcntl_setfd};
-use rustix::process::{Pid, RawPid, Resource, Signal, WaitOptions, getppid, kill_process, setrlimit, wait};
+use rustix::process::{Pid, Resource, Signal, WaitOptions, getppid, kill_process, setrlimit, wait};
 use std::ffi::CStr;
 use std::io;
-use std::os::fd::{AsRawFd as _, RawFd};
+use std::os::fd::{AsRawFd as _, IntoRawFd as _, RawFd};
 use std::os::unix::net::UnixStream;
 use std::os::unix::process::CommandExt as _;
 use std::process::{Command, ExitCode};
@@ -32,6 +32,10 @@ const NAME: &CStr = c"lock-reaper";
 const ARGUMENT: &str = "--reaper-socket=";
 /// The longest pause between two looks, which make up for a signal or a timer that couldn't be read.
 const LOOK_EVERY: Duration = if cfg!(portable) { UPDATE_EVERY } else { Duration::from_secs(1) };
+/// How often an `--on-loss` that a signal has interrupted is run again, and after which pause. systemd signals new processes too,
+/// until it finds no more.
+pub(crate) const REPEATS_MAX: usize = 3;
+pub(crate) const REPEAT_AFTER: Duration = Duration::from_millis(100);
 
 /// Starts this program again as a reaper, with the command's environment. It inherits `trigger`.
 ///
@@ -83,15 +87,24 @@ async fn run(socket: UnixStream, output: &dyn Messages) -> io::Result<()> {
         command: family.command.as_raw_pid(),
         group: Pid::as_raw(family.group),
     }]);
-    let LaunchOrder { wrapper, purpose, .. } = order;
-    Reaper { wrapper, purpose, channel, signals, family, gate, terminal, deadline: None, killing_since: None }
-        .watch(alarm, output)
-        .await
+    let (deadline, killing_since) = (None, None);
+    Reaper {
+        order,
+        channel,
+        signals,
+        family,
+        gate,
+        terminal,
+        deadline,
+        killing_since,
+        was_asked_to_end: false,
+    }
+    .watch(alarm, output)
+    .await
 }
 
 struct Reaper {
-    wrapper: RawPid,
-    purpose: TreePurpose,
+    order: LaunchOrder,
     channel: ReaperChannel,
     signals: SignalQueue,
     family: Family,
@@ -100,6 +113,8 @@ struct Reaper {
     deadline: Option<Moment>,
     /// Set from the deadline until the work is dead.
     killing_since: Option<Moment>,
+    /// Whether this process has got a signal that asks it to end, as it does when a supervisor signals all processes.
+    was_asked_to_end: bool,
 }
 
 impl Reaper {
@@ -110,7 +125,7 @@ impl Reaper {
             // The clock is read first, so that a pause of this process can't hide a renewal.
             let now = boot_now();
             self.take_orders()?;
-            if self.channel.is_closed() && self.purpose == TreePurpose::OnLoss {
+            if self.channel.is_closed() && self.order.purpose == TreePurpose::OnLoss {
                 return self.run_hook_without_sidecar(output).await;
             }
             if !has_descendants {
@@ -156,7 +171,7 @@ impl Reaper {
     }
 
     fn may_kill(&self) -> bool {
-        match self.purpose {
+        match self.order.purpose {
             TreePurpose::Locked | TreePurpose::Guarded(_) | TreePurpose::HealthCheck => true,
             TreePurpose::OnGain => self.family.ended.is_none() || self.killing_since.is_some(),
             TreePurpose::OnLoss => false,
@@ -164,7 +179,7 @@ impl Reaper {
     }
 
     fn stop_overdue_work(&mut self, now: Moment) -> io::Result<()> {
-        if self.purpose == TreePurpose::OnLoss {
+        if self.order.purpose == TreePurpose::OnLoss {
             self.gate.open()?;
         } else if self.may_kill() {
             self.killing_since.get_or_insert(now);
@@ -178,9 +193,18 @@ impl Reaper {
 
     /// Nobody else is left to tell the user how `--on-loss` has ended.
     async fn run_hook_without_sidecar(&mut self, output: &dyn Messages) -> io::Result<()> {
-        self.gate.open()?;
-        while self.collect() && self.family.ended.is_none() {
-            let _ = tokio::time::timeout(LOOK_EVERY, self.signals.next()).await;
+        self.finish_hook().await?;
+        for _ in 0..REPEATS_MAX {
+            if !self.was_interrupted() {
+                break;
+            }
+            tokio::time::sleep(REPEAT_AFTER).await;
+            self.pass_up_arrived();
+            self.was_asked_to_end = false;
+            let (_trigger, far_end) = UnixStream::pair()?;
+            self.order.trigger = Some(far_end.into_raw_fd());
+            (self.family, self.gate) = SignalSet::ALL.blocked_during(|| launch::prepare(&self.order))?;
+            self.finish_hook().await?;
         }
         output.say(if self.family.ended == Some(CommandEnd::Code(0)) {
             "the sidecar is gone, and --on-loss has succeeded; its lease ends by itself"
@@ -190,9 +214,28 @@ impl Reaper {
         Ok(())
     }
 
+    async fn finish_hook(&mut self) -> io::Result<()> {
+        self.gate.open()?;
+        while self.collect() && self.family.ended.is_none() {
+            if let Ok(caught) = tokio::time::timeout(LOOK_EVERY, self.signals.next()).await {
+                self.pass_up(caught);
+            }
+        }
+        Ok(())
+    }
+
+    /// Whether the command has failed after a signal had asked it, or this process, to end.
+    fn was_interrupted(&self) -> bool {
+        match self.family.ended {
+            Some(CommandEnd::Signal(number)) => ENDING.iter().any(|signal| signal.as_raw() == number),
+            Some(CommandEnd::Code(code)) => code != 0 && self.was_asked_to_end,
+            None => false,
+        }
+    }
+
     fn end_without_wrapper(&mut self) {
         // The wrapper's tripwire may have killed `--on-gain` already.
-        let was_killed = self.purpose == TreePurpose::OnGain
+        let was_killed = self.order.purpose == TreePurpose::OnGain
             && self.family.ended == Some(CommandEnd::Signal(Signal::KILL.as_raw()));
         if !(self.may_kill() || was_killed) {
             return;
@@ -225,7 +268,8 @@ impl Reaper {
                     self.family.ended = code.or_else(|| status.terminating_signal().map(CommandEnd::Signal));
                     if let Some(end) = self.family.ended {
                         // The signals that the command sent last arrive before its end.
-                        std::iter::from_fn(|| self.signals.take()).for_each(|caught| self.pass_up(caught));
+                        self.pass_up_arrived();
+                        reports.extend(self.was_interrupted().then_some(ReaperReport::Interrupted));
                         reports.extend(self.gate.failure().map(ReaperReport::Failed));
                         reports.push(ReaperReport::Ended(end));
                     }
@@ -241,12 +285,19 @@ impl Reaper {
         has_children
     }
 
+    fn pass_up_arrived(&mut self) {
+        while let Some(caught) = self.signals.take() {
+            self.pass_up(caught);
+        }
+    }
+
     /// Gives a signal to the wrapper, which is what `kill $PPID` in the command means. The reaper takes no part in job control.
-    fn pass_up(&self, Caught { signal, origin }: Caught) {
+    fn pass_up(&mut self, Caught { signal, origin }: Caught) {
+        self.was_asked_to_end |= ENDING.contains(&signal);
         if origin != SignalOrigin::Own
             && signal != Signal::CONT
             && !is_stopping(signal)
-            && let Some(wrapper) = getppid().filter(|parent| parent.as_raw_pid() == self.wrapper)
+            && let Some(wrapper) = getppid().filter(|parent| parent.as_raw_pid() == self.order.wrapper)
         {
             // If the wrapper has just died, the socket shows that.
             let _ = kill_process(wrapper, signal);

@@ -161,10 +161,13 @@ fn without_on_loss_the_lock_is_kept_for_the_time_that_a_client_was_promised() {
         assert_eq!(elector.process.wait(), Some(0));
     }
 
-    let mut elector = Elector::with_hooks(&server, "--ttl 5m", &["--on-loss="]);
-    elector.until_it_leads();
-    elector.process.signal("TERM");
-    assert_eq!((elector.process.wait(), server.is_free("r")), (Some(0), true));
+    // The sidecar exits long before its promise is over.
+    for (hooks, is_free) in [(&["--on-loss="][..], true), (&[], false)] {
+        let mut elector = Elector::with_hooks(&server, "--ttl 1h", hooks);
+        elector.until_it_leads();
+        elector.process.signal("TERM");
+        assert_eq!((elector.process.wait(), server.is_free("r")), (Some(0), is_free));
+    }
 }
 
 #[test]

@@ -22,8 +22,9 @@ With --listen, the sidecar serves:
 
 A program that uses these paths must stop leading when remainingMs has passed, or when the sidecar
 doesn't answer. Without --on-loss, a leader that steps down keeps the lock until the last
-remainingMs that it reported has passed. If your program always stops before the sidecar, give an
-empty hook, --on-loss=, so that TERM releases the lock at once.
+remainingMs that it reported has passed. If a signal stops the sidecar before that, it exits at
+once, and its lease expires. If your program always stops before the sidecar, give an empty hook,
+--on-loss=, so that TERM releases the lock at once.
 
 The hooks --on-gain and --on-loss run under /bin/sh, with the environment variables of `kunci exec`
 and without your access token. With --stop-first there is no lease yet, so that run gets no token,
@@ -31,14 +32,16 @@ lease id or owner. A hook has no standard input, and hangs if it prompts on the 
 
 --on-loss must wait until the work has stopped, and must also succeed if nothing runs. The sidecar
 never kills this hook, and renews the lease until the hook exits. Use `timeout` if the hook can
-hang. If the hook fails, the lease is left to expire with its --lock-delay, and the sidecar exits
-with 76. If the hook's output is a pipe, the hook ignores the signal PIPE, so that it survives the
-death of a log reader.
+hang. If a signal such as TERM interrupts the hook, it runs again, up to three times. If the hook
+fails, the lease is left to expire with its --lock-delay, and the sidecar exits with 76. But if
+--on-gain hasn't succeeded either, the sidecar campaigns again. If the hook's output is a pipe, the
+hook ignores the signal PIPE, so that it survives the death of a log reader.
 
 If the sidecar dies, an unfinished --on-gain is killed. Processes that a finished hook has started
 are never killed. After --on-loss, the processes that --on-gain started have one --grace to exit.
-The sidecar reports the processes that remain. Unless they are daemons (setsid), the lease is left
-to expire, and the exit code is 76 if they still run when the sidecar is stopped.
+The sidecar reports the processes that remain. Unless they are daemons (setsid) of a successful
+--on-gain, the lease is left to expire, and the exit code is 76 if they still run when the sidecar
+is stopped.
 
 While this candidate leads, a process named lock-reaper waits to run --on-loss. The reaper also
 runs the hook if the sidecar is killed or paused. So that the hook can run at the process limit,

@@ -14,17 +14,11 @@ use std::io;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
-/// The signals that mean the same as for every serving process.
-const SERVING: [Signal; 8] = [
-    Signal::TERM,
-    Signal::INT,
-    Signal::QUIT,
-    Signal::HUP,
-    Signal::USR1,
-    Signal::USR2,
-    Signal::ALARM,
-    Signal::TTOU,
-];
+/// The signals that stop the sidecar. They are read from the kernel's queue, because tokio loses a signal if its handler's write
+/// fails. tokio gets them only if they were ignored at the start.
+const STOPPING: [Signal; 3] = [Signal::TERM, Signal::INT, Signal::QUIT];
+/// The other signals that mean the same as for every serving process.
+const SERVING: [Signal; 5] = [Signal::HUP, Signal::USR1, Signal::USR2, Signal::ALARM, Signal::TTOU];
 
 /// What signals have asked of the sidecar.
 pub(super) struct Interrupts {
@@ -46,17 +40,16 @@ impl Interrupts {
 
     /// The signals that a hook starts with. A service that it starts hears INT and HUP even if the sidecar began in the background.
     pub(super) fn for_hooks(&self) -> Inherited {
-        self.others.inherited().without_ignored(&SERVING).without_ignored(&[Signal::PIPE, Signal::CHILD])
+        self.others
+            .inherited()
+            .without_ignored(&[&STOPPING[..], &SERVING, &[Signal::PIPE, Signal::CHILD]].concat())
     }
 
     /// Notes each signal, and collects the processes that hooks have left when these end.
     pub(super) async fn listen(&self, mut serving: Signals, output: &Output) -> Infallible {
         loop {
             tokio::select! {
-                signal = next_stop(&mut serving, output) => {
-                    let is_term = signal == Signal::TERM.as_raw();
-                    self.ask_to_exit(Exit::Done, if is_term { StepDownRequest::Terminate } else { StepDownRequest::Exit });
-                }
+                signal = next_stop(&mut serving, output) => self.stop(signal),
                 caught = self.others.next() => self.note(caught),
             }
         }
@@ -65,6 +58,8 @@ impl Interrupts {
     fn note(&self, Caught { signal, origin }: Caught) {
         if origin == SignalOrigin::Own {
             bury_ended();
+        } else if STOPPING.contains(&signal) {
+            self.stop(signal.as_raw());
         } else if is_fatal(signal) {
             self.ask_to_exit(Exit::Signal(signal.as_raw()), StepDownRequest::Exit);
         } else if is_stopping(signal) {
@@ -72,6 +67,14 @@ impl Interrupts {
         } else if signal == Signal::CONT {
             self.suspension.send_replace(None);
         }
+    }
+
+    fn stop(&self, signal: i32) {
+        let is_term = signal == Signal::TERM.as_raw();
+        self.ask_to_exit(
+            Exit::Done,
+            if is_term { StepDownRequest::Terminate } else { StepDownRequest::Exit },
+        );
     }
 
     fn ask_to_exit(&self, exit: Exit, request: StepDownRequest) {

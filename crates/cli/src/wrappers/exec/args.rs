@@ -21,7 +21,7 @@ pub(crate) struct ExecArgs {
     #[arg(long, value_parser = parse, value_name = "DURATION")]
     pub(crate) grace: Option<Duration>,
     /// Which processes get the signals that are passed on, and the TERM when the lock is about to be lost.
-    #[arg(long, value_enum, default_value = "all", value_name = "WHOM")]
+    #[arg(long, value_enum, default_value = "parents", value_name = "WHOM")]
     pub(crate) signal_to: SignalTo,
     /// If the command succeeds, keep the resource closed until this long after the grant.
     /// With --try --skip-ok a short job then runs only once, even if every machine starts it.

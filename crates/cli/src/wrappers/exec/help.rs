@@ -73,15 +73,18 @@ Nothing else makes a paused or disconnected job harmless.
 
 Renewal and loss of the lock:
 While the command runs, exec renews the lease after each third of the TTL, and retries a failed
-renewal. If the lease is still about to end, the command and everything that it started get TERM,
-and KILL after --grace. They are dead before another client can get the lock. If the server says
+renewal. If the lease is still about to end, the command gets TERM. After --grace, it and everything
+that it started get KILL. They are dead before another client can get the lock. If the server says
 that the lease has ended, exec sends TERM at once, and KILL within half a second. A paused exec
 doesn't renew, and the command gets KILL before the lease ends. With the default election timeout,
 a leader change takes about a second, which doesn't affect a job whose --ttl is 5s or more.
 
 Signals:
-Every signal that can be caught is passed on to the command and everything that it started. For a
-command that stops its own workers, such as Celery or gunicorn, use --signal-to command. Signals
+Every signal that can be caught is passed on. TERM goes to parents first, because a program such as
+Terraform, Celery or make stops its own children. A process gets TERM when its parent has ended. It
+gets TERM at once if its parent is a shell or ignores TERM. Every other signal goes to all
+processes. If your program waits for children that it doesn't stop, use --signal-to all. If your
+shell script passes TERM on itself, or HUP is for the command alone, use --signal-to command. Signals
 that were ignored or blocked when exec started stay ignored or blocked, for the command too. If you
 interrupt exec while it waits, exec cancels its request, and releases the lock if it was granted
 meanwhile.
@@ -97,21 +100,23 @@ Leave KillMode out if the command sends MAINPID.
 On a terminal, the command can prompt and read input as it would without exec, also in a pipeline.
 Ctrl-Z suspends both the command and exec, and `fg` resumes them. The lease isn't renewed
 meanwhile, and the suspended command is killed if the lease is about to end. If there is no shell
-with job control to resume them, a suspended command keeps its lock.
+with job control to resume them, a suspended command keeps its lock. As in a script, a command
+under `timeout` can read the terminal only with `timeout --foreground`.
 
 After the command has exited:
-Processes that the command left behind get TERM, and KILL after --grace. If the command exited with
-0, they first have one --grace to finish by themselves. Ending them doesn't change the exit code,
-so let a script `wait` for its background work. If a process survives KILL, exec keeps renewing the
-lease. A TERM then makes exec exit with 76, and the lease expires with its --lock-delay.
+Processes that the command left behind get TERM, and KILL after --grace. Some first have one --grace
+to finish by themselves: all of them if the command exited with 0, those that have got Ctrl-C, and
+those in a process group that another process made, as `timeout` does to signal them. Ending them
+doesn't change the exit code, so let a script `wait` for its background work. If a process survives
+KILL, exec keeps renewing the lease. A TERM then makes exec exit with 76, and the lease expires with
+its --lock-delay.
 
 Once no process is left, exec tries for up to 5s to release the lock. If the release fails, the
 lease expires, and the exit code doesn't change.
 
-A daemon is a process in a session of its own (setsid) whose parent has ended. exec reports each
-daemon, and lets it run on without the lock. But if the command dies by a signal, or exits with 129
-to 159 as a shell then does, exec ends such processes too, unless they were daemons before exec
-sent that signal.
+A daemon is a process in a session of its own (setsid) whose parent has ended. If the command exits
+with 0, exec reports each daemon, and lets it run on without the lock. After any failure, and after
+Ctrl-C, exec ends such processes too, unless they were daemons when exec signalled the command.
 
 With --at-least and an exit code of 0, the resource stays closed until that long after the grant,
 by the cluster's clock. For example, with --at-least 10m, a job that takes 1 minute leaves the
