@@ -10,6 +10,7 @@ import java.io.IOException;
 import java.net.InetAddress;
 import java.net.ServerSocket;
 import java.net.Socket;
+import java.net.UnknownHostException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -29,6 +30,7 @@ import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import kunci.client.Client;
+import kunci.client.KunciException;
 import kunci.client.LockLostException;
 import kunci.client.Loss;
 import kunci.client.boot.KunciAutoConfiguration;
@@ -137,6 +139,20 @@ class ProgramsTest {
   }
 
   @Test
+  void withTheReadmesSettingAClientFindsAnOldNameAtANewAddress() throws Exception {
+    // Without the README's setting, this JVM would never look a name up again.
+    Path security = directory.resolve("security");
+    Files.writeString(
+        security, "networkaddress.cache.ttl=-1\nnetworkaddress.cache.negative.ttl=-1\n");
+    start(
+        JDK,
+        "-Djava.security.properties=" + security,
+        "-Djdk.net.hosts.file=" + directory.resolve("hosts"),
+        MovedNode.class.getName());
+    assertEnds(0);
+  }
+
+  @Test
   void theJarHasBothLicences() throws Exception {
     try (var jar =
         new JarFile(
@@ -198,6 +214,33 @@ class ProgramsTest {
               new LockConfiguration(
                   Instant.now(), "job", Duration.ofMinutes(30), Duration.ofMinutes(10)))
           .orElseThrow();
+    }
+  }
+
+  /** The node's name is first unknown, then leads nowhere, and then leads to the node. */
+  static final class MovedNode {
+    public static void main(String[] arguments) throws Exception {
+      NameCache.shorten();
+      Path hosts = Path.of(System.getProperty("jdk.net.hosts.file"));
+      String endpoint = System.getenv("KUNCI_ENDPOINTS").replace("127.0.0.1", "node");
+      Files.writeString(hosts, "");
+      try (Client client = Client.builder().build(endpoint)) {
+        assertThrows(KunciException.class, () -> client.lock("r").tryAcquire());
+        Files.writeString(hosts, "127.0.0.2 node\n");
+        while (!isKnown("node")) {
+          Thread.sleep(50);
+        }
+        Files.writeString(hosts, "127.0.0.1 node\n");
+        client.election("r", Duration.ofSeconds(30)).campaign().release();
+      }
+    }
+
+    private static boolean isKnown(String name) {
+      try {
+        return InetAddress.getByName(name) != null;
+      } catch (UnknownHostException e) {
+        return false;
+      }
     }
   }
 
