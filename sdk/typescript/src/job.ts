@@ -17,7 +17,8 @@ export interface JobOptions extends LeaseOptions, Abortable {
   /**
    * After a success, the resource stays closed until this many milliseconds after the grant, so that a process which
    * starts late skips the job too. Choose more than the machines' clocks differ, and at most half the job's period,
-   * because this time stands still while the cluster has no leader. The default is 0.
+   * because this time stands still while the cluster has no leader. With `setInterval`, choose the whole period, and
+   * call several times in each. The default is 0.
    *
    * Above the policy's `closeMsMax` (35 days in a new cluster), a call is `invalid`, and the job doesn't run. If the
    * limit is lowered while the job runs, the resource is free at once after it, with a process warning.

@@ -54,7 +54,8 @@ def run_once(
         resource: The name of the job's lock.
         at_least: After a success, calls are skipped until this long after the grant. Choose more
             than the starts on your machines differ, and at most half of the job's period, because
-            this time stands still while the cluster is down: 12 hours for a daily job. After an
+            this time stands still while the cluster is down: 12 hours for a daily job. With an
+            interval timer, choose the whole period, and call several times in each. After an
             exception other than the job's own `sys.exit(0)`, the lock is free at once. With a time
             beyond the policy's `closeMsMax`, a call raises `Invalid` before the job.
         fail_if_busy: Skips only a job that is done, and raises `Busy` if the lock isn't free for

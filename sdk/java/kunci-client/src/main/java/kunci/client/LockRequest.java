@@ -219,7 +219,8 @@ public final class LockRequest {
    * @param atLeast after a success, the resource stays closed until this long after the grant, so
    *     that a late process skips too. After a failure other than a timeout or a cancellation, it
    *     is free at once. Choose at most half of the job's period, because this time stands still
-   *     while the cluster has no leader
+   *     while the cluster has no leader. With a fixed rate or delay, choose the whole period, and
+   *     call several times in each
    * @return whether the job ran
    * @throws E the job's own error
    * @throws LockLostException when the lock was lost before the job ended
