@@ -1,4 +1,4 @@
-//! Runs the recipes for Terraform and for CI systems (`tests/programs/recipes`) with those programs against real nodes.
+//! Runs the recipes of `docs/how-to` (`tests/programs/recipes`) with their programs against real nodes.
 
 use crate::repo::Repo;
 use crate::tools::Tool;
@@ -17,9 +17,24 @@ const TOOLS: [[&str; 3]; 5] = [
     ["node", "nodejs", "22.22.3"],
 ];
 
+/// The provider is found in a directory that is named after its registry.
+const PROVIDER: Tool = Tool {
+    program: "registry.terraform.io",
+    package: "terraform-provider-local",
+    version: "2.9.0",
+    fallback_crate: None,
+};
+
 /// Installs what is missing, and runs the tests with these names, or all.
 pub(crate) fn run(repo: &Repo, names: &[String]) -> anyhow::Result<()> {
-    programs::provide_all(&["npm", "rsync"])?;
+    programs::provide_all(&[
+        "make",
+        "npm",
+        "rsync",
+        "setpriv",
+        "sudo",
+        "/usr/lib/postgresql/*/bin/postgres",
+    ])?;
     let (tests, work) = (repo.root().join("tests/programs/recipes"), repo.target().join("recipes"));
     fs::create_dir_all(&work).with_context(|| format!("make {}", work.display()))?;
     let python = tools::python(&tests, &work)?;
@@ -28,10 +43,13 @@ pub(crate) fn run(repo: &Repo, names: &[String]) -> anyhow::Result<()> {
         let program = Tool { program, package, version, fallback_crate: None }.provide(repo)?;
         directories.extend(program.parent().map(Path::to_owned));
     }
+    let mut providers = PROVIDER.provide_in(repo, "plugins")?;
+    providers.pop();
     run::build_kunci(repo)?;
 
     let mut command = run::limited_command(repo, python.join("python"));
     command.args(["-B", "run.py"]).args(names).current_dir(tests).env("PATH", run::path_with(directories)?);
+    command.env("PROVIDERS", providers);
     run::shown(command)
 }
 

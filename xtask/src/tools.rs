@@ -21,8 +21,13 @@ pub(crate) struct Tool {
 impl Tool {
     /// The path of the program, which is installed first when it isn't there.
     pub(crate) fn provide(&self, repo: &Repo) -> anyhow::Result<PathBuf> {
+        self.provide_in(repo, "bin")
+    }
+
+    /// The same for a file that the package keeps in another of its directories.
+    pub(crate) fn provide_in(&self, repo: &Repo, place: &str) -> anyhow::Result<PathBuf> {
         let directory = repo.target().join(format!("tools/{}-{}", self.package, self.version));
-        let (program, mark) = (directory.join("bin").join(self.program), directory.join("complete"));
+        let (program, mark) = (directory.join(place).join(self.program), directory.join("complete"));
         if mark.exists() && program.exists() {
             return Ok(program);
         }

@@ -1,5 +1,6 @@
 """docs/how-to/ci.md and the files in deploy/ci, with the checkers and the local runners of GitHub and GitLab."""
 
+from halfway import HalfWay, with_short_times
 from support import ROOT, Case, block
 
 GITHUB, GITLAB = ((ROOT / "deploy/ci" / name).read_text() for name in ("github.yml", "gitlab.yml"))
@@ -49,3 +50,21 @@ class Pipelines(Case):
         jobs = "\n".join(sorted(self.begun()[1:]))
         self.assertRegex(jobs, r"^github/team/shop/\d+ no-token\ngitlab/team/shop/\d+ no-token$")
         self.assertFalse(self.cluster.status("deploy/prod")["held"])
+
+
+class StoppedPipelines(HalfWay):
+    def test_a_deployment_by_hand(self) -> None:
+        for stop in self.stops():
+            with self.subTest(stop=stop):
+                holder = self.hold(block("ci.md", "--wait 30m -- ./deploy.sh"))
+                self.assertEqual(len(self.assert_stops_in_order(stop, holder, "deploy/prod")), 1)
+
+    def test_the_job_of_each_system_cleans_up_and_fails(self) -> None:
+        for runner in (ACT, GITLAB_CI_LOCAL):
+            for stop in self.stops():
+                with self.subTest(runner=runner.split("--")[0], stop=stop):
+                    files = {".github/workflows/deploy.yml": with_short_times(GITHUB), ".gitlab-ci.yml": with_short_times(GITLAB)}
+                    directory = self.checkout({**files, "deploy.sh": f"#!/bin/sh\n{self.job}/job {self.job}\necho done\n"})
+                    holder = self.start(REPOSITORY + runner.format(secret=self.cluster.secret("ci"), **self.variables()), directory)
+                    self.assertEqual(len(self.assert_stops_in_order(stop, holder, "deploy/prod")), 1)
+                    holder.ends_with(1)

@@ -5,9 +5,12 @@ import signal
 import sys
 import unittest
 
-from pipelines import Pipelines  # noqa: F401
+from jobs import Jobs, Sidecars  # noqa: F401
+from migrations import Migrations  # noqa: F401
+from pipelines import Pipelines, StoppedPipelines  # noqa: F401
 from support import Case, Cluster, block
-from terraform import OpenTofu, Terraform  # noqa: F401
+from terraform import OpenTofu, StoppedOpenTofu, StoppedTerraform, Terraform  # noqa: F401
+from tools import Tools  # noqa: F401
 
 # So that a time limit ends the nodes too.
 signal.signal(signal.SIGTERM, signal.default_int_handler)

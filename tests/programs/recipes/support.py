@@ -19,7 +19,7 @@ ROOT = Path(__file__).resolve().parents[3]
 sys.path.append(str(ROOT / "tests/bed/python"))
 
 import cluster  # noqa: E402
-from servers import HANG_SECONDS, until  # noqa: E402
+from servers import HANG_SECONDS, direct, free_block, until  # noqa: E402, F401
 
 # Notes that it has begun, and ends when the test lets it. It fails when it isn't alone.
 WORK = """#!/bin/sh

@@ -6,6 +6,7 @@ import re
 import shutil
 import threading
 
+from halfway import HalfWay
 from support import Case, block
 
 PAGE = "terraform.md"
@@ -15,6 +16,18 @@ resource "terraform_data" "work" {
   provisioner "local-exec" {
     command = "./deploy.sh"
   }
+}
+"""
+# The provider writes more than a FIFO holds, so the resource is half-made until the test reads on.
+SLOW_RESOURCE = """
+terraform {
+  required_providers {
+    local = { source = "registry.terraform.io/hashicorp/local" }
+  }
+}
+resource "local_file" "slow" {
+  filename = "fifo"
+  content  = format("%200000s", "")
 }
 """
 
@@ -141,6 +154,15 @@ class Terraform(Case):
 
         self.assertRegex(run.ends_with(1), r"(?s)Error releasing the state lock.*code 409")
 
+    def test_a_run_that_gets_term_gives_the_backends_lock_back(self):
+        run = self.holding("exec terraform apply")
+
+        run.process.terminate()
+
+        self.assertIn("Gracefully shutting down", run.ends_with(1))
+        self.assertFalse(self.cluster.status("tf/prod")["held"])
+        self.assertIn(b'"tainted"', self.store.state)
+
     def test_refusals_read_as_the_page_says(self):
         lines = [
             "TF_HTTP_USERNAME=other TF_HTTP_PASSWORD=wrong terraform apply",
@@ -161,4 +183,34 @@ class Terraform(Case):
 
 
 class OpenTofu(Terraform):
+    program = "tofu"
+
+
+class StoppedTerraform(HalfWay):
+    program = "terraform"
+
+    def test_the_state_has_the_resource_that_a_provider_was_creating(self) -> None:
+        settings = {"CHECKPOINT_DISABLE": "1", "TF_CLI_ARGS": "-no-color", "TF_CLI_ARGS_apply": "-auto-approve"}
+        for words in ("tf/prod -- terraform", "--grace"):
+            for stop in self.stops():
+                with self.subTest(words=words, stop=stop):
+                    (self.job / "terraform").symlink_to(shutil.which(self.program))
+                    (self.job / "main.tf").write_text(SLOW_RESOURCE)
+                    os.mkfifo(self.job / "fifo")
+                    fifo = self.enterContext(open(os.open(self.job / "fifo", os.O_RDONLY | os.O_NONBLOCK), "rb", buffering=0))
+                    self.start(f"terraform init -plugin-dir {os.environ['PROVIDERS']}", self.job, **self.variables(), **settings).ends_with(0)
+                    run = self.hold(block(PAGE, words), **settings)
+                    self.until_while_running("the provider writes", lambda fifo=fifo: fifo.read(1), run)
+                    successor = self.queue("tf/prod", "-- terraform state list", **settings)
+
+                    self.stop(stop, run.process.pid)
+
+                    self.until_while_running("it shuts down", lambda run=run: "Gracefully shutting down" in run.said(), run)
+                    os.set_blocking(fifo.fileno(), True)
+                    fifo.read()
+                    self.assertIn("local_file.slow", successor.ends_with(0))
+                    self.assertNotIn("Two interrupts", run.ends_with(1 if stop == "TERM" else 76))
+
+
+class StoppedOpenTofu(StoppedTerraform):
     program = "tofu"
