@@ -72,6 +72,14 @@ upgrade --kube-as-user tenant --set image.tag=grown,replicas=5
 eventually prints "kunci:grown kunci:grown" kubectl get pod/kunci-{4,5} --output 'jsonpath={..image}'
 upgrade --kube-as-user tenant --set replicas=3,shrinkFrom=5
 
+step "with one value, the administrator of a namespace upgrades from the earlier chart, and the pods restart"
+begin_in unguarded
+kubectl create rolebinding tenant --clusterrole admin --user tenant
+helm install kunci earlier/helm/kunci --kube-as-user tenant --set image.tag=a >/dev/null
+set_ready True 1 2 3
+upgrade --kube-as-user tenant --set image.tag=b,rolloutGuard.create=false
+rolls_on a b
+
 step "without the guard, the controller deletes a ready pod while another is down"
 begin_in helm
 helm install kunci earlier/helm/kunci --set image.tag=a >/dev/null
