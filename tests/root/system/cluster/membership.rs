@@ -141,6 +141,18 @@ fn while_one_change_is_under_way_a_second_is_refused() {
     assert_eq!(nodes.done_at(0, &format!("cluster add {}", nodes.peer(2))), "node 3 is a voter\n");
 }
 
+/// The replaced node never hears that the change is complete.
+#[test]
+fn a_replacement_ends_when_the_asked_node_is_the_one_that_is_replaced() {
+    let mut nodes = Cluster::of(3).start();
+    nodes.start_node(3);
+
+    let replaced = nodes.done_at(0, &format!("cluster replace 1 {}", nodes.peer(3)));
+
+    assert_eq!(replaced, "node 4 is a voter, in the place of node 1\n");
+    assert_eq!(voters(&nodes.status(3)), [2, 3, 4]);
+}
+
 /// A node that is lost for good is replaced in one step, by one with a new id.
 #[test]
 fn a_lost_node_is_replaced() {

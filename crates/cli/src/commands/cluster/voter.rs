@@ -1,6 +1,7 @@
 //! Waits until the leader has promoted a new member from learner to voter, and prints the progress.
 
 use super::args::VoterWaitArgs;
+use crate::cluster::target::Target;
 use crate::exit::{Exit, Failure};
 use crate::output::Output;
 use kunci_api::ClusterBody;
@@ -94,6 +95,21 @@ pub(super) async fn until_voter(calls: &Calls, joined: Joined, output: &Output) 
             say_at = now.plus(SAY_EVERY);
             output.say(&format!("node {node_id} {}", progress(&seen)));
         }
+        sleep(PAUSE).await;
+    }
+}
+
+/// Waits until the asked node knows no leader, and the new member itself says that it is a voter.
+///
+/// The asked node may be the one that is replaced. No leader talks to it after its removal, so it never hears of the promotion.
+pub(super) async fn says_it_votes(target: &Target, calls: &Calls, node_id: u64) {
+    let own_view = async || {
+        let seen = calls.cluster().status().await.ok().filter(|cluster| cluster.leader.is_none())?;
+        let address = &seen.nodes.iter().find(|node| node.id == node_id)?.address;
+        let own = target.at(address).ok()?.calls(Duration::ZERO).ok()?.cluster().status().await.ok()?;
+        (own.cluster_id == seen.cluster_id).then(|| JoinProgress::of(&own, node_id))
+    };
+    while own_view().await != Some(JoinProgress::Voter) {
         sleep(PAUSE).await;
     }
 }
