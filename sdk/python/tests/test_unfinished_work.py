@@ -151,6 +151,13 @@ def test_a_job_is_done_only_if_its_future_succeeds(
     assert (status.holder, status.lock_delay > 0) == (None, is_done)
 
 
+def test_a_job_whose_future_fails_before_it_is_returned_is_not_done(kunci: TestServer) -> None:
+    failed, once = Future[None](), run_once("r", at_least=HOUR, client=kunci.client())
+    failed.set_exception(KeyError())
+    assert once(lambda: failed)() is failed
+    assert once(lambda: "ran")() == "ran"
+
+
 @pytest.mark.parametrize("way", WAYS)
 @on_loop
 async def test_a_returned_task_keeps_the_lock_and_a_loss_cancels_it(
@@ -205,7 +212,7 @@ def test_a_job_that_has_returned_is_done_whatever_it_returns(
     client = kunci.client()
     with ThreadPoolExecutor() as pool:
         mapped = pool.map(abs, [-1])
-    results = [Path().glob("*"), mapped, failed, [resolved(1), failed, cancelled], [coroutine]]
+    results = [Path().glob("*"), mapped, [failed], [resolved(1), failed, cancelled], [coroutine]]
 
     async def as_async(result: object) -> object:
         return result
@@ -259,13 +266,19 @@ def test_whoever_sees_the_result_of_a_future_sees_its_release(kunci: TestServer,
     go_on.set()
 
 
-def test_a_program_that_exits_after_the_result_of_a_future_releases(kunci: TestServer) -> None:
+@pytest.mark.parametrize(
+    "start", ["main()", "multiprocessing.get_context('fork').Process(target=main).start()"]
+)
+def test_a_program_that_exits_after_the_result_of_a_future_releases(
+    kunci: TestServer, start: str
+) -> None:
     program = (
-        "import concurrent.futures as futures, threading, time, kunci_client\n"
-        "future = futures.Future(); future.add_done_callback(lambda _: time.sleep(3600))\n"
-        "kunci_client.run_once('r', ttl=3600)(lambda: future)()\n"
-        "threading.Thread(target=future.set_result, args=[1], daemon=True).start()\n"
-        "future.result()"
+        "import concurrent.futures as futures, multiprocessing, threading, time, kunci_client\n"
+        "def main():\n"
+        "    future = futures.Future(); future.add_done_callback(lambda _: time.sleep(3600))\n"
+        "    kunci_client.run_once('r', ttl=3600)(lambda: future)()\n"
+        "    threading.Thread(target=future.set_result, args=[1], daemon=True).start()\n"
+        f"    future.result()\n{start}"
     )
     with python(kunci, "-c", program) as process:
         assert process.wait(LONG) == 0

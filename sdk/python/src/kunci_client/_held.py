@@ -150,11 +150,14 @@ class Holding:
 
     def _keep_for(self, result: object, *, is_plain: bool = False) -> None:
         """Has the lock outlast its block if its function's result is an unfinished future."""
-        if None in (outcomes := outcomes_in(result)).values():
+        outcomes, is_future = outcomes_in(result), issubclass(type(result), FUTURES)
+        # A future's failure counts whether it comes just before the function's end or just after.
+        has_failed = is_future and (outcome := outcomes[result]) and outcome[1] is not None
+        if has_failed or None in outcomes.values():
             # A further call of a plain function would block the event loop that its task needs.
             blocks = is_plain and any(isinstance(each, asyncio.Future) for each in outcomes)
             self._work = Work(self, list(outcomes), asyncio._get_running_loop() if blocks else None)
-            if not issubclass(type(result), FUTURES):
+            if not is_future:
                 alert_once(DEPRECATED, self.resource)
         elif type(result) in (GeneratorType, AsyncGeneratorType):
             message = "the lock on %r doesn't cover the generator that its function has returned"

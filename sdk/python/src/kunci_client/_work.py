@@ -6,9 +6,10 @@ acquire, status, close and exit of this process first looks at the futures that 
 
 import asyncio
 import atexit
+import sys
 import weakref
 from collections.abc import Awaitable, Callable, Coroutine, Iterable
-from functools import partial
+from functools import lru_cache, partial
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from ._clock import SECOND
@@ -41,6 +42,7 @@ class Work:
     def begin(self) -> None:
         for group in self._groups:
             group.add(weakref.ref(self, group.discard))
+        _finish_before_child_exits(self._lease.engine.reactor)
         self._lease.engine.reactor.post(self._give_way)
         self._follow()
 
@@ -101,6 +103,18 @@ def end_finished_work() -> None:
     """Starts the releases that are due. A close and the exit then wait for them."""
     for work in _works_on([each.key for each in _works.valuerefs()]):
         work._look()
+
+
+@lru_cache(maxsize=1)
+def _finish_before_child_exits(reactor: Reactor) -> None:
+    """A forked child of `multiprocessing` runs that module's finalizers, and nothing of `atexit`."""
+
+    def finish() -> None:
+        end_finished_work()
+        reactor.finish_chores()
+
+    if util := sys.modules.get("multiprocessing.util"):
+        util.Finalize(None, finish, exitpriority=0)
 
 
 def after_finished_work(
