@@ -94,6 +94,9 @@ pub(super) struct ClusterRecord {
     confirmed_us: u64,
     /// In a restored cell: until when a lease can last that the lost cell granted just before the confirmation, in µs.
     closed_until_us: u64,
+    /// The quarters that the operator has opened since their last closure. In a restored cell that can precede the last
+    /// confirmation, with which it gains them.
+    opened: BTreeSet<Quarter>,
     /// When the operator had received its backup, in µs.
     backup_us: Option<u64>,
     /// The place of the lost cluster that it replaces, and how it does so.
@@ -225,7 +228,10 @@ impl CellLedger {
         for quarter in &gained {
             let is_inherited = has_step(&results.events, CellStep::Inherited, *quarter);
             let is_from_backup = was_waiting && !has_step(&results.events, CellStep::TookOver, *quarter);
-            if is_inherited || (is_from_backup && self.is_newer_than_backup(sim, *quarter, table)) {
+            let is_opened = self.clusters[&sim.place()].opened.contains(quarter);
+            if is_inherited
+                || (is_from_backup && !is_opened && self.is_newer_than_backup(sim, *quarter, table))
+            {
                 self.begin_closure(sim, *quarter);
             }
             if self.arrive(sim, *quarter, table, is_inherited) {

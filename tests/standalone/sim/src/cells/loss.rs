@@ -150,7 +150,9 @@ async fn lose(loss: CellLoss, cell: &mut RunningCell, end: Instant) {
     while sim.plan().cells.is_some_and(|cells| cells.losses > 1) {
         sleep(Duration::from_secs(1)).await;
         let seen = operator.ask(&new.names(), "/cells", None).await;
-        if seen.is_ok_and(|body| body["cells"][number]["state"] == "serving") {
+        // A cell that was given up isn't listed, so a cell's place in the list may differ from its number.
+        let serves = |cell: &serde_json::Value| cell["number"] == number && cell["state"] == "serving";
+        if seen.is_ok_and(|body| body["cells"].as_array().is_some_and(|cells| cells.iter().any(serves))) {
             break;
         }
         operator.join(&new, NAMES[number], Some(recovery)).await;

@@ -41,6 +41,11 @@ impl CellLedger {
 
     /// Takes in an event, if it says that the operator has opened such names.
     pub(super) fn opened(&mut self, sim: &Simulation, event: &Event) {
+        let opened = &mut self.clusters.entry(sim.place()).or_default().opened;
+        opened.extend(quarters_in_step(event, CellStep::Opened));
+        for quarter in quarters_in_step(event, CellStep::Closed) {
+            opened.remove(&quarter);
+        }
         for quarter in quarters_in_step(event, CellStep::Opened) {
             if self.end_closure(sim, quarter) {
                 sim.counts().add_cell_step(FederationStep::RangeOpened);
