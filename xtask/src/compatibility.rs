@@ -1,4 +1,5 @@
-//! Checks that every name which a release has offered is still there, by the lists in tests/programs/compatibility.
+//! Checks that every name which a release has offered is still there, by the lists in tests/programs/compatibility, and starts
+//! the tests of earlier releases.
 
 mod command_line;
 mod http;
@@ -8,6 +9,7 @@ pub(crate) mod semver;
 mod settings;
 
 use crate::repo::Repo;
+use crate::run;
 use crate::sdk::LANGUAGES;
 use anyhow::{Context, ensure};
 use lists::{DIRECTORY, NameList};
@@ -42,6 +44,13 @@ pub(crate) fn run(repo: &Repo, kunci: &Path, write: bool) -> anyhow::Result<()> 
     ensure!(faults.is_empty(), "faults in the public names: {}; see {DIRECTORY}/README.md", faults.len());
     println!("compatibility: all {count} public names are listed, and none is gone");
     Ok(())
+}
+
+/// Runs the tests of an earlier release with today's libraries and the program `kunci`.
+pub(crate) fn run_released_tests(repo: &Repo, kunci: &Path, arguments: &[String]) -> anyhow::Result<()> {
+    let mut command = run::python_command(repo, &format!("{DIRECTORY}/released_tests"));
+    command.args(arguments).env("KUNCI_BIN", kunci);
+    run::shown(command)
 }
 
 /// The names that the product has now, by the file that lists them.

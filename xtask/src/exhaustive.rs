@@ -139,7 +139,13 @@ pub(crate) const JOBS: &[Job] = &[
         name: "integrations",
         about: "The libraries with frameworks, database drivers and Wine",
         parts: 1,
-        stages: &[in_order!["{dist}", BUILD_LIBRARIES, "{shipped} cargo xtask sdk --integrations"]],
+        stages: &[in_order![
+            "{dist}",
+            BUILD_LIBRARIES,
+            "{shipped} cargo xtask sdk --integrations",
+            "{shipped} cargo xtask compatibility --tests-of 0.3.0 python-adapters go-adapters java-adapters",
+            "{shipped} cargo xtask compatibility --tests-of 0.2.0 python-adapters go-adapters java-adapters",
+        ]],
     },
     Job {
         name: "interfaces",

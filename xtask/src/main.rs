@@ -130,7 +130,7 @@ enum Task {
     Openapi,
     /// Run the recipes of docs/how-to with Terraform, OpenTofu and local runners of GitHub and GitLab, against three nodes.
     ///
-    /// The programs come from conda-forge, PyPI and npm, and are installed under target/, pinned.
+    /// The programs come from conda-forge, PyPI and npm, and are installed under target/, pinned. It needs root, PostgreSQL and sudo.
     Recipes {
         /// Only these tests, such as OpenTofu or Pipelines.
         names: Vec<String>,
@@ -232,6 +232,9 @@ enum Task {
         /// The pinned cargo-semver-checks is built into ~/.local/share/kunci when it isn't there, which takes some minutes.
         #[arg(long, conflicts_with = "write")]
         rust: bool,
+        /// Instead, run the tests of an earlier release against today's code. The release may be followed by parts, and by --changed.
+        #[arg(long, value_name = "RELEASE", num_args = 1.., allow_hyphen_values = true, conflicts_with_all = ["write", "rust"])]
+        tests_of: Vec<String>,
     },
 }
 
@@ -279,6 +282,9 @@ fn perform(task: &Task) -> anyhow::Result<()> {
         Task::Packages { built, parts, .. } => packages::run(&repo, built.as_deref(), parts),
         Task::Release(args) => release::run(&repo, args),
         Task::Compatibility { rust: true, .. } => compatibility::semver::run(&repo),
+        Task::Compatibility { tests_of, .. } if !tests_of.is_empty() => {
+            compatibility::run_released_tests(&repo, &optimised::kunci(&repo)?, tests_of)
+        }
         Task::Compatibility { write, .. } => compatibility::run(&repo, &optimised::kunci(&repo)?, *write),
     }
 }
