@@ -36,6 +36,12 @@ for_each_linux() {
 # Prints the path of a program's dynamic loader, and nothing for a static program.
 loader_of() { readelf --program-headers "$1" | sed -n 's/.*program interpreter: \(.*\)]$/\1/p'; }
 
+# install_manual DIRECTORY     Messages and alerts name its pages as docs/NAME.md.
+install_manual() {
+    install -m 644 -D -t "$1/docs" docs/*.md
+    install -m 644 -D -t "$1/docs/how-to" docs/how-to/*.md
+}
+
 # install_below PLATFORM PREFIX     The completions and the manual pages are the same for all platforms.
 # This machine's program writes them. Where that isn't among the programs, the variable PROGRAM names one.
 install_below() {
@@ -50,4 +56,5 @@ install_below() {
     "$kunci" man "$share/man/man1" 2>/dev/null
     gzip --no-name -9 "$share"/man/man1/*
     install -m 644 LICENSE-{APACHE,MIT} "$programs/$1/THIRD-PARTY.txt" "$share/doc/kunci"
+    install_manual "$share/doc/kunci"
 }

@@ -8,7 +8,7 @@ import subprocess
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from programs import ADDRESS, LICENCE, LICENCE_FILES, NAME, REPO, SUMMARY, Build, install, run, write
+from programs import ADDRESS, LICENCE, LICENCE_FILES, NAME, REPO, SUMMARY, Build, install, install_manual, run, write
 
 # Node's `process.platform` and `process.arch`, from which the launcher and sdk/typescript derive a package's name.
 PLATFORMS = {
@@ -26,6 +26,8 @@ def pack(manifest: dict[str, object], programs: list[Path], licences: list[Path]
             install(file, root / "bin", 0o755)
         for file in licences:
             install(file, root)
+        if "bin" in manifest:
+            install_manual(root)
         # Without `preferUnplugged`, Yarn leaves a package in a zip file, where no program can run.
         write(root / "package.json", json.dumps({**manifest, "license": LICENCE, "preferUnplugged": True}, indent=2))
         options = ["--offline", "--no-update-notifier", "--loglevel=warn", f"--cache={stage}/cache", f"--pack-destination={out}"]

@@ -45,6 +45,12 @@ def install(file: Path, directory: Path, mode: int = 0o644) -> None:
     shutil.copyfile(file, directory / file.name).chmod(mode)
 
 
+def install_manual(directory: Path) -> None:
+    """Messages name its pages as docs/NAME.md."""
+    for page in REPO.glob("docs/**/*.md"):
+        install(page, directory / page.parent.relative_to(REPO))
+
+
 def write(file: Path, text: str) -> None:
     file.write_text(text + "\n", encoding="utf-8")
     file.chmod(0o644)

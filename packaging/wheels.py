@@ -12,7 +12,7 @@ import zipfile
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from programs import ADDRESS, LICENCE, LICENCE_FILES, NAME, SUMMARY, Build, install, run, write
+from programs import ADDRESS, LICENCE, LICENCE_FILES, NAME, SUMMARY, Build, install, install_manual, run, write
 
 # A release's Linux programs are static, so one wheel serves glibc and musl. The extra `testing` in sdk/python names the same platforms.
 TAGS = {
@@ -34,6 +34,7 @@ def tags_of(build: Build) -> list[str]:
 def lay_out(root: Path, stem: str, build: Build, version: str) -> None:
     info = root / f"{stem}.dist-info"
     install(build.program, root / f"{stem}.data/scripts", 0o755)
+    install_manual(root / f"{stem}.data/data/share/doc/kunci")
     metadata = ["Metadata-Version: 2.4", f"Name: {NAME}", f"Version: {version}", f"Summary: {SUMMARY}", f"License-Expression: {LICENCE}"]
     if ADDRESS:
         metadata.append(f"Project-URL: Repository, {ADDRESS}")

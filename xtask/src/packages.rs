@@ -134,7 +134,7 @@ pub(crate) fn check_from_clone(repo: &Repo, parts: &[String]) -> anyhow::Result<
     check.env("XTASK", std::env::current_exe()?).env("PROGRAM", optimised::kunci(repo)?);
     check.arg("").arg(repo.target().join("packages/checks")).args(parts);
     if parts.is_empty() {
-        check.args(["clone", "address", "signing"]);
+        check.args(["clone", "manual", "address", "signing"]);
     }
     run::shown(check)
 }

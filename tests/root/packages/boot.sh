@@ -1,11 +1,12 @@
-# Boots systemd as the first process of namespaces of its own, on an overlay of this machine's files, and lets it run debian.sh.
+# Boots systemd as the first process of namespaces of its own, on an overlay of this machine's files, and lets it run debian.sh,
+# or the command in SCENARIO.
 # Whatever is written there is in memory, and gone with the namespaces.
 source "$REPO/tests/root/packages/common.sh"
 
 # Outside: systemd needs a control group that is its own, below ours.
 if [[ ${1:-} != inside ]]; then
     hierarchy=$(findmnt --types cgroup2 --noheadings --first-only --output TARGET || true)
-    group=$hierarchy$(sed -n 's/^0:://p' /proc/self/cgroup)/kunci-packages-$$
+    group=$hierarchy$(sed -n 's/^0:://p' /proc/self/cgroup)/kunci-packages-$SRANDOM
     if [[ -z $hierarchy ]] || ! mkdir "$group"; then
         [[ -z ${FOR_RELEASE:-} ]] || fail "no control group of version 2 can be made, so systemd can't be booted"
         echo "warning: no control group of version 2 can be made here, so the deb was NOT installed and its units did NOT run"
@@ -59,7 +60,7 @@ FailureAction=exit-force
 [Service]
 Type=oneshot
 Environment=REPO=/mnt/repo PACKAGES=/mnt/packages SANDBOX=/mnt/sandbox LC_ALL=C.UTF-8
-ExecStart=/bin/bash /mnt/repo/tests/root/packages/debian.sh
+ExecStart=${SCENARIO:-/bin/bash /mnt/repo/tests/root/packages/debian.sh}
 StandardOutput=append:/mnt/log
 END
 touch mnt/log

@@ -45,6 +45,7 @@ stage_stand_in() {
 # page HEADING [FILE]     FILE is a path from the repository's root, by default docs/install.md
 # Runs the commands below a heading, up to the next one, in this shell. Each line of output that the page shows has to be in what the
 # command wrote, with … for any text. A command that ends in & goes on in the background, and its lines are waited for.
+# A command whose prompt names a machine goes to the scenario's `ssh`.
 page() {
     local file=${2:-docs/install.md} lines line said retry
     mapfile -t lines < <(awk -v wanted="$1" '
@@ -53,6 +54,7 @@ page() {
         here && block' "$REPO/$file")
     ((${#lines[@]} > 0)) || fail "$file has no commands below '$1'"
     for line in "${lines[@]}"; do
+        [[ ! $line =~ ^([a-z0-9]+)\$\ (.*) ]] || line="\$ ssh ${BASH_REMATCH[1]} ${BASH_REMATCH[2]@Q}"
         if [[ $line == '$ '* ]]; then
             step "$line"
             line=${line#$ } said=$SANDBOX/said retry=()

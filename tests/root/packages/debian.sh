@@ -85,14 +85,20 @@ page "Upgrade and remove"
 [[ ! -e /etc/kunci/kunci.toml && -n $(ls /var/lib/kunci) ]]
 is "$(find /etc/systemd -name 'kunci*')$(dpkg-statoverride --list || true)" ""
 
-echo "a new machine becomes a member"
+echo "the comments in the package's settings secure a node"
 rm -r /var/lib/kunci
 dpkg --install ./*.deb
 ip address add 10.5.0.1/32 dev lo
 kunci cert ca
 kunci cert node 1 --host 10.5.0.1
 head -c 32 /dev/urandom | base64 >node.token
-page "A member of a cluster"
+install -m 644 ca.pem /etc/kunci/ca.pem
+install -m 644 node-1.pem /etc/kunci/node.pem
+install -m 640 -g kunci node-1.key /etc/kunci/node.key
+install -m 640 -g kunci node.token /etc/kunci/node.token
+sed -i -E 's/127.0.0.1/10.5.0.1/; s/^#(tls|peer|node)_/\1_/' /etc/kunci/kunci.toml
+systemctl enable --now kunci
+kunci cluster form --endpoints 10.5.0.1:7400 --ca ca.pem --access-token-file node.token --admin-token-file admin.token
 
 echo "a setting that can't be used stops the node for good"
 echo 'no_such_setting = 1' >>/etc/kunci/kunci.toml

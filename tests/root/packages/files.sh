@@ -34,7 +34,7 @@ for platform in linux-x86_64 linux-aarch64 macos-aarch64; do
 done
 
 cd "$REPO"
-awk '/^#+ / { heading = substr($0, index($0, " ") + 1) } /^```console/ { print FILENAME, heading }' docs/{install,kubernetes}.md |
+awk '/^#+ / { heading = substr($0, index($0, " ") + 1) } /^```console/ { print FILENAME, heading }' docs/{install,kubernetes,secure-cluster}.md |
     while read -r file heading; do
         grep -qF "page \"$heading\"" tests/root/packages/*.sh || fail "no scenario runs the commands below '$heading' of $file"
     done

@@ -14,6 +14,20 @@ use std::process::Command;
 use std::time::Duration;
 use tokio::time::Instant;
 
+/// A secured node from single files, with which the examples of docs/security.md go on.
+const SECURED: &str = "```console
+$ kunci cert ca
+$ kunci cert node 1 --host 10.5.0.1
+$ (umask 077; head -c 32 /dev/urandom | base64 >node.token)
+$ scp ca.pem node-1.pem node-1.key node.token db5:
+db5$ kunci server --listen 10.5.0.1:7400 --peer 10.5.0.1:7401 --tls-cert node-1.pem --tls-key node-1.key \
+    --peer-ca ca.pem --peer-cert node-1.pem --peer-key node-1.key --node-token-file node.token
+$ export KUNCI_CA_FILE=ca.pem
+$ export KUNCI_ENDPOINTS=10.5.0.1:7400
+$ kunci cluster init --access-token-file node.token --admin-token-file admin.token
+$ export KUNCI_ACCESS_TOKEN_FILE=admin.token
+```";
+
 /// All machines of the page.
 struct Machines {
     directory: tempfile::TempDir,
@@ -129,17 +143,16 @@ fn word_after<'a>(command: &'a str, flag: &str) -> &'a str {
 #[test]
 fn every_command_in_operations_does_what_it_shows() {
     let operations = include_str!("../../../docs/operations.md");
-    let until_loss = steps(operations.split_once("\n## Lose the quorum\n").unwrap().0);
-    let after_loss = steps(operations).split_off(until_loss.len());
+    let security = include_str!("../../../docs/security.md").replace("db1:7400", "10.5.0.1:7400");
     // `secured::members` runs the last section.
     let recovery =
         include_str!("../../../docs/lost-quorum.md").split_once("\n## Restore a secured cluster\n");
     // Each part goes on with the machines that the part before has left.
     let parts = [
-        ("operations", until_loss),
+        ("operations", steps(operations)),
         ("lost-quorum", steps(recovery.unwrap().0)),
-        ("operations", after_loss),
-        ("security", steps(include_str!("../../../docs/security.md"))),
+        ("security", steps(SECURED)),
+        ("security", steps(&security)),
     ];
     let steps: Vec<_> =
         parts.into_iter().flat_map(|(name, part)| part.into_iter().map(move |step| (name, step))).collect();

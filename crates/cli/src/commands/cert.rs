@@ -3,6 +3,7 @@
 mod add;
 mod authority;
 mod cluster;
+mod installation;
 mod issue;
 mod layout;
 mod renew;
@@ -13,7 +14,7 @@ use crate::output::{Form, Output};
 use authority::{Signs, StoredAuthority};
 use clap::{Args, Subcommand};
 use issue::{CertifiedNames, Issued};
-use layout::{CLIENTS_CA, NodeFiles, copy_certificates, replace};
+use layout::{CLIENTS_CA, NodeFiles, replace};
 use serde::Serialize;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -25,7 +26,7 @@ const DAYS_MAX: i64 = 36_500;
 #[derive(Debug, Args)]
 #[command(after_help = "\
 All files for a new cluster at once:
-  kunci cert cluster db1 db2 db3
+  kunci cert cluster db1 db2 db3 --zones a,b,c --systemd
   kunci cert cluster eu1 eu2 eu3 --dir eu --ca-dir .   a further cell, with the same authority
 Later, in the same directory:
   kunci cert renew                                   new certificates for all nodes
@@ -55,7 +56,7 @@ enum CertCommand {
     /// directory of that name, with the certificates, the node's key and kunci.toml. If any of these exists, the
     /// command writes nothing.
     ///
-    /// Example: `kunci cert cluster db1 db2 db3`
+    /// Example: `kunci cert cluster db1 db2 db3 --zones a,b,c --systemd`
     Cluster(cluster::CertClusterArgs),
     /// Create new certificates and keys for all nodes in --dir, with the same host names and file names.
     ///
@@ -212,7 +213,7 @@ fn issue_to_node(args: &NodeArgs, output: &Output) -> Result<Exit, Failure> {
         let file = old.file.display();
         if args.issue.replace && !old.advertised_host().is_some_and(|host| lacks(&host)) {
             old.write(&made)?;
-            let copy = copy_certificates(std::slice::from_ref(host));
+            let copy = old.installation().copy_certificates(std::slice::from_ref(host));
             output.say(&format!(
                 "node {id} reads {file}, which is replaced too; copy it to its machine:\n  {copy}"
             ));

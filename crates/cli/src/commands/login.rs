@@ -3,6 +3,7 @@
 //! An access token is read without echo, and never from an argument, which every account of the machine can see.
 
 use crate::cluster::login_file::Logins;
+use crate::cluster::target::ENDPOINTS;
 use crate::exit::{CODES, Exit, Failure};
 use crate::flags::{AskArgs, EndpointsArgs};
 use crate::output::Output;
@@ -17,8 +18,9 @@ Examples:
   kunci login --endpoints db1:7400 <token.txt       reads it from a file
 
 The token is stored in ~/.config/kunci/access-tokens, where only your account can read it. Later
-commands use the token if they name the same addresses, or some of them. A login over TLS also
-remembers --ca, and its token is never sent in plain text.
+commands use the token if they name the same addresses, or some of them, with --endpoints or
+KUNCI_ENDPOINTS. A login doesn't change the default address. A login over TLS also remembers --ca,
+and its token is never sent in plain text.
 
 For scripts and services, use --access-token-file or KUNCI_ACCESS_TOKEN_FILE instead.";
 
@@ -57,6 +59,17 @@ pub(crate) async fn login(args: &LoginArgs, output: &Output) -> Result<Exit, Fai
         .and_then(|logins| logins.keep(&target.endpoints, target.ca(), token))
         .map_err(|error| Failure::new(Exit::Refused, format!("keep the access token: {error}")))?;
     output.line(&format!("logged in at {} as {}", target.addresses(), name(&me)))?;
+    // A login never chooses the cluster: a script of the same account would take its locks in another one.
+    let is_named = |address: &String| target.endpoints.addresses().contains(address);
+    if let Ok(default) = EndpointsArgs::default().target()
+        && !default.endpoints.addresses().iter().all(is_named)
+    {
+        output.say(&format!(
+            "commands without --endpoints still ask {}; to change that, run: export {ENDPOINTS}='{}'",
+            default.addresses(),
+            target.addresses()
+        ));
+    }
     Ok(Exit::Done)
 }
 

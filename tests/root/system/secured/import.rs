@@ -1,7 +1,7 @@
 //! The advice about an import from another server, and about its tokens.
 
 use super::advice::messages;
-use super::site::{HOSTS, Site, recipe, server};
+use super::site::{HOSTS, Site, server};
 use crate::helpers::has;
 use kunci_harness::redis_server::RedisServer;
 
@@ -12,7 +12,7 @@ fn a_refused_or_unfinished_import_gets_on_by_its_advice() {
         site.nodes.remove(host);
         site.start_as(host, &format!("{} --protocols http,native,redis", server(host)));
     }
-    site.step(&recipe("Set it up")[5]);
+    site.form();
     let old = RedisServer::start(&site.directory(""), &[]);
     site.done(&format!("redis-cli -u {} SET old/1 mine EX 100000", old.url()));
     let import =

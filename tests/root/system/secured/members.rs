@@ -94,8 +94,8 @@ fn nodes_are_replaced_and_added_under_a_held_lock() {
 
         let renewed = site.done("kunci cert renew");
         has(&renewed, "for host in db1 db2 db4 db5;");
-        let sent_to = site.done("scp() { echo ${*: -1}; }; send");
-        assert_eq!(sent_to, "db1:db1/\ndb2:db2/\ndb4:db4/\ndb5:db5/\n");
+        let sent_to = site.done("ssh() { cat >/dev/null; echo $1; }; send");
+        assert_eq!(sent_to, "db1\ndb2\ndb4\ndb5\n");
         site.copy_as_told(&renewed);
         site.until_cured("tls_files");
     });

@@ -1,6 +1,8 @@
 //! The machines of docs/secure-cluster.md, each a directory and a loopback address of this one.
 //!
 //! Commands and their output name them as the page does: `db1` to `db5`, with the ports 7400 and 7401.
+//! No systemd runs here, so the nodes are set up without `--systemd`, and [`Site::step`] translates a page's commands for a service.
+//! tests/root/packages/services.sh runs the page as it stands.
 
 use super::advice::{commands_in, due_at, section};
 use crate::helpers::{Running, until_seen};
@@ -17,9 +19,12 @@ use std::process::Command;
 
 const PAGE: &str = include_str!("../../../../docs/secure-cluster.md");
 pub(super) const HOSTS: [&str; 3] = ["db1", "db2", "db3"];
-/// `scp` copies between the directories. [`Site::reload`] takes the place of waiting for the nodes' timers.
+/// The variables of the operator's shell.
+const VARIABLES: &str = "export KUNCI_ENDPOINTS=db1:7400,db2:7400,db3:7400 KUNCI_CA_FILE=ca.pem KUNCI_ACCESS_TOKEN_FILE=admin.token";
+/// `scp` and `ssh` copy between the directories. [`Site::reload`] takes the place of waiting for the nodes' timers.
 const STAND_INS: &str = r#"
 scp() { local to=${*: -1}; mkdir -p "$HOME/${to%%:*}"; cp "${@:1:$#-1}" "$HOME/${to/://}"; }
+ssh() { [ "${*:2}" = "sudo tar -xmC /etc/kunci" ] && mkdir -p "$HOME/$1/$1" && tar -xm --no-same-owner -C "$HOME/$1/$1"; }
 sleep() { :; }"#;
 
 /// The command with its wall clock shifted by so many days.
@@ -46,22 +51,25 @@ impl Site {
         let mut site = Self {
             nodes: BTreeMap::new(),
             due: RefCell::new(due_at(name)),
-            profile: recipe("Renew the certificates")[..2]
-                .iter()
-                .map(|step| format!("{}\n", step.command))
-                .collect(),
+            profile: format!("{VARIABLES}\n{}\n", recipe("Renew the certificates")[0].command),
             port: free_base_port(),
             home: tempdir(),
         };
-        recipe("Set it up")[..5].iter().for_each(|step| site.step(step));
+        site.done("kunci cert cluster db1 db2 db3; for host in db1 db2 db3; do scp -rp $host $host:; done");
+        HOSTS.iter().for_each(|host| site.start(host));
         site
     }
 
     /// The page's cluster.
     pub(super) fn formed(name: &str) -> Self {
         let mut site = Self::started(name);
-        site.step(&recipe("Set it up")[5]);
+        site.form();
         site
+    }
+
+    /// Forms the cluster by the page's command.
+    pub(super) fn form(&mut self) {
+        self.step(recipe("Set it up").last().unwrap());
     }
 
     /// Runs a command of the page, and checks its output.
@@ -72,7 +80,16 @@ impl Site {
         if step.command == "kill -TERM $(pidof kunci)" {
             return self.stop(step.machine);
         }
-        let (said, shown) = (self.done_on(step.machine, step.command), step.shown.join("\n"));
+        match step.command.strip_prefix("sudo systemctl ") {
+            Some("start kunci" | "enable --now kunci") => return self.start(step.machine),
+            Some("stop kunci") => return self.stop(step.machine),
+            Some("restart kunci") => {
+                self.stop(step.machine);
+                return self.start(step.machine);
+            }
+            Some(_) | None => {}
+        }
+        let (said, shown) = (self.done_on(step.machine, &without_service(step)), step.shown.join("\n"));
         assert!(
             is_as_shown(&format!("…{shown}"), &said),
             "`{}` shows\n{shown}\nbut says\n{said}",
@@ -262,6 +279,15 @@ impl Drop for Site {
             "advice.txt says that this test follows {due:#?}"
         );
     }
+}
+
+/// A command for a server, with the node's directory in the place of the service's account and directories.
+fn without_service(step: &Step<'_>) -> String {
+    if step.machine.is_empty() {
+        return step.command.to_owned();
+    }
+    let command = step.command.replace("sudo -u kunci ", "").replace("sudo ", "");
+    command.replace("/etc/kunci", step.machine).replace("/var/lib/kunci", &format!("{}/data", step.machine))
 }
 
 /// The commands below a heading of the page.

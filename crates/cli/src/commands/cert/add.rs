@@ -1,9 +1,8 @@
 //! `kunci cert add`: writes the files of a node that is to join an existing cluster, in the layout of the other nodes.
 
 use super::cluster::{address, host, listening_ip, settings};
-use super::layout::{
-    NodeFiles, REPLACED, bare_host, copy_authorities, copy_certificates, copy_directories, place, replace,
-};
+use super::installation::{Installation, start_services};
+use super::layout::{NodeFiles, REPLACED, bare_host, copy_authorities, place, replace};
 use super::{CertificateJson, SigningArgs, cannot_write, file_in, refused};
 use crate::exit::{Exit, Failure};
 use crate::files::PUBLIC;
@@ -72,7 +71,7 @@ pub(super) fn run(args: &CertAddArgs, output: &Output) -> Result<Exit, Failure> 
             let like = replaced.into_iter().chain(members).find_map(|model| settings_like(model, args));
             replace(
                 &new.beside("kunci.toml"),
-                &like.unwrap_or_else(|| settings(&args.host, 7400, false)),
+                &like.unwrap_or_else(|| settings(&args.host, 7400, Installation::Directory)),
                 PUBLIC,
             )?;
         }
@@ -157,6 +156,7 @@ fn settings_like(model: &NodeFiles, args: &CertAddArgs) -> Option<String> {
     let text = kunci_process::text_file::read(&model.beside("kunci.toml")).ok()?;
     let listening = |at: SocketAddr| SocketAddr::new(listening_ip(new), at.port()).to_string();
     let advertised = |at: String| Some(address(new, at.rsplit_once(':')?.1.parse().ok()?));
+    let has_host_in_paths = model.installation() == Installation::Directory;
     let line = |line: &str| {
         let key = line.split('=').next().unwrap_or_default().trim();
         let value = match key {
@@ -167,6 +167,7 @@ fn settings_like(model: &NodeFiles, args: &CertAddArgs) -> Option<String> {
             "peer" => listening(read.peer),
             "advertise" => advertised(read.address(read.listen))?,
             "advertise_peer" => advertised(read.peer_address(read.peer))?,
+            _ if !has_host_in_paths => return Some(format!("{line}\n")),
             _ => {
                 let moved = |line: String, before| {
                     line.replace(&format!("{before}{old}/"), &format!("{before}{new}/"))
@@ -182,20 +183,27 @@ fn settings_like(model: &NodeFiles, args: &CertAddArgs) -> Option<String> {
 /// What to do next, each with its command.
 fn next_steps(args: &CertAddArgs, new: &NodeFiles) -> Result<Vec<(String, String)>, Failure> {
     let (host, from, read) = (&args.host, place(&args.signing.place.directory), new.settings());
-    let hosts = std::slice::from_ref(host);
+    let (hosts, installation) = (std::slice::from_ref(host), new.installation());
     let mut steps = Vec::new();
     if new.host.is_some() {
         let is_renewal = args.id.is_some() && new.certificate.is_some();
-        let copy = if is_renewal { copy_certificates(hosts) } else { copy_directories(hosts) };
+        let copy =
+            if is_renewal { installation.copy_certificates(hosts) } else { installation.copy_all(hosts) };
         steps.push((format!("From {from}, copy the files to their machine"), copy));
     }
     if args.id.is_some() {
         return Ok(steps);
     }
     if let Some(read) = &read {
-        let once = if read.expect_data { " --expect-data=false" } else { "" };
         let step = "Compare its settings with those on the members' machines, and start it with an empty data directory";
-        steps.push((step.to_owned(), format!("kunci server --config {host}/kunci.toml{once}")));
+        let (without, once) =
+            if read.expect_data { (", and without expect_data", " --expect-data=false") } else { ("", "") };
+        steps.push(match installation {
+            Installation::Directory => {
+                (step.to_owned(), format!("kunci server --config {host}/kunci.toml{once}"))
+            }
+            Installation::Systemd => (format!("{step}{without}"), start_services(hosts)),
+        });
     }
     let peer = read.map_or_else(|| address(host, 7401), |read| read.peer_address(read.peer));
     let peer = if peer.starts_with('[') { format!("'{peer}'") } else { peer };

@@ -3,15 +3,17 @@
 //! It never replaces a file: if one of its names is taken, it writes nothing.
 
 use super::authority::{Signs, StoredAuthority};
+use super::installation::{Installation, start_services};
 use super::issue::{CertifiedNames, Issued};
-use super::layout::{CLIENTS_CA, clients_authority, copy_directories, place};
+use super::layout::{CLIENTS_CA, clients_authority, place};
 use super::{CertDirectory, DAYS_MAX, cannot_make, cannot_write, file_in, refused, unusable};
 use crate::exit::{Exit, Failure};
 use crate::files::{PUBLIC, SECRET, draft};
 use crate::output::Output;
 use clap::{Args, value_parser};
-use kunci_server::config::advertised;
+use kunci_server::config::{Layers, Setting, Settings, advertised};
 use serde::Serialize;
+use std::collections::BTreeMap;
 use std::fs::DirBuilder;
 use std::io::{self, Write as _};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -30,6 +32,14 @@ pub(super) struct CertClusterArgs {
     /// The name or IP address of each node's machine, as clients and the other nodes reach it. The first becomes node 1.
     #[arg(required = true, value_name = "HOST", value_parser = host)]
     hosts: Vec<String>,
+    /// The zone of each node, in the order of the hosts, such as a,b,c. A zone is a name for what fails together, such
+    /// as a rack or a data centre.
+    #[arg(long, value_name = "ZONES", value_delimiter = ',', value_parser = zone)]
+    zones: Vec<String>,
+    /// Write settings for kunci.service, with the files in /etc/kunci and the data in /var/lib/kunci. Without this
+    /// option, a node's files and data stay in its directory.
+    #[arg(long)]
+    systemd: bool,
     /// The port for clients. The nodes talk to each other on the next port.
     #[arg(long, default_value_t = 7400, value_parser = value_parser!(u16).range(1..65_535), value_name = "PORT")]
     port: u16,
@@ -42,6 +52,12 @@ pub(super) struct CertClusterArgs {
     ca_dir: Option<PathBuf>,
     #[command(flatten)]
     pub(super) place: CertDirectory,
+}
+
+impl CertClusterArgs {
+    fn installation(&self) -> Installation {
+        if self.systemd { Installation::Systemd } else { Installation::Directory }
+    }
 }
 
 /// The output under `--json`.
@@ -58,6 +74,13 @@ type NewFile = (String, String, u32);
 /// Writes the files, and prints the next commands.
 pub(super) fn run(args: &CertClusterArgs, output: &Output) -> Result<Exit, Failure> {
     let directory = &args.place.directory;
+    if !args.zones.is_empty() && args.zones.len() != args.hosts.len() {
+        return Err(Failure::usage(format!(
+            "--zones needs one zone for each host, but it has {} for {}; repeat a zone that several hosts share",
+            args.zones.len(),
+            args.hosts.len()
+        )));
+    }
     check_names_are_free(directory, &args.hosts)?;
     let mut files = Vec::new();
     let (authority, ca, clients_ca) = if let Some(directory) = &args.ca_dir {
@@ -78,12 +101,13 @@ pub(super) fn run(args: &CertClusterArgs, output: &Output) -> Result<Exit, Failu
         ("node.token".to_owned(), token.clone(), SECRET),
     ]);
     let mut ends = jiff::Timestamp::MAX;
+    let mut zones = args.zones.iter().map(String::as_str);
     for (id, host) in (1..).zip(&args.hosts) {
         let names = CertifiedNames::of_node(id, std::slice::from_ref(host)).map_err(unusable)?;
         let node = authority.issue(&names, args.days).map_err(|error| cannot_make(&error))?;
         ends = ends.min(node.ends);
         // The cluster is formed at the first node, so only that one needs the node token.
-        files.extend(node_files(host, args.port, node, &ca, (id == 1).then_some(token.as_str())));
+        files.extend(node_files(args, host, zones.next(), node, &ca, (id == 1).then_some(token.as_str())));
     }
     if let Some(pem) = clients_ca {
         let in_nodes = args.hosts.iter().map(|host| format!("{host}/{CLIENTS_CA}"));
@@ -120,6 +144,13 @@ pub(super) fn host(text: &str) -> Result<String, String> {
     }
 }
 
+/// Accepts a zone that a node accepts.
+fn zone(text: &str) -> Result<String, String> {
+    let layers = Layers::read(BTreeMap::from([(Setting::Zone, text.into())]), None, |_| None);
+    layers.and_then(|layers| Settings::check(&layers)).map_err(|error| error.to_string())?;
+    Ok(text.to_owned())
+}
+
 pub(super) fn address(host: &str, port: u16) -> String {
     if host.parse::<Ipv6Addr>().is_ok() { format!("[{host}]:{port}") } else { format!("{host}:{port}") }
 }
@@ -151,12 +182,25 @@ fn node_token() -> Result<String, Failure> {
     Ok(format!("{high:032x}{low:032x}\n"))
 }
 
-fn node_files(host: &str, port: u16, node: Issued, ca: &str, token: Option<&str>) -> Vec<NewFile> {
+fn node_files(
+    args: &CertClusterArgs,
+    host: &str,
+    zone: Option<&str>,
+    node: Issued,
+    ca: &str,
+    token: Option<&str>,
+) -> Vec<NewFile> {
+    let installation = args.installation();
+    let token_file = token.map(|_| installation.file(host, "node.token"));
+    let mut text = settings(host, args.port, installation);
+    for (key, value) in [("node_token_file", token_file.as_deref()), ("zone", zone)] {
+        text.extend(value.map(|value| format!("{key} = {}\n", toml::Value::from(value))));
+    }
     let mut files = vec![
         (format!("{host}/node.key"), node.key, SECRET),
         (format!("{host}/node.pem"), node.certificate, PUBLIC),
         (format!("{host}/ca.pem"), ca.to_owned(), PUBLIC),
-        (format!("{host}/kunci.toml"), settings(host, port, token.is_some()), PUBLIC),
+        (format!("{host}/kunci.toml"), text, PUBLIC),
     ];
     files.extend(token.map(|token| (format!("{host}/node.token"), token.to_owned(), SECRET)));
     files
@@ -172,27 +216,39 @@ pub(super) fn listening_ip(host: &str) -> IpAddr {
     }
 }
 
-/// The text of a node's `kunci.toml`.
-pub(super) fn settings(host: &str, port: u16, has_token: bool) -> String {
+/// The lines that every node's `kunci.toml` has.
+pub(super) fn settings(host: &str, port: u16, installation: Installation) -> String {
     let [listen, peer] = [port, port + 1].map(|port| SocketAddr::new(listening_ip(host), port));
     let [advertise, advertise_peer] = [port, port + 1].map(|port| address(host, port));
-    let token = if has_token { format!("node_token_file = \"{host}/node.token\"\n") } else { String::new() };
+    let [file, cert, key, ca, clients_ca] = ["kunci.toml", "node.pem", "node.key", "ca.pem", CLIENTS_CA]
+        .map(|name| installation.file(host, name));
+    let data = installation.data(host);
+    let heading = match installation {
+        Installation::Directory => {
+            format!(
+                "Paths are relative to the working directory. Start the node with: kunci server --config {file}"
+            )
+        }
+        Installation::Systemd => {
+            format!("The settings of kunci.service on {host}, which reads them from {file}.")
+        }
+    };
     format!(
-        r#"# Paths are relative to the working directory. Start the node with: kunci server --config {host}/kunci.toml
-data = "{host}/data"
+        r#"# {heading}
+data = "{data}"
 listen = "{listen}"
 advertise = "{advertise}"
 peer = "{peer}"
 advertise_peer = "{advertise_peer}"
 wait_for_cluster = true
-tls_cert = "{host}/node.pem"
-tls_key = "{host}/node.key"
-peer_ca = "{host}/ca.pem"
-peer_cert = "{host}/node.pem"
-peer_key = "{host}/node.key"
+tls_cert = "{cert}"
+tls_key = "{key}"
+peer_ca = "{ca}"
+peer_cert = "{cert}"
+peer_key = "{key}"
 # Lets clients identify themselves by certificates:
-# client_ca = "{host}/{CLIENTS_CA}"
-{token}"#
+# client_ca = "{clients_ca}"
+"#
     )
 }
 
@@ -209,8 +265,13 @@ fn write_new(path: &Path, text: &str, rights: u32) -> io::Result<()> {
 fn next_commands(args: &CertClusterArgs) -> Vec<String> {
     let hosts = &args.hosts;
     let endpoints: Vec<_> = hosts.iter().map(|host| address(host, args.port)).collect();
-    let mut commands = vec![copy_directories(hosts)];
-    commands.extend(hosts.iter().map(|host| format!("kunci server --config {host}/kunci.toml")));
+    let mut commands = vec![args.installation().copy_all(hosts)];
+    match args.installation() {
+        Installation::Directory => {
+            commands.extend(hosts.iter().map(|host| format!("kunci server --config {host}/kunci.toml")));
+        }
+        Installation::Systemd => commands.push(start_services(hosts)),
+    }
     commands.push(format!(
         "kunci cluster form --endpoints {} --ca ca.pem --access-token-file node.token --admin-token-file admin.token",
         endpoints.join(",")
@@ -223,9 +284,14 @@ fn summary(args: &CertClusterArgs, body: &ClusterFilesJson) -> String {
     let key = if args.ca_dir.is_some() { "" } else { " ca.key, clients-ca.pem, clients-ca.key," };
     let [copy, starts @ .., form] = body.commands.as_slice() else { return String::new() };
     let place = place(directory);
+    let zones = if args.zones.is_empty() && args.hosts.len() > 1 {
+        "Without --zones the nodes have no zones, so add the setting `zone` to each kunci.toml.\n"
+    } else {
+        ""
+    };
     format!(
         "Wrote ca.pem,{key} node.token and a directory for each node. The nodes' certificates expire at {}.\n\
-         Keep the authorities' keys secret, and off the nodes.\n\n\
+         Keep the authorities' keys secret, and off the nodes.\n{zones}\n\
          From {place}, copy each node's directory to its machine:\n  {copy}\n\
          Start each node on its machine:\n  {}\n\
          From {place}, form the cluster. This writes the administrator's access token to admin.token:\n  {form}",
@@ -256,7 +322,7 @@ mod tests {
             ("127.0.0.2", "127.0.0.2:7400", "127.0.0.2:7400"),
             ("localhost", "127.0.0.1:7400", "localhost:7400"),
         ] {
-            let text = settings(host, 7400, false);
+            let text = settings(host, 7400, Installation::Directory);
             assert!(
                 text.contains(&format!("listen = \"{listen}\"\nadvertise = \"{advertise}\"\n")),
                 "{text}"

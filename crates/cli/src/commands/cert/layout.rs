@@ -2,6 +2,7 @@
 
 use super::authority::{StoredAuthority, certificates};
 use super::cluster::host;
+use super::installation::Installation;
 use super::issue::Issued;
 use super::{cannot_write, file_in, refused};
 use crate::exit::Failure;
@@ -86,6 +87,15 @@ impl NodeFiles {
         Settings::check(&Layers::read(BTreeMap::new(), Some(file), |_| None).ok()?).ok()
     }
 
+    /// How it is installed, by the place where its settings expect its certificate.
+    pub(super) fn installation(&self) -> Installation {
+        let of_service = self.host.as_ref().map(|host| Installation::Systemd.file(host, "node.pem"));
+        match self.settings().and_then(|settings| settings.peer_tls).zip(of_service) {
+            Some((files, of_service)) if files.cert == Path::new(&of_service) => Installation::Systemd,
+            Some(_) | None => Installation::Directory,
+        }
+    }
+
     /// The host that it advertises, by its settings or else by its directory's name.
     pub(super) fn advertised_host(&self) -> Option<String> {
         let address = self.settings().and_then(|settings| settings.advertise);
@@ -139,26 +149,6 @@ pub(super) fn replace(file: &Path, text: &str, rights: u32) -> Result<(), Failur
     file.metadata()
         .map_or_else(|_| write(file, text, rights), keeping_owner)
         .map_err(|error| cannot_write(file, &error))
-}
-
-/// The command that copies whole directories to their machines.
-pub(super) fn copy_directories(hosts: &[String]) -> String {
-    for_each_host(hosts, "-rp $host $host:", r#"-rp ./$host "[$host]:""#)
-}
-
-/// The command that copies certificates and keys, and leaves the settings on the machines as they are.
-pub(super) fn copy_certificates(hosts: &[String]) -> String {
-    for_each_host(
-        hosts,
-        "$host/*.pem $host/node.key $host:$host/",
-        r#"./$host/*.pem ./$host/node.key "[$host]:$host/""#,
-    )
-}
-
-fn for_each_host(hosts: &[String], operands: &str, for_ipv6: &str) -> String {
-    // scp would take the first colon of an IPv6 address for the end of a host name.
-    let operands = if hosts.iter().any(|host| host.contains(':')) { for_ipv6 } else { operands };
-    format!("for host in {}; do scp {operands}; done", hosts.join(" "))
 }
 
 /// A directory, to follow "From" in a sentence.

@@ -3,7 +3,8 @@
 //! It asks no node, so it works after the certificates have expired. It checks all nodes' files before it writes any.
 
 use super::authority::{StoredAuthority, certificates};
-use super::layout::{NodeFiles, REPLACED, copy_authorities, copy_certificates, place};
+use super::installation::Installation;
+use super::layout::{NodeFiles, REPLACED, copy_authorities, place};
 use super::{CertificateJson, SigningArgs, file_in, refused};
 use crate::exit::{Exit, Failure};
 use crate::output::Output;
@@ -65,7 +66,7 @@ pub(super) fn run(args: &SigningArgs, output: &Output) -> Result<Exit, Failure> 
             .zip(&made)
             .map(|(node, made)| CertificateJson::new(&node.file, made))
             .collect(),
-        commands: Vec::from_iter((!hosts.is_empty()).then(|| copy_certificates(&hosts))),
+        commands: copy_commands(&nodes),
     };
     output.answer(&body, |body| {
         let mut lines: Vec<_> = body.certificates.iter().map(CertificateJson::line).collect();
@@ -82,6 +83,16 @@ pub(super) fn run(args: &SigningArgs, output: &Output) -> Result<Exit, Failure> 
         lines.join("\n")
     })?;
     Ok(Exit::Done)
+}
+
+/// One command for the nodes of each kind of installation.
+fn copy_commands(nodes: &[NodeFiles]) -> Vec<String> {
+    let command = |installation: Installation| {
+        let nodes = nodes.iter().filter(|node| node.installation() == installation);
+        let hosts: Vec<_> = nodes.filter_map(|node| node.host.clone()).collect();
+        (!hosts.is_empty()).then(|| installation.copy_certificates(&hosts))
+    };
+    [Installation::Directory, Installation::Systemd].into_iter().filter_map(command).collect()
 }
 
 /// The id in a node's certificate, which no other may have.
