@@ -90,12 +90,15 @@ helm rollback kunci 1
 eventually prints "a a a" tags
 only_first_is_down
 
-step "the upgrade that brings the guard stops no pod while one is down"
+step "the upgrade that brings the guard stops no pod while one is down, and needs no more than the manual's rights"
+sed -n '/^apiVersion: rbac/,/statefulsets/p' "$REPO/docs/kubernetes.md" | kubectl create --filename -
+kubectl create clusterrolebinding installer --clusterrole kunci-guard --user installer
+kubectl create rolebinding installer --clusterrole admin --user installer
 fails_with "only 2 of 3 nodes are ready" upgrade --set image.tag=b
-upgrade --set image.tag=b,updateStrategy.rollingUpdate.partition=3
+upgrade --kube-as-user installer --set image.tag=b,updateStrategy.rollingUpdate.partition=3
 rests_at "a a a"
 eventually is_guarded kunci.helm
-upgrade --set updateStrategy.rollingUpdate.partition=0
+upgrade --kube-as-user installer --set updateStrategy.rollingUpdate.partition=0
 rests_at "a a a"
 rolls_on a b
 
@@ -236,3 +239,25 @@ use_namespace helm
 only_first_is_down
 kubectl delete namespace/helm --timeout=2m
 is "$(kubectl get validatingadmissionpolicies --output 'jsonpath={..expressionWarnings}')" ""
+
+step "the manual's rights remove the guard, and install it again"
+# All other guards go too, so that no policy reads StatefulSets.
+kubectl delete validatingadmissionpolicybinding --selector app.kubernetes.io/name=kunci --as installer
+begin_in again
+kubectl create rolebinding installer --clusterrole admin --user installer
+# An API server looks for changed policies once a second.
+sleep 5
+helm install kunci "$CHART" --kube-as-user installer --set image.tag=a >/dev/null
+kubectl create --filename - <<<'{ "apiVersion": "v1", "kind": "Node", "metadata": { "name": "drained" } }'
+kubectl create --filename - <<<'{ "apiVersion": "v1", "kind": "Binding", "metadata": { "name": "kunci-3" }, "target": { "name": "drained" } }'
+only_first_is_down
+eventually is_guarded kunci.again
+
+step "the guard refuses a drain without evictions while a node is down, but no deletion by hand"
+fails_with "the rollout waits" kubectl drain drained --disable-eviction --delete-emptydir-data --timeout 10s
+kubectl delete pod/kunci-3 --dry-run=server
+
+step "as the manual warns, that guard misses a node that has only just become ready"
+since=2100-01-01T00:00:00Z set_ready True 1
+eventually prints "3 2" field '.status.readyReplicas} {.status.availableReplicas'
+eventually kubectl delete pod/kunci-3 --dry-run=server --as system:serviceaccount:kube-system:statefulset-controller
