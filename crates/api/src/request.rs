@@ -233,6 +233,9 @@ pub struct ForceReleaseRequest {
     /// The operator's reason, for the audit log: 1 to 256 bytes.
     #[schema(min_length = 1, max_length = 256, example = "host worker-7 is gone")]
     reason: String,
+    /// `true` also allows deleting a key that is data and no lock, such as a counter.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    delete_data: bool,
 }
 
 /// A forced release in kunci's types.
@@ -255,12 +258,23 @@ impl ForceReleaseRequest {
             reason: Reason::parse(&self.reason).map_err(at("reason"))?,
         })
     }
+
+    /// The same request, which may also delete a key that is data.
+    #[must_use]
+    pub fn deleting_data(self) -> Self {
+        Self { delete_data: true, ..self }
+    }
+
+    /// Whether the request may delete a key that is data.
+    pub fn deletes_data(&self) -> bool {
+        self.delete_data
+    }
 }
 
 /// Builds the JSON form.
 impl From<&Forced> for ForceReleaseRequest {
     fn from(forced: &Forced) -> Self {
-        Self { fencing_token: forced.token.get(), reason: forced.reason.to_string() }
+        Self { fencing_token: forced.token.get(), reason: forced.reason.to_string(), delete_data: false }
     }
 }
 

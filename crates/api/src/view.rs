@@ -52,7 +52,8 @@ pub struct ListedBody {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub ttl_ms: Option<u64>,
-    /// The metadata that the holder gave.
+    /// The metadata that the holder gave. A `key` has it only if the key is data and no lock: `counter`, `number`, `list`, `hash`,
+    /// `set`, `sorted set` or `value`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub metadata: Option<String>,

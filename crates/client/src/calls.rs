@@ -304,6 +304,19 @@ impl Calls {
         self.call(HttpCall::post(path, &ForceReleaseRequest::from(forced))).await
     }
 
+    /// As [`Calls::force_release`], but also deletes a key that is data, such as a counter.
+    ///
+    /// # Errors
+    /// As [`Calls::force_release`].
+    pub async fn force_delete(
+        &self,
+        resource: &ResourceName,
+        forced: &Forced,
+    ) -> Result<ForceReleaseBody, Error> {
+        let path = format!("{}/force-release", lock_path(resource));
+        self.call(HttpCall::post(path, &ForceReleaseRequest::from(forced).deleting_data())).await
+    }
+
     /// Creates a closure: a maintenance block that stops new grants of a resource or a prefix. If a closure with
     /// this id exists, its reason and its end are replaced.
     ///

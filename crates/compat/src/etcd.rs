@@ -31,6 +31,7 @@ mod watch;
 pub mod wire;
 
 pub use gateway::{GATEWAY_BYTES_MAX, gateway_too_large, is_gateway_path};
+pub use queue::awaited_queue;
 
 use crate::{ProtocolClient, ProtocolNode};
 use bytes::Bytes;

@@ -36,6 +36,7 @@ pub use clock::RemoteTime;
 pub use helper::{HelperName, is_beside_lock};
 pub use sentinel::{RedisMaster, SentinelView};
 pub use subscribers::{SubscriberReport, Subscribers};
+pub use value::{adds_member, has_members};
 
 use crate::{Keys, ProtocolClient, ProtocolNode, ProtocolResult};
 use clock::DayClock;

@@ -13,12 +13,14 @@ mod call_kind;
 mod cells;
 mod change;
 mod changed;
+mod closed_keys;
 mod closure;
 mod cluster;
 mod counters;
 mod draw;
 mod hidden;
 mod import;
+mod key_data;
 mod key_intent;
 mod keys;
 mod moved_leases;
@@ -42,6 +44,7 @@ pub use change::Change;
 pub use changed::{Changed, GrantedLease, WaitingAcquire};
 pub use counters::Counters;
 pub(crate) use draw::draw_request_id;
+pub use key_data::ForcedData;
 pub(crate) use key_intent::KeyIntent;
 pub(crate) use moved_leases::EndedLease;
 pub(crate) use payer::Payer;
@@ -219,11 +222,12 @@ impl Service {
     /// Force-releases a lease for an operator.
     ///
     /// # Errors
-    /// When another lease or none is current, or the node can't decide.
+    /// When another lease or none is current, the key is data that must be kept, or the node can't decide.
     pub async fn force_release(
         &self,
         resource: ResourceName,
         forced: Forced,
+        data: ForcedData,
         from: &CallSource,
     ) -> Outcome<ForceReleaseBody> {
         let Forced { token, reason } = forced;
@@ -239,6 +243,11 @@ impl Service {
             admitted = self.admit_for(from, CallKind::ForceRelease, key).await?;
         }
         let resource = key.unwrap_or(resource);
+        let kind =
+            self.replica.local_view(|table| key_data::data_kind(&table.view(), &resource, token)).value;
+        if let (Some(kind), ForcedData::Kept) = (kind, data) {
+            return Err(self.refuse(not_released(key_data::data_is_kept(&resource, kind))));
+        }
         let notice = self.replica.local_view(|table| table.force_notice(&resource, token, &reason)).value;
         let command = ForceRelease { resource: resource.clone(), token, reason: reason.clone() };
         let answered = self.propose(Command::ForceRelease(command), &admitted).await?;

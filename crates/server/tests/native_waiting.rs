@@ -262,7 +262,12 @@ async fn a_forced_release_is_told_to_the_connection_that_has_the_lease() {
         let forced = kunci_api::Forced { token, reason: kunci_types::Reason::parse("stuck").unwrap() };
         let resource = kunci_api::resource("k").unwrap();
         node.service
-            .force_release(resource, forced, &kunci_server::service::CallSource::default())
+            .force_release(
+                resource,
+                forced,
+                kunci_server::service::ForcedData::Kept,
+                &kunci_server::service::CallSource::default(),
+            )
             .await
             .unwrap();
     };

@@ -21,8 +21,9 @@ holders remain. Waiters keep their places until their waits time out. An acquire
 is refused with your reason. To change the duration or the reason, run the command again. You need
 the right `force` for all resources that you close.
 
-etcd and ZooKeeper clients that already wait still get their turn. To stop new etcd clients of the
-lock NAME, close the prefix NAME/. For ZooKeeper clients, close NAME itself.
+Some clients decide by themselves that they have a lock, and kunci can't stop them all: ZooKeeper
+clients that already wait, and Redis semaphores that keep their permits in a number or a list. If
+the command finds any, it names one and exits with 5. The closure is in force all the same.
 
   kunci close orders/ --prefix --for 2h --reason migration   block new grants for two hours
   kunci closures                                             list what is closed
@@ -63,7 +64,8 @@ pub(crate) async fn run(args: &CloseArgs, output: &Output) -> Result<Exit, Failu
     let closed = explain_delay(&calls, retry_timeout, output, calls.close_in_cells(&id, &request)).await?;
     output.answer(&closed, |closed| kinds::closure(&closed.body.closure))?;
     check_confirmed(&closed.unconfirmed_cells)?;
-    exceptions::warnings(&args.ask.reads()?, &scope).await.iter().for_each(|warning| output.say(warning));
+    names::note_on_path(scope.as_str()).iter().for_each(|note| output.say(note));
+    exceptions::check(&args.ask.reads()?, &scope, output).await?;
     Ok(Exit::Done)
 }
 

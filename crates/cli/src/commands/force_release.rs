@@ -30,6 +30,10 @@ pub(crate) struct ForceReleaseArgs {
     /// The reason, for the audit log.
     #[arg(long, value_name = "TEXT", allow_hyphen_values = true)]
     pub(crate) reason: String,
+    /// Delete the key even if it is data and no lock, such as a Redis counter. That can't be undone: a counter begins
+    /// again at 1.
+    #[arg(long)]
+    pub(crate) delete_data: bool,
     #[command(flatten)]
     pub(crate) retry: RetryArgs,
     #[command(flatten)]
@@ -44,10 +48,21 @@ pub(crate) async fn run(args: &ForceReleaseArgs, output: &Output) -> Result<Exit
     let forced = Forced { token, reason: names::read("reason", Reason::parse(&args.reason))? };
     let (retry_timeout, calls) = (args.retry.retry_timeout, args.ask.calls(args.retry.retry_timeout)?);
     let was_waiting = is_waiting_key(&calls, &resource).await;
-    let body = explain_delay(&calls, retry_timeout, output, calls.force_release(&resource, &forced))
-        .await
-        .map_err(refused)?;
-    output.answer(&body, |_| format!("{resource}: the lease with token {token} is ended"))?;
+    let mut answer =
+        explain_delay(&calls, retry_timeout, output, calls.force_release(&resource, &forced)).await;
+    // A node of an earlier release refuses the field `deleteData`, so only a node that asks for it gets it.
+    let deletes_data = args.delete_data && answer.as_ref().is_err_and(is_about_data);
+    if deletes_data {
+        answer = explain_delay(&calls, retry_timeout, output, calls.force_delete(&resource, &forced)).await;
+    }
+    let body = answer.map_err(refused)?;
+    output.answer(&body, |_| {
+        if deletes_data {
+            format!("{resource}: the data with token {token} is deleted")
+        } else {
+            format!("{resource}: the lease with token {token} is ended")
+        }
+    })?;
     if was_waiting {
         output.say(&format!(
             "{} was only waiting for its lock: stop that client now, or it may take the lock together with the next waiter",
@@ -64,8 +79,16 @@ async fn is_waiting_key(calls: &Calls, name: &ResourceName) -> bool {
     page.locks.iter().any(|row| row.resource == name.as_str() && kinds::waiting_key(row).is_some())
 }
 
+/// Whether the node has refused to delete data unasked.
+fn is_about_data(error: &Error) -> bool {
+    problem(error).is_some_and(|problem| problem.field.as_deref() == Some("deleteData"))
+}
+
 /// Converts an error to a failure with advice for an operator. The usual advice for a wrong token is meant for a holder.
 fn refused(error: Error) -> Failure {
+    if is_about_data(&error) {
+        return Failure { exit: Exit::Refused, ..Failure::from(error) };
+    }
     let wrong_token = problem(&error).filter(|problem| problem.code == Code::NotHolder);
     let text =
         wrong_token.map(|problem| format!("{}; `kunci status` shows each holder's token", problem.detail));

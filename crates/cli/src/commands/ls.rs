@@ -55,6 +55,7 @@ fn human_form(body: &AnyListBody) -> String {
             or_dash(
                 kinds::mode(lock.mode.as_deref(), lock.permits_used, lock.permits_of)
                     .or(kinds::waiting_key(lock))
+                    .or(kinds::data(lock).map(str::to_owned))
                     .or(kinds::key(lock.key)),
             ),
             or_dash(lock.holder_count),

@@ -59,6 +59,21 @@ fn human_form(resource: &str, body: &AnyStatusBody) -> String {
         let opens_in = ("opens in", status.lock_delay_ms.map(human));
         return card(&format!("{resource} is {state}"), &[mode, opens_in, waiting, closure]);
     }
+    if let Some(kind) = kinds::data(status) {
+        let fields = [
+            ("created by", status.holder.clone()),
+            ("caller", body.origin.caller.clone()),
+            ("address", body.origin.address.clone()),
+            ("token", status.fencing_token.map(|token| token.to_string())),
+            ("age", status.held_ms.map(human)),
+            ("ends in", status.remaining_ms.filter(has_end).map(human)),
+            waiting,
+            closure,
+        ];
+        // A lock that was taken without a TTL looks like any other value.
+        let doubt = if kind == "value" { " without an end, and probably" } else { "," };
+        return card(&format!("{resource} is a {kind}{doubt} not a lock"), &fields);
+    }
     let title = format!("{resource} is held");
     let Some(count) = status.holder_count else {
         let fields = [

@@ -17,6 +17,11 @@ pub(crate) fn key(is_key: Option<bool>) -> Option<String> {
     is_key.unwrap_or_default().then(|| "key".to_owned())
 }
 
+/// The kind of a key that is data and no lock, such as `counter`.
+pub(crate) fn data(row: &ListedBody) -> Option<&str> {
+    row.metadata.as_deref().filter(|_| row.key.is_some())
+}
+
 /// `waiting key` for the key with which an etcd or ZooKeeper client waits for a lock; `None` for any other row of a list.
 pub(crate) fn waiting_key(row: &ListedBody) -> Option<String> {
     (row.key.is_some() && !row.held).then(|| "waiting key".to_owned())

@@ -1,8 +1,10 @@
-//! Lets a request wait while a passing state, such as a closure or a full limit, keeps it from creating a key or a session.
+//! Lets a request wait while a passing state, such as a closure or a full limit, keeps it from creating a key or a session, or from
+//! learning that its turn has come.
 //!
 //! etcd has no such states, so its lock recipes give up at the first error. Reporting the lock as held isn't safe either: Go's
 //! recipes take a failed compare for their own key, and Python's `with lock:` ignores a failed acquire.
 
+use crate::KeyAnswer;
 use crate::etcd::call::{EtcdCall, REPEAT_AFTER, outcome};
 use crate::etcd::peer::PeerPlace;
 use crate::etcd::refusal::{self, LEASE_NOT_FOUND, TIMED_OUT};
@@ -15,7 +17,7 @@ use tonic::Status;
 /// The longest wait of a request that joins no queue. Recipes with one key don't tell the server their timeouts.
 pub(super) const WAIT_MAX: Duration = Duration::from_secs(60);
 /// The longest pause between two attempts of a connection's only call.
-const PAUSE_MAX: Duration = Duration::from_millis(500);
+pub(super) const PAUSE_MAX: Duration = Duration::from_millis(500);
 /// Added to a pause for each waiting call of the connection, so that together they make at most 500 attempts a second.
 const PAUSE_PER_CALL: Duration = Duration::from_millis(2);
 
@@ -27,6 +29,8 @@ pub(super) enum Creation {
     Place(SessionId),
     /// A key of this session that is a lock by itself. Its client may send no keep-alive before it has the lock.
     OneKey(SessionId),
+    /// The turn of a key that is in a queue already.
+    Turn,
 }
 
 impl Creation {
@@ -56,7 +60,7 @@ impl<'a> CreationWait<'a> {
     /// Waits until a refused request is to be tried again, or returns the error for its client.
     pub(super) async fn wait_out(&mut self, problem: &Problem) -> Result<(), Status> {
         let goes_on = !self.waited.is_zero() && problem.applied == Applied::No && refusal::passes(problem);
-        let has_time = self.waited < WAIT_MAX || matches!(self.creation, Creation::Place(_));
+        let has_time = self.waited < WAIT_MAX || matches!(self.creation, Creation::Place(_) | Creation::Turn);
         if !(has_time && (is_passing(problem) || goes_on)) {
             return Err(self.call.refusal(problem));
         }
@@ -105,6 +109,24 @@ impl<'a> CreationWait<'a> {
 }
 
 impl EtcdCall {
+    /// Repeats a waiter's look for the key ahead of its own, which a closure has refused, until the lock is open.
+    pub(super) async fn look_when_open(
+        &self,
+        request: &KeyRequest,
+        mut problem: Box<Problem>,
+    ) -> Result<KeyAnswer, Status> {
+        let (mut creation_wait, mut place) = (CreationWait::new(self, Creation::Turn), None);
+        loop {
+            creation_wait.wait_in(&mut place, &problem).await?;
+            match self.keys.ask(request.clone()).await {
+                Ok(answer) => return Ok(answer),
+                // A read whose outcome is unknown has no effect, so the wait goes on.
+                Err(next) if next.applied == Applied::Unknown => {}
+                Err(next) => problem = next,
+            }
+        }
+    }
+
     /// Carries out a client's transaction. That of a lock recipe waits until its key can be created.
     pub(super) async fn transact_or_wait(
         &self,

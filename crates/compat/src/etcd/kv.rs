@@ -3,6 +3,7 @@
 use crate::etcd::call::{EtcdCall, outcome};
 use crate::etcd::large::KeyDetail;
 use crate::etcd::names;
+use crate::etcd::queue::awaited_queue;
 use crate::etcd::refusal::{self, COMPACTED, FUTURE_REVISION};
 use crate::etcd::wire::{
     CompareResult, CompareTarget, DeleteRangeRequest, DeleteRangeResponse, Kv, PutRequest, PutResponse,
@@ -10,7 +11,8 @@ use crate::etcd::wire::{
 };
 use kunci_api::Code;
 use kunci_core::key::{
-    Compare, Compared, KeyLife, KeyOperation, KeyOrder, KeyRange, KeyView, OperationResult, Put, Relation,
+    Compare, Compared, KeyLife, KeyOperation, KeyOrder, KeyRange, KeySelection, KeyView, OperationResult,
+    Put, Relation,
 };
 use kunci_types::Revision;
 use std::cmp::Ordering;
@@ -29,11 +31,26 @@ impl EtcdCall {
         {
             Box::pin(self.check_own_turn(empty)).await?;
         }
-        match u64::try_from(request.revision).ok().filter(|at| *at > 0).map(|at| at.cmp(&revision.get())) {
-            Some(Ordering::Less) => Err(COMPACTED.into()),
-            Some(Ordering::Greater) => Err(FUTURE_REVISION.into()),
-            Some(Ordering::Equal) | None => Ok(range_answer(&request, result, self.header(revision))),
+        let answer =
+            match u64::try_from(request.revision).ok().filter(|at| *at > 0).map(|at| at.cmp(&revision.get()))
+            {
+                Some(Ordering::Less) => return Err(COMPACTED.into()),
+                Some(Ordering::Greater) => return Err(FUTURE_REVISION.into()),
+                Some(Ordering::Equal) | None => range_answer(&request, result, self.header(revision)),
+            };
+        if answer.kvs.is_empty() && is_look_ahead_by_change(&request) {
+            Box::pin(self.wait_until_open(names::selection(&request.key, &request.range_end)?)).await?;
         }
+        Ok(answer)
+    }
+
+    /// Waits while the lock that has these keys is closed. The leader holds back every look ahead that finds no key.
+    async fn wait_until_open(&self, keys: KeySelection) -> Result<(), Status> {
+        let look = KeyRange { keys, created: 0..=0, order: KeyOrder::NewestFirst, limit: Some(1) };
+        if awaited_queue(&look).is_some() {
+            self.operate(KeyOperation::Range(look)).await?;
+        }
+        Ok(())
     }
 
     /// `Put`.
@@ -66,9 +83,14 @@ impl EtcdCall {
         operation: KeyOperation,
         detail: KeyDetail,
     ) -> Result<(OperationResult, Revision), Status> {
-        let answer = self.ask_once(&self.transaction(vec![], vec![operation.clone()], vec![])).await;
-        let (mut outcome, revision) = match (answer, operation) {
+        let request = self.transaction(vec![], vec![operation.clone()], vec![]);
+        let (mut outcome, revision) = match (self.ask_once(&request).await, operation) {
             (Ok(answer), _) => outcome(answer)?,
+            (Err(problem), KeyOperation::Range(range))
+                if problem.code == Code::Closed && awaited_queue(&range).is_some() =>
+            {
+                outcome(Box::pin(self.look_when_open(&request, problem)).await?)?
+            }
             (Err(problem), KeyOperation::Range(range)) if problem.code == Code::TooLarge => {
                 return Box::pin(self.read_large(&range, detail)).await;
             }
@@ -175,6 +197,14 @@ pub(super) fn range(asked: &RangeRequest) -> Result<KeyOperation, Status> {
         }
     }
     Ok(KeyOperation::Range(range))
+}
+
+/// Whether a range asks for the last key that was changed before a given revision, as a waiter of Go's `RWMutex` does. The leader
+/// can't see that, because this node applies the bound.
+fn is_look_ahead_by_change(asked: &RangeRequest) -> bool {
+    (asked.sort_target, asked.sort_order, asked.limit)
+        == (SortTarget::Mod as i32, SortOrder::Descend as i32, 1)
+        && asked.max_mod_revision > 0
 }
 
 fn limit(asked: &RangeRequest) -> Option<u64> {

@@ -9,7 +9,7 @@
 
 use crate::ProtocolResult;
 use crate::etcd::call::{EtcdCall, REPEAT_AFTER, outcome};
-use crate::etcd::creation_wait::{Creation, CreationWait};
+use crate::etcd::creation_wait::{Creation, CreationWait, PAUSE_MAX};
 use crate::etcd::names;
 use crate::etcd::refusal::{self, EtcdError, LEASE_NOT_FOUND, SESSION_EXPIRED, STOPPED};
 use crate::etcd::wire::{LeaseGrantRequest, QueueRequest};
@@ -91,18 +91,13 @@ impl EtcdCall {
     /// A merge ends a losing holder together with its waiters. Elections that queue by themselves don't check their own key, so
     /// each of those waiters would lead.
     pub(super) async fn check_own_turn(&self, empty: KeyRange) -> Result<(), Status> {
-        let own_token = empty.created.end().checked_add(1);
-        let (Some(own_token), 0, KeyOrder::NewestFirst, Some(1)) =
-            (own_token, *empty.created.start(), empty.order, empty.limit)
-        else {
-            return Ok(());
-        };
-        let prefix = empty.keys.scope();
+        let Some(awaited) = awaited_queue(&empty) else { return Ok(()) };
+        let own_token = empty.created.end() + 1;
         let is_later_turn = |key: &KeyView| {
             let queue = key.session.and_then(|session| queue_of_key(&key.name, session));
-            key.token.get() > own_token && queue.is_some() && queue == prefix.as_str().strip_suffix('/')
+            key.token.get() > own_token && queue == Some(awaited)
         };
-        let (first, _) = self.operate(oldest(empty.keys)).await?;
+        let (first, _) = self.operate(oldest(empty.keys.clone())).await?;
         if first.keys.iter().any(is_later_turn) { Err(SESSION_EXPIRED.into()) } else { Ok(()) }
     }
 }
@@ -176,10 +171,11 @@ impl QueuedCall {
         }
     }
 
-    /// Waits until no key is older. The call keeps its place when the leader changes.
+    /// Waits until no key is older and the lock is open. The call keeps its place when the leader changes.
     async fn wait(&self, joined: &JoinedKey) -> Result<GrantedTurn, Status> {
         let JoinedKey { key, .. } = joined;
-        if joined.is_first {
+        // A key that was there before may have been waiting for a closure to end.
+        if joined.is_first && key.version == 1 {
             return Ok(GrantedTurn { key: key.clone(), revision: joined.revision });
         }
         let before = KeyRange {
@@ -216,7 +212,7 @@ impl QueuedCall {
         }
     }
 
-    /// Carries out a transaction that compares this call's key, and retries it for as long as the cluster has no leader.
+    /// Carries out a transaction that compares this call's key, and retries it while the cluster has no leader or the lock is closed.
     async fn while_queued(&self, request: &KeyRequest) -> Result<(Vec<OperationResult>, Revision), Status> {
         loop {
             match self.call.keys.ask(request.clone()).await {
@@ -228,6 +224,7 @@ impl QueuedCall {
                         Err(self.kind.lost.into())
                     };
                 }
+                Err(problem) if problem.code == Code::Closed => kunci_process::sleep(PAUSE_MAX).await,
                 Err(problem) if waits_out(&problem) => kunci_process::sleep(REPEAT_AFTER).await,
                 Err(problem) => return Err(self.call.refusal(&problem)),
             }
@@ -264,6 +261,16 @@ impl QueuedCall {
         let life = KeyLife::Session(self.session);
         KeyOperation::Put(Put { name: name.clone(), value: self.value.clone(), life })
     }
+}
+
+/// `NAME`, if a range asks for the last key under `NAME/` that was created before a given revision. That is how a waiter looks for
+/// the key ahead of its own, and an empty result gives it the turn. A reader of Go's `RWMutex` looks only under `NAME/write`.
+pub fn awaited_queue(range: &KeyRange) -> Option<&str> {
+    let KeySelection::OfEtcd(prefix) = &range.keys else { return None };
+    let is_look_ahead = (*range.created.start(), range.order, range.limit)
+        == (0, KeyOrder::NewestFirst, Some(1))
+        && *range.created.end() < u64::MAX;
+    prefix.strip_suffix('/').or_else(|| prefix.strip_suffix("/write")).filter(|_| is_look_ahead)
 }
 
 /// Whether a waiter keeps its place in spite of this error.

@@ -4,6 +4,7 @@ use crate::redis::fault::{CommandFault, CommandResult};
 use bytes::Bytes;
 use kunci_core::key::{COLLECTION_BYTES_MAX, VALUE_BYTES_MAX, ValueTag};
 use kunci_types::{KeyValue, ValueForm};
+use std::collections::BTreeSet;
 
 /// What `TYPE` answers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -90,6 +91,27 @@ pub(crate) fn paired_with<'a>(value: &'a KeyValue, wanted: &[u8]) -> Option<&'a 
             return Some(paired);
         }
     }
+}
+
+/// The fields of a hash, or the members of a set or a sorted set. `None` for any other value.
+fn members(value: &KeyValue) -> Option<impl Iterator<Item = &[u8]>> {
+    let step = match RedisType::of(value) {
+        RedisType::Hash | RedisType::SortedSet => 2,
+        RedisType::Set => 1,
+        RedisType::String | RedisType::List => return None,
+    };
+    Some(StoredParts(value.as_bytes()).step_by(step))
+}
+
+/// Whether a value is a hash, a set or a sorted set. A lock with several holders has a field or a member for each.
+pub fn has_members(value: &KeyValue) -> bool {
+    members(value).is_some()
+}
+
+/// Whether `after` has a field or a member that `before` lacks.
+pub fn adds_member(before: &KeyValue, after: &KeyValue) -> bool {
+    let known: BTreeSet<_> = members(before).into_iter().flatten().collect();
+    members(after).into_iter().flatten().any(|member| !known.contains(member))
 }
 
 fn check_size(bytes: usize, max: usize) -> CommandResult<()> {

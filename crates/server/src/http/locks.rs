@@ -6,7 +6,7 @@ use super::input::Resource;
 use crate::http_format::query::{page, parameters};
 use crate::http_format::request::PeerClosed;
 use crate::routing::incoming::PassedOn;
-use crate::service::{CallSource, Change};
+use crate::service::{CallSource, Change, ForcedData};
 use axum::extract::{RawQuery, Request};
 #[cfg(test)]
 use kunci_api::{
@@ -184,7 +184,8 @@ pub(super) async fn force_release(
 ) -> Answer {
     let body: ForceReleaseRequest = context.json(request).await?;
     let forced = body.read().map_err(|invalid| context.service.refuse(invalid))?;
-    ok(context.service.force_release(resource, forced, &from).await)
+    let data = if body.deletes_data() { ForcedData::Deleted } else { ForcedData::Kept };
+    ok(context.service.force_release(resource, forced, data, &from).await)
 }
 
 /// Read the status of a resource. A free resource has a status too.

@@ -10,7 +10,7 @@ use super::input::{Resource, undeclared};
 use crate::http_format::query::parameters;
 use crate::http_format::request::PeerClosed;
 use crate::http_format::terraform::TerraformCall;
-use crate::service::{CallSource, Change, Refused, Stamped};
+use crate::service::{CallSource, Change, ForcedData, Refused, Stamped};
 use axum::extract::Request;
 use axum::response::IntoResponse as _;
 use http::header::ALLOW;
@@ -119,7 +119,7 @@ async fn force(
         return Err(context.refuse(Problem::new(Code::NotHolder, detail)));
     }
     let forced = Forced { token: named.unwrap_or(current), reason: Reason::from_log(FORCE_REASON) };
-    ok(context.service.force_release(resource, forced, from).await)
+    ok(context.service.force_release(resource, forced, ForcedData::Kept, from).await)
 }
 
 impl LockParameters {

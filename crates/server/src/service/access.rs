@@ -1,5 +1,6 @@
 //! The calls that read and change access control. They handle only the hashes of secrets.
 
+use super::key_data::data_kind;
 use super::{AdmittedCall, CallKind, CallSource, Outcome, Refused, Service, Stamped, refusal};
 use kunci_api::{
     AccessBody, AccessChangeBody, AccessCheckBody, AccessTokenBody, CallerBody, Code, LimitsBody,
@@ -94,14 +95,25 @@ impl Service {
         Ok(removed)
     }
 
-    /// Ends the leases and keys that a caller has in this cell. The error names those that the cell doesn't serve now.
+    /// Ends the leases and keys that a caller has in this cell, except the keys that are data. The error names those that the cell
+    /// doesn't serve now.
     async fn end_leases_of(&self, caller: &CallerName, admitted: &AdmittedCall) -> Result<(), Box<Refused>> {
+        let mut limit = ENDED_AT_ONCE;
         loop {
             let turn = fair::turn(fair::LargeRequest::Read).await;
             let read = self.read(admitted, |view| (view.snapshot(), view.federation().cloned())).await?;
             let (frozen, view) = read.value;
-            let held = turn.run(move || frozen.held_by(caller, ENDED_AT_ONCE)).await;
+            let mut held = turn.run(move || frozen.held_by(caller, limit)).await;
             drop(turn);
+            let is_all = held.len() < limit;
+            held.retain(|(name, token)| {
+                self.replica.local_view(|table| data_kind(&table.view(), name, *token)).value.is_none()
+            });
+            // Data stays, so the search has to reach beyond it.
+            if held.len() < ENDED_AT_ONCE && !is_all {
+                limit *= 2;
+                continue;
+            }
             let paused = |name| view.as_ref().and_then(|view| view.misplaced(name));
             let Some((first, _)) = held.first() else { return Ok(()) };
             if let Some(why) = paused(first) {

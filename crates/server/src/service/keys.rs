@@ -38,8 +38,7 @@ impl Service {
             }
             unchecked = (self.federation().is_some() && request.spans_namespaces()).then(|| request.clone());
         }
-        let answered = self.replica.ask_keys(request, admitted.origin(), admitted.forwarder()).await;
-        let answered = answered.map_err(|refusal| self.undecided(refusal))?;
+        let answered = self.ask_unless_closed(request, &admitted).await?;
         // A move may have been sealed since the check.
         if let Some(request) = unchecked.filter(|_| answered.value.is_ok())
             && let Some(why) = self.hidden_from(&request)
@@ -274,12 +273,7 @@ pub(super) fn not_done(service: &Service, refusal: &KeyRefusal) -> Problem {
             );
             Problem { max: Some(*max), ..Problem::new(Code::OverLimit, detail) }
         }
-        KeyRefusal::OutOfPolicy(out) => {
-            // Clients of Redis and etcd see only the message text.
-            let problem = refusal::out_of_policy(*out);
-            let limit = problem.field.as_ref().map(|field| format!("; the policy's {field} sets the limit"));
-            Problem { detail: format!("{}{}", problem.detail, limit.unwrap_or_default()), ..problem }
-        }
+        KeyRefusal::OutOfPolicy(out) => refusal::out_of_policy(*out),
         KeyRefusal::OverLimit(limit) => refusal::over_limit(*limit),
     }
 }

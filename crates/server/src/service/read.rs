@@ -2,6 +2,7 @@
 
 use super::cells::unreadable;
 use super::hidden::{hidden_by_cell, unconfirmed};
+use super::key_data::with_data_kind;
 use super::keys::not_done;
 use super::view::{event_body, holder, listed, origin_body, waiter};
 use super::{AdmittedCall, CallKind, CallSource, Outcome, Refused, Service, Stamped, core_proof, refusal};
@@ -13,7 +14,7 @@ use kunci_core::LockTable;
 use kunci_core::access::AccessVerdict;
 use kunci_core::command::Proof;
 use kunci_core::key::{KeyRefusal, LEVEL_OF_LASTING_KEYS, ViewOf};
-use kunci_core::view::{ListedResource, View};
+use kunci_core::view::{ListedResource, ResourceStatus, View};
 use kunci_process::fair;
 use kunci_replica::{LeaseEndSender, LogAnswer, Watch};
 use kunci_types::{LeaseId, ResourceName, ResourceScope, Revision};
@@ -39,7 +40,7 @@ impl Service {
         // Callers and addresses are for those who could find them in the audit log.
         let audit = CallKind::SearchAudit.need(ResourceScope::Resource(resource.clone()));
         let with_holders = |table: &View<'_>| {
-            let status = table.status_with_keys(&resource);
+            let status = shown_status(table, &resource);
             let may_be_many = status.holder.as_ref().is_some_and(|oldest| !oldest.mode.is_exclusive());
             let holders = if may_be_many { table.holders(&resource, HOLDERS_SHOWN_MAX) } else { Vec::new() };
             let origins = match table.access().verdict(admitted.proven(), &from.credentials, &audit) {
@@ -77,7 +78,7 @@ impl Service {
         let (admitted, refused) = self.admit_each(from, CallKind::Status, &resources).await?;
         let status = |table: &View<'_>| {
             let one = |name| {
-                let status = table.status_with_keys(name);
+                let status = shown_status(table, name);
                 (may_be_imported(table, name), status, unreadable(table, name))
             };
             resources.iter().map(one).collect::<Vec<_>>()
@@ -214,7 +215,7 @@ impl Service {
         // One more than asked for shows whether there is another page.
         let page = |table: &View<'_>| {
             let page = table.list(prefix, after, limit.saturating_add(1)).into_iter();
-            page.map(|one| (is_waiting_key(table, &one), one)).collect::<Vec<_>>()
+            page.map(|one| (is_waiting_key(table, &one), with_data_kind(table, one))).collect::<Vec<_>>()
         };
         let mut answered = self.read_unless(&admitted, hidden, page).await?;
         let has_more = answered.value.len() > limit;
@@ -306,6 +307,11 @@ impl Service {
             ..Problem::new(Code::Compacted, compacted.to_string())
         }
     }
+}
+
+fn shown_status(table: &View<'_>, name: &ResourceName) -> ResourceStatus {
+    with_data_kind(table, ListedResource { resource: name.clone(), status: table.status_with_keys(name) })
+        .status
 }
 
 /// Whether a resource may look free only because an import hasn't copied its key yet.

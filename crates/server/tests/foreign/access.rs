@@ -172,6 +172,24 @@ async fn quotas_refuse_new_keys_and_polls_and_never_an_extension_or_a_release() 
 }
 
 #[virtual_time::test]
+async fn ending_the_leases_of_a_removed_caller_keeps_its_counters() {
+    let node = WholeNode::start().await;
+    close(&node).await;
+    let (mut removed, mut other) = (redis_as(&node, "a").await, redis_as(&node, "b").await);
+    // More counters than one search returns.
+    for number in 0..300 {
+        assert_eq!(removed.say(&format!("INCR jobs/counter-{number}")).await, ":1");
+    }
+    assert_eq!(removed.say("SET jobs/lock a PX 600000").await, "+OK");
+
+    let reply =
+        node.call_with(&bearer("root"), "DELETE", "/access/callers/a?endLeases=true", Value::Null).await;
+
+    assert_eq!(reply.status, 200, "{}", reply.text);
+    assert_eq!([other.say("INCR jobs/counter-0").await, other.say("GET jobs/lock").await], [":2", "$-1"]);
+}
+
+#[virtual_time::test]
 async fn a_wait_ends_with_its_right() {
     let node = WholeNode::start().await;
     close(&node).await;

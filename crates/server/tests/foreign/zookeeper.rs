@@ -11,6 +11,7 @@ use tokio::net::TcpStream;
 const PERSISTENT: i32 = 0;
 const EPHEMERAL: i32 = 1;
 const BAD_ARGUMENTS: i32 = -8;
+const API_ERROR: i32 = -100;
 const NO_NODE: i32 = -101;
 const NO_AUTH: i32 = -102;
 
@@ -314,6 +315,23 @@ async fn only_the_contender_of_a_semaphore_is_shown_as_a_waiter_and_spared_by_a_
         let request = json!({"fencingToken": token, "reason": "stuck"});
         assert_eq!(node.call("POST", "/locks/s/force-release", request).await.body["released"], is_released);
     }
+}
+
+#[virtual_time::test]
+async fn a_semaphore_that_waited_before_a_closure_gets_no_permit() {
+    let node = WholeNode::start().await;
+    let mut client = KeeperClient::begin(&node).await;
+    let contender = create(&format!("/s-__lock__/{}__lock__", "0".repeat(32)), 3);
+    let before = [create("/s", PERSISTENT), create("/s-__lock__", PERSISTENT), contender];
+    assert_eq!(client.ask(&before).await, [0; 3]);
+
+    for (field, name) in [("resource", "s"), ("prefix", "s/"), ("prefix", "")] {
+        assert_eq!(node.call("PUT", "/closures/c", json!({field: name, "reason": "work"})).await.status, 200);
+        let other = create(&format!("/other-{}", name.len()), PERSISTENT);
+        assert_eq!(client.ask(&[other, create("/s/permit", EPHEMERAL)]).await, [0, API_ERROR], "{name}");
+        assert_eq!(node.call("DELETE", "/closures/c", serde_json::Value::Null).await.status, 200);
+    }
+    assert_eq!(client.ask(&[create("/s/permit", EPHEMERAL)]).await, [0]);
 }
 
 #[virtual_time::test]

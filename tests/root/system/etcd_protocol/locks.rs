@@ -1,16 +1,17 @@
 //! Locks and elections over the etcd protocol.
 
-use crate::etcd_protocol::calls::PROTOCOLS;
+use crate::etcd_protocol::calls::{PROTOCOLS, under};
 use crate::etcd_protocol::client::Client;
 use kunci_compat::etcd::wire::{
     CampaignResponse, EmptyMessage, HeaderResponse, Kv, LeaderRequest, LeaderResponse, LeaseName,
-    ProclaimRequest, QueueRequest, StatusResponse,
+    ProclaimRequest, QueueRequest, RangeRequest, RangeResponse, SortOrder, SortTarget, StatusResponse,
 };
 use kunci_harness::cluster::{acquire, holder};
 use kunci_harness::processes::run;
 use kunci_harness::{Cluster, finished, until};
 use serde_json::json;
 use std::io::Write as _;
+use std::time::Duration;
 use tonic::Code;
 
 #[tokio::test]
@@ -58,9 +59,6 @@ async fn an_operator_sees_the_holder_and_the_waiters_of_a_lock_and_ends_the_hold
     assert_eq!(listed.len(), 2);
     assert!(listed.iter().all(|key| key["held"] == (key["fencingToken"] == token)), "{listed:?}");
 
-    let warned = run(&mut nodes.command("close q --reason repair")).stderr;
-    assert!(warned.contains("also close q/ with --prefix") && warned.contains("already wait"), "{warned}");
-
     let request = json!({ "fencingToken": token, "reason": "stuck" });
     let force = || nodes.node(0).call("POST", "/locks/q/force-release", Some(&request)).unwrap();
     assert_eq!(force().0, 200);
@@ -70,6 +68,48 @@ async fn an_operator_sees_the_holder_and_the_waiters_of_a_lock_and_ends_the_hold
     });
     client.unlock(&waiter.await.unwrap().unwrap().key).await.unwrap();
     assert_eq!(holder(nodes.address(0), "q"), None);
+}
+
+#[tokio::test]
+async fn a_closure_keeps_new_clients_out_and_waiters_in_their_places() {
+    let nodes = Cluster::of(1).flags(PROTOCOLS).start();
+    let client = Client::to(nodes.address(0)).await;
+    for scope in ["q", "q/ --prefix", "--all"] {
+        let held = client.locked("q", client.grant(600).await.unwrap()).await;
+        let waiter = client.lock("q", client.grant(600).await.unwrap());
+        let token = client.queue("q", 2).await[1].create_revision;
+        let closed = run(&mut nodes.command(&format!("close {scope} --reason repair")));
+        assert!(closed.code == Some(0) && closed.stderr.contains("already wait"), "{}", closed.stderr);
+
+        let lease = client.grant(600).await.unwrap();
+        let refused = client.put(&format!("q/{lease:x}"), lease).await.unwrap_err();
+        assert!(refused.message().starts_with("kunci: closed"), "{refused}");
+        client.unlock(&held).await.unwrap();
+        // A client that keeps the queue itself asks for the key ahead of its own.
+        let (sort_target, sort_order) = (SortTarget::Create as i32, SortOrder::Descend as i32);
+        let ahead =
+            RangeRequest { sort_target, sort_order, limit: 1, max_create_revision: token - 1, ..under("q") };
+        // Go's `RWMutex` asks by the time of the last change, and its readers ask only for writers.
+        let sort_target = SortTarget::Mod as i32;
+        let of_writer = RangeRequest {
+            sort_target,
+            max_mod_revision: token - 1,
+            max_create_revision: 0,
+            ..ahead.clone()
+        };
+        let of_reader =
+            RangeRequest { key: "q/write".into(), range_end: "q/writf".into(), ..of_writer.clone() };
+        let looks = [ahead, of_writer, of_reader]
+            .map(|range| tokio::spawn(finished(client.call::<_, RangeResponse>("KV/Range", range))));
+        tokio::time::sleep(Duration::from_millis(500)).await;
+        assert!(!waiter.is_finished() && looks.iter().all(|look| !look.is_finished()), "{scope}");
+
+        assert_eq!(run(&mut nodes.command(&format!("open {scope}"))).code, Some(0));
+        for look in looks {
+            assert!(look.await.unwrap().unwrap().kvs.is_empty());
+        }
+        client.unlock(&waiter.await.unwrap().unwrap().key).await.unwrap();
+    }
 }
 
 #[tokio::test]

@@ -2,6 +2,7 @@
 
 use crate::redis_protocol::client::{Client, PROTOCOLS};
 use kunci_harness::cluster::{acquire, done, holder};
+use kunci_harness::processes::run;
 use kunci_harness::{Cluster, until};
 use serde_json::json;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -47,6 +48,105 @@ fn a_closed_name_looks_held_and_a_forced_key_is_gone() {
     let token = client.number("KUNCI.TOKEN jobs/a secret");
     done(&format!("force-release jobs/a --token {token} --reason stuck {endpoints}"));
     assert_eq!(client.ask("GET jobs/a"), "$-1");
+}
+
+#[test]
+fn a_closed_lock_with_members_gets_no_new_one_and_its_holders_renew_and_release() {
+    let nodes = Cluster::of(1).flags(PROTOCOLS).start();
+    let mut client = Client::to(nodes.address(0));
+    for (add, renew, remove) in [
+        ("ZADD z 1", "ZADD z 2 a", "ZREM z"),
+        ("SADD s", "SADD s a", "SREM s"),
+        ("EVAL return(redis.call('hset','h',ARGV[1],1)) 0", "HSET h a 2", "HDEL h"),
+    ] {
+        let name = &remove[5..];
+        assert_eq!(["a", "b"].map(|member| client.ask(&format!("{add} {member}"))), [":1", ":1"]);
+        for scope in [name, "--all"] {
+            assert_eq!(run(&mut nodes.command(&format!("close {scope} --reason work"))).code, Some(0));
+            let refused = client.ask(&format!("{add} c"));
+            assert!(refused.contains("can't be taken now (closed)"), "{add}: {refused}");
+            assert_eq!([client.ask(renew), client.ask(&format!("PEXPIRE {name} 600000"))], [":0", ":1"]);
+            assert_eq!(client.ask(&format!("{remove} b")), if scope == name { ":1" } else { ":0" });
+            assert_eq!(run(&mut nodes.command(&format!("open {scope}"))).code, Some(0));
+        }
+        assert_eq!(client.ask(&format!("{add} c")), ":1");
+    }
+}
+
+#[test]
+fn close_exits_with_5_if_a_number_or_a_list_may_hold_permits() {
+    let nodes = Cluster::of(1).flags(PROTOCOLS).start();
+    let mut client = Client::to(nodes.address(0));
+    for command in [
+        "INCR a/invoice",
+        "SET a/lock me PX 600000",
+        "DECR b/taken",
+        "RPUSH c/permits 1",
+        "EVAL redis.call('set','d/new',3) 0",
+    ] {
+        assert!(!client.ask(command).starts_with('-'), "{command}");
+    }
+    for (scope, named) in [
+        ("a/ --prefix", None),
+        ("a/invoice", None),
+        ("b/taken", Some("number b/taken")),
+        ("c/ --prefix", Some("list c/permits")),
+        ("d/new", Some("number d/new")),
+        ("--all", Some("number b/taken")),
+    ] {
+        let ran = run(&mut nodes.command(&format!("close {scope} --reason work")));
+        assert!(
+            ran.stdout.contains("is closed") && ran.stderr.contains(named.unwrap_or_default()),
+            "{}",
+            ran.stderr
+        );
+        assert_eq!(
+            (ran.code, ran.stderr.is_empty()),
+            (Some(named.map_or(0, |_| 5)), named.is_none()),
+            "{scope}"
+        );
+    }
+}
+
+#[test]
+fn data_is_shown_as_what_it_is_and_deleted_only_when_asked() {
+    let nodes = Cluster::of(1).flags(PROTOCOLS).start();
+    let mut client = Client::to(nodes.address(0));
+    let kunci = |words: &str| run(&mut nodes.command(words));
+    for (commands, kind) in [
+        (&["INCR k"; 5][..], "counter"),
+        (&["SET k 1000", "INCR k", "EXPIRE k 600"], "counter"),
+        (&["DECR k"], "number"),
+        (&["RPUSH k a"], "list"),
+        (&["HSET k a 1"], "hash"),
+        (&["SADD k a"], "set"),
+        (&["ZADD k 1 a"], "sorted set"),
+        (&["SET k a", "PERSIST k"], "value"),
+    ] {
+        commands.iter().for_each(|command| drop(client.ask(command)));
+        let doubt = if kind == "value" { " without an end, and probably" } else { "," };
+        let said = format!("is a {kind}{doubt} not a lock");
+        assert!(kunci("status k").stdout.starts_with(&format!("k {said}\n")), "{commands:?}");
+        assert!(kunci("ls").stdout.contains(kind), "{commands:?}");
+
+        let force =
+            format!("force-release k --token {} --reason stuck", holder(nodes.address(0), "k").unwrap().1);
+        let refused = kunci(&force);
+        assert!(
+            refused.stderr.contains(&said) && refused.stderr.contains("--delete-data"),
+            "{}",
+            refused.stderr
+        );
+        assert_eq!((refused.code, client.number("EXISTS k")), (Some(1), 1));
+        assert!(kunci(&format!("{force} --delete-data")).stdout.contains("is deleted"));
+        assert_eq!(client.number("EXISTS k"), 0);
+    }
+    for lock in ["SETNX k me", "EVAL redis.call('hset','k','me',1)redis.call('pexpire','k',600000) 0"] {
+        client.ask(lock);
+        assert!(kunci("status k").stdout.starts_with("k is held\n"), "{lock}");
+        let token = holder(nodes.address(0), "k").unwrap().1;
+        assert_eq!(kunci(&format!("force-release k --token {token} --reason stuck")).code, Some(0));
+    }
 }
 
 #[test]

@@ -110,7 +110,8 @@ pub(super) struct RemoveCallerArgs {
     /// The caller's name.
     pub(super) caller: String,
     /// Also end the caller's leases, which otherwise last until they are released or expire. If a cell is down, or a
-    /// lease is in the last phase of a move between cells, the command says what may remain, and exits with 3.
+    /// lease is in the last phase of a move between cells, the command says what may remain, and exits with 3. The
+    /// caller's counters, and its other Redis and etcd keys that are data, stay.
     #[arg(long)]
     end_leases: bool,
     #[command(flatten)]

@@ -70,13 +70,16 @@ def test_a_native_waiter_comes_after_the_last_child(node, kazoo, curator, path):
         assert native.result()["fencingToken"] > token
 
 
-def test_closing_the_prefix_below_a_held_semaphore_warns_and_closing_its_name_stops_it(node, kazoo, path):
-    semaphore = kazoo(node.address).Semaphore(path)
-    close = [os.environ["KUNCI_BIN"], "close", f"{path[1:]}/", "--prefix", "--reason", "repair", "--endpoints", node.address]
-    with semaphore:
-        assert "also close that name" in subprocess.check_output(close, stderr=subprocess.STDOUT, text=True, timeout=60)
-    node.command("close", path[1:], "--reason", "repair")
-    assert not semaphore.acquire(blocking=False)
+def test_a_closed_semaphore_admits_neither_its_waiter_nor_a_new_client(node, kazoo, path):
+    holder, waiter = (kazoo(node.address).Semaphore(path) for _ in range(2))
+    close = [os.environ["KUNCI_BIN"], "close", path[1:], "--reason", "repair", "--endpoints", node.address]
+    with ThreadPoolExecutor() as pool:
+        with holder:
+            waiting = pool.submit(waiter.acquire, timeout=60)
+            until("it waits", lambda: node.command("queue", path[1:])["waiters"])
+            assert subprocess.run(close, capture_output=True, timeout=60, check=False).returncode == 5
+        assert isinstance(waiting.exception(), APIError)
+    assert not holder.acquire(blocking=False)
 
 
 def test_an_ephemeral_node_is_listed_and_audited(node, kazoo, path):

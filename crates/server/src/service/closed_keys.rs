@@ -1,0 +1,114 @@
+//! Refuses the requests about keys that would hand out a closed lock without creating a key of the closed name.
+//!
+//! The lock table only keeps a closed name from getting a key. The leader also refuses:
+//!
+//! - a new field or member of a Redis hash, set or sorted set, which is how a semaphore or a read lock gets one more holder;
+//! - a new key in etcd's queue for a closed lock, and the read that tells a waiter of that queue that no key is ahead of it;
+//! - an ephemeral znode without a sequence number, which can't wait behind a gate.
+//!
+//! A write is checked before it enters the log. So one that arrives together with a closure may be applied just after it.
+
+use super::{AdmittedCall, Refused, Service};
+use kunci_compat::etcd::awaited_queue;
+use kunci_compat::redis::{adds_member, has_members};
+use kunci_core::key::tree::{ZnodeMode, ZnodeWrite, parent_of};
+use kunci_core::key::{KeyLife, KeyOperation, KeyRefusal, KeyReply, KeyRequest, Put, queue_of_key};
+use kunci_core::reply::Obstacle;
+use kunci_core::view::View;
+use kunci_replica::LogAnswer;
+use kunci_types::{Origin, ResourceName};
+
+impl Service {
+    /// Has the replica decide a request, unless a closure forbids it.
+    pub(super) async fn ask_unless_closed(
+        &self,
+        request: KeyRequest,
+        admitted: &AdmittedCall,
+    ) -> Result<LogAnswer<Result<KeyReply, KeyRefusal>>, Box<Refused>> {
+        let origin = admitted.origin();
+        if self.replica.local_view(|table| writes_closed_lock(&table.view(), &request)).value {
+            // The request may be based on a follower's state, which only a confirmed read is sure to include.
+            // The box keeps this rare read out of every request's future.
+            let mut read =
+                Box::pin(self.read(admitted, |view| refused_write(view, &request, &origin))).await?;
+            if let Some(refusal) = read.value.take() {
+                return Ok(read.map(|_| Err(refusal)));
+            }
+        }
+        let look = look_ahead(&request);
+        let answered = self.replica.ask_keys(request, origin, admitted.forwarder()).await;
+        let mut answered = answered.map_err(|refusal| self.undecided(refusal))?;
+        if let (Some((place, lock)), Ok(KeyReply::Transacted(outcome))) = (look, &answered.value)
+            && outcome.succeeded
+            && outcome.results.get(place).is_some_and(|ahead| ahead.keys.is_empty())
+            && let Some(refusal) = self.replica.local_view(|table| closed_queue(&table.view(), &lock)).value
+        {
+            answered.value = Err(refusal);
+        }
+        Ok(answered)
+    }
+}
+
+/// Whether a request writes to a closed lock in a way that may be a grant.
+fn writes_closed_lock(view: &View<'_>, request: &KeyRequest) -> bool {
+    !view.closures().is_empty()
+        && (closed_znode(view, request).is_some()
+            || request.puts().any(|put| closed_put(view, put).is_some()))
+}
+
+/// The refusal of a request that the lock table would carry out, although it gives a closed lock a holder or a waiter.
+fn refused_write(view: &View<'_>, request: &KeyRequest, origin: &Origin) -> Option<KeyRefusal> {
+    if view.answer_keys(request, origin).is_some() {
+        return None;
+    }
+    let Some(asked) = request.transaction() else { return closed_znode(view, request) };
+    let succeeds = asked.compares.iter().all(|compare| compare.holds_for(view.key(&compare.name).as_ref()));
+    let is_grant =
+        |put: &Put| view.key(&put.name).is_none_or(|before| adds_member(&before.value, &put.value));
+    let branch = if succeeds { &asked.then } else { &asked.otherwise };
+    branch.iter().find_map(|operation| match operation {
+        KeyOperation::Put(put) if is_grant(put) => closed_put(view, put),
+        KeyOperation::Put(_) | KeyOperation::Range(_) | KeyOperation::Delete(_) => None,
+    })
+}
+
+/// The closure of the lock with several keys or members to which a put belongs.
+fn closed_put(view: &View<'_>, put: &Put) -> Option<KeyRefusal> {
+    match put.life {
+        KeyLife::Session(id) => closed(view, queue_of_key(&put.name, id)?),
+        _ if has_members(&put.value) && view.key(&put.name).is_some() => closed(view, put.name.as_str()),
+        KeyLife::For(_) | KeyLife::Kept | KeyLife::Longest | KeyLife::Endless => None,
+    }
+}
+
+fn closed_znode(view: &View<'_>, request: &KeyRequest) -> Option<KeyRefusal> {
+    let mut created = request
+        .of_tree()?
+        .writes()
+        .filter(|(_, write)| matches!(write, ZnodeWrite::Create(_, ZnodeMode::Ephemeral, _)));
+    created
+        .find_map(|(name, _)| closed(view, name.as_str()).or_else(|| closed(view, parent_of(name.as_str()))))
+}
+
+/// For a transaction that only reads: the place of a waiter's look for the key ahead of its own, and the name of the lock.
+fn look_ahead(request: &KeyRequest) -> Option<(usize, String)> {
+    let asked = request.transaction()?;
+    if !asked.operations().all(|operation| matches!(operation, KeyOperation::Range(_))) {
+        return None;
+    }
+    asked.then.iter().enumerate().find_map(|(place, operation)| match operation {
+        KeyOperation::Range(range) => Some((place, awaited_queue(range)?.to_owned())),
+        KeyOperation::Put(_) | KeyOperation::Delete(_) => None,
+    })
+}
+
+/// The closure of a lock's name, or of the prefix under which its keys are.
+fn closed_queue(view: &View<'_>, lock: &str) -> Option<KeyRefusal> {
+    closed(view, lock).or_else(|| closed(view, &format!("{lock}/")))
+}
+
+fn closed(view: &View<'_>, name: &str) -> Option<KeyRefusal> {
+    let resource = ResourceName::from_log(name);
+    let closure = view.status(&resource).closure?;
+    Some(KeyRefusal::Blocked { resource, by: Obstacle::Closed(closure) })
+}
