@@ -1,4 +1,7 @@
 // Force release ends the lease that was looked at, after its token was typed and a reason given, and no other.
+import { once } from "node:events";
+import { connect } from "node:net";
+import { Cluster } from "./fixtures/cluster";
 import { expect, screens, test } from "./fixtures/test";
 
 test("the lease ends when its token is confirmed and a reason is given", async ({ page, cluster }) => {
@@ -75,4 +78,21 @@ test("a page of another site can't end a lease", async ({ page, cluster, complai
   expect(tried).toEqual(["refused", "opaque"]);
   expect((await cluster.status("force/d")).held).toBe(true);
   complaints.length = 0;
+});
+
+test("a counter is named, and has no button that would delete it", async ({ page }) => {
+  const own = await Cluster.startWithRedis();
+  try {
+    const redis = connect(own.native(0));
+    redis.write("*2\r\n$4\r\nINCR\r\n$7\r\ninvoice\r\n");
+    expect(String((await once(redis, "data"))[0])).toBe(":1\r\n");
+    redis.destroy();
+    await page.goto(`${own.url(0)}/#/lock/invoice`);
+    await expect(page.locator(".state", { hasText: "counter" })).toBeVisible();
+    await expect(page.getByText("keeps data under this name")).toBeVisible();
+    await expect(page.getByRole("button", { name: "Force release…" })).toHaveCount(0);
+  } finally {
+    await page.goto("about:blank");
+    await own.stop();
+  }
 });

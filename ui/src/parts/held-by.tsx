@@ -15,7 +15,7 @@ export function HeldBy({ lock }: { lock: Listed }) {
   return (
     <span class="held-by">
       {lock.closure && <span class="state warn">closed</span>}
-      {lock.key && <span class="tag">key</span>}
+      {lock.key && <span class="tag">{lock.metadata ?? "key"}</span>}
       {lock.key && !lock.held && <span class="tag">waits</span>}
       {lock.mode === "shared" && <span class="tag">shared</span>}
       {lock.permitsOf !== undefined && (

@@ -39,7 +39,8 @@ export function LockView({ resource }: { resource: string }) {
   const current = body?.holders?.map((one) => one.fencingToken) ?? (token === null ? [] : [token]);
   const cell = status.answer?.cell;
   const hasList = body?.holders !== undefined;
-  const mayForce = may("force", resource);
+  const dataKind = body?.key ? body.metadata : undefined;
+  const mayForce = may("force", resource) && dataKind === undefined;
   const forceOne = ({ holder, fencingToken }: Holder) => setMeant({ resource, holder, token: fencingToken });
   const force = () => {
     if (body && token !== null) setMeant({ resource, holder: body.holder ?? "", token });
@@ -67,6 +68,11 @@ export function LockView({ resource }: { resource: string }) {
           This lock isn't granted while it is closed. Its holders and waiters stay. <Closed closure={body.closure} sentAt={sentAt} />
         </p>
       )}
+      {dataKind !== undefined && (
+        <p class="note">
+          A Redis or etcd client keeps data under this name. A forced release would delete it, so only <code>kunci force-release --delete-data</code> does that.
+        </p>
+      )}
       {!body && <Empty>{status.error ? "" : "Loading…"}</Empty>}
       {body && !hasList && <OnlyHolder body={body} sentAt={sentAt} />}
       {body && hasList && <LockHolders body={body} sentAt={sentAt} onForce={mayForce ? forceOne : null} />}
@@ -84,6 +90,7 @@ export function LockView({ resource }: { resource: string }) {
 }
 
 function Stands({ body }: { body: StatusBody }) {
+  if (body.key && body.metadata !== undefined) return <span class="state">{body.metadata}</span>;
   if (body.held) return <span class="state held">held</span>;
   return <span class="state">{body.lockDelayMs === undefined && !body.closure ? "free" : "closed"}</span>;
 }
@@ -128,7 +135,7 @@ function OnlyHolder({ body, sentAt }: { body: StatusBody; sentAt: number }) {
       <Fact name="held for">
         <Elapsed ms={body.heldMs ?? 0} sentAt={sentAt} /> <span class="dim">since {body.heldSince}</span>
       </Fact>
-      {body.metadata !== undefined && (
+      {body.metadata !== undefined && !body.key && (
         <Fact name="metadata">
           <Foreign text={body.metadata} />
         </Fact>
