@@ -1,5 +1,7 @@
 //! The policy as JSON. [`Policy::check`] decides which values are valid.
 
+mod refusal;
+
 use crate::body::{object, parse};
 use crate::invalid::Invalid;
 use crate::number::{if_there, whole, whole_if_there};
@@ -209,7 +211,28 @@ impl PolicyChangeRequest {
     }
 }
 
+const TIME_UNITS: [(u64, &str); 5] =
+    [(86_400_000, "d"), (3_600_000, "h"), (60_000, "m"), (1_000, "s"), (1, "ms")];
+const BYTE_UNITS: [(u64, &str); 3] = [(1 << 30, "GiB"), (1 << 20, "MiB"), (1 << 10, "KiB")];
+
+fn in_largest_unit(number: u64, units: &[(u64, &str)]) -> String {
+    match units.iter().find(|(factor, _)| number > 0 && number.is_multiple_of(*factor)) {
+        Some((factor, unit)) => format!("{}{unit}", number / factor),
+        None => number.to_string(),
+    }
+}
+
 impl PolicyBody {
+    /// A value of the field with this name on the wire, as a person would type it: in the largest unit that divides it, such as
+    /// `30h` or `1GiB`.
+    pub fn value_text(name: &str, value: u64) -> String {
+        match name {
+            _ if name.contains("Ms") => in_largest_unit(value, &TIME_UNITS),
+            _ if name.contains("Bytes") => in_largest_unit(value, &BYTE_UNITS),
+            _ => value.to_string(),
+        }
+    }
+
     /// The wire's name for a field of [`Policy`]: `ttl_ms_max` is `ttlMsMax`.
     pub fn field_name(field: &str) -> String {
         let mut words = field.split('_');

@@ -272,7 +272,7 @@ fn not_granted(reply: &Reply) -> Problem {
             }
         },
         Reply::Acquire(AcquireReply::Refused(AcquireRefusal::OutOfPolicy(why))) => {
-            Problem::new(Code::OutOfPolicy, format!("ttlMs: {why}"))
+            Problem::new(Code::OutOfPolicy, format!("ttlMs: {}", Problem::from(*why).detail))
         }
         // An exclusive acquire that doesn't wait and has a new request id can fail for no other reason.
         _ => Problem::new(Code::OverLimit, "the policy allows no further lease: release one, or reset"),

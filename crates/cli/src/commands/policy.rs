@@ -112,11 +112,7 @@ fn human_form(answer: &WholePolicyAnswer) -> String {
     // The table shows each limit under the name by which it is changed.
     let limits = serde_json::to_value(&answer.policy).unwrap_or_default();
     let row = |(name, value): (&String, &Value)| {
-        let value = match value.as_u64() {
-            Some(ms) if is_interval(name) && !ms.is_multiple_of(1_000) => format!("{ms}ms"),
-            Some(_) if is_interval(name) => as_argument(name, value),
-            _ => value.to_string(),
-        };
+        let value = if is_interval(name) { as_argument(name, value) } else { value.to_string() };
         vec![name.clone(), value]
     };
     let rows: Vec<_> = limits.as_object().into_iter().flatten().map(row).collect();

@@ -43,7 +43,9 @@ pub(crate) async fn run(args: &RenewArgs, output: &Output) -> Result<Exit, Failu
 }
 
 fn human_form(resource: &str, body: &RenewBody) -> String {
-    let last = body.is_final.then(|| "no later renewal extends it: the total-hold limit".to_owned());
+    let last = body
+        .is_final
+        .then(|| "no later renewal extends it: the policy's totalHoldMsMax is reached".to_owned());
     let ends_in = Some(human(body.remaining_ms));
     let waiting = (body.queue_length > 0).then(|| body.queue_length.to_string());
     let fields = [

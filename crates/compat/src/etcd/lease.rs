@@ -39,10 +39,11 @@ impl EtcdCall {
                 Err(refusal::own(
                     tonic::Code::OutOfRange,
                     format_args!(
-                        "too large lease TTL: found {} s, expected at most {} s; the policy's keyLifeMsMax and keyHoldMsMax set \
-                         the limit",
+                        "too large lease TTL: found {} s, expected at most {} s ({}); the policy's keyLifeMsMax and keyHoldMsMax \
+                         set the limit",
                         request.ttl,
-                        seconds(session.ttl.as_ms())
+                        seconds(session.ttl.as_ms()),
+                        kunci_api::PolicyBody::value_text("keyLifeMsMax", session.ttl.as_ms())
                     ),
                 ))
             }

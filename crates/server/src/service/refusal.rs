@@ -11,8 +11,7 @@ pub(crate) use remaining::leases_remain;
 pub(super) use remaining::some_leases;
 
 use kunci_api::{
-    Code, LIMIT_LEASES_PER_SESSION, LIMIT_WAITERS_PER_SESSION, ModeFields, PolicyBody, Problem,
-    REASON_UNRELEASED,
+    Code, LIMIT_LEASES_PER_SESSION, LIMIT_WAITERS_PER_SESSION, ModeFields, Problem, REASON_UNRELEASED,
 };
 use kunci_core::cell::{CLOSED_RANGE_ID, RESTORE_CLOSURE};
 use kunci_core::reply::{AcquireRefusal, HeldBy, LeaseEnd, NotHolder, Obstacle, OverLimit, Repeated};
@@ -194,10 +193,7 @@ pub(super) fn session(fault: SessionFault) -> Problem {
 
 /// The error for a session's TTL, which has the bounds of a lease's.
 pub(super) fn session_ttl(out: OutOfPolicy) -> Problem {
-    Problem {
-        field: Some("ttlMs".to_owned()),
-        ..out_of_policy(OutOfPolicy { what: "session duration", ..out })
-    }
+    OutOfPolicy { what: "session duration", ..out }.into()
 }
 
 pub(super) fn request_id_reused() -> Problem {
@@ -213,7 +209,7 @@ pub(super) fn not_holder(why: NotHolder) -> Problem {
         }
         NotHolder::ProofNotAllowed => (
             ProofFault::ProofNotAllowed.as_str(),
-            "the policy takes no owner and token as proof; send the lease id",
+            "the policy takes no owner and token as proof, because ownerTokenProof is false; send the lease id",
         ),
     };
     Problem { reason: Some(reason.to_owned()), ..Problem::new(Code::NotHolder, detail) }
@@ -247,24 +243,7 @@ pub(super) fn other_key(meant: FencingToken, current: FencingToken) -> Problem {
 }
 
 pub(super) fn out_of_policy(out: OutOfPolicy) -> Problem {
-    // Matches the texts of `Policy`'s checks. An unknown text just gets no field name.
-    let field = match out.what {
-        "lease duration" => Some("leaseDurationMs"),
-        "wait" => Some("waitTimeoutMs"),
-        "lock-delay" => Some("lockDelayMs"),
-        "closing time" => Some("closeMs"),
-        "closure" => Some("forMs"),
-        "life of a key" => Some("keyLifeMsMax"),
-        "total hold of a key" => Some("keyHoldMsMax"),
-        _ => None,
-    };
-    Problem {
-        field: field.map(str::to_owned),
-        found_ms: Some(out.found_ms),
-        min_ms: Some(out.min_ms),
-        max_ms: Some(out.max_ms),
-        ..Problem::new(Code::OutOfPolicy, out.to_string())
-    }
+    out.into()
 }
 
 pub(super) fn over_limit(limit: OverLimit) -> Problem {
@@ -304,22 +283,22 @@ pub(super) fn over_limit(limit: OverLimit) -> Problem {
             (LimitName::StateBytes, "bytes of cancels of requests that haven't come", max)
         }
     };
+    let name = field.as_str();
     let detail = match limit {
         OverLimit::WaitersOfResource { .. }
         | OverLimit::WaitersOfNamespace { .. }
         | OverLimit::LeasesOfNamespace { .. } => {
-            format!("there are {max} {what}, which is the policy's limit")
+            format!("there are {max} {what}, which is the policy's limit {name}")
         }
         OverLimit::KeysOfSession { .. }
         | OverLimit::LeasesOfSession { .. }
-        | OverLimit::WaitersOfSession { .. }
-        | OverLimit::LeasesOfCaller { .. }
-        | OverLimit::WaitersOfCaller { .. } => {
-            format!("there are {max} {what}, which is its limit")
+        | OverLimit::WaitersOfSession { .. } => format!("there are {max} {what}, which is its limit"),
+        OverLimit::LeasesOfCaller { .. } | OverLimit::WaitersOfCaller { .. } => {
+            format!("there are {max} {what}, which is its limit {name}")
         }
         OverLimit::TransfersToCaller { .. } => {
             format!(
-                "a transfer may fill only half of the limit of {max} {what}: raise its limit, or let it acquire the lock"
+                "a transfer may fill only half of the limit of {max} {what}: raise its limit {name}, or let it acquire the lock"
             )
         }
         OverLimit::Waiters { .. }
@@ -327,7 +306,7 @@ pub(super) fn over_limit(limit: OverLimit) -> Problem {
         | OverLimit::Sessions { .. }
         | OverLimit::StateBytes { .. }
         | OverLimit::CancelBytes { .. } => format!(
-            "of the {max} {what} that the policy allows, this namespace or this client's address has as many as are \
+            "of the {max} {what} that the policy's {name} allows, this namespace or this client's address has as many as are \
              left for all others"
         ),
     };
@@ -344,8 +323,5 @@ pub(super) fn policy_changed(replaces: Revision, current: Revision) -> Problem {
 }
 
 pub(super) fn invalid_policy(invalid: &InvalidPolicy) -> Problem {
-    let InvalidPolicy { field, found, min, max } = *invalid;
-    let field = PolicyBody::field_name(field);
-    let detail = format!("policy field {field} is {found}: expected {min} to {max}");
-    Problem { field: Some(field), min: Some(min), max: Some(max), ..Problem::new(Code::OutOfPolicy, detail) }
+    (*invalid).into()
 }

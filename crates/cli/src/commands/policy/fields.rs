@@ -1,7 +1,7 @@
 //! The table of the policy's fields in `kunci policy --help`, from which docs/policy.md is generated.
 
 use crate::output::table;
-use kunci_api::WholePolicy;
+use kunci_api::{PolicyBody, WholePolicy};
 use kunci_types::Policy;
 use serde_json::Value;
 
@@ -38,9 +38,6 @@ const FIELDS: [(&str, &str); 26] = [
     ("ownerTokenProof", "whether owner and token can stand for the lease id"),
 ];
 
-const TIME_UNITS: [(u64, &str); 4] = [(86_400_000, "d"), (3_600_000, "h"), (60_000, "m"), (1_000, "s")];
-const BYTE_UNITS: [(u64, &str); 3] = [(1 << 30, "GiB"), (1 << 20, "MiB"), (1 << 10, "KiB")];
-
 /// Each field with its meaning, and its default in a new cluster.
 pub(super) fn help_table() -> String {
     let policy = WholePolicy::new(&Policy::of_new_cluster(), Some(KEYS_WITHOUT_END_MAX));
@@ -61,13 +58,5 @@ pub(super) fn is_size(name: &str) -> bool {
 
 /// A value as a user would type it, in the largest unit that divides it.
 pub(super) fn as_argument(name: &str, value: &Value) -> String {
-    let (number, units) = match value.as_u64() {
-        Some(ms @ 1..) if is_interval(name) => (ms, TIME_UNITS.as_slice()),
-        Some(bytes @ 1..) if is_size(name) => (bytes, BYTE_UNITS.as_slice()),
-        _ => return value.to_string(),
-    };
-    match units.iter().find(|(factor, _)| number.is_multiple_of(*factor)) {
-        Some((factor, unit)) => format!("{}{unit}", number / factor),
-        None => number.to_string(),
-    }
+    value.as_u64().map_or_else(|| value.to_string(), |number| PolicyBody::value_text(name, number))
 }

@@ -66,8 +66,10 @@ pub(in crate::service) fn not_admitted(
 }
 
 pub(in crate::service) fn rate_limited(max: u64) -> Problem {
-    let detail = format!("the caller may send {max} acquires and reads a second, and has sent more");
     let limit = LimitName::RequestsPerSecondPerCaller.as_str().to_owned();
+    let detail = format!(
+        "the caller may send {max} acquires and reads a second, and has sent more; {limit} sets the limit"
+    );
     Problem { limit: Some(limit), max: Some(max), ..Problem::new(Code::RateLimited, detail) }
 }
 
