@@ -3,12 +3,17 @@
 use crate::cluster::trouble::explain_delay;
 use crate::exit::{Exit, Failure};
 use crate::flags::{AskArgs, ProofArgs, RetryArgs};
-use crate::output::Output;
+use crate::output::{Output, quoted};
 use crate::text::duration::{as_ms, human, parse_positive};
 use crate::text::names;
 use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
+use kunci_api::ListedBody;
+use kunci_process::timeout;
 use std::time::Duration;
+
+/// How long a repeated release waits to learn who holds the resource.
+const STATUS_WITHIN: Duration = Duration::from_secs(5);
 
 /// `kunci release`.
 #[derive(Debug, Args)]
@@ -44,5 +49,30 @@ pub(crate) async fn run(args: &ReleaseArgs, output: &Output) -> Result<Exit, Fai
         Some(at_least) => format!("{} released, and closed until {at_least} after its grant", args.resource),
         None => format!("{} released", args.resource),
     })?;
+    if body.already {
+        // The release has succeeded, so a status that can't be read, as without the right `read`, is no error.
+        let status = timeout(STATUS_WITHIN, calls.any_status(&names::resource(&args.resource)?)).await;
+        match status {
+            Ok(Ok(body)) if !body.status.held => {}
+            Ok(Ok(body)) => output.say(&holder_now(&args.resource, &body.status)),
+            Ok(Err(_)) | Err(_) => output.say("another lease may hold it now; `kunci status` shows that"),
+        }
+    }
     Ok(Exit::Done)
+}
+
+/// Says who holds a resource after a release that has changed nothing.
+fn holder_now(resource: &str, status: &ListedBody) -> String {
+    match (status.holder_count, &status.holder, status.fencing_token) {
+        (Some(count @ 2..), ..) => {
+            format!("{count} other leases hold {resource} now; `kunci status` lists them")
+        }
+        (_, Some(holder), Some(token)) => {
+            format!(
+                "{} holds {resource} now, under fencing token {token}; that lease wasn't released",
+                quoted(holder)
+            )
+        }
+        _ => format!("another lease holds {resource} now; `kunci status` shows it"),
+    }
 }

@@ -66,7 +66,9 @@ fn a_wait_without_a_limit_outlasts_the_longest_that_the_policy_allows() {
         assert_eq!(ran.code, Some(0), "{protocol}: {ran:?}");
         let too_long = run(kunci("acquire r --wait 1s").args(server.option(protocol)));
         assert_eq!(too_long.code, Some(1), "{protocol}: {too_long:?}");
-        assert!(too_long.stderr.contains("out of policy"), "{protocol}: {too_long:?}");
+        let said =
+            "wait of 1s is out of policy: expected 1ms to 300ms; the policy's waitMsMax sets the limit";
+        assert!(too_long.stderr.contains(said), "{protocol}: {too_long:?}");
         server.force("r");
     }
 }
@@ -83,4 +85,22 @@ fn a_lease_without_a_ttl_has_the_default_of_the_policy() {
         assert_eq!(ran.json()["remainingMs"], 90_000, "{protocol}: {ran:?}");
         server.force("r");
     }
+}
+
+#[test]
+fn a_repeated_release_says_who_holds_the_lock_now() {
+    let server = Server::start();
+    let take = || {
+        assert_eq!(run(&mut acquire(&server, "--owner w-7 --ttl 10m")).code, Some(0));
+        server.status("r")["fencingToken"].clone()
+    };
+    let release = format!("release r --owner w-7 --token {}", take());
+    let release = || run(kunci(&release).args(server.option("http")));
+    assert_eq!(release().stdout, "r released\n");
+    assert_eq!(release().stderr, "");
+
+    let holder = format!("w-7 holds r now, under fencing token {}", take());
+    let again = release();
+    assert_eq!((again.code, again.stdout.as_str()), (Some(0), "r was released before\n"));
+    assert!(again.stderr.contains(&holder), "{again:?}");
 }
