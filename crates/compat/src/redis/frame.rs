@@ -3,13 +3,15 @@
 //! No library is used. Those for RESP parse any value, nested to any depth, and start again with each piece that arrives. A
 //! server has to refuse a length before it waits for the bytes, and to look at each byte only once.
 
-use crate::redis::limits::{CommandSize, STRANGERS_COMMAND};
+use crate::redis::limits::CommandSize;
 use bytes::{Buf as _, Bytes, BytesMut};
 
 /// The longest header line: a type byte such as `*`, the digits of any allowed length, and CRLF.
 const HEADER_BYTES_MAX: usize = 16;
 /// Words share allocations of this size. A word that is kept, such as a channel's name, keeps no more than that.
 const SHARED_BYTES: usize = 512;
+/// The most words for which room is made before they arrive.
+const RESERVED_WORDS_MAX: usize = 10;
 
 /// Why no more commands can be read from a connection.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -53,7 +55,7 @@ impl RespReader {
             (self.missing, self.bytes) = (count, 0);
             // Succeeds if the words of earlier commands are dropped.
             _ = self.room.try_reclaim(SHARED_BYTES);
-            self.words.reserve_exact(count.min(STRANGERS_COMMAND.words_max));
+            self.words.reserve_exact(count.min(RESERVED_WORDS_MAX));
         }
         while self.missing > 0 {
             let Some((length, start)) = header(input, b'$')? else { return Ok(None) };
@@ -112,7 +114,7 @@ fn header(input: &[u8], sign: u8) -> Result<Option<(usize, usize)>, BadFrame> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::redis::limits::COMMAND;
+    use crate::redis::limits::{COMMAND, STRANGERS_COMMAND};
 
     fn first(bytes: &[u8], size: CommandSize) -> Result<Option<Vec<Bytes>>, BadFrame> {
         RespReader::default().next(&mut bytes.into(), size)

@@ -12,8 +12,9 @@ pub(crate) struct CommandSize {
 
 /// Far more than a lock needs, so that a value that is too long is an error and not the end of the connection.
 pub(crate) const COMMAND: CommandSize = CommandSize { words_max: 8_192, bytes_max: 1 << 20 };
-/// The limit before a required authentication: enough for `HELLO` with `AUTH` and `SETNAME`. Redis has the same.
-pub(crate) const STRANGERS_COMMAND: CommandSize = CommandSize { words_max: 10, bytes_max: 16 << 10 };
+/// The limit before a required authentication: enough to subscribe to all of a sentinel's channels at once.
+pub(crate) const STRANGERS_COMMAND: CommandSize =
+    CommandSize { words_max: 1 + STRANGERS_TOPICS_MAX, bytes_max: 16 << 10 };
 /// The most wrong access tokens on one connection. Tokens can't be guessed, but each attempt costs the leader a read.
 pub(crate) const WRONG_TOKENS_MAX: u32 = 5;
 

@@ -124,7 +124,11 @@ impl RedisConnection {
         if kind.has_events(word) {
             events = self.listen_to_sentinel(topic.clone());
             // `*` is also about the channels of clients, but `[-+]sdown` isn't.
-            let is_wider = word.iter().any(|byte| b"*?".contains(byte));
+            let mut is_wider = word.iter().any(|byte| b"*?".contains(byte));
+            // So is a channel without a sign, unless the client has no right to it.
+            if let (KeySelection::One(name), Some(b'a'..=b'z')) = (&keys, word.first()) {
+                is_wider = self.stranger_until.is_some() || self.user.keys.may_read(name);
+            }
             if !is_wider || self.stranger_until.is_some() {
                 self.discovery.lacks_watch |= is_wider;
                 return Ok((events, None));

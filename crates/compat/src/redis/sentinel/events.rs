@@ -12,9 +12,14 @@ const CHANNELS: &str = "+switch-master +sdown -sdown +odown -odown +slave +senti
     -failover-abort-not-elected -failover-abort-no-good-slave -failover-abort-slave-timeout +slave-reconf-sent \
     +slave-reconf-sent-be -slave-reconf-sent-timeout +slave-reconf-inprog +slave-reconf-done +script-child -script-child \
     -script-error -script-timeout -cmd-link-reconnection -pubsub-link-reconnection +replica-reconf-done switch-master";
+/// Lettuce subscribes to these without their sign. Redis' sentinels accept that, and send nothing.
+const WITHOUT_SIGN: [&[u8]; 3] = [b"failover-end", b"failover-end-for-timeout", b"fix-slave-config"];
 
 pub(crate) fn is_sentinel_channel(channel: &[u8]) -> bool {
-    matches!(channel, [b'+' | b'-', ..]) && CHANNELS.split(' ').any(|known| known.as_bytes() == channel)
+    match channel {
+        [b'+' | b'-', ..] => CHANNELS.split(' ').any(|known| known.as_bytes() == channel),
+        _ => WITHOUT_SIGN.contains(&channel),
+    }
 }
 
 pub(crate) fn matches_sentinel_channel(pattern: &Glob) -> bool {

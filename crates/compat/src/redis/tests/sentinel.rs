@@ -130,3 +130,30 @@ async fn a_listener_without_a_token_hears_nothing_of_keys_and_must_reconnect_to_
         assert_eq!([stranger.ask("AUTH right").await, stranger.answer().await], ["+OK", "closed"]);
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn one_command_without_a_token_may_have_as_many_topics_as_a_connection() {
+    let node = secured();
+    let subscribe = |count| format!("PSUBSCRIBE{}", " +sdown".repeat(count));
+    assert_eq!(node.connect().ask(&subscribe(64)).await, "*3 psubscribe +sdown :1");
+    assert!(node.connect().ask(&subscribe(65)).await.starts_with("-ERR Protocol error"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn lettuce_subscribes_to_its_thirteen_channels_without_a_token() {
+    const CHANNELS: &str = "+elected-leader +reset-master +switch-master +slave +sdown -sdown fix-slave-config +convert-to-slave \
+        +role-change failover-end failover-end-for-timeout +sentinel -odown";
+    let node = secured();
+    let (mut lettuce, mut program) = (node.connect(), node.connect());
+    lettuce.send(&format!("SUBSCRIBE {CHANNELS}")).await;
+    for (count, channel) in (1..).zip(CHANNELS.split(' ')) {
+        assert_eq!(lettuce.answer().await, format!("*3 subscribe {channel} :{count}"));
+    }
+
+    // A name without a sign is still a channel like any other for programs, and Lettuce doesn't hear their messages.
+    program.ask("AUTH right; SUBSCRIBE failover-end").await;
+    node.connect().ask("AUTH right; PUBLISH failover-end secret").await;
+    assert_eq!(program.answer().await, "*3 message failover-end secret");
+    show(&node, at("b:2"));
+    assert_eq!(lettuce.answer().await, "*3 message +sdown master m a 1");
+}
