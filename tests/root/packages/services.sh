@@ -1,5 +1,5 @@
 # shellcheck shell=bash source-path=SCRIPTDIR
-# Runs docs/secure-cluster.md. Each server has a systemd and a network of its own, and nsenter takes the place of ssh.
+# Runs docs/secure-cluster.md, and restores its cluster. Each server has a systemd and a network of its own, and nsenter takes the place of ssh.
 # shellcheck disable=SC2029
 # shellcheck source=common.sh
 source "$REPO/tests/root/packages/common.sh"
@@ -52,19 +52,23 @@ fi
 ip link set lo up
 ip link add servers address 02:00:00:00:00:01 up type bridge
 ip address add 10.6.0.100/24 dev servers
-for number in 1 2 3 4; do echo "10.6.0.$number db$number"; done >"$SANDBOX/hosts"
+for number in 1 2 3 4 5; do echo "10.6.0.$number db$number"; done >"$SANDBOX/hosts"
 mount --bind "$SANDBOX/hosts" /etc/hosts
-for number in 1 2 3 4; do boot "$number"; done
+for number in 1 2 3 4 5; do boot "$number"; done
 
 mkdir "$SANDBOX/own"
 cd "$SANDBOX/own" || exit
 ln -s "$PACKAGES"/*_amd64.deb .
 dpkg-deb --extract ./*.deb ../installed
 export PATH=$SANDBOX/installed/usr/bin:$PATH XDG_CONFIG_HOME=$SANDBOX/config
+# The unit's limit covers the default connections of all protocols, and the 256 files that doctor wants beside them.
+(($(kunci config show | awk '/_connections_max / { sum += $2 } END { print sum }') + 256 <= files))
 
 # The service must be able to read its files whatever the operator's umask.
 umask 077
 page "Set it up" "$manual"
+# The nodes hear of each other with a delay.
+eventually kunci doctor --endpoints db1:7400 --ca ca.pem --access-token-file admin.token
 page "Check it" "$manual"
 is "$(ssh db1 "stat -c '%U:%G %a' /etc/kunci{,/node.key,/node.token} /var/lib/kunci" | xargs)" \
     "root:root 755 root:kunci 640 root:kunci 640 kunci:kunci 700"
@@ -73,10 +77,13 @@ is "$(for host in db{1,2,3}; do ssh "$host" 'systemctl is-enabled kunci; ls /etc
 kunci acquire kept --owner me --ttl 30m
 
 shows_its_file() { openssl s_client -connect "$1:7400" </dev/null 2>/dev/null | openssl x509 | cmp - "$1/node.pem"; }
+# A reload takes the place of the page's wait for the nodes' timers.
+sleep() {
+    [[ $1 == 15 ]] || { command sleep "$1" && return; }
+    for host in db{1,2,3}; do ssh "$host" systemctl reload kunci && eventually shows_its_file "$host"; done
+}
 page "Renew the certificates" "$manual"
-for host in db{1,2,3}; do eventually shows_its_file "$host"; done
 page "Change the authority" "$manual"
-for host in db{1,2,3}; do eventually shows_its_file "$host"; done
 eventually kunci doctor
 
 # The page shows the first server's commands.
@@ -87,9 +94,18 @@ done
 page "Turn on client certificates" "$manual"
 
 ssh db3 systemctl stop kunci
-scp ./*.deb db4:
-ssh db4 apt-get install --yes ./*.deb
+for host in db4 db5; do scp ./*.deb "$host:" && ssh "$host" apt-get install --yes ./*.deb; done
 eventually kunci ls
 page "Replace a node" "$manual"
 kunci cluster status | grep '^4 .* three .* db4:7400'
 is_held kept
+
+before=$(token)
+ssh db1 systemctl stop kunci
+ssh db4 'systemctl stop kunci && rm -r /var/lib/kunci'
+rm -r db4
+page "Restore a secured cluster" docs/lost-quorum.md
+page "Add the other members" docs/lost-quorum.md
+export KUNCI_ENDPOINTS=db5:7400
+eventually kunci open --all
+(($(token) > before))

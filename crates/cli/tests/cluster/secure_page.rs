@@ -76,6 +76,8 @@ fn later_commands_copy_to_where_each_node_is_installed() {
     printed("cert cluster kunci --systemd");
 
     assert!(run_in(directory.path(), "cert node 1 --replace").stderr.contains(to_service));
+    // A new node needs all its files, and one that has them keeps its settings.
+    assert!(printed("cert add b --id 2").contains("g+r *) | ssh $host sudo tar -xmC /etc/kunci; done"));
     assert!(printed("cert add b --id 2").contains(to_service));
     let settings = fs::read_to_string(directory.path().join("b/kunci.toml")).unwrap();
     assert!(

@@ -229,9 +229,7 @@ pub(super) fn settings(host: &str, port: u16, installation: Installation) -> Str
                 "Paths are relative to the working directory. Start the node with: kunci server --config {file}"
             )
         }
-        Installation::Systemd => {
-            format!("The settings of kunci.service on {host}, which reads them from {file}.")
-        }
+        Installation::Systemd => format!("The settings of kunci.service, which reads them from {file}."),
     };
     format!(
         r#"# {heading}
