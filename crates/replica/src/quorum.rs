@@ -84,6 +84,7 @@ impl Quorum {
             Arc::clone(&parts.member_health),
             abstention.clone(),
             on_report,
+            Arc::clone(&parts.machine.missed),
         );
 
         let (reads, waiting_reads) = mpsc::unbounded_channel();

@@ -4,6 +4,7 @@ pub(crate) mod access_in_force;
 pub(crate) mod events;
 mod frozen_states;
 pub(crate) mod holders;
+pub(crate) mod missed_entries;
 pub(crate) mod observer;
 pub(crate) mod own_entries;
 pub(crate) mod pending_calls;
@@ -17,6 +18,7 @@ use crate::raft_types::{
 use crate::state_machine::access_in_force::AccessInForce;
 use crate::state_machine::events::Events;
 use crate::state_machine::holders::Holders;
+use crate::state_machine::missed_entries::MissedEntries;
 use crate::state_machine::observer::{ObservedContent, ObservedEntry, Observer};
 use crate::state_machine::own_entries::{AppliedHere, OwnEntries};
 use crate::state_machine::pending_calls::PendingCalls;
@@ -50,6 +52,7 @@ pub(crate) struct Machine {
     pub(crate) holders: Holders,
     pub(crate) observer: Option<Arc<dyn Observer>>,
     pub(crate) measures: Arc<Measures>,
+    pub(crate) missed: Arc<MissedEntries>,
     /// The access rules. They are updated before the replies of the entry that changes them are given.
     pub(crate) access: watch::Sender<AccessInForce>,
     /// The view of the federation, updated as the access rules are.
@@ -207,7 +210,7 @@ impl Machine {
         drop(state);
         let (ended, is_new) =
             (kunci_process::now(), index.get() > self.log_end_at_start.load(Ordering::Relaxed));
-        if is_new {
+        if is_new && !self.missed.contains(index) {
             self.measures.apply.record_time(ended.saturating_duration_since(began));
             self.measures.applied(&applied, bytes.0.len());
         }
@@ -345,6 +348,7 @@ impl StateMachine {
             holders: Holders::default(),
             observer,
             measures: Arc::default(),
+            missed: Arc::default(),
             access,
             federation,
             log_end_at_start: AtomicU64::new(0),

@@ -1,5 +1,6 @@
 //! Tests `docs/metrics.md` and one node's metrics. Those of a cluster under load are in `tests/root/system/cluster/metrics.rs`.
 
+use kunci_harness::http_node::cluster::{replace, three};
 use kunci_harness::http_node::{Node, until};
 use kunci_harness::virtual_time;
 use kunci_server::metrics::page;
@@ -88,6 +89,31 @@ async fn a_restart_counts_nothing_twice() {
     assert!(node.get("/metrics").await.text.contains(&format!("{granted} 0\n")));
     assert_eq!(node.acquire("d", "w").await.status, 200);
     assert!(node.get("/metrics").await.text.contains(&format!("{granted} 1\n")));
+}
+
+/// Otherwise `kunci doctor` and the alerts would report old expiries as new ones.
+#[virtual_time::test]
+async fn a_new_member_counts_only_what_happens_after_it_has_joined() {
+    let [first, _second, third] = three().await;
+    let expire = async |name: &str, node: &Node| {
+        let asked = json!({"clientId": "w", "leaseDurationMs": 1_000});
+        assert_eq!(first.post(&format!("/locks/{name}/acquire"), asked).await.status, 200);
+        until("it has expired", async || first.get(&format!("/locks/{name}")).await.body["held"] == false)
+            .await;
+        let revision = first.get("/cluster").await.body["revision"].as_u64();
+        until("the node knows it", async || node.get("/cluster").await.body["revision"].as_u64() >= revision)
+            .await;
+        let shown = node.get("/metrics").await.text;
+        shown
+            .lines()
+            .find_map(|line| line.strip_prefix("kunci_events_total{kind=\"expired\"} ")?.parse::<u64>().ok())
+    };
+    assert_eq!(expire("a", &third).await, Some(1));
+    assert_eq!(expire("b", &third).await, Some(2));
+
+    let fourth = replace(&first, &third).await;
+
+    assert_eq!(expire("c", &fourth).await, Some(1));
 }
 
 #[virtual_time::test]

@@ -61,6 +61,7 @@ impl Priority {
     pub(super) async fn receive_entries(&self, source: NodeId, mut frames: Frames) -> io::Result<()> {
         let index = self.parts.machine.answered(|_| ()).position.index;
         send(&mut frames, &Frame::holding(FROM, &index)?).await?;
+        let (missed, mut has_caught_up) = (&self.parts.machine.missed, false);
         flush(&mut frames).await?;
         self.signals().source = Some(source);
         let mut restore = Restore::default();
@@ -69,6 +70,9 @@ impl Priority {
             match frame.kind {
                 ENTRY => {
                     let (index, entry): IndexedEntry = frame.value()?;
+                    if !has_caught_up {
+                        missed.note_catching_up(index);
+                    }
                     self.history.follow(index, entry)?;
                 }
                 CHUNK => restore.chunk(&frame.body).map_err(io::Error::other)?,
@@ -77,10 +81,12 @@ impl Priority {
                     let checked = work(self.parts.snapshots.files(), async {
                         whole.finish().map_err(io::Error::other)
                     });
-                    self.history.replace(frame.value()?, checked.await?)?;
+                    let index = frame.value()?;
+                    self.history.replace(index, checked.await?)?;
+                    missed.note_catching_up(index);
                     tracing::info!(from = source.get(), "took over the state of another node");
                 }
-                IN_SYNC => self.signals().is_in_sync = true,
+                IN_SYNC => (self.signals().is_in_sync, has_caught_up) = (true, true),
                 other => {
                     return Err(io::Error::other(format!("a frame of kind {other} isn't expected here")));
                 }

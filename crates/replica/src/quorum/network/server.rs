@@ -13,6 +13,7 @@ use crate::members::member_report::{MemberReport, MemberReports};
 use crate::quorum::Raft;
 use crate::quorum::abstention::Abstention;
 use crate::quorum::succession::Succession;
+use crate::state_machine::missed_entries::MissedEntries;
 use crate::storage::snapshot_store::SnapshotStore;
 use kunci_transport::{Dialer, Incoming, Purpose, Roster};
 use kunci_types::NodeId;
@@ -31,6 +32,7 @@ pub(crate) struct RaftServer {
     pub(super) succession: Succession,
     pub(super) abstention: Abstention,
     pub(super) on_report: OnReport,
+    pub(super) missed: Arc<MissedEntries>,
     /// The snapshot that is being received. The node has only one, however many connections there are.
     pub(super) half_received: PartialSnapshot,
 }
@@ -43,10 +45,11 @@ impl RaftServer {
         health: Arc<MemberHealth>,
         abstention: Abstention,
         on_report: OnReport,
+        missed: Arc<MissedEntries>,
     ) -> Self {
         let (roster, half_received) = (dialer.roster().clone(), PartialSnapshot::default());
         let succession = Succession::new(raft.clone(), dialer, abstention.clone(), health);
-        Self { raft, snapshots, roster, succession, abstention, on_report, half_received }
+        Self { raft, snapshots, roster, succession, abstention, on_report, missed, half_received }
     }
 }
 

@@ -12,7 +12,7 @@ use crate::raft_types::encoding::{Encode as _, Encoded};
 use futures::{StreamExt, stream};
 use kunci_process::timeout;
 use kunci_transport::{BODY_BYTES_MAX, Frame, FrameWriter, Frames, PeerConnection};
-use kunci_types::NodeId;
+use kunci_types::{LogIndex, NodeId};
 use openraft::errors::Fatal;
 use openraft::raft::{AppendEntriesRequest, AppendResult};
 use std::collections::VecDeque;
@@ -57,6 +57,9 @@ pub(super) async fn serve(
                     Err(what) => return refuse(&mut writer, what).await,
                 };
                 host.roster.heard_from(from);
+                if let Some(committed) = request.leader_commit {
+                    host.missed.note_leader(LogIndex::new(committed.index), kunci_process::now());
+                }
                 under_way.add(number, frame.body.len());
                 // The channel can't be full: it has room for the most requests that may be in flight.
                 if to_raft.try_send(request).is_err() {

@@ -84,6 +84,7 @@ impl Node {
             Arc::default(),
             Abstention::default(),
             on_report,
+            Arc::default(),
         );
         let host = RaftServer { half_received, ..host };
         let (incoming, taken) = mpsc::channel(16);
