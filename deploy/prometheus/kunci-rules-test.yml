@@ -53,6 +53,24 @@ tests:
       - { alertname: KunciNoLeader, eval_time: 11s, exp_alerts: [] }
       - { alertname: KunciNoLeader, eval_time: 60s, exp_alerts: [] }
 
+  - name: one node is cut off, and later every resource is closed
+    interval: 1s
+    input_series:
+      - { series: 'kunci_granting{job="kunci", instance="a"}', values: "0x60" }
+      - { series: 'kunci_not_granting{job="kunci", instance="a", reason="no_quorum"}', values: "1x24 0x35" }
+      - { series: 'kunci_granting{job="kunci", instance="b"}', values: "1x29 0x30" }
+      - { series: 'kunci_not_granting{job="kunci", instance="b", reason="closed"}', values: "0x29 1x30" }
+    alert_rule_test:
+      - { alertname: KunciNotGranting, eval_time: 20s, exp_alerts: [] }
+      - { alertname: KunciNotGranting, eval_time: 39s, exp_alerts: [] }
+      - alertname: KunciNotGranting
+        eval_time: 40s
+        exp_alerts:
+          - exp_labels: { job: kunci, reason: closed, severity: critical }
+            exp_annotations:
+              summary: "kunci grants no lock: closed"
+              runbook: docs/on-call.md#kuncinotgranting
+
   - name: two of three are gone
     interval: 1s
     input_series:

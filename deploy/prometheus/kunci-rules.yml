@@ -46,6 +46,16 @@ groups:
           summary: "Prometheus doesn't find {{ $value }} of the members of {{ $labels.job }}: a pod may be Pending"
           runbook: docs/on-call.md#kuncinodedown
 
+      - alert: KunciNotGranting
+        # The nodes' own verdict. One node that is cut off doesn't speak for a cluster whose other nodes grant.
+        expr: max by (job, reason) (kunci_not_granting) == 1 and on (job) max by (job) (kunci_granting) == 0
+        for: 10s
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.job }} grants no lock: {{ $labels.reason }}"
+          runbook: docs/on-call.md#kuncinotgranting
+
       - alert: KunciLeaderFlapping
         # Each node counts only what it saw, so one that was down has a lower count.
         expr: max by (job) (increase(kunci_leader_changes_total[10m])) > 3
@@ -168,6 +178,14 @@ groups:
         annotations:
           summary: "the certificate of {{ $labels.instance }} of {{ $labels.job }} for its {{ $labels.for }} expires in {{ $value | humanizeDuration }}"
           runbook: docs/on-call.md#kuncicertificateending
+
+      - alert: KunciAccessTokenEnding
+        expr: min by (job) (kunci_access_token_ends_seconds) < 14 * 86400
+        labels:
+          severity: warning
+        annotations:
+          summary: "an access token of {{ $labels.job }} ends in {{ $value | humanizeDuration }}"
+          runbook: docs/on-call.md#kunciaccesstokenending
 
       - alert: KunciBackupOld
         # A nightly backup may be two hours late. A cluster younger than this limit hasn't missed a backup yet.

@@ -81,6 +81,20 @@ tests:
               summary: "the certificate of a of kunci for its clients expires in 13d 23h 0m 0s"
               runbook: docs/on-call.md#kuncicertificateending
 
+  - name: an access token ends
+    interval: 1h
+    input_series:
+      - { series: 'kunci_access_token_ends_seconds{job="kunci", instance="a"}', values: "1216800-3600x4" }
+    alert_rule_test:
+      - { alertname: KunciAccessTokenEnding, eval_time: 1h, exp_alerts: [] }
+      - alertname: KunciAccessTokenEnding
+        eval_time: 3h
+        exp_alerts:
+          - exp_labels: { job: kunci, severity: warning }
+            exp_annotations:
+              summary: "an access token of kunci ends in 13d 23h 0m 0s"
+              runbook: docs/on-call.md#kunciaccesstokenending
+
   - name: backups stop, after one by each of two leaders and a restart
     interval: 5m
     input_series:

@@ -7,7 +7,7 @@ import { Help } from "./parts/keys";
 import { plain } from "./parts/words";
 import { Empty, Foreign } from "./parts/text";
 import { View } from "./parts/view";
-import { silentMs, OLD_MS, cluster, denied } from "./state/cluster";
+import { silentMs, OLD_MS, denied, outage } from "./state/cluster";
 import { route, type Route } from "./state/route";
 import { CellsView } from "./views/cells";
 import { ClusterView } from "./views/cluster";
@@ -24,11 +24,11 @@ import { SessionsView } from "./views/sessions";
 export function App() {
   const at = route.value;
   const silent = silentMs.value > OLD_MS;
-  const leaderless = cluster.value.answer?.body.leader === null;
+  const isOut = outage.value !== null;
   const needsLogin = denied.value?.isUnauthenticated;
   useEffect(() => {
-    document.title = `${silent ? "✕ " : leaderless ? "! " : ""}${title(at)} · kunci`;
-  }, [at, silent, leaderless]);
+    document.title = `${silent ? "✕ " : isOut ? "! " : ""}${title(at)} · kunci`;
+  }, [at, silent, isOut]);
   return (
     <div class={silent ? "page old" : "page"}>
       <TopBar />

@@ -129,3 +129,32 @@ test("on a phone the login and the head of the page fit", async ({ page, closed 
   await expectFitsPhone(page, "cluster");
   await screens(page, "phone-session");
 });
+
+test("without a quorum a login shows the state and the token's end, and becomes a session when the quorum is back", async ({ page }) => {
+  const cluster = await Cluster.start();
+  try {
+    const token = await (await Access.require(cluster)).caller("ada", ["viewer"], 86_400_000);
+    const asked = () => fetch(`${cluster.url(0)}/cluster`, { headers: { authorization: `Bearer ${token}` } });
+    await expect.poll(async () => (await asked()).status).toBe(200);
+    for (const node of [1, 2]) cluster.signal(node, "SIGSTOP");
+    await page.goto(`${cluster.url(0)}/`);
+    await expect(page.locator(".state:not(.good)")).toHaveText("state unknown");
+    await field(page).fill(token.replace(/.{4}$/, "AAAA"));
+    await page.keyboard.press("Enter");
+    await expect(page.getByRole("alert")).toContainText("doesn't accept this access token");
+
+    await field(page).fill(token);
+    await page.keyboard.press("Enter");
+    await expect(page.locator(".banner [data-level=bad]")).toContainText("No leader");
+    await expect(page.locator(".banner")).toContainText("an access token ends in 23 hours");
+    await expect(page.locator("tr[data-healthy=false]")).toHaveCount(2);
+    await screens(page, "login-without-quorum");
+
+    for (const node of [1, 2]) cluster.signal(node, "SIGCONT");
+    await expect(page.getByRole("button", { name: "Log out" })).toBeVisible();
+    await expect(page.locator(".banner")).not.toContainText("A login needs a leader");
+    await page.close();
+  } finally {
+    await cluster.stop();
+  }
+});

@@ -78,6 +78,22 @@ test("without a quorum the page says that nobody leads, and that what it shows i
   await screens(page, "no-leader");
 });
 
+test("a cluster with a leader that grants no lock is red, and the first line says why", async ({ page, own }) => {
+  const first = page.locator(".banner p").first();
+  await own.acquire("only", "worker-1");
+  await page.goto(`${own.url(1)}/`);
+  await own.call("PUT", "/closures/all", { prefix: "", reason: "<b>move</b>" });
+  await expect(first).toHaveText("No lock is granted: every resource is closed until it is opened (<b>move</b>).");
+  await expect(first).toHaveAttribute("data-level", "bad");
+  await expect(page.locator(".state.bad")).toHaveText("not granting");
+  await screens(page, "not-granting");
+
+  await own.call("DELETE", "/closures/all");
+  await expect(page.locator("[data-state=live]")).toBeVisible();
+  await own.call("PUT", "/policy", { replaces: 0, policy: { stateBytesMax: 1_000 } });
+  await expect(first).toContainText("No lock is granted: the policy's limit stateBytesMax");
+});
+
 test("a queue that fills and a holder that is stopped are seen, and the next one gets the lock", async ({ page, own }) => {
   await page.goto(`${own.url(0)}/#/hot`);
   const command = ["exec", "jobs/nightly", "--ttl", "6s", "--owner", "worker-stopped", "--", "sleep", "120"];

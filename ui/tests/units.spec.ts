@@ -6,7 +6,7 @@ import { parse, series } from "../src/metrics/text";
 import { quantileOf } from "../src/metrics/history";
 import { duration, plain, quoted, seconds, short } from "../src/parts/words";
 import { isAfter, Pages } from "../src/state/pages";
-import { service } from "../src/state/service";
+import { headlines, service } from "../src/state/service";
 
 function answer(names: string[], next?: string): Answer<ListBody> {
   const locks = names.map((resource) => ({ resource, held: true, queueLength: 0 }));
@@ -83,4 +83,11 @@ test("the first line says what the nodes that are up mean for locks", () => {
   expect(said("+").text).toContain("a single node");
   // Who doesn't vote doesn't count.
   expect(service({ agreement: "quorum", nodes: [...nodes("+++"), ...nodes("-", "learner")] }).level).toBe("good");
+});
+
+test("a reason of a later release is shown, and a cell without a verdict is judged by its leader", () => {
+  const body = { agreement: "quorum", nodes: [], leader: 1, warnings: [] };
+  const verdict = { granting: false, reasons: [{ code: "new", message: "any words" }], warnings: [] };
+  expect(headlines({ ...body, verdict })).toMatchObject([{ level: "bad", text: "No lock is granted: any words." }]);
+  expect(headlines({ ...body, leader: null }, "No leader.")).toMatchObject([{ level: "bad", text: "No leader." }]);
 });

@@ -1,6 +1,7 @@
 //! The response to `GET /cluster`: the cluster, and what has recently happened at the node that answers.
 
 use crate::cluster::ClusterBody;
+use crate::verdict::VerdictBody;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -12,6 +13,10 @@ pub struct ClusterStatusBody {
     /// The cluster and its members.
     #[serde(flatten)]
     pub cluster: ClusterBody,
+    /// Whether locks are granted. Left out by release 0.3.0 and earlier ones.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub verdict: Option<VerdictBody>,
     /// Left out by a node of no cluster, and by earlier releases.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
@@ -26,9 +31,20 @@ pub struct ClusterStatusBody {
 }
 
 impl ClusterStatusBody {
-    /// A status that names no authorities.
+    /// A status that has no verdict, and names no authorities.
     pub fn new(cluster: ClusterBody, recent: Option<RecentBody>) -> Self {
-        Self { cluster, recent, peer_authorities: Vec::new(), own_peer_authorities: Vec::new() }
+        Self {
+            cluster,
+            verdict: None,
+            recent,
+            peer_authorities: Vec::new(),
+            own_peer_authorities: Vec::new(),
+        }
+    }
+
+    /// The node's verdict, or what can be told without one from the answer of an earlier release.
+    pub fn verdict(&self) -> VerdictBody {
+        self.verdict.clone().unwrap_or_else(|| VerdictBody::of_earlier_release(&self.cluster))
     }
 }
 

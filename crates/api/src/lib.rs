@@ -42,6 +42,7 @@ mod session_view;
 mod terraform;
 mod token_floor;
 mod transfer;
+mod verdict;
 mod view;
 
 pub use access::{
@@ -108,6 +109,7 @@ pub use session_view::{ListedSessionBody, SessionLeaseBody, SessionStatusBody, S
 pub use terraform::{TerraformLock, TerraformUnlock};
 pub use token_floor::{TOKEN_FLOOR_MAX, TokenFloorBody, TokenFloorRequest};
 pub use transfer::{LeaseTransferRequest, TransferArguments};
+pub use verdict::{NoticeBody, VerdictBody, VerdictReason, VerdictWarning};
 pub use view::{
     AnyHolderBody, AnyStatusBody, HOLDERS_SHOWN_MAX, HolderBody, ListBody, ListedBody, OriginBody, QueueBody,
     StatusBody, WITHOUT_END_MS, WaiterBody,

@@ -3,3 +3,4 @@
 pub(crate) mod duration;
 pub(crate) mod kinds;
 pub(crate) mod names;
+pub(crate) mod verdict;

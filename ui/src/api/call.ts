@@ -46,6 +46,13 @@ export class Unanswered extends Error {
 /** The node holds a call for about a second while a leader is elected. */
 const WITHIN_MS = 4_000;
 
+/** An access token that takes the place of a session while the cluster can't begin one. Only this variable has it. */
+let bearer: Record<string, string> = {};
+
+export function sendWithEveryCall(token: string | null): void {
+  bearer = token === null ? {} : { authorization: `Bearer ${token}` };
+}
+
 export function lockPath(resource: string, rest = ""): string {
   return `locks/${encodeURIComponent(resource)}${rest}`;
 }
@@ -77,7 +84,7 @@ async function ask(path: string, init: RequestInit, signal?: AbortSignal) {
   const sentAt = performance.now();
   const late = AbortSignal.timeout(WITHIN_MS);
   const ends = signal ? AbortSignal.any([signal, late]) : late;
-  const asked = fetch(`./${path}`, { ...init, cache: "no-store", credentials: "same-origin", signal: ends });
+  const asked = fetch(`./${path}`, { ...init, headers: { ...bearer, ...init.headers }, cache: "no-store", credentials: "same-origin", signal: ends });
   return { response: await finished(asked), sentAt };
 }
 

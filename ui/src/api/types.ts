@@ -156,7 +156,22 @@ export interface ClusterNode {
   appliedIndex: number;
 }
 
+/** One reason or warning of a verdict. A later release may add codes. */
+export interface Notice {
+  code: string;
+  message: string;
+}
+
+/** Whether the cluster grants locks, as far as the node knows. */
+export interface Verdict {
+  granting: boolean;
+  reasons: Notice[];
+  warnings: Notice[];
+}
+
 export interface ClusterBody {
+  /** Left out by a cell of release 0.3.0 or an earlier one. */
+  verdict?: Verdict;
   clusterId: string | null;
   agreement: string;
   leader: number | null;

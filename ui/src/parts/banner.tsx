@@ -1,15 +1,21 @@
 // The banner above every view, which says whether locks are served and lists warnings.
 import { dashboardOf, findings, others } from "../state/cluster";
+import { awaitsSession } from "../state/session";
 
 export function Banner() {
   return (
     <div class="banner" aria-live="polite">
       {findings.value.map((finding, index) => (
-        <p class={finding.level} key={finding.text.replaceAll(/\d+/g, "")} data-level={finding.level}>
+        <p class={finding.level} key={`${index} ${finding.text.replaceAll(/\d+/g, "")}`} data-level={finding.level}>
           {finding.text}
-          {index === 0 && finding.level === "bad" && <Elsewhere />}
+          {finding.isOfThisNode && <Elsewhere />}
         </p>
       ))}
+      {awaitsSession.value && (
+        <p class="warn" data-level="warn">
+          A login needs a leader, so yours lasts only until you reload this page. It is completed as soon as a node leads.
+        </p>
+      )}
     </div>
   );
 }

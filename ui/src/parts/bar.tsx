@@ -1,6 +1,6 @@
 // The top bar: the menu, the state of this node, and the logged-in user.
 import { ownCell } from "../state/cells";
-import { cluster, denied, OLD_MS, silentMs } from "../state/cluster";
+import { cluster, denied, OLD_MS, outage, silentMs } from "../state/cluster";
 import { route } from "../state/route";
 import { logOut, who } from "../state/session";
 import { choose, theme, type Theme } from "../state/theme";
@@ -46,8 +46,8 @@ function Here() {
   const { answer } = cluster.value;
   const body = answer?.body;
   const silent = silentMs.value > OLD_MS;
-  const leaderless = body !== undefined && body.leader === null;
-  const state = silent ? "no answer" : leaderless ? "no leader" : body || denied.value ? "live" : "connecting…";
+  const unknown = denied.value ? "state unknown" : "connecting…";
+  const state = silent ? "no answer" : (outage.value ?? (body ? "live" : unknown));
   return (
     <span class="here">
       {body?.clusterId && (
@@ -56,7 +56,7 @@ function Here() {
         </span>
       )}
       {body && <span>{body.nodeId === null ? "no cluster" : `node ${body.nodeId} of ${body.nodes.length}`}</span>}
-      <span class={`state ${silent || leaderless ? "bad" : state === "live" ? "good" : ""}`} data-state={state}>
+      <span class={`state ${silent || outage.value ? "bad" : state === "live" ? "good" : ""}`} data-state={state}>
         {state}
         {silent && body && ` for ${duration(silentMs.value)}`}
       </span>

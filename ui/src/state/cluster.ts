@@ -6,7 +6,7 @@ import { cellLabel, plain } from "../parts/words";
 import { failedCells, federation, noteOwnCell, ownCell } from "./cells";
 import { now } from "./clock";
 import { poll, type Polled } from "./poll";
-import { isBestEffort, service, type Finding } from "./service";
+import { headlines, isBestEffort, isLeaderless, verdictOf, warnings, type Finding } from "./service";
 
 const EVERY_MS = 1_000;
 /** What is older than this is called old. */
@@ -20,8 +20,15 @@ export const leaderChange = signal<{ from: number | null; to: number | null; at:
 const leaderlessSince = signal<number | null>(null);
 const begun = performance.now();
 
+let polling: { again: () => void } | undefined;
+
+/** Asks at once, and not only after the long pause that follows a denial. */
+export function askAgain(): void {
+  polling?.again();
+}
+
 export function start(): void {
-  poll<ClusterBody>(
+  polling = poll<ClusterBody>(
     (ends) => get<ClusterBody>("cluster", ends),
     EVERY_MS,
     (told) => {
@@ -56,6 +63,14 @@ export const denied = computed<Refusal | null>(() => {
 /** For how long this node hasn't answered, in ms. */
 export const silentMs = computed(() => (denied.value ? 0 : now.value - (cluster.value.answer?.sentAt ?? begun)));
 
+/** A word or two for why no lock is granted; null while locks are granted, or nothing is known. */
+export const outage = computed<string | null>(() => {
+  const body = cluster.value.answer?.body;
+  if (!body) return null;
+  const { granting, reasons } = verdictOf(body);
+  return granting ? null : reasons.some(isLeaderless) ? "no leader" : "not granting";
+});
+
 /** Whether locks are served and how much more may fail, then what else there is to look at. Empty until this node answers. */
 export const findings = computed<Finding[]>(() => {
   const { answer, error } = cluster.value;
@@ -63,7 +78,7 @@ export const findings = computed<Finding[]>(() => {
   if (silentMs.value > OLD_MS && (error || answer)) {
     const seconds = Math.floor(silentMs.value / 1000);
     const old = answer ? ` What you see is ${seconds} s old.` : "";
-    found.push({ level: "bad", text: `This node doesn't answer.${old}` });
+    found.push({ level: "bad", text: `This node doesn't answer.${old}`, isOfThisNode: true });
     return found;
   }
   if (denied.value && !denied.value.isUnauthenticated) {
@@ -71,25 +86,13 @@ export const findings = computed<Finding[]>(() => {
   }
   if (!answer) return found;
   const body = answer.body;
-  if (body.nodeId === null) {
-    found.push({ level: "warn", text: "This node belongs to no cluster yet: `kunci cluster init` forms one with it." });
-    return found;
-  }
-  if (body.leader === null) {
-    const since = Math.max(0, Math.floor((now.value - (leaderlessSince.value ?? now.value)) / 1000));
-    const text = `No leader for ${since} s, as far as this node knows: locks can't be read, granted or renewed here.`;
-    found.push({ level: "bad", text });
-  } else {
-    found.push(service(body));
-  }
+  const since = Math.max(0, Math.floor((now.value - (leaderlessSince.value ?? now.value)) / 1000));
+  found.push(...headlines(body, `No leader for ${since} s, as far as this node knows: locks can't be read, granted or renewed here.`));
   if (isBestEffort(body)) {
     const text = "Best effort: this cluster serves without a quorum, so a lock may get two holders when a node dies or the network splits.";
     found.push({ level: "warn", text });
   }
-  for (const text of body.warnings) {
-    // Said above, and louder.
-    if (text !== "this node knows no leader") found.push({ level: "warn", text });
-  }
+  found.push(...warnings(body));
   const cell = ownCell.value;
   if (cell === undefined) return found;
   return [...found.map((one) => ({ ...one, text: `In ${cellLabel(cell)}: ${one.text}` })), ...federationFindings()];

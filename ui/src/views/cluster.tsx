@@ -10,7 +10,7 @@ import { cluster, dashboardOf, leaderChange } from "../state/cluster";
 import { EVERY_MS } from "../state/locks";
 import { PAGE } from "../state/pages";
 import { usePoll, type Polled } from "../state/poll";
-import { service } from "../state/service";
+import { headlines, warnings } from "../state/service";
 import { ClusterPolicy } from "./cluster-policy";
 
 export function ClusterView() {
@@ -47,8 +47,7 @@ function Overview({ answer, error }: Polled<ClusterBody>) {
 
 /** The banner says this only of the page's own cell. */
 function Health({ body }: { body: ClusterBody }) {
-  const first = body.leader === null ? { level: "bad", text: "This cell has no leader." } : service(body);
-  return [first, ...body.warnings.map((text) => ({ level: "warn", text }))].map(({ level, text }) => (
+  return [...headlines(body, "This cell has no leader."), ...warnings(body)].map(({ level, text }) => (
     <p key={text} class={`note ${level}`}>
       {text}
     </p>

@@ -16,15 +16,15 @@ use crate::output::Output;
 use clap::Args;
 use finding::DoctorFinding;
 use futures::future::join_all;
-use kunci_api::{CellsBody, ClusterBody, ClusterStatusBody};
+use kunci_api::{CellsBody, ClusterStatusBody, VerdictReason};
 use kunci_client::unstable::Calls;
 use observe::{Depth, ObservedCluster};
 use serde::Serialize;
 
 const ABOUT: &str = "\
-The command reports errors that members have logged, alert rules whose conditions are met, and
-risks in zones, open files, swap, TTLs and queues. A node reports only what has happened since it
-started. docs/on-call.md explains each finding.
+If no lock is granted, the first line says why. The command then reports errors that members have
+logged, alert rules whose conditions are met, and risks in zones, open files, swap, TTLs and queues.
+A node reports only what has happened since it started. docs/on-call.md explains each finding.
 
 In a federation, the command checks every cell, the moves between cells, and whether a move has
 made a backup outdated.
@@ -55,7 +55,7 @@ pub(crate) async fn run(args: &DoctorArgs, output: &Output) -> Result<Exit, Fail
     let status = observe::status(&calls).await?;
     let cells = if calls.is_in_federation() { Some(federation::read(&calls).await) } else { None };
     let mut report = match &cells {
-        Some(Ok(all)) => check_cells(&target, &calls, all).await,
+        Some(Ok(all)) => check_cells(&target, &calls, &status, all).await,
         Some(Err(_)) | None => check_cluster(&target, &calls, status).await,
     };
     if let Some(Err(why)) = cells {
@@ -65,7 +65,12 @@ pub(crate) async fn run(args: &DoctorArgs, output: &Output) -> Result<Exit, Fail
     Ok(if report.findings.is_empty() { Exit::Done } else { Exit::Refused })
 }
 
-async fn check_cells(target: &Target, calls: &Calls, all: &CellsBody) -> ReportJson {
+async fn check_cells(
+    target: &Target,
+    calls: &Calls,
+    asked: &ClusterStatusBody,
+    all: &CellsBody,
+) -> ReportJson {
     let checks = all.cells.iter().filter(|cell| federation::is_serving(cell)).map(async |cell| {
         let calls = calls.in_cell(&cell.name);
         let report = match observe::status(&calls).await {
@@ -79,10 +84,15 @@ async fn check_cells(target: &Target, calls: &Calls, all: &CellsBody) -> ReportJ
     });
     let mut whole = ReportJson { findings: cells::findings(all), node_count: 0 };
     whole.findings.extend(cells::of_notes(&FederationReport::of(all.clone(), calls).await));
+    // The checks leave out a cell that doesn't serve, and that may be the asked node's.
+    let mut verdict = asked.verdict();
+    verdict.reasons.retain(|notice| notice.reason() == Some(VerdictReason::CellUnconfirmed));
+    whole.findings.extend(conditions::of_reasons(&verdict));
     for (cell, report) in join_all(checks).await {
         whole.findings.extend(report.findings.into_iter().map(|finding| finding.of_cell(cell)));
         whole.node_count += report.node_count;
     }
+    whole.findings.sort_by_key(|finding| finding.reason.is_none());
     whole
 }
 
@@ -92,25 +102,29 @@ async fn check_cluster(target: &Target, calls: &Calls, status: ClusterStatusBody
     ReportJson { findings: conditions::findings(&observed, Depth::Risks), node_count }
 }
 
-/// The cluster with a warning for every fault of any member, and the ids of the members that didn't answer.
-pub(super) async fn status_with_faults(ask: &AskArgs) -> Result<(ClusterBody, Vec<u64>), Failure> {
+/// The cluster with its verdict and a warning for every fault of any member, and the ids of the members that didn't answer.
+pub(super) async fn status_with_faults(ask: &AskArgs) -> Result<(ClusterStatusBody, Vec<u64>), Failure> {
     let (target, calls) = (ask.target()?, ask.reads()?);
     let observed = ObservedCluster::ask(&target, &calls, observe::status(&calls).await?, Depth::Faults).await;
     let mut findings = conditions::findings(&observed, Depth::Faults);
-    let ObservedCluster { mut status, nodes, .. } = observed;
+    let ObservedCluster { mut status, verdict, is_verdict_sent, nodes, .. } = observed;
     findings.retain(|finding| !status.warnings.contains(&finding.found));
     status.warnings.extend(findings.iter().map(DoctorFinding::line));
-    Ok((status, nodes.iter().filter(|node| node.unreached.is_some()).map(|node| node.id).collect()))
+    let mut body = ClusterStatusBody::new(status, None);
+    // An earlier release doesn't show every reason, so its answer can't prove that locks are granted.
+    body.verdict = (is_verdict_sent || !verdict.granting).then_some(verdict);
+    Ok((body, nodes.iter().filter(|node| node.unreached.is_some()).map(|node| node.id).collect()))
 }
 
 fn human_form(findings: &[DoctorFinding], node_count: usize) -> String {
     let nodes = if node_count == 1 { "1 node".to_owned() } else { format!("{node_count} nodes") };
-    let verdict = match findings.len() {
+    let summary = match findings.len() {
         0 => "nothing to do".to_owned(),
         1 => "1 finding".to_owned(),
         count => format!("{count} findings"),
     };
-    let paragraphs =
-        findings.iter().map(DoctorFinding::card).chain([format!("looked at {nodes}: {verdict}")]);
+    let (headlines, cards) =
+        (findings.iter().filter_map(DoctorFinding::headline), findings.iter().map(DoctorFinding::card));
+    let paragraphs = headlines.chain(cards).chain([format!("looked at {nodes}: {summary}")]);
     paragraphs.collect::<Vec<_>>().join("\n\n")
 }

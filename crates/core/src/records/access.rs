@@ -185,6 +185,14 @@ impl AccessState {
         self.tokens.into_iter().map(|(id, record)| (*id, &**record))
     }
 
+    /// The end, the id and the caller of each access token that has an end, in order of end. Browser sessions are left out.
+    pub fn issued_by_end(&self) -> impl Iterator<Item = (ClusterTime, AccessTokenId, &CallerName)> {
+        self.ends.into_iter().filter_map(|(&(end, id), ())| {
+            let record = self.token(id).filter(|record| record.kind == AccessTokenKind::Issued)?;
+            Some((end, id, &record.caller))
+        })
+    }
+
     pub fn token(&self, id: AccessTokenId) -> Option<&AccessTokenRecord> {
         self.tokens.get(&id).map(|record| &**record)
     }

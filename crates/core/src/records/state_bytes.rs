@@ -34,6 +34,8 @@ const ZNODE_BYTES: u64 = 512;
 /// How often a name may be stored: in the record, in its namespace's usage counter, and in an index key left by an earlier
 /// record.
 const NAME_COPIES: u64 = 3;
+/// An exclusive lease whose texts have the usual length: a request id, an owner, and the copies of a short name.
+pub(crate) const USUAL_LEASE_BYTES: u64 = TERMS_BYTES + RESOURCE_BYTES + OUTCOME_BYTES + 128;
 
 /// So many ended requests, which came from so many networks.
 pub(crate) fn of_outcomes(count: u64, networks: u64, feature_level: u32) -> u64 {

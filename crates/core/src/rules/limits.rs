@@ -7,12 +7,12 @@ use crate::records::outcome::NamespaceBucket;
 use crate::records::reply::OverLimit;
 use crate::records::request::LeaseTerms;
 use crate::records::session::{SESSION_LEASES_MAX, SESSION_WAITERS_MAX};
-use crate::records::state_bytes::{self, OUTCOME_BYTES};
+use crate::records::state_bytes::{self, OUTCOME_BYTES, USUAL_LEASE_BYTES};
 use crate::state::store::usage::{LockUsage, UsageOf};
 use crate::state::table::LockTable;
 use alloc::vec::Vec;
 use core::slice;
-use kunci_types::{Caller, CallerLimits, CallerName, ClientNetwork, Origin, ResourceName};
+use kunci_types::{Caller, CallerLimits, CallerName, ClientNetwork, LimitName, Origin, ResourceName};
 
 /// A cancel of an unknown request is remembered, in case its acquire arrives later. Such cancels may use `state_bytes_max`
 /// divided by this number. The share is small because they are rare in normal use, and cheap for a client to flood.
@@ -21,6 +21,16 @@ const STATE_PER_CANCELS: u64 = 64;
 const LEVEL_OF_TRANSFER_SHARE: u32 = 2;
 
 impl LockTable {
+    /// The limit that refuses a usual lease even to a namespace and a network that have none, and its value.
+    pub fn limit_without_room(&self) -> Option<(LimitName, u64)> {
+        let policy = &self.head.policy;
+        if self.store.index().usage.leases.total >= policy.leases_max {
+            return Some((LimitName::Leases, policy.leases_max));
+        }
+        let room = policy.state_bytes_max.saturating_sub(self.state_bytes());
+        (room < USUAL_LEASE_BYTES).then_some((LimitName::StateBytes, policy.state_bytes_max))
+    }
+
     pub(crate) fn check_room_for_lease(&self, caller: &Caller, terms: &LeaseTerms) -> Result<(), OverLimit> {
         self.check_room_in_session(terms)?;
         self.check_room_to_hold(terms.locks.resources(), caller.proven(), terms.source)?;

@@ -194,6 +194,13 @@ impl View<'_> {
         self.head.closures.iter().chain(ranges).map(|closure| closure.seen_at(self.now())).collect()
     }
 
+    /// Of the closures that cover all of `scope`, the one that ends last.
+    pub fn last_closure_over(&self, scope: &ResourceScope) -> Option<ClosureView> {
+        let covering = self.head.closures.iter().filter(|closure| closure.scope.covers(scope));
+        let last = covering.max_by_key(|closure| (closure.until.is_none(), closure.until))?;
+        Some(last.seen_at(self.now()))
+    }
+
     /// A resource as a list shows it.
     pub fn listed(&self, resource: &ResourceName) -> ListedResource {
         ListedResource { resource: resource.clone(), status: self.status(resource) }

@@ -88,7 +88,7 @@ impl MemberHealth {
         let reports = self.all_lately();
         let low =
             voters.iter().filter(|id| reports.get(*id).is_some_and(|report| report.storage_low)).count();
-        self.are_low.store((voters.len() - low) * 2 <= voters.len(), Ordering::Relaxed);
+        self.are_low.store(is_no_quorum_left(voters.len(), low), Ordering::Relaxed);
     }
 
     pub(crate) fn note_reports(&self, reports: MemberReports) {
@@ -100,6 +100,11 @@ impl MemberHealth {
     fn known(&self) -> MutexGuard<'_, HealthReports> {
         self.known.lock().unwrap_or_else(PoisonError::into_inner)
     }
+}
+
+/// Whether the voters that remain without `lacking` of them are no quorum.
+pub(crate) fn is_no_quorum_left(voters: usize, lacking: usize) -> bool {
+    (voters - lacking) * 2 <= voters
 }
 
 fn is_fresh(at: Instant) -> bool {

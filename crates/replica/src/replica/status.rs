@@ -1,6 +1,7 @@
 //! The status of a node, from its own knowledge.
 
 use crate::lead::Lead;
+use crate::members::member_health::is_no_quorum_left;
 use crate::members::member_report::MemberReport;
 use crate::members::membership::PendingChange;
 use crate::mode::ReplicationStatus;
@@ -39,6 +40,17 @@ pub struct NodeStatus {
     pub blocks_today: usize,
     /// The members, itself included.
     pub members: Vec<MemberStatus>,
+}
+
+impl NodeStatus {
+    /// Whether the leader refuses new acquires for lack of disk space, by the members' reports that this node has.
+    pub fn is_storage_low(&self) -> bool {
+        let voters = || self.members.iter().filter(|member| member.role != NodeRole::Learner);
+        let low = || voters().filter(|member| member.disk == Some(DiskState::Low));
+        let needs_quorum = self.replication == ReplicationMode::Quorum && low().next().is_some();
+        low().any(|member| Some(member.id) == self.leader)
+            || (needs_quorum && is_no_quorum_left(voters().count(), low().count()))
+    }
 }
 
 /// The numbers of leases, waiters and requests in a node's state.

@@ -3,19 +3,21 @@
 use super::answer::{Answer, ok};
 use super::connections::HttpConnections;
 use super::context::HandlerContext;
+use crate::certificates::Certificates;
 use crate::logged_errors::LOGGED_ERRORS;
 use crate::service::{CallSource, Stamped};
+use crate::wall_clock;
 use axum::extract::{Request, State};
 #[cfg(test)]
 use kunci_api::{AddBody, RaiseLevelBody, RemoveBody, ReplaceBody, TransferBody};
 use kunci_api::{
     AddRequest, ClusterBody, ClusterStatusBody, NodeBody, RaiseLevelRequest, RemoveRequest, ReplaceRequest,
-    TransferRequest,
+    TransferRequest, VerdictBody,
 };
 use kunci_replica::{Position, Removal};
 use kunci_types::NodeId;
 
-/// Show the cluster and its nodes as this node knows them, without asking a quorum.
+/// Show whether locks are granted, and the cluster and its nodes, as this node knows them. No quorum is asked.
 ///
 /// A node that belongs to no cluster yet lists only itself, with role `new` and id 0.
 #[cfg_attr(test, utoipa::path(
@@ -23,12 +25,27 @@ use kunci_types::NodeId;
     responses((status = 200, description = "What this node knows.", body = ClusterStatusBody))
 ))]
 pub(super) async fn cluster(State(shared): State<HttpConnections>, from: CallSource) -> Answer {
-    match shared.service.get() {
-        Some(service) => ok(service
-            .cluster(&from)
-            .map(|Stamped { body, position }| Stamped { body: with_own_state(body, &shared), position })),
-        None => ok(Ok(Stamped { body: of_no_cluster(&shared), position: Position::default() })),
-    }
+    let Some(service) = shared.service.get() else {
+        let mut body = ClusterStatusBody::new(of_no_cluster(&shared), None);
+        body.verdict = Some(VerdictBody::without_cluster());
+        return ok(Ok(Stamped { body, position: Position::default() }));
+    };
+    let Stamped { body: (cluster, verdict), position } =
+        service.cluster(&certificates_left_ms(&shared), &from)?;
+    let mut body = with_own_state(cluster, &shared);
+    body.verdict = Some(verdict);
+    ok(Ok(Stamped { body, position }))
+}
+
+/// For whom this node has certificates, and the time until each one ends.
+fn certificates_left_ms(shared: &HttpConnections) -> Vec<(&'static str, u64)> {
+    let ends = shared.certificates.get().map(Certificates::ends).unwrap_or_default();
+    let left_ms = |end: u64| end.saturating_mul(1_000).saturating_sub(wall_clock::now_ms());
+    ["clients", "members"]
+        .into_iter()
+        .zip(ends)
+        .filter_map(|(whom, end)| Some((whom, left_ms(end?))))
+        .collect()
 }
 
 fn with_own_state(cluster: ClusterBody, shared: &HttpConnections) -> ClusterStatusBody {

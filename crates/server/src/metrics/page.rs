@@ -27,7 +27,7 @@ How to add up a metric over the nodes depends on what it counts:
   asked.
 - **The log** (`kunci_events_total`, `kunci_renewals_total`, `kunci_lease_wait_seconds`, `kunci_leases`, …): every node applies
   every entry and counts it, so take the `max`. A node doesn't count the entries that its log has when it starts, nor those that
-  it skips by a snapshot.
+  it skips by a snapshot, nor those that were committed before it joined or while it was away.
 - **The leader's work** (`kunci_commit_duration_seconds`, `kunci_batch_commands`, …): only the leader counts, so take the `sum`.
 
 Counters begin at 0 with the process. All of them are there from the start, so that Prometheus sees the first failure as an

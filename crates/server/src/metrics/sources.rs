@@ -5,6 +5,7 @@ use super::protocol::{ForeignMeasures, ProtocolMeasures};
 use crate::certificates::Certificates;
 use crate::service::Service;
 use crate::wall_clock;
+use kunci_api::VerdictBody;
 use kunci_replica::{NodeStatus, Readings};
 use kunci_types::ReplicationMode;
 
@@ -19,6 +20,8 @@ pub(crate) struct Sources<'a> {
     pub(super) replication: ReplicationMode,
     /// None while the node belongs to no cluster.
     pub(super) member: Option<MemberSources<'a>>,
+    /// Whether locks are granted. It has no warnings.
+    pub(super) verdict: VerdictBody,
     /// `None` where the system doesn't provide the figures.
     pub(super) process: Option<ProcessReadings>,
     pub(super) wall_ms: u64,
@@ -59,6 +62,9 @@ impl<'a> Sources<'a> {
             status: service.status_of_node(),
             readings: service.readings(),
         });
+        let verdict = member.as_ref().map_or_else(VerdictBody::without_cluster, |member| {
+            VerdictBody::new(member.service.reasons_not_granting(&member.status), Vec::new())
+        });
         Self {
             http,
             more,
@@ -67,6 +73,7 @@ impl<'a> Sources<'a> {
             certificates,
             replication,
             member,
+            verdict,
             process: ProcessReadings::read(),
             wall_ms: wall_clock::now_ms(),
         }

@@ -1,20 +1,26 @@
 //! The calls that show the cluster's leader and members, and that ask the replica to change them.
 
+mod endings;
+mod verdict;
 mod warnings;
 
 use super::{CallKind, CallSource, Outcome, Refused, Service, Stamped, refusal};
 use kunci_api::{
-    AddBody, ClusterBody, Code, NodeBody, Problem, RaiseLevelBody, RemoveBody, ReplaceBody, TransferBody,
+    AddBody, ClusterBody, Code, NodeBody, NoticeBody, Problem, RaiseLevelBody, RemoveBody, ReplaceBody,
+    TransferBody, VerdictBody,
 };
 use kunci_core::LockTable;
+use kunci_core::access::{AccessNeed, AccessVerdict};
 use kunci_core::reply::Repeated;
 use kunci_process::BoxedStream;
 use kunci_replica::{
-    CallsFrom, ChangeRefused, DiskState, Lead, LeadInTerm, MemberStatus, NoLead, PendingChange, Removal,
+    CallsFrom, ChangeRefused, DiskState, Lead, LeadInTerm, MemberStatus, NoLead, NodeStatus, PendingChange,
+    Removal,
 };
-use kunci_types::{NodeId, ReplicationMode, ResourceScope};
+use kunci_types::{AccessRight, NodeId, ReplicationMode, ResourceScope};
 use std::io;
 use tokio::sync::{mpsc, watch};
+use verdict::NoticeDetail;
 
 impl Service {
     /// The replication mode of its cluster.
@@ -81,13 +87,19 @@ impl Service {
         Problem::new(code, detail)
     }
 
-    /// The cluster and its members, as this node knows them; no quorum is asked.
+    /// The cluster, its members and the verdict, as this node knows them; no quorum is asked. `certificates_left_ms` says for whom
+    /// this node has certificates, and when they end.
     ///
     /// # Errors
     /// When the rules, as this node knows them, don't allow it.
-    pub fn cluster(&self, from: &CallSource) -> Outcome<ClusterBody> {
+    pub(crate) fn cluster(
+        &self,
+        certificates_left_ms: &[(&str, u64)],
+        from: &CallSource,
+    ) -> Outcome<(ClusterBody, VerdictBody)> {
         self.admit_here(from, CallKind::ReadCluster, ResourceScope::everything())?;
         let status = self.status_of_node();
+        let of_members = warnings::of_members(&status);
         let body = ClusterBody {
             cluster_id: Some(status.cluster_id.to_string()),
             agreement: status.replication.as_str().into(),
@@ -96,11 +108,34 @@ impl Service {
             node_id: Some(status.node_id.get()),
             next_node_id: Some(status.ids_used.next().get()),
             feature_level: Some(status.feature_level),
-            warnings: warnings::warnings(&status),
+            warnings: warnings::texts(&status, &of_members),
             revision: status.revision.get(),
             cluster_time_ms: status.cluster_time.as_ms(),
         };
-        Ok(Stamped { body, position: self.position() })
+        let certificates = certificates_left_ms
+            .iter()
+            .filter_map(|(whom, left_ms)| endings::certificate_warning(status.node_id.get(), whom, *left_ms));
+        let tokens = self.token_warnings(self.detail_for(from, AccessRight::Access));
+        let verdict = VerdictBody::new(
+            self.reasons(&status, self.detail_for(from, AccessRight::Read)),
+            of_members.into_iter().chain(certificates).chain(tokens).collect(),
+        );
+        Ok(Stamped { body: (body, verdict), position: self.position() })
+    }
+
+    /// The reasons of this node's verdict, for the metrics.
+    pub(crate) fn reasons_not_granting(&self, status: &NodeStatus) -> Vec<NoticeBody> {
+        self.reasons(status, NoticeDetail::Withheld)
+    }
+
+    /// Details are shown to a caller that has `right` for everything. Lacking it isn't recorded as a denial.
+    fn detail_for(&self, from: &CallSource, right: AccessRight) -> NoticeDetail {
+        let (access, need) = (self.replica.access(), AccessNeed::Rule(right, ResourceScope::everything()));
+        let state = &access.borrow().state;
+        match state.verdict(state.prove(&from.credentials).as_ref(), &from.credentials, &need) {
+            AccessVerdict::Allowed | AccessVerdict::AllowedInTrial(_) => NoticeDetail::Shown,
+            AccessVerdict::Refused(_) => NoticeDetail::Withheld,
+        }
     }
 
     /// Adds the node at `peer`, which belongs to no cluster.

@@ -3,10 +3,12 @@
 use crate::callers::AS_ADMIN;
 use crate::helpers::{AtNode as _, NOBODY, Running, has};
 use kunci_harness::cluster::{refused, words};
+use kunci_harness::node::call_with;
 use kunci_harness::processes::run;
 use kunci_harness::{Cluster, tempdir, until};
 use std::fs::{self, File};
 use std::os::unix::fs::PermissionsExt as _;
+use std::process::Command;
 
 /// A node that requires access tokens.
 fn formed() -> Cluster {
@@ -117,4 +119,38 @@ fn a_caller_that_may_not_read_opens_what_it_has_closed() {
     has(&nodes.done_at(0, &format!("open orders/1 {job}")), "opened");
     has(&nodes.done_at(0, &format!("open orders/1 {job}")), "nothing to open");
     assert!(!nodes.done_at(0, &format!("closures {AS_ADMIN}")).contains("moving"));
+}
+
+#[test]
+fn an_access_token_is_announced_from_14_days_before_its_end_until_it_is_removed() {
+    let nodes = formed();
+    let as_job = job(&nodes, "monitor,read");
+    let said = |line: &str| run(&mut nodes.command(line)).stdout;
+    let token = |file: &str| fs::read_to_string(nodes.directory().join(file)).unwrap().trim().to_owned();
+    let bearer = format!("Authorization: Bearer {}", token("admin"));
+    let seconds_left = || {
+        let url = format!("{}/metrics", nodes.url(0));
+        let curl = Command::new("curl").args(["-s", "--noproxy", "*", "-H", &bearer, &url]).output();
+        let text = words(&curl.unwrap());
+        text.lines()
+            .find_map(|line| line.strip_prefix("kunci_access_token_ends_seconds ")?.parse::<f64>().ok())
+            .unwrap()
+    };
+    // A login to the dashboard is an access token of 12 hours.
+    assert_eq!(call_with(nodes.address(0), "POST", "/login", &[&bearer], "{}").unwrap().0, 200);
+    assert!(seconds_left().is_infinite());
+    nodes.done(&format!("access token new job --days 15 --file later {AS_ADMIN}"));
+    assert!(!said(&format!("cluster status {AS_ADMIN}")).contains("access token"));
+
+    nodes.done(&format!("access token new job --days 1 --file soon {AS_ADMIN}"));
+
+    let id = token("soon").split('_').nth(1).unwrap().to_owned();
+    for tool in ["cluster status", "doctor", "top --once"] {
+        has(&said(&format!("{tool} {AS_ADMIN}")), &format!("access token {id} of job ends in 2"));
+    }
+    let to_viewer = said(&format!("cluster status --json {as_job}"));
+    assert!(to_viewer.contains("an access token ends in 2") && !to_viewer.contains(&id), "{to_viewer}");
+    assert!((80_000.0..=86_400.0).contains(&seconds_left()));
+    nodes.done(&format!("access token remove {id} {AS_ADMIN}"));
+    assert!(!said(&format!("doctor {AS_ADMIN}")).contains("access_token"));
 }

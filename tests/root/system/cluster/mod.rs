@@ -20,3 +20,4 @@ mod tls;
 mod top;
 mod tty;
 mod unread;
+mod verdict;

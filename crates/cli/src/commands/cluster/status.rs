@@ -4,12 +4,17 @@ use super::args::ClusterStatusArgs;
 use crate::commands::doctor::status_with_faults;
 use crate::exit::{Exit, Failure};
 use crate::output::{Output, or_dash, table};
+use crate::text::verdict::not_granting;
 use kunci_api::{BEST_EFFORT, ClusterBody, NodeBody};
 
-/// Shows the members and who leads.
+/// Shows why no lock is granted, if that is so, and then the members and who leads.
 pub(super) async fn run(args: &ClusterStatusArgs, output: &Output) -> Result<Exit, Failure> {
-    let (cluster, unreached) = status_with_faults(&args.ask).await?;
-    output.answer(&cluster, |cluster| human_form(cluster, &unreached))?;
+    let (status, unreached) = status_with_faults(&args.ask).await?;
+    output.answer(&status, |status| {
+        let reasons = status.verdict.iter().flat_map(|verdict| &verdict.reasons);
+        let headlines = reasons.map(|reason| not_granting(None, &reason.message));
+        headlines.chain([human_form(&status.cluster, &unreached)]).collect::<Vec<_>>().join("\n")
+    })?;
     Ok(Exit::Done)
 }
 

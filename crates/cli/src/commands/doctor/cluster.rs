@@ -1,10 +1,11 @@
 //! Checks the cluster as a whole, and how its clients use it.
 
 use super::finding::time;
-use super::observe::{NOT_HEARD, ObservedCluster, ObservedNode};
+use super::observe::{ObservedCluster, ObservedNode};
 use crate::cluster::scrape::{Scrape, quantile_ms};
 use crate::output::quoted;
 use crate::text::duration::human;
+use kunci_api::{VerdictReason, VerdictWarning};
 use std::collections::BTreeMap;
 
 /// The longest time without a backup that isn't reported.
@@ -25,36 +26,49 @@ pub(super) const WAITERS_MAX: f64 = 100.0;
 pub(super) const WAITERS_ADDED_MAX: u64 = 20;
 pub(super) const ENTRIES_UNAPPLIED_MAX: f64 = 1_000.0;
 pub(super) const ENTRIES_BEHIND_MAX: f64 = 5_000.0;
-/// The words of a node's warning that it has no leader.
-const NO_LEADER: &str = "knows no leader";
 
-/// The warnings of the asked node that `is_meant` selects.
-fn warnings(cluster: &ObservedCluster, is_meant: impl Fn(&str) -> bool) -> Vec<String> {
-    cluster.status.warnings.iter().filter(|text| is_meant(text)).cloned().collect()
+/// The messages of the asked node's warnings of one kind. `None` selects the kinds of a later release.
+fn warnings(cluster: &ObservedCluster, kind: Option<VerdictWarning>) -> Vec<String> {
+    let of_kind = cluster.verdict.warnings.iter().filter(|warning| warning.warning() == kind);
+    of_kind.map(|warning| warning.message.clone()).collect()
 }
 
-fn has_own_row(warning: &str) -> bool {
-    warning.contains(NO_LEADER) || warning.contains(NOT_HEARD)
-}
-
-pub(super) fn no_leader(cluster: &ObservedCluster) -> Vec<String> {
-    warnings(cluster, |text| text.contains(NO_LEADER))
+/// Reports an asked node without a leader, although another member leads.
+pub(super) fn cut_off(cluster: &ObservedCluster) -> Option<String> {
+    let leads = |node: &&ObservedNode| node.view.as_ref().is_some_and(|view| view.leader == Some(node.id));
+    let leader = cluster.nodes.iter().find(leads)?;
+    let is_removed =
+        cluster.verdict.reasons.iter().any(|notice| notice.reason() == Some(VerdictReason::Removed));
+    (cluster.status.leader.is_none() && !is_removed)
+        .then(|| format!("this node knows no leader, although node {} leads", leader.id))
 }
 
 pub(super) fn nodes_down(cluster: &ObservedCluster) -> Vec<String> {
-    warnings(cluster, |text| text.contains(NOT_HEARD))
+    warnings(cluster, Some(VerdictWarning::NodeDown))
 }
 
 pub(super) fn of_quorum(cluster: &ObservedCluster) -> Vec<String> {
-    warnings(cluster, |text| !cluster.status.is_best_effort() && !has_own_row(text))
+    if cluster.status.is_best_effort() {
+        Vec::new()
+    } else {
+        warnings(cluster, Some(VerdictWarning::Members))
+    }
 }
 
 pub(super) fn of_priority(cluster: &ObservedCluster) -> Vec<String> {
-    warnings(cluster, |text| cluster.status.is_best_effort() && !has_own_row(text))
+    if cluster.status.is_best_effort() {
+        warnings(cluster, Some(VerdictWarning::Members))
+    } else {
+        Vec::new()
+    }
 }
 
-pub(super) fn not_formed(cluster: &ObservedCluster) -> Option<String> {
-    cluster.status.cluster_id.is_none().then(|| "this node belongs to no cluster".to_owned())
+pub(super) fn tokens_ending(cluster: &ObservedCluster) -> Vec<String> {
+    warnings(cluster, Some(VerdictWarning::AccessTokenEnding))
+}
+
+pub(super) fn unknown_warnings(cluster: &ObservedCluster) -> Vec<String> {
+    warnings(cluster, None)
 }
 
 pub(super) fn locks_unread(cluster: &ObservedCluster) -> Option<String> {

@@ -10,9 +10,9 @@ use super::finding::{ASK_AGAIN, DoctorFinding};
 use super::observe::{Depth, ObservedCluster, ObservedNode};
 use super::{cluster, nodes};
 use crate::text::duration::human;
-use ConditionCheck::{Cluster, Logged, Many, Node, OtherErrors};
+use ConditionCheck::{Cluster, Logged, Many, Node, OtherErrors, OtherReasons, Reasons};
 use ConditionSeverity::{Alert, Fault, Risk};
-use kunci_api::LoggedErrorBody;
+use kunci_api::{LoggedErrorBody, NoticeBody, VerdictBody, VerdictReason};
 
 struct Condition {
     /// The finding's kind, and the `condition` under which a node logs it.
@@ -37,6 +37,10 @@ enum ConditionSeverity {
 
 /// How a condition is detected. The functions return what they have found.
 enum ConditionCheck {
+    /// The verdict gives one of these reasons for granting no lock.
+    Reasons(&'static [VerdictReason]),
+    /// The verdict gives a reason that has no row.
+    OtherReasons,
     Cluster(fn(&ObservedCluster) -> Option<String>),
     Many(fn(&ObservedCluster) -> Vec<String>),
     Node(fn(&ObservedNode) -> Option<String>),
@@ -46,13 +50,73 @@ enum ConditionCheck {
     OtherErrors,
 }
 
+const NOT_GRANTING: &str = "KunciNotGranting";
+const USE_LATER_RELEASE: &str = "run this command of the node's own release, which knows what to do";
+
 const CONDITIONS: &[Condition] = &[
     Condition {
         kind: "members",
         severity: Alert("KunciNoLeader"),
-        check: Many(cluster::no_leader),
-        when: "The asked node knows no leader.",
+        check: Reasons(&[VerdictReason::NoQuorum, VerdictReason::NoLeader]),
+        when: "No lock is granted, because no node leads.",
         advice: "start the members that are down, and check that all reach each other's peer addresses",
+    },
+    Condition {
+        kind: "members",
+        severity: Alert(NOT_GRANTING),
+        check: Reasons(&[VerdictReason::NoCluster]),
+        when: "The asked node belongs to no cluster.",
+        advice: "if all nodes are new, run `kunci cluster form --admin-token-file FILE` with all nodes in \
+                 --endpoints; if they had a cluster, mount their volumes, or see docs/lost-quorum.md",
+    },
+    Condition {
+        kind: "members",
+        severity: Alert(NOT_GRANTING),
+        check: Reasons(&[VerdictReason::Removed]),
+        when: "The asked node was removed from its cluster.",
+        advice: "stop this node, and ask a member",
+    },
+    Condition {
+        kind: "cell_unconfirmed",
+        severity: Alert(NOT_GRANTING),
+        check: Reasons(&[VerdictReason::CellUnconfirmed]),
+        when: "No lock is granted, because the asked node's cell was restored, replaced or given up.",
+        advice: "`kunci cells` shows what the cell waits for; see docs/cells.md",
+    },
+    Condition {
+        kind: "storage_low",
+        severity: Alert(NOT_GRANTING),
+        check: Reasons(&[VerdictReason::StorageLow]),
+        when: "No lock is granted, because the leader's disk is nearly full, or the disks of half of the voters are.",
+        advice: "free some space on these nodes; no restart is needed",
+    },
+    Condition {
+        kind: "closed",
+        severity: Alert(NOT_GRANTING),
+        check: Reasons(&[VerdictReason::Closed]),
+        when: "No lock is granted, because an operator or a restore has closed every resource.",
+        advice: "`kunci open --all` ends that; after a restore, run it only if you know that no old holder still works",
+    },
+    Condition {
+        kind: "over_limit",
+        severity: Alert(NOT_GRANTING),
+        check: Reasons(&[VerdictReason::OverLimit]),
+        when: "No lock is granted, because `leasesMax` or `stateBytesMax` leaves no room for any client.",
+        advice: "stop the clients that hold too much, or raise the limit with `kunci policy`",
+    },
+    Condition {
+        kind: "not_granting",
+        severity: Alert(NOT_GRANTING),
+        check: OtherReasons,
+        when: "No lock is granted, for a reason that only the node's later release knows.",
+        advice: USE_LATER_RELEASE,
+    },
+    Condition {
+        kind: "members",
+        severity: Fault,
+        check: Cluster(cluster::cut_off),
+        when: "The asked node knows no leader, although another member leads.",
+        advice: "check that this node and the leader reach each other's peer addresses",
     },
     Condition {
         kind: "members",
@@ -86,14 +150,6 @@ const CONDITIONS: &[Condition] = &[
         when: "A priority cluster has all nodes in one zone, or has changed its leader 100 times in 24 \
                hours. Or an upgrade is unfinished, or only some members require TLS or authentication.",
         advice: "aim at two or more healthy nodes, in different zones and on a steady network; see docs/availability.md",
-    },
-    Condition {
-        kind: "members",
-        severity: Risk,
-        check: Cluster(cluster::not_formed),
-        when: "The asked node belongs to no cluster.",
-        advice: "if all nodes are new, run `kunci cluster form --admin-token-file FILE` with all nodes in \
-                 --endpoints; if they had a cluster, mount their volumes, or see docs/lost-quorum.md",
     },
     Condition {
         kind: "members",
@@ -177,6 +233,20 @@ const CONDITIONS: &[Condition] = &[
         check: Node(nodes::certificate),
         when: "A node's certificate expires in less than 14 days, or has expired.",
         advice: "run `kunci cert renew` where ca.key is, and copy the files as it says",
+    },
+    Condition {
+        kind: "access_token",
+        severity: Alert("KunciAccessTokenEnding"),
+        check: Many(cluster::tokens_ending),
+        when: "An access token ends in less than 14 days. A caller with the right `access` sees the next 5, with their callers.",
+        advice: "give its program another one with `kunci access token new CALLER`, and then run `kunci access token remove ID`",
+    },
+    Condition {
+        kind: "warning",
+        severity: Fault,
+        check: Many(cluster::unknown_warnings),
+        when: "The asked node has a warning that only its later release knows.",
+        advice: USE_LATER_RELEASE,
     },
     Condition {
         kind: "authorities",
@@ -321,25 +391,47 @@ const CONDITIONS: &[Condition] = &[
     },
 ];
 
-/// The findings, in the order of the table.
+/// The findings: first the reasons for which no lock is granted, and then the others in the order of the table.
 pub(super) fn findings(observed: &ObservedCluster, depth: Depth) -> Vec<DoctorFinding> {
     let rows = CONDITIONS.iter().filter(|row| row.severity != Risk || depth == Depth::Risks);
-    rows.flat_map(|row| row.findings(observed)).collect()
+    of_reasons(&observed.verdict).chain(rows.flat_map(|row| row.findings(observed))).collect()
+}
+
+/// One finding for each reason of a verdict.
+pub(super) fn of_reasons(verdict: &VerdictBody) -> impl Iterator<Item = DoctorFinding> {
+    verdict.reasons.iter().filter_map(|notice| {
+        let mut finding = CONDITIONS.iter().find(|row| row.explains(notice))?.finding(notice.message.clone());
+        finding.reason = Some(notice.code.clone());
+        Some(finding)
+    })
 }
 
 impl Condition {
+    fn finding(&self, found: String) -> DoctorFinding {
+        let mut finding = DoctorFinding::new(self.kind, found, self.advice);
+        finding.alert = if let Alert(name) = self.severity { Some(name) } else { None };
+        finding
+    }
+
+    /// Whether this row fits a reason. The row for all other reasons comes after those that name theirs.
+    fn explains(&self, notice: &NoticeBody) -> bool {
+        match self.check {
+            Reasons(reasons) => notice.reason().is_some_and(|reason| reasons.contains(&reason)),
+            OtherReasons => true,
+            Cluster(_) | Many(_) | Node(_) | Logged | OtherErrors => false,
+        }
+    }
+
+    /// The findings that aren't reasons of the verdict.
     fn findings(&self, observed: &ObservedCluster) -> Vec<DoctorFinding> {
-        let finding = |found| {
-            let mut finding = DoctorFinding::new(self.kind, found, self.advice);
-            finding.alert = if let Alert(name) = self.severity { Some(name) } else { None };
-            finding
-        };
+        let finding = |found| self.finding(found);
         let of_nodes = |check: &dyn Fn(&ObservedNode) -> Vec<String>| {
             let all = observed.nodes.iter().map(|node| (node.id, check(node)));
             all.flat_map(|(id, found)| found.into_iter().map(move |found| finding(found).of_node(id)))
                 .collect()
         };
         match self.check {
+            Reasons(_) | OtherReasons => Vec::new(),
             Cluster(check) => check(observed).into_iter().map(finding).collect(),
             Many(check) => check(observed).into_iter().map(finding).collect(),
             Node(check) => of_nodes(&|node| Vec::from_iter(check(node))),

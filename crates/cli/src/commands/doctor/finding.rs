@@ -2,6 +2,7 @@
 
 use crate::output::card;
 use crate::text::duration::{as_ms, human};
+use crate::text::verdict::not_granting;
 use serde::Serialize;
 use std::time::Duration;
 
@@ -25,11 +26,14 @@ pub(super) struct DoctorFinding {
     /// The alert rule for the same condition, after which its runbook is named.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) alert: Option<&'static str>,
+    /// The code in the node's verdict, if no lock is granted because of it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) reason: Option<String>,
 }
 
 impl DoctorFinding {
     pub(super) fn new(kind: &'static str, found: String, advice: &'static str) -> Self {
-        Self { kind, cell: None, node_id: None, found, advice, alert: None }
+        Self { kind, cell: None, node_id: None, found, advice, alert: None, reason: None }
     }
 
     pub(super) fn not_checked(what: &str, why: &str) -> Self {
@@ -42,6 +46,11 @@ impl DoctorFinding {
 
     pub(super) fn of_cell(self, cell: &str) -> Self {
         Self { cell: Some(cell.to_owned()), ..self }
+    }
+
+    /// The line that a report begins with, if no lock is granted because of this finding.
+    pub(super) fn headline(&self) -> Option<String> {
+        self.reason.is_some().then(|| not_granting(self.cell.as_deref(), &self.found))
     }
 
     /// The finding as one warning.

@@ -4,7 +4,10 @@ use crate::cluster::scrape::Scrape;
 use crate::cluster::target::Target;
 use crate::exit::{CHECK, Exit, Failure};
 use futures::future::join_all;
-use kunci_api::{ClusterBody, ClusterStatusBody, ListedBody, NodeBody, RecentBody};
+use kunci_api::{
+    ClusterBody, ClusterStatusBody, ListedBody, NodeBody, NoticeBody, RecentBody, VerdictBody, VerdictReason,
+    VerdictWarning,
+};
 use kunci_client::Error;
 use kunci_client::unstable::{Calls, PageRequest};
 use std::time::Duration;
@@ -14,8 +17,6 @@ use tokio::time::timeout;
 pub(super) const LEASES_MAX: u64 = 1_000;
 /// How many of the longest queues are looked at.
 pub(super) const QUEUES_MAX: usize = 5;
-/// The words of a node's warning about a member that is down.
-pub(super) const NOT_HEARD: &str = "isn't heard of";
 
 /// How much is looked at.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -29,6 +30,10 @@ pub(super) enum Depth {
 /// What the conditions are checked on.
 pub(super) struct ObservedCluster {
     pub(super) status: ClusterBody,
+    /// The leader's reasons if it has answered, since the asked node may be cut off or behind. The warnings are the asked node's.
+    pub(super) verdict: VerdictBody,
+    /// False if the verdict was derived from the answer of an earlier release, which doesn't show every reason.
+    pub(super) is_verdict_sent: bool,
     pub(super) nodes: Vec<ObservedNode>,
     /// Some leases, and the longest queues; or why they can't be read.
     pub(super) locks: Result<[Vec<ListedBody>; 2], String>,
@@ -42,6 +47,10 @@ pub(super) struct ObservedNode {
     pub(super) listed: Option<NodeBody>,
     /// What it says about the cluster.
     pub(super) view: Option<ClusterBody>,
+    /// Its verdict.
+    pub(super) verdict: Option<VerdictBody>,
+    /// As in [`ObservedCluster`].
+    pub(super) is_verdict_sent: bool,
     /// `None` from an earlier release.
     pub(super) recent: Option<RecentBody>,
     /// The authorities that it trusts between members. Empty without TLS, and from an earlier release.
@@ -83,23 +92,43 @@ impl ObservedCluster {
             ObservedNode { id: listed.id, listed: Some(listed.clone()), ..node }
         });
         let (nodes, locks) = tokio::join!(join_all(nodes), locks(calls, depth));
-        let mut observed =
-            Self { status: first.cluster, nodes, locks: locks.map_err(|why| Failure::from(why).text) };
+        let mut observed = Self::new(first, nodes, locks.map_err(|why| Failure::from(why).text));
         observed.take_losses_from_leader();
         observed
+    }
+
+    pub(super) fn new(
+        first: ClusterStatusBody,
+        nodes: Vec<ObservedNode>,
+        locks: Result<[Vec<ListedBody>; 2], String>,
+    ) -> Self {
+        let (mut verdict, mut is_verdict_sent) = (first.verdict(), first.verdict.is_some());
+        let leader =
+            nodes.iter().find(|node| node.view.as_ref().is_some_and(|view| view.leader == Some(node.id)));
+        if let Some(leader) = leader.filter(|leader| leader.is_verdict_sent || first.cluster.leader.is_none())
+            && let Some(of_leader) = &leader.verdict
+            // The leader doesn't speak for a node that is no member any more.
+            && !verdict.reasons.iter().any(|notice| notice.reason() == Some(VerdictReason::Removed))
+        {
+            (verdict.granting, verdict.reasons) = (of_leader.granting, of_leader.reasons.clone());
+            is_verdict_sent = leader.is_verdict_sent;
+        }
+        Self { status: first.cluster, verdict, is_verdict_sent, nodes, locks }
     }
 
     /// Marks the silent members that the leader has lost too. A follower learns of that a second later.
     fn take_losses_from_leader(&mut self) {
         let node = |id| self.nodes.iter().find(|node| node.id == id);
-        let Some(view) = self.status.leader.and_then(|id| node(id)?.view.as_ref()) else { return };
+        let Some(of_leader) = self.status.leader.and_then(|id| node(id)?.verdict.as_ref()) else { return };
         for listed in self.status.nodes.iter_mut().filter(|listed| listed.healthy) {
             let is_silent = node(listed.id).is_some_and(|node| node.unreached.is_some());
-            let beginning = format!("node {} {NOT_HEARD}", listed.id);
-            if is_silent && let Some(warning) = view.warnings.iter().find(|text| text.starts_with(&beginning))
-            {
+            let is_its_loss = |warning: &&NoticeBody| {
+                warning.warning() == Some(VerdictWarning::NodeDown) && warning.node_id == Some(listed.id)
+            };
+            if is_silent && let Some(warning) = of_leader.warnings.iter().find(is_its_loss) {
                 listed.healthy = false;
-                self.status.warnings.push(warning.clone());
+                self.status.warnings.push(warning.message.clone());
+                self.verdict.warnings.push(warning.clone());
             }
         }
     }
@@ -122,8 +151,9 @@ fn calls_at(target: &Target, listed: &NodeBody) -> Result<Calls, Failure> {
 }
 
 async fn ask_node(calls: &Calls, cluster: &ClusterBody, listed: &NodeBody) -> Result<ObservedNode, Failure> {
-    let ClusterStatusBody { cluster: view, recent, peer_authorities, own_peer_authorities, .. } =
-        status(calls).await?;
+    let answer = status(calls).await?;
+    let (verdict, is_verdict_sent) = (Some(answer.verdict()), answer.verdict.is_some());
+    let ClusterStatusBody { cluster: view, recent, peer_authorities, own_peer_authorities, .. } = answer;
     let metrics = Scrape::read(&calls.metrics().await?);
     let id = listed.id.to_string();
     let is_member = view.cluster_id == cluster.cluster_id
@@ -135,6 +165,8 @@ async fn ask_node(calls: &Calls, cluster: &ClusterBody, listed: &NodeBody) -> Re
     }
     Ok(ObservedNode {
         view: Some(view),
+        verdict,
+        is_verdict_sent,
         recent,
         peer_authorities,
         own_peer_authorities,

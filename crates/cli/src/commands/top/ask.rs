@@ -7,7 +7,7 @@ use crate::cluster::scrape::Scrape;
 use crate::cluster::target::Target;
 use crate::exit::Failure;
 use crate::text::names;
-use kunci_api::Code;
+use kunci_api::{ClusterStatusBody, Code};
 use kunci_client::Error;
 use kunci_client::unstable::{Calls, PageRequest, Watched, problem};
 use kunci_process::{Moment, boot_now};
@@ -110,7 +110,7 @@ pub(super) async fn node_once(clients: &mut Clients, url: &str) -> Learned {
 }
 
 async fn node(calls: &Calls) -> Result<(Cluster, Scrape), String> {
-    let cluster = in_time(calls.cluster().status()).await?;
+    let cluster: ClusterStatusBody = in_time(calls.get("/cluster", &[])).await?;
     let metrics = in_time(calls.metrics()).await?;
     Ok((cluster.into(), Scrape::read(&metrics)))
 }

@@ -3,7 +3,7 @@
 use super::keys::Tab;
 use super::model::{Model, NodeRow, Operation, Reach};
 use super::words;
-use kunci_api::ClosureBody;
+use kunci_api::{ClosureBody, VerdictBody};
 use kunci_process::Moment;
 use serde::Serialize;
 
@@ -67,6 +67,7 @@ struct ScreenJson<'a> {
     nodes: Vec<NodeJson>,
     revision: Option<u64>,
     totals: TotalsJson,
+    verdict: Option<&'a VerdictBody>,
 }
 
 /// The rate and the latency of one operation.
@@ -152,6 +153,9 @@ pub(super) fn screen(model: &Model, now: Moment) -> impl Serialize {
             term: totals.term,
             waiting: totals.waiting,
         },
+        verdict: model.judging(now).and_then(|cluster| {
+            cluster.verdict.as_ref().filter(|verdict| cluster.is_verdict_sent || !verdict.granting)
+        }),
     }
 }
 

@@ -272,6 +272,15 @@ impl Model {
         best.response.as_ref().map(|(_, cluster)| cluster)
     }
 
+    /// The answer whose verdict counts: the leader's, or else that of a node which knows the most. No old answer counts.
+    pub(super) fn judging(&self, now: Moment) -> Option<&Cluster> {
+        let leader = self.leader(now);
+        self.answering(now).map(|(_, cluster)| cluster).max_by_key(|cluster| {
+            let leads = leader.is_some() && cluster.node_id == leader;
+            (cluster.leader == leader, cluster.id.is_some(), cluster.is_verdict_sent, leads)
+        })
+    }
+
     /// One row for each member and each node that the user named.
     pub(super) fn rows(&self, now: Moment) -> Vec<NodeRow> {
         let view = self.view(now);

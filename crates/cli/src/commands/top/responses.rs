@@ -4,14 +4,15 @@ use super::clean::clean;
 use crate::text::duration::has_end;
 use crate::text::kinds;
 use kunci_api::{
-    ClusterBody, EventBody, HistoryBody, HolderBody, ListBody, ListedBody, NodeBody, QueueBody, WaiterBody,
+    ClusterStatusBody, EventBody, HistoryBody, HolderBody, ListBody, ListedBody, NodeBody, QueueBody,
+    VerdictBody, WaiterBody,
 };
 
 /// The most locks on a page of the list.
 pub(super) const LOCKS_MAX: usize = 1_000;
 /// The most members that are shown: more than a cluster has.
 const MEMBERS_MAX: usize = 64;
-/// The most warnings that are shown.
+/// The most reasons, and the most warnings, that are shown.
 const WARNINGS_MAX: usize = 32;
 /// The most waiters that are shown: more than fit on a screen.
 const WAITERS_MAX: usize = 1_024;
@@ -27,8 +28,10 @@ pub(super) struct Cluster {
     /// The leader, if the node knows it.
     pub(super) leader: Option<u64>,
     pub(super) members: Vec<Member>,
-    /// The warnings for operators.
-    pub(super) warnings: Vec<String>,
+    /// Whether locks are granted, and the warnings for operators.
+    pub(super) verdict: Option<VerdictBody>,
+    /// False if the verdict was derived from the answer of an earlier release, which doesn't show every reason.
+    pub(super) is_verdict_sent: bool,
     /// The revision of its state.
     pub(super) revision: u64,
 }
@@ -135,15 +138,22 @@ fn cleaned(text: Option<&String>) -> Option<String> {
     text.map(|text| clean(text))
 }
 
-impl From<ClusterBody> for Cluster {
-    fn from(body: ClusterBody) -> Self {
+impl From<ClusterStatusBody> for Cluster {
+    fn from(status: ClusterStatusBody) -> Self {
+        let mut verdict = status.verdict();
+        for notices in [&mut verdict.reasons, &mut verdict.warnings] {
+            notices.truncate(WARNINGS_MAX);
+            notices.iter_mut().for_each(|notice| notice.message = clean(&notice.message));
+        }
+        let body = status.cluster;
         Self {
             id: cleaned(body.cluster_id.as_ref()),
             replication: clean(&body.agreement),
             node_id: body.node_id,
             leader: body.leader,
             members: body.nodes.into_iter().take(MEMBERS_MAX).map(Member::from).collect(),
-            warnings: body.warnings.iter().take(WARNINGS_MAX).map(|warning| clean(warning)).collect(),
+            verdict: Some(verdict),
+            is_verdict_sent: status.verdict.is_some(),
             revision: body.revision,
         }
     }

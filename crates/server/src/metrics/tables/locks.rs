@@ -1,6 +1,7 @@
 //! Metrics of leases, keys and queues.
 
 use crate::metrics::row::{Label, Row, Section, Unit, label};
+use kunci_api::VerdictReason;
 
 pub(super) const SECTION: Section = Section { title: "Locks", rows: ROWS, below: BELOW };
 
@@ -11,7 +12,29 @@ A request for several resources counts for each of them among the leases, waiter
 
 const MODE: Label = label("mode", "`exclusive`, `shared`, `permits`");
 
+const REASON: Label = label(
+    "reason",
+    "`no_cluster`, `removed`, `no_quorum`, `no_leader`, `cell_unconfirmed`, `storage_low`, `closed`, `over_limit`",
+);
+
 const ROWS: &[Row] = &[
+    Row::gauge(
+        "kunci_granting",
+        &[],
+        "1 while the cluster grants locks, as far as this node knows. It is the `verdict` of `GET /cluster`.",
+        |from, out| out.add_flag(from.verdict.granting),
+    ),
+    Row::gauge(
+        "kunci_not_granting",
+        &[REASON],
+        "1 for each reason for which no lock is granted, and 0 for the others.",
+        |from, out| {
+            for reason in VerdictReason::ALL {
+                let holds = from.verdict.reasons.iter().any(|notice| notice.reason() == Some(*reason));
+                out.under(&[("reason", reason.as_str())], holds.into());
+            }
+        },
+    ),
     Row::gauge(
         "kunci_leases",
         &[],

@@ -39,6 +39,16 @@ const ROWS: &[Row] = &[
             }
         },
     ),
+    Row::gauge(
+        "kunci_access_token_ends_seconds",
+        &[],
+        "Time until the cluster's next access token ends; infinite if none has an end. Logins to the dashboard don't count.",
+        |from, out| {
+            let Some(member) = &from.member else { return };
+            let left = member.service.next_token_end_ms().map(|ms| Unit::Millis.shown(ms));
+            out.labelled(&[], left.unwrap_or(f64::INFINITY));
+        },
+    ),
     Row::counter(
         "kunci_certificate_reloads_total",
         &[label("outcome", "`taken_up`, `refused`")],

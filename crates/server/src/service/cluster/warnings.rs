@@ -1,28 +1,33 @@
 //! The warnings for operators in the cluster's status, for each replication mode.
 
+use kunci_api::{NoticeBody, VerdictWarning};
 use kunci_replica::{BLOCKS_A_DAY_MAX, MemberStatus, NodeRole, NodeStatus, PendingChange};
 use kunci_types::ReplicationMode;
 use std::collections::BTreeMap;
 
 /// With fewer voters than this, the loss of one is the loss of the quorum.
 const VOTERS_MIN: usize = 3;
+/// The command lines of release 0.3.0 and earlier ones look for these words.
+pub(super) const NO_LEADER: &str = "this node knows no leader";
 
-/// What an operator should look at.
-pub(super) fn warnings(status: &NodeStatus) -> Vec<String> {
-    let mut warnings = Vec::new();
-    if status.leader.is_none() {
-        warnings.push("this node knows no leader".to_owned());
-    }
-    for member in status.members.iter().filter(|member| !member.healthy) {
-        warnings.push(format!("node {} isn't heard of, or its disk doesn't answer", member.id));
-    }
-    warnings.extend(match status.replication {
+/// What an operator should look at among the members.
+pub(super) fn of_members(status: &NodeStatus) -> Vec<NoticeBody> {
+    let down = status.members.iter().filter(|member| !member.healthy).map(|MemberStatus { id, .. }| {
+        let message = format!("node {id} isn't heard of, or its disk doesn't answer");
+        VerdictWarning::NodeDown.notice(message).of_node(id.get())
+    });
+    let of_mode = match status.replication {
         ReplicationMode::Quorum => of_quorum(status),
         ReplicationMode::Priority => of_priority(status),
-    });
-    warnings.extend(differing(&status.members));
-    warnings.extend(unfinished_upgrade(status));
-    warnings
+    };
+    let others = of_mode.into_iter().chain(differing(&status.members)).chain(unfinished_upgrade(status));
+    down.chain(others.map(|message| VerdictWarning::Members.notice(message))).collect()
+}
+
+/// The status' own field `warnings`, which has no codes.
+pub(super) fn texts(status: &NodeStatus, of_members: &[NoticeBody]) -> Vec<String> {
+    let no_leader = status.leader.is_none().then(|| NO_LEADER.to_owned());
+    no_leader.into_iter().chain(of_members.iter().map(|warning| warning.message.clone())).collect()
 }
 
 /// The next step of an unfinished upgrade.
@@ -155,6 +160,25 @@ mod tests {
             healthy: true,
             disk: Some(DiskState::Ok),
             applied_index: LogIndex::new(7),
+        }
+    }
+
+    fn warnings(status: &NodeStatus) -> Vec<String> {
+        texts(status, &of_members(status))
+    }
+
+    #[test]
+    fn storage_is_low_if_the_leader_or_too_many_voters_lack_space() {
+        for (replication, low, is_low) in [
+            (ReplicationMode::Quorum, &[1][..], false),
+            (ReplicationMode::Quorum, &[0], true),
+            (ReplicationMode::Quorum, &[1, 2], true),
+            (ReplicationMode::Priority, &[0], true),
+            (ReplicationMode::Priority, &[1, 2], false),
+        ] {
+            let mut members = three();
+            low.iter().for_each(|at| members[*at].disk = Some(DiskState::Low));
+            assert_eq!(NodeStatus { replication, ..status(members) }.is_storage_low(), is_low, "{low:?}");
         }
     }
 

@@ -9,6 +9,7 @@ use std::collections::BTreeSet;
 
 /// The status and the metrics of a node that has run for 30 hours, and is just within every limit.
 const SOUND: &str = r#"{"clusterId":"c","leader":1,"nodeId":1,"warnings":[],"revision":1,"clusterTimeMs":1,
+"verdict":{"reasons":[],"granting":true,"warnings":[ ]},
 "nodes":[{"id":1,"role":"leader","peer":"p","address":"a","priority":0,"tls":true,"mustProve":true,"healthy":true,"appliedIndex":6000}],
 "recent":{"errors":[],"leaderChanges":3,"renewRequests":100,"renewRequestsFailed":5,"renewals":200,"renewalsLost":10,"expiries":0,
 "waitersAdded":20,"syncs":100,"slowSyncs":1,"diskBytesFilled":58720256,"fencingRejections":0,"merges":0,"digestsDiffered":0,
@@ -40,8 +41,12 @@ kunci_certificate_ends_seconds{for="members"} +Inf
 
 /// A change of [`SOUND`], and a part of the one finding that it causes.
 const FAULTS: &[(&str, &str, &str)] = &[
-    (r#"ings":["#, r#"ings":["this node knows no leader""#, "knows no leader"),
-    (r#"ings":["#, r#"ings":["node 2 isn't heard of""#, "node 2 isn't"),
+    (r#"sons":["#, r#"sons":[{"code":"no_quorum","message":"any words"}"#, "any words"),
+    (r#"sons":["#, r#"sons":[{"code":"closed","message":"any words"}"#, "any words"),
+    (r#"sons":["#, r#"sons":[{"code":"of_a_later_release","message":"any words"}"#, "any words"),
+    ("[ ", r#"[{"code":"node_down","message":"any words"}"#, "any words"),
+    ("[ ", r#"[{"code":"access_token_ending","message":"any words"}"#, "any words"),
+    ("[ ", r#"[{"code":"of_a_later_release","message":"any words"}"#, "any words"),
     (r#"Changes":3"#, r#"Changes":4"#, "changed 4 times"),
     (r#"Failed":5"#, r#"Failed":6"#, "6 of 100 renewals"),
     (r#"Lost":10"#, r#"Lost":11"#, "11 of 200 renewals"),
@@ -66,9 +71,10 @@ const FAULTS: &[(&str, &str, &str)] = &[
 
 fn observed(text: &str) -> ObservedCluster {
     let (status, metrics) = text.split_once("\n\n").unwrap();
-    let ClusterStatusBody { cluster, recent, .. } = serde_json::from_str(status).unwrap();
+    let status: ClusterStatusBody = serde_json::from_str(status).unwrap();
+    let recent = status.recent.clone();
     let node = ObservedNode { id: 1, recent, metrics: Scrape::read(metrics), ..ObservedNode::default() };
-    ObservedCluster { status: cluster, nodes: vec![node], locks: Ok(Default::default()) }
+    ObservedCluster::new(status, vec![node], Ok(Default::default()))
 }
 
 #[track_caller]
@@ -89,6 +95,36 @@ fn both_commands_report_the_condition_of_every_alert_rule() {
             FAULTS.iter().filter_map(|fault| only_finding(*fault, depth).alert).collect();
         assert_eq!(reported, alerts, "each rule needs a row in CONDITIONS, and one in FAULTS");
     }
+}
+
+#[test]
+fn every_reason_of_this_release_has_advice_of_its_own() {
+    for reason in VerdictReason::ALL {
+        let verdict = VerdictBody::new(vec![reason.notice("why")], Vec::new());
+        assert_ne!(of_reasons(&verdict).next().unwrap().kind, "not_granting", "{reason:?}");
+    }
+}
+
+#[test]
+fn a_node_that_is_cut_off_does_not_speak_for_a_cluster_that_grants() {
+    let sound = observed(SOUND);
+    let mut asked = ClusterStatusBody::new(ClusterBody { leader: None, ..sound.status.clone() }, None);
+    asked.verdict = Some(VerdictBody::new(vec![VerdictReason::NoQuorum.notice("why")], Vec::new()));
+    let recent = Some(kunci_api::RecentBody::default());
+    let leader = ObservedNode {
+        id: 1,
+        view: Some(sound.status),
+        verdict: Some(sound.verdict),
+        recent,
+        ..ObservedNode::default()
+    };
+
+    let found = findings(&ObservedCluster::new(asked, vec![leader], Ok(Default::default())), Depth::Faults);
+
+    assert!(
+        found.len() == 1 && found[0].reason.is_none() && found[0].found.ends_with("node 1 leads"),
+        "{found:?}"
+    );
 }
 
 #[test]

@@ -4,6 +4,8 @@ use super::{Model, Reach};
 use crate::commands::top::clean::clean;
 use crate::text::duration::human;
 use crate::text::kinds;
+use crate::text::verdict::not_granting;
+use kunci_api::{NoticeBody, VerdictReason};
 use kunci_process::Moment;
 use std::time::Duration;
 
@@ -18,12 +20,10 @@ pub(super) fn of(model: &Model, now: Moment) -> Vec<String> {
     let has_asked = model.nodes.iter().any(|node| node.response.is_some() || node.trouble.is_some());
     if has_asked && answering == 0 {
         alarms.push("NO NODE ANSWERS: what is shown is old".to_owned());
-    } else if answering > 0 && model.view(now).is_some_and(|view| view.id.is_none()) {
-        alarms
-            .push("NO CLUSTER: the node belongs to none yet; form one with `kunci cluster init`".to_owned());
-    } else if answering > 0 && model.leader(now).is_none() {
-        alarms.push("NO LEADER: nothing is granted, renewed or released".to_owned());
     }
+    let reasons =
+        model.judging(now).and_then(|cluster| cluster.verdict.as_ref()).map(|verdict| &verdict.reasons);
+    alarms.extend(reasons.into_iter().flatten().map(of_reason));
     for row in &rows {
         let who = row.id.map_or_else(|| row.address.clone(), |id| format!("node {id} ({})", row.address));
         match &row.reach {
@@ -42,12 +42,23 @@ pub(super) fn of(model: &Model, now: Moment) -> Vec<String> {
         let ago = shown(now.since(change.at));
         alarms.push(format!("node {} leads since {ago} ago; before it node {}", change.to, change.from));
     }
-    let warnings = model.view(now).map(|view| view.warnings.as_slice()).unwrap_or_default();
-    // The alarms above say this already.
-    let is_new = |warning: &&String| !warning.contains("knows no leader");
-    alarms.extend(warnings.iter().filter(is_new).cloned());
+    let warnings = model.view(now).and_then(|view| view.verdict.as_ref()).map(|verdict| &verdict.warnings);
+    alarms.extend(warnings.into_iter().flatten().map(|warning| warning.message.clone()));
     alarms.extend(model.closures.value.iter().map(|closure| clean(&kinds::closure(closure))));
     alarms
+}
+
+/// The alarm for one reason for which no lock is granted.
+fn of_reason(notice: &NoticeBody) -> String {
+    match notice.reason() {
+        Some(VerdictReason::NoCluster) => {
+            "NO CLUSTER: the node belongs to none yet; form one with `kunci cluster init`".to_owned()
+        }
+        Some(VerdictReason::NoQuorum | VerdictReason::NoLeader) => {
+            "NO LEADER: nothing is granted, renewed or released".to_owned()
+        }
+        Some(_) | None => not_granting(None, &notice.message),
+    }
 }
 
 /// The alarm if the nodes name different leaders.

@@ -1,6 +1,7 @@
 //! The model of nodes that answer, are silent, or disagree.
 
 use super::*;
+use kunci_api::{VerdictBody, VerdictReason};
 
 fn at(ms: u64) -> Moment {
     Moment::at(Duration::from_millis(ms))
@@ -23,7 +24,11 @@ pub(in crate::commands::top) fn said_by(id: u64, leader: u64) -> Cluster {
         node_id: Some(id),
         leader: Some(leader).filter(|leader| *leader > 0),
         members: (1..=3).map(member).collect(),
-        warnings: Vec::new(),
+        verdict: Some(VerdictBody::new(
+            Vec::from_iter((leader == 0).then(|| VerdictReason::NoLeader.notice("why"))),
+            Vec::new(),
+        )),
+        is_verdict_sent: true,
         revision: 7,
     }
 }
@@ -204,6 +209,7 @@ fn a_node_of_no_cluster_is_told_apart_from_one_without_a_leader() {
     let mut model = Model::new(&["http://n1:7400".to_owned()], "", Duration::from_secs(1));
     let new = Cluster {
         members: vec![Member { role: "new".to_owned(), ..Member::default() }],
+        verdict: Some(VerdictBody::without_cluster()),
         ..Cluster::default()
     };
     model.take(
